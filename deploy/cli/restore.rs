@@ -100,11 +100,7 @@ fn shards_of(
         return Err(Failure::usage(why).next(next));
     }
     let data = status.shards.iter().filter(|shard| shard.shard != 0);
-    let ranges = data.map(|shard| {
-        let (first, last) = (shard.range_first, shard.range_last);
-        let range = RingRange::new(RingPosition(first), RingPosition(last));
-        range.map(|range| (ShardId(shard.shard), range))
-    });
+    let ranges = data.map(|shard| Some((ShardId(shard.shard), shard.range()?)));
     let ranges: Option<Vec<_>> = ranges.collect();
     ranges.filter(|ranges| !ranges.is_empty()).ok_or_else(|| {
         let why = "the new cluster has no shards yet";

@@ -1,7 +1,7 @@
 //! What the gateway knows about the cluster: the newest view, and the leader of each shard.
 //!
 //! A view is only replaced by a newer one. If nodes report different leaders of a shard, the one with the highest term
-//! counts.
+//! counts. A split counts as finished as soon as the new shard has a leader, so sales do not wait for the system shard.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -195,6 +195,28 @@ impl Directory {
         let _ = receiver.wait_for(|state| state.revision > seen.0).await;
     }
 
+    /// Runs work that depends on the ranges of the shards, and starts it again if a shard is split meanwhile.
+    pub(crate) async fn between_splits<F: Future>(
+        &self,
+        mut map: Arc<ShardMap>,
+        work: impl Fn(Arc<ShardMap>) -> F,
+    ) -> F::Output {
+        let mut states = self.state.subscribe();
+        loop {
+            let newer = |state: &State| state.view.clone().filter(|now| !now.has_same_ranges(&map));
+            let done = tokio::select! {
+                biased;
+                done = work(Arc::clone(&map)) => Some(done),
+                _ = states.wait_for(|state| newer(state).is_some()) => None,
+            };
+            match (newer(&states.borrow()), done) {
+                (Some(newer), _) => map = newer,
+                (None, Some(done)) => return done,
+                (None, None) => {}
+            }
+        }
+    }
+
     /// Where to send a command or query for `target`, after the refusal `refused`.
     pub(crate) fn route(
         &self,
@@ -239,7 +261,29 @@ impl State {
                 changed = true;
             }
         }
+        self.finish_splits();
         changed
+    }
+
+    /// Finishes the splits whose new shards have had a leader.
+    fn finish_splits(&mut self) {
+        let Some(map) = &mut self.view else {
+            return;
+        };
+        let splits = map.shards().iter().filter_map(|info| info.splitting);
+        let led: Vec<_> = splits
+            .filter(|split| self.leaders.contains_key(&split.new_shard))
+            .collect();
+        for split in led {
+            let mut view = map.view().clone();
+            view.finish_split(split.new_shard);
+            match ShardMap::new(&view) {
+                Ok(finished) => *map = Arc::new(finished),
+                Err(error) => {
+                    tracing::error!(%error, ?split, "the cluster view has an invalid split")
+                }
+            }
+        }
     }
 
     fn shard(&self, target: Target) -> Option<&ShardInfo> {
@@ -260,6 +304,7 @@ pub(crate) mod tests {
         admin,
         backup::BackupId,
         cluster::{ClusterView, NodeInfo, RestoredCluster},
+        command::Split,
         ids::ReplicaId,
         program::Program,
         ring::even_split,
@@ -288,6 +333,8 @@ pub(crate) mod tests {
             forming: None,
             refilling: Vec::new(),
             joining: None,
+            splitting: None,
+            chosen_leader: None,
         };
         let data = (1..).zip(even_split(shards));
         let data = data.map(|(shard, range)| info(shard, Some(range)));
@@ -434,6 +481,36 @@ pub(crate) mod tests {
         assert!(!directory.is_superseded(&route) && !directory.is_superseded(&hinted));
         directory.apply(update(None, vec![leader(1, 2, 1)]));
         assert!(directory.is_superseded(&route) && !directory.is_superseded(&hinted));
+    }
+
+    #[test]
+    fn a_split_is_followed_as_soon_as_the_new_shard_has_a_leader() {
+        let directory = Directory::new("demo");
+        let (at, new_shard) = (RingPosition(100), ShardId(2));
+        let mut splitting = view(1, "demo", 1).view().clone();
+        splitting.shards[1].splitting = Some(Split { at, new_shard });
+        directory.apply(update(
+            ShardMap::new(&splitting).ok(),
+            vec![leader(1, 1, 1)],
+        ));
+        let route = || {
+            let route = directory
+                .route(Target::Position(at), None, &|_| true)
+                .unwrap();
+            (route.shard, route.epoch)
+        };
+        assert_eq!(route(), (ShardId(1), Epoch(1)));
+
+        let shards = directory.between_splits(directory.view().unwrap(), |map| {
+            directory.apply(update(None, vec![leader(2, 1, 3)]));
+            std::future::ready(map.shards().len())
+        });
+        assert_eq!(shards.now_or_never(), Some(2), "the work was done again");
+        assert_eq!(route(), (new_shard, Epoch(2)));
+
+        splitting.version += 1;
+        directory.apply(update(ShardMap::new(&splitting).ok(), vec![]));
+        assert_eq!(route(), (new_shard, Epoch(2)));
     }
 
     #[test]

@@ -175,7 +175,7 @@ impl Lockout {
             return known.access.check(purpose);
         }
         let last = known.filter(|known| known.is_younger(limits::ACCESS_KEPT, now));
-        let shard = self.shard(&session.site.code);
+        let shard = self.shard(SiteKey::of(&session.site.code));
         if let Some(last) = last.filter(|_| self.was_silent(shard, now)) {
             return last.access.check(purpose);
         }
@@ -227,8 +227,9 @@ impl Lockout {
 
     fn reported(&self, session: &Session) -> Option<Known> {
         let site_code = &session.site.code;
+        let site = SiteKey::of(site_code);
         // Read before the site, which is then at least as new.
-        let at = self.snapshot.complete_at(self.shard(site_code)?)?;
+        let at = self.snapshot.complete_at(self.shard(site)?, site)?;
         let access = match self.snapshot.is_revoked(site_code, session.key) {
             true => Access::Revoked,
             false if self.snapshot.is_suspended(site_code) => Access::SlipsOnly,
@@ -237,9 +238,9 @@ impl Lockout {
         Some(Known { access, at })
     }
 
-    fn shard(&self, site_code: &SiteCode) -> Option<ShardId> {
+    fn shard(&self, site: SiteKey) -> Option<ShardId> {
         let map = self.directory.view()?;
-        let shard = map.shard_at(SiteKey::of(site_code).position())?;
+        let shard = map.shard_at(site.position())?;
         Some(shard.shard)
     }
 

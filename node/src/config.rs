@@ -33,6 +33,17 @@ pub struct ClusterConfig {
     pub clock: Option<SetClock>,
     /// How long a node may be silent before its replicas are copied to other nodes; `None`: they never are.
     pub node_silence_max: Option<Duration>,
+    /// When a shard is split without an operator.
+    pub shard_limits: ShardLimits,
+}
+
+/// A shard that exceeds one of these limits is split; `None`: no limit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ShardLimits {
+    /// Size of its citizens' records, before compression.
+    pub bytes: Option<NonZeroU64>,
+    /// Sales, slips and voids, on average over half a minute.
+    pub sales_per_second: Option<NonZeroU64>,
 }
 
 /// What a cluster is used for.
@@ -117,7 +128,7 @@ impl ClusterConfig {
         Ok(())
     }
 
-    /// Hexadecimal SHA-256 of everything that must be the same on all nodes. Addresses and
+    /// Hexadecimal SHA-256 of everything that must be the same on all nodes. Addresses, [`Self::shard_limits`] and
     /// [`Self::node_silence_max`] may change and are not included.
     #[must_use]
     pub fn fingerprint(&self) -> String {
@@ -216,6 +227,7 @@ mod tests {
             purpose: Purpose::Production,
             clock: None,
             node_silence_max: None,
+            shard_limits: ShardLimits::default(),
         }
     }
 

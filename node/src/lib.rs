@@ -32,7 +32,9 @@ mod transport;
 mod usage;
 mod version;
 
-pub use config::{ClusterConfig, ClusterConfigError, InitialNode, NodeConfig, Purpose};
+pub use config::{
+    ClusterConfig, ClusterConfigError, InitialNode, NodeConfig, Purpose, ShardLimits,
+};
 pub use limits::OPEN_FILES;
 #[doc(hidden)]
 pub use raft::decoders;

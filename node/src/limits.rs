@@ -231,6 +231,16 @@ pub(crate) const TRANSFER_SILENCE_MAX: Duration = Duration::from_secs(10);
 /// for a second.
 pub(crate) const HANDOVER_PAUSE: Duration = Duration::from_secs(10);
 
+/// See `Upkeep::balance_patience`. Longer than a burst of sales, and than the life of a node that crashes again and again.
+pub(crate) const BALANCE_PATIENCE: Duration = Duration::from_secs(30);
+
+/// Time between two shards that a node returns to their preferred leaders. Each handover delays the sales of one shard.
+pub(crate) const LEADER_BALANCE_PAUSE: Duration = Duration::from_secs(1);
+
+/// How long a snapshot waits for its replica to apply a split in its own log. Only a few entries precede it; afterwards the leader
+/// sends the snapshot again.
+pub(crate) const LOGGED_SPLIT_WAIT_MAX: Duration = Duration::from_secs(5);
+
 /// Shortest and longest pause between attempts to connect to a node.
 pub(crate) const RECONNECT_PAUSE_MIN: Duration = Duration::from_millis(50);
 pub(crate) const RECONNECT_PAUSE_MAX: Duration = Duration::from_secs(1);

@@ -21,8 +21,8 @@ use crate::limits;
 use crate::links::{PeerLinkParts, PeerLinks};
 use crate::metrics::Metrics;
 use crate::placement::{
-    create_system_replica, propose_missing, run_bootstrap, run_registration, run_replica_placement,
-    run_silence_watch, start_reconciler,
+    create_system_replica, propose_missing, run_bootstrap, run_growth_watch, run_leader_balance,
+    run_registration, run_replica_placement, run_silence_watch, start_reconciler,
 };
 use crate::raft::{GroupParts, SnapshotThrottle};
 use crate::shard::{
@@ -136,6 +136,7 @@ impl RunningNode {
                 parts.upkeep.snapshot_bytes_per_second,
             ),
             version,
+            ranges_changed: Arc::default(),
             env: env.clone(),
         };
         let replicas = ReplicaSet::new(
@@ -179,6 +180,10 @@ impl RunningNode {
             let watch = run_silence_watch(longest, links, system());
             env.spawn("silence watch", watch);
         }
+        let patience = parts.upkeep.balance_patience;
+        env.spawn("leader balance", run_leader_balance(replicas(), patience));
+        let growth = run_growth_watch(replicas(), parts.cluster.shard_limits, patience);
+        env.spawn("growth watch", growth);
         let fingerprint = parts.cluster.fingerprint();
         env.spawn("bootstrap", run_bootstrap(parts.cluster, system()));
         let record = NodeInfo {

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use quorate_core::{ReadError, VisitRow};
 use quorate_proto::ids::{NodeId, ShardId};
 
-use crate::raft::{LogPosition, last_entry, read_to_last_entry};
+use crate::raft::{LogPosition, last_entry, pending_splits, read_to_last_entry};
 use crate::run::{NodeError, lock_failed};
-use crate::shard::recorded_replicas;
+use crate::shard::stored_shards;
 use crate::storage::{DirectoryLock, DiskIdentity, RocksEngine, StorageError};
 
 /// See the module. While it exists, no node can start on this data.
@@ -27,6 +27,8 @@ pub struct StoppedReplica {
     pub shard: ShardId,
     /// Its last log entry. Of several replicas of a shard, the one with the greatest has the most recent data.
     pub last: LogPosition,
+    /// The shard whose log leads to its rows: another one if the node stopped before it had applied a split.
+    log: ShardId,
 }
 
 impl StoppedNode {
@@ -76,19 +78,36 @@ impl StoppedNode {
     /// The records of the replicas cannot be read.
     pub fn replicas(&self) -> Result<Vec<StoppedReplica>, StorageError> {
         let mut replicas = Vec::new();
-        for (shard, _) in recorded_replicas(&self.engine)? {
-            let last = last_entry(&self.engine, shard)?;
-            replicas.extend(last.map(|last| StoppedReplica { shard, last }));
+        for log in stored_shards(&self.engine)? {
+            let Some(last) = last_entry(&self.engine, log)? else {
+                continue;
+            };
+            replicas.push(StoppedReplica {
+                shard: log,
+                last,
+                log,
+            });
+            for shard in pending_splits(&self.engine, log)? {
+                replicas.push(StoppedReplica {
+                    shard,
+                    last: LogPosition::default(),
+                    log,
+                });
+            }
         }
         Ok(replicas)
     }
 
-    /// Calls `visit` for every row of a shard, in key order, as they are after the last entry of its log. Returns why
+    /// Calls `visit` for every row of a replica, in key order, as they are after the last entry of its log. Returns why
     /// later entries could not be applied; `None`: all were.
     ///
     /// # Errors
     /// A row cannot be read, or `visit` failed.
-    pub fn read(&self, shard: ShardId, visit: VisitRow<'_>) -> Result<Option<String>, ReadError> {
-        read_to_last_entry(&self.engine, shard, visit)
+    pub fn read(
+        &self,
+        replica: StoppedReplica,
+        visit: VisitRow<'_>,
+    ) -> Result<Option<String>, ReadError> {
+        read_to_last_entry(&self.engine, replica.log, replica.shard, visit)
     }
 }

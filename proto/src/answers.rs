@@ -1,6 +1,6 @@
 //! Methods of the public messages.
 
-use crate::{admin, sale::SlipRejection, v1};
+use crate::{admin, ids::RingPosition, ring::RingRange, sale::SlipRejection, v1};
 
 impl v1::DenialReason {
     /// Every reason but `UNSPECIFIED`.
@@ -77,6 +77,16 @@ impl v1::UploadSlipsResponse {
 }
 
 impl admin::ShardStatus {
+    /// Its part of the ring; `None` for the system shard.
+    #[must_use]
+    pub fn range(&self) -> Option<RingRange> {
+        let range = RingRange::new(
+            RingPosition(self.range_first),
+            RingPosition(self.range_last),
+        );
+        range.filter(|_| self.shard != 0)
+    }
+
     /// The node that leads the shard; `None` if no leader is known.
     #[must_use]
     pub fn leader(&self) -> Option<u64> {

@@ -6,8 +6,9 @@ use minicbor::{Decode, Encode};
 
 use crate::{
     backup::{BackupId, ClusterSettings},
+    command::Split,
     ids::{ClusterVersion, Epoch, NodeId, ReplicaId, ShardId, SiteType},
-    operation::{Operation, OperationKind, ReplicaMove},
+    operation::{Operation, OperationKind, Plan},
     program::Program,
     ring::RingRange,
     version::SupportedVersions,
@@ -96,6 +97,19 @@ impl ClusterView {
             .map(|limit| limit.terminals_max)
     }
 
+    /// Replaces the shard that is being split into `new_shard` by its two parts. Returns false if there is no such shard.
+    pub fn finish_split(&mut self, new_shard: ShardId) -> bool {
+        let found = self.shards.iter().enumerate().find_map(|(at, info)| {
+            let parts = info.parts().filter(|[_, upper]| upper.shard == new_shard)?;
+            Some((at, parts))
+        });
+        let Some((at, parts)) = found else {
+            return false;
+        };
+        self.shards.splice(at..=at, parts);
+        true
+    }
+
     /// Whether the cluster is being filled from a backup. Nobody can buy before it is complete.
     #[must_use]
     pub fn is_being_restored(&self) -> bool {
@@ -164,6 +178,12 @@ pub struct ShardInfo {
     /// The replica that is being added to take the place of another one.
     #[n(7)]
     pub joining: Option<JoiningReplica>,
+    /// The split that is under way. It cannot be taken back, and the replicas stay the same until it is finished.
+    #[n(8)]
+    pub splitting: Option<Split>,
+    /// See [`ShardInfo::preferred_leader`].
+    #[n(9)]
+    pub chosen_leader: Option<NodeId>,
 }
 
 /// A replica that receives a shard's data on another node. It never has a vote before it is one of
@@ -208,6 +228,30 @@ impl ShardInfo {
     pub fn refilling_elsewhere(&self, node: NodeId) -> Option<NodeId> {
         let mut hosts = self.refilling.iter().filter_map(|id| self.node_of(*id));
         hosts.find(|host| *host != node)
+    }
+
+    /// The node that should lead the shard while it is healthy: the chosen one if it has a replica, or else the first.
+    #[must_use]
+    pub fn preferred_leader(&self) -> Option<NodeId> {
+        let chosen = self
+            .chosen_leader
+            .filter(|node| self.replica_on(*node).is_some());
+        chosen.or(self.replicas.first().map(|(_, node)| *node))
+    }
+
+    /// This shard and the new one, as they will be after the split that is under way.
+    #[must_use]
+    pub fn parts(&self) -> Option<[Self; 2]> {
+        let split = self.splitting?;
+        let (lower, upper) = self.range?.split_at(split.at)?;
+        let part = |shard, range| Self {
+            shard,
+            range: Some(range),
+            epoch: self.epoch.next(),
+            splitting: None,
+            ..self.clone()
+        };
+        Some([part(self.shard, lower), part(split.new_shard, upper)])
     }
 
     /// The replicas and the nodes that host them, including the one that is joining.
@@ -316,6 +360,23 @@ pub enum SystemCommand {
         /// The node.
         #[n(0)]
         node: NodeId,
+    },
+    /// Notes that a shard that was split off has committed an entry, so a majority of its replicas has its data.
+    #[n(10)]
+    SplitFinished {
+        /// The new shard.
+        #[n(0)]
+        new_shard: ShardId,
+    },
+    /// Notes that a shard has so much data, or so many sales, that it should be split.
+    #[n(11)]
+    ShardOutgrown {
+        /// The shard.
+        #[n(0)]
+        shard: ShardId,
+        /// Of the range that was measured.
+        #[n(1)]
+        epoch: Epoch,
     },
 }
 
@@ -499,7 +560,7 @@ pub struct SystemOutcome {
     /// Whether the same command may be accepted later.
     #[n(2)]
     pub refused_for_now: bool,
-    /// The replicas that an operation will move, or would move, in this order.
+    /// What an operation will do, or would do.
     #[n(3)]
-    pub plan: Vec<ReplicaMove>,
+    pub plan: Plan,
 }

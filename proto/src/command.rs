@@ -10,7 +10,7 @@ use crate::{
     audit::OperatorAction,
     backup::{Restore, RestoreStep},
     encoding::{DecodeError, field},
-    ids::{CitizenKey, DeviceId, Epoch, ProgramId, RequestId, ShardId, SiteCode},
+    ids::{CitizenKey, DeviceId, Epoch, ProgramId, RequestId, RingPosition, ShardId, SiteCode},
     limits,
     program::Program,
     ring::RingRange,
@@ -151,6 +151,20 @@ pub enum CommandBody {
     /// Fills the shard from a backup, if it is empty.
     #[n(20)]
     Restore(#[n(0)] Restore),
+    /// Gives the upper part of the range to a new shard.
+    #[n(21)]
+    Split(#[n(0)] Split),
+}
+
+/// Gives the upper part of a shard's range to a new shard with replicas on the same nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Split {
+    /// The first position of the new shard.
+    #[n(0)]
+    pub at: RingPosition,
+    /// Higher than the id of every earlier shard.
+    #[n(1)]
+    pub new_shard: ShardId,
 }
 
 /// Decides a sale and records it.

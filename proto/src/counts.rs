@@ -314,36 +314,54 @@ pub struct ShardSummary {
     /// The programs by which the shard decides, by id.
     #[n(3)]
     pub programs: Vec<Program>,
+    /// Whether the shard has given records to another one, or has taken them over. Totals stay where they were counted, so
+    /// they then match the records only in the sum over all shards.
+    #[n(4)]
+    pub was_split: bool,
 }
 
 impl ShardSummary {
-    /// The invariants that the totals break.
+    /// The invariants that this shard breaks.
     #[must_use]
     pub fn contradictions(&self) -> Vec<String> {
         let (kept, records) = (&self.totals, &self.records);
-        let equal = [
-            (
-                "sales granted or on slips, and in the records",
-                kept.grants + kept.slips,
-                records.grants + kept.grants_retired,
-            ),
-            (
-                "units granted or on slips, and in the records",
-                kept.units_granted + kept.units_on_slips,
-                records.units + kept.units_retired,
-            ),
-            (
-                "outbox rows, and sales with voids",
-                records.outbox_rows,
-                kept.outbox_rows(),
-            ),
-            ("records over the limit", records.records_over_limit, 0),
-        ];
-        let broken = equal.into_iter().filter(|(_, one, other)| one != other);
-        broken
-            .map(|(what, one, other)| format!("{what}: {one} is not {other}"))
-            .collect()
+        let mut found = match self.was_split {
+            true => Vec::new(),
+            false => Self::contradictions_of_all(&[self]),
+        };
+        found.extend(unequal(
+            "outbox rows, and sales with voids",
+            records.outbox_rows,
+            kept.outbox_rows(),
+        ));
+        found.extend(unequal(
+            "records over the limit",
+            records.records_over_limit,
+            0,
+        ));
+        found
     }
+
+    /// The invariants that all shards of a cluster break together. Each may be summarized at a moment of its own.
+    #[must_use]
+    pub fn contradictions_of_all(shards: &[&Self]) -> Vec<String> {
+        let sum = |of: fn(&Self) -> u64| shards.iter().copied().map(of).sum();
+        let sales = unequal(
+            "sales granted or on slips, and in the records",
+            sum(|shard| shard.totals.grants + shard.totals.slips),
+            sum(|shard| shard.records.grants + shard.totals.grants_retired),
+        );
+        let units = unequal(
+            "units granted or on slips, and in the records",
+            sum(|shard| shard.totals.units_granted + shard.totals.units_on_slips),
+            sum(|shard| shard.records.units + shard.totals.units_retired),
+        );
+        sales.into_iter().chain(units).collect()
+    }
+}
+
+fn unequal(what: &str, one: u64, other: u64) -> Option<String> {
+    (one != other).then(|| format!("{what}: {one} is not {other}"))
 }
 
 /// Both sides of the stock identity, as one shard holds them at one log index: what its citizens bought, and what its

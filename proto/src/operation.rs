@@ -8,7 +8,7 @@ use std::fmt;
 
 use minicbor::{Decode, Encode};
 
-use crate::ids::{NodeId, ShardId};
+use crate::ids::{NodeId, RingPosition, ShardId};
 
 /// A change that was started, and how far it is.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -19,18 +19,18 @@ pub struct Operation {
     /// What it changes.
     #[n(1)]
     pub kind: OperationKind,
-    /// Name of the operator, or the node that has joined, does not answer, or answers again.
+    /// Name of the operator, or the event that has started it, such as a node that has joined.
     #[n(2)]
     pub started_by: String,
-    /// Replicas that were moved.
+    /// Moves and splits that are finished.
     #[n(3)]
-    pub moved: u32,
-    /// Replicas that are still to be moved.
+    pub done: u32,
+    /// Moves and splits that remain.
     #[n(4)]
     pub left: u32,
-    /// Shards of which a replica is being moved now.
+    /// Shards that it is changing now.
     #[n(5)]
-    pub moving: Vec<ShardId>,
+    pub changing: Vec<ShardId>,
     /// What it waits for; `None` once it has ended.
     #[n(6)]
     pub waits: Option<Waiting>,
@@ -79,9 +79,41 @@ pub enum OperationKind {
         #[n(1)]
         to: NodeId,
     },
-    /// Gives every node its share of the replicas.
+    /// Gives every node its share of the replicas and leaders.
     #[n(5)]
     Balance,
+    /// Splits one shard.
+    #[n(6)]
+    SplitShard(#[n(0)] ShardSplit),
+    /// Splits the widest shard in the middle, until the cluster has this many data shards.
+    #[n(7)]
+    SplitUntil {
+        /// Data shards at the end.
+        #[n(0)]
+        shards: u32,
+    },
+}
+
+/// The steps that an operation still needs, in order.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct Plan {
+    /// Replicas to move.
+    #[n(0)]
+    pub moves: Vec<ReplicaMove>,
+    /// Shards to split.
+    #[n(1)]
+    pub splits: Vec<ShardSplit>,
+}
+
+/// A shard and where it is split.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct ShardSplit {
+    /// The shard. It keeps the positions before `at`.
+    #[n(0)]
+    pub shard: ShardId,
+    /// The first position of the new shard.
+    #[n(1)]
+    pub at: RingPosition,
 }
 
 /// A replica that moves from one node to another.
@@ -134,6 +166,10 @@ impl fmt::Display for OperationKind {
                 write!(f, "make node {to} the leader of shard {shard}")
             }
             Self::Balance => f.write_str("balance"),
+            Self::SplitShard(ShardSplit { shard, at }) => {
+                write!(f, "split shard {shard} at {:016x}", at.get())
+            }
+            Self::SplitUntil { shards } => write!(f, "split until there are {shards} shards"),
         }
     }
 }

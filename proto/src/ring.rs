@@ -50,6 +50,31 @@ impl RingRange {
     pub const fn contains(self, position: RingPosition) -> bool {
         self.first.0 <= position.0 && position.0 <= self.last.0
     }
+
+    /// Whether the ranges have a position in common.
+    #[must_use]
+    pub const fn overlaps(self, other: Self) -> bool {
+        self.contains(other.first) || other.contains(self.first)
+    }
+
+    /// The number of positions: 1 to 2⁶⁴.
+    #[must_use]
+    pub const fn width(self) -> u128 {
+        (self.last.0 - self.first.0) as u128 + 1
+    }
+
+    /// The first position of the upper half.
+    #[must_use]
+    pub const fn middle(self) -> RingPosition {
+        RingPosition(self.first.0 + (self.width() / 2) as u64)
+    }
+
+    /// The part before `at`, and the part from `at` on; `None` if one of them would be empty.
+    #[must_use]
+    pub fn split_at(self, at: RingPosition) -> Option<(Self, Self)> {
+        let lower = Self::new(self.first, RingPosition(at.0.checked_sub(1)?))?;
+        Some((lower, Self::new(at, self.last)?))
+    }
 }
 
 impl<'b, C> Decode<'b, C> for RingRange {

@@ -112,6 +112,12 @@ impl ShardMap {
         &self.view.shards[1..]
     }
 
+    /// Whether every position belongs to the same shard in both maps of a cluster. Ranges change only by splits.
+    #[must_use]
+    pub fn has_same_ranges(&self, other: &Self) -> bool {
+        self.shards().len() == other.shards().len()
+    }
+
     /// All nodes, ordered by id.
     pub fn nodes(&self) -> impl ExactSizeIterator<Item = &NodeInfo> {
         self.view.nodes.iter()

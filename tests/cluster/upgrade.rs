@@ -13,7 +13,9 @@ use quorate_harness::{
     workload::{Workload, WorkloadOptions},
 };
 use quorate_link::TlsMaterial;
-use quorate_node::{ClusterConfig, InitialNode, NodeConfig, NodeError, Purpose, StorageTuning};
+use quorate_node::{
+    ClusterConfig, InitialNode, NodeConfig, NodeError, Purpose, ShardLimits, StorageTuning,
+};
 use quorate_proto::{
     ids::{ClusterVersion, NodeId},
     version::SupportedVersions,
@@ -163,6 +165,7 @@ fn config_of(cluster: &Cluster, node: u64) -> anyhow::Result<NodeConfig> {
             purpose: Purpose::Trial,
             clock: None,
             node_silence_max: None,
+            shard_limits: ShardLimits::default(),
         },
         node_id: NodeId::new(node),
         listen: text(&own, "listen")?.parse()?,

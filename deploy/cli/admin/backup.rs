@@ -102,7 +102,10 @@ async fn verify(archive: &Archive, name: Option<&str>, output: Output) -> Result
         let contradictions = summary.contradictions().into_iter();
         contradictions.map(move |fault| format!("shard {shard}: {fault}"))
     });
-    let faults: Vec<String> = faults.collect();
+    let summaries: Vec<_> = verified.iter().map(|(_, summary)| summary).collect();
+    let faults: Vec<String> = faults
+        .chain(ShardSummary::contradictions_of_all(&summaries))
+        .collect();
     let count = |of: fn(&ShardSummary) -> u64| -> u64 {
         verified.iter().map(|(_, summary)| of(summary)).sum()
     };

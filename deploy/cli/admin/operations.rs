@@ -6,11 +6,13 @@ use clap::{Args, Subcommand};
 use quorate_client::AdminClient;
 use quorate_proto::{
     admin::{
-        self, CancelOperationRequest, Health, ListOperationsRequest, ListOperationsResponse,
-        Operation, OperationState, StartOperationRequest, StartOperationResponse,
+        self, CancelOperationRequest, GetStatusRequest, Health, ListOperationsRequest,
+        ListOperationsResponse, Operation, OperationState, ShardStatus, StartOperationRequest,
+        StartOperationResponse,
     },
-    ids::{NodeId, ShardId},
-    operation::{OperationKind, ReplicaMove},
+    ids::{NodeId, RingPosition, ShardId},
+    operation::{OperationKind, ReplicaMove, ShardSplit},
+    ring::RingRange,
 };
 
 use crate::{
@@ -56,6 +58,23 @@ pub(crate) struct NodeArgs {
 
 #[derive(Clone, Copy, Debug, Subcommand)]
 pub(crate) enum ShardCommand {
+    /// Split a shard in two, or as many as it takes to reach a number; no data is copied, and shards cannot be merged again
+    Split {
+        /// The shard's number, as `quorate admin status` shows it
+        #[arg(long, value_name = "N", required_unless_present = "until")]
+        shard: Option<u32>,
+
+        /// Where the new shard starts on the ring, as 16 hexadecimal digits; the middle of the shard if absent
+        #[arg(long, value_name = "POSITION", value_parser = position)]
+        at: Option<RingPosition>,
+
+        /// Halve the widest shard, one after the other, until the cluster has this many
+        #[arg(long, value_name = "SHARDS", conflicts_with_all = ["shard", "at"])]
+        until: Option<u32>,
+
+        #[command(flatten)]
+        start: StartArgs,
+    },
     /// Move a replica of a shard to another node
     Move {
         /// The shard's number, as `quorate admin status` shows it
@@ -112,6 +131,23 @@ pub(crate) async fn node(command: NodeCommand, context: &CliContext) -> Result<E
 
 pub(crate) async fn shard(command: ShardCommand, context: &CliContext) -> Result<Exit, Failure> {
     let (kind, args) = match command {
+        ShardCommand::Split {
+            shard: Some(shard),
+            at,
+            start,
+            ..
+        } => {
+            let shard = ShardId(shard);
+            let at = match at {
+                Some(at) => at,
+                None => middle(shard, context).await?,
+            };
+            (OperationKind::SplitShard(ShardSplit { shard, at }), start)
+        }
+        ShardCommand::Split { until, start, .. } => {
+            let shards = until.expect("clap requires --shard or --until");
+            (OperationKind::SplitUntil { shards }, start)
+        }
         ShardCommand::Move {
             shard,
             from,
@@ -131,6 +167,31 @@ pub(crate) async fn shard(command: ShardCommand, context: &CliContext) -> Result
         }
     };
     start(kind, args, context).await
+}
+
+fn position(text: &str) -> Result<RingPosition, &'static str> {
+    let position = u64::from_str_radix(text, 16)
+        .ok()
+        .filter(|_| text.len() == 16);
+    position
+        .map(RingPosition)
+        .ok_or("a position has 16 hexadecimal digits, such as 3000000000000000")
+}
+
+/// The middle of a shard. The request names the position, so that it splits only once if it has to be repeated.
+async fn middle(shard: ShardId, context: &CliContext) -> Result<RingPosition, Failure> {
+    let status = context
+        .admin(GetStatusRequest {}, AdminClient::get_status)
+        .await?;
+    let found = status
+        .shards
+        .iter()
+        .find(|found| found.shard == shard.get());
+    let middle = found.and_then(ShardStatus::range).map(RingRange::middle);
+    middle.ok_or_else(|| {
+        Failure::usage(format!("there is no data shard {shard}"))
+            .next("`quorate admin status` lists the shards")
+    })
 }
 
 pub(crate) async fn balance(args: StartArgs, context: &CliContext) -> Result<Exit, Failure> {
@@ -186,7 +247,7 @@ async fn start(
 
 /// Waits until an operation has ended, and prints it.
 async fn watch(number: u64, context: &CliContext) -> Result<Exit, Failure> {
-    let bar = progress::counter("replicas", 0, context.output);
+    let bar = progress::counter("steps", 0, context.output);
     let mut shown = String::new();
     loop {
         let method = AdminClient::list_operations;
@@ -199,9 +260,9 @@ async fn watch(number: u64, context: &CliContext) -> Result<Exit, Failure> {
         let operation = operation.ok_or_else(|| {
             Failure::unexpected(format!("operation {number} ended some time ago"))
         })?;
-        let (moved, left) = (operation.replicas_moved, operation.replicas_left);
-        bar.set_length(u64::from(moved + left));
-        bar.set_position(u64::from(moved));
+        let (done, left) = (operation.steps_done, operation.steps_left);
+        bar.set_length(u64::from(done + left));
+        bar.set_position(u64::from(done));
         let mut line = describe(operation);
         if let Some(problem) = problem(&answer) {
             line = format!("{line}; {problem}");
@@ -232,9 +293,16 @@ fn started(answer: &StartOperationResponse, dry_run: bool) -> String {
         (None, true) => "nothing was changed; the plan:".to_owned(),
         (None, false) => "there is nothing to do: the cluster is in this state already".to_owned(),
     };
+    if !answer.splits.is_empty() {
+        let rows = answer
+            .splits
+            .iter()
+            .map(|split| [split.shard.to_string(), format!("{:016x}", split.at)]);
+        return format!("{headline}\n\n{}", table(["shard", "split at"], &[0], rows));
+    }
     if answer.moves.is_empty() {
         return match dry_run {
-            true => "no replica has to be moved".to_owned(),
+            true => "no replica has to be moved, and no shard split".to_owned(),
             false => headline,
         };
     }
@@ -272,15 +340,23 @@ fn problem(answer: &ListOperationsResponse) -> Option<String> {
 }
 
 fn operations_table(operations: &[Operation]) -> String {
-    let head = ["number", "operation", "by", "state", "moved", "left", ""];
+    let head = [
+        "number",
+        "operation",
+        "by",
+        "state",
+        "steps done",
+        "left",
+        "",
+    ];
     let rows = operations.iter().map(|operation| {
         [
             operation.number.to_string(),
             kind(operation),
             operation.started_by.clone(),
             state(operation),
-            operation.replicas_moved.to_string(),
-            operation.replicas_left.to_string(),
+            operation.steps_done.to_string(),
+            operation.steps_left.to_string(),
             detail(operation),
         ]
     });
@@ -338,8 +414,8 @@ mod tests {
             kind: Some(OperationKind::DrainNode { node: NodeId(3) }.into()),
             started_by: "kim".to_owned(),
             state: OperationState::UnderWay.into(),
-            replicas_moved: 4,
-            replicas_left: 5,
+            steps_done: 4,
+            steps_left: 5,
             shard: Some(2),
             detail: "node 4 is receiving its copy".to_owned(),
         }

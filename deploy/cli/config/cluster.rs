@@ -1,10 +1,10 @@
 //! `cluster.toml`: the configuration of the cluster, identical at every node. Nodes compare its fingerprint when they join.
 
-use std::time::Duration;
+use std::{num::NonZeroU64, time::Duration};
 
 use jiff::Timestamp;
 use quorate_link::SetClock;
-use quorate_node::Purpose;
+use quorate_node::{Purpose, ShardLimits};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -22,6 +22,12 @@ pub(crate) struct ClusterFile {
     /// After how long a node that does not answer is replaced: its replicas are copied to others. 0: never; 30 if absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) replace_silent_nodes_minutes: Option<u32>,
+    /// The size of its records above which a shard is split. 0: never; 1024 if absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) split_above_mib: Option<u32>,
+    /// The rate of sales above which a shard is split. 0: never; 5000 if absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) split_above_sales_per_second: Option<u32>,
     /// The clock of decisions; `None`: real time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) clock: Option<ClockEntry>,
@@ -30,7 +36,24 @@ pub(crate) struct ClusterFile {
 /// Longer than the restart of a machine, or a short repair.
 const REPLACE_SILENT_NODES_MINUTES: u32 = 30;
 
+/// A replica of this size is copied to another node in about half a minute.
+const SPLIT_ABOVE_MIB: u32 = 1024;
+
+/// Well below what one shard can record (`docs/bench/scaling.md`), so that it is split before it delays anybody.
+const SPLIT_ABOVE_SALES_PER_SECOND: u32 = 5000;
+
 impl ClusterFile {
+    pub(crate) fn shard_limits(&self) -> ShardLimits {
+        let mib = self.split_above_mib.unwrap_or(SPLIT_ABOVE_MIB);
+        let sales = self
+            .split_above_sales_per_second
+            .unwrap_or(SPLIT_ABOVE_SALES_PER_SECOND);
+        ShardLimits {
+            bytes: NonZeroU64::new(u64::from(mib) << 20),
+            sales_per_second: NonZeroU64::new(sales.into()),
+        }
+    }
+
     pub(crate) fn node_silence_max(&self) -> Option<Duration> {
         let minutes = self.replace_silent_nodes_minutes;
         let minutes = minutes.unwrap_or(REPLACE_SILENT_NODES_MINUTES);

@@ -53,6 +53,7 @@ impl Loaded<NodeFile> {
         let file = &self.value;
         let cluster = file::load::<ClusterFile>(&self.resolve(&file.cluster))?.value;
         let node_silence_max = cluster.node_silence_max();
+        let shard_limits = cluster.shard_limits();
         let initial_nodes = cluster.initial_nodes.into_iter().map(|node| InitialNode {
             node_id: NodeId::new(node.node_id),
             address: node.address,
@@ -66,6 +67,7 @@ impl Loaded<NodeFile> {
                 purpose: cluster.purpose.into(),
                 clock: cluster.clock.map(Into::into),
                 node_silence_max,
+                shard_limits,
             },
             node_id: NodeId::new(file.node_id),
             listen: file.listen,

@@ -73,6 +73,7 @@ mod tests {
             is_complete,
             received_at: Duration::from_millis(at_ms),
             complete_at: None,
+            range_end: Default::default(),
             received_unix_ms: 1_000_000 + i64::try_from(at_ms).unwrap_or(i64::MAX),
             sent_at_ms: 0,
             outbox_lag_ms,

@@ -27,7 +27,7 @@ use jiff::tz::TimeZone;
 use quorate_link::Env;
 use quorate_proto::{
     encoding,
-    ids::{ShardId, SiteCode},
+    ids::{ShardId, SiteCode, SiteKey},
     internal::SiteFrame,
     site::{KeyId, SiteState},
 };
@@ -39,7 +39,7 @@ pub(crate) use legacy_row::StockReport;
 pub(crate) use site::{Level, Shown, Site};
 pub(crate) use spatial::Near;
 
-use feed::Feeds;
+use feed::{Feeds, RangeEnd};
 
 /// The state of a shard's site feed.
 #[derive(Clone, Copy, Debug)]
@@ -52,6 +52,8 @@ pub(crate) struct FeedStatus {
     pub(crate) received_unix_ms: i64,
     /// When all of the shard's sites were last known, by the monotonic clock; `None`: never.
     pub(crate) complete_at: Option<Duration>,
+    /// Where the shard's range ends.
+    pub(crate) range_end: RangeEnd,
     /// The time at its sender, Unix milliseconds: real time, or that of a trial's clock.
     pub(crate) sent_at_ms: i64,
     /// Age of the oldest sale that the shard had not yet delivered to its site, milliseconds.
@@ -118,9 +120,10 @@ impl Snapshot {
         site.is_some_and(|site| site.state().revoked_keys.contains(&key))
     }
 
-    /// When all sites of the shard were last known, by the monotonic clock; `None`: never.
-    pub(crate) fn complete_at(&self, shard: ShardId) -> Option<Duration> {
-        read(&self.feeds).get(&shard)?.complete_at
+    /// When all sites of the shard were last known, by the monotonic clock; `None`: never, or the shard no longer has this site.
+    pub(crate) fn complete_at(&self, shard: ShardId, site: SiteKey) -> Option<Duration> {
+        let feed = *read(&self.feeds).get(&shard)?;
+        feed.complete_at.filter(|_| feed.range_end.keeps(site))
     }
 
     /// Applies a frame of a site feed.
@@ -135,9 +138,10 @@ impl Snapshot {
         }
         let shown = self.is_public.then(|| self.shown());
         for state in sites {
-            applied.feeds.add(shard, state.profile.code);
-            applied.version += 1;
-            self.put(state, applied.version, shown.as_ref());
+            if applied.feeds.add(shard, state.profile.code) {
+                applied.version += 1;
+                self.put(state, applied.version, shown.as_ref());
+            }
         }
         if frame.snapshot_end {
             for code in applied.feeds.finish_snapshot(shard) {
@@ -147,12 +151,15 @@ impl Snapshot {
         let received_at = self.env.monotonic();
         let complete_at = match applied.feeds.is_current(shard) {
             true => Some(received_at),
-            false => self.complete_at(shard),
+            false => read(&self.feeds)
+                .get(&shard)
+                .and_then(|feed| feed.complete_at),
         };
         let status = FeedStatus {
             is_complete: applied.feeds.is_complete(shard),
             received_at,
             complete_at,
+            range_end: RangeEnd(frame.range_end),
             received_unix_ms: self.env.unix_ms(),
             sent_at_ms: frame.sent_at_ms,
             outbox_lag_ms: frame.outbox_lag_ms,

@@ -125,19 +125,19 @@ function Operations() {
   const row = (one) => {
     const [[type, value]] = Object.entries(one.kind);
     const title = words.operation[type](value);
-    const moved = words.moved(one.replicas_moved, one.replicas_moved + one.replicas_left);
+    const steps = words.steps(one.steps_done, one.steps_done + one.steps_left);
     const isUnderWay = one.state === "OPERATION_STATE_UNDER_WAY";
     const end = {
       title: `${words.end}: ${title}`,
       name: `operation-${one.number}`,
-      plan: () => [moved, words.staysMoved],
+      plan: () => [steps, words.staysMoved],
       method: "CancelOperation",
       request: () => ({ number: one.number }),
     };
     return html`<li key=${one.number}>
       <strong>${title}</strong> <span class="soft">${words.state[one.state]} · ${one.started_by}</span>
-      ${isUnderWay && html`<progress aria-label=${title} max=${one.replicas_moved + one.replicas_left || 1} value=${one.replicas_moved}></progress>
-        <p>${moved}</p>`}
+      ${isUnderWay && html`<progress aria-label=${title} max=${one.steps_done + one.steps_left || 1} value=${one.steps_done}></progress>
+        <p>${steps}</p>`}
       ${one.detail && html`<p>${one.shard !== undefined && `${words.shard} ${one.shard}: `}<span lang="en">${one.detail}</span></p>`}
       ${isUnderWay && html`<${Button} text=${words.end} change=${end} />`}
     </li>`;

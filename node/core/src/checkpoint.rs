@@ -93,6 +93,7 @@ impl RowDigest {
 pub struct Summarizer {
     digest: RowDigest,
     totals: ShardTotals,
+    was_split: bool,
     programs: BTreeMap<ProgramId, KnownProgram>,
     records: RecordTotals,
     audit: StockAudit,
@@ -110,6 +111,7 @@ impl Summarizer {
             totals: self.totals,
             records: self.records,
             programs: programs.map(|known| known.program).collect(),
+            was_split: self.was_split,
         };
         (summary, self.audit)
     }
@@ -155,6 +157,7 @@ impl Summarizer {
                 let restored = facts.restored.map(|restored| restored.outbox_rows);
                 self.records.outbox_rows += restored.unwrap_or_default();
                 self.totals = facts.totals;
+                self.was_split = facts.epoch.follows_split();
                 audit.clock_ms = facts.clock_ms;
             }
             Some(StateKind::Program) => {
@@ -239,8 +242,8 @@ pub(crate) fn program_of<'p, P>(
 /// Checks that a value can be decoded.
 pub(crate) fn check(kind: Option<StateKind>, value: &[u8]) -> Result<(), DecodeError> {
     match kind {
-        // One of Raft's own records.
-        Some(StateKind::Applied) => Ok(()),
+        // Raft's own records.
+        Some(StateKind::Applied | StateKind::LastSplit) => Ok(()),
         Some(StateKind::Facts) => decode::<ShardFacts>(value),
         Some(StateKind::Program) => decode::<Program>(value),
         Some(StateKind::ClusterView) => decode::<ClusterView>(value),

@@ -6,7 +6,7 @@
 //!        kind 0x01 applied point, 0x02 shard facts, 0x03 program ‖ id, 0x04 cluster view,
 //!        0x05 day counts ‖ program ‖ 0x00 ‖ yyyymmdd (4) ‖ site type (1) ‖ region,
 //!        0x06 shadow counts ‖ program ‖ 0x00 ‖ rule, 0x07 retired units ‖ site code ‖ 0x00 ‖ product,
-//!        0x08 watermark ‖ source group (4)
+//!        0x08 watermark ‖ source group (4), 0x09 log id of the last split
 //! 0x01 ‖ ring position (8) ‖ kind (1) ‖ rest of key (8) ‖ … data, by position and not by group: a split copies no data
 //!        kind 0x01 citizen record ‖ program id,
 //!        0x02 sale that the citizen record has no room for ‖ program id ‖ 0x00 ‖ request id (16)
@@ -53,6 +53,7 @@ const FACT_DAY_COUNTS: u8 = 0x05;
 const FACT_SHADOW_COUNTS: u8 = 0x06;
 const FACT_RETIRED: u8 = 0x07;
 const FACT_WATERMARK: u8 = 0x08;
+const FACT_LAST_SPLIT: u8 = 0x09;
 
 /// Separates two texts in a key; neither contains it.
 const SEPARATOR: u8 = 0x00;
@@ -100,6 +101,21 @@ const SITE_SALE_KEY: usize = SITE_PREFIX + 8 + 16;
 #[must_use]
 pub fn applied(shard: ShardId) -> Vec<u8> {
     fact(shard, FACT_APPLIED, &[])
+}
+
+/// The log entry that last split this shard.
+#[must_use]
+pub fn last_split(shard: ShardId) -> Vec<u8> {
+    fact(shard, FACT_LAST_SPLIT, &[])
+}
+
+/// The `[first, end)` range of the facts of all shards with a higher id.
+#[must_use]
+pub fn facts_after(shard: ShardId) -> (Vec<u8>, Vec<u8>) {
+    (
+        prefix_range(group_key(FACTS, shard, &[])).1,
+        vec![FACTS + 1],
+    )
 }
 
 /// Facts that a shard stores about itself.
@@ -282,6 +298,12 @@ fn audit_key(kind: u8, suffix: &[u8]) -> Vec<u8> {
 #[must_use]
 pub fn watermark(shard: ShardId, source: ShardId) -> Vec<u8> {
     fact(shard, FACT_WATERMARK, &source.get().to_be_bytes())
+}
+
+/// Range of all watermarks of a shard.
+#[must_use]
+pub fn watermarks(shard: ShardId) -> (Vec<u8>, Vec<u8>) {
+    prefix_range(fact(shard, FACT_WATERMARK, &[]))
 }
 
 /// The shard whose outbox a watermark key is about.
@@ -485,6 +507,8 @@ pub fn fact_of(shard: ShardId, key: &[u8]) -> Option<Vec<u8>> {
 pub enum StateKind {
     /// The applied point of a group.
     Applied,
+    /// The log entry that last split a shard.
+    LastSplit,
     /// The facts of a shard.
     Facts,
     /// A program.
@@ -532,6 +556,7 @@ impl StateKind {
         match (*key.first()?, key.len()) {
             (FACTS, 6..) => match key[5] {
                 FACT_APPLIED => Some(Self::Applied),
+                FACT_LAST_SPLIT => Some(Self::LastSplit),
                 FACT_SHARD => Some(Self::Facts),
                 FACT_PROGRAM => Some(Self::Program),
                 FACT_VIEW => Some(Self::ClusterView),
@@ -586,6 +611,7 @@ pub fn describe(key: &[u8]) -> String {
     };
     match StateKind::of(key) {
         Some(StateKind::Applied) => format!("applied point of shard {}", group()),
+        Some(StateKind::LastSplit) => format!("last split of shard {}", group()),
         Some(StateKind::Facts) => format!("row of facts of shard {}", group()),
         Some(StateKind::Program) => {
             let id = String::from_utf8_lossy(&key[6..]);

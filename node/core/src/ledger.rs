@@ -29,6 +29,7 @@ mod sessions;
 mod site;
 mod sites;
 mod slip;
+mod split;
 mod step;
 mod stock;
 mod tallies;
@@ -45,6 +46,7 @@ pub use record::{
 };
 pub use rows::{facts, program_versions};
 pub use sites::{site_keys, site_state};
+pub use split::estimated_bytes;
 
 pub(crate) use history::units_at_grant;
 pub(crate) use rows::{KnownProgram, damaged, load};

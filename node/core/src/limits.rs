@@ -71,6 +71,16 @@ pub const PENDING_CHANGES_MAX: usize = 16;
 /// Data shards that a cluster may start with; after that it grows by splitting.
 pub const SHARDS_MAX: u32 = 1024;
 
+/// Replicas for each node, on average, beyond which an operator cannot split shards: each takes a megabyte and open files even
+/// while it is idle, and shards cannot be merged again.
+pub const REPLICAS_PER_NODE_MAX: usize = 300;
+
+/// The same for automatic splits. A cluster that is still too busy with this many needs more nodes.
+pub const REPLICAS_PER_NODE_AUTOMATIC_MAX: usize = 100;
+
+/// Rows in one sample of a shard's size. The error is about 1 / √256, or 6%.
+pub const SIZE_SAMPLE_ROWS: usize = 256;
+
 /// Replicas of a shard: any one of them may fail.
 pub const REPLICAS: usize = 3;
 

@@ -170,6 +170,7 @@ impl Redistribution {
                 | StateKind::Watermark
                 | StateKind::Sessions
                 | StateKind::Applied
+                | StateKind::LastSplit
                 | StateKind::ClusterView,
             ) => {}
             None => {

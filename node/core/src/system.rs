@@ -11,6 +11,7 @@ mod operations;
 mod planner;
 mod programs;
 mod restore;
+mod splits;
 mod upgrade;
 
 use std::num::NonZeroU32;
@@ -119,6 +120,10 @@ fn decide(
         }
         SystemCommand::NodeSilent { node } => operations::node_silent(view, *node),
         SystemCommand::NodeAnswers { node } => operations::node_answers(view, *node),
+        SystemCommand::SplitFinished { new_shard } => operations::split_finished(view, *new_shard),
+        SystemCommand::ShardOutgrown { shard, epoch } => {
+            operations::shard_outgrown(view, *shard, *epoch)
+        }
         SystemCommand::ChangeSetting(change) => change_setting(view, change),
     }
 }

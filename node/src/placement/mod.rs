@@ -10,11 +10,14 @@
 //! * `reconciler` carries out the steps that a shard's leader takes for its group: members, leadership, range and
 //!   programs. It reports what the system shard waits for.
 //! * `silence` reports nodes that do not answer for a long time, so that they are replaced.
+//! * `growth` reports shards that should be split, and `leaders` returns shards to their preferred leaders.
 //!
 //! Invariants: every step can be repeated, so an interrupted one is taken again by the same node or the next leader;
 //! no replica is created from a view that does not know this node's current disk; none is deleted before its group has
 //! committed members without it.
 
+mod growth;
+mod leaders;
 #[cfg(test)]
 mod model_tests;
 mod node;
@@ -22,6 +25,8 @@ mod plan;
 mod reconciler;
 mod silence;
 
+pub(crate) use growth::run_growth_watch;
+pub(crate) use leaders::run_leader_balance;
 pub(crate) use node::{
     create_system_replica, run_bootstrap, run_registration, run_replica_placement,
 };

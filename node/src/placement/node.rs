@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use quorate_proto::cluster::{NodeInfo, SystemCommand, SystemOutcome};
 use quorate_proto::ids::NodeId;
-use quorate_proto::shard_map::ShardMap;
+use quorate_proto::shard_map::{ShardInfo, ShardMap};
 use quorate_proto::version::SupportedVersions;
 
 use super::plan::{self, LocalNode};
@@ -26,7 +26,7 @@ pub(crate) async fn create_system_replica(
     this: NodeId,
 ) -> Result<(), StorageError> {
     match plan::founding_replica(&cluster.founders(), this) {
-        Some(new) => replicas.create(new.shard, new.replica, new.form).await,
+        Some(new) => replicas.create(new.hosted, new.form).await,
         None => Ok(()),
     }
 }
@@ -109,8 +109,8 @@ pub(crate) async fn run_registration(
     }
 }
 
-/// Creates the replicas that each new view places on this node, and deletes those that it has replaced, until the node
-/// stops. Stops the node if it was removed from the cluster.
+/// Opens the replicas that splits have prepared, creates those that each new view places on this node, and deletes those that it
+/// has replaced, until the node stops. Stops the node if it was removed from the cluster.
 pub(crate) async fn run_replica_placement(
     incarnation: u64,
     replicas: Arc<ReplicaSet>,
@@ -118,6 +118,9 @@ pub(crate) async fn run_replica_placement(
 ) {
     let mut view = system.views.subscribe();
     loop {
+        if let Err(error) = replicas.open_split_off().await {
+            return system.failure.raise(error);
+        }
         let known = view.borrow_and_update().clone();
         if let Some(known) = known {
             if known.view().removed.contains(&(system.this, incarnation)) {
@@ -130,8 +133,11 @@ pub(crate) async fn run_replica_placement(
                 return;
             }
         }
-        if view.changed().await.is_err() {
-            return;
+        tokio::select! {
+            biased;
+            // The sender lives as long as `system`.
+            _ = view.changed() => {}
+            () = replicas.ranges_changed() => {}
         }
     }
 }
@@ -156,8 +162,12 @@ async fn place_replicas(
         replicas.remove(shard, replica).await?;
     }
     let known_incarnation = view.node(node).map(|node| node.incarnation);
-    for new in plan::missing_replicas(known_incarnation, shards(), &local()) {
-        replicas.create(new.shard, new.replica, new.form).await?;
+    // A node that has skipped a split with a snapshot needs an empty replica of the new shard, which may have no majority
+    // otherwise. On the other nodes, that range is claimed.
+    let split_off = shards().filter_map(ShardInfo::parts);
+    let split_off: Vec<ShardInfo> = split_off.map(|[_, upper]| upper).collect();
+    for new in plan::missing_replicas(known_incarnation, shards().chain(&split_off), &local()) {
+        replicas.create(new.hosted, new.form).await?;
     }
     Ok(())
 }

@@ -14,12 +14,12 @@ use quorate_proto::shard_map::ShardInfo;
 
 use crate::limits;
 use crate::raft::{MemberAddress, MemberChange, Members};
+use crate::shard::Hosted;
 
 /// A replica that this node creates unless it exists, and whose group it may have to form.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct NewReplica {
-    pub(super) shard: ShardId,
-    pub(super) replica: ReplicaId,
+    pub(super) hosted: Hosted,
     /// The group's first members, if this replica forms the group.
     pub(super) form: Option<BTreeMap<u64, MemberAddress>>,
 }
@@ -56,8 +56,12 @@ pub(super) fn missing_replicas<'v>(
         let forms = info.forming == Some(replica);
         if forms || !local.replicas.contains_key(&info.shard) {
             missing.push(NewReplica {
-                shard: info.shard,
-                replica,
+                hosted: Hosted {
+                    shard: info.shard,
+                    replica,
+                    range: info.range,
+                    epoch: info.epoch,
+                },
                 form: forms.then(|| members_of(info.replicas.iter().copied())),
             });
         }
@@ -93,8 +97,12 @@ pub(super) fn founding_replica(founders: &[NodeId], this: NodeId) -> Option<NewR
     let (replica, _) = members.iter().find(|(_, address)| address.node() == this)?;
     let replica = *replica;
     Some(NewReplica {
-        shard: ShardId::SYSTEM,
-        replica: ReplicaId::new(replica),
+        hosted: Hosted {
+            shard: ShardId::SYSTEM,
+            replica: ReplicaId::new(replica),
+            range: None,
+            epoch: Epoch(0),
+        },
         form: (replica == 1).then_some(members),
     })
 }
@@ -264,7 +272,7 @@ pub(super) fn is_settled(
         && current.learners.is_empty()
         && current.voters() == voters_of(info);
     let must_leave = wanted_leader(view, info.shard).is_some() || view.drained.contains(&here);
-    has_members && !is_moving && !must_leave
+    has_members && !is_moving && info.splitting.is_none() && !must_leave
 }
 
 /// What a shard's state has taken over from earlier views.
@@ -276,7 +284,7 @@ pub(super) struct ShardContents {
     pub(super) programs: BTreeMap<ProgramId, u64>,
 }
 
-/// The commands that give a shard what its state lacks: its range and the newest programs.
+/// The commands that give a shard what its state lacks: its range, the newest programs, and the split that is under way.
 pub(super) fn missing_commands(
     info: &ShardInfo,
     programs: &[Program],
@@ -296,6 +304,9 @@ pub(super) fn missing_commands(
         if version.is_none_or(|version| *version < program.version()) {
             commands.push(CommandBody::PutProgram(program.clone()));
         }
+    }
+    if contents.epoch <= info.epoch {
+        commands.extend(info.splitting.map(CommandBody::Split));
     }
     commands
         .into_iter()
@@ -348,6 +359,8 @@ mod tests {
             forming: None,
             refilling: Vec::new(),
             joining: None,
+            splitting: None,
+            chosen_leader: None,
         }
     }
 
@@ -528,6 +541,8 @@ mod tests {
         assert_eq!(next(&info, &members(&replicas, &[(4, 4)])), None);
         let given_up = ShardInfo {
             joining: None,
+            splitting: None,
+            chosen_leader: None,
             ..info
         };
         let remove = MemberChange::Remove(BTreeSet::from([4]));

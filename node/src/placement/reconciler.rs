@@ -10,7 +10,7 @@ use std::time::Duration;
 use quorate_core::CoreError;
 use quorate_core::ledger;
 use quorate_proto::cluster::SystemCommand;
-use quorate_proto::command::Batch;
+use quorate_proto::command::{Batch, Split};
 use quorate_proto::ids::{ReplicaId, ShardId};
 use quorate_proto::shard_map::{ShardInfo, ShardMap};
 
@@ -27,6 +27,7 @@ pub(crate) fn start_reconciler(group: Arc<Group>, system: Arc<System>) {
         system,
         heard: BTreeMap::new(),
         handed_over_at: None,
+        prepared: None,
     };
     env.spawn("reconciler", reconciler.run());
 }
@@ -38,6 +39,8 @@ struct Reconciler {
     heard: BTreeMap<ReplicaId, Duration>,
     /// When this replica last tried to hand its leadership over.
     handed_over_at: Option<Duration>,
+    /// The last split for which the state was flushed.
+    prepared: Option<Split>,
 }
 
 impl Reconciler {
@@ -46,6 +49,7 @@ impl Reconciler {
         let mut view = self.system.views.subscribe();
         loop {
             let known = view.borrow_and_update().clone();
+            self.prepare_split(known.as_deref()).await;
             let here = leadership.borrow_and_update().here;
             let pause = match known {
                 Some(known) if here => self.reconcile(&known).await,
@@ -67,12 +71,39 @@ impl Reconciler {
         }
     }
 
+    /// Flushes the state before a split. Sales wait for the flush after the split, which then has little left to write.
+    async fn prepare_split(&mut self, view: Option<&ShardMap>) {
+        let shard = self.group.shard();
+        let split = view.and_then(|view| view.shard(shard)?.splitting);
+        if split.is_some() && self.prepared != split {
+            self.prepared = split;
+            if let Err(error) = self.group.state().flush().await
+                && !self.group.closing()
+            {
+                self.system.failure.raise(error);
+            }
+        }
+    }
+
+    /// Reports this shard, which was split off and is not in the view yet, once a majority has an entry of this leader.
+    async fn report_split(&self) -> Duration {
+        let new_shard = self.group.shard();
+        let report = SystemCommand::SplitFinished { new_shard };
+        match self.group.linearize().await.is_ok() && self.system.propose(report).await.is_ok() {
+            true => limits::RECONCILE_INTERVAL,
+            false => limits::RECONCILE_RETRY,
+        }
+    }
+
     /// Runs one round. Returns the pause before the next one.
     async fn reconcile(&mut self, view: &ShardMap) -> Duration {
         let shard = self.group.shard();
         let Some(info) = view.shard(shard) else {
-            return limits::RECONCILE_INTERVAL;
+            return self.report_split().await;
         };
+        if info.epoch.follows_split() {
+            self.group.prevent_replay().await;
+        }
         if let Err(error) = self.change_members(info).await {
             tracing::debug!(%shard, error, "the members were not changed");
         }
@@ -101,7 +132,11 @@ impl Reconciler {
         let proposed = pending.outcome().await;
         tracing::debug!(%shard, ?proposed, "proposed the shard's range and programs");
         match proposed {
-            Proposed::Applied { .. } => pause,
+            Proposed::Applied { .. } => {
+                // The followers must learn at once that a split is committed: the new shard needs their votes.
+                self.group.send_heartbeats().await;
+                pause
+            }
             Proposed::NotLeader(_) | Proposed::Unknown => limits::RECONCILE_RETRY,
         }
     }

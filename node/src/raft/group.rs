@@ -17,9 +17,9 @@ use openraft::{Raft, ServerState};
 use quorate_core::version::{Logged, encode_for_log};
 use quorate_link::env::Env;
 use quorate_proto::encoding::DecodeError;
-use quorate_proto::ids::{ClusterVersion, NodeId, ReplicaId, ShardId};
+use quorate_proto::ids::{ClusterVersion, Epoch, NodeId, ReplicaId, ShardId};
 use quorate_proto::internal::SnapshotFrame;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{Notify, Semaphore, watch};
 
 use super::codec::AppliedPoint;
 use super::log::{ForgedTerm, GroupLog};
@@ -54,6 +54,8 @@ pub(crate) struct GroupParts {
     pub(crate) follower_lag_entries: u64,
     pub(crate) snapshots: Arc<SnapshotThrottle>,
     pub(crate) version: Arc<KnownVersion>,
+    /// Notified when a split or a snapshot may have changed the range of a replica.
+    pub(crate) ranges_changed: Arc<Notify>,
     pub(crate) env: Env,
 }
 
@@ -122,6 +124,8 @@ pub(crate) struct ReadRefused(pub(crate) Option<NodeId>);
 pub(crate) struct Group {
     shard: ShardId,
     replica: ReplicaId,
+    /// The shard's epoch when this replica was created.
+    pub(super) created_at: Epoch,
     raft: Raft<TypeConfig, StateMachine>,
     state: Arc<ReplicaState>,
     pub(super) log: GroupLog,
@@ -152,6 +156,7 @@ impl Group {
     pub(crate) async fn open(
         shard: ShardId,
         replica: ReplicaId,
+        created_at: Epoch,
         parts: &GroupParts,
     ) -> Result<Self, StorageError> {
         let (engine, env) = (&parts.engine, &parts.env);
@@ -194,7 +199,11 @@ impl Group {
                 options::raft_config(&parts.cluster_id, shard, parts.log_keep_entries),
                 network(),
                 log.clone(),
-                StateMachine::new(Arc::clone(&state), parts.version.supported),
+                StateMachine::new(
+                    Arc::clone(&state),
+                    parts.version.supported,
+                    Arc::clone(&parts.ranges_changed),
+                ),
             )
         };
         let mut started = start().await;
@@ -213,6 +222,7 @@ impl Group {
         Ok(Self {
             shard,
             replica,
+            created_at,
             raft,
             state,
             log,
@@ -424,6 +434,8 @@ impl Group {
     pub(crate) async fn retire(&self) -> Result<Vec<KeyRange>, StorageError> {
         self.shutdown().await;
         self.state.released().await;
+        // Otherwise a crash could undo a split, and leave rows that belong to no replica.
+        self.state.flush().await?;
         let owned = self.state.read(|view, _| owned_ranges(view, self.shard));
         owned.map_err(|e| StorageError::new("deleting a replica", e))
     }

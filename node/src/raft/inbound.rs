@@ -13,7 +13,7 @@ use quorate_proto::ids::{ReplicaId, ShardId};
 use quorate_proto::internal::{
     self, Envelope, SessionRefused, SnapshotFrame, SnapshotReply, TransferLeaderReply, envelope,
 };
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio_stream::wrappers::ReceiverStream;
 
 use super::codec::{
@@ -30,6 +30,9 @@ use crate::storage::Engine;
 pub(crate) trait FindGroup: Send + Sync + 'static {
     /// The group, if this node has that replica of it.
     fn find(&self, group: ShardId, replica: ReplicaId) -> Option<Arc<Group>>;
+
+    /// Changes whenever a replica was opened.
+    fn openings(&self) -> watch::Receiver<()>;
 }
 
 /// The receiving side of one connection.
@@ -68,6 +71,16 @@ impl Inbound {
         let from = ReplicaId::new(message.from_replica);
         let Some(group) = self.groups.find(group, replica) else {
             let detail = format!("replica {replica} of shard {group} is not on this node");
+            if is_first_election(&body) {
+                let opened =
+                    once_opened(Arc::clone(&self.groups), group, replica, self.env.clone());
+                return self.answer(message, async move {
+                    match opened.await {
+                        Some(group) => call(&group, from, body).await,
+                        None => refused(detail),
+                    }
+                });
+            }
             return self.refuse(&message, detail).await;
         };
         match body {
@@ -109,6 +122,10 @@ impl Inbound {
         request: AppendEntriesRequest<TypeConfig>,
     ) {
         group.note_leader(&request.vote);
+        if let Err(detail) = group.check_replay(&request) {
+            self.sessions.remove(&message.session);
+            return self.refuse(message, detail).await;
+        }
         if message.seq == 0 {
             self.open(message, group);
         }
@@ -173,6 +190,23 @@ impl Inbound {
         };
         let _ = self.replies.send(reply).await;
     }
+}
+
+fn is_first_election(body: &envelope::Body) -> bool {
+    matches!(body, envelope::Body::Vote(request) if request.vote.is_some_and(|vote| vote.term == 1))
+}
+
+/// Waits a moment for a replica. All nodes open those of a new group at about the same time, and the candidate is often the first.
+async fn once_opened(
+    groups: Arc<dyn FindGroup>,
+    shard: ShardId,
+    replica: ReplicaId,
+    env: Env,
+) -> Option<Arc<Group>> {
+    let mut openings = groups.openings();
+    let opened = openings.wait_for(|()| groups.find(shard, replica).is_some());
+    drop(env.timeout(limits::ELECTION_MIN, opened).await);
+    groups.find(shard, replica)
 }
 
 fn reply_to(message: &Envelope) -> Envelope {
@@ -302,6 +336,15 @@ pub(crate) async fn receive_snapshot(
         }
         frame = next_frame(&mut frames, env).await?;
         number += 1;
+    }
+    if group.created_at.follows_split() && spool.check().epoch < group.created_at {
+        return Err(SnapshotRefused::Replica(
+            "it is from before a split".to_owned(),
+        ));
+    }
+    if let Some(split) = spool.check().last_split {
+        let applied = group.apply_logged_split(head.vote, split).await;
+        applied.map_err(SnapshotRefused::Replica)?;
     }
     tracing::info!(%shard, %replica, rows = spool.check().rows_total(), "installing a snapshot");
     let vote = group

@@ -63,7 +63,7 @@ impl StoreBuilder<TypeConfig, GroupLog, FlushingMachine, Running> for Builder {
         let log = GroupLog::open(SHARD, Arc::clone(&engine), queue).expect("an empty log opens");
         let state = Arc::new(state);
         let machine = FlushingMachine {
-            inner: StateMachine::new(Arc::clone(&state), SUPPORTED),
+            inner: StateMachine::new(Arc::clone(&state), SUPPORTED, Arc::default()),
             source: Source { state, engine },
         };
         let running = Running {

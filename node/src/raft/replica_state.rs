@@ -22,7 +22,7 @@ use super::retention::Retention;
 use super::snapshot::point_of;
 use super::types::LogId;
 use crate::limits;
-use crate::storage::{Engine, LogQueue, ReadView, StateView, StorageError};
+use crate::storage::{Engine, LogQueue, ReadView, StateView, StorageError, flush};
 
 /// The digest of the state at a log index, or why there is none.
 pub(crate) type Digest = Result<(ShardSummary, StockAudit), String>;
@@ -154,6 +154,16 @@ impl ReplicaState {
     /// The point up to which the log may be purged.
     pub(super) fn purgeable_point(&self) -> AppliedPoint {
         self.retention().purgeable(self.env.monotonic())
+    }
+
+    /// See [`Retention::release_first_entries`].
+    pub(super) fn release_first_entries(&self) {
+        self.retention().release_first_entries();
+    }
+
+    /// Makes the state of this replica durable, and with it that of all others on this node.
+    pub(crate) async fn flush(&self) -> Result<(), StorageError> {
+        flush(&self.engine, &self.queue, &self.env).await
     }
 
     fn retention(&self) -> MutexGuard<'_, Retention> {

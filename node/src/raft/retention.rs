@@ -36,6 +36,14 @@ impl Retention {
         self.points.push_back((now, durable));
     }
 
+    /// Lets the log be purged up to the first point that became durable, however recent it is.
+    pub(super) fn release_first_entries(&mut self) {
+        if self.points.len() > 1 {
+            self.points
+                .pop_front_if(|(_, point)| point.log_id.is_none());
+        }
+    }
+
     /// The point up to which the log may be purged now. Moves to the next point once that one is old enough, or more
     /// than [`limits::LOG_KEEP_ENTRIES_MAX`] entries behind the last.
     pub(super) fn purgeable(&mut self, now: Duration) -> AppliedPoint {

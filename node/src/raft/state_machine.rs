@@ -13,12 +13,15 @@ use futures_util::{Stream, StreamExt as _};
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
 use quorate_core::{CoreError, Overlay, codec, ledger, system};
-use quorate_proto::command::Batch;
+use quorate_proto::command::{Batch, CommandBody};
 use quorate_proto::ids::ShardId;
+use quorate_proto::outcome::Outcome;
 use quorate_proto::version::SupportedVersions;
+use tokio::sync::Notify;
 
 use super::replica_state::ReplicaState;
 use super::snapshot::{SnapshotData, install, meta_of};
+use super::split;
 use super::types::{
     Applied, LogId, Proposal, Snapshot, SnapshotMeta, StoredMembership, TypeConfig,
 };
@@ -29,12 +32,29 @@ use crate::storage::{StateView, StorageError};
 pub(crate) struct StateMachine {
     state: Arc<ReplicaState>,
     supported: SupportedVersions,
+    ranges_changed: Arc<Notify>,
+}
+
+/// The result of a proposal, and what the node has to do about it.
+pub(super) struct Decided {
+    applied: Applied,
+    is_checkpoint: bool,
+    /// The shards that were split off.
+    pub(super) new_shards: Vec<ShardId>,
 }
 
 impl StateMachine {
-    pub(crate) fn new(state: Arc<ReplicaState>, supported: SupportedVersions) -> Self {
+    pub(crate) fn new(
+        state: Arc<ReplicaState>,
+        supported: SupportedVersions,
+        ranges_changed: Arc<Notify>,
+    ) -> Self {
         state.count_writer(true);
-        Self { state, supported }
+        Self {
+            state,
+            supported,
+            ranges_changed,
+        }
     }
 
     fn apply_chunk(
@@ -45,6 +65,7 @@ impl StateMachine {
         let mut overlay = Overlay::new(&view);
         let mut point = self.state.point();
         let mut replies = Vec::new();
+        let mut has_split = false;
         for item in chunk {
             let (entry, responder) = item?;
             point.log_id = Some(entry.log_id);
@@ -56,11 +77,15 @@ impl StateMachine {
                     Applied::Nothing
                 }
                 EntryPayload::Normal(proposal) => {
-                    let (applied, checkpoint) =
-                        decide(self.state.group, &mut overlay, self.supported, &proposal)
-                            .map_err(|e| self.not_applied(entry.log_id.index, &e))?;
-                    is_checkpoint = checkpoint;
-                    applied
+                    let decided = decide(self.state.group, &mut overlay, self.supported, &proposal)
+                        .map_err(|e| self.not_applied(entry.log_id.index, &e))?;
+                    is_checkpoint = decided.is_checkpoint;
+                    for new_shard in decided.new_shards {
+                        let (shard, members) = (self.state.group, point.membership.membership());
+                        split::write_start(&mut overlay, shard, new_shard, entry.log_id, members);
+                        has_split = true;
+                    }
+                    decided.applied
                 }
             };
             replies.extend(responder.map(|responder| (responder, applied)));
@@ -71,6 +96,9 @@ impl StateMachine {
             }
         }
         self.state.commit(overlay, &point)?;
+        if has_split {
+            self.ranges_changed.notify_one();
+        }
         for (responder, applied) in replies {
             responder.send(applied);
         }
@@ -89,14 +117,14 @@ impl StateMachine {
     }
 }
 
-/// Applies a proposal to the overlay, if its version is supported. Also returns whether it is a checkpoint. A violated
-/// assertion is an error, too: it would end the process at every start. After an error, the overlay must be discarded.
+/// Applies a proposal to the overlay, if its version is supported. A violated assertion is an error, too: it would end
+/// the process at every start. After an error, the overlay must be discarded.
 pub(super) fn decide(
     group: ShardId,
     overlay: &mut Overlay<'_>,
     supported: SupportedVersions,
     proposal: &Proposal,
-) -> Result<(Applied, bool), CoreError> {
+) -> Result<Decided, CoreError> {
     let decided = catch_unwind(AssertUnwindSafe(|| {
         supported.check(proposal.version)?;
         apply(group, overlay, proposal)
@@ -113,15 +141,28 @@ fn apply(
     group: ShardId,
     overlay: &mut Overlay<'_>,
     proposal: &Proposal,
-) -> Result<(Applied, bool), CoreError> {
+) -> Result<Decided, CoreError> {
     if group == ShardId::SYSTEM {
         let command = codec::decode(&proposal.body)?;
         let outcome = system::apply(overlay, proposal.version, &command)?;
-        return Ok((Applied::System(outcome), false));
+        return Ok(Decided {
+            applied: Applied::System(outcome),
+            is_checkpoint: false,
+            new_shards: Vec::new(),
+        });
     }
     let batch: Batch = codec::decode(&proposal.body)?;
     let outcomes = ledger::apply_batch(overlay, group, proposal.version, &batch)?;
-    Ok((Applied::Ledger(outcomes), batch.has_checkpoint()))
+    let decided = batch.commands.iter().zip(&outcomes);
+    let new_shards = decided.filter_map(|(command, outcome)| match (&command.body, outcome) {
+        (CommandBody::Split(split), Outcome::Done) => Some(split.new_shard),
+        _ => None,
+    });
+    Ok(Decided {
+        new_shards: new_shards.collect(),
+        is_checkpoint: batch.has_checkpoint(),
+        applied: Applied::Ledger(outcomes),
+    })
 }
 
 impl Drop for StateMachine {
@@ -159,7 +200,9 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         meta: &SnapshotMeta,
         snapshot: SnapshotData,
     ) -> Result<(), io::Error> {
-        install(&self.state, meta, snapshot).await
+        install(&self.state, meta, snapshot).await?;
+        self.ranges_changed.notify_one();
+        Ok(())
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<SnapshotData>>, io::Error> {

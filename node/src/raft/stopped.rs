@@ -13,6 +13,7 @@ use quorate_proto::ids::ShardId;
 use super::codec::{AppliedPoint, applied_to_proto, decode_entry};
 use super::observe::{LogPosition, position};
 use super::snapshot::{owned_ranges, point_of};
+use super::split;
 use super::state_machine::decide;
 use super::types::Entry;
 use crate::storage::{Engine, Family, KeyRange, StateView, StorageError};
@@ -39,17 +40,44 @@ pub(crate) fn last_entry(
     Ok(last.as_ref().map(position))
 }
 
-/// Calls `visit` for every row of a replica, in key order, as they are after its last entry. Returns why later entries
-/// could not be applied; `None`: all were.
+/// The shards that are split off by entries of this log that are not applied yet.
+pub(crate) fn pending_splits(
+    engine: &dyn Engine,
+    group: ShardId,
+) -> Result<Vec<ShardId>, StorageError> {
+    Ok(replay(&StateView(engine), group)?.new_shards)
+}
+
+/// Calls `visit` for every row of `shard`, in key order, as they are after the last entry of `group`: the same shard, or the one
+/// from which it is split off. Returns why later entries could not be applied; `None`: all were.
 pub(crate) fn read_to_last_entry(
     engine: &dyn Engine,
     group: ShardId,
+    shard: ShardId,
     visit: VisitRow<'_>,
 ) -> Result<Option<String>, ReadError> {
     let view = StateView(engine);
-    let mut point = read_point(engine, group).map_err(ReadError::new)?;
-    let (first, end) = entries_after(engine, group, &point).map_err(ReadError::new)?;
-    let mut overlay = Overlay::new(&view);
+    let replayed = replay(&view, group).map_err(ReadError::new)?;
+    for (first, end) in owned_ranges(&replayed.state, shard)? {
+        replayed.state.scan(&first, &end, &mut *visit)?;
+    }
+    Ok(replayed.not_applied)
+}
+
+/// The result of applying the rest of a log.
+struct Replayed<'v> {
+    state: Overlay<'v>,
+    new_shards: Vec<ShardId>,
+    /// Why later entries could not be applied.
+    not_applied: Option<String>,
+}
+
+fn replay<'v>(view: &'v StateView<'_>, group: ShardId) -> Result<Replayed<'v>, StorageError> {
+    let engine = view.0;
+    let mut point = read_point(engine, group)?;
+    let (first, end) = entries_after(engine, group, &point)?;
+    let mut overlay = Overlay::new(view);
+    let mut new_shards = Vec::new();
     let applied = engine.scan(Family::Log, &first, &end, &mut |_, bytes| {
         let entry = read_entry(bytes)?;
         let next = point.log_id.map_or(0, |id| id.index + 1);
@@ -61,8 +89,18 @@ pub(crate) fn read_to_last_entry(
         }
         if let EntryPayload::Normal(proposal) = &entry.payload {
             let mut decided = Overlay::new(&overlay);
-            decide(group, &mut decided, SUPPORTED, proposal)
+            let result = decide(group, &mut decided, SUPPORTED, proposal)
                 .map_err(|error| StorageError::new(ACTION, format!("entry {next}: {error}")))?;
+            for new_shard in result.new_shards {
+                split::write_start(
+                    &mut decided,
+                    group,
+                    new_shard,
+                    entry.log_id,
+                    point.membership.membership(),
+                );
+                new_shards.push(new_shard);
+            }
             for (key, value) in decided.into_writes() {
                 match value {
                     Some(value) => overlay.put(key, value),
@@ -74,10 +112,11 @@ pub(crate) fn read_to_last_entry(
         Ok(())
     });
     overlay.put(keys::applied(group), codec::seal(&applied_to_proto(&point)));
-    for (first, end) in owned_ranges(&overlay, group)? {
-        overlay.scan(&first, &end, &mut *visit)?;
-    }
-    Ok(applied.err().map(|error| error.to_string()))
+    Ok(Replayed {
+        state: overlay,
+        new_shards,
+        not_applied: applied.err().map(|error| error.to_string()),
+    })
 }
 
 fn read_point(engine: &dyn Engine, group: ShardId) -> Result<AppliedPoint, StorageError> {
@@ -171,7 +210,7 @@ mod tests {
     /// The shard's clock in its last state, and why later entries were not applied.
     fn read(engine: &RocksEngine) -> (i64, Option<String>) {
         let mut rows = BTreeMap::new();
-        let not_applied = read_to_last_entry(engine, GROUP, &mut |key, value| {
+        let not_applied = read_to_last_entry(engine, GROUP, GROUP, &mut |key, value| {
             rows.insert(key.to_vec(), value.to_vec());
             Ok(())
         });

@@ -95,6 +95,7 @@ fn dispatch(replicas: &ReplicaSet, command: ShardCommand, reply: ReplyTo, deadli
         Some(shard_command::Body::Query(query)) => match encoding::decode("query", &query) {
             Ok(query) => requests.submit_query(PendingQuery {
                 query,
+                epoch: Epoch::new(command.epoch),
                 deadline,
                 reply,
             }),

@@ -112,6 +112,8 @@ fn check_proposal(from: NodeId, command: &SystemCommand) -> Result<(), String> {
         }
         SystemCommand::RegisterNode { .. }
         | SystemCommand::ShardFormed { .. }
+        | SystemCommand::SplitFinished { .. }
+        | SystemCommand::ShardOutgrown { .. }
         | SystemCommand::ReplicaFilled { .. }
         | SystemCommand::ReplicaReady { .. }
         | SystemCommand::ReplicaSilent { .. }

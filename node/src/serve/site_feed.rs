@@ -187,7 +187,7 @@ impl ShardFeed {
         let replica = self.group.state();
         let read = replica.read(|state, applied| {
             let (result, sites) = read(state)?;
-            let clock_ms = ledger::facts(state, self.group.shard())?.clock_ms;
+            let facts = ledger::facts(state, self.group.shard())?;
             let frame = SiteFrame {
                 shard: self.group.shard().get(),
                 term,
@@ -195,7 +195,10 @@ impl ShardFeed {
                 snapshot_start: false,
                 snapshot_end: false,
                 sites,
-                clock_ms,
+                clock_ms: facts.clock_ms,
+                range_end: facts
+                    .range
+                    .and_then(|range| range.last().get().checked_add(1)),
                 outbox_lag_ms: millis(replica.stats().lag(self.env.monotonic())),
                 sent_at_ms: self.env.unix_ms(),
             };

@@ -1,7 +1,5 @@
 //! Makes applied state durable, which allows the logs to be purged later.
 //!
-//! Invariant: the applied points are read before the log is synced and the state is flushed, so both cover them.
-//!
 //! Entries are applied once they are committed, which can be before this node has synced them. The state can therefore be
 //! durable a little further than the log; [`Group::open`] handles that.
 
@@ -13,7 +11,7 @@ use quorate_link::env::Env;
 use super::replica_set::ReplicaSet;
 use super::upkeep::Upkeep;
 use crate::limits;
-use crate::raft::{AppliedPoint, Group};
+use crate::raft::Group;
 
 /// When the next flush is due: after a time or a number of entries, whichever comes first.
 struct FlushDue {
@@ -40,37 +38,35 @@ pub(crate) async fn run_flusher(replicas: Arc<ReplicaSet>, upkeep: Upkeep) {
     let mut due = FlushDue::random(&upkeep, env);
     loop {
         env.sleep(limits::FLUSH_CHECK_INTERVAL).await;
-        let groups = replicas.groups().into_iter();
-        let points: Vec<(AppliedPoint, Arc<Group>)> =
-            groups.map(|group| (group.state().point(), group)).collect();
-        let entries: u64 = points
+        let entries: u64 = replicas
+            .groups()
             .iter()
-            .map(|(point, group)| entries_to_flush(group, point))
+            .map(|group| entries_to_flush(group))
             .sum();
         let is_late = env.monotonic() - last_flush >= due.after;
         if entries == 0 || !(is_late || entries >= due.entries) {
             continue;
         }
         due = FlushDue::random(&upkeep, env);
-        if replicas.sync_log().await.is_err() {
-            // The node is stopping. If the disk has failed, the log committer has reported it.
-            return;
-        }
-        if let Err(error) = replicas.flush_state().await {
-            replicas.system.failure.raise(error);
-            return;
-        }
+        let durable = match replicas.flush().await {
+            Ok(durable) => durable,
+            Err(_) if replicas.has_stopped() => return,
+            Err(error) => return replicas.system.failure.raise(error),
+        };
         last_flush = env.monotonic();
-        for (point, group) in points {
+        for (group, point) in durable {
             group.flushed(point).await;
         }
     }
 }
 
 /// Entries that are applied and not known to be durable.
-fn entries_to_flush(group: &Group, point: &AppliedPoint) -> u64 {
+fn entries_to_flush(group: &Group) -> u64 {
     let durable = group.state().durable_point();
-    point.index().saturating_sub(durable.index())
+    group
+        .state()
+        .applied_index()
+        .saturating_sub(durable.index())
 }
 
 #[cfg(test)]

@@ -1,31 +1,56 @@
-//! Which replicas this node has, and how one is deleted.
+//! Which replicas this node has, which part of the ring each one claims, and how one is deleted.
 //!
 //! Each has a row in the log family. The row of a deleted replica stays, because an old cluster view may still place it
 //! here, and its id must never be used again.
 //!
+//! All replicas share one key space, so their claims must not overlap. A replica claims the range in its state or, while it has no
+//! state, the range for which it was created. Ranges only shrink, so it is enough to check claims when a replica is created.
+//!
 //! A replica is deleted in an order that survives a power cut: its row is marked, its state is deleted, and then its log
 //! together with the mark. A node that starts with a marked row finishes the work and does not open the replica.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_core::{codec, keys};
-use quorate_proto::ids::{ReplicaId, ShardId};
+use quorate_core::{codec, keys, ledger};
+use quorate_proto::ids::{Epoch, ReplicaId, RingPosition, ShardId};
+use quorate_proto::ring::RingRange;
 use quorate_proto::storage as pb;
 
 use crate::raft::GroupParts;
-use crate::storage::{Engine, Family, KeyRange, RowOp, StorageError, on_own_thread};
+use crate::storage::{Engine, Family, KeyRange, RowOp, StateView, StorageError, on_own_thread};
 
 /// Greater than every key of the log family: no kind of row has the number 255.
 const LOG_FAMILY_END: [u8; 5] = [0xff; 5];
 
+/// A replica, and the range of its shard when it was created.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Hosted {
+    pub(crate) shard: ShardId,
+    pub(crate) replica: ReplicaId,
+    /// `None` for the system shard.
+    pub(crate) range: Option<RingRange>,
+    pub(crate) epoch: Epoch,
+}
+
+impl Hosted {
+    fn from_row(shard: ShardId, row: &pb::HostedReplica) -> Self {
+        let range = RingRange::new(RingPosition(row.range_first), RingPosition(row.range_last));
+        Self {
+            shard,
+            replica: ReplicaId::new(row.replica),
+            range: range.filter(|_| !shard.is_system()),
+            epoch: Epoch(row.epoch),
+        }
+    }
+}
+
 /// The replicas to open. Finishes deletions that were interrupted.
-pub(super) async fn recorded(
-    parts: &GroupParts,
-) -> Result<Vec<(ShardId, ReplicaId)>, StorageError> {
+pub(super) async fn recorded(parts: &GroupParts) -> Result<Vec<Hosted>, StorageError> {
     let mut replicas = Vec::new();
     for (shard, row) in rows(&*parts.engine)? {
         match row.deleted {
-            false => replicas.push((shard, ReplicaId::new(row.replica))),
+            false => replicas.push(Hosted::from_row(shard, &row)),
             true if row.clears.is_empty() => {}
             true => finish_deletion(parts, shard, row).await?,
         }
@@ -33,15 +58,61 @@ pub(super) async fn recorded(
     Ok(replicas)
 }
 
-/// The replicas on a disk, without deleted ones. Writes nothing.
-pub(crate) fn recorded_replicas(
-    engine: &dyn Engine,
-) -> Result<Vec<(ShardId, ReplicaId)>, StorageError> {
-    let rows = rows(engine)?.into_iter();
-    let kept = rows.filter(|(_, row)| !row.deleted);
+/// The shards with data on a disk. Writes nothing.
+pub(crate) fn stored_shards(engine: &dyn Engine) -> Result<Vec<ShardId>, StorageError> {
+    let kept = rows(engine)?.into_iter().filter(|(_, row)| !row.deleted);
     Ok(kept
-        .map(|(shard, row)| (shard, ReplicaId::new(row.replica)))
+        .map(|(shard, _)| shard)
+        .chain(split_off(engine)?)
         .collect())
+}
+
+/// The shards that a split has given a state on this disk, and that have no replica here yet.
+pub(super) fn split_off(engine: &dyn Engine) -> Result<Vec<ShardId>, StorageError> {
+    let mut shards = Vec::new();
+    let mut last = ShardId::SYSTEM;
+    loop {
+        let (first, end) = keys::facts_after(last);
+        let key = engine.first_key(Family::State, &first, &end)?;
+        let Some(shard) = key.and_then(|key| keys::shard_of_fact(&key)) else {
+            return Ok(shards);
+        };
+        if read(engine, shard)?.is_none_or(|row| row.deleted && row.clears.is_empty()) {
+            shards.push(shard);
+        }
+        last = shard;
+    }
+}
+
+/// The range and epoch in the state of a shard.
+pub(super) fn stored_range(
+    engine: &dyn Engine,
+    shard: ShardId,
+) -> Result<(Option<RingRange>, Epoch), StorageError> {
+    let facts = ledger::facts(&StateView(engine), shard)
+        .map_err(|e| StorageError::new("reading the range of a shard", e))?;
+    Ok((facts.range, facts.epoch))
+}
+
+/// The part of the ring that each shard may write to on this node.
+pub(super) fn claims(engine: &dyn Engine) -> Result<BTreeMap<ShardId, RingRange>, StorageError> {
+    let mut claims = BTreeMap::new();
+    for (shard, row) in rows(engine)?.iter().filter(|(_, row)| !row.deleted) {
+        let (stored, _) = stored_range(engine, *shard)?;
+        // An unfinished installation may clear the replica's old range again.
+        let installs = engine
+            .get(Family::Log, &keys::raft::installing(*shard))?
+            .is_some();
+        let claim = stored
+            .filter(|_| !installs)
+            .or(Hosted::from_row(*shard, row).range);
+        claims.extend(claim.map(|claim| (*shard, claim)));
+    }
+    // Read last, so that a range that is split off meanwhile is not missed.
+    for shard in split_off(engine)? {
+        claims.extend(stored_range(engine, shard)?.0.map(|claim| (shard, claim)));
+    }
+    Ok(claims)
 }
 
 fn rows(engine: &dyn Engine) -> Result<Vec<(ShardId, pb::HostedReplica)>, StorageError> {
@@ -57,8 +128,12 @@ fn rows(engine: &dyn Engine) -> Result<Vec<(ShardId, pb::HostedReplica)>, Storag
 /// Notes that this node has a replica. Returns false if it, or a later one of the shard, was deleted here.
 pub(super) async fn record(
     parts: &GroupParts,
-    shard: ShardId,
-    replica: ReplicaId,
+    Hosted {
+        shard,
+        replica,
+        range,
+        epoch,
+    }: Hosted,
 ) -> Result<bool, StorageError> {
     let known = read(&*parts.engine, shard)?;
     if known.is_some_and(|known| known.deleted && replica.get() <= known.replica) {
@@ -66,6 +141,9 @@ pub(super) async fn record(
     }
     let row = pb::HostedReplica {
         replica: replica.get(),
+        epoch: epoch.get(),
+        range_first: range.map_or(0, |range| range.first().get()),
+        range_last: range.map_or(0, |range| range.last().get()),
         ..pb::HostedReplica::default()
     };
     write(parts, shard, &row, Vec::new()).await?;
@@ -87,9 +165,26 @@ pub(super) async fn delete(
         replica: replica.get(),
         deleted: true,
         clears: clears.collect(),
+        ..pb::HostedReplica::default()
     };
     write(parts, shard, &row, Vec::new()).await?;
     finish_deletion(parts, shard, row).await
+}
+
+/// Deletes the rows that a split has left for a shard in which this node has no part.
+pub(super) async fn discard(
+    parts: &GroupParts,
+    shard: ShardId,
+    range: Option<RingRange>,
+) -> Result<(), StorageError> {
+    let last = read(&*parts.engine, shard)?.map_or(0, |row| row.replica);
+    delete(
+        parts,
+        shard,
+        ReplicaId::new(last),
+        keys::ranges(shard, range),
+    )
+    .await
 }
 
 async fn finish_deletion(

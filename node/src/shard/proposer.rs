@@ -299,6 +299,7 @@ mod tests {
         let (queue, committer) = LogCommitter::new(Arc::clone(&engine), rollback);
         std::thread::spawn(move || futures_executor::block_on(committer.run()));
         let parts = GroupParts {
+            ranges_changed: Arc::default(),
             cluster_id: "test".to_owned(),
             engine,
             queue,
@@ -311,7 +312,7 @@ mod tests {
             version: KnownVersion::new(SUPPORTED),
             env,
         };
-        let group = Group::open(ShardId::new(1), ReplicaId::new(1), &parts).await;
+        let group = Group::open(ShardId::new(1), ReplicaId::new(1), Epoch(1), &parts).await;
         let group = Arc::new(group.expect("an empty replica opens"));
         let members = BTreeMap::from([(1, MemberAddress(1))]);
         group.form(members).await.expect("the group is formed");

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use quorate_core::ledger::Answerer;
 use quorate_proto::encoding;
+use quorate_proto::ids::Epoch;
 use quorate_proto::internal::{QueryReply, refusal, shard_reply};
 use tokio::sync::mpsc;
 
@@ -51,6 +52,11 @@ fn answer_all(group: &Group, queries: Vec<PendingQuery>, now_ms: i64, system: &S
                 continue;
             }
             let answer = match &mut answerer {
+                // The sender of a report would miss the rows of a shard that it does not know yet.
+                Ok(answerer) if pending.epoch != Epoch(0) && pending.epoch < answerer.epoch() => {
+                    pending.reply.refuse(refusal::Kind::WrongShard, None);
+                    continue;
+                }
                 Ok(answerer) => answerer.answer(&pending.query, now_ms),
                 Err(error) => Err(error.clone()),
             };

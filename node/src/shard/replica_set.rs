@@ -1,7 +1,7 @@
 //! The replicas of this node.
 //!
 //! Invariants: a replica is recorded on disk, synced, before it is opened; its id is never used for another replica, and
-//! not for the same one after it was deleted.
+//! not for the same one after it was deleted; no two replicas claim the same position of the ring.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,17 +10,18 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
 use quorate_proto::ids::{NodeId, ReplicaId, ShardId};
+use quorate_proto::ring::RingRange;
 use tokio::sync::{Semaphore, oneshot, watch};
 
 use super::handover::hand_over_all;
-use super::hosted;
+use super::hosted::{self, Hosted};
 use super::proposer::run_proposer;
 use super::reader::run_reader;
 use super::request_queue::RequestQueue;
 use crate::failure::Cause;
 use crate::limits;
-use crate::raft::{FindGroup, Group, GroupParts, MemberAddress};
-use crate::storage::{StorageError, on_own_thread};
+use crate::raft::{AppliedPoint, FindGroup, Group, GroupParts, MemberAddress, prepared_replica};
+use crate::storage::{StorageError, flush};
 use crate::system::System;
 
 /// Opens, creates, finds, stops and deletes the replicas of this node.
@@ -33,6 +34,7 @@ pub(crate) struct ReplicaSet {
     before_term: BeforeTerm,
     replicas: RwLock<BTreeMap<ShardId, OpenReplica>>,
     leaders: watch::Sender<Leaders>,
+    openings: watch::Sender<()>,
     /// Held while a replica is created or deleted. Closed on shutdown.
     creation: Semaphore,
     /// Whether the node is about to stop and leads no more groups.
@@ -64,6 +66,7 @@ impl ReplicaSet {
             before_term,
             replicas: RwLock::default(),
             leaders: watch::Sender::default(),
+            openings: watch::Sender::default(),
             creation: Semaphore::new(1),
             draining: AtomicBool::new(false),
         })
@@ -73,12 +76,12 @@ impl ReplicaSet {
     /// partly received.
     pub(crate) async fn open_recorded(self: &Arc<Self>) -> Result<(), StorageError> {
         let recorded = hosted::recorded(&self.parts).await?.into_iter();
-        let openings = recorded.map(|(shard, replica)| {
+        let openings = recorded.map(|hosted| {
             let (sender, opened) = oneshot::channel();
             let replicas = Arc::clone(self);
             let open = async move {
                 // If another replica cannot be opened, nobody waits for this one.
-                let _ = sender.send(replicas.open(shard, replica).await);
+                let _ = sender.send(replicas.open(hosted).await);
             };
             let env = self.system.env.clone();
             async move {
@@ -95,29 +98,29 @@ impl ReplicaSet {
         Ok(())
     }
 
-    /// Creates a replica unless it, or a later one of the shard, exists or was deleted. Forms its group if `form` names the
-    /// first members.
+    /// Creates a replica unless it, or a later one of the shard, exists or was deleted, or another one still claims a part of its
+    /// range. Forms its group if `form` names the first members.
     ///
     /// If a crash interrupts it, repeating the call finishes the work. Does nothing after [`ReplicaSet::shutdown`].
     pub(crate) async fn create(
         &self,
-        shard: ShardId,
-        replica: ReplicaId,
+        new: Hosted,
         form: Option<BTreeMap<u64, MemberAddress>>,
     ) -> Result<(), StorageError> {
         let Ok(_creating) = self.creation.acquire().await else {
             return Ok(());
         };
+        let Hosted { shard, replica, .. } = new;
         let group = match self.group(shard) {
             // A founding node asks for its first replica at every start, and may have a later one by now.
             Some(group) if group.replica() != replica => return Ok(()),
             Some(group) => group,
             None => {
-                if !hosted::record(&self.parts, shard, replica).await? {
+                if self.is_claimed(new.range)? || !hosted::record(&self.parts, new).await? {
                     return Ok(());
                 }
                 tracing::info!(%shard, %replica, "creating a replica");
-                self.open(shard, replica).await?
+                self.open(new).await?
             }
         };
         if let Some(members) = form
@@ -128,6 +131,65 @@ impl ReplicaSet {
             return Err(StorageError::new("forming a group", error));
         }
         Ok(())
+    }
+
+    fn is_claimed(&self, range: Option<RingRange>) -> Result<bool, StorageError> {
+        let claims = hosted::claims(&*self.parts.engine)?;
+        Ok(range.is_some_and(|range| claims.values().any(|claim| claim.overlaps(range))))
+    }
+
+    /// Completes when a split or a snapshot may have changed the claims. Only one task may wait for it.
+    pub(crate) async fn ranges_changed(&self) {
+        self.parts.ranges_changed.notified().await;
+    }
+
+    /// Opens the replicas that splits have prepared. If a crash interrupts it, repeating the call finishes the work.
+    pub(crate) async fn open_split_off(&self) -> Result<(), StorageError> {
+        let Ok(_creating) = self.creation.acquire().await else {
+            return Ok(());
+        };
+        let engine = &*self.parts.engine;
+        let shards = hosted::split_off(engine)?;
+        if shards.is_empty() {
+            return Ok(());
+        }
+        // The log of a new group cannot rebuild the state from which it starts.
+        let durable = self.flush().await?;
+        for shard in shards {
+            let (range, epoch) = hosted::stored_range(engine, shard)?;
+            let replica = prepared_replica(engine, shard, self.system.this)?;
+            match replica.map(|replica| Hosted {
+                shard,
+                replica,
+                range,
+                epoch,
+            }) {
+                Some(new) if hosted::record(&self.parts, new).await? => {
+                    tracing::info!(%shard, replica = %new.replica, "opening a replica after a split");
+                    let group = self.open(new).await?;
+                    if self.leads_split_into(shard) {
+                        group.campaign().await;
+                    }
+                }
+                _ => hosted::discard(&self.parts, shard, range).await?,
+            }
+        }
+        for (group, point) in durable {
+            group.state().mark_durable(point);
+        }
+        Ok(())
+    }
+
+    /// Whether this node leads the shard from which `new_shard` is being split off.
+    fn leads_split_into(&self, new_shard: ShardId) -> bool {
+        let view = self.system.views.borrow().clone();
+        let mut shards = view.iter().flat_map(|view| view.shards());
+        let old = shards.find(|info| {
+            info.splitting
+                .is_some_and(|split| split.new_shard == new_shard)
+        });
+        old.and_then(|info| self.group(info.shard))
+            .is_some_and(|group| group.leadership().borrow().here)
     }
 
     /// Deletes a replica that its group has replaced. If a crash interrupts it, the next start finishes the work.
@@ -152,8 +214,9 @@ impl ReplicaSet {
         hosted::delete(&self.parts, shard, replica, owned).await
     }
 
-    async fn open(&self, shard: ShardId, replica: ReplicaId) -> Result<Arc<Group>, StorageError> {
-        let group = Arc::new(Group::open(shard, replica, &self.parts).await?);
+    async fn open(&self, hosted: Hosted) -> Result<Arc<Group>, StorageError> {
+        let shard = hosted.shard;
+        let group = Arc::new(Group::open(shard, hosted.replica, hosted.epoch, &self.parts).await?);
         let (requests, commands, queries) = RequestQueue::new();
         let env = &self.system.env;
         let before_term = {
@@ -178,6 +241,7 @@ impl ReplicaSet {
             requests,
         };
         self.write().insert(shard, replica);
+        self.openings.send_replace(());
         self.share_log_caches();
         Ok(group)
     }
@@ -248,16 +312,12 @@ impl ReplicaSet {
         self.leaders.subscribe()
     }
 
-    /// Waits until everything that was written to the logs so far is synced.
-    pub(crate) async fn sync_log(&self) -> Result<(), StorageError> {
-        self.parts.queue.sync().await
-    }
-
-    /// Flushes the state on a separate thread.
-    pub(crate) async fn flush_state(&self) -> Result<(), StorageError> {
-        let engine = Arc::clone(&self.parts.engine);
-        let flush = async move { engine.flush_state().await };
-        on_own_thread(&self.parts.env, "flush", flush).await?
+    /// Makes the state of all replicas durable. Returns how far: the points are read first, so the flush covers them.
+    pub(super) async fn flush(&self) -> Result<Vec<(Arc<Group>, AppliedPoint)>, StorageError> {
+        let groups = self.groups();
+        let points: Vec<_> = groups.iter().map(|group| group.state().point()).collect();
+        flush(&self.parts.engine, &self.parts.queue, &self.parts.env).await?;
+        Ok(groups.into_iter().zip(points).collect())
     }
 
     /// Hands over the groups that this node leads, and lets it lead no others. Call it while the other nodes can still
@@ -296,6 +356,10 @@ impl ReplicaSet {
 impl FindGroup for ReplicaSet {
     fn find(&self, shard: ShardId, replica: ReplicaId) -> Option<Arc<Group>> {
         self.group(shard).filter(|group| group.replica() == replica)
+    }
+
+    fn openings(&self) -> watch::Receiver<()> {
+        self.openings.subscribe()
     }
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_proto::command::Command;
-use quorate_proto::ids::NodeId;
+use quorate_proto::ids::{Epoch, NodeId};
 use quorate_proto::internal::{Refusal, ShardReply, refusal, shard_reply};
 use quorate_proto::query::Query;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
@@ -88,6 +88,8 @@ pub(crate) struct PendingCommand {
 /// A query waiting for a linearizable read.
 pub(crate) struct PendingQuery {
     pub(crate) query: Query,
+    /// Of the shard's range, as the sender knew it; 0: any.
+    pub(crate) epoch: Epoch,
     /// On the node's monotonic clock.
     pub(crate) deadline: Duration,
     pub(crate) reply: ReplyTo,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::limits;
 
-/// Settings for flushing state, purging logs and sending snapshots.
+/// Settings for flushing state, purging logs, sending snapshots and balancing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Upkeep {
     /// Time between two flushes of the state, within 25%. Nothing is flushed if nothing was applied.
@@ -21,6 +21,8 @@ pub struct Upkeep {
     pub snapshot_frame_bytes: usize,
     /// Limit for all snapshots that this node sends, together.
     pub snapshot_bytes_per_second: u64,
+    /// How long a shard must be too busy before it is split, and its preferred leader healthy before it takes over.
+    pub balance_patience: Duration,
 }
 
 impl Default for Upkeep {
@@ -33,6 +35,7 @@ impl Default for Upkeep {
             follower_lag_entries: limits::FOLLOWER_LAG_ENTRIES_MAX,
             snapshot_frame_bytes: limits::SNAPSHOT_FRAME_BYTES,
             snapshot_bytes_per_second: limits::SNAPSHOT_BYTES_PER_SECOND,
+            balance_patience: limits::BALANCE_PATIENCE,
         }
     }
 }

@@ -25,4 +25,4 @@ pub use identity::REPLACE_DISK;
 pub(crate) use identity::{DiskIdentity, DiskSecret, IdentityError};
 pub use rocks::{RocksEngine, StorageTuning};
 pub(crate) use rollback::RollbackDetector;
-pub(crate) use thread::on_own_thread;
+pub(crate) use thread::{flush, on_own_thread};

@@ -1,11 +1,23 @@
 //! Runs long disk operations on separate threads.
 
 use std::future::Future;
+use std::sync::Arc;
 
 use quorate_link::env::Env;
 use tokio::sync::oneshot;
 
-use super::StorageError;
+use super::{Engine, LogQueue, StorageError};
+
+/// Makes all applied state durable, after the log from which it was made.
+pub(crate) async fn flush(
+    engine: &Arc<dyn Engine>,
+    log: &LogQueue,
+    env: &Env,
+) -> Result<(), StorageError> {
+    log.sync().await?;
+    let engine = Arc::clone(engine);
+    on_own_thread(env, "flush", async move { engine.flush_state().await }).await?
+}
 
 /// Runs `work` on its own thread and waits for the result. If the caller stops waiting, the work still completes.
 ///

@@ -82,6 +82,8 @@ mod tests {
             forming: None,
             refilling: Vec::new(),
             joining: None,
+            splitting: None,
+            chosen_leader: None,
         };
         let view = ClusterView {
             nodes: vec![NodeInfo {

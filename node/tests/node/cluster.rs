@@ -11,7 +11,7 @@ use quorate_link::env::Env;
 use quorate_link::identity::Role;
 use quorate_link::rotation::Reloadable;
 use quorate_link::tls::TlsMaterial;
-use quorate_node::{ClusterConfig, InitialNode, NodeConfig, Purpose, StorageTuning};
+use quorate_node::{ClusterConfig, InitialNode, NodeConfig, Purpose, ShardLimits, StorageTuning};
 use quorate_proto::cluster::{SettingChange, SystemOutcome};
 use quorate_proto::command::CommandBody;
 use quorate_proto::ids::{NodeId, RingPosition, ShardId, SiteCode, SiteKey, SiteType};
@@ -82,6 +82,7 @@ impl Cluster {
             purpose: Purpose::Production,
             clock: None,
             node_silence_max: None,
+            shard_limits: ShardLimits::default(),
         };
         let gateway = TlsClient::new(&material(&Role::Gateway("test".to_owned())), &env).unwrap();
         let mut nodes = Vec::new();

@@ -83,6 +83,20 @@ impl Default for ClusterVersion {
     }
 }
 
+impl Epoch {
+    /// The epoch of both parts after a split.
+    #[must_use]
+    pub const fn next(self) -> Self {
+        Self(self.0 + 1)
+    }
+
+    /// Whether the range is the result of a split. The first shards of a cluster start at epoch 1.
+    #[must_use]
+    pub const fn follows_split(self) -> bool {
+        self.0 > 1
+    }
+}
+
 impl Default for Epoch {
     /// 0: the shard has no range yet.
     fn default() -> Self {

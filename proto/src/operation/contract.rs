@@ -1,9 +1,9 @@
 //! Operations in the operators' contract.
 
-use super::{Operation, OperationKind, OperationResult, ReplicaMove};
+use super::{Operation, OperationKind, OperationResult, ReplicaMove, ShardSplit};
 use crate::{
     admin::{self, OperationState, operation_kind::Kind},
-    ids::{NodeId, ShardId},
+    ids::{NodeId, RingPosition, ShardId},
 };
 
 impl OperationKind {
@@ -30,6 +30,11 @@ impl OperationKind {
                 to: NodeId(transfer.to_node),
             },
             Kind::Balance(admin::Balance {}) => Self::Balance,
+            Kind::SplitShard(split) => Self::SplitShard(ShardSplit {
+                shard: ShardId(split.shard),
+                at: RingPosition(split.at),
+            }),
+            Kind::SplitUntil(shards) => Self::SplitUntil { shards: *shards },
         })
     }
 }
@@ -48,6 +53,8 @@ impl From<OperationKind> for admin::OperationKind {
                 })
             }
             OperationKind::Balance => Kind::Balance(admin::Balance {}),
+            OperationKind::SplitShard(split) => Kind::SplitShard(split.into()),
+            OperationKind::SplitUntil { shards } => Kind::SplitUntil(shards),
         };
         Self { kind: Some(kind) }
     }
@@ -59,6 +66,15 @@ impl From<ReplicaMove> for admin::ReplicaMove {
             shard: wanted.shard.get(),
             from_node: wanted.from.get(),
             to_node: wanted.to.get(),
+        }
+    }
+}
+
+impl From<ShardSplit> for admin::ShardSplit {
+    fn from(split: ShardSplit) -> Self {
+        Self {
+            shard: split.shard.get(),
+            at: split.at.get(),
         }
     }
 }
@@ -80,8 +96,8 @@ impl From<&Operation> for admin::Operation {
             kind: Some(operation.kind.into()),
             started_by: operation.started_by.clone(),
             state: state.into(),
-            replicas_moved: operation.moved,
-            replicas_left: operation.left,
+            steps_done: operation.done,
+            steps_left: operation.left,
             shard: waits.map(|waits| waits.shard.get()),
             detail,
         }

@@ -18,6 +18,8 @@ fn info(shard: u32, range: Option<RingRange>) -> ShardInfo {
         forming: Some(ReplicaId(2)),
         refilling: Vec::new(),
         joining: None,
+        splitting: None,
+        chosen_leader: None,
     }
 }
 

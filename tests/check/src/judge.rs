@@ -116,12 +116,16 @@ fn by_citizen(records: &[Record]) -> Vec<Numbered<'_>> {
     numbered.map(|at| (at, &records[at])).collect()
 }
 
-/// Records with a position by shard, and the citizens with an unknown or repeated answer.
+/// Records with a position by shard, and the citizens with an unknown or repeated answer, or with answers of two shards.
 fn by_shard(records: &[Record]) -> (BTreeMap<u32, Vec<Placed<'_>>>, HashSet<u64>) {
     let mut shards: BTreeMap<u32, Vec<Placed<'_>>> = BTreeMap::new();
     let mut in_doubt = HashSet::new();
+    let mut first_shards = HashMap::new();
     for (number, record) in records.iter().enumerate() {
         if let Some(placed) = Placed::new(number, record) {
+            if *first_shards.entry(record.citizen).or_insert(placed.shard()) != placed.shard() {
+                in_doubt.insert(record.citizen);
+            }
             shards.entry(placed.shard()).or_default().push(placed);
         }
         if matches!(record.reply, Reply::Unknown { .. }) || record.reply.repeated() {

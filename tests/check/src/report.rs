@@ -16,7 +16,7 @@ pub enum Check {
     TermOrder,
     /// A call that started after another had ended is not ordered before it.
     RealTime,
-    /// All calls for one citizen are decided in one shard.
+    /// A citizen is in one shard at a time.
     OneShard,
     /// The kind of reply matches the call, and it does not end before it started.
     FittingReply,

@@ -61,7 +61,7 @@ pub(crate) fn place_of(operation: &Operation<'_>) -> Option<(u64, u64)> {
     Some((at.index, ordinal))
 }
 
-/// Spans by log position. All operations are of one shard, which another check verifies.
+/// Spans by log position. Indexes continue across splits, which another check verifies.
 pub(crate) fn along_the_log(operations: &[Operation<'_>]) -> Vec<Span> {
     let mut placed: Vec<((u64, u64), usize)> = operations
         .iter()

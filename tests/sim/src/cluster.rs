@@ -15,7 +15,7 @@ use quorate_core::version::SUPPORTED;
 use quorate_gateway::seams::Dispatch;
 use quorate_link::{Env, TaskHandle};
 use quorate_node::seams::{ObservedReplica, RunningNode};
-use quorate_proto::cluster::ClusterView;
+use quorate_proto::cluster::{ClusterView, ShardInfo};
 use quorate_proto::ids::{NodeId, ShardId};
 use quorate_proto::operation::Operation;
 use quorate_proto::version::SupportedVersions;
@@ -281,13 +281,13 @@ impl Cluster {
         replicas
     }
 
-    /// The nodes with a replica of a shard, by the newest view.
-    pub fn hosts(&self, shard: ShardId) -> Vec<NodeId> {
+    /// The shards in the newest view.
+    pub fn shards(&self) -> Vec<ShardInfo> {
         let state = self.lock();
-        let shards = state.view.iter().flat_map(|view| &view.shards);
-        let replicas = shards.filter(|info| info.shard == shard);
-        let replicas = replicas.flat_map(|info| &info.replicas);
-        replicas.map(|(_, node)| *node).collect()
+        state
+            .view
+            .as_ref()
+            .map_or_else(Vec::new, |view| view.shards.clone())
     }
 
     /// The operations in the newest view.
@@ -328,6 +328,9 @@ impl Cluster {
         }
         for shard in &view.shards {
             let id = shard.shard;
+            if shard.splitting.is_some() {
+                return Some(format!("shard {id} is being split"));
+            }
             let of_shard = || replicas.iter().filter(move |(_, seen)| seen.shard == id);
             let Some((_, leader)) = of_shard()
                 .filter(|(_, seen)| seen.leads)

@@ -19,6 +19,8 @@ pub enum Event {
     ReplicaReplaced,
     /// A replica was moved to another node.
     ReplicaMoved,
+    /// A shard was split.
+    ShardSplit,
     /// A call ended with an unknown outcome.
     UnknownOutcome,
     /// A node stopped by itself, because its storage failed.
@@ -39,12 +41,13 @@ pub enum Event {
 
 impl Event {
     /// Every event.
-    pub const ALL: [Event; 13] = [
+    pub const ALL: [Event; 14] = [
         Event::Election,
         Event::SnapshotInstalled,
         Event::Purged,
         Event::ReplicaReplaced,
         Event::ReplicaMoved,
+        Event::ShardSplit,
         Event::UnknownOutcome,
         Event::NodeStopped,
         Event::OverQuota,

@@ -74,11 +74,13 @@ pub enum FaultKind {
     MoveReplica,
     /// An operator has another node lead a shard.
     TransferLeader,
+    /// An operator splits a shard, or several.
+    Split,
 }
 
 impl FaultKind {
     /// Every kind.
-    pub const ALL: [FaultKind; 26] = [
+    pub const ALL: [FaultKind; 27] = [
         FaultKind::Kill,
         FaultKind::PowerCutOne,
         FaultKind::PowerCutMinority,
@@ -102,6 +104,7 @@ impl FaultKind {
         FaultKind::BitFlip,
         FaultKind::ClockJump,
         FaultKind::SlowDisk,
+        FaultKind::Split,
         FaultKind::DrainNode,
         FaultKind::MoveReplica,
         FaultKind::TransferLeader,
@@ -110,8 +113,8 @@ impl FaultKind {
     /// The kinds that any run may have, in any combination.
     pub const COMMON: &[FaultKind] = Self::ALL.split_at(22).0;
 
-    /// What operators do. It needs more nodes than a shard has replicas.
-    pub const OPERATIONS: &[FaultKind] = Self::ALL.split_at(23).1;
+    /// What operators do with more nodes than a shard has replicas.
+    pub const OPERATIONS: &[FaultKind] = Self::ALL.split_at(24).1;
 }
 
 /// Injects faults.
@@ -176,9 +179,10 @@ impl FaultInjector {
             | FaultKind::DiskFull
             | FaultKind::EmptyDisk
             | FaultKind::BitFlip => self.inject_in_disk(victim, fault).await,
-            FaultKind::DrainNode | FaultKind::MoveReplica | FaultKind::TransferLeader => {
-                self.operate(victim, fault).await
-            }
+            FaultKind::DrainNode
+            | FaultKind::MoveReplica
+            | FaultKind::TransferLeader
+            | FaultKind::Split => self.operate(victim, fault).await,
             FaultKind::ClockJump => {
                 let jump_ms = clock_jump_ms(fault.choice);
                 self.jump_clock(victim, jump_ms, fault.lasts).await

@@ -10,7 +10,7 @@ use prost::Message as _;
 use quorate_core::limits::REPLICAS;
 use quorate_core::version::SUPPORTED;
 use quorate_node::seams::{AddressBook, NodeParts, RunningNode, Upkeep};
-use quorate_node::{ClusterConfig, InitialNode, Purpose};
+use quorate_node::{ClusterConfig, InitialNode, Purpose, ShardLimits};
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::{PeerFrame, SnapshotHeader};
 use quorate_sim::coverage::Coverage;
@@ -180,6 +180,7 @@ fn start(
             purpose: Purpose::Production,
             clock: None,
             node_silence_max: None,
+            shard_limits: ShardLimits::default(),
         },
         node: NodeId::new(node),
         advertise: address(node),

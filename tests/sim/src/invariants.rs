@@ -163,7 +163,9 @@ impl Invariants {
         let members = members.entry(seen.shard).or_default();
         members.replica(seen);
         // Applied entries are committed, even if the replica's commit index is older.
-        for at in [seen.committed, seen.applied].into_iter().flatten() {
+        let known = [seen.committed, seen.applied].into_iter().flatten();
+        // The start of a group that was split off has term 0. It was committed in the log of the old shard.
+        for at in known.filter(|at| at.term > 0) {
             committed.durable(disks, members, seen.shard, at.index, at.term, found);
         }
     }

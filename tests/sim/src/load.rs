@@ -16,7 +16,7 @@ use quorate_link::Env;
 use crate::cluster::Cluster;
 use crate::coverage::Coverage;
 use crate::plan::{LIMIT, Plan, SITES, ZONE};
-use crate::point_of_sale::{PointOfSale, REJECTED, request_id};
+use crate::point_of_sale::{PointOfSale, REJECTED, citizen_key, request_id};
 use client::Client;
 
 /// A call that a healthy cluster has not answered after this time is a violation.
@@ -25,7 +25,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// Each shard of a healthy cluster decides a sale within this time.
 const SERVE_TIME_MAX: Duration = Duration::from_secs(10);
 /// Among this many citizens, every shard has one.
-const CITIZENS_SERVED_MAX: u64 = 64;
+const CITIZENS_SERVED_MAX: u64 = 4096;
 
 /// The kinds of calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -159,8 +159,10 @@ impl Load {
     /// # Errors
     /// A shard decides nothing.
     pub async fn sell_everywhere(&self) -> Result<(), String> {
-        let mut silent: BTreeSet<u32> = (1..=self.plan.shards).collect();
-        for citizen in 0..CITIZENS_SERVED_MAX {
+        for range in self.cluster.shards().iter().filter_map(|info| info.range) {
+            let citizen = (0..CITIZENS_SERVED_MAX)
+                .find(|citizen| range.contains(citizen_key(*citizen).position()));
+            let citizen = citizen.ok_or_else(|| format!("no citizen is in {range}"))?;
             let request = request_id(self.env.unix_ms(), citizen);
             let call = Call::Sell {
                 request,
@@ -172,14 +174,11 @@ impl Load {
                 call,
             };
             let reply = self.until_answered(vec![open], SERVE_TIME_MAX).await?;
-            if let Some(position) = reply.and_then(|reply| reply.position()) {
-                silent.remove(&position.shard);
-            }
-            if silent.is_empty() {
-                return Ok(());
+            if reply.and_then(|reply| reply.position()).is_none() {
+                return Err(format!("the shard of {range} decides no sale"));
             }
         }
-        Err(format!("the shards {silent:?} decide no sale"))
+        Ok(())
     }
 
     /// Repeats each call until it is answered. Returns the last reply.

@@ -1,8 +1,10 @@
 //! The plan of a run: the cluster, its clocks and network, its load and its faults. Determined by the seed alone.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU64;
 use std::time::Duration;
 
+use quorate_node::ShardLimits;
 use quorate_node::seams::Upkeep;
 
 use crate::faults::FaultKind;
@@ -49,6 +51,8 @@ pub struct Plan {
     pub upkeep: Upkeep,
     /// How long a node may be silent before it is replaced; `None`: it never is.
     pub node_silence_max: Option<Duration>,
+    /// When shards are split without an operator.
+    pub shard_limits: ShardLimits,
     /// Settings of the clients.
     pub load: Load,
     /// Duration of load and faults.
@@ -134,8 +138,12 @@ impl Plan {
                 snapshot_frame_bytes: 1 << Prng::new(seed).fork("frames").between(4, 18),
                 // A snapshot takes between no time and a few seconds.
                 snapshot_bytes_per_second: 1 << Prng::new(seed).fork("pace").between(15, 24),
+                balance_patience: Duration::from_secs(
+                    Prng::new(seed).fork("patience").between(2, 8),
+                ),
             },
             node_silence_max: node_silence_max(seed, nodes),
+            shard_limits: shard_limits(seed),
             load: Load {
                 clients: u32::try_from(prng.between(2, 6)).unwrap_or(2),
                 pause_max: Duration::from_millis(prng.between(40, 250)),
@@ -146,6 +154,7 @@ impl Plan {
                 let mut faults = faults(&mut prng, lasts);
                 faults.extend(slow_disk(seed, lasts));
                 faults.extend(operations(seed, nodes, lasts));
+                faults.extend(splits(seed, &faults));
                 faults.sort_by_key(|fault| fault.at);
                 faults
             },
@@ -222,6 +231,37 @@ fn operations(seed: u64, nodes: u64, lasts: Duration) -> Vec<PlannedFault> {
         .collect()
 }
 
+/// In one run out of eight, busy shards are split.
+fn shard_limits(seed: u64) -> ShardLimits {
+    let is_limited = Prng::new(seed).fork("shard limits").one_in(8);
+    ShardLimits {
+        bytes: None,
+        sales_per_second: NonZeroU64::new(5).filter(|_| is_limited),
+    }
+}
+
+/// In half of the runs, operators split shards. A split is short, so it starts just before another fault, or during it.
+fn splits(seed: u64, others: &[PlannedFault]) -> Vec<PlannedFault> {
+    let mut prng = Prng::new(seed).fork("splits");
+    let count = prng.below(4).saturating_sub(1);
+    let split = |_| {
+        let other = *prng.pick(others);
+        let at = match prng.one_in(2) {
+            true => other
+                .at
+                .saturating_sub(Duration::from_millis(prng.below(120))),
+            false => other.at + other.lasts / 4,
+        };
+        PlannedFault {
+            at,
+            lasts: other.lasts / 2,
+            kind: FaultKind::Split,
+            choice: prng.u64(),
+        }
+    };
+    (0..count).map(split).collect()
+}
+
 /// A fault of one of these kinds, at any time.
 fn planned(prng: &mut Prng, lasts: Duration, kinds: &[FaultKind]) -> PlannedFault {
     let lasts_ms = u64::try_from(lasts.as_millis()).unwrap_or(u64::MAX);
@@ -233,7 +273,7 @@ fn planned(prng: &mut Prng, lasts: Duration, kinds: &[FaultKind]) -> PlannedFaul
     }
 }
 
-/// All faults except those of [`slow_disk`] and [`operations`].
+/// All faults except those of [`slow_disk`], [`operations`] and [`splits`].
 fn faults(prng: &mut Prng, lasts: Duration) -> Vec<PlannedFault> {
     let count = prng.between(2, 8);
     // Only a few kinds per run, because overlapping faults of the same kind find other bugs.

@@ -35,14 +35,14 @@ pub(super) async fn run(
     archive.check().await?;
     let (cluster_id, mut replicas) = find(data)?;
     let settings = match replicas.remove(&ShardId::SYSTEM) {
-        Some((_, node)) => settings(&node)?,
+        Some((replica, node)) => settings(&node, replica)?,
         // The shards know their programs.
         None => ClusterSettings::default(),
     };
     let bar = progress::ticker("rows", output);
     let (mut shards, mut bytes_written) = (Vec::new(), 0);
-    for (shard, (_, node)) in &replicas {
-        let (copy, bytes) = copy(archive, node, *shard, env).await?;
+    for (replica, node) in replicas.values() {
+        let (copy, bytes) = copy(archive, node, *replica, env).await?;
         bar.inc(copy.rows);
         bytes_written += bytes;
         shards.push(copy);
@@ -97,9 +97,9 @@ fn find(data: &[PathBuf]) -> Result<(String, Replicas), Failure> {
 }
 
 /// The settings of the cluster, from a replica of the system shard.
-fn settings(node: &StoppedNode) -> Result<ClusterSettings, Failure> {
+fn settings(node: &StoppedNode, replica: StoppedReplica) -> Result<ClusterSettings, Failure> {
     let mut settings = ClusterSettings::default();
-    let read = node.read(ShardId::SYSTEM, &mut |key, value| {
+    let read = node.read(replica, &mut |key, value| {
         if StateKind::of(key) == Some(StateKind::ClusterView) {
             let view: ClusterView = codec::decode(value).map_err(ReadError::new)?;
             settings = (&view).into();
@@ -114,13 +114,13 @@ fn settings(node: &StoppedNode) -> Result<ClusterSettings, Failure> {
 async fn copy(
     archive: &Archive,
     node: &Arc<StoppedNode>,
-    shard: ShardId,
+    replica: StoppedReplica,
     env: &Env,
 ) -> Result<(ShardCopy, u64), Failure> {
     let (rows, mut arrived) = mpsc::channel(ROWS_AHEAD);
     let source = Arc::clone(node);
     let read = async move {
-        let read = source.read(shard, &mut |key, value| {
+        let read = source.read(replica, &mut |key, value| {
             let (key, value) = (key.to_vec(), value.to_vec());
             let sent = rows.blocking_send(Ok(StoredRow { key, value }));
             sent.map_err(|_| ReadError::new("the copy was aborted"))
@@ -130,7 +130,7 @@ async fn copy(
     };
     env.spawn_blocking("extract", read)
         .map_err(|error| Failure::unexpected(format!("cannot start a thread: {error}")))?;
-    let mut writer = archive.copy_shard(shard);
+    let mut writer = archive.copy_shard(replica.shard);
     let mut rows_total = 0;
     while let Some(next) = arrived.recv().await {
         match next {
@@ -139,7 +139,7 @@ async fn copy(
                 rows_total += 1;
             }
             Err(end) => {
-                warn(node, shard, end.map_err(unreadable(node))?);
+                warn(node, replica.shard, end.map_err(unreadable(node))?);
                 return Ok(writer.finish(rows_total).await?);
             }
         }

@@ -2,12 +2,12 @@
 //!
 //! The feed of a new leader starts with a snapshot of all its sites. Frames of older terms are ignored, and so are
 //! frames of a newer term before its snapshot. Sites that are missing in a complete snapshot were removed, unless
-//! another shard has reported them since.
+//! a split has given them to another shard. That one has a higher id, and its reports are the newer ones.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use quorate_proto::{
-    ids::{ShardId, SiteCode},
+    ids::{ShardId, SiteCode, SiteKey},
     internal::SiteFrame,
 };
 
@@ -17,6 +17,18 @@ struct ShardFeed {
     /// Sites reported since the snapshot began; `None`: no snapshot is in progress.
     snapshot: Option<HashSet<SiteCode>>,
     is_complete: bool,
+    range_end: RangeEnd,
+}
+
+/// Where the range of a feed ends; see [`SiteFrame::range_end`].
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct RangeEnd(pub(super) Option<u64>);
+
+impl RangeEnd {
+    /// Whether a site that the shard once had is still in its range.
+    pub(super) fn keeps(self, site: SiteKey) -> bool {
+        self.0.is_none_or(|end| site.position().get() < end)
+    }
 }
 
 /// See the module's documentation.
@@ -34,18 +46,25 @@ impl Feeds {
         if frame.snapshot_start && frame.term >= feed.term {
             feed.term = frame.term;
             feed.snapshot = Some(HashSet::new());
-            return true;
         }
-        frame.term == feed.term && (feed.is_complete || feed.snapshot.is_some())
+        let counts = frame.term == feed.term && (feed.is_complete || feed.snapshot.is_some());
+        if counts {
+            feed.range_end = RangeEnd(frame.range_end);
+        }
+        counts
     }
 
-    /// Adds a site of an accepted frame.
-    pub(super) fn add(&mut self, shard: ShardId, site: SiteCode) {
+    /// Adds a site of an accepted frame. Returns false if the site belongs to another shard by now.
+    pub(super) fn add(&mut self, shard: ShardId, site: SiteCode) -> bool {
+        if self.owners.get(&site) > Some(&shard) {
+            return false;
+        }
         self.owners.insert(site, shard);
         let feed = self.shards.entry(shard).or_default();
         if let Some(snapshot) = &mut feed.snapshot {
             snapshot.insert(site);
         }
+        true
     }
 
     /// Ends a snapshot. Returns the sites that were removed.
@@ -55,8 +74,9 @@ impl Feeds {
             return Vec::new();
         };
         feed.is_complete = true;
-        let is_gone =
-            |(site, owner): &(&SiteCode, &ShardId)| **owner == shard && !snapshot.contains(*site);
+        let is_gone = |(site, owner): &(&SiteCode, &ShardId)| {
+            **owner == shard && !snapshot.contains(*site) && feed.range_end.keeps(SiteKey::of(site))
+        };
         let mut gone: Vec<SiteCode> = self
             .owners
             .iter()
@@ -165,5 +185,21 @@ mod tests {
         snapshot(&mut feeds, SHARD, 1, &["A", "B"]);
         snapshot(&mut feeds, ShardId(2), 1, &["B"]);
         assert!(snapshot(&mut feeds, SHARD, 2, &["A"]).is_empty());
+        assert!(
+            !feeds.add(SHARD, code("B")),
+            "a late report of the old shard"
+        );
+    }
+
+    #[test]
+    fn a_site_that_was_split_off_stays_until_the_new_shard_reports() {
+        let mut feeds = Feeds::default();
+        snapshot(&mut feeds, SHARD, 1, &["A"]);
+        let range_end = Some(SiteKey::of(&code("A")).position().get());
+        assert!(feeds.accept(&SiteFrame {
+            range_end,
+            ..frame(SHARD, 2, true)
+        }));
+        assert_eq!(feeds.finish_snapshot(SHARD), []);
     }
 }

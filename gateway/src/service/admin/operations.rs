@@ -44,7 +44,8 @@ pub(super) async fn start(
     let started = operations.find(|operation| operation.kind == kind && !request.dry_run);
     Ok(StartOperationResponse {
         operation: started.map(admin::Operation::from),
-        moves: outcome.plan.into_iter().map(Into::into).collect(),
+        moves: outcome.plan.moves.into_iter().map(Into::into).collect(),
+        splits: outcome.plan.splits.into_iter().map(Into::into).collect(),
     })
 }
 

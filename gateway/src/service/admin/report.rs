@@ -1,6 +1,6 @@
 //! Reports over all shards, streamed page by page.
 //!
-//! A report is complete or ends with an error that names the shard. If shards were split or moved in the meantime, rows
+//! A report is complete or ends with an error that names the shard. If shards were split in the meantime, rows
 //! may be missing, so it ends with an error too.
 
 mod daily;
@@ -66,7 +66,7 @@ impl Report {
         if shards_of(&map) == self.shards {
             return Ok(());
         }
-        let message = "shards were moved during the report, so rows may be missing; run it again";
+        let message = "a shard was split during the report, so rows may be missing; run it again";
         let wait = limits::RETRY_AFTER_UNAVAILABLE;
         Err(to_status(
             ErrorReason::ShardUnavailable,

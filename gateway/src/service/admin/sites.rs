@@ -52,9 +52,11 @@ async fn put_batch(
 ) -> Result<PutSitesOutcome, Status> {
     let sites = parse::sites::batch(batch)?;
     let map = shared.shard_map(deadline).await?;
-    let by_shard = group_by_shard(&map, sites).into_values();
-    let puts = by_shard.map(|sites| put_in_shard(shared, sites, deadline));
-    let put = try_join_all(puts).await?;
+    let put = shared.shards.directory.between_splits(map, |map| {
+        let by_shard = group_by_shard(&map, sites.clone()).into_values();
+        try_join_all(by_shard.map(|sites| put_in_shard(shared, sites, deadline)))
+    });
+    let put = put.await?;
     Ok(put.into_iter().fold(PutSitesOutcome::default(), sum))
 }
 

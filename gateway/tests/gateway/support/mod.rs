@@ -398,6 +398,8 @@ pub(crate) fn view(addresses: &[String], shards: u32) -> ClusterView {
         forming: None,
         refilling: Vec::new(),
         joining: None,
+        splitting: None,
+        chosen_leader: None,
     };
     let data = (1..).zip(even_split(shards));
     let data = data.map(|(id, range)| shard(id, Some(range)));

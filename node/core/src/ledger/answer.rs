@@ -7,7 +7,7 @@ use std::{
 
 use quorate_proto::{
     audit,
-    ids::{CitizenKey, ProgramId, ShardId},
+    ids::{CitizenKey, Epoch, ProgramId, ShardId},
     query::{Answer, DeviceAnswer, DevicesAnswer, Query, StockAnswer},
     sale::Verdict,
     site::{KeyId, SiteRecord},
@@ -48,6 +48,12 @@ impl<'v> Answerer<'v> {
             facts: rows::facts(state, shard)?,
             programs: BTreeMap::new(),
         })
+    }
+
+    /// The generation of the shard's range.
+    #[must_use]
+    pub fn epoch(&self) -> Epoch {
+        self.facts.epoch
     }
 
     /// Answers a query as of `now_ms`, Unix milliseconds, or of the shard's clock if that is later.

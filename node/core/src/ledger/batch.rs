@@ -15,7 +15,7 @@ use super::{
     errors::{Undecided, answered},
     restore,
     rows::{self, KnownProgram},
-    sale, sessions, site, slip,
+    sale, sessions, site, slip, split,
     step::Step,
     stock, unconfirmed, void,
 };
@@ -75,6 +75,7 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
         CommandBody::BlockKey { public_key } => devices::block_key(step, public_key),
         CommandBody::RecordAction(action) => audit::record(step, action),
         CommandBody::Restore(command) => restore::restore(step, command),
+        CommandBody::Split(command) => split::split(step, *command),
     }
 }
 

@@ -77,7 +77,7 @@ fn begin(step: &mut Step<'_, '_>, backup: BackupId) -> Result<(), Undecided> {
         }
         for row in rows {
             match StateKind::of(&row.0) {
-                Some(StateKind::Applied | StateKind::Facts) => {}
+                Some(StateKind::Applied | StateKind::LastSplit | StateKind::Facts) => {}
                 Some(StateKind::AuditEntry) => log.push(row),
                 _ => return Err(not_empty(step).into()),
             }

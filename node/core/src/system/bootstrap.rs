@@ -120,5 +120,7 @@ fn place(shard: ShardId, range: Option<RingRange>, hosts: &[Host<'_>]) -> ShardI
         forming: Some(ReplicaId(1)),
         refilling: Vec::new(),
         joining: None,
+        splitting: None,
+        chosen_leader: None,
     }
 }

@@ -10,7 +10,8 @@ use crate::limits;
 
 /// Why the replicas of a node with a new disk cannot be given up yet; `None` if they can, or need not be.
 ///
-/// While another replica of the same shard is being refilled, the old disk may hold the last complete copy.
+/// While another replica of the same shard is being refilled, the old disk may hold the last complete copy. During a split,
+/// the replicas of a shard stay the same.
 pub(super) fn must_wait(view: &ClusterView, command: &SystemCommand) -> Option<String> {
     let SystemCommand::RegisterNode { node, founding, .. } = command else {
         return None;
@@ -18,6 +19,16 @@ pub(super) fn must_wait(view: &ClusterView, command: &SystemCommand) -> Option<S
     let known = view.nodes.iter().find(|other| other.id == node.id)?;
     if !has_new_disk(known, node, *founding) {
         return None;
+    }
+    let mut hosted = view
+        .shards
+        .iter()
+        .filter(|info| info.replica_on(node.id).is_some());
+    if let Some(info) = hosted.find(|info| info.splitting.is_some()) {
+        return Some(format!(
+            "node {} has a new disk, and joins when the other replicas of shard {} have finished its split",
+            node.id, info.shard
+        ));
     }
     let refilled = view.shards.iter().find_map(|info| {
         info.replica_on(node.id)?;

@@ -1,8 +1,11 @@
-//! Operations, and the moves of replicas that they consist of.
+//! Operations, and the moves and splits that they consist of.
 //!
 //! A move has three steps, and an interrupted one is continued by the next leader of the shard. A new replica joins the
 //! shard without a vote. Once it has the data, it takes the place of the old one in the cluster view. The group then
 //! changes its voters, and its leader reports that the new replica votes. Only after that is the old one deleted.
+//!
+//! A split has two: the view tells the shard to split, and the new shard reports when it works. An operation splits one shard at
+//! a time, and only while its replicas are complete.
 //!
 //! Invariants: a joining replica belongs to an operation that is under way, and a shard has at most one; no replica is
 //! given up while another one of its shard lacks data; every shard can have each of its replicas on a node of its own
@@ -10,20 +13,23 @@
 
 use quorate_proto::{
     cluster::{ClusterView, JoiningReplica, SettingChange, ShardInfo, SystemCommand},
-    ids::{NodeId, ReplicaId, ShardId},
-    operation::{Operation, OperationKind, OperationResult, ReplicaMove, Waiting},
+    ids::{Epoch, NodeId, ReplicaId, ShardId},
+    operation::{
+        Operation, OperationKind, OperationResult, Plan, ReplicaMove, ShardSplit, Waiting,
+    },
 };
 
-use super::{Decided, planner};
+use super::{Decided, planner, splits};
 use crate::limits;
 
-/// The moves that a command would start, in order; none for other commands.
-pub(super) fn plan(view: &ClusterView, command: &SystemCommand) -> Vec<ReplicaMove> {
+/// The steps that a command would start; none for other commands.
+pub(super) fn plan(view: &ClusterView, command: &SystemCommand) -> Plan {
     match command {
-        SystemCommand::ChangeSetting(SettingChange::StartOperation { kind, .. }) => {
-            planner::moves(view, kind, &[])
-        }
-        _ => Vec::new(),
+        SystemCommand::ChangeSetting(SettingChange::StartOperation { kind, .. }) => Plan {
+            moves: planner::moves(view, kind, &[]),
+            splits: splits::plan(view, kind),
+        },
+        _ => Plan::default(),
     }
 }
 
@@ -63,7 +69,9 @@ pub(super) fn start(
         OperationKind::RemoveNode { node } => remove_node(&mut view, node),
         OperationKind::MoveReplica(_)
         | OperationKind::TransferLeader { .. }
-        | OperationKind::Balance => {}
+        | OperationKind::Balance
+        | OperationKind::SplitShard(_)
+        | OperationKind::SplitUntil { .. } => {}
     }
     add(&mut view, kind, operator);
     Ok(Some(view))
@@ -84,16 +92,17 @@ fn add(view: &mut ClusterView, kind: OperationKind, started_by: &str) {
         number: view.operations.last().map_or(1, |last| last.number + 1),
         kind,
         started_by: started_by.to_owned(),
-        moved: 0,
+        done: 0,
         left: 0,
-        moving: Vec::new(),
+        changing: Vec::new(),
         waits: None,
         silent: Vec::new(),
         result: None,
     });
 }
 
-/// Ends an operation. Replicas that have joined are given up; one that has taken the place of another stays.
+/// Ends an operation. Replicas that have joined are given up; one that has taken the place of another stays. A split
+/// that has begun is finished.
 pub(super) fn cancel(mut view: ClusterView, number: u64) -> Decided {
     let mut operations = view.operations.iter();
     let operation = operations.find(|operation| operation.number == number);
@@ -128,7 +137,7 @@ pub(super) fn replica_ready(mut view: ClusterView, shard: ShardId, replica: Repl
     info.refilling.push(joining.replica);
     info.joining = None;
     if let Some(operation) = find(&mut view, joining.operation) {
-        operation.moved += 1;
+        operation.done += 1;
     }
     Ok(Some(view))
 }
@@ -209,12 +218,39 @@ pub(super) fn node_answers(mut view: ClusterView, node: NodeId) -> Decided {
     Ok(returned.or(Some(view)))
 }
 
+/// Replaces a shard by its two parts. A late or repeated report changes nothing.
+pub(super) fn split_finished(mut view: ClusterView, new_shard: ShardId) -> Decided {
+    Ok(view.finish_split(new_shard).then_some(view))
+}
+
+/// Splits a shard in the middle, unless its range has changed, the cluster is busy with an operation, or its nodes are full. The
+/// shard then reports again later.
+pub(super) fn shard_outgrown(view: ClusterView, shard: ShardId, epoch: Epoch) -> Decided {
+    let info = shard_info(&view, shard)?;
+    let is_due = info.epoch == epoch
+        && !view.operations.iter().any(is_under_way)
+        && splits::has_spare_room(&view);
+    let Some(range) = info.range.filter(|_| is_due) else {
+        return Ok(None);
+    };
+    let kind = OperationKind::SplitShard(ShardSplit {
+        shard,
+        at: range.middle(),
+    });
+    start(view, kind, &format!("growth of shard {shard}"), false)
+}
+
 /// Takes every step that is possible now. Called after each change of the view.
 pub(super) fn advance(view: &mut ClusterView) {
     for at in 0..view.operations.len() {
         if is_under_way(&view.operations[at]) {
             let mut operation = view.operations[at].clone();
-            let result = step(view, &mut operation);
+            let result = match operation.kind {
+                OperationKind::SplitShard(_) | OperationKind::SplitUntil { .. } => {
+                    split_next(view, &mut operation)
+                }
+                _ => move_next(view, &mut operation),
+            };
             let number = operation.number;
             view.operations[at] = operation;
             if let Some(result) = result {
@@ -231,16 +267,46 @@ pub(super) fn advance(view: &mut ClusterView) {
     });
 }
 
+/// Starts the next split of an operation if the last one is finished. Returns its result if it has ended.
+fn split_next(view: &mut ClusterView, operation: &mut Operation) -> Option<OperationResult> {
+    let is_finished =
+        |shard: &mut ShardId| shard_info(view, *shard).is_ok_and(|info| info.splitting.is_none());
+    operation.done += u32::from(operation.changing.pop_if(is_finished).is_some());
+    let planned = splits::plan(view, &operation.kind);
+    operation.left = (planned.len() + operation.changing.len()) as u32;
+    let is_ready =
+        |next: &&ShardSplit| shard_info(view, next.shard).is_ok_and(|info| state(info).is_none());
+    if operation.changing.is_empty()
+        && let Some(next) = planned.iter().find(is_ready)
+    {
+        splits::begin(view, *next);
+        operation.changing.push(next.shard);
+    }
+    let shard = operation
+        .changing
+        .first()
+        .copied()
+        .or(planned.first().map(|next| next.shard));
+    operation.waits = shard.map(|shard| waiting(view, shard));
+    // With fewer nodes than at its start, the plan may end early.
+    shard
+        .is_none()
+        .then(|| match is_needed(view, &operation.kind) {
+            Ok(_) => OperationResult::Done,
+            Err(why) => OperationResult::Failed(why),
+        })
+}
+
 /// Starts the moves of one operation that can be started. Returns its result if it has ended.
-fn step(view: &mut ClusterView, operation: &mut Operation) -> Option<OperationResult> {
+fn move_next(view: &mut ClusterView, operation: &mut Operation) -> Option<OperationResult> {
     let is_changing = |shard: &ShardId| {
         let mut shards = view.shards.iter();
         shards.any(|info| info.shard == *shard && state(info).is_some())
     };
-    operation.moving.retain(is_changing);
+    operation.changing.retain(is_changing);
     // A single move is not repeated if another operation undoes it.
-    let is_moved = matches!(operation.kind, OperationKind::MoveReplica(_)) && operation.moved > 0;
-    if operation.moving.is_empty()
+    let is_moved = matches!(operation.kind, OperationKind::MoveReplica(_)) && operation.done > 0;
+    if operation.changing.is_empty()
         && !is_moved
         && let Err(why) = is_needed(view, &operation.kind)
     {
@@ -255,8 +321,8 @@ fn step(view: &mut ClusterView, operation: &mut Operation) -> Option<OperationRe
     {
         let next = moves.remove(at);
         begin_move(view, next, operation.number);
-        operation.moving.retain(|shard| *shard != next.shard);
-        operation.moving.push(next.shard);
+        operation.changing.retain(|shard| *shard != next.shard);
+        operation.changing.push(next.shard);
     }
     let own = joining(view).filter(|joining| joining.operation == operation.number);
     operation.left = (moves.len() + own.count()) as u32;
@@ -267,7 +333,7 @@ fn step(view: &mut ClusterView, operation: &mut Operation) -> Option<OperationRe
         }),
         _ => {
             let next = moves.first().map(|next| next.shard);
-            let shard = operation.moving.first().copied().or(next);
+            let shard = operation.changing.first().copied().or(next);
             shard.map(|shard| waiting(view, shard))
         }
     };
@@ -288,7 +354,7 @@ fn begin_move(view: &mut ClusterView, next: ReplicaMove, operation: u64) {
 }
 
 /// Ends an operation that is under way, and gives up its joining replicas. A node that is not drained completely gets
-/// replicas again.
+/// replicas again. Leaders are spread anew, unless the operator has asked for one particular placement.
 fn end(view: &mut ClusterView, number: u64, result: OperationResult) {
     for info in &mut view.shards {
         info.joining = info.joining.filter(|joining| joining.operation != number);
@@ -296,13 +362,22 @@ fn end(view: &mut ClusterView, number: u64, result: OperationResult) {
     let Some(operation) = find(view, number) else {
         return;
     };
-    operation.moving.clear();
+    operation.changing.clear();
     operation.waits = None;
     let kind = operation.kind;
     if let OperationKind::DrainNode { node } = kind
         && result != OperationResult::Done
     {
         view.drained.retain(|drained| *drained != node);
+    }
+    match kind {
+        OperationKind::TransferLeader { shard, to } if result == OperationResult::Done => {
+            for info in view.shards.iter_mut().filter(|info| info.shard == shard) {
+                info.chosen_leader = Some(to);
+            }
+        }
+        OperationKind::TransferLeader { .. } | OperationKind::MoveReplica(_) => {}
+        _ => planner::spread_leaders(view),
     }
     if let Some(operation) = find(view, number) {
         operation.result = Some(result);
@@ -380,6 +455,10 @@ fn is_needed(view: &ClusterView, kind: &OperationKind) -> Result<bool, String> {
             }
         }
         OperationKind::Balance => Ok(true),
+        OperationKind::SplitShard(split) => {
+            splits::is_needed(view, shard_info(view, split.shard)?, split)
+        }
+        OperationKind::SplitUntil { shards } => splits::needs_more(view, shards as usize),
     }
 }
 
@@ -433,7 +512,12 @@ fn state(info: &ShardInfo) -> Option<String> {
     match (info.forming, receiving) {
         (Some(_), _) => Some("its group is being formed".to_owned()),
         (None, Some(node)) => Some(format!("node {node} is receiving its copy")),
-        (None, None) => None,
+        (None, None) => info.splitting.map(|split| {
+            format!(
+                "a majority of its replicas has yet to start shard {}",
+                split.new_shard
+            )
+        }),
     }
 }
 
@@ -452,6 +536,7 @@ fn can_start(view: &ClusterView, next: &ReplicaMove) -> bool {
         info.shard == next.shard
             && info.forming.is_none()
             && info.joining.is_none()
+            && info.splitting.is_none()
             && info.replica_on(next.from).is_some()
             && info.replica_on(next.to).is_none()
             && info.refilling_elsewhere(next.from).is_none()

@@ -1,4 +1,4 @@
-//! Plans the moves that an operation still needs. Pure.
+//! Plans the moves that an operation still needs, and chooses the leaders. Pure.
 //!
 //! A replica goes to a node in a zone where its shard has no other one, if there is such a node, and among these to the
 //! one with the fewest replicas. Drained nodes get none.
@@ -31,7 +31,38 @@ pub(super) fn moves(
             is_left.then_some(*wanted).into_iter().collect()
         }
         OperationKind::ReturnNode { .. } | OperationKind::Balance => layout.balance(),
-        OperationKind::RemoveNode { .. } | OperationKind::TransferLeader { .. } => Vec::new(),
+        OperationKind::RemoveNode { .. }
+        | OperationKind::TransferLeader { .. }
+        | OperationKind::SplitShard(_)
+        | OperationKind::SplitUntil { .. } => Vec::new(),
+    }
+}
+
+/// Chooses other leaders for data shards, until none has a follower whose node leads at least two shards fewer.
+pub(super) fn spread_leaders(view: &mut ClusterView) {
+    let mut led: BTreeMap<NodeId, usize> = view.nodes.iter().map(|node| (node.id, 0)).collect();
+    let mut shards: Vec<_> = view
+        .shards
+        .iter_mut()
+        .filter(|info| !info.shard.is_system())
+        .collect();
+    for leader in shards.iter().filter_map(|info| info.preferred_leader()) {
+        *led.entry(leader).or_default() += 1;
+    }
+    let mut has_changed = true;
+    while std::mem::take(&mut has_changed) {
+        for info in &mut shards {
+            let hosts = info.replicas.iter().map(|(_, node)| *node);
+            let hosts = hosts.filter(|node| !view.drained.contains(node));
+            if let Some(from) = info.preferred_leader()
+                && let Some(to) = hosts.min_by_key(|node| led[node])
+                && led[&to] + 2 <= led[&from]
+            {
+                info.chosen_leader = Some(to);
+                led.extend([(from, led[&from] - 1), (to, led[&to] + 1)]);
+                has_changed = true;
+            }
+        }
     }
 }
 

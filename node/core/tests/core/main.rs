@@ -20,6 +20,7 @@ mod rules;
 mod samples;
 mod sessions;
 mod slips;
+mod splits;
 mod stock;
 mod stock_model;
 mod unconfirmed;

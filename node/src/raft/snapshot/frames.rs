@@ -6,11 +6,11 @@
 use quorate_core::ledger::ShardFacts;
 use quorate_core::{codec, keys};
 use quorate_proto::encoding::DecodeError;
-use quorate_proto::ids::{ReplicaId, ShardId};
+use quorate_proto::ids::{Epoch, ReplicaId, ShardId};
 use quorate_proto::internal::{SnapshotFrame, SnapshotRow};
 
 use crate::raft::codec::{AppliedPoint, log_id_from_proto, membership_from_proto, required_vote};
-use crate::raft::types::Vote;
+use crate::raft::types::{LogId, Vote};
 use crate::storage::{KeyRange, Row, StorageError};
 
 /// Why a snapshot was not installed. The replica's state is unchanged, unless storage failed.
@@ -127,6 +127,10 @@ pub(crate) struct RowCheck {
     range: usize,
     last_key: Option<Vec<u8>>,
     rows_total: u64,
+    /// The epoch of the shard's range; 0 if it has none.
+    pub(crate) epoch: Epoch,
+    /// The entry that last split the shard.
+    pub(crate) last_split: Option<LogId>,
 }
 
 /// The position of a row relative to the previous one.
@@ -146,6 +150,8 @@ impl RowCheck {
             range: 0,
             last_key: None,
             rows_total: 0,
+            epoch: Epoch(0),
+            last_split: None,
         }
     }
 
@@ -163,8 +169,15 @@ impl RowCheck {
             return Err(SnapshotRefused::Row("it contains a row of another group"));
         };
         if key == keys::facts(self.group) && self.group != ShardId::SYSTEM {
+            let facts: ShardFacts = codec::decode(value)?;
+            self.epoch = facts.epoch;
             // The range that contains the facts stays the first one.
-            self.owned = keys::ranges(self.group, codec::decode::<ShardFacts>(value)?.range);
+            self.owned = keys::ranges(self.group, facts.range);
+        } else if key == keys::last_split(self.group) {
+            self.last_split = Some(log_id_from_proto(&codec::open(
+                "last split",
+                value.to_vec(),
+            )?));
         }
         let is_first = self.last_key.is_none();
         let position = match range == self.range || is_first {

@@ -167,6 +167,8 @@ pub(crate) async fn install(
         log_id: meta.last_log_id,
         membership: meta.last_membership.clone(),
     };
+    // The ranges below are those after the last split. If a crash undid it, the rows of the new shard would be lost.
+    state.flush().await?;
     // Clears the replica's old key ranges and those of the snapshot.
     let mut clears = owned_ranges(&StateView(&*state.engine), state.group)
         .map_err(|e| StorageError::new("installing a snapshot", e))?;

@@ -24,7 +24,6 @@ use quorate_proto::encoding;
 use quorate_proto::ids::{Epoch, NodeId, ShardId, SiteKey};
 use quorate_proto::internal::shard_reply;
 use quorate_proto::outcome::Outcome;
-use quorate_proto::ring::RingRange;
 use quorate_proto::shard_map::{ShardInfo, ShardMap};
 use quorate_proto::stock::DeliveredRow;
 use tokio::sync::oneshot;
@@ -168,7 +167,6 @@ impl OutboxRelay {
         else {
             return Ok(Ended::Stopped);
         };
-        let ranges = ranges(&map);
         let mut outbox = self.group.state().stats().outbox();
         let mut queues = RelayQueues::new(outbox.borrow().acknowledged);
         // The last row that was acknowledged, or is being acknowledged.
@@ -199,7 +197,7 @@ impl OutboxRelay {
                     let now = view.borrow_and_update().clone();
                     match now {
                         _ if changed.is_err() => return Ok(Ended::Stopped),
-                        Some(now) if self::ranges(&now) != ranges => return Ok(Ended::Restart),
+                        Some(now) if !now.has_same_ranges(&map) => return Ok(Ended::Restart),
                         _ => continue,
                     }
                 }
@@ -365,14 +363,6 @@ fn target(map: &ShardMap, row: &DeliveredRow) -> Result<ShardId, CoreError> {
     target.ok_or_else(|| {
         CoreError::Contradiction(format!("no shard owns the ring position {position}"))
     })
-}
-
-/// The range and epoch of each shard. While they stay the same, every site stays in its shard.
-fn ranges(map: &ShardMap) -> Vec<(ShardId, Option<RingRange>, Epoch)> {
-    let shards = map.shards().iter();
-    shards
-        .map(|info| (info.shard, info.range, info.epoch))
-        .collect()
 }
 
 /// The time until the relays of this node read new rows. They do so whenever [`limits::OUTBOX_GATHER_TIME`] has passed.

@@ -1,5 +1,5 @@
 //! Checks of the log positions in replies: one command per position, ascending terms, consistency with real time, a
-//! shard clock that never runs backwards, and one shard per citizen.
+//! shard clock that never runs backwards, and one shard at a time for each citizen.
 
 use std::collections::{HashMap, HashSet};
 
@@ -174,20 +174,24 @@ fn monotonic_time(placed: &[Placed<'_>], in_doubt: &HashSet<u64>, found: &mut Ve
     }
 }
 
-/// One citizen's replies all come from one shard.
+/// A citizen is in one shard at a time. A split moves citizens to a shard with a higher id, whose log continues the indexes.
 pub(crate) fn one_shard(citizen: u64, records: &[(usize, &Record)], found: &mut Vec<Violation>) {
-    let mut home: Option<(usize, u32)> = None;
-    for &(number, record) in records {
-        let Some(at) = record.reply.position() else {
-            continue;
-        };
-        let (first, shard) = *home.get_or_insert((number, at.shard));
-        if shard != at.shard {
-            let why = format!("decided in shard {shard} and in shard {}", at.shard);
+    let placed = records
+        .iter()
+        .filter_map(|(number, record)| Placed::new(*number, record));
+    let mut placed: Vec<Placed<'_>> = placed.collect();
+    placed.sort_by_key(|one| (one.shard(), one.place));
+    let shards: Vec<_> = placed
+        .chunk_by(|one, next| one.shard() == next.shard())
+        .collect();
+    for pair in shards.windows(2) {
+        let (old, new) = (&pair[0][pair[0].len() - 1], &pair[1][0]);
+        if old.at.index >= new.at.index {
+            let why = format!("decided at {}, and at {}", text(old.at), text(new.at));
             found.push(violation(
                 Check::OneShard,
                 Some(citizen),
-                [first, number],
+                [old.number, new.number],
                 why,
             ));
         }

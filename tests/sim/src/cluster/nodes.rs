@@ -94,6 +94,7 @@ impl Cluster {
             purpose: Purpose::Production,
             clock: None,
             node_silence_max: self.plan().node_silence_max,
+            shard_limits: self.plan().shard_limits,
         };
         let disk_here = &self.parts.disks[&process];
         let shards = (0..=self.plan().shards).map(ShardId::new);

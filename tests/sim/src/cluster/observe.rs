@@ -60,12 +60,14 @@ impl Cluster {
             .is_none_or(|known| known.version < view.version);
         if newer {
             if let Some(known) = &state.view {
-                let pairs = || view.shards.iter().zip(&known.shards);
+                let old = |new: &ShardInfo| known.shards.iter().find(|old| old.shard == new.shard);
+                let pairs = || view.shards.iter().filter_map(|new| Some((new, old(new)?)));
                 let replaced = pairs().filter(|(new, old)| new.replicas != old.replicas);
                 let moved = pairs().filter(|(new, old)| nodes_of(new) != nodes_of(old));
                 for (event, count) in [
                     (Event::ReplicaReplaced, replaced.count()),
                     (Event::ReplicaMoved, moved.count()),
+                    (Event::ShardSplit, view.shards.len() - known.shards.len()),
                     (
                         Event::VersionRose,
                         usize::from(view.cluster_version > known.cluster_version),

@@ -1,8 +1,8 @@
 //! Operations of an operator, in the middle of faults. Some are cancelled.
 
 use quorate_proto::cluster::SettingChange;
-use quorate_proto::ids::{NodeId, ShardId};
-use quorate_proto::operation::{OperationKind, ReplicaMove};
+use quorate_proto::ids::NodeId;
+use quorate_proto::operation::{OperationKind, ReplicaMove, ShardSplit};
 
 use super::{FaultInjector, FaultKind};
 use crate::net::ProcessId;
@@ -64,9 +64,22 @@ impl FaultInjector {
         if kind == FaultKind::DrainNode {
             return Some(OperationKind::DrainNode { node });
         }
-        let shards: Vec<ShardId> = (0..=self.cluster.plan().shards).map(ShardId::new).collect();
-        let shard = *prng.pick(&shards);
-        let hosts = self.cluster.hosts(shard);
+        let shards = self.cluster.shards();
+        let info = prng.pick(&shards);
+        let shard = info.shard;
+        if kind == FaultKind::Split {
+            return Some(match info.range {
+                Some(range) => OperationKind::SplitShard(ShardSplit {
+                    shard,
+                    at: range.middle(),
+                }),
+                // Two more, because the system shard is not counted.
+                None => OperationKind::SplitUntil {
+                    shards: shards.len() as u32 + 1,
+                },
+            });
+        }
+        let hosts: Vec<NodeId> = info.replicas.iter().map(|(_, node)| *node).collect();
         let from = *prng.pick(&hosts);
         let others = self.cluster.plan().node_ids().map(NodeId::new);
         let others: Vec<NodeId> = others.filter(|node| !hosts.contains(node)).collect();

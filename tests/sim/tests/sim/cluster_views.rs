@@ -31,6 +31,8 @@ pub(crate) fn view(version: u64, shards: u32, replicas: &[(u64, u64)]) -> Cluste
         forming: None,
         refilling: Vec::new(),
         joining: None,
+        splitting: None,
+        chosen_leader: None,
     };
     let data = (1..)
         .zip(even_split(shards))
@@ -43,6 +45,8 @@ pub(crate) fn view(version: u64, shards: u32, replicas: &[(u64, u64)]) -> Cluste
             forming: Some(ReplicaId::new(1)),
             refilling: Vec::new(),
             joining: None,
+            splitting: None,
+            chosen_leader: None,
         });
     let node = |id| NodeInfo {
         id: NodeId::new(id),

@@ -38,7 +38,7 @@ const SALES: u64 = 100;
 /// Commands in one frame.
 const FRAME: usize = 256;
 
-fn leader(nodes: &Nodes, shard: ShardId) -> Option<&Arc<RunningNode>> {
+pub(crate) fn leader(nodes: &Nodes, shard: ShardId) -> Option<&Arc<RunningNode>> {
     let leads = |node: &&Arc<RunningNode>| node.observe(shard).is_some_and(|seen| seen.leads);
     nodes.iter().find(leads)
 }
@@ -123,7 +123,12 @@ pub(crate) fn ask(
     panic!("the shard refuses some commands");
 }
 
-fn sell(cluster: &mut Cluster, nodes: &Nodes, numbers: std::ops::Range<u64>, site: SiteCode) {
+pub(crate) fn sell(
+    cluster: &mut Cluster,
+    nodes: &Nodes,
+    numbers: std::ops::Range<u64>,
+    site: SiteCode,
+) {
     let sales: Vec<_> = numbers.map(|number| write(&sale(number, site))).collect();
     for sales in sales.chunks(FRAME) {
         for answer in ask(cluster, nodes, sales) {
@@ -171,7 +176,7 @@ pub(crate) fn two_a_week() -> Program {
     Program::try_from(message).unwrap()
 }
 
-fn put_program(cluster: &mut Cluster, nodes: &Nodes) {
+pub(crate) fn put_program(cluster: &mut Cluster, nodes: &Nodes) {
     let change = SettingChange::program(two_a_week(), true, "operator");
     assert_eq!(change_setting(cluster, nodes, change), None);
 }

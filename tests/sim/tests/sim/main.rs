@@ -16,6 +16,7 @@ mod silent_node;
 mod sleep;
 mod slow_disk;
 mod snapshot_install;
+mod splits;
 mod support;
 mod unknown_entry;
 mod upgrade;

@@ -108,7 +108,11 @@ impl Cluster {
 
     /// Kills the process; its writes are kept.
     pub(crate) fn kill(&mut self, node: u64) {
-        self.disks[&node].crash(Crash::Process);
+        self.crash(node, Crash::Process);
+    }
+
+    pub(crate) fn crash(&mut self, node: u64, how: Crash) {
+        self.disks[&node].crash(how);
         self.executor.tasks().kill(node);
         self.network.down(node, false);
     }

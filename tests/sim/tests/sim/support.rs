@@ -11,7 +11,7 @@ use quorate_core::version::SUPPORTED;
 use quorate_node::seams::{
     AddressBook, Calls, NodeParts, PeerUnreachable, RunningNode, SystemError, Upkeep,
 };
-use quorate_node::{ClusterConfig, InitialNode, Purpose};
+use quorate_node::{ClusterConfig, InitialNode, Purpose, ShardLimits};
 use quorate_proto::cluster::{ClusterView, SystemCommand, SystemOutcome};
 use quorate_proto::encoding;
 use quorate_proto::ids::NodeId;
@@ -44,6 +44,7 @@ fn cluster(shards: u32) -> ClusterConfig {
         purpose: Purpose::Production,
         clock: None,
         node_silence_max: Some(NODE_SILENCE_MAX),
+        shard_limits: ShardLimits::default(),
     }
 }
 

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use quorate_proto::{
     cluster::JoiningReplica,
-    operation::{Operation, OperationKind, OperationResult, ReplicaMove},
+    ids::RingPosition,
+    operation::{Operation, OperationKind, OperationResult, ReplicaMove, ShardSplit},
+    ring::even_split,
 };
 
 use super::*;
@@ -43,6 +45,13 @@ fn transfer(shard: u32, to: u64) -> OperationKind {
         shard: ShardId(shard),
         to: NodeId(to),
     }
+}
+
+fn split(shard: u32, at: u64) -> OperationKind {
+    OperationKind::SplitShard(ShardSplit {
+        shard: ShardId(shard),
+        at: RingPosition(at),
+    })
 }
 
 fn start(kind: OperationKind, dry_run: bool) -> SystemCommand {
@@ -115,6 +124,9 @@ impl Cluster {
             let filled = info.refilling.into_iter();
             reports.extend(filled.map(|replica| SystemCommand::ReplicaFilled { shard, replica }));
             reports.extend(ready);
+            reports.extend(info.splitting.map(|split| SystemCommand::SplitFinished {
+                new_shard: split.new_shard,
+            }));
         }
         let any = !reports.is_empty();
         for report in reports {
@@ -580,4 +592,90 @@ fn leadership_is_not_transferred_to_a_node_that_does_not_answer() {
     cluster.apply(silent).unwrap();
     let why = "node 3 does not answer".to_owned();
     assert_eq!(cluster.result(1), Some(OperationResult::Failed(why)));
+}
+
+#[test]
+fn one_shard_becomes_64_of_equal_width_with_their_leaders_spread() {
+    let mut cluster = Cluster::formed(1, &[1, 2, 3]);
+    cluster
+        .start(OperationKind::SplitUntil { shards: 64 })
+        .unwrap();
+    assert_eq!(cluster.operation(1).left, 63);
+    cluster.complete();
+    assert_eq!(
+        (cluster.operation(1).done, cluster.result(1)),
+        (63, Some(OperationResult::Done))
+    );
+    let map = cluster.map();
+    let ranges: Vec<_> = map.shards().iter().filter_map(|info| info.range).collect();
+    assert_eq!(ranges, even_split(64));
+    for node in [1, 2, 3].map(NodeId) {
+        let led = map
+            .shards()
+            .iter()
+            .filter(|info| info.preferred_leader() == Some(node));
+        assert!((21..=22).contains(&led.count()));
+    }
+}
+
+#[test]
+fn impossible_splits_are_refused_and_repeated_ones_change_nothing() {
+    let mut cluster = Cluster::formed(2, &[1, 2, 3]);
+    for kind in [
+        split(0, 5),
+        split(2, 5),
+        split(9, 5),
+        OperationKind::SplitUntil { shards: 301 },
+    ] {
+        assert!(cluster.start(kind).is_err(), "{kind}");
+    }
+    for _ in 0..2 {
+        cluster.start(split(1, 5)).unwrap();
+        cluster.complete();
+        assert_eq!(cluster.map().shards().len(), 3);
+    }
+}
+
+#[test]
+fn the_replicas_of_a_shard_do_not_change_during_its_split() {
+    let mut cluster = Cluster::formed(1, &[1, 2, 3, 4]);
+    cluster.start(relocate(1, 1, 4)).unwrap();
+    cluster.start(split(1, 5)).unwrap();
+    assert_eq!(cluster.info(1).splitting, None);
+    cluster.apply(cancel(1)).unwrap();
+    cluster.apply(cancel(2)).unwrap();
+    assert!(
+        cluster.info(1).splitting.is_some(),
+        "it cannot be taken back"
+    );
+
+    cluster.start(relocate(1, 1, 4)).unwrap();
+    assert_eq!(cluster.joining(), []);
+    let new_disk = SystemCommand::RegisterNode {
+        node: node(2, 77),
+        fingerprint: cluster.view().unwrap().fingerprint,
+        founding: false,
+    };
+    assert!(cluster.apply(new_disk).unwrap_err().contains("split"));
+    cluster.complete();
+    assert_eq!(
+        [cluster.nodes_of(1), cluster.nodes_of(2)],
+        [[2, 3, 4].into(), [1, 2, 3].into()]
+    );
+}
+
+#[test]
+fn a_shard_that_has_grown_is_split_once_and_only_while_the_nodes_have_room() {
+    let outgrown = SystemCommand::ShardOutgrown {
+        shard: ShardId(1),
+        epoch: Epoch(1),
+    };
+    for (before, after) in [(2, 3), (100, 100)] {
+        let mut cluster = Cluster::formed(before, &[1, 2, 3]);
+        for _ in 0..2 {
+            cluster.apply(outgrown.clone()).unwrap();
+            cluster.complete();
+        }
+        assert_eq!(cluster.map().shards().len(), after);
+    }
 }

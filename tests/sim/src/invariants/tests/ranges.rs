@@ -23,6 +23,8 @@ fn view(version: u64, parts: &[Part]) -> ClusterView {
         forming: None,
         refilling: Vec::new(),
         joining: None,
+        splitting: None,
+        chosen_leader: None,
     };
     let data = parts.iter().map(|&(id, epoch, first, last)| {
         let range = RingRange::new(RingPosition::new(first), RingPosition::new(last));

@@ -1,0 +1,80 @@
+//! Splits a shard, and estimates its size to decide when.
+//!
+//! Rows of citizens and sites are keyed by ring position, so they stay where they are. The new shard gets a copy of everything
+//! else that decisions depend on: the clock, the version, the programs and the watermarks. What was counted, and the outbox,
+//! stay with the old shard; reports add up all shards.
+
+use quorate_proto::{
+    command::Split,
+    counts::ShardTotals,
+    ids::RingPosition,
+    outcome::{CommandError, CommandErrorKind, Outcome},
+    ring::RingRange,
+};
+
+use super::{errors::Undecided, record::ShardFacts, rows, step::Step};
+use crate::{error::CoreError, keys, limits, state::StateReader};
+
+/// Gives the upper part of the range to a new shard. A repeated command is refused: its position is no longer in the range.
+pub(super) fn split(step: &mut Step<'_, '_>, split: Split) -> Result<Outcome, Undecided> {
+    let Split { at, new_shard } = split;
+    let parts = step.facts.range.and_then(|range| range.split_at(at));
+    let Some((lower, upper)) = parts.filter(|_| new_shard > step.shard) else {
+        let why = format!("shard {new_shard} cannot be split off at {:016x}", at.get());
+        return Err(CommandError::new(CommandErrorKind::WrongShard, why).into());
+    };
+    // Not a refusal: replicas on nodes without that shard would decide otherwise.
+    if rows::facts(&*step.overlay, new_shard)?.range.is_some() {
+        return Err(CoreError::Contradiction(format!("shard {new_shard} exists already")).into());
+    }
+    for (first, end) in [keys::programs(step.shard), keys::watermarks(step.shard)] {
+        for (key, value) in rows::page(&*step.overlay, &first, &end, usize::MAX)?.0 {
+            let key = keys::fact_of(new_shard, &key).expect("both ranges hold only facts");
+            step.overlay.put(key, value);
+        }
+    }
+    step.facts.range = Some(lower);
+    step.facts.epoch = step.facts.epoch.next();
+    let new = ShardFacts {
+        range: Some(upper),
+        outbox_rows: 0,
+        outbox_acknowledged: 0,
+        outbox_trimmed: 0,
+        outbox_trim_next: 0,
+        totals: ShardTotals::default(),
+        restored: None,
+        ..step.facts.clone()
+    };
+    rows::store(step.overlay, keys::facts(new_shard), &new);
+    Ok(Outcome::Done)
+}
+
+/// The size of the citizens' rows on this part of the ring, before compression.
+///
+/// Keys are hashes, so a few rows show the density of all. The median of three samples ignores one person with very many rows.
+///
+/// # Errors
+/// The state cannot be read.
+pub fn estimated_bytes(state: &dyn StateReader, range: RingRange) -> Result<u64, CoreError> {
+    let mut estimates = [0; 3];
+    for (third, estimate) in (0..).zip(&mut estimates) {
+        let start = range.first().get() + (range.width() * third / 3) as u64;
+        let rest = RingRange::new(RingPosition(start), range.last()).unwrap_or(range);
+        let (first, end) = keys::data_range(rest);
+        let (rows, more) = rows::page(state, &first, &end, limits::SIZE_SAMPLE_ROWS)?;
+        let last = rows
+            .last()
+            .filter(|_| more)
+            .and_then(|(key, _)| keys::position_of(key));
+        let sampled = last
+            .and_then(|last| RingRange::new(rest.first(), last))
+            .unwrap_or(rest);
+        let bytes: usize = rows
+            .iter()
+            .map(|(key, value)| key.len() + value.len())
+            .sum();
+        *estimate = bytes as u128 * range.width() / sampled.width();
+    }
+    estimates.sort_unstable();
+    Ok(u64::try_from(estimates[1]).unwrap_or(u64::MAX))
+}

@@ -1,0 +1,115 @@
+//! Reports shards that have too much data or too many sales. The system shard decides whether they are split.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_core::{CoreError, ledger};
+use quorate_proto::cluster::SystemCommand;
+use quorate_proto::ids::{Epoch, ShardId};
+
+use crate::config::ShardLimits;
+use crate::raft::Group;
+use crate::shard::ReplicaSet;
+
+/// Measures the shards that this node leads once in every `interval`. Runs until the node stops.
+pub(crate) async fn run_growth_watch(
+    replicas: Arc<ReplicaSet>,
+    limits: ShardLimits,
+    interval: Duration,
+) {
+    let system = &replicas.system;
+    let mut samples: BTreeMap<ShardId, Sample> = BTreeMap::new();
+    loop {
+        system.env.sleep(interval).await;
+        let earlier = std::mem::take(&mut samples);
+        for group in replicas.groups() {
+            let shard = group.shard();
+            if shard.is_system() || !group.leadership().borrow().here {
+                continue;
+            }
+            match Sample::take(&group, system.env.monotonic()) {
+                Ok(sample) => samples.extend([(shard, sample)]),
+                Err(error) => system.failure.read_failed(shard, &error),
+            }
+            tokio::task::yield_now().await;
+        }
+        let outgrown = samples
+            .iter()
+            .filter(|(shard, sample)| sample.exceeds(limits, earlier.get(shard)));
+        if let Some((&shard, sample)) = outgrown.max_by_key(|(_, sample)| sample.bytes) {
+            let report = SystemCommand::ShardOutgrown {
+                shard,
+                epoch: sample.epoch,
+            };
+            let reported = system.propose(report).await;
+            tracing::debug!(%shard, ?sample, ?reported, "a shard should be split");
+        }
+    }
+}
+
+/// A shard at one moment.
+#[derive(Clone, Copy, Debug)]
+struct Sample {
+    /// Monotonic time.
+    at: Duration,
+    epoch: Epoch,
+    bytes: u64,
+    /// Sales, slips and voids since the shard was created.
+    sales: u64,
+}
+
+impl Sample {
+    fn take(group: &Group, at: Duration) -> Result<Self, CoreError> {
+        group.state().read(|state, _| {
+            let facts = ledger::facts(state, group.shard())?;
+            let bytes = facts
+                .range
+                .map_or(Ok(0), |range| ledger::estimated_bytes(state, range))?;
+            Ok(Self {
+                at,
+                epoch: facts.epoch,
+                bytes,
+                sales: facts.outbox_rows,
+            })
+        })
+    }
+
+    fn exceeds(&self, limits: ShardLimits, earlier: Option<&Self>) -> bool {
+        let earlier = earlier.filter(|earlier| earlier.epoch == self.epoch);
+        let is_busy = earlier
+            .zip(limits.sales_per_second)
+            .is_some_and(|(earlier, most)| {
+                let sales = u128::from(self.sales.saturating_sub(earlier.sales));
+                sales * 1000 > u128::from(most.get()) * (self.at - earlier.at).as_millis()
+            });
+        is_busy || limits.bytes.is_some_and(|most| self.bytes > most.get())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::num::NonZeroU64;
+
+    use super::*;
+
+    #[test]
+    fn a_shard_is_outgrown_by_size_or_by_the_sales_in_its_current_range() {
+        let limits = ShardLimits {
+            bytes: NonZeroU64::new(1000),
+            sales_per_second: NonZeroU64::new(10),
+        };
+        let sample = |seconds, epoch, bytes, sales| Sample {
+            at: Duration::from_secs(seconds),
+            epoch: Epoch(epoch),
+            bytes,
+            sales,
+        };
+        let earlier = sample(30, 1, 0, 5000);
+        assert!(!sample(60, 1, 1000, 5300).exceeds(limits, Some(&earlier)));
+        assert!(sample(60, 1, 1000, 5301).exceeds(limits, Some(&earlier)));
+        assert!(!sample(60, 2, 1000, 5301).exceeds(limits, Some(&earlier)));
+        assert!(sample(60, 1, 1001, 0).exceeds(limits, None));
+        assert!(!sample(60, 1, 1001, 5301).exceeds(ShardLimits::default(), Some(&earlier)));
+    }
+}

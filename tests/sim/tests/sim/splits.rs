@@ -1,0 +1,193 @@
+//! Splits with replicas that are down, behind or new, and with a power cut at every step.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_core::keys;
+use quorate_proto::cluster::SettingChange;
+use quorate_proto::ids::{NodeId, RingPosition, ShardId};
+use quorate_proto::operation::{OperationKind, ShardSplit};
+use quorate_sim::disk::Crash;
+use quorate_sim::executor::DRIVER;
+use quorate_sim::point_of_sale::site_code;
+
+use crate::dead_shard::{leader, put_program, sell};
+use crate::snapshot_install::Cluster;
+use crate::unknown_entry::Nodes;
+
+const OLD: ShardId = ShardId::new(1);
+const NEW: ShardId = ShardId::new(2);
+
+/// The citizens of [`sell`] from number 100 on go to the new shard.
+const SPLIT: OperationKind = OperationKind::SplitShard(ShardSplit {
+    shard: OLD,
+    at: RingPosition(100 << 40),
+});
+
+/// Long enough for elections, purges and snapshots.
+const SETTLED: Duration = Duration::from_secs(8);
+
+/// Shorter than a message or a sync.
+const STEP: Duration = Duration::from_micros(50);
+
+/// Three nodes with one shard, which node 1 leads, and with sales on both sides of the split.
+fn with_sales() -> (Cluster, Nodes) {
+    let mut cluster = Cluster::new(1);
+    let nodes: Nodes = (1..=3).map(|node| cluster.start(node, 1)).collect();
+    cluster.run(SETTLED / 2);
+    put_program(&mut cluster, &nodes);
+    cluster.run(SETTLED / 8);
+    sell(&mut cluster, &nodes, 90..110, site_code(0));
+    assert!(nodes[0].observe(OLD).unwrap().leads);
+    (cluster, nodes)
+}
+
+fn start(cluster: &Cluster, nodes: &Nodes, kind: OperationKind) {
+    let leader = Arc::clone(leader(nodes, ShardId::SYSTEM).unwrap());
+    let change = SettingChange::StartOperation {
+        kind,
+        operator: "operator".to_owned(),
+        dry_run: false,
+    };
+    cluster
+        .executor
+        .tasks()
+        .env(DRIVER)
+        .spawn("operator", async move {
+            // The tests look at the replicas instead.
+            let _ = leader.change_setting(change).await;
+        });
+}
+
+fn run_until(cluster: &mut Cluster, holds: impl Fn(&Cluster) -> bool) {
+    let deadline = cluster.executor.now() + SETTLED;
+    while !holds(cluster) {
+        assert!(cluster.executor.now() < deadline, "it did not happen");
+        cluster.run(STEP);
+    }
+}
+
+/// Every node has both shards with the same rows, and on its disk the records of the citizens that were split off.
+fn assert_split(cluster: &mut Cluster, nodes: &Nodes) {
+    cluster.run(SETTLED);
+    for shard in [OLD, NEW] {
+        let led = leader(nodes, shard).unwrap().observe_state(shard).unwrap();
+        for node in nodes {
+            assert_eq!(node.observe_state(shard).unwrap(), led);
+        }
+    }
+    let (range, _) = nodes[0].observe_state(NEW).unwrap().unwrap().owns.unwrap();
+    let (first, end) = keys::data_range(range);
+    let rows = cluster.disks[&1].state_cuts().remove(0);
+    assert_eq!(rows.range(first..end).count(), 10);
+}
+
+#[test]
+fn a_power_cut_of_all_nodes_at_any_step_loses_nothing() {
+    for writes in 0.. {
+        let (mut cluster, nodes) = with_sales();
+        start(&cluster, &nodes, SPLIT);
+        let written =
+            |cluster: &Cluster| -> u64 { cluster.disks.values().map(|disk| disk.written()).sum() };
+        let cut_at = written(&cluster) + writes;
+        let is_finished = || leader(&nodes, NEW).is_some();
+        run_until(&mut cluster, |cluster| {
+            written(cluster) >= cut_at || is_finished()
+        });
+        let was_finished = is_finished();
+        for node in 1..=3 {
+            cluster.crash(node, Crash::Power);
+        }
+        let nodes: Nodes = (1..=3).map(|node| cluster.start(node, 1)).collect();
+        cluster.run(SETTLED / 2);
+        start(&cluster, &nodes, SPLIT);
+        assert_split(&mut cluster, &nodes);
+        if was_finished {
+            return;
+        }
+    }
+}
+
+#[test]
+fn a_node_that_has_slept_through_a_split_gets_both_shards() {
+    for incarnation in [1, 2] {
+        let (mut cluster, mut nodes) = with_sales();
+        cluster.kill(3);
+        if incarnation == 2 {
+            cluster.disks[&3].wipe();
+        }
+        start(&cluster, &nodes, SPLIT);
+        cluster.run(SETTLED);
+        nodes[2] = cluster.start(3, incarnation);
+        assert_split(&mut cluster, &nodes);
+    }
+}
+
+/// Nodes 1 and 2 commit the split, and only node 1 applies it. If node 2 later skipped it with a snapshot, as node 3 does, there
+/// could be a single copy of the new shard.
+#[test]
+fn a_split_in_the_log_is_not_skipped_with_a_snapshot() {
+    let (mut cluster, mut nodes) = with_sales();
+    cluster.kill(3);
+    sell(&mut cluster, &nodes, 1..5, site_code(0));
+    cluster.run(SETTLED);
+    let before = nodes[0].observe(OLD).unwrap().applied;
+    start(&cluster, &nodes, SPLIT);
+    run_until(&mut cluster, |_| {
+        nodes[0].observe(OLD).unwrap().applied > before
+    });
+    cluster.kill(2);
+
+    nodes[2] = cluster.start(3, 1);
+    cluster.run(SETTLED);
+    assert!(
+        leader(&nodes, NEW).is_some(),
+        "node 3 has made the majority"
+    );
+    sell(&mut cluster, &nodes, 5..10, site_code(0));
+    cluster.run(SETTLED);
+
+    nodes[1] = cluster.start(2, 1);
+    let is_durable =
+        |cluster: &Cluster, key: Vec<u8>| cluster.disks[&2].flushed_state(&key).is_some();
+    assert!(!is_durable(&cluster, keys::last_split(OLD)));
+    run_until(&mut cluster, |cluster| {
+        is_durable(cluster, keys::last_split(OLD))
+    });
+    assert!(is_durable(&cluster, keys::facts(NEW)));
+    assert_split(&mut cluster, &nodes);
+}
+
+#[test]
+fn leaders_are_spread_after_a_split_and_return_after_a_restart() {
+    const BALANCED: Duration = Duration::from_secs(40);
+    let led = |nodes: &Nodes| -> Vec<usize> {
+        let leads = |at: usize, shard| nodes[at].observe(ShardId::new(shard)).unwrap().leads;
+        (0..3)
+            .map(|at| (1..=3).filter(|shard| leads(at, *shard)).count())
+            .collect()
+    };
+    let (mut cluster, mut nodes) = with_sales();
+    start(&cluster, &nodes, OperationKind::SplitUntil { shards: 3 });
+    cluster.run(BALANCED);
+    assert_eq!(led(&nodes), [1, 1, 1]);
+
+    cluster.kill(2);
+    cluster.run(SETTLED);
+    nodes[1] = cluster.start(2, 1);
+    cluster.run(SETTLED);
+    assert_eq!(led(&nodes)[1], 0, "it may crash again");
+    cluster.run(BALANCED);
+    assert_eq!(led(&nodes), [1, 1, 1]);
+
+    start(
+        &cluster,
+        &nodes,
+        OperationKind::TransferLeader {
+            shard: OLD,
+            to: NodeId(1),
+        },
+    );
+    cluster.run(BALANCED);
+    assert_eq!(led(&nodes)[0], 2, "the operator's choice stays");
+}

@@ -21,7 +21,7 @@ use quorate_proto::{
     },
     backup::{self, BackupId, RestoreStep, StoredRow},
     encoding,
-    ids::{RingPosition, ShardId},
+    ids::ShardId,
     ring::RingRange,
 };
 use serde_json::json;

@@ -79,6 +79,7 @@ async fn nodes_that_do_not_answer_have_an_unknown_status() {
 /// Three sales of five units.
 fn summary(digest: u8) -> ShardSummary {
     ShardSummary {
+        was_split: false,
         digest: [digest; 32],
         totals: ShardTotals {
             grants: 3,

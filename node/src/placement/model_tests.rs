@@ -544,7 +544,7 @@ impl Model {
         let known = known.map(|info| info.incarnation);
         let node = self.nodes.get_mut(&id).expect("a node of the cluster");
         for new in plan::missing_replicas(known, [info], &local(node)) {
-            let id = new.replica.get();
+            let id = new.hosted.replica.get();
             let exists = node.replica.as_ref().is_some_and(|here| here.id == id);
             if !exists && id > node.deleted {
                 node.replica = Some(Replica::new(id, Vec::new()));

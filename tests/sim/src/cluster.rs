@@ -16,7 +16,7 @@ use quorate_gateway::seams::Dispatch;
 use quorate_link::{Env, TaskHandle};
 use quorate_node::seams::{ObservedReplica, RunningNode};
 use quorate_proto::cluster::{ClusterView, ShardInfo};
-use quorate_proto::ids::{NodeId, ShardId};
+use quorate_proto::ids::ShardId;
 use quorate_proto::operation::Operation;
 use quorate_proto::version::SupportedVersions;
 

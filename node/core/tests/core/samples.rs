@@ -767,6 +767,8 @@ pub(crate) fn view() -> ClusterView {
         fingerprint: "ab".repeat(32),
         nodes: vec![node()],
         shards: vec![ShardInfo {
+            splitting: Some(SPLIT),
+            chosen_leader: Some(NodeId(2)),
             shard: ShardId(1),
             range: Some(RingRange::FULL),
             epoch: Epoch(1),
@@ -836,9 +838,9 @@ fn operations() -> Vec<Operation> {
         number,
         kind,
         started_by: "kim".to_owned(),
-        moved: 2,
+        done: 2,
         left: 1,
-        moving: vec![shard],
+        changing: vec![shard],
         waits: Some(Waiting {
             shard,
             reason: "node 3 is receiving its copy".to_owned(),
@@ -1010,6 +1012,9 @@ pub(crate) fn raft_rows() -> Vec<(&'static str, Vec<u8>)> {
         (
             "log-replica",
             codec::seal(&raft::HostedReplica {
+                epoch: 2,
+                range_first: 7,
+                range_last: 9,
                 replica: 4,
                 deleted: true,
                 clears: installing.clears.clone(),
@@ -1072,6 +1077,7 @@ fn site_state() -> SiteState {
 
 fn shard_summary() -> ShardSummary {
     ShardSummary {
+        was_split: true,
         digest: [9; 32],
         totals: shard_facts().totals,
         records: RecordTotals {

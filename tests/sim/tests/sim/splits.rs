@@ -36,7 +36,6 @@ fn with_sales() -> (Cluster, Nodes) {
     let nodes: Nodes = (1..=3).map(|node| cluster.start(node, 1)).collect();
     cluster.run(SETTLED / 2);
     put_program(&mut cluster, &nodes);
-    cluster.run(SETTLED / 8);
     sell(&mut cluster, &nodes, 90..110, site_code(0));
     assert!(nodes[0].observe(OLD).unwrap().leads);
     (cluster, nodes)

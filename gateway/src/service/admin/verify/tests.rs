@@ -17,6 +17,7 @@ fn summary(replica: u64, digest: u8) -> ReplicaSummary {
         (0..count).for_each(|_| denials.add_one(reason));
     }
     let summary = ShardSummary {
+        was_split: false,
         digest: [digest; 32],
         totals: ShardTotals {
             grants: 10,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_proto::{
     cluster::JoiningReplica,
-    ids::RingPosition,
+    ids::{Epoch, RingPosition},
     operation::{Operation, OperationKind, OperationResult, ReplicaMove, ShardSplit},
     ring::even_split,
 };
@@ -218,7 +218,7 @@ fn a_replica_takes_the_place_of_another_once_it_has_the_data() {
         .unwrap();
     assert_eq!(cluster.result(1), Some(OperationResult::Done));
     assert_eq!(
-        (cluster.operation(1).moved, cluster.operation(1).left),
+        (cluster.operation(1).done, cluster.operation(1).left),
         (1, 0)
     );
     // Late reports, and a repeated request.
@@ -240,7 +240,7 @@ fn a_drained_node_can_be_removed_and_not_join_again() {
         let mut overlay = Overlay::new(&cluster.rows);
         let command = start(drain(2), true);
         let planned = super::super::apply(&mut overlay, ClusterVersion::FIRST, &command);
-        planned.unwrap().plan
+        planned.unwrap().plan.moves
     };
     assert!(plan.iter().all(|next| next.from == NodeId(2)), "{plan:?}");
     let version = cluster.view().unwrap().version;
@@ -261,7 +261,7 @@ fn a_drained_node_can_be_removed_and_not_join_again() {
         }
     }
     assert_eq!(cluster.result(1), Some(OperationResult::Done));
-    assert_eq!(cluster.operation(1).moved as usize, plan.len());
+    assert_eq!(cluster.operation(1).done as usize, plan.len());
     for shard in 0..=8 {
         let nodes = cluster.nodes_of(shard);
         assert!(
@@ -539,7 +539,7 @@ fn two_moves_do_not_undo_each_other_forever() {
     assert_eq!(cluster.nodes_of(1), [1, 2, 3].into());
     for number in [1, 2] {
         assert_eq!(cluster.result(number), Some(OperationResult::Done));
-        assert_eq!(cluster.operation(number).moved, 1);
+        assert_eq!(cluster.operation(number).done, 1);
     }
 }
 
@@ -651,11 +651,7 @@ fn the_replicas_of_a_shard_do_not_change_during_its_split() {
 
     cluster.start(relocate(1, 1, 4)).unwrap();
     assert_eq!(cluster.joining(), []);
-    let new_disk = SystemCommand::RegisterNode {
-        node: node(2, 77),
-        fingerprint: cluster.view().unwrap().fingerprint,
-        founding: false,
-    };
+    let new_disk = register(node(2, 77));
     assert!(cluster.apply(new_disk).unwrap_err().contains("split"));
     cluster.complete();
     assert_eq!(

@@ -231,6 +231,7 @@ fn cluster_event() -> internal::ClusterEvent {
 fn site_frame() -> internal::SiteFrame {
     let sites = golden::sent("site-state").into_iter();
     internal::SiteFrame {
+        range_end: Some(1 << 63),
         shard: 1,
         term: 2,
         log_index: 7,

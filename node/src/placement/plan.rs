@@ -399,9 +399,9 @@ mod tests {
     }
 
     fn create(shard: u32, replica: u64, form: Option<&[(u64, u64)]>) -> NewReplica {
-        NewReplica {
-            shard: ShardId::new(shard),
-            replica: ReplicaId::new(replica),
+let ShardInfo { shard, range, epoch, .. } = self::shard(shard, &[(replica, 1)]);
+let (range, epoch) = if shard.is_system() { (None, Epoch(0)) } else { (range, epoch) };
+NewReplica { hosted: Hosted { shard, replica: ReplicaId::new(replica), range, epoch },
             form: form.map(nodes),
         }
     }

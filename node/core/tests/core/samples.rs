@@ -18,7 +18,7 @@ use quorate_proto::{
         ClusterView, JoiningReplica, NodeInfo, PendingChange, ProtectedChange, RestoredCluster,
         SessionLimit, SettingChange, ShardInfo, SystemCommand, SystemOutcome,
     },
-    command::{
+    command::{Split, 
         AcceptDeviceSlips, Batch, Command, CommandBody, CountSession, DeliverStock, PutDevice,
         RecordSlip, RevokeDevice, SetClockBack,
     },
@@ -30,7 +30,7 @@ use quorate_proto::{
     ids::{
         ClusterVersion, Epoch, GroundId, NodeId, ProductId, ReplicaId, RuleId, ShardId, SiteType,
     },
-    operation::{Operation, OperationKind, OperationResult, ReplicaMove, Waiting},
+    operation::{Plan, ShardSplit, Operation, OperationKind, OperationResult, ReplicaMove, Waiting},
     outcome::{
         ClockOutcome, CommandError, CommandErrorKind, Outcome, PutDeviceOutcome, PutSitesOutcome,
         RecordOutcome, RevocationOutcome, SessionOutcome, SlipOutcome, SlipResult, StockOutcome,
@@ -63,6 +63,9 @@ use crate::common::{
     self, MONDAY_MS, NINE_MS, adopt, citizen, correct, correction, device_id, mask, record_sale,
     request, rule, sale, sale_request, site, site_code, void,
 };
+
+const SPLIT: Split = Split { at: RingPosition(1 << 62), new_shard: ShardId(9) };
+const SHARD_SPLIT: ShardSplit = ShardSplit { shard: ShardId(1), at: SPLIT.at };
 
 pub(crate) fn product() -> ProductId {
     ProductId::parse("kf94").unwrap()
@@ -111,7 +114,7 @@ pub(crate) fn commands() -> Vec<CommandBody> {
             closed: true,
         },
         CommandBody::DeliverStock(delivery()),
-        CommandBody::AcknowledgeOutbox { seq: 258 },
+        CommandBody::AcknowledgeOutbox { seq: 258 }, CommandBody::Split(SPLIT),
         CommandBody::CountSession(CountSession {
             site_code: site_code(1),
             device_id: device_id(),
@@ -831,7 +834,7 @@ fn operations() -> Vec<Operation> {
         ),
         (OperationKind::MoveReplica(replica_move()), Some(failed)),
         (OperationKind::TransferLeader { shard, to: node }, None),
-        (OperationKind::Balance, None),
+        (OperationKind::Balance, None),(OperationKind::SplitShard(SHARD_SPLIT), None), (OperationKind::SplitUntil { shards: 64 }, None),
     ];
     let operations = (8..).zip(operations);
     let operation = |(number, (kind, result))| Operation {
@@ -941,7 +944,7 @@ pub(crate) fn system_commands() -> Vec<(&'static str, SystemCommand)> {
         ("system-hold-version", hold_version),
         ("system-finish-upgrade", finish_upgrade),
         ("system-node-silent", SystemCommand::NodeSilent { node }),
-        ("system-node-answers", SystemCommand::NodeAnswers { node }),
+        ("system-node-answers", SystemCommand::NodeAnswers { node }),("system-split-finished", SystemCommand::SplitFinished { new_shard: SPLIT.new_shard }), ("system-shard-outgrown", SystemCommand::ShardOutgrown { shard: ShardId(1), epoch: Epoch(2) }),
         ("system-begin-restore", begin_restore),
         ("system-finish-restore", finish_restore),
     ]
@@ -1046,7 +1049,7 @@ pub(crate) fn sent_values() -> Vec<(&'static str, Vec<u8>)> {
             refused_for_now: refused.is_some(),
             refused,
             view_version: 7,
-            plan: vec![replica_move()],
+            plan: Plan { moves: vec![replica_move()], splits: vec![SHARD_SPLIT] },
         });
     [
         all("command", &commands()),

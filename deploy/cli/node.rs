@@ -21,8 +21,8 @@ pub(crate) struct NodeArgs {
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
 
-    /// Form a new cluster with the other initial nodes; on the first start only. Without it, a node with an
-    /// empty disk joins as a replacement
+    /// Form a new cluster with the other initial nodes; they wait for each other. If the cluster exists,
+    /// a node with an empty disk joins it as a replacement, as it does without this option
     #[arg(long)]
     bootstrap: bool,
 

@@ -182,8 +182,7 @@ pub struct NodeConfig {
     pub zone: String,
     /// The directory of the node's data.
     pub data_dir: PathBuf,
-    /// Set only for the first start of the cluster. An empty data directory then belongs to a new cluster. Otherwise it
-    /// means that the node has lost its disk, and the cluster replaces its replicas.
+    /// Whether the node founds the cluster with the other initial nodes, unless it exists.
     pub bootstrap: bool,
     /// Certificate, key and certificate authorities.
     pub tls: Reloadable<TlsMaterial>,

@@ -245,6 +245,12 @@ pub(crate) const VIEW_WATCH_MAX: Duration = Duration::from_secs(30);
 /// The same for a node without a replica: long enough to receive its view.
 pub(crate) const VIEW_PROBE_MAX: Duration = Duration::from_secs(2);
 
+/// Pause between two attempts at a step of founding a cluster. Short, because nobody is served until the last one is done.
+pub(crate) const FOUNDING_PAUSE: Duration = Duration::from_millis(50);
+
+/// When a founder without a cluster view says what it waits for. Founders that start together need a second or two.
+pub(crate) const FOUNDING_REPORT_AFTER: Duration = Duration::from_secs(10);
+
 /// How long a caller waits for a digest.
 pub(crate) const DIGEST_TIMEOUT: Duration = Duration::from_secs(60);
 

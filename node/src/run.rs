@@ -130,7 +130,7 @@ pub async fn run(
         zone: config.zone.clone(),
         incarnation: identity.incarnation,
         disk_secret: identity.secret.0,
-        founding: identity.founding,
+        founding: config.bootstrap,
         supported: config.supported,
         engine: Arc::new(engine),
         calls: Arc::new(calls),
@@ -212,7 +212,6 @@ fn open_identity(config: &NodeConfig, env: &Env) -> Result<DiskIdentity, NodeErr
         cluster_id: config.cluster.cluster_id.clone(),
         node: config.node_id,
         incarnation: env.random_u64().max(1),
-        founding: config.bootstrap,
         secret,
     };
     identity.create(dir)?;

@@ -21,8 +21,8 @@ use crate::limits;
 use crate::links::{PeerLinkParts, PeerLinks};
 use crate::metrics::Metrics;
 use crate::placement::{
-    create_system_replica, propose_missing, run_bootstrap, run_registration, run_replica_placement,
-    run_silence_watch, start_reconciler,
+    propose_missing, run_founding, run_registration, run_replica_placement, run_silence_watch,
+    start_reconciler,
 };
 use crate::raft::{GroupParts, SnapshotThrottle};
 use crate::shard::{
@@ -47,7 +47,7 @@ pub struct NodeParts {
     pub incarnation: u64,
     /// Random bytes that are kept on this disk only.
     pub disk_secret: [u8; 32],
-    /// Whether the disk was first used in the first start of the cluster.
+    /// Whether the node founds the cluster with the other initial nodes, unless it exists.
     pub founding: bool,
     /// The cluster versions that the node supports: those of its build.
     pub supported: SupportedVersions,
@@ -145,9 +145,6 @@ impl RunningNode {
             |group, system| propose_missing(group, system).boxed(),
         );
         replicas.open_recorded().await?;
-        if parts.founding {
-            create_system_replica(&replicas, &parts.cluster, parts.node).await?;
-        }
         let node = Arc::new(Self {
             admission: Admission::new(env.clone()),
             env,
@@ -180,7 +177,8 @@ impl RunningNode {
             env.spawn("silence watch", watch);
         }
         let fingerprint = parts.cluster.fingerprint();
-        env.spawn("bootstrap", run_bootstrap(parts.cluster, system()));
+        let founding = run_founding(parts.cluster, parts.founding, replicas());
+        env.spawn("founding", founding);
         let record = NodeInfo {
             id: parts.node,
             incarnation: parts.incarnation,
@@ -188,7 +186,7 @@ impl RunningNode {
             zone: parts.zone,
             supported: parts.supported,
         };
-        let registration = run_registration(record, fingerprint, parts.founding, system());
+        let registration = run_registration(record, fingerprint, system());
         env.spawn("registration", registration);
         let placement = run_replica_placement(parts.incarnation, replicas(), system());
         env.spawn("placement", placement);

@@ -246,9 +246,9 @@ pub enum SystemCommand {
         /// Hash of its cluster configuration.
         #[n(1)]
         fingerprint: String,
-        /// Whether its disk was first used when the cluster was founded: it then has the replicas it was given.
+        /// Whether its disk has a replica of the system shard: the only one that can be older than a node's registration.
         #[n(2)]
-        founding: bool,
+        has_system_replica: bool,
     },
     /// Notes that the Raft group of a shard exists.
     #[n(2)]

@@ -98,7 +98,8 @@ fn a_wiped_node_is_replaced_under_new_replica_ids() {
         cluster.node(REPLACED).kill();
         cluster.wipe(REPLACED)?;
         workload.await_grants(SALES, SALES_TIME_MAX).await?;
-        cluster.node(REPLACED).start(&[])?;
+        // The option founds no cluster, because there is one already.
+        cluster.node(REPLACED).start(&["--bootstrap"])?;
         cluster
             .await_status("every replica on the node is a new one", async |status| {
                 replicas(status).iter().all(|(shard, (ids, there))| {

@@ -74,7 +74,7 @@ impl Children {
         })
     }
 
-    /// Starts all nodes at once: founding needs a majority.
+    /// Starts all nodes at once: the founders wait for each other.
     pub(crate) async fn start_nodes(&mut self, checklist: &Checklist) -> Result<(), Failure> {
         for node in self.layout.nodes() {
             self.start(node)?;

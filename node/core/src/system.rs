@@ -104,8 +104,8 @@ fn decide(
         SystemCommand::RegisterNode {
             node,
             fingerprint,
-            founding,
-        } => nodes::register(view, node, fingerprint, *founding),
+            has_system_replica,
+        } => nodes::register(view, node, fingerprint, *has_system_replica),
         SystemCommand::ShardFormed { shard, replica } => shard_formed(view, *shard, *replica),
         SystemCommand::ReplicaFilled { shard, replica } => replica_filled(view, *shard, *replica),
         SystemCommand::ReplicaReady { shard, replica } => {

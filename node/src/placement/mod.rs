@@ -4,7 +4,8 @@
 //! cluster view publishes these decisions. This module compares the view with what is here and takes the next step:
 //!
 //! * `plan` decides. It is pure: view and local facts in, steps out.
-//! * `node` carries out the steps that a node takes on its own. It founds a new cluster, registers this node and its
+//! * `founding` creates the system shard of a new cluster and its first view.
+//! * `node` carries out the steps that a node takes on its own. It registers this node and its
 //!   disk at every start, creates the replicas that the view places here, and deletes those that were replaced. If the
 //!   disk was replaced, the system shard assigns new replicas, which arrive here with the next view.
 //! * `reconciler` carries out the steps that a shard's leader takes for its group: members, leadership, range and
@@ -15,6 +16,7 @@
 //! no replica is created from a view that does not know this node's current disk; none is deleted before its group has
 //! committed members without it.
 
+mod founding;
 #[cfg(test)]
 mod model_tests;
 mod node;
@@ -22,8 +24,7 @@ mod plan;
 mod reconciler;
 mod silence;
 
-pub(crate) use node::{
-    create_system_replica, run_bootstrap, run_registration, run_replica_placement,
-};
+pub(crate) use founding::run_founding;
+pub(crate) use node::{run_registration, run_replica_placement};
 pub(crate) use reconciler::{propose_missing, start_reconciler};
 pub(crate) use silence::run_silence_watch;

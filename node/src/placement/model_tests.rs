@@ -585,7 +585,7 @@ impl Model {
         self.propose(SystemCommand::RegisterNode {
             node: info(id, incarnation),
             fingerprint: "f".to_owned(),
-            founding: false,
+            has_system_replica: false,
         });
     }
 

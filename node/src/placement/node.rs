@@ -1,81 +1,23 @@
-//! What a node does on its own: it founds a new cluster, registers itself at every start, creates the replicas that the
-//! cluster view places here, and deletes those that were moved away.
+//! What a node does on its own: it registers itself at every start, creates the replicas that the cluster view places
+//! here, and deletes those that were moved away.
 
 use std::sync::Arc;
 
 use quorate_proto::cluster::{NodeInfo, SystemCommand, SystemOutcome};
-use quorate_proto::ids::NodeId;
 use quorate_proto::shard_map::ShardMap;
-use quorate_proto::version::SupportedVersions;
 
 use super::plan::{self, LocalNode};
-use crate::config::ClusterConfig;
 use crate::failure::Cause;
 use crate::limits;
 use crate::shard::ReplicaSet;
 use crate::storage::StorageError;
 use crate::system::System;
 
-/// Creates this node's replica of the system shard, or finishes what an interrupted first start has left.
-///
-/// Only for a node whose disk was there when the cluster was founded. Later replicas of the system shard are placed by
-/// the cluster view.
-pub(crate) async fn create_system_replica(
-    replicas: &ReplicaSet,
-    cluster: &ClusterConfig,
-    this: NodeId,
-) -> Result<(), StorageError> {
-    match plan::founding_replica(&cluster.founders(), this) {
-        Some(new) => replicas.create(new.shard, new.replica, new.form).await,
-        None => Ok(()),
-    }
-}
-
-/// Writes the first cluster view. Only the leader of the system shard does, and only while there is none.
-pub(crate) async fn run_bootstrap(cluster: ClusterConfig, system: Arc<System>) {
-    let command = SystemCommand::Bootstrap {
-        cluster_id: cluster.cluster_id.clone(),
-        fingerprint: cluster.fingerprint(),
-        shards: cluster.shards,
-        nodes: cluster
-            .initial_nodes
-            .iter()
-            .map(|node| NodeInfo {
-                id: node.node_id,
-                // Not known until the node registers itself.
-                incarnation: 0,
-                address: node.address.clone(),
-                zone: node.zone.clone(),
-                supported: SupportedVersions::only(system.version.supported.first),
-            })
-            .collect(),
-    };
-    let mut view = system.views.subscribe();
-    while view.borrow_and_update().is_none() {
-        if system.leads()
-            && let Err(error) = system.propose(command.clone()).await
-        {
-            tracing::debug!(%error, "the first cluster view is not written yet");
-        }
-        let pause = system.env.sleep(2 * limits::RECONNECT_PAUSE_MIN);
-        tokio::select! {
-            biased;
-            _ = view.changed() => {}
-            () = pause => {}
-        }
-    }
-}
-
 /// Registers this node and its disk with the system shard.
 ///
 /// If the cluster refuses it, for example because its configuration differs, the node stops. If the cluster cannot spare
 /// the node's lost replicas yet, the node waits.
-pub(crate) async fn run_registration(
-    node: NodeInfo,
-    fingerprint: String,
-    founding: bool,
-    system: Arc<System>,
-) {
+pub(crate) async fn run_registration(node: NodeInfo, fingerprint: String, system: Arc<System>) {
     let mut view = system.views.subscribe();
     if view.wait_for(Option::is_some).await.is_err() {
         return;
@@ -83,7 +25,7 @@ pub(crate) async fn run_registration(
     let command = SystemCommand::RegisterNode {
         node,
         fingerprint,
-        founding,
+        has_system_replica: system.replica.borrow().is_some(),
     };
     let mut waits = false;
     loop {

@@ -27,8 +27,6 @@ pub(crate) struct DiskIdentity {
     pub(crate) node: NodeId,
     /// A random number that identifies the disk; never 0.
     pub(crate) incarnation: u64,
-    /// Whether the disk was first used in the first start of the cluster.
-    pub(crate) founding: bool,
     pub(crate) secret: DiskSecret,
 }
 
@@ -125,11 +123,10 @@ impl DiskIdentity {
 
     fn render(&self) -> String {
         let body = format!(
-            "{HEADING}\ncluster {}\nnode {}\nincarnation {}\nfounding {}\nsecret {}\n",
+            "{HEADING}\ncluster {}\nnode {}\nincarnation {}\nsecret {}\n",
             self.cluster_id,
             self.node.get(),
             self.incarnation,
-            self.founding,
             self.secret.render()
         );
         let checksum = crc32c::crc32c(body.as_bytes());
@@ -151,14 +148,13 @@ pub(crate) fn parse(text: &str) -> Result<DiskIdentity, usize> {
         cluster_id: field(1, "cluster ")?.to_owned(),
         node: NodeId::new(field(2, "node ")?.parse().map_err(|_| 3usize)?),
         incarnation: field(3, "incarnation ")?.parse().map_err(|_| 4usize)?,
-        founding: field(4, "founding ")?.parse().map_err(|_| 5usize)?,
-        secret: DiskSecret::parse(field(5, "secret ")?).ok_or(6usize)?,
+        secret: DiskSecret::parse(field(4, "secret ")?).ok_or(5usize)?,
     };
-    field(6, "checksum ")?;
+    field(5, "checksum ")?;
     if identity.render() == text {
         Ok(identity)
     } else {
-        Err(7)
+        Err(6)
     }
 }
 
@@ -171,7 +167,6 @@ mod tests {
             cluster_id: "demo".to_owned(),
             node: NodeId::new(3),
             incarnation: 42,
-            founding: true,
             secret: DiskSecret([0xa5; 32]),
         }
     }
@@ -195,7 +190,7 @@ mod tests {
     #[test]
     fn damage_is_reported_by_line() {
         let text = identity().render().replace("node 3", "node 4");
-        assert_eq!(parse(&text), Err(7));
+        assert_eq!(parse(&text), Err(6));
         assert_eq!(parse("quorate node disk, format 1\n"), Err(2));
     }
 
@@ -210,7 +205,7 @@ mod tests {
         fs::write(&path, bytes).expect("writable");
         let read = DiskIdentity::read(dir.path());
         assert!(
-            matches!(read, Err(IdentityError::Damaged { line: 7, .. })),
+            matches!(read, Err(IdentityError::Damaged { line: 6, .. })),
             "{read:?}"
         );
     }

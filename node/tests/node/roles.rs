@@ -154,7 +154,7 @@ async fn a_node_registers_only_itself() {
                 supported: SupportedVersions::default(),
             },
             fingerprint: "of another configuration".to_owned(),
-            founding: false,
+            has_system_replica: false,
         };
         ProposeForNodeRequest {
             command: encoding::encode(&command).into(),

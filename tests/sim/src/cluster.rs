@@ -88,7 +88,7 @@ struct State {
 struct Node {
     /// Number of its disk; increases when the disk is replaced.
     disk: u64,
-    /// Whether this disk was first used when the cluster was founded.
+    /// Whether it is started with `--bootstrap`.
     founding: bool,
     /// Number of active faults that would stop it again after a restart.
     restarts_held: u32,

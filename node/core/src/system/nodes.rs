@@ -2,7 +2,7 @@
 
 use quorate_proto::{
     cluster::{ClusterView, NodeInfo, SystemCommand},
-    ids::{NodeId, ReplicaId},
+    ids::{NodeId, ReplicaId, ShardId},
 };
 
 use super::{Decided, operations};
@@ -12,14 +12,18 @@ use crate::limits;
 ///
 /// While another replica of the same shard is being refilled, the old disk may hold the last complete copy.
 pub(super) fn must_wait(view: &ClusterView, command: &SystemCommand) -> Option<String> {
-    let SystemCommand::RegisterNode { node, founding, .. } = command else {
+    let SystemCommand::RegisterNode {
+        node,
+        has_system_replica,
+        ..
+    } = command
+    else {
         return None;
     };
     let known = view.nodes.iter().find(|other| other.id == node.id)?;
-    if !has_new_disk(known, node, *founding) {
-        return None;
-    }
-    let refilled = view.shards.iter().find_map(|info| {
+    let shards = view.shards.iter();
+    let mut lost = shards.filter(|info| has_lost(info.shard, known, node, *has_system_replica));
+    let refilled = lost.find_map(|info| {
         info.replica_on(node.id)?;
         Some((info.shard, info.refilling_elsewhere(node.id)?))
     });
@@ -33,11 +37,13 @@ pub(super) fn must_wait(view: &ClusterView, command: &SystemCommand) -> Option<S
     })
 }
 
-/// Whether the node has lost the replicas that the view places on it.
-fn has_new_disk(known: &NodeInfo, node: &NodeInfo, founding: bool) -> bool {
-    // 0: a founding node that has not registered yet. Its first disk has the replicas it was given.
-    let first_registration = known.incarnation == 0 && founding;
-    known.incarnation != node.incarnation && !first_registration
+/// Whether the node has lost its replica of the shard, if the view places one on it.
+fn has_lost(shard: ShardId, known: &NodeInfo, node: &NodeInfo, has_system_replica: bool) -> bool {
+    match known.incarnation {
+        // An initial node that has never registered cannot have created a replica of a data shard.
+        0 => shard == ShardId::SYSTEM && !has_system_replica,
+        incarnation => incarnation != node.incarnation,
+    }
 }
 
 /// Adds a node and gives it its share of the replicas, changes its address, zone or versions, or, if its disk is another one,
@@ -47,7 +53,7 @@ pub(super) fn register(
     mut view: ClusterView,
     node: &NodeInfo,
     fingerprint: &str,
-    founding: bool,
+    has_system_replica: bool,
 ) -> Decided {
     check_node(node)?;
     if fingerprint != view.fingerprint {
@@ -80,21 +86,24 @@ pub(super) fn register(
         }
         Some(at) if view.nodes[at] == *node => Ok(None),
         Some(at) => {
-            if has_new_disk(&view.nodes[at], node, founding) {
-                replace_replicas(&mut view, node.id)?;
-            }
-            view.nodes[at] = node.clone();
+            let known = std::mem::replace(&mut view.nodes[at], node.clone());
+            let is_lost = |shard| has_lost(shard, &known, node, has_system_replica);
+            replace_replicas(&mut view, node.id, is_lost)?;
             Ok(Some(view))
         }
     }
 }
 
-/// Assigns a new id to every replica on the node.
+/// Assigns a new id to every replica that the node has lost.
 ///
 /// If the lost disk had the replica that forms a shard, the group may or may not exist, and forming it again could
 /// create a second group for the same range. The node then has to wait until the shard is reported as formed.
-fn replace_replicas(view: &mut ClusterView, node: NodeId) -> Result<(), String> {
-    for info in &mut view.shards {
+fn replace_replicas(
+    view: &mut ClusterView,
+    node: NodeId,
+    is_lost: impl Fn(ShardId) -> bool,
+) -> Result<(), String> {
+    for info in view.shards.iter_mut().filter(|info| is_lost(info.shard)) {
         for (replica, _) in info.replicas.iter_mut().filter(|(_, host)| *host == node) {
             if info.forming == Some(*replica) {
                 return Err(format!(

@@ -56,7 +56,7 @@ fn register(node: NodeInfo) -> SystemCommand {
     SystemCommand::RegisterNode {
         node,
         fingerprint: fingerprint(),
-        founding: false,
+        has_system_replica: false,
     }
 }
 
@@ -64,7 +64,7 @@ fn register_founding(node: NodeInfo) -> SystemCommand {
     SystemCommand::RegisterNode {
         node,
         fingerprint: fingerprint(),
-        founding: true,
+        has_system_replica: true,
     }
 }
 
@@ -248,7 +248,9 @@ fn a_founding_node_keeps_its_replicas_when_it_registers_its_disk() {
         cluster.apply(formed(shard, 1)).unwrap();
         cluster.apply(formed(shard, 2)).unwrap();
     }
+    let formed = cluster.map();
     cluster.apply(register(node(3, 9))).unwrap();
+    assert_eq!(cluster.map().shards(), formed.shards(), "it had no data");
     let replaced = cluster.map().system().replica_on(NodeId(3));
     assert_ne!(replaced, before.system().replica_on(NodeId(3)));
     cluster.refill();
@@ -263,7 +265,7 @@ fn a_node_with_another_configuration_is_refused() {
     let refused = cluster.apply(SystemCommand::RegisterNode {
         node: node(4, 1),
         fingerprint: "e".repeat(64),
-        founding: false,
+        has_system_replica: false,
     });
     let refused = refused.unwrap_err();
     for named in ["node 4", "eeee", "ffff"] {

@@ -860,7 +860,7 @@ pub(crate) fn system_commands() -> Vec<(&'static str, SystemCommand)> {
     let register_node = SystemCommand::RegisterNode {
         node: node(),
         fingerprint: "ab".repeat(32),
-        founding: true,
+        has_system_replica: true,
     };
     let shard_formed = SystemCommand::ShardFormed {
         shard: ShardId(1),

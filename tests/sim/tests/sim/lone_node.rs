@@ -1,4 +1,4 @@
-//! A node that cannot reach the other founders: it forms its part of the cluster whenever the power fails.
+//! A founder whose Raft messages reach no other one: it forms its part of the cluster whenever the power fails.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ fn the_system_shard_is_formed_whenever_the_power_fails() {
         let mut executor = Executor::new(seed, 0);
         let disk = SimDisk::new(seed);
         let start = |executor: &Executor| {
-            let peers = Peers::new(Proposals::Unreachable);
+            let peers = Peers::founders();
             start(executor, &disk, (NODE, 1), peers)
         };
         // The identity is on disk by then; a few syncs follow.
@@ -79,9 +79,10 @@ fn a_founder_can_start_with_a_later_replica_of_the_system_shard() {
 fn a_node_with_a_replica_of_the_system_shard_learns_the_view_from_others_too() {
     let mut executor = Executor::new(1, 0);
     let disk = SimDisk::new(1);
-    let peers = Peers::new(Proposals::Unreachable);
+    let peers = Peers::founders();
+    let starting = start(&executor, &disk, (NODE, 1), peers.clone());
+    executor.run_for(Duration::from_secs(1)).unwrap();
     peers.publish(2, view(7, 1, &[(1, 5)]));
-    let starting = start(&executor, &disk, (NODE, 1), peers);
     executor.run_for(Duration::from_secs(10)).unwrap();
     let node = starting.lock().unwrap().take().unwrap();
     assert!(node.observe(ShardId::SYSTEM).is_some());

@@ -6,6 +6,7 @@ mod cluster_views;
 mod dead_shard;
 mod engines;
 mod forged_term;
+mod founding;
 mod gateway;
 mod late_state;
 mod lone_node;

@@ -20,7 +20,7 @@ const SILENT: u64 = 3;
 /// Long enough for elections, and for the copies of all shards.
 const SETTLED: Duration = Duration::from_secs(40);
 
-fn view(node: &RunningNode) -> ClusterView {
+pub(crate) fn view(node: &RunningNode) -> ClusterView {
     let event = node.watch().next().now_or_never().flatten();
     let view = event.and_then(|event| event.view).expect("a view");
     encoding::decode("cluster view", &view).unwrap()

@@ -50,7 +50,7 @@ fn cluster(shards: u32) -> ClusterConfig {
 /// Holds a node once it has started.
 pub(crate) type Slot = Arc<Mutex<Option<Arc<RunningNode>>>>;
 
-/// Starts a node on its disk, which is its first one if `incarnation` is 1. A node that cannot start panics.
+/// Starts a node on its disk. The initial nodes are always started as founders. A node that cannot start panics.
 pub(crate) fn start(
     executor: &Executor,
     disk: &SimDisk,
@@ -76,7 +76,7 @@ pub(crate) fn start_with(
         zone: format!("zone-{node}"),
         incarnation,
         disk_secret: [node as u8; 32],
-        founding: node <= FOUNDERS && incarnation == 1,
+        founding: node <= FOUNDERS,
         supported,
         engine: disk.open(env.clone()),
         calls,
@@ -117,8 +117,8 @@ pub(crate) enum Proposals {
 /// Scripted peers: they answer proposals and send cluster views. All other calls fail.
 pub(crate) struct Peers {
     proposals: Proposals,
-    /// By node. A node without a view is down.
-    views: Mutex<BTreeMap<NodeId, watch::Sender<ClusterView>>>,
+    /// By node. A node without an entry is down.
+    views: Mutex<BTreeMap<NodeId, watch::Sender<Option<ClusterView>>>>,
 }
 
 impl Peers {
@@ -129,11 +129,20 @@ impl Peers {
         })
     }
 
+    /// The founders of a new cluster, which answer that they have no view.
+    pub(crate) fn founders() -> Arc<Self> {
+        let views = (1..=FOUNDERS).map(|node| (NodeId::new(node), watch::Sender::default()));
+        Arc::new(Self {
+            proposals: Proposals::Unreachable,
+            views: Mutex::new(views.collect()),
+        })
+    }
+
     /// Makes a node send this view, now and to later subscribers.
     pub(crate) fn publish(&self, node: u64, view: ClusterView) {
         let mut views = self.views.lock().unwrap();
         let sender = views.entry(NodeId::new(node)).or_default();
-        sender.send_replace(view);
+        sender.send_replace(Some(view));
     }
 }
 
@@ -188,9 +197,9 @@ impl Calls for Peers {
         views.mark_changed();
         let events = unfold(views, |mut views| async move {
             views.changed().await.ok()?;
-            let view = encoding::encode(&*views.borrow_and_update());
+            let view = views.borrow_and_update().as_ref().map(encoding::encode);
             let event = ClusterEvent {
-                view: Some(view.into()),
+                view: view.map(Into::into),
                 ..ClusterEvent::default()
             };
             Some((event, views))

@@ -30,12 +30,12 @@ pub(super) fn of(name: &str) -> Vec<Vec<u8>> {
         "node-disk-identity" => vec![
             text(concat!(
                 "quorate node disk, format 1\n",
-                "cluster demo\nnode 3\nincarnation 42\nfounding true\n",
+                "cluster demo\nnode 3\nincarnation 42\n",
                 "secret 0101010101010101010101010101010101010101010101010101010101010101\n",
             )),
             text(concat!(
                 "quorate node disk, format 1\n",
-                "cluster a\nnode 1\nincarnation 18446744073709551615\nfounding false\n",
+                "cluster a\nnode 1\nincarnation 18446744073709551615\n",
                 "secret ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff\n",
             )),
         ],

@@ -69,6 +69,9 @@ pub(crate) async fn history(args: PersonArgs, context: &CliContext) -> Result<Ex
     let (citizen, program) = args.read(context)?;
     let terminal = context.terminal()?;
     let sales = terminal.list(&citizen, program, context.time_limit).await?;
+    if sales.incomplete {
+        tracing::warn!("there are too many sales for this list; `quorate admin history` shows all");
+    }
     context.output.print_message(&sales, |painter| {
         show::history(&sales, &context.time_zone, painter)
     })?;

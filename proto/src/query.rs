@@ -28,6 +28,9 @@ pub enum Query {
         /// Under which program.
         #[n(1)]
         program: ProgramId,
+        /// [`Page::next`] of the previous page; empty: the first page.
+        #[cbor(n(2), with = "minicbor::bytes")]
+        after: Vec<u8>,
     },
     /// The site's profile and one device's key, for a login. → [`Answer::Device`]
     #[n(2)]
@@ -160,9 +163,9 @@ pub enum Answer {
     /// Whether this sale may be made now.
     #[n(0)]
     Check(#[n(0)] Verdict),
-    /// Every sale inside the retention time, newest first.
+    /// Sales inside the retention time, newest first within the page. The first page has those that were recorded last.
     #[n(1)]
-    Sales(#[n(0)] Vec<Sale>),
+    Sales(#[n(0)] Page<Sale>),
     /// For a login.
     #[n(2)]
     Device(#[n(0)] DeviceAnswer),
@@ -239,7 +242,7 @@ pub struct StockAnswer {
 
 variants!(Answer {
     Check(Verdict),
-    Sales(Vec<Sale>),
+    Sales(Page<Sale>),
     Device(DeviceAnswer),
     Daily(Page<(DayKey, DayCounts)>),
     Shadow(Vec<ShadowRow>),

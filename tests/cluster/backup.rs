@@ -111,8 +111,10 @@ async fn purchases(
             program: program_id().to_string(),
         };
         let method = AdminClient::list_citizen_sales;
-        let listed = operator.call(request, method, CALL_TIME_MAX).await?;
-        purchases.insert(person, listed.purchases);
+        let mut pages = operator.pages(request, method, CALL_TIME_MAX).await?;
+        while let Some(page) = pages.next().await? {
+            purchases.entry(person).or_default().extend(page.purchases);
+        }
     }
     Ok(purchases)
 }

@@ -1,9 +1,15 @@
 //! `quorate admin history`, `correct` and `large-sale`: lists, undoes and reviews sales of any site.
 
+use std::{cmp::Reverse, collections::BTreeSet};
+
 use clap::{Args, Subcommand};
 use quorate_client::AdminClient;
 use quorate_proto::{
-    admin::{CorrectSaleRequest, ListCitizenSalesRequest, ReviewLargeSaleRequest},
+    admin::{
+        CorrectSaleRequest, ListCitizenSalesRequest, ListCitizenSalesResponse,
+        ReviewLargeSaleRequest,
+    },
+    time::instant,
     v1::SlipOutcome,
 };
 
@@ -64,7 +70,15 @@ pub(super) async fn history(args: PersonArgs, context: &CliContext) -> Result<Ex
         program: program.to_string(),
     };
     let method = AdminClient::list_citizen_sales;
-    let sales = context.admin(request, method).await?;
+    let operator = context.operator()?;
+    let mut pages = operator.pages(request, method, context.time_limit).await?;
+    let (mut purchases, mut listed) = (Vec::new(), BTreeSet::new());
+    while let Some(page) = pages.next().await? {
+        purchases.extend(page.purchases);
+    }
+    purchases.retain(|sale| listed.insert((sale.request_id.clone(), instant(sale.sold_at))));
+    purchases.sort_by_key(|sale| Reverse(instant(sale.sold_at)));
+    let sales = ListCitizenSalesResponse { purchases };
     context.output.print_message(&sales, |painter| {
         show::purchases_or_none(&sales.purchases, &context.time_zone, painter)
     })?;

@@ -416,16 +416,18 @@ impl Admin for Services {
         Ok(Response::new(response))
     }
 
+    type ListCitizenSalesStream = BoxStream<'static, Result<ListCitizenSalesResponse, Status>>;
+
     async fn list_citizen_sales(
         &self,
         mut request: Request<ListCitizenSalesRequest>,
-    ) -> Result<Response<ListCitizenSalesResponse>, Status> {
+    ) -> Result<Response<Self::ListCitizenSalesStream>, Status> {
         let id = take_id(&mut request.get_mut().citizen);
         let call = self.admit(&request, &permissions::LIST_CITIZEN_SALES)?;
         let person = self.shared.auth.person(id, &request.get_ref().program)?;
         let admitted = call.record(&self.shared, &subject(&person)).await?;
-        let response = citizen::list(&self.shared, &person, admitted.deadline).await?;
-        Ok(Response::new(response))
+        let pages = citizen::list(self.shared.clone(), &person, admitted);
+        Ok(Response::new(Box::pin(pages)))
     }
 
     async fn correct_sale(

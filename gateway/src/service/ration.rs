@@ -4,7 +4,7 @@ use quorate_link::ClearId;
 use quorate_proto::{
     command::{GatewayCommand, RecordSale, VoidSale},
     outcome::{RecordOutcome, VoidOutcome},
-    query::Query,
+    query::{Page, Query},
     sale::{Sale, Verdict, VoidBy},
     status::ErrorReason,
     time::timestamp,
@@ -152,15 +152,17 @@ impl Ration for Services {
         let query = Query::Sales {
             citizen: person.citizen,
             program: person.program,
+            after: Vec::new(),
         };
         let sales = shared.read(person.citizen, query, call.deadline).await;
-        let sales: Answered<Vec<Sale>> = sales.inspect_err(|_| {
+        let sales: Answered<Page<Sale>> = sales.inspect_err(|_| {
             let (session, kind) = (&call.session, LookupKind::Read);
             shared.lookups.unanswered(session, kind, person.citizen);
         })?;
         let reader = shared.reader(person.program, Some(call.session.site.code));
         Ok(Response::new(ListSalesResponse {
-            purchases: answers::purchases(&sales.answer, &reader),
+            purchases: answers::purchases(&sales.answer.rows, &reader),
+            incomplete: !sales.answer.next.is_empty(),
             position: Some(sales.position),
             warnings: person.warnings.into_iter().map(i32::from).collect(),
         }))

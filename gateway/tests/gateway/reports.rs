@@ -123,13 +123,27 @@ fn corrected_sale() -> Sale {
 async fn an_operator_sees_all_sales_of_a_person() {
     let cluster = TestCluster::start().await;
     let mut client = cluster.operator().await;
-    cluster.script(1, |_| Reply::Answer(Answer::Sales(vec![corrected_sale()])));
+    cluster.script(1, |received| {
+        let page = match received.query() {
+            Some(Query::Sales { after, .. }) if after == b"next" => {
+                last_page(vec![corrected_sale()])
+            }
+            _ => Page {
+                rows: Vec::new(),
+                next: b"next".to_vec(),
+            },
+        };
+        Reply::Answer(Answer::Sales(page))
+    });
     let request = ListCitizenSalesRequest {
         citizen: citizen(CITIZEN),
         program: "mask".into(),
     };
     let response = client.list_citizen_sales(request).await.unwrap();
-    let purchase = response.into_inner().purchases.remove(0);
+    let mut pages = response.into_inner();
+    assert_eq!(pages.message().await.unwrap().unwrap().purchases, []);
+    let purchase = pages.message().await.unwrap().unwrap().purchases.remove(0);
+    assert_eq!(pages.message().await.unwrap(), None);
     assert_eq!(
         (&*purchase.site_type, &*purchase.region),
         ("02", "부산광역시")

@@ -95,7 +95,11 @@ impl PointOfSale {
         };
         match call {
             Call::Check { quantity } => Request::Query(Query::Check(self.sale(citizen, quantity))),
-            Call::List => Request::Query(Query::Sales { citizen, program }),
+            Call::List => Request::Query(Query::Sales {
+                citizen,
+                program,
+                after: Vec::new(),
+            }),
             Call::Sell { request, quantity } => {
                 Request::Command(GatewayCommand::RecordSale(RecordSale {
                     request_id: request,
@@ -193,7 +197,7 @@ fn reply_to_query(answer: Answer, position: Position) -> Reply {
     match answer {
         Answer::Check(answer) => Reply::Verdict(verdict(&answer, false, position)),
         Answer::Sales(sales) => Reply::Listed(ListReply {
-            purchases: purchases(&sales),
+            purchases: purchases(&sales.rows),
             position,
         }),
         _ => not_done("an unexpected answer"),

@@ -231,10 +231,13 @@ impl Admin for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    type ListCitizenSalesStream =
+        Pin<Box<dyn Stream<Item = Result<admin::ListCitizenSalesResponse, Status>> + Send>>;
+
     async fn list_citizen_sales(
         &self,
         _: Request<admin::ListCitizenSalesRequest>,
-    ) -> Result<Response<admin::ListCitizenSalesResponse>, Status> {
+    ) -> Result<Response<Self::ListCitizenSalesStream>, Status> {
         Err(Status::unimplemented("not scripted"))
     }
 

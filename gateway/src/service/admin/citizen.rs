@@ -1,7 +1,8 @@
 //! What a person bought, the correction of a sale, and the review of a slip.
 
-use std::time::Duration;
+use std::sync::Arc;
 
+use futures_util::{Stream, stream::try_unfold};
 use quorate_proto::{
     admin::{
         CorrectSaleRequest, CorrectSaleResponse, ListCitizenSalesResponse, ReviewLargeSaleRequest,
@@ -9,7 +10,7 @@ use quorate_proto::{
     },
     command::{GatewayCommand, ReviewLargeSale, VoidSale},
     limits,
-    query::Query,
+    query::{Page, Query},
     sale::{Correction, Sale, VoidBy},
     v1::UploadSlipsResponse,
 };
@@ -24,19 +25,30 @@ use crate::{
     service::{Shared, slips::record::recorded},
 };
 
-pub(super) async fn list(
-    shared: &Shared,
+/// Every sale of the person, page by page.
+pub(super) fn list(
+    shared: Arc<Shared>,
     person: &Person,
-    deadline: Duration,
-) -> Result<ListCitizenSalesResponse, Status> {
-    let query = Query::Sales {
-        citizen: person.citizen,
-        program: person.program,
-    };
-    let sales: Answered<Vec<Sale>> = shared.read(person.citizen, query, deadline).await?;
-    let reader = shared.reader(person.program, None);
-    Ok(ListCitizenSalesResponse {
-        purchases: answers::purchases(&sales.answer, &reader),
+    admitted: Admitted,
+) -> impl Stream<Item = Result<ListCitizenSalesResponse, Status>> + Send + use<> {
+    let (citizen, program) = (person.citizen, person.program);
+    let start = (shared, admitted, Some(Vec::new()));
+    try_unfold(start, move |(shared, admitted, after)| async move {
+        let Some(after) = after else {
+            return Ok(None);
+        };
+        let query = Query::Sales {
+            citizen,
+            program,
+            after,
+        };
+        let page: Answered<Page<Sale>> = shared.read(citizen, query, admitted.deadline).await?;
+        let Page { rows, next } = page.answer;
+        let response = ListCitizenSalesResponse {
+            purchases: answers::purchases(&rows, &shared.reader(program, None)),
+        };
+        let next = Some(next).filter(|next| !next.is_empty());
+        Ok(Some((response, (shared, admitted, next))))
     })
 }
 

@@ -210,7 +210,7 @@ fn outcome_of(command: &CommandBody) -> Outcome {
 fn answer_to(query: &Query) -> Answer {
     match query {
         Query::Check(_) => Answer::Check(granted(2)),
-        Query::Sales { .. } => Answer::Sales(Vec::new()),
+        Query::Sales { .. } => Answer::Sales(last_page(Vec::new())),
         Query::Device {
             site_code,
             device_id,

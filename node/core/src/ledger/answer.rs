@@ -19,11 +19,10 @@ use super::{
     errors::{Undecided, answered, check_owner, check_site, unknown_program},
     history::{self, Viewpoint},
     judge::Asked,
-    older,
     record::{RevokedKey, ShardFacts},
     reports,
     rows::{self, KnownProgram},
-    sites, unconfirmed,
+    sites,
 };
 use crate::{codec, error::CoreError, keys, state::StateReader};
 
@@ -68,14 +67,16 @@ impl<'v> Answerer<'v> {
                 let decided = decide(&account, &account.bought(), &known, &Asked::from(sale))?;
                 Answer::Check(verdict(&account, &decided))
             }
-            Query::Sales { citizen, program } => {
+            Query::Sales {
+                citizen,
+                program,
+                after,
+            } => {
                 let (account, _) = self.open(citizen, program, now_ms)?;
-                let mut sales: Vec<_> = account.live_sales().iter().rev().cloned().collect();
                 let key = keys::citizen(citizen, program);
-                sales.extend(older::list(state, &key, &account)?);
-                sales.extend(unconfirmed::list(state, &key, now_ms)?);
-                history::newest_first(&mut sales);
-                Answer::Sales(sales)
+                Answer::Sales(reports::citizen_sales(
+                    state, &key, &account, now_ms, after,
+                )?)
             }
             Query::Device {
                 site_code,

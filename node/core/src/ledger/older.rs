@@ -46,24 +46,6 @@ pub(super) fn take_back(
     Ok(())
 }
 
-/// Older sales inside the retention time, at most [`limits::LISTED_SCANNED_MAX`].
-pub(super) fn list(
-    state: &dyn StateReader,
-    key: &[u8],
-    account: &Account,
-) -> Result<Vec<Sale>, CoreError> {
-    if account.record.older.is_none() {
-        return Ok(Vec::new());
-    }
-    let range = keys::older_sales(key);
-    let mut sales: Vec<Sale> =
-        rows::read(state, &range, limits::LISTED_SCANNED_MAX, |_, value| {
-            codec::decode(value)
-        })?;
-    sales.retain(|sale| account.is_live(sale));
-    Ok(sales)
-}
-
 /// What of the older sales counts towards a window.
 pub(super) fn bought(account: &Account) -> impl Iterator<Item = Bought> + '_ {
     let days = account.record.older.iter().flat_map(|older| &older.days);

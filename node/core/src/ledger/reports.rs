@@ -1,16 +1,18 @@
-//! Reports, page by page: sales by day, shadow rules, the sales of a site, and paper sales beyond the ration.
+//! Reports, page by page: sales by day, shadow rules, the sales of a person or a site, and paper sales beyond the ration.
 
 use quorate_proto::{
     counts::{DayCounts, DayKey, ShadowRow},
     encoding::DecodeError,
     ids::{ProgramId, ShardId, SiteKey},
     query::{Page, PageRequest, TimeRange},
-    sale::SaleKind,
+    sale::{Sale, SaleKind},
     site::{SiteProfile, SiteRecord},
     stock::{ListedSale, SiteSale},
 };
 
 use super::{
+    account::Account,
+    history,
     record::{ShardFacts, UnconfirmedSlip},
     rows::{self, Row},
 };
@@ -46,6 +48,40 @@ pub(super) fn shadows(
             counts: codec::decode(value)?,
         })
     })
+}
+
+/// What the person with the record at `key` bought: the sales in the record, then the older ones, then slips that are not
+/// confirmed. Nearly everybody has a single page.
+pub(super) fn citizen_sales(
+    state: &dyn StateReader,
+    key: &[u8],
+    account: &Account,
+    now_ms: i64,
+    after: &[u8],
+) -> Result<Page<Sale>, CoreError> {
+    let page = PageRequest {
+        after: after.to_vec(),
+        rows_max: limits::LISTED_SCANNED_MAX as u32,
+    };
+    let (mut rows, mut next) = (Vec::new(), Vec::new());
+    if after.is_empty() {
+        rows.extend(account.live_sales().iter().rev().cloned());
+    }
+    if account.record.older.is_some() {
+        let decode = |_: &[u8], value: &[u8]| codec::decode::<Sale>(value);
+        let older = read_page(state, keys::older_sales(key), &page, decode)?;
+        rows.extend(older.rows.into_iter().filter(|sale| account.is_live(sale)));
+        next = older.next;
+    }
+    if next.is_empty() {
+        let decode = |_: &[u8], value: &[u8]| codec::decode::<UnconfirmedSlip>(value);
+        let slips = read_page(state, keys::unconfirmed_slips(key), &page, decode)?;
+        let live = slips.rows.into_iter().filter(|slip| slip.is_live(now_ms));
+        rows.extend(live.map(UnconfirmedSlip::into_sale));
+        next = slips.next;
+    }
+    history::newest_first(&mut rows);
+    Ok(Page { rows, next })
 }
 
 /// What a site sold, oldest first.
@@ -174,7 +210,7 @@ fn read_page<T>(
     page: &PageRequest,
     decode: impl Fn(&[u8], &[u8]) -> Result<T, DecodeError>,
 ) -> Result<Page<T>, CoreError> {
-    let first = continue_after(first, &page.after);
+    let first = continue_after(first, &page.after).min(end.clone());
     let (rows, more) = rows::page(state, &first, &end, page.rows_max as usize)?;
     Ok(Page {
         next: next_page(&rows, more),

@@ -9,7 +9,7 @@ use quorate_proto::{
     command::{RecordSlip, ReviewLargeSale},
     ids::{GroundId, SiteCode},
     outcome::{CommandError, CommandErrorKind, Outcome, SlipOutcome, SlipResult},
-    sale::{Confirmation, DenialReason, Goods, Sale, SlipRejection, VoidAttempt, VoidBy},
+    sale::{Confirmation, DenialReason, Goods, SlipRejection, VoidAttempt, VoidBy},
 };
 
 use super::{
@@ -144,21 +144,6 @@ fn repeat(
     }
     let why = "no paper sale with this request id awaits confirmation";
     Err(CommandError::new(CommandErrorKind::UnknownSlip, why).into())
-}
-
-/// Slips of one person that are not confirmed, as sales; at most [`limits::LISTED_SCANNED_MAX`].
-pub(super) fn list(
-    state: &dyn StateReader,
-    key: &[u8],
-    now_ms: i64,
-) -> Result<Vec<Sale>, CoreError> {
-    let range = keys::unconfirmed_slips(key);
-    let slips: Vec<UnconfirmedSlip> =
-        rows::read(state, &range, limits::LISTED_SCANNED_MAX, |_, value| {
-            codec::decode(value)
-        })?;
-    let live = slips.into_iter().filter(|slip| slip.is_live(now_ms));
-    Ok(live.map(UnconfirmedSlip::into_sale).collect())
 }
 
 fn load(

@@ -144,6 +144,20 @@ fn a_record_stays_small_and_loses_no_slip() {
 }
 
 #[test]
+fn every_sale_of_a_person_is_listed_however_many_there_are() {
+    let each = (limits::LISTED_SCANNED_MAX + limits::SALES_KEPT_MAX + 1) as u64;
+    let mut shard = Shard::new(2, 2);
+    for id in 0..2 * each {
+        // The first half awaits confirmation.
+        let quantity = if id < each { 3 } else { 1 };
+        shard.record_slip(slip(id, 7, quantity, NINE_MS));
+    }
+    let mut listed: Vec<_> = shard.sales(7).iter().map(|sale| sale.request_id).collect();
+    listed.sort();
+    assert!(listed.into_iter().eq((0..2 * each).map(request)));
+}
+
+#[test]
 fn a_sale_with_a_row_of_its_own_can_be_undone_once() {
     let mut shard = Shard::new(3000, 2);
     for id in 1..=MANY {

@@ -20,7 +20,7 @@ use quorate_proto::{
     },
     outcome::{CommandErrorKind, Outcome, RecordOutcome, SlipOutcome, VoidOutcome},
     program::{Program, ProgramDraft, Rule, sample},
-    query::{Answer, PageRequest, Query},
+    query::{Answer, Page, PageRequest, Query},
     ring::RingRange,
     sale::{Claims, Correction, Goods, Sale, SaleRequest, SaleSite, Verdict, VoidBy},
     site::{Region, SiteProfile},
@@ -315,15 +315,21 @@ impl Shard {
         }
     }
 
-    /// What was sold to a person, newest first.
+    /// What was sold to a person: all pages, each newest first.
     pub(crate) fn sales(&self, who: u64) -> Vec<Sale> {
-        let query = Query::Sales {
-            citizen: citizen(who),
-            program: mask(),
-        };
-        match self.answer(&query) {
-            Answer::Sales(sales) => sales,
-            other => panic!("not sales: {other:?}"),
+        let (mut sales, mut after) = (Vec::new(), Vec::new());
+        loop {
+            let query = Query::Sales {
+                citizen: citizen(who),
+                program: mask(),
+                after,
+            };
+            let page = Page::<Sale>::try_from(self.answer(&query)).unwrap();
+            sales.extend(page.rows);
+            if page.next.is_empty() {
+                return sales;
+            }
+            after = page.next;
         }
     }
 

@@ -80,6 +80,7 @@ fn keys_outside_the_range_are_refused() {
             let sales = Query::Sales {
                 citizen: citizen(who),
                 program: mask(),
+                after: Vec::new(),
             };
             let refused = matches!(shard.answer(&sales), Answer::Error(_));
             assert_eq!(refused, outside);

@@ -279,6 +279,7 @@ pub(crate) fn queries() -> Vec<Query> {
         Query::Sales {
             citizen: citizen(7),
             program: mask(),
+            after: page.after.clone(),
         },
         Query::Device {
             site_code: site_code(1),
@@ -339,7 +340,10 @@ pub(crate) fn answers() -> Vec<Answer> {
     };
     vec![
         Answer::Check(verdict()),
-        Answer::Sales(citizen_record().sales),
+        Answer::Sales(Page {
+            rows: citizen_record().sales,
+            next: b"next".to_vec(),
+        }),
         Answer::Device(DeviceAnswer {
             site: Some(site_profile()),
             public_key: Some([5; 32].into()),

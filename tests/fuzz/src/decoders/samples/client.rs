@@ -31,6 +31,7 @@ fn ration() -> Vec<Vec<u8>> {
         undone_at: Some(at()),
     };
     let list = v1::ListSalesResponse {
+        incomplete: false,
         purchases: vec![purchase(), purchase()],
         position: Some(position()),
         warnings: vec![v1::Warning::IdChecksumMismatch.into()],

@@ -187,6 +187,15 @@ pub struct RecordSlip {
     pub answered_at_ms: Option<i64>,
 }
 
+impl RecordSlip {
+    /// When the sale counts as made, Unix milliseconds: not after its first upload. Otherwise a fast clock could move it into
+    /// the next window.
+    #[must_use]
+    pub fn counts_at_ms(&self, uploaded_at_ms: i64) -> i64 {
+        self.sold_at_ms.min(uploaded_at_ms)
+    }
+}
+
 /// Undoes a sale.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct VoidSale {

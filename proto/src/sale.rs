@@ -202,9 +202,18 @@ pub struct Sale {
     /// Attempts to undo it, oldest first; at most one succeeded.
     #[cbor(n(14), skip_if = "Vec::is_empty")]
     pub void_attempts: Vec<VoidAttempt>,
+    /// Slips that arrived before the time that they name only: that time, Unix milliseconds. They count as sold on arrival.
+    #[n(15)]
+    pub postdated_ms: Option<i64>,
 }
 
 impl Sale {
+    /// The time by which a repeated slip is recognised, Unix milliseconds.
+    #[must_use]
+    pub fn dated_ms(&self) -> i64 {
+        self.postdated_ms.unwrap_or(self.sold_at_ms)
+    }
+
     /// Units sold.
     #[must_use]
     pub fn quantity(&self) -> u32 {

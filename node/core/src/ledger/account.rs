@@ -23,7 +23,7 @@ use crate::{error::CoreError, limits};
 pub(super) struct Account {
     pub(super) record: CitizenRecord,
     /// Sales and denials before these are expired, whether or not they are still stored: the retention time has passed
-    /// since they were recorded and since they were made. The latter matters for a slip from a clock that was ahead:
+    /// since they were recorded and since their date. The latter matters for a slip from a clock that was ahead:
     /// until then it would not be refused as too old.
     live_sales_from: usize,
     live_denials_from: usize,
@@ -280,7 +280,7 @@ fn first_kept(sales: &[Sale], after_ms: i64) -> usize {
 
 /// Start of a sale's retention time, Unix milliseconds.
 fn kept_from_ms(sale: &Sale) -> i64 {
-    sale.recorded_at_ms.max(sale.sold_at_ms)
+    sale.recorded_at_ms.max(sale.dated_ms())
 }
 
 /// Start of the longest window, by any rule of the program, that holds the instant.

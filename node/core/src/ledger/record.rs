@@ -101,15 +101,22 @@ impl UnconfirmedSlip {
         kept_from_ms > now_ms.saturating_sub(age_ms)
     }
 
+    /// When the sale counts as made, Unix milliseconds.
+    #[must_use]
+    pub fn sold_at_ms(&self) -> i64 {
+        self.slip.counts_at_ms(self.uploaded_at_ms)
+    }
+
     /// The sale that it would be.
     #[must_use]
     pub fn into_sale(self) -> Sale {
         let RecordSlip {
             request_id,
             sale,
-            sold_at_ms,
+            sold_at_ms: dated_ms,
             ..
         } = self.slip;
+        let sold_at_ms = self.sold_at_ms();
         Sale {
             request_id,
             goods: sale.goods,
@@ -126,6 +133,7 @@ impl UnconfirmedSlip {
             irregularity: Some(DenialReason::QuantityTooLarge),
             confirmation: Some(Confirmation::Awaited),
             void_attempts: self.rejected.into_iter().collect(),
+            postdated_ms: (dated_ms > sold_at_ms).then_some(dated_ms),
         }
     }
 }

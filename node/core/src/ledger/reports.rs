@@ -168,10 +168,11 @@ fn unconfirmed_slips(
     })?;
     let sold = sold.from_ms..sold.to_ms;
     let awaited = slips.rows.into_iter().filter(|it| {
-        it.rejected.is_none() && it.is_live(facts.clock_ms) && sold.contains(&it.slip.sold_at_ms)
+        it.rejected.is_none() && it.is_live(facts.clock_ms) && sold.contains(&it.sold_at_ms())
     });
     let mut rows = Vec::new();
-    for UnconfirmedSlip { slip, product, .. } in awaited {
+    for kept in awaited {
+        let UnconfirmedSlip { slip, product, .. } = kept;
         let (sale, site) = (slip.sale, slip.sale.site);
         rows.push((
             Some(SiteProfile {
@@ -184,7 +185,7 @@ fn unconfirmed_slips(
             }),
             ListedSale {
                 request_id: slip.request_id,
-                sold_at_ms: slip.sold_at_ms,
+                sold_at_ms: kept.sold_at_ms(),
                 sale: SiteSale {
                     program: sale.program,
                     product,

@@ -60,6 +60,7 @@ pub(super) fn record(step: &mut Step<'_, '_>, command: &RecordSale) -> Result<Ou
                 over_by: 0,
                 irregularity: None,
                 confirmation: None,
+                postdated_ms: None,
                 void_attempts: Vec::new(),
             };
             step.note_sale(&sale, &known)?;

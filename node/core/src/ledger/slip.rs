@@ -59,10 +59,10 @@ pub(super) fn record(step: &mut Step<'_, '_>, command: &RecordSlip) -> Result<Ou
     }
     let mut slip = *command;
     slip.sale.goods = goods;
-    if unconfirmed::is_too_large(&known, &slip) {
+    if unconfirmed::needs_review(step, &key, &known, &slip)? {
         return Ok(unconfirmed::keep(step, &key, &known, slip, remaining)?);
     }
-    let sale = recorded(command, goods, &account, &known)?;
+    let sale = recorded(&slip, step.now_ms, &account, &known)?;
     Ok(add(step, key, account, &known, &command.sale, sale)?)
 }
 
@@ -96,16 +96,17 @@ pub(super) fn add(
 /// The slip as a sale, judged by the rule in force when it was sold.
 pub(super) fn recorded(
     command: &RecordSlip,
-    goods: Goods,
+    uploaded_at_ms: i64,
     account: &Account,
     known: &KnownProgram,
 ) -> Result<Sale, CoreError> {
+    let (goods, sold_at_ms) = (command.sale.goods, command.counts_at_ms(uploaded_at_ms));
     let quantity = goods.quantity.get();
     let asked = Asked::from(&command.sale);
     let bought = account.bought();
-    let judged = judge::judge(known, &asked, &bought, command.sold_at_ms)?;
+    let judged = judge::judge(known, &asked, &bought, sold_at_ms)?;
     let late = Bought {
-        sold_at_ms: command.sold_at_ms,
+        sold_at_ms,
         quantity,
     };
     let over_by = judge::over_by(known, asked.claims, &bought, late)?;
@@ -119,7 +120,7 @@ pub(super) fn recorded(
         request_id: command.request_id,
         goods,
         site: command.sale.site,
-        sold_at_ms: command.sold_at_ms,
+        sold_at_ms,
         recorded_at_ms: account.sale_stamp_ms(account.decision_ms()),
         kind: SaleKind::Paper,
         remaining: judged.remaining.saturating_sub(quantity),
@@ -131,6 +132,7 @@ pub(super) fn recorded(
         irregularity: judged.denied.filter(|reason| !is_about_quantity(reason)),
         confirmation: None,
         void_attempts: Vec::new(),
+        postdated_ms: (command.sold_at_ms > sold_at_ms).then_some(command.sold_at_ms),
     })
 }
 
@@ -139,7 +141,7 @@ pub(super) fn recorded(
 fn repeat(sale: &Sale, command: &RecordSlip, goods: Goods, remaining: u32) -> Outcome {
     let ground = command.sale.proxy.map(|proxy| proxy.ground);
     let content = (goods, command.sale.site.code, ground);
-    let other_time = sale.kind == SaleKind::Paper && sale.sold_at_ms != command.sold_at_ms;
+    let other_time = sale.kind == SaleKind::Paper && sale.dated_ms() != command.sold_at_ms;
     if (sale.goods, sale.site.code, sale.proxy_ground) != content || other_time {
         return rejected(SlipRejection::RequestIdConflict, remaining);
     }

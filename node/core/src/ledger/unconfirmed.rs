@@ -22,10 +22,23 @@ use super::{
 };
 use crate::{codec, error::CoreError, keys, limits, state::StateReader};
 
+/// Whether an operator must confirm the slip. Uploading it again, perhaps under another rule, does not change that.
+pub(super) fn needs_review(
+    step: &Step<'_, '_>,
+    key: &[u8],
+    known: &KnownProgram,
+    slip: &RecordSlip,
+) -> Result<bool, CoreError> {
+    let row = keys::unconfirmed_slip(key, slip.request_id);
+    Ok(is_too_large(known, slip, step.now_ms)
+        || load(&*step.overlay, &row, step.now_ms)?
+            .is_some_and(|kept| content(&kept.slip) == content(slip)))
+}
+
 /// Whether the slip has more units than the rule in force allowed in one sale. If none was, the largest sale of any
 /// rule of the program decides.
-pub(super) fn is_too_large(known: &KnownProgram, slip: &RecordSlip) -> bool {
-    let in_force = known.program.rule_at(slip.sold_at_ms);
+fn is_too_large(known: &KnownProgram, slip: &RecordSlip, now_ms: i64) -> bool {
+    let in_force = known.program.rule_at(slip.counts_at_ms(now_ms));
     let most = match in_force.filter(|rule| !rule.closed) {
         Some(rule) => Some(rule.sale_quantity_max),
         None => {
@@ -111,7 +124,7 @@ pub(super) fn review(
         Some(Known::Denial { index }) => account.remove_denial(index),
         None => {}
     }
-    let mut sale = slip::recorded(&stored.slip, stored.slip.sale.goods, &account, &known)?;
+    let mut sale = slip::recorded(&stored.slip, stored.uploaded_at_ms, &account, &known)?;
     sale.confirmation = Some(Confirmation::Given(command.by.clone()));
     step.overlay.delete(row);
     Ok(slip::add(

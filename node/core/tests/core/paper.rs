@@ -103,6 +103,8 @@ struct Sold {
     id: u64,
     paper: Paper,
     online: bool,
+    /// As on the slip. The time in `paper` is that at which it counts.
+    dated_ms: i64,
     recorded_ms: i64,
     voided: bool,
 }
@@ -110,7 +112,7 @@ struct Sold {
 impl Sold {
     /// Before this instant a repeat could still be taken for a new sale.
     fn remembered_until(&self) -> i64 {
-        self.recorded_ms.max(self.paper.sold_at_ms) + RETENTION_MS
+        self.recorded_ms.max(self.dated_ms) + RETENTION_MS
     }
 }
 
@@ -157,10 +159,19 @@ impl Model {
             .collect();
         assert_eq!(stored.len(), 1, "recorded once");
         self.denied.remove(&id);
+        let sold_at_ms = match online {
+            true => paper.sold_at_ms,
+            false => paper.sold_at_ms.min(shard.now_ms),
+        };
+        assert_eq!(stored[0].sold_at_ms, sold_at_ms);
         self.sold.push(Sold {
             id,
-            paper,
+            paper: Paper {
+                sold_at_ms,
+                ..paper
+            },
             online,
+            dated_ms: paper.sold_at_ms,
             recorded_ms: stored[0].recorded_at_ms,
             voided: false,
         });
@@ -170,7 +181,7 @@ impl Model {
 fn upload(model: &mut Model, shard: &mut Shard, id: u64) {
     let (paper, now_ms) = (model.slips[id as usize], shard.now_ms);
     let closed = paper.sold_at_ms < MONDAY_MS;
-    let left = model.remaining(paper.who, paper.sold_at_ms, now_ms);
+    let left = model.remaining(paper.who, paper.sold_at_ms.min(now_ms), now_ms);
     // Before the first rule there is no ration to exceed.
     let over_by = if closed {
         0

@@ -403,6 +403,7 @@ pub(crate) fn citizen_record() -> CitizenRecord {
         over_by: 0,
         irregularity: None,
         confirmation: None,
+        postdated_ms: None,
         void_attempts: vec![
             attempt(3, Some(VoidRefusal::OtherSite), NINE_MS + 2),
             attempt(4, None, NINE_MS + 3),
@@ -419,6 +420,7 @@ pub(crate) fn citizen_record() -> CitizenRecord {
         over_by: 2,
         irregularity: Some(DenialReason::ProgramClosed),
         confirmation: Some(Confirmation::Given(correction())),
+        postdated_ms: Some(NINE_MS + 60_000),
         void_attempts: vec![VoidAttempt {
             by: VoidBy::Administrator(correction()),
             ..attempt(7, None, NINE_MS + 8)

@@ -2,7 +2,8 @@
 
 use crate::common::{
     DAY_MS, MONDAY_MS, NINE_MS, Shard, adopt, correct, draft, error_kind, first_page, mask,
-    record_sale, recorded, rule, run_random, sale, sale_request, site_code, slip, void, voided,
+    record_sale, recorded, review, rule, run_random, sale, sale_request, site_code, slip, void,
+    voided,
 };
 use proptest::collection::vec;
 use quorate_core::limits;
@@ -233,6 +234,38 @@ fn a_slip_for_a_denied_sale_is_recorded() {
         shard.record_slip(slip(2, 7, 1, NINE_MS)).result,
         SlipResult::Duplicate
     );
+}
+
+#[test]
+fn a_slip_from_a_fast_clock_takes_nothing_from_next_week() {
+    let next_week_ms = MONDAY_MS + 7 * DAY_MS;
+    let mut shard = Shard::new(2, 2);
+    shard.now_ms = next_week_ms - 1000;
+    shard.sell(1, 7, 2);
+    let (paper, large) = (slip(2, 7, 2, next_week_ms), slip(3, 7, 3, next_week_ms));
+    assert_eq!(shard.record_slip(paper).over_by, 2);
+    shard.record_slip(large);
+
+    shard.now_ms = next_week_ms + 1000;
+    shard.apply(review(3, 7, true));
+    assert_eq!(shard.check(7, 1).remaining, 2);
+    for again in [paper, large] {
+        assert_eq!(shard.record_slip(again).result, SlipResult::Duplicate);
+    }
+    let other_time = shard.record_slip(slip(2, 7, 2, next_week_ms + 1));
+    assert_eq!(rejected(other_time), SlipRejection::RequestIdConflict);
+}
+
+#[test]
+fn a_large_slip_from_a_fast_clock_still_awaits_confirmation_under_the_next_rule() {
+    let later_ms = NINE_MS + 1000;
+    let rules = [rule("two", MONDAY_MS, 2, 2), rule("five", later_ms, 5, 5)];
+    let mut shard = Shard::with_rules(&rules);
+    for now_ms in [NINE_MS, later_ms] {
+        shard.now_ms = now_ms;
+        let outcome = shard.record_slip(slip(1, 7, 5, later_ms));
+        assert_eq!(outcome.result, SlipResult::AwaitsConfirmation);
+    }
 }
 
 /// If a device's clock is ahead, its slip is remembered until it would be refused as too old.

@@ -4,6 +4,7 @@ mod audit;
 mod backup;
 mod clock;
 mod device;
+mod majority;
 mod operations;
 mod program;
 mod report;
@@ -85,6 +86,20 @@ pub(crate) enum AdminCommand {
 
 /// Calls `context` only if the command needs a cluster.
 pub(crate) async fn run(
+    command: AdminCommand,
+    output: Output,
+    env: &Env,
+    context: impl Fn() -> Result<CliContext, Failure>,
+) -> Result<Exit, Failure> {
+    match dispatch(command, output, env, &context).await {
+        Err(failure) if majority::may_explain(&failure) => {
+            Err(majority::explain(failure, &context()?).await)
+        }
+        ended => ended,
+    }
+}
+
+async fn dispatch(
     command: AdminCommand,
     output: Output,
     env: &Env,

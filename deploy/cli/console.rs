@@ -130,12 +130,12 @@ impl Desk {
             _ => {}
         }
         match &*method {
-            "StartOperation" => self.call(request, AdminClient::start_operation).await,
-            "CancelOperation" => self.call(request, AdminClient::cancel_operation).await,
-            "ApproveChange" => self.call(request, AdminClient::approve_change).await,
-            "DiscardChange" => self.call(request, AdminClient::discard_change).await,
-            "SuspendSite" => self.call(request, AdminClient::suspend_site).await,
-            "RevokeDevice" => self.call(request, AdminClient::revoke_device).await,
+            "StartOperation" => self.change(request, AdminClient::start_operation).await,
+            "CancelOperation" => self.change(request, AdminClient::cancel_operation).await,
+            "ApproveChange" => self.change(request, AdminClient::approve_change).await,
+            "DiscardChange" => self.change(request, AdminClient::discard_change).await,
+            "SuspendSite" => self.change(request, AdminClient::suspend_site).await,
+            "RevokeDevice" => self.change(request, AdminClient::revoke_device).await,
             "IssueEnrollmentCode" => {
                 let method = AdminClient::issue_enrollment_code;
                 self.call(request, method).await
@@ -144,7 +144,7 @@ impl Desk {
         }
     }
 
-    /// Calls a method of the contract.
+    /// Calls a method of the contract that changes nothing.
     async fn call<Message, Answer>(
         &self,
         request: Value,
@@ -154,10 +154,24 @@ impl Desk {
         Message: Name + Default + Clone,
         Answer: Name,
     {
-        let request = json::message(request)
-            .map_err(|error| Failure::usage(format!("the request cannot be read: {error}")))?;
-        let time_limit = self.context.time_limit;
+        let (request, time_limit) = (message(request)?, self.context.time_limit);
         let answer = self.operator.call(request, method, time_limit).await?;
         Ok(json::value(&answer))
     }
+
+    /// Calls one that changes something.
+    async fn change<Message: Name + Default + Clone, Answer: Name>(
+        &self,
+        request: Value,
+        method: impl for<'a> Rpc<'a, AdminClient, Message, Answer>,
+    ) -> Result<Value, Failure> {
+        let (request, time_limit) = (message(request)?, self.context.time_limit);
+        let answer = self.operator.change(request, method, time_limit).await?;
+        Ok(json::value(&answer))
+    }
+}
+
+fn message<Message: Name + Default>(request: Value) -> Result<Message, Failure> {
+    json::message(request)
+        .map_err(|error| Failure::usage(format!("the request cannot be read: {error}")))
 }

@@ -144,7 +144,7 @@ impl CliContext {
             .map_err(|error| self.file.invalid(format!("`operator`: {error}")).into())
     }
 
-    /// Makes one call as the operator, such as `AdminClient::get_status`.
+    /// Reads as the operator, with a method such as `AdminClient::get_status`.
     pub(crate) async fn admin<Message: Clone + Send + Sync, Answer: Send>(
         &self,
         request: Message,
@@ -152,6 +152,16 @@ impl CliContext {
     ) -> Result<Answer, Failure> {
         let operator = self.operator()?;
         Ok(operator.call(request, method, self.time_limit).await?)
+    }
+
+    /// Changes something as the operator, with a method such as `AdminClient::suspend_site`.
+    pub(crate) async fn change<Message: Clone + Send + Sync, Answer: Send>(
+        &self,
+        request: Message,
+        method: impl for<'a> Rpc<'a, AdminClient, Message, Answer>,
+    ) -> Result<Answer, Failure> {
+        let operator = self.operator()?;
+        Ok(operator.change(request, method, self.time_limit).await?)
     }
 
     /// The time limit of a call that reads every record.

@@ -46,7 +46,7 @@ Exit codes:
   1  unexpected failure
   2  wrong usage, configuration or input
   3  denied, or some slips rejected (an answer: the reason is printed)
-  4  unknown outcome: repeat with the same --request-id, which is safe
+  4  unknown outcome: repeat it, with the same --request-id if it has one; that is safe
   5  service unavailable or overloaded: nothing was done
   6  a verification found a difference";
 
@@ -242,6 +242,11 @@ impl From<AdminError> for Failure {
         match error {
             AdminError::Rejected(rejection) => Self::rejected(&rejection),
             AdminError::Unavailable(outage) => Self::outage(&outage),
+            AdminError::OutcomeUnknown(_) => Self {
+                reason: Some(ErrorReason::OutcomeUnknown),
+                ..Self::new(Exit::Unknown, error.to_string())
+            }
+            .next("repeat the same command"),
         }
     }
 }
@@ -299,9 +304,13 @@ mod tests {
             cause: String::new(),
         };
         let wrong = rejection(ErrorReason::InvalidQuantity);
-        let cases: [(Failure, Exit); 8] = [
+        let cases: [(Failure, Exit); 9] = [
             (WriteError::Rejected(wrong.clone()).into(), Exit::Usage),
             (unknown.into(), Exit::Unknown),
+            (
+                AdminError::OutcomeUnknown(outage(None)).into(),
+                Exit::Unknown,
+            ),
             (
                 WriteError::Unavailable(outage(Some(ErrorReason::Overloaded))).into(),
                 Exit::Unavailable,

@@ -237,7 +237,7 @@ async fn log_in(
             key: key.clone(),
         };
         let method = AdminClient::enroll_device;
-        let enrolled = operator.call(identity.enrollment(), method, context.time_limit);
+        let enrolled = operator.change(identity.enrollment(), method, context.time_limit);
         enrolled.await?;
         let terminal = Terminal::new(context.connection()?, identity);
         let method = StockClient::get_stock;

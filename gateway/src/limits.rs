@@ -443,6 +443,10 @@ pub(crate) const DAY_ROWS_HELD: usize = 16_384;
 /// Fewest rows of one of its pages, however many shards there are.
 pub(crate) const DAY_PAGE_ROWS_MIN: usize = 16;
 
+/// Time that the last attempt at a proposal to the system shard gets: enough for every node to say that it does not lead. An
+/// attempt that runs into the deadline has an unknown outcome.
+pub(crate) const PROPOSAL_TIME_MIN: Duration = Duration::from_millis(250);
+
 /// Time for a node to report its status before it counts as unknown.
 pub(crate) const NODE_STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 

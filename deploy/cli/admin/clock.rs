@@ -31,7 +31,7 @@ pub(crate) enum ClockCommand {
 pub(crate) async fn run(command: ClockCommand, context: &CliContext) -> Result<Exit, Failure> {
     let ClockCommand::SetBack { shard, reason } = command;
     let request = SetClockBackRequest { shard, reason };
-    let answer = context.admin(request, AdminClient::set_clock_back).await?;
+    let answer = context.change(request, AdminClient::set_clock_back).await?;
     context.output.print_message(&answer, |painter| {
         painter.paint(Style::Good, &describe(shard, &answer))
     })?;

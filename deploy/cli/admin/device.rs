@@ -154,7 +154,7 @@ async fn enroll(
         replace_reason: replace.unwrap_or_default(),
         ..identity.enrollment()
     };
-    let answer = context.admin(request, method).await?;
+    let answer = context.change(request, method).await?;
     context.output.print_message(&answer, |painter| {
         let (style, headline) = match answer.already_enrolled {
             true if replaces => (
@@ -217,7 +217,7 @@ async fn revoke(
         device_id: device.to_string(),
         reason,
     };
-    let answer = context.admin(request, AdminClient::revoke_device).await?;
+    let answer = context.change(request, AdminClient::revoke_device).await?;
     context.output.print_message(&answer, |painter| {
         let headline = match answer.already_revoked {
             true => format!("{device} was revoked already"),
@@ -241,7 +241,7 @@ async fn accept_slips(
         sold_until: sold_until.map(|until| timestamp(until.as_millisecond())),
     };
     let answer = context
-        .admin(request, AdminClient::accept_device_slips)
+        .change(request, AdminClient::accept_device_slips)
         .await?;
     context.output.print_message(&answer, |painter| {
         let until = time::short(answer.sold_until, &context.time_zone);

@@ -152,7 +152,7 @@ pub(crate) async fn operations(
         OperationsCommand::Cancel { number } => {
             let request = CancelOperationRequest { number };
             let answer = context
-                .admin(request, AdminClient::cancel_operation)
+                .change(request, AdminClient::cancel_operation)
                 .await?;
             context.output.print_message(&answer, |painter| {
                 painter.paint(Style::Good, &format!("operation {number} is cancelled"))
@@ -172,7 +172,10 @@ async fn start(
         dry_run: args.dry_run,
     };
     let method = AdminClient::start_operation;
-    let answer = context.admin(request, method).await?;
+    let answer = match args.dry_run {
+        true => context.admin(request, method).await?,
+        false => context.change(request, method).await?,
+    };
     match &answer.operation {
         Some(operation) if args.watch => watch(operation.number, context).await,
         _ => {

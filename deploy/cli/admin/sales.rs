@@ -128,7 +128,7 @@ pub(super) async fn large_sale(
         case_number: args.case,
     };
     let answer = context
-        .admin(request, AdminClient::review_large_sale)
+        .change(request, AdminClient::review_large_sale)
         .await?;
     let answer = answer.result.unwrap_or_default();
     context

@@ -66,7 +66,7 @@ async fn limit(args: LimitArgs, context: &CliContext) -> Result<(), Failure> {
         terminals_max: args.terminals.map(NonZeroU32::get),
         dry_run: args.dry_run,
     };
-    let answer = context.admin(request, AdminClient::limit_sessions).await?;
+    let answer = context.change(request, AdminClient::limit_sessions).await?;
     context.output.print_message(&answer, |painter| {
         painter.paint(Style::Good, &describe(args, &answer))
     })
@@ -118,7 +118,7 @@ async fn forget(site: SiteCode, context: &CliContext) -> Result<(), Failure> {
         site_code: site.to_string(),
     };
     let method = AdminClient::forget_sessions;
-    let answer = context.admin(request, method).await?;
+    let answer = context.change(request, method).await?;
     context.output.print_message(&answer, |painter| {
         let text = match answer.terminals {
             0 => format!("no terminal of site {site} was counted"),

@@ -66,7 +66,7 @@ async fn set(site: SiteCode, status: Status, context: &CliContext) -> Result<Exi
         suspended: status != Status::Open,
         closed: status == Status::Closed,
     };
-    let answer = context.admin(request, AdminClient::suspend_site).await?;
+    let answer = context.change(request, AdminClient::suspend_site).await?;
     context.output.print_message(&answer, |painter| {
         let text = match (status, answer.changed) {
             (Status::Suspended, true) => {

@@ -5,6 +5,7 @@ use quorate_proto::admin::{
     GetStatusRequest, GetStatusResponse, Health, ReplicaStatus, ShardStatus,
 };
 
+use super::majority;
 use crate::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -34,6 +35,10 @@ fn render(status: &GetStatusResponse, painter: Painter) -> String {
     let headline = match &*status.detail {
         "" => headline,
         detail => format!("{headline}: {detail}"),
+    };
+    let headline = match majority::advice(status) {
+        Some(advice) => format!("{headline}\n{}", painter.paint(Style::Bad, &advice)),
+        None => headline,
     };
     [headline, nodes(status), shards(status), programs(status)].join("\n\n")
 }

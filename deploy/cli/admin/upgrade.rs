@@ -27,7 +27,7 @@ pub(crate) enum UpgradeCommand {
 pub(crate) async fn run(command: UpgradeCommand, context: &CliContext) -> Result<Exit, Failure> {
     let hold = async |held| {
         let answer = context
-            .admin(HoldUpgradeRequest { held }, AdminClient::hold_upgrade)
+            .change(HoldUpgradeRequest { held }, AdminClient::hold_upgrade)
             .await?;
         Ok::<_, Failure>(answer.upgrade)
     };
@@ -40,7 +40,7 @@ pub(crate) async fn run(command: UpgradeCommand, context: &CliContext) -> Result
         UpgradeCommand::Release => hold(false).await?,
         UpgradeCommand::Finish => {
             let method = AdminClient::finish_upgrade;
-            let answer = context.admin(FinishUpgradeRequest {}, method).await?;
+            let answer = context.change(FinishUpgradeRequest {}, method).await?;
             answer.upgrade
         }
     };

@@ -170,7 +170,7 @@ async fn enroll(
         let bar = &bar;
         async move {
             operator
-                .call(device, AdminClient::enroll_device, context.time_limit)
+                .change(device, AdminClient::enroll_device, context.time_limit)
                 .await?;
             bar.inc(1);
             Ok::<(), Failure>(())

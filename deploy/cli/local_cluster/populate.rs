@@ -70,7 +70,7 @@ pub(crate) async fn populate(
     let mut usable = Vec::new();
     for (identity, units) in identities.zip(example::OPENING_STOCK) {
         let method = AdminClient::enroll_device;
-        let enrolled = operator.call(identity.enrollment(), method, CALL_TIME_MAX);
+        let enrolled = operator.change(identity.enrollment(), method, CALL_TIME_MAX);
         match enrolled.await {
             Ok(_) => usable.push((identity, units)),
             Err(AdminError::Rejected(rejection))
@@ -229,7 +229,7 @@ async fn put_program(
         ..PutProgramRequest::default()
     };
     operator
-        .call(request, AdminClient::put_program, CALL_TIME_MAX)
+        .change(request, AdminClient::put_program, CALL_TIME_MAX)
         .await?;
     // Until a shard has the program, it does not know it.
     let everywhere = |program: &ProgramStatus| program.shards_current == program.shards_total;

@@ -114,9 +114,12 @@ pub enum AdminError {
     /// The request itself is wrong, or the certificate is not an operator's.
     #[error(transparent)]
     Rejected(Rejection),
-    /// No answer before the deadline. A requested change may or may not have been made; it can safely be repeated.
+    /// No answer before the deadline. An import or a restore may be partly done; it can safely be repeated.
     #[error(transparent)]
     Unavailable(Outage),
+    /// The change may or may not have been made; it can safely be repeated.
+    #[error("it is unknown whether the change was made: {0}")]
+    OutcomeUnknown(Outage),
 }
 
 /// How a call failed, over all its attempts.
@@ -236,6 +239,13 @@ impl Failed {
         match self.split() {
             Ok(rejection) => WriteError::Rejected(rejection),
             Err(outage) => WriteError::Unavailable(outage),
+        }
+    }
+
+    pub(crate) fn into_change(self) -> AdminError {
+        match self.maybe_done {
+            true => AdminError::OutcomeUnknown(self.into_outage()),
+            false => self.into_admin(),
         }
     }
 

@@ -1,7 +1,7 @@
 //! An operator, with a client certificate of the role `operator`.
 //!
-//! [`Operator::call`] makes any call of `quorate.admin.v1.Admin`. The changes there can be repeated without harm, so
-//! calls are retried as reads are; a change that has a request id goes through [`Operator::write`].
+//! Every call of `quorate.admin.v1.Admin` can be repeated without harm, so all are retried. They differ in what a lost
+//! answer means: [`Operator::call`] reads, [`Operator::change`] changes, and [`Operator::write`] has a request id.
 
 use std::time::Duration;
 
@@ -34,7 +34,7 @@ impl Operator {
         &self.connection
     }
 
-    /// Makes a call, such as `AdminClient::get_status`.
+    /// Makes a call that changes nothing, such as `AdminClient::get_status`.
     ///
     /// # Errors
     /// See [`AdminError`].
@@ -44,13 +44,22 @@ impl Operator {
         method: impl for<'a> Rpc<'a, AdminClient, Message, Answer>,
         time_limit: Duration,
     ) -> Result<Answer, AdminError> {
-        let deadline = Deadline::after(self.connection.env(), time_limit);
-        self.connection
-            .call(deadline, |channel, left| {
-                rpc::unary(&method, channel, timed(request.clone(), left))
-            })
-            .await
-            .map_err(Failed::into_admin)
+        let answer = self.unary(request, method, time_limit).await;
+        answer.map_err(Failed::into_admin)
+    }
+
+    /// Makes a call that changes something, such as `AdminClient::suspend_site`.
+    ///
+    /// # Errors
+    /// See [`AdminError`].
+    pub async fn change<Message: Clone + Send + Sync, Answer: Send>(
+        &self,
+        request: Message,
+        method: impl for<'a> Rpc<'a, AdminClient, Message, Answer>,
+        time_limit: Duration,
+    ) -> Result<Answer, AdminError> {
+        let answer = self.unary(request, method, time_limit).await;
+        answer.map_err(Failed::into_change)
     }
 
     /// Makes a call that is answered in pages. `time_limit` is for all of them.
@@ -91,14 +100,22 @@ impl Operator {
         method: impl for<'a> Rpc<'a, AdminClient, Message, Answer>,
         time_limit: Duration,
     ) -> Result<Answer, WriteError> {
+        let answer = self.unary(request, method, time_limit).await;
+        let answer = answer.map_err(|failed| failed.into_write(request_id))?;
+        rpc::decided(request_id, answer)
+    }
+
+    async fn unary<Message: Clone + Send + Sync, Answer: Send>(
+        &self,
+        request: Message,
+        method: impl for<'a> Rpc<'a, AdminClient, Message, Answer>,
+        time_limit: Duration,
+    ) -> Result<Answer, Failed> {
         let deadline = Deadline::after(self.connection.env(), time_limit);
-        let answer = self
-            .connection
+        self.connection
             .call(deadline, |channel, left| {
                 rpc::unary(&method, channel, timed(request.clone(), left))
             })
             .await
-            .map_err(|failed| failed.into_write(request_id))?;
-        rpc::decided(request_id, answer)
     }
 }

@@ -127,6 +127,7 @@ impl Nodes {
                 }
             }
             let time_left = deadline.saturating_sub(self.context.env.monotonic());
+            let time_left = time_left.saturating_sub(limits::PROPOSAL_TIME_MIN);
             if time_left.is_zero() {
                 return Err(match maybe_done {
                     true => SystemError::OutcomeUnknown,

@@ -1,5 +1,7 @@
 //! Status, verification, imports, enrolment and programs. Who may call them is tested in `roles`.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use quorate_proto::{
@@ -18,7 +20,7 @@ use quorate_proto::{
     status::{ErrorReason, METADATA_FIELD, metadata_of, reason_of},
     stock::{DeliveredRow, OutboxKind, OutboxRow, SiteSale, StockRecord},
 };
-use tonic::{Status, transport::Channel};
+use tonic::{Request, Status, transport::Channel};
 
 use crate::support::{
     DEVICE, SITE, TestCluster, device_key,
@@ -36,6 +38,12 @@ fn site(code: &str) -> Site {
         longitude: None,
         region: "r".into(),
     }
+}
+
+fn within_two_seconds<T>(message: T) -> Request<T> {
+    let mut request = Request::new(message);
+    request.set_timeout(Duration::from_secs(2));
+    request
 }
 
 /// The status of a healthy node; node 1 leads every shard.
@@ -303,6 +311,18 @@ async fn a_change_that_may_have_been_recorded_is_not_reported_as_refused() {
     cluster.node(1).decide(Err(lost));
     let status = operator.finish_upgrade(finish()).await.unwrap_err();
     assert_eq!(reason_of(&status), Some(ErrorReason::OutcomeUnknown));
+}
+
+#[tokio::test]
+async fn a_change_that_no_node_accepts_is_reported_as_not_made() {
+    let cluster = TestCluster::start().await;
+    let mut operator = cluster.operator().await;
+    for node in &cluster.nodes {
+        node.decide(Err(Status::failed_precondition("another node leads")));
+    }
+    let request = within_two_seconds(FinishUpgradeRequest {});
+    let status = operator.finish_upgrade(request).await.unwrap_err();
+    assert_eq!(reason_of(&status), Some(ErrorReason::ShardUnavailable));
 }
 
 #[tokio::test]

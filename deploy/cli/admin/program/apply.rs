@@ -33,7 +33,7 @@ pub(super) async fn apply(
         expected_version,
         immediate,
     };
-    let put = operator.call(request, AdminClient::put_program, context.time_limit);
+    let put = operator.change(request, AdminClient::put_program, context.time_limit);
     let put = put.await?;
     if put.awaits_approval != 0 {
         context.output.print_message(&put, |painter| {

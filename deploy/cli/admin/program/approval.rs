@@ -78,7 +78,7 @@ async fn description(change: &PendingChange, context: &CliContext) -> Result<Str
 pub(super) async fn approve(args: ChangeArgs, context: &CliContext) -> Result<Exit, Failure> {
     let ChangeArgs { number } = args;
     let request = ApproveChangeRequest { number };
-    let answer = context.admin(request, AdminClient::approve_change).await?;
+    let answer = context.change(request, AdminClient::approve_change).await?;
     context.output.print_message(&answer, |painter| {
         painter.paint(Style::Good, &format!("change {number} is made"))
     })?;
@@ -88,7 +88,7 @@ pub(super) async fn approve(args: ChangeArgs, context: &CliContext) -> Result<Ex
 pub(super) async fn discard(args: ChangeArgs, context: &CliContext) -> Result<Exit, Failure> {
     let ChangeArgs { number } = args;
     let request = DiscardChangeRequest { number };
-    let answer = context.admin(request, AdminClient::discard_change).await?;
+    let answer = context.change(request, AdminClient::discard_change).await?;
     context.output.print_message(&answer, |painter| {
         painter.paint(Style::Good, &format!("change {number} is discarded"))
     })?;
@@ -102,7 +102,7 @@ pub(super) async fn require(
     let required = matches!(command, ApprovalCommand::Require);
     let request = RequireApprovalRequest { required };
     let answer = context
-        .admin(request, AdminClient::require_approval)
+        .change(request, AdminClient::require_approval)
         .await?;
     context.output.print_message(&answer, |painter| {
         match (answer.awaits_approval, required) {

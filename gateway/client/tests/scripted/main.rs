@@ -12,12 +12,12 @@ use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
 use quorate_client::{
-    AdminError, IMPORT_BATCH_SITES, NationalId, ReadError, SaleRequest, SessionError, Terminal,
-    WriteError, new_request_id, retry::Budget,
+    AdminClient, AdminError, IMPORT_BATCH_SITES, NationalId, ReadError, SaleRequest, SessionError,
+    Terminal, WriteError, new_request_id, retry::Budget,
 };
 use quorate_link::Role;
 use quorate_proto::{
-    admin::{RestoreBackupRequest, Site},
+    admin::{RestoreBackupRequest, Site, SuspendSiteRequest},
     ids::{NodeId, ProgramId, RequestId},
     status::ErrorReason,
     v1::RecordResponse,
@@ -57,6 +57,21 @@ async fn a_sale_is_retried_with_the_same_id_until_it_is_answered() {
     assert!(answer.unwrap().is_granted());
     assert_eq!(gateway.seen(), vec![request_id.to_string(); 4]);
     assert_eq!(gateway.logins(), 1);
+}
+
+#[tokio::test]
+async fn a_change_has_an_unknown_outcome_if_any_attempt_had_one() {
+    use ErrorReason::{OutcomeUnknown, ShardUnavailable, UnknownSite};
+    let testbed = Testbed::new();
+    for (first, is_unknown) in [(OutcomeUnknown, true), (ShardUnavailable, false)] {
+        let script = vec![Act::Refuse(first)];
+        let (_gateway, address) = testbed.gateway(script, Act::Refuse(UnknownSite)).await;
+        let operator = testbed.operator(&[address]);
+        let (request, method) = (SuspendSiteRequest::default(), AdminClient::suspend_site);
+        let answer = operator.change(request, method, TIME_LIMIT).await;
+        let unknown = matches!(answer, Err(AdminError::OutcomeUnknown(_)));
+        assert_eq!(unknown, is_unknown, "{answer:?}");
+    }
 }
 
 #[tokio::test]

@@ -1,0 +1,115 @@
+//! Says which nodes to start when shards have lost their majority.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use quorate_client::AdminClient;
+use quorate_proto::{
+    admin::{GetStatusRequest, GetStatusResponse, Health},
+    status::ErrorReason,
+};
+
+use crate::{context::CliContext, exit::Failure};
+
+/// For the status: a gateway waits two seconds for a silent node.
+const STATUS_TIME_MAX: Duration = Duration::from_secs(3);
+
+/// Whether a lost majority can be the cause.
+pub(super) fn may_explain(failure: &Failure) -> bool {
+    use ErrorReason::{DeadlinePassed, OutcomeUnknown, ShardUnavailable};
+    matches!(
+        failure.reason,
+        Some(DeadlinePassed | OutcomeUnknown | ShardUnavailable)
+    )
+}
+
+/// Adds the [`advice`] for the cluster as it is now.
+pub(super) async fn explain(mut failure: Failure, context: &CliContext) -> Failure {
+    if let Some(advice) = current_advice(context).await {
+        failure.next = Some(match failure.next {
+            Some(next) => format!("{advice}; then {next}"),
+            None => advice,
+        });
+    }
+    failure
+}
+
+/// The [`advice`] for the cluster as it is now; also `None` if no gateway answers.
+pub(super) async fn current_advice(context: &CliContext) -> Option<String> {
+    let operator = context.operator().ok()?;
+    let status = operator.call(
+        GetStatusRequest {},
+        AdminClient::get_status,
+        STATUS_TIME_MAX,
+    );
+    advice(&status.await.ok()?)
+}
+
+/// `None` if a majority of every shard answers.
+pub(super) fn advice(status: &GetStatusResponse) -> Option<String> {
+    let (mut shards, mut nodes) = (Vec::new(), BTreeSet::new());
+    for shard in status.shards.iter().filter(|shard| shard.leader_node == 0) {
+        let replicas = shard.replicas.iter();
+        let silent = replicas.filter(|replica| replica.health() == Health::Unknown);
+        if 2 * silent.clone().count() >= shard.replicas.len() {
+            shards.push(shard.shard);
+            nodes.extend(silent.map(|replica| replica.node_id));
+        }
+    }
+    let shards = match shards[..] {
+        [] => return None,
+        [0] => "the system shard has".to_owned(),
+        [shard] => format!("shard {shard} has"),
+        [0, ..] => format!("{} shards, among them the system shard, have", shards.len()),
+        _ => format!("{} shards have", shards.len()),
+    };
+    let nodes: Vec<_> = nodes.iter().map(|node| format!("node {node}")).collect();
+    let nodes = nodes.join(", ");
+    Some(format!(
+        "{shards} no majority: start {nodes} (if the disks are lost, see docs/recovery.md)"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_proto::admin::{ReplicaStatus, ShardStatus};
+
+    use super::*;
+
+    /// Shard 0 is on nodes 1 to 3, shard 1 on nodes 2 to 4. Neither has a leader.
+    fn advice_without(down: &[u64]) -> String {
+        let replica = |node_id| ReplicaStatus {
+            node_id,
+            health: match down.contains(&node_id) {
+                true => Health::Unknown.into(),
+                false => Health::Ok.into(),
+            },
+            ..ReplicaStatus::default()
+        };
+        let shard = |shard: u32| ShardStatus {
+            shard,
+            replicas: (u64::from(shard) + 1..).take(3).map(replica).collect(),
+            ..ShardStatus::default()
+        };
+        let status = GetStatusResponse {
+            shards: vec![shard(0), shard(1)],
+            ..GetStatusResponse::default()
+        };
+        advice(&status).unwrap_or_default()
+    }
+
+    #[test]
+    fn the_nodes_of_shards_without_a_majority_are_named() {
+        assert_eq!(advice_without(&[1, 4]), "");
+        for (down, start) in [
+            (
+                [1, 2],
+                "the system shard has no majority: start node 1, node 2 (",
+            ),
+            ([3, 4], "shard 1 has no majority: start node 3, node 4 ("),
+            ([2, 3], "2 shards, among them the system shard, have"),
+        ] {
+            let advice = advice_without(&down);
+            assert!(advice.starts_with(start), "{advice}");
+        }
+    }
+}

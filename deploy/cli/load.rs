@@ -125,7 +125,16 @@ async fn totals(
     let verification = operator.call(VerifyRequest {}, AdminClient::verify, time_limit);
     let verification = verification.await;
     bar.finish_and_clear();
-    Ok(verification?.totals)
+    let verification = verification?;
+    let mut data_shards = verification.shards.iter().filter(|it| it.shard != 0);
+    if let Some(missing) = data_shards.find(|it| it.totals.is_none()) {
+        let why = format!(
+            "shard {} cannot be counted: {}",
+            missing.shard, missing.detail
+        );
+        return Err(Failure::new(Exit::Unavailable, why).next("see `quorate admin status`"));
+    }
+    Ok(verification.totals)
 }
 
 #[cfg(test)]

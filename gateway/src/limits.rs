@@ -450,6 +450,9 @@ pub(crate) const PROPOSAL_TIME_MIN: Duration = Duration::from_millis(250);
 /// Time for a node to report its status before it counts as unknown.
 pub(crate) const NODE_STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// Time for a shard to write a checkpoint: several elections. A verification then goes on without it.
+pub(crate) const CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// Time for a replica to reach a checkpoint and hash its state: a million citizens take about a second.
 pub(crate) const DIGEST_TIMEOUT: Duration = Duration::from_secs(60);
 

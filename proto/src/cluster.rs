@@ -452,6 +452,9 @@ pub enum SettingChange {
         #[n(1)]
         settings: ClusterSettings,
     },
+    /// Changes nothing. Every replica computes the digest of its state at this entry.
+    #[n(10)]
+    Checkpoint,
 }
 
 impl SettingChange {
@@ -482,7 +485,8 @@ impl SettingChange {
             | Self::HoldVersion { .. }
             | Self::FinishUpgrade
             | Self::BeginRestore { .. }
-            | Self::FinishRestore { .. } => None,
+            | Self::FinishRestore { .. }
+            | Self::Checkpoint => None,
         }
     }
 }
@@ -502,4 +506,7 @@ pub struct SystemOutcome {
     /// The replicas that an operation will move, or would move, in this order.
     #[n(3)]
     pub plan: Vec<ReplicaMove>,
+    /// Index of its log entry. Set by the node that has proposed it.
+    #[n(4)]
+    pub log_index: u64,
 }

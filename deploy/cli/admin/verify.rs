@@ -4,6 +4,7 @@ use data_encoding::HEXLOWER;
 use quorate_client::AdminClient;
 use quorate_proto::admin::{Health, StockVerification, VerifyRequest, VerifyResponse};
 
+use super::majority;
 use crate::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -18,6 +19,11 @@ pub(crate) async fn run(context: &CliContext) -> Result<Exit, Failure> {
     context
         .output
         .print_message(&verification, |painter| render(&verification, painter))?;
+    if verification.health() == Health::Unknown
+        && let Some(advice) = majority::current_advice(context).await
+    {
+        context.output.print_progress(&advice);
+    }
     Ok(exit(verification.health()))
 }
 

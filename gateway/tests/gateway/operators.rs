@@ -103,6 +103,21 @@ fn summary(digest: u8) -> ShardSummary {
     }
 }
 
+fn system_summary(digest: u8) -> ShardSummary {
+    ShardSummary {
+        digest: [digest; 32],
+        totals: ShardTotals::default(),
+        records: RecordTotals::default(),
+        programs: Vec::new(),
+    }
+}
+
+/// Gives the node's replicas of the system shard and shard 1 the usual state.
+fn agree(cluster: &TestCluster, node: u64) {
+    cluster.node(node).set_summary(0, &system_summary(7));
+    cluster.node(node).set_summary(1, &summary(7));
+}
+
 async fn verify(client: &mut AdminClient<Channel>) -> VerifyResponse {
     client.verify(VerifyRequest {}).await.unwrap().into_inner()
 }
@@ -113,18 +128,36 @@ async fn verify_compares_replicas_at_one_log_index() {
     let mut client = cluster.operator().await;
     cluster.node(1).set_audits([Some(StockAudit::default())]);
     for node in 1..=2 {
-        cluster.node(node).set_summary(&summary(7));
+        agree(&cluster, node);
     }
     assert_eq!(verify(&mut client).await.health(), Health::Unknown);
 
-    cluster.node(3).set_summary(&summary(7));
+    agree(&cluster, 3);
     let verified = verify(&mut client).await;
     assert_eq!(verified.health(), Health::Ok, "{verified:?}");
     assert_eq!(verified.totals.unwrap().units_granted, 5);
-    assert_eq!(verified.shards[0].log_index, 5, "that of the checkpoint");
+    assert_eq!(verified.shards[1].log_index, 5, "that of the checkpoint");
 
-    cluster.node(3).set_summary(&summary(8));
-    assert_eq!(verify(&mut client).await.health(), Health::Bad);
+    for (shard, other) in [(0, system_summary(8)), (1, summary(8))] {
+        agree(&cluster, 3);
+        cluster.node(3).set_summary(shard, &other);
+        assert_eq!(verify(&mut client).await.health(), Health::Bad);
+    }
+}
+
+#[tokio::test]
+async fn verify_compares_the_other_shards_if_one_does_not_answer() {
+    let cluster = TestCluster::start_sharded(2).await;
+    let mut client = cluster.operator().await;
+    (1..=3).for_each(|node| agree(&cluster, node));
+    cluster.script(1, |received| match received.shard {
+        2 => Reply::Silence,
+        _ => succeed(received),
+    });
+    let verified = client.verify(within_two_seconds(VerifyRequest {})).await;
+    let shards = verified.unwrap().into_inner().shards;
+    let healths: Vec<_> = shards.iter().map(|shard| shard.health()).collect();
+    assert_eq!(healths, [Health::Ok, Health::Ok, Health::Unknown]);
 }
 
 /// The stock of a site whose shard has applied the outbox up to row 7, and the sales of citizens with row 8.
@@ -175,7 +208,7 @@ async fn verify_compares_stock_with_sales_except_those_in_the_outbox() {
     let cluster = TestCluster::start().await;
     let mut client = cluster.operator().await;
     for node in 1..=3 {
-        cluster.node(node).set_summary(&summary(7));
+        agree(&cluster, node);
     }
     let verified = verify(&mut client).await;
     assert_eq!(verified.health(), Health::Unknown, "no node can be read");

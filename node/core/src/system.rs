@@ -79,7 +79,7 @@ pub fn apply(
         plan: plan.filter(|_| refused.is_none()).unwrap_or_default(),
         refused,
         view_version,
-        refused_for_now: false,
+        ..SystemOutcome::default()
     })
 }
 
@@ -154,6 +154,7 @@ fn change_setting(view: ClusterView, change: &SettingChange) -> Decided {
         SettingChange::CancelOperation { number } => operations::cancel(view, *number),
         SettingChange::HoldVersion { held } => upgrade::hold(view, *held),
         SettingChange::FinishUpgrade => upgrade::finish(view),
+        SettingChange::Checkpoint => Ok(None),
         SettingChange::BeginRestore { backup } => restore::begin(view, *backup),
         SettingChange::FinishRestore { backup, settings } => {
             restore::finish(view, *backup, settings)

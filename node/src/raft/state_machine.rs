@@ -13,6 +13,7 @@ use futures_util::{Stream, StreamExt as _};
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
 use quorate_core::{CoreError, Overlay, codec, ledger, system};
+use quorate_proto::cluster::{SettingChange, SystemCommand};
 use quorate_proto::command::Batch;
 use quorate_proto::ids::ShardId;
 use quorate_proto::version::SupportedVersions;
@@ -117,7 +118,8 @@ fn apply(
     if group == ShardId::SYSTEM {
         let command = codec::decode(&proposal.body)?;
         let outcome = system::apply(overlay, proposal.version, &command)?;
-        return Ok((Applied::System(outcome), false));
+        let is_checkpoint = command == SystemCommand::ChangeSetting(SettingChange::Checkpoint);
+        return Ok((Applied::System(outcome), is_checkpoint));
     }
     let batch: Batch = codec::decode(&proposal.body)?;
     let outcomes = ledger::apply_batch(overlay, group, proposal.version, &batch)?;

@@ -55,8 +55,12 @@ impl System {
         match group.submit(proposal).await.outcome().await {
             Proposed::Applied {
                 outcome: Applied::System(outcome),
+                index,
                 ..
-            } => Ok(outcome),
+            } => Ok(SystemOutcome {
+                log_index: index,
+                ..outcome
+            }),
             Proposed::Applied { .. } | Proposed::Unknown => Err(SystemError::OutcomeUnknown),
             Proposed::NotLeader(_) => Err(SystemError::NotLeader),
         }

@@ -116,7 +116,7 @@ fn totals_of(verification: &VerifyResponse) -> anyhow::Result<Totals> {
     })
 }
 
-/// The digest of every replica of every data shard, at the log index where they were compared.
+/// The digest of every replica of every shard, at the log index where they were compared.
 fn replicas_of(verification: &VerifyResponse) -> impl Iterator<Item = Fact> {
     verification.shards.iter().flat_map(|shard| {
         let answered = shard.replicas.iter();

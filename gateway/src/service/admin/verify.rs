@@ -4,20 +4,24 @@
 //! totals kept with every command are compared with those counted again from the records. A replica that does not
 //! answer is unknown, not bad. The programs of each shard are compared with those of the system shard.
 //!
-//! Every shard gets two checkpoints, all first ones before all second ones. The stock of the sites is read at the
+//! Every data shard gets two checkpoints, all first ones before all second ones. The stock of the sites is read at the
 //! first, what the citizens bought at the second (see [`stock`]). Replicas are compared at the second.
 
 mod stock;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use futures_util::{StreamExt as _, future::join_all, stream};
+use futures_util::{
+    StreamExt as _,
+    future::{join, join_all},
+    stream,
+};
 use quorate_proto::{
     admin::{
         DenialCount, Health, ReplicaDigest, ShardVerification, StockVerification, Totals,
         VerifyResponse,
     },
-    cluster::ShardInfo,
+    cluster::{SettingChange, ShardInfo},
     command::GatewayCommand,
     counts::{ShardSummary, StockAudit},
     ids::{NodeId, ReplicaId, ShardId},
@@ -26,7 +30,7 @@ use quorate_proto::{
 };
 
 use self::stock::Comparison;
-use super::status::worst;
+use super::{program, status::worst};
 use crate::{
     answers,
     dispatch::Answered,
@@ -45,13 +49,19 @@ struct Reply {
 /// The log index of a checkpoint, or why there is none.
 type Checkpoint = Result<u64, String>;
 
-/// Verifies every data shard, several at once.
+/// Verifies every shard, several at once.
 pub(super) async fn verify(shared: &Shared, map: &ShardMap, deadline: Duration) -> VerifyResponse {
     let shards = map.shards();
-    let sites = checkpoints(shared, shards, deadline).await;
-    let citizens = checkpoints(shared, shards, deadline).await;
+    let write = |info: &ShardInfo| checkpoint(shared, info.shard, deadline);
+    let (system, sites) = join(write(map.system()), join_all(shards.iter().map(write))).await;
+    let citizens = shards.iter().zip(&sites).map(|(info, first)| async {
+        first.clone()?;
+        write(info).await
+    });
+    let citizens = join_all(citizens).await;
     let stock = compare_stock(shared, map, &sites, &citizens, deadline).await;
-    let marked: Vec<_> = shards.iter().cloned().zip(citizens).collect();
+    let mut marked = vec![(map.system().clone(), system)];
+    marked.extend(shards.iter().cloned().zip(citizens));
     let verified = stream::iter(marked)
         .map(|(shard, checkpoint)| verify_shard(shared, shard, checkpoint, deadline))
         .buffered(limits::VERIFY_SHARDS_AT_ONCE)
@@ -67,17 +77,20 @@ pub(super) async fn verify(shared: &Shared, map: &ShardMap, deadline: Duration) 
     }
 }
 
-/// Writes a checkpoint into the log of every shard, at about the same time.
-async fn checkpoints(shared: &Shared, shards: &[ShardInfo], deadline: Duration) -> Vec<Checkpoint> {
-    let write = |shard: ShardId| async move {
+/// Writes a checkpoint into the log of a shard. One without a leader leaves most of the time to the others.
+async fn checkpoint(shared: &Shared, shard: ShardId, deadline: Duration) -> Checkpoint {
+    let now = shared.env().monotonic();
+    let deadline = now + limits::CHECKPOINT_TIMEOUT.min(deadline.saturating_sub(now) / 3);
+    let log_index = if shard == ShardId::SYSTEM {
+        let decided = program::decide(shared, &SettingChange::Checkpoint, "", deadline).await;
+        decided.map(|(outcome, _)| outcome.log_index)
+    } else {
         let id = shared.env().random_u64();
         let command = GatewayCommand::Checkpoint { id };
         let written: Result<Answered<()>, _> = shared.write(shard, command, None, deadline).await;
-        written
-            .map(|written| written.position.log_index)
-            .map_err(|status| format!("no checkpoint: {}", status.message()))
+        written.map(|written| written.position.log_index)
     };
-    join_all(shards.iter().map(|info| write(info.shard))).await
+    log_index.map_err(|status| format!("no checkpoint: {}", status.message()))
 }
 
 /// `sites` and `citizens` are the two checkpoints of every shard. One shard's audit is in memory at a time.
@@ -154,6 +167,10 @@ async fn verify_shard(
         }
     };
     let replies = join_all(shard.replicas.iter().copied().map(call)).await;
+    if shard.shard == ShardId::SYSTEM {
+        // Its programs are part of the cluster view.
+        return compare(shard.shard, log_index, replies, &[]);
+    }
     // The newest view: a program may have changed since the verification began.
     let map = shared.shards.directory.view();
     let programs = map.as_ref().map_or(&[][..], |map| map.programs());

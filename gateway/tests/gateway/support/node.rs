@@ -322,7 +322,8 @@ struct State {
     /// Streams of commands that were ever opened.
     streams: watch::Sender<usize>,
     status: Arc<Mutex<Option<StatusResponse>>>,
-    digest: Arc<Mutex<Option<DigestResponse>>>,
+    /// By shard.
+    digests: Arc<Mutex<BTreeMap<u32, DigestResponse>>>,
     copy: Arc<Mutex<Option<Vec<SnapshotFrame>>>>,
     audits: Arc<Mutex<VecDeque<Option<StockAudit>>>>,
     proposals: Arc<Mutex<Vec<SettingChange>>>,
@@ -358,7 +359,7 @@ impl ScriptedNode {
             published: watch::Sender::default(),
             streams: watch::Sender::default(),
             status: Arc::default(),
-            digest: Arc::default(),
+            digests: Arc::default(),
             copy: Arc::default(),
             audits: Arc::default(),
             proposals: Arc::default(),
@@ -423,12 +424,13 @@ impl ScriptedNode {
         *self.state.status.lock().unwrap() = Some(status);
     }
 
-    /// What its replica of every shard holds. The node does not report it before this is called.
-    pub(crate) fn set_summary(&self, summary: &ShardSummary) {
-        *self.state.digest.lock().unwrap() = Some(DigestResponse {
+    /// What its replica of a shard holds. The node does not report it before this is called.
+    pub(crate) fn set_summary(&self, shard: u32, summary: &ShardSummary) {
+        let digest = DigestResponse {
             replica_id: self.id,
             summary: encode(summary).into(),
-        });
+        };
+        self.state.digests.lock().unwrap().insert(shard, digest);
     }
 
     /// What its replica of every shard sends for a backup. The node copies nothing before this is called.
@@ -612,8 +614,12 @@ impl cluster_server::Cluster for State {
         status.map(Response::new).ok_or_else(not_scripted)
     }
 
-    async fn digest(&self, _: Request<DigestRequest>) -> Result<Response<DigestResponse>, Status> {
-        let digest = self.digest.lock().unwrap().clone();
+    async fn digest(
+        &self,
+        request: Request<DigestRequest>,
+    ) -> Result<Response<DigestResponse>, Status> {
+        let shard = request.get_ref().shard;
+        let digest = self.digests.lock().unwrap().get(&shard).cloned();
         digest.map(Response::new).ok_or_else(not_scripted)
     }
 

@@ -1048,6 +1048,7 @@ pub(crate) fn sent_values() -> Vec<(&'static str, Vec<u8>)> {
             refused,
             view_version: 7,
             plan: vec![replica_move()],
+            log_index: 9,
         });
     [
         all("command", &commands()),

@@ -105,6 +105,7 @@ fn a_list_is_typed_in_twice(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> 
         let citizen = citizens::number(index);
         text += &format!("{yesterday},{time},{citizen},2,\n");
     }
+    text += &format!("{yesterday},09:10,{},2,\n", citizens::number(10));
     text += &format!("{yesterday},09:30,{bad_id},2,\n");
     fs::write(&file, text)?;
     let path = file.to_string_lossy().into_owned();
@@ -115,8 +116,12 @@ fn a_list_is_typed_in_twice(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> 
     };
     let first = upload(2)?;
     ensure!(count(&first, "SLIP_OUTCOME_ACCEPTED") == 3, "{first:?}");
+    ensure!(first.len() == 3, "a line that is typed twice counts twice");
     let again = upload(2)?;
     ensure!(count(&again, "SLIP_OUTCOME_DUPLICATE") == 3, "{again:?}");
+    cli.run(2, &["terminal", "upload", &path, "--yes"])?;
+    let both = upload(2)?;
+    ensure!(count(&both, "SLIP_OUTCOME_DUPLICATE") == 4, "{both:?}");
     Ok(())
 }
 

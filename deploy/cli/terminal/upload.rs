@@ -1,8 +1,8 @@
 //! `quorate terminal upload`: uploads a list of paper sales.
 //!
 //! Invariants: every line is retried until it is answered or the gateways stop answering; uploading the same file again,
-//! also from another terminal of the site, counts no sale twice; a line that was corrected since adds a second sale only
-//! with `--yes`.
+//! also from another terminal of the site, counts no sale twice; a line that was corrected since, or typed twice, adds a
+//! second sale only with `--yes`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -52,8 +52,8 @@ The first line names the columns: date, time, id, quantity, proxy_reason (or 날
 the others. Uploading the same file again counts no sale twice, whichever terminal of the site does it.
 
 A line is held back if it seems to correct one that was uploaded before: this site has another paper sale to the
-same person on the same day, or this terminal has uploaded the list with another line of the same time. --yes
-uploads it as a sale of its own.
+same person on the same day, or this terminal has uploaded the list with another line of the same time. So is a
+line that is typed twice. --yes uploads it as a sale of its own.
 
 The file contains readable national IDs. Keep it private, and delete it when every line is recorded.";
 
@@ -117,7 +117,9 @@ pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, 
     );
     let earlier = uploaded_lines::path(context)?;
     if !args.yes {
-        hold_back_corrections(&mut list, &uploaded_lines::read(&earlier), context);
+        let before = uploaded_lines::read(&earlier);
+        hold_back_corrections(&mut list, &before, context);
+        hold_back_repeated(&mut list, &before);
         hold_back_second_sales(&mut list, &terminal, context).await?;
     }
     let mut open = BTreeMap::new();
@@ -204,6 +206,23 @@ fn hold_back_corrections(list: &mut PaperList, before: &[UploadedLine], context:
         })
     });
     list.bad_lines.extend(lines);
+}
+
+/// Takes out the lines that are equal to an earlier one of the list, unless they are recorded already.
+fn hold_back_repeated(list: &mut PaperList, before: &[UploadedLine]) {
+    list.sales.retain(|(line, sale)| {
+        let first = list.repeated.get(line);
+        let first = first.filter(|_| !before.contains(&UploadedLine::from(sale)));
+        list.bad_lines.extend(first.map(|first| BadLine {
+            line: *line,
+            column: "",
+            message: format!(
+                "held back: it is the same as line {first}. If it was typed twice, delete it. If both were sold, upload \
+                 again with --yes"
+            ),
+        }));
+        first.is_none()
+    });
 }
 
 /// Takes out the lines that would add a second paper sale to the same person on the same day.

@@ -4,7 +4,7 @@
 //! part of an ID; the same line of the same list always gets the same request id, whichever terminal of the site reads the
 //! list and in whatever order the lines are.
 
-use std::{collections::HashMap, io};
+use std::{collections::BTreeMap, io};
 
 use jiff::tz::TimeZone;
 use quorate_client::{NationalId, PaperListKey, PaperSale, Proxy, SaleRequest};
@@ -51,6 +51,8 @@ pub struct ListContext<'a> {
 pub struct PaperList {
     /// With the number of their line in the file; the header is line 1.
     pub sales: Vec<(u64, PaperSale)>,
+    /// The lines in `sales` that are equal to an earlier one, each with the number of the first.
+    pub repeated: BTreeMap<u64, u64>,
     /// The lines that could not be read.
     pub bad_lines: Vec<BadLine>,
 }
@@ -74,7 +76,7 @@ pub fn read(file: impl io::Read, context: &ListContext) -> Result<PaperList, Str
     let table = Table::read(file).map_err(|error| error.to_string())?;
     let places = find_columns(&table.header)?;
     let mut list = PaperList::default();
-    let mut seen = HashMap::new();
+    let mut seen = BTreeMap::new();
     for (index, (line, record)) in table.rows().enumerate() {
         if index >= PAPER_LINES_MAX {
             return Err(format!("more than {PAPER_LINES_MAX} lines: split the file"));
@@ -90,7 +92,7 @@ pub fn read(file: impl io::Read, context: &ListContext) -> Result<PaperList, Str
                 continue;
             }
         };
-        match sale(&record, &places, context, &mut seen) {
+        match sale(line, &record, &places, context, &mut seen) {
             Ok(sale) => list.sales.push((line, sale)),
             Err((column, message)) => list.bad_lines.push(BadLine {
                 line,
@@ -98,6 +100,10 @@ pub fn read(file: impl io::Read, context: &ListContext) -> Result<PaperList, Str
                 message,
             }),
         }
+    }
+    for lines in seen.values() {
+        let later = lines[1..].iter().map(|line| (*line, lines[0]));
+        list.repeated.extend(later);
     }
     Ok(list)
 }
@@ -157,11 +163,13 @@ fn quantity(text: &str) -> Option<u32> {
     whole.parse().ok().filter(|quantity| *quantity > 0)
 }
 
+/// `seen` has the numbers of the lines so far, by their content.
 fn sale(
+    line: u64,
     record: &csv::StringRecord,
     places: &[Option<usize>; 5],
     context: &ListContext,
-    seen: &mut HashMap<Vec<u8>, u64>,
+    seen: &mut BTreeMap<Vec<u8>, Vec<u64>>,
 ) -> Result<PaperSale, (usize, String)> {
     let field = |column: usize| {
         let place: Option<usize> = places[column];
@@ -204,9 +212,10 @@ fn sale(
         ]
         .concat(),
     );
-    // Two equal lines are two sales. Numbering them keeps their ids stable.
-    let nth = seen.entry(hash_of(context, &content)).or_insert(0);
-    *nth += 1;
+    // Two equal lines can be two sales. Numbering them keeps their ids stable.
+    let equal = seen.entry(hash_of(context, &content)).or_default();
+    equal.push(line);
+    let nth = equal.len() as u64;
     let parts = [context.site.as_bytes(), &content, &nth.to_be_bytes()];
     Ok(PaperSale {
         request_id: context.key.request_id(&parts),
@@ -316,7 +325,8 @@ mod tests {
         let mut reversed = LINES;
         reversed.reverse();
         let again = read_text(&format!("{head}\n{}\n", reversed.join("\n"))).unwrap();
-        // The first and the last line are equal, and two sales.
+        // The first and the last line are equal, and can be two sales.
+        assert_eq!(once.repeated, [(4, 2)].into());
         assert_eq!(ids(&once).len(), 3);
         assert_eq!(ids(&once), ids(&again));
         let other = read_text(&format!("{head}\n{}\n", LINES[0].replace(",2,", ",1,"))).unwrap();

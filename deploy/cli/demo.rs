@@ -103,6 +103,10 @@ fn report(ended: &Ended, layout: &Layout, checklist: &Checklist) {
             format!("still running: {}", others.join(", "))
         }
     };
+    if ended.was_removed() {
+        let name = ended.who.name();
+        return checklist.note(&format!("{name} was removed from the cluster; {others}"));
+    }
     checklist.failed(&format!("{} {}; {others}", ended.who.name(), ended.how));
     checklist.quote(&ended.log);
     checklist.note(&format!(

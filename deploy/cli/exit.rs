@@ -161,7 +161,7 @@ fn advice(reason: Option<ErrorReason>) -> Option<&'static str> {
         ErrorReason::RequestIdConflict => {
             Some("use another --request-id: this one names another request")
         }
-        ErrorReason::RoleRequired => Some("the context needs a certificate of the role `operator`"),
+        ErrorReason::RoleRequired => Some("choose a context that has such a certificate"),
         ErrorReason::SessionMissing | ErrorReason::SessionExpired | ErrorReason::SessionInvalid => {
             Some("do all gateways have the same token key and the right time?")
         }
@@ -353,5 +353,11 @@ mod tests {
         let failure = Failure::from(ReadError::Rejected(rejection(ErrorReason::InvalidField)));
         assert_eq!(failure.to_string(), "that is wrong");
         assert_eq!(failure.to_json()["error"]["field"], "quantity");
+    }
+
+    #[test]
+    fn only_the_gateway_names_a_missing_role() {
+        let refused = AdminError::Rejected(rejection(ErrorReason::RoleRequired));
+        assert!(!Failure::from(refused).to_string().contains("role"));
     }
 }

@@ -15,6 +15,9 @@ use tokio::sync::watch;
 
 use crate::storage::StorageError;
 
+/// What the error of a node says if an operator has removed it.
+pub const REMOVED: &str = "the node was removed";
+
 /// Why a node did not start.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum StartError {

@@ -33,6 +33,7 @@ mod usage;
 mod version;
 
 pub use config::{ClusterConfig, ClusterConfigError, InitialNode, NodeConfig, Purpose};
+pub use failure::REMOVED;
 pub use limits::OPEN_FILES;
 #[doc(hidden)]
 pub use raft::decoders;

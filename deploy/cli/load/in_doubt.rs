@@ -37,9 +37,20 @@ pub(super) async fn resolve(
 ) -> usize {
     let env = &context.env;
     let give_up = env.monotonic() + RESOLVE_TIME_MAX;
+    if !open.is_empty() {
+        let (sales, seconds) = (open.len(), RESOLVE_TIME_MAX.as_secs());
+        tracing::warn!(
+            sales,
+            "repeating sales with an unknown outcome, for up to {seconds} s"
+        );
+    }
     while !open.is_empty() && env.monotonic() < give_up {
         let mut left = Vec::new();
         for sale in open {
+            if env.monotonic() >= give_up {
+                left.push(sale);
+                continue;
+            }
             let terminal = testbed.terminal(sale.site, sale.client);
             let request = testbed.sale(sale.order);
             let start = env.monotonic();

@@ -84,6 +84,7 @@ pub(super) async fn play(
         None => progress::ticker("requests", context.output),
     };
     let display = env.spawn("load-display", display(bar.clone(), testbed.clone()));
+    let stalls = env.spawn("load-stalls", report_stalls(bar.clone(), testbed.clone()));
     let on_interrupt = env.spawn("load-interrupt", stop_on_interrupt(testbed.clone()));
     let mut ends = Vec::new();
     for number in 0..u64::from(args.threads) {
@@ -112,6 +113,7 @@ pub(super) async fn play(
     let end = env.monotonic();
     let processor = processor_time().saturating_sub(processor_before);
     display.abort();
+    stalls.abort();
     on_interrupt.abort();
     bar.finish_and_clear();
     let unresolved =
@@ -206,7 +208,9 @@ impl Worker {
                     None => false,
                 },
             };
-            if !answered && self.closed {
+            if answered {
+                self.results.testbed.answered.fetch_add(1, Relaxed);
+            } else if self.closed {
                 self.results.testbed.env.sleep(PAUSE_AFTER_FAILURE).await;
             }
         }
@@ -253,6 +257,14 @@ async fn display(bar: ProgressBar, testbed: Arc<Testbed>) {
         bar.set_position(testbed.calls.load(Relaxed));
         testbed.env.sleep(DISPLAY_INTERVAL).await;
     }
+}
+
+async fn report_stalls(bar: ProgressBar, testbed: Arc<Testbed>) {
+    let answered = || testbed.answered.load(Relaxed);
+    let report = || async {
+        bar.suspend(|| tracing::warn!("no request is answered; see `quorate admin status`"));
+    };
+    progress::watch_stalls(answered, progress::STALL_TIME, report, &testbed.env).await;
 }
 
 /// The first interrupt ends the load, which prints its report.

@@ -47,6 +47,8 @@ pub(super) struct Testbed {
     pub(super) time_limit: Span,
     /// Finished calls.
     pub(super) calls: AtomicU64,
+    /// Orders that were answered.
+    pub(super) answered: AtomicU64,
     /// Set to start no further visits.
     pub(super) stopped: AtomicBool,
     pub(super) env: Env,
@@ -110,6 +112,7 @@ impl Testbed {
             program: context.program(None)?,
             time_limit: context.time_limit,
             calls: AtomicU64::new(0),
+            answered: AtomicU64::new(0),
             stopped: AtomicBool::new(false),
             env: context.env.clone(),
         })

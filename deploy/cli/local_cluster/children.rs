@@ -5,6 +5,7 @@
 
 use std::{
     fs::{self, File},
+    os::unix::process::ExitStatusExt as _,
     path::{Path, PathBuf},
     process::{ExitStatus, Stdio},
     time::Duration,
@@ -12,6 +13,7 @@ use std::{
 
 use futures_util::{FutureExt as _, future::select_all};
 use quorate_link::Env;
+use rustix::process::Signal;
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncBufReadExt as _, BufReader},
@@ -56,8 +58,26 @@ struct Running {
 pub(crate) struct Ended {
     pub(crate) who: ProcessId,
     pub(crate) how: String,
-    /// The last lines of its log.
+    /// The last lines of its log; none if it was killed, because they do not say why.
     pub(crate) log: Vec<String>,
+}
+
+impl Ended {
+    fn new(who: ProcessId, status: Option<ExitStatus>, log: Vec<String>) -> Self {
+        let was_killed = status.and_then(|status| status.signal()) == Some(Signal::KILL.as_raw());
+        Self {
+            who,
+            how: describe(status),
+            log: if was_killed { Vec::new() } else { log },
+        }
+    }
+
+    /// Whether it is a node that an operator has removed from the cluster. It cannot be started again.
+    pub(crate) fn was_removed(&self) -> bool {
+        self.log
+            .iter()
+            .any(|line| line.contains(quorate_node::REMOVED))
+    }
 }
 
 impl Children {
@@ -140,11 +160,8 @@ impl Children {
         if let Err(failure) = self.write_pids() {
             tracing::warn!(%failure, "the list of processes is not up to date");
         }
-        Ended {
-            who: ended.who,
-            how: describe(status.ok()),
-            log: log_tail(&self.layout.log_file(ended.who)),
-        }
+        let log = log_tail(&self.layout.log_file(ended.who));
+        Ended::new(ended.who, status.ok(), log)
     }
 
     /// Stops gateways first, so that no request is interrupted. When `kill_now` completes, the rest is killed.
@@ -292,7 +309,6 @@ impl Children {
 
 /// The exit status, to follow the name of a process.
 fn describe(status: Option<ExitStatus>) -> String {
-    use std::os::unix::process::ExitStatusExt as _;
     let Some(status) = status else {
         return "ended".to_owned();
     };
@@ -331,9 +347,19 @@ mod tests {
 
     #[test]
     fn exit_statuses_are_described() {
-        use std::os::unix::process::ExitStatusExt as _;
         let ended = |raw| describe(Some(ExitStatus::from_raw(raw)));
         assert_eq!(ended(9), "was killed by signal 9");
         assert_eq!(ended(2 << 8), "ended with exit code 2");
+    }
+
+    #[test]
+    fn the_log_explains_an_end_unless_the_process_was_killed() {
+        let ended = |raw, line: &str| {
+            let status = Some(ExitStatus::from_raw(raw));
+            Ended::new(ProcessId::Node(1), status, vec![format!("error: {line}")])
+        };
+        assert!(ended(1 << 8, quorate_node::REMOVED).was_removed());
+        assert!(!ended(1 << 8, "the disk is full").was_removed());
+        assert!(ended(9, "cannot connect to a node").log.is_empty());
     }
 }

@@ -7,7 +7,7 @@ use quorate_proto::cluster::{NodeInfo, SystemCommand, SystemOutcome};
 use quorate_proto::shard_map::ShardMap;
 
 use super::plan::{self, LocalNode};
-use crate::failure::Cause;
+use crate::failure::{Cause, REMOVED};
 use crate::limits;
 use crate::shard::ReplicaSet;
 use crate::storage::StorageError;
@@ -63,7 +63,7 @@ pub(crate) async fn run_replica_placement(
         let known = view.borrow_and_update().clone();
         if let Some(known) = known {
             if known.view().removed.contains(&(system.this, incarnation)) {
-                let cause = Cause::new("following the cluster view", "the node was removed");
+                let cause = Cause::new("following the cluster view", REMOVED);
                 system.failure.raise(cause);
                 return;
             }

@@ -14,6 +14,7 @@ use quorate_proto::{
 
 use super::print_new;
 use crate::{
+    admin::majority,
     archive::ArchiveArgs,
     context::CliContext,
     exit::{Exit, Failure},
@@ -41,23 +42,22 @@ pub(super) async fn run(args: &ArchiveArgs, context: &CliContext) -> Result<Exit
         bytes_written: 0,
         bar: progress::ticker("rows", context.output),
     };
-    let mut failed = 0;
-    let last = loop {
-        let left = copying.left.len();
-        let failure = match copying.copy_left().await {
-            Ok(last) => break last,
-            Err(failure) => failure,
-        };
-        failed = if copying.left.len() < left {
-            1
-        } else {
-            failed + 1
-        };
-        if failure.exit != Exit::Unavailable || failed >= FAILED_ATTEMPTS_MAX {
-            return Err(failure);
-        }
-        tracing::warn!(%failure, left = copying.left.len(), "copying the other shards again");
-        context.env.sleep(PAUSE).await;
+    let bar = copying.bar.clone();
+    let report = || async {
+        let advice = majority::current_advice(context).await;
+        let why = advice.as_deref().unwrap_or("still trying");
+        bar.suspend(|| tracing::warn!("the backup makes no progress; {why}"));
+    };
+    let stalls = progress::watch_stalls(
+        || bar.position(),
+        progress::STALL_TIME,
+        report,
+        &context.env,
+    );
+    let last = tokio::select! {
+        biased;
+        last = copying.copy_all(context) => last?,
+        never = stalls => match never {},
     };
     copying.bar.finish_and_clear();
     let settings: ClusterSettings = encoding::decode("settings", &last.settings)
@@ -84,6 +84,28 @@ struct Copying<'a> {
 }
 
 impl Copying<'_> {
+    /// Copies every shard, in several attempts if necessary. Returns the last message.
+    async fn copy_all(&mut self, context: &CliContext) -> Result<CopyShardsResponse, Failure> {
+        let mut failed = 0;
+        loop {
+            let left = self.left.len();
+            let failure = match self.copy_left().await {
+                Ok(last) => return Ok(last),
+                Err(failure) => failure,
+            };
+            failed = if self.left.len() < left {
+                1
+            } else {
+                failed + 1
+            };
+            if failure.exit != Exit::Unavailable || failed >= FAILED_ATTEMPTS_MAX {
+                return Err(failure);
+            }
+            tracing::warn!(%failure, left = self.left.len(), "copying the other shards again");
+            context.env.sleep(PAUSE).await;
+        }
+    }
+
     /// Copies the shards that are left. Returns the last message.
     async fn copy_left(&mut self) -> Result<CopyShardsResponse, Failure> {
         let request = CopyShardsRequest {

@@ -20,7 +20,9 @@ use crate::limits;
 /// The moves that a command would start, in order; none for other commands.
 pub(super) fn plan(view: &ClusterView, command: &SystemCommand) -> Vec<ReplicaMove> {
     match command {
-        SystemCommand::ChangeSetting(SettingChange::StartOperation { kind, .. }) => {
+        SystemCommand::ChangeSetting(SettingChange::StartOperation { kind, .. })
+            if is_needed(view, kind) == Ok(true) || has_started(view, kind) =>
+        {
             planner::moves(view, kind, &[])
         }
         _ => Vec::new(),
@@ -34,8 +36,7 @@ pub(super) fn start(
     operator: &str,
     dry_run: bool,
 ) -> Decided {
-    let is_same = |operation: &Operation| operation.kind == kind && is_under_way(operation);
-    if !is_needed(&view, &kind)? || view.operations.iter().any(is_same) || dry_run {
+    if !is_needed(&view, &kind)? || has_started(&view, &kind) || dry_run {
         return Ok(None);
     }
     let under_way = view.operations.iter().filter(|it| is_under_way(it)).count();
@@ -72,10 +73,15 @@ pub(super) fn start(
 /// Starts to balance the replicas, because a node has joined. An operation that does so already takes the node into
 /// account.
 pub(super) fn balance(view: &mut ClusterView, started_by: &str) {
-    let is_same = |it: &Operation| it.kind == OperationKind::Balance && is_under_way(it);
-    if !view.operations.iter().any(is_same) {
+    if !has_started(view, &OperationKind::Balance) {
         add(view, OperationKind::Balance, started_by);
     }
+}
+
+/// Whether such an operation is under way.
+fn has_started(view: &ClusterView, kind: &OperationKind) -> bool {
+    let mut operations = view.operations.iter();
+    operations.any(|operation| operation.kind == *kind && is_under_way(operation))
 }
 
 /// Adds an operation. [`advance`] takes its first steps.

@@ -129,6 +129,17 @@ impl Cluster {
 }
 
 #[test]
+fn an_operation_that_is_not_needed_has_no_plan() {
+    let mut cluster = Cluster::formed(4, &[1, 2, 3]);
+    cluster.apply(register(node(4, 1))).unwrap();
+    cluster.apply(cancel(1)).unwrap();
+    let view = cluster.view().unwrap();
+    let plan = |kind| crate::system::operations::plan(&view, &start(kind, false));
+    assert_ne!(plan(OperationKind::Balance), []);
+    assert_eq!(plan(give_back(4)), [], "it is not drained");
+}
+
+#[test]
 fn what_would_endanger_a_shard_is_refused() {
     let mut small = Cluster::formed(2, &[1, 2, 3]);
     for kind in [drain(3), remove(3)] {

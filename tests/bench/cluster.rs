@@ -10,12 +10,11 @@ mod failover;
 mod freshness;
 #[path = "cluster/judge.rs"]
 mod judge;
+mod output;
 #[path = "cluster/report.rs"]
 mod report;
 #[path = "cluster/throughput.rs"]
 mod throughput;
-
-use std::path::PathBuf;
 
 use clap::Parser;
 use quorate_harness::{cluster::ClusterOptions, machine, with_cluster};
@@ -40,13 +39,8 @@ struct Options {
     #[arg(long, default_value_t = 1_000_000)]
     citizens: u64,
 
-    /// Where the report is written
-    #[arg(long, default_value = "docs/bench")]
-    report_dir: PathBuf,
-
-    /// Passed by `cargo bench`; ignored
-    #[arg(long, hide = true)]
-    bench: bool,
+    #[command(flatten)]
+    output: output::Output,
 }
 
 fn main() {
@@ -70,7 +64,8 @@ fn main() {
             filled,
             judged_calls: judge.calls,
         };
-        println!("\n{}", report.to_markdown());
-        report.write(&options.report_dir)
+        options
+            .output
+            .write("latest", &report.to_markdown(), &report)
     });
 }

@@ -4,12 +4,9 @@
 //! Once the cluster is idle, the CPU time and the memory of the nodes are read. The report is printed and written to
 //! `docs/bench/` as Markdown and JSON.
 
-use std::{
-    fmt::Write as _,
-    fs,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+mod output;
+
+use std::{fmt::Write as _, time::Duration};
 
 use anyhow::Context as _;
 use clap::Parser;
@@ -40,13 +37,8 @@ struct Options {
     #[arg(long, default_value_t = 30)]
     seconds: u64,
 
-    /// Where the report is written
-    #[arg(long, default_value = "docs/bench")]
-    report_dir: PathBuf,
-
-    /// Passed by `cargo bench`; ignored
-    #[arg(long, hide = true)]
-    bench: bool,
+    #[command(flatten)]
+    output: output::Output,
 }
 
 #[derive(Debug, Serialize)]
@@ -91,8 +83,10 @@ fn main() {
             Ok(())
         });
     }
-    println!("{}", report.to_markdown());
-    if let Err(error) = report.write(&options.report_dir) {
+    if let Err(error) = options
+        .output
+        .write("replicas", &report.to_markdown(), &report)
+    {
         panic!("{error:#}");
     }
 }
@@ -147,14 +141,5 @@ impl Report {
             );
         }
         text
-    }
-
-    /// Writes `replicas.md` and `replicas.json`.
-    fn write(&self, dir: &Path) -> anyhow::Result<()> {
-        fs::create_dir_all(dir)?;
-        fs::write(dir.join("replicas.md"), self.to_markdown())?;
-        let json = serde_json::to_string_pretty(self)?;
-        fs::write(dir.join("replicas.json"), json + "\n")?;
-        Ok(())
     }
 }

@@ -5,11 +5,9 @@
 //! their TLS sessions. Measured are the memory of an idle connection, and the CPU time of the gateway for each
 //! connection with its check. The report is printed and written to `docs/bench/` as Markdown and JSON.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+mod output;
+
+use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::Parser;
@@ -45,13 +43,8 @@ struct Options {
     #[arg(long, default_value_t = 35)]
     idle_seconds: u64,
 
-    /// Where the report is written
-    #[arg(long, default_value = "docs/bench")]
-    report_dir: PathBuf,
-
-    /// Passed by `cargo bench`; ignored
-    #[arg(long, hide = true)]
-    bench: bool,
+    #[command(flatten)]
+    output: output::Output,
 }
 
 #[derive(Debug, Serialize)]
@@ -73,8 +66,9 @@ fn main() {
     raise_open_files();
     with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
         let report = measure(cluster, &options).await?;
-        println!("{}", report.to_markdown());
-        report.write(&options.report_dir)
+        options
+            .output
+            .write("terminals", &report.to_markdown(), &report)
     });
 }
 
@@ -187,14 +181,5 @@ impl Report {
             self.resumed_connection_us,
             self.check_us,
         )
-    }
-
-    /// Writes `terminals.md` and `terminals.json`.
-    fn write(&self, dir: &Path) -> anyhow::Result<()> {
-        fs::create_dir_all(dir)?;
-        fs::write(dir.join("terminals.md"), self.to_markdown())?;
-        let json = serde_json::to_string_pretty(self)?;
-        fs::write(dir.join("terminals.json"), json + "\n")?;
-        Ok(())
     }
 }

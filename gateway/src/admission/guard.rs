@@ -107,9 +107,10 @@ impl Gate {
         }
         let session = self.auth.session(headers);
         let peer = request.extensions().get::<PeerInfo>().cloned();
-        let is_login = kind_of(path) == Some(Kind::Login);
+        let kind = kind_of(path);
+        let is_login = kind == Some(Kind::Login);
         let owner = Owner::new(session.as_ref().ok(), peer.as_ref(), is_login);
-        let caller = self.caller(path, session)?;
+        let caller = self.caller(kind, session)?;
         let time_left = deadline::time_for_answer(timeout, deadline::TERMINAL);
         // Answers to operators may take minutes on a slow line. Strangers only get errors from this service.
         let in_time = !path.starts_with("/quorate.admin.v1.Admin/");
@@ -141,10 +142,10 @@ impl Gate {
     /// Who calls; `None` if the call has a limit of its own.
     fn caller(
         &self,
-        path: &str,
+        kind: Option<Kind>,
         session: Result<Session, Status>,
     ) -> Result<Option<Caller>, Status> {
-        Ok(match kind_of(path) {
+        Ok(match kind {
             None => None,
             Some(Kind::Login) => Some(Caller::LOGIN),
             Some(kind) => {

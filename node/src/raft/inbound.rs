@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::{Stream, StreamExt as _, stream};
-use openraft::raft::{AppendEntriesRequest, VoteRequest, VoteResponse};
+use openraft::raft::{AppendEntriesRequest, VoteResponse};
 use quorate_link::env::Env;
 use quorate_proto::ids::{ReplicaId, ShardId};
 use quorate_proto::internal::{
-    self, Envelope, SessionRefused, SnapshotFrame, SnapshotReply, TransferLeaderReply, envelope,
+    Envelope, SessionRefused, SnapshotFrame, SnapshotReply, TransferLeaderReply, envelope,
 };
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -22,7 +22,7 @@ use super::codec::{
 };
 use super::group::Group;
 use super::snapshot::{SnapshotHead, SnapshotRefused, SnapshotSpool, undamaged};
-use super::types::TypeConfig;
+use super::types::{TypeConfig, Vote};
 use crate::limits;
 use crate::storage::Engine;
 
@@ -70,12 +70,13 @@ impl Inbound {
             let detail = format!("replica {replica} of shard {group} is not on this node");
             return self.refuse(&message, detail).await;
         };
+        let read = |append: &_| checked(&group, from, append_from_proto(append), |it| &it.vote);
         match body {
-            envelope::Body::Append(append) => match append_request(&group, from, &append) {
+            envelope::Body::Append(append) => match read(&append) {
                 Ok(request) => self.append(&message, &group, request).await,
                 Err(detail) => self.refuse(&message, detail).await,
             },
-            envelope::Body::Heartbeat(append) => match append_request(&group, from, &append) {
+            envelope::Body::Heartbeat(append) => match read(&append) {
                 Ok(request) => self.heartbeat(message, group, request).await,
                 Err(detail) => self.refuse(&message, detail).await,
             },
@@ -199,24 +200,15 @@ fn vote_reply<E: ToString>(reply: Result<VoteResponse<TypeConfig>, E>) -> envelo
     }
 }
 
-fn append_request(
+/// A request that could be decoded, and whose vote has a term that is not forged.
+fn checked<Request>(
     group: &Group,
     from: ReplicaId,
-    message: &internal::AppendRequest,
-) -> Result<AppendEntriesRequest<TypeConfig>, String> {
-    let request = append_from_proto(message).map_err(|error| error.to_string())?;
-    let checked = group.check_term(from, &request.vote);
-    checked.map_err(|forged| forged.to_string())?;
-    Ok(request)
-}
-
-fn vote_request(
-    group: &Group,
-    from: ReplicaId,
-    message: &internal::VoteRequest,
-) -> Result<VoteRequest<TypeConfig>, String> {
-    let request = vote_request_from_proto(message).map_err(|error| error.to_string())?;
-    let checked = group.check_term(from, &request.vote);
+    decoded: Result<Request, impl ToString>,
+    vote: fn(&Request) -> &Vote,
+) -> Result<Request, String> {
+    let request = decoded.map_err(|error| error.to_string())?;
+    let checked = group.check_term(from, vote(&request));
     checked.map_err(|forged| forged.to_string())?;
     Ok(request)
 }
@@ -232,15 +224,16 @@ async fn heartbeat(group: &Group, request: AppendEntriesRequest<TypeConfig>) -> 
 }
 
 async fn call(group: &Group, from: ReplicaId, body: envelope::Body) -> envelope::Body {
+    let read = |request: &_| checked(group, from, vote_request_from_proto(request), |it| &it.vote);
     match body {
-        envelope::Body::Vote(request) => match vote_request(group, from, &request) {
+        envelope::Body::Vote(request) => match read(&request) {
             Ok(request) => match group.refuse_asleep(&request) {
                 Some(reply) => envelope::Body::VoteReply(vote_reply_to_proto(&reply)),
                 None => vote_reply(group.raft().vote(request).await),
             },
             Err(detail) => refused(detail),
         },
-        envelope::Body::PreVote(request) => match vote_request(group, from, &request) {
+        envelope::Body::PreVote(request) => match read(&request) {
             Ok(request) => match group.refuse_asleep(&request) {
                 Some(reply) => envelope::Body::VoteReply(vote_reply_to_proto(&reply)),
                 None => vote_reply(group.raft().pre_vote(request).await),

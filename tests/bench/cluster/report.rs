@@ -1,8 +1,6 @@
 //! The report, for people and for programs.
 
 use std::fmt::Write as _;
-use std::fs;
-use std::path::Path;
 
 use quorate_harness::machine::Machine;
 use serde::Serialize;
@@ -91,15 +89,5 @@ impl Report {
             self.judged_calls
         );
         text
-    }
-
-    /// Writes `latest.md` and `latest.json`.
-    pub(crate) fn write(&self, dir: &Path) -> anyhow::Result<()> {
-        fs::create_dir_all(dir)?;
-        fs::write(dir.join("latest.md"), self.to_markdown())?;
-        let json = serde_json::to_string_pretty(self)?;
-        fs::write(dir.join("latest.json"), json + "\n")?;
-        println!("written to {}", dir.display());
-        Ok(())
     }
 }

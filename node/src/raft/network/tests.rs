@@ -25,6 +25,26 @@ struct Peers {
     session: Mutex<Option<PeerSession>>,
 }
 
+impl Peers {
+    /// Lets the next session open. Returns its other end: the requests, and where to send the replies.
+    fn connect(&self, route: Route) -> (mpsc::Receiver<Envelope>, mpsc::Sender<Envelope>) {
+        let (outgoing, requests) = mpsc::channel(8);
+        let (replies, received) = mpsc::channel(8);
+        let session = PeerSession {
+            sender: SessionSender {
+                route,
+                session: 1,
+                seq: 0,
+                outgoing,
+            },
+            replies: received,
+            guard: Box::new(()),
+        };
+        *self.session.lock().expect("no test panics here") = Some(session);
+        (requests, replies)
+    }
+}
+
 impl PeerNetwork for Peers {
     fn open(&self, route: Route, _: SessionUse) -> Result<PeerSession, PeerUnreachable> {
         let session = self.session.lock().expect("no test panics here").take();
@@ -99,19 +119,7 @@ async fn setup() -> Setup {
 async fn the_stream_to_a_replica_that_is_too_far_behind_ends() {
     let mut setup = setup().await;
     let mut client = setup.network.new_client(2, &RECEIVER).await;
-    let (outgoing, mut requests) = mpsc::channel(8);
-    let (replies, received) = mpsc::channel(8);
-    let session = PeerSession {
-        sender: SessionSender {
-            route: client.route,
-            session: 1,
-            seq: 0,
-            outgoing,
-        },
-        replies: received,
-        guard: Box::new(()),
-    };
-    *setup.peers.session.lock().expect("no test panics here") = Some(session);
+    let (mut requests, replies) = setup.peers.connect(client.route);
     let request = AppendEntriesRequest {
         vote: Vote::new_committed(1, 1),
         prev_log_id: None,
@@ -151,19 +159,7 @@ async fn a_reply_with_a_forged_term_is_an_error() {
     for (term, accepted) in [(2, true), (u64::MAX, false)] {
         let mut setup = setup().await;
         let mut client = setup.network.new_client(2, &RECEIVER).await;
-        let (outgoing, mut requests) = mpsc::channel(8);
-        let (replies, received) = mpsc::channel(8);
-        let session = PeerSession {
-            sender: SessionSender {
-                route: client.route,
-                session: 1,
-                seq: 0,
-                outgoing,
-            },
-            replies: received,
-            guard: Box::new(()),
-        };
-        *setup.peers.session.lock().expect("no test panics here") = Some(session);
+        let (mut requests, replies) = setup.peers.connect(client.route);
         let request = VoteRequest::new(Vote::new(2, 1), None);
         let asked = client.vote(request, RPCOption::new(Duration::from_secs(1)));
         let answered = async {

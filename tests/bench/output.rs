@@ -1,0 +1,36 @@
+//! Where a benchmark's report goes.
+
+use std::{fs, path::PathBuf};
+
+use clap::Args;
+use serde::Serialize;
+
+#[derive(Args, Debug)]
+pub(crate) struct Output {
+    /// Where the report is written
+    #[arg(long, default_value = "docs/bench")]
+    report_dir: PathBuf,
+
+    /// Passed by `cargo bench`; ignored
+    #[arg(long, hide = true)]
+    bench: bool,
+}
+
+impl Output {
+    /// Prints a report, and writes it to `<name>.md` and `<name>.json`.
+    pub(crate) fn write(
+        &self,
+        name: &str,
+        markdown: &str,
+        report: &impl Serialize,
+    ) -> anyhow::Result<()> {
+        println!("\n{markdown}");
+        fs::create_dir_all(&self.report_dir)?;
+        let path = self.report_dir.join(name);
+        fs::write(path.with_extension("md"), markdown)?;
+        let json = serde_json::to_string_pretty(report)?;
+        fs::write(path.with_extension("json"), json + "\n")?;
+        println!("written to {}", self.report_dir.display());
+        Ok(())
+    }
+}

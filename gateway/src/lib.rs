@@ -281,7 +281,8 @@ pub async fn run(
     let rotation = certificates.clone().follow(config.tls.changes);
     tasks.push(env.spawn("certificates", rotation));
     if let Some(listener) = metrics_listener {
-        let serve = metrics::serve(metrics, certificates.clone(), listener, env.clone());
+        let (certificates, directory) = (certificates.clone(), directory.clone());
+        let serve = metrics::serve(metrics, certificates, directory, listener, env.clone());
         tasks.push(env.spawn("metrics", serve));
     }
 

@@ -1,4 +1,5 @@
-//! The gateway's metrics, in the OpenMetrics text format over plain HTTP/1.1 at `GET /metrics`.
+//! The gateway's metrics, in the OpenMetrics text format over plain HTTP/1.1 at `GET /metrics`, and `GET /ready` for load
+//! balancers that cannot call gRPC's health service.
 //!
 //! Invariant: no name, label or value identifies a citizen, a site or a device. The listener has no TLS and no
 //! authentication: it is off by default, and meant for the local machine or an operator's network.
@@ -14,12 +15,13 @@ use prometheus_client::{
     registry::Registry,
 };
 use quorate_link::{CertificateMetrics, CertificateState, Certificates, Env};
+use quorate_proto::ids::ShardId;
 use tokio::{
     net::{TcpListener, TcpStream},
     sync::Semaphore,
 };
 
-use crate::limits;
+use crate::{directory::Directory, limits};
 
 /// The metrics of one gateway.
 pub(crate) struct Metrics {
@@ -66,6 +68,7 @@ impl Metrics {
 pub(crate) async fn serve(
     metrics: Arc<Metrics>,
     certificates: Arc<Certificates>,
+    directory: Arc<Directory>,
     listener: TcpListener,
     env: Env,
 ) {
@@ -80,9 +83,9 @@ pub(crate) async fn serve(
             }
         };
         let (metrics, certificates) = (metrics.clone(), certificates.clone());
-        let timer = env.clone();
+        let (directory, timer) = (directory.clone(), env.clone());
         drop(env.spawn("metrics-connection", async move {
-            let served = serve_connection(metrics, certificates, socket);
+            let served = serve_connection(metrics, certificates, directory, socket);
             // Collectors poll rarely and can reconnect.
             let _ = timer
                 .timeout(limits::METRICS_CONNECTION_TIME_MAX, served)
@@ -95,11 +98,12 @@ pub(crate) async fn serve(
 async fn serve_connection(
     metrics: Arc<Metrics>,
     certificates: Arc<Certificates>,
+    directory: Arc<Directory>,
     socket: TcpStream,
 ) {
     let service = service_fn(move |request: Request<Incoming>| {
         let text = || metrics.text(&certificates.state());
-        ready(Ok::<_, Infallible>(respond(text, &request)))
+        ready(Ok::<_, Infallible>(respond(text, &directory, &request)))
     });
     let connection = http1::Builder::new().serve_connection(TokioIo::new(socket), service);
     if let Err(error) = connection.await {
@@ -109,6 +113,7 @@ async fn serve_connection(
 
 fn respond(
     metrics: impl FnOnce() -> Result<String, fmt::Error>,
+    directory: &Directory,
     request: &Request<Incoming>,
 ) -> Response<String> {
     let answer = |status, text: String| {
@@ -127,7 +132,14 @@ fn respond(
             }
             Err(error) => answer(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),
         },
-        (_, "/metrics") => answer(StatusCode::METHOD_NOT_ALLOWED, "use GET\n".to_owned()),
+        // Not the leaders of all shards: a new shard would take every gateway out of service.
+        (&Method::GET, "/ready") => match directory.view().and(directory.leader(ShardId::SYSTEM)) {
+            Some(_) => answer(StatusCode::OK, "ready\n".to_owned()),
+            None => answer(StatusCode::SERVICE_UNAVAILABLE, "starting\n".to_owned()),
+        },
+        (_, "/metrics" | "/ready") => {
+            answer(StatusCode::METHOD_NOT_ALLOWED, "use GET\n".to_owned())
+        }
         _ => answer(
             StatusCode::NOT_FOUND,
             "metrics are at /metrics\n".to_owned(),

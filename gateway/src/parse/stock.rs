@@ -91,7 +91,16 @@ pub(crate) fn stopped(
 pub(crate) fn notice(message: SetNoticeRequest) -> Result<(RequestId, StockChangeKind), Status> {
     let request_id = request_id("request_id", &message.request_id)?;
     line("notice", &message.notice, STOCK_TEXT_BYTES_MAX)?;
+    if message.notice.contains(sets_direction) {
+        let why = "the notice must not contain characters that set the direction of text";
+        return Err(errors::invalid("notice", why));
+    }
     Ok((request_id, StockChangeKind::Notice(message.notice)))
+}
+
+/// Unicode's embeddings, overrides and isolates. They can reverse what an app shows after the notice.
+fn sets_direction(character: char) -> bool {
+    matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 /// The first instant of a day and that of the next, Unix milliseconds. Only the sales of today and yesterday, by the
@@ -228,7 +237,7 @@ mod tests {
             })
         };
         assert!(set("").is_ok() && set("번호표 8시 30분부터").is_ok());
-        for wrong in ["x".repeat(201), "a\u{7}".to_owned()] {
+        for wrong in ["x".repeat(201), "a\u{7}".to_owned(), "a\u{202e}".to_owned()] {
             assert_eq!(field(&set(&wrong).unwrap_err()), "notice");
         }
     }

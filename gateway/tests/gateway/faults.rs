@@ -10,6 +10,7 @@ use quorate_proto::{
     status::{ErrorReason, METADATA_REQUEST_ID, metadata_of, reason_of, retry_after_of},
 };
 
+use crate::http_client::get;
 use crate::support::{
     REQUEST_ID, TestCluster, check,
     node::{Reply, command_error, in_turn, refer_to, refuse, succeed},
@@ -195,4 +196,17 @@ async fn after_a_wrong_shard_the_sale_is_routed_again() {
     let request = terminal.request(record(REQUEST_ID));
     terminal.client.record(request).await.unwrap();
     assert_eq!(request_ids(&cluster, 1).len(), 3);
+}
+
+#[tokio::test]
+async fn a_gateway_is_ready_once_it_has_found_the_cluster() {
+    let cluster = TestCluster::start_leaderless().await;
+    assert_eq!(get(cluster.metrics, "/ready").await.status, 503);
+    cluster.elect(1, 1);
+    let ready = async { while get(cluster.metrics, "/ready").await.status != 200 {} };
+    cluster
+        .env
+        .timeout(Duration::from_secs(10), ready)
+        .await
+        .unwrap();
 }

@@ -46,7 +46,7 @@ Exit codes:
   1  unexpected failure
   2  wrong usage, configuration or input
   3  denied, or some slips rejected (an answer: the reason is printed)
-  4  unknown outcome: repeat with the same --request-id, which is safe
+  4  unknown outcome: repeat it, with the same --request-id if it has one; that is safe
   5  service unavailable or overloaded: nothing was done
   6  a verification found a difference";
 
@@ -161,7 +161,7 @@ fn advice(reason: Option<ErrorReason>) -> Option<&'static str> {
         ErrorReason::RequestIdConflict => {
             Some("use another --request-id: this one names another request")
         }
-        ErrorReason::RoleRequired => Some("the context needs a certificate of the role `operator`"),
+        ErrorReason::RoleRequired => Some("choose a context that has such a certificate"),
         ErrorReason::SessionMissing | ErrorReason::SessionExpired | ErrorReason::SessionInvalid => {
             Some("do all gateways have the same token key and the right time?")
         }
@@ -242,6 +242,11 @@ impl From<AdminError> for Failure {
         match error {
             AdminError::Rejected(rejection) => Self::rejected(&rejection),
             AdminError::Unavailable(outage) => Self::outage(&outage),
+            AdminError::OutcomeUnknown(_) => Self {
+                reason: Some(ErrorReason::OutcomeUnknown),
+                ..Self::new(Exit::Unknown, error.to_string())
+            }
+            .next("repeat the same command"),
         }
     }
 }
@@ -299,9 +304,13 @@ mod tests {
             cause: String::new(),
         };
         let wrong = rejection(ErrorReason::InvalidQuantity);
-        let cases: [(Failure, Exit); 8] = [
+        let cases: [(Failure, Exit); 9] = [
             (WriteError::Rejected(wrong.clone()).into(), Exit::Usage),
             (unknown.into(), Exit::Unknown),
+            (
+                AdminError::OutcomeUnknown(outage(None)).into(),
+                Exit::Unknown,
+            ),
             (
                 WriteError::Unavailable(outage(Some(ErrorReason::Overloaded))).into(),
                 Exit::Unavailable,
@@ -344,5 +353,11 @@ mod tests {
         let failure = Failure::from(ReadError::Rejected(rejection(ErrorReason::InvalidField)));
         assert_eq!(failure.to_string(), "that is wrong");
         assert_eq!(failure.to_json()["error"]["field"], "quantity");
+    }
+
+    #[test]
+    fn only_the_gateway_names_a_missing_role() {
+        let refused = AdminError::Rejected(rejection(ErrorReason::RoleRequired));
+        assert!(!Failure::from(refused).to_string().contains("role"));
     }
 }

@@ -35,6 +35,7 @@ mod version;
 pub use config::{
     ClusterConfig, ClusterConfigError, InitialNode, NodeConfig, Purpose, ShardLimits,
 };
+pub use failure::REMOVED;
 pub use limits::OPEN_FILES;
 #[doc(hidden)]
 pub use raft::decoders;

@@ -290,9 +290,9 @@ pub enum SystemCommand {
         /// Hash of its cluster configuration.
         #[n(1)]
         fingerprint: String,
-        /// Whether its disk was first used when the cluster was founded: it then has the replicas it was given.
+        /// Whether its disk has a replica of the system shard: the only one that can be older than a node's registration.
         #[n(2)]
-        founding: bool,
+        has_system_replica: bool,
     },
     /// Notes that the Raft group of a shard exists.
     #[n(2)]
@@ -513,6 +513,9 @@ pub enum SettingChange {
         #[n(1)]
         settings: ClusterSettings,
     },
+    /// Changes nothing. Every replica computes the digest of its state at this entry.
+    #[n(10)]
+    Checkpoint,
 }
 
 impl SettingChange {
@@ -543,7 +546,8 @@ impl SettingChange {
             | Self::HoldVersion { .. }
             | Self::FinishUpgrade
             | Self::BeginRestore { .. }
-            | Self::FinishRestore { .. } => None,
+            | Self::FinishRestore { .. }
+            | Self::Checkpoint => None,
         }
     }
 }
@@ -563,4 +567,7 @@ pub struct SystemOutcome {
     /// What an operation will do, or would do.
     #[n(3)]
     pub plan: Plan,
+    /// Index of its log entry. Set by the node that has proposed it.
+    #[n(4)]
+    pub log_index: u64,
 }

@@ -1,4 +1,4 @@
-//! Nodes join and leave while counters sell. No sale is lost, and every shard has three replicas all the time.
+//! Nodes join and leave, and shards are split, while counters sell. No sale is lost.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -88,6 +88,45 @@ fn a_cluster_grows_from_three_to_five_nodes_and_shrinks_again() {
         cluster.node(4).kill();
         cluster.node(4).start(&[])?;
         workload.await_grants(SALES, SALES_TIME_MAX).await?;
+        let report = judge(cluster, &workload.finish().await?, true).await?;
+        println!("{report}");
+        Ok(())
+    });
+}
+
+#[test]
+fn shards_are_split_while_each_node_is_killed_and_a_backup_is_made() {
+    with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
+        let cli = cluster.cli();
+        let split =
+            |arguments: &[&str]| cli.run(0, &[&["admin", "shard", "split"], arguments].concat());
+        let workload = Workload::start(cluster, WorkloadOptions::with_slips(12))?;
+        workload.await_grants(SALES, SALES_TIME_MAX).await?;
+        split(&["--shard", "1", "--watch"])?;
+        let planned = split(&["--until", "12", "--dry-run"])?;
+        ensure!(
+            planned["splits"].as_array().map(Vec::len) == Some(3),
+            "{planned}"
+        );
+
+        // Among the three are the leader of the system shard, and leaders and followers of the shards that are being split.
+        for (node, shards) in [(1, "20"), (2, "32"), (3, "44")] {
+            split(&["--until", shards])?;
+            cluster.node(node).kill();
+            workload.await_grants(SALES, SALES_TIME_MAX).await?;
+            cluster.node(node).start(&[])?;
+            split(&["--until", shards, "--watch"])?;
+            cluster.await_whole().await?;
+        }
+
+        let [archive, key] =
+            ["archive", "backup.key"].map(|name| cluster.path(name).display().to_string());
+
+        split(&["--until", "64"])?;
+        cli.run(0, &["admin", "backup", "create", &archive, "--key", &key])?;
+        cli.run(0, &["admin", "backup", "verify", &archive, "--key", &key])?;
+        split(&["--until", "64", "--watch"])?;
+        ensure!(cluster.await_whole().await?.shards.len() == 1 + 64);
         let report = judge(cluster, &workload.finish().await?, true).await?;
         println!("{report}");
         Ok(())

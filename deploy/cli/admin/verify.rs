@@ -4,6 +4,7 @@ use data_encoding::HEXLOWER;
 use quorate_client::AdminClient;
 use quorate_proto::admin::{Health, StockVerification, VerifyRequest, VerifyResponse};
 
+use super::majority;
 use crate::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -18,6 +19,11 @@ pub(crate) async fn run(context: &CliContext) -> Result<Exit, Failure> {
     context
         .output
         .print_message(&verification, |painter| render(&verification, painter))?;
+    if verification.health() == Health::Unknown
+        && let Some(advice) = majority::current_advice(context).await
+    {
+        context.output.print_progress(&advice);
+    }
     Ok(exit(verification.health()))
 }
 
@@ -36,6 +42,9 @@ fn render(verification: &VerifyResponse, painter: Painter) -> String {
             Style::Good,
             "SAME: all replicas agree, and all sums, and the stock of every site",
         ),
+        Health::Bad if !verification.detail.is_empty() => {
+            painter.paint(Style::Bad, &format!("DIFFERENT: {}", verification.detail))
+        }
         Health::Bad => painter.paint(Style::Bad, "DIFFERENT: see below"),
         Health::Unknown | Health::Unspecified => {
             painter.paint(Style::Warning, "UNKNOWN: the comparison is incomplete")

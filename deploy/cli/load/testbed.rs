@@ -47,6 +47,8 @@ pub(super) struct Testbed {
     pub(super) time_limit: Span,
     /// Finished calls.
     pub(super) calls: AtomicU64,
+    /// Orders that were answered.
+    pub(super) answered: AtomicU64,
     /// Set to start no further visits.
     pub(super) stopped: AtomicBool,
     pub(super) env: Env,
@@ -110,6 +112,7 @@ impl Testbed {
             program: context.program(None)?,
             time_limit: context.time_limit,
             calls: AtomicU64::new(0),
+            answered: AtomicU64::new(0),
             stopped: AtomicBool::new(false),
             env: context.env.clone(),
         })
@@ -170,7 +173,7 @@ async fn enroll(
         let bar = &bar;
         async move {
             operator
-                .call(device, AdminClient::enroll_device, context.time_limit)
+                .change(device, AdminClient::enroll_device, context.time_limit)
                 .await?;
             bar.inc(1);
             Ok::<(), Failure>(())

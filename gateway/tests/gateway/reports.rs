@@ -109,6 +109,7 @@ fn corrected_sale() -> Sale {
         over_by: 1,
         irregularity: Some(DenialReason::NotYourDay),
         confirmation: None,
+        postdated_ms: None,
         void_attempts: vec![VoidAttempt {
             request_id: RequestId::from_bytes([8; 16]).unwrap(),
             by: VoidBy::Administrator(correction()),
@@ -123,13 +124,27 @@ fn corrected_sale() -> Sale {
 async fn an_operator_sees_all_sales_of_a_person() {
     let cluster = TestCluster::start().await;
     let mut client = cluster.operator().await;
-    cluster.script(1, |_| Reply::Answer(Answer::Sales(vec![corrected_sale()])));
+    cluster.script(1, |received| {
+        let page = match received.query() {
+            Some(Query::Sales { after, .. }) if after == b"next" => {
+                last_page(vec![corrected_sale()])
+            }
+            _ => Page {
+                rows: Vec::new(),
+                next: b"next".to_vec(),
+            },
+        };
+        Reply::Answer(Answer::Sales(page))
+    });
     let request = ListCitizenSalesRequest {
         citizen: citizen(CITIZEN),
         program: "mask".into(),
     };
     let response = client.list_citizen_sales(request).await.unwrap();
-    let purchase = response.into_inner().purchases.remove(0);
+    let mut pages = response.into_inner();
+    assert_eq!(pages.message().await.unwrap().unwrap().purchases, []);
+    let purchase = pages.message().await.unwrap().unwrap().purchases.remove(0);
+    assert_eq!(pages.message().await.unwrap(), None);
     assert_eq!(
         (&*purchase.site_type, &*purchase.region),
         ("02", "부산광역시")

@@ -80,7 +80,7 @@ pub fn apply(
         plan: plan.filter(|_| refused.is_none()).unwrap_or_default(),
         refused,
         view_version,
-        refused_for_now: false,
+        ..SystemOutcome::default()
     })
 }
 
@@ -105,8 +105,8 @@ fn decide(
         SystemCommand::RegisterNode {
             node,
             fingerprint,
-            founding,
-        } => nodes::register(view, node, fingerprint, *founding),
+            has_system_replica,
+        } => nodes::register(view, node, fingerprint, *has_system_replica),
         SystemCommand::ShardFormed { shard, replica } => shard_formed(view, *shard, *replica),
         SystemCommand::ReplicaFilled { shard, replica } => replica_filled(view, *shard, *replica),
         SystemCommand::ReplicaReady { shard, replica } => {
@@ -159,6 +159,7 @@ fn change_setting(view: ClusterView, change: &SettingChange) -> Decided {
         SettingChange::CancelOperation { number } => operations::cancel(view, *number),
         SettingChange::HoldVersion { held } => upgrade::hold(view, *held),
         SettingChange::FinishUpgrade => upgrade::finish(view),
+        SettingChange::Checkpoint => Ok(None),
         SettingChange::BeginRestore { backup } => restore::begin(view, *backup),
         SettingChange::FinishRestore { backup, settings } => {
             restore::finish(view, *backup, settings)

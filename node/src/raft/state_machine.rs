@@ -13,6 +13,7 @@ use futures_util::{Stream, StreamExt as _};
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
 use quorate_core::{CoreError, Overlay, codec, ledger, system};
+use quorate_proto::cluster::{SettingChange, SystemCommand};
 use quorate_proto::command::{Batch, CommandBody};
 use quorate_proto::ids::ShardId;
 use quorate_proto::outcome::Outcome;
@@ -147,7 +148,7 @@ fn apply(
         let outcome = system::apply(overlay, proposal.version, &command)?;
         return Ok(Decided {
             applied: Applied::System(outcome),
-            is_checkpoint: false,
+            is_checkpoint: command == SystemCommand::ChangeSetting(SettingChange::Checkpoint),
             new_shards: Vec::new(),
         });
     }

@@ -1,6 +1,4 @@
 //! The kinds of faults: their names, what they do, what they need from the machine, and which can be combined.
-//!
-//! New kinds are added here, such as splits and moves of shards once they exist.
 
 use std::{fmt, str::FromStr};
 

@@ -1,4 +1,5 @@
-//! Copies every shard of a running cluster. A shard whose copy is interrupted is copied again.
+//! Copies every shard of a running cluster. A shard whose copy is interrupted is copied again, and one that is split off
+//! meanwhile is added.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -6,14 +7,16 @@ use indicatif::ProgressBar;
 use quorate_backup::{Archive, Manifest, ShardCopy};
 use quorate_client::{AdminClient, Operator};
 use quorate_proto::{
-    admin::{CopyShardsRequest, CopyShardsResponse, GetStatusRequest},
+    admin::{CopyShardsRequest, CopyShardsResponse, GetStatusRequest, GetStatusResponse},
     backup::{ClusterSettings, StoredRow},
     encoding,
     ids::ShardId,
+    ring::RingRange,
 };
 
 use super::print_new;
 use crate::{
+    admin::majority,
     archive::ArchiveArgs,
     context::CliContext,
     exit::{Exit, Failure},
@@ -32,32 +35,30 @@ pub(super) async fn run(args: &ArchiveArgs, context: &CliContext) -> Result<Exit
     archive.check().await?;
     let method = AdminClient::get_status;
     let status = context.admin(GetStatusRequest {}, method).await?;
-    let shards = status.shards.iter().map(|shard| shard.shard);
     let mut copying = Copying {
         archive: &archive,
         operator: context.operator()?,
-        left: shards.filter(|shard| *shard != 0).collect(),
+        left: not_copied(&status, &[]),
         copies: Vec::new(),
         bytes_written: 0,
         bar: progress::ticker("rows", context.output),
     };
-    let mut failed = 0;
-    let last = loop {
-        let left = copying.left.len();
-        let failure = match copying.copy_left().await {
-            Ok(last) => break last,
-            Err(failure) => failure,
-        };
-        failed = if copying.left.len() < left {
-            1
-        } else {
-            failed + 1
-        };
-        if failure.exit != Exit::Unavailable || failed >= FAILED_ATTEMPTS_MAX {
-            return Err(failure);
-        }
-        tracing::warn!(%failure, left = copying.left.len(), "copying the other shards again");
-        context.env.sleep(PAUSE).await;
+    let bar = copying.bar.clone();
+    let report = || async {
+        let advice = majority::current_advice(context).await;
+        let why = advice.as_deref().unwrap_or("still trying");
+        bar.suspend(|| tracing::warn!("the backup makes no progress; {why}"));
+    };
+    let stalls = progress::watch_stalls(
+        || bar.position(),
+        progress::STALL_TIME,
+        report,
+        &context.env,
+    );
+    let last = tokio::select! {
+        biased;
+        last = copying.copy_all(context) => last?,
+        never = stalls => match never {},
     };
     copying.bar.finish_and_clear();
     let settings: ClusterSettings = encoding::decode("settings", &last.settings)
@@ -74,6 +75,16 @@ pub(super) async fn run(args: &ArchiveArgs, context: &CliContext) -> Result<Exit
     Ok(Exit::Ok)
 }
 
+/// The data shards whose rows are in none of the copies.
+fn not_copied(status: &GetStatusResponse, copies: &[ShardCopy]) -> BTreeSet<u32> {
+    let is_missing = |range| copies.iter().all(|copy| !copy.range.overlaps(range));
+    let missing = status
+        .shards
+        .iter()
+        .filter(|shard| shard.range().is_some_and(is_missing));
+    missing.map(|shard| shard.shard).collect()
+}
+
 struct Copying<'a> {
     archive: &'a Archive,
     operator: Operator,
@@ -84,6 +95,43 @@ struct Copying<'a> {
 }
 
 impl Copying<'_> {
+    /// Copies every shard, in several attempts if necessary. Returns the last message.
+    async fn copy_all(&mut self, context: &CliContext) -> Result<CopyShardsResponse, Failure> {
+        let mut failed = 0;
+        loop {
+            let copied = self.copies.len();
+            let failure = match self.copy_left().await {
+                Ok(last) if self.is_whole() => return Ok(last),
+                Ok(_) => {
+                    let status = context
+                        .admin(GetStatusRequest {}, AdminClient::get_status)
+                        .await?;
+                    self.left = not_copied(&status, &self.copies);
+                    Failure::new(Exit::Unavailable, "a shard was split during the backup")
+                }
+                Err(failure) => failure,
+            };
+            failed = if self.copies.len() > copied {
+                1
+            } else {
+                failed + 1
+            };
+            if failure.exit != Exit::Unavailable || failed >= FAILED_ATTEMPTS_MAX {
+                return Err(failure);
+            }
+            tracing::warn!(%failure, left = self.left.len(), "copying the other shards again");
+            context.env.sleep(PAUSE).await;
+        }
+    }
+
+    fn is_whole(&self) -> bool {
+        self.copies
+            .iter()
+            .map(|copy| copy.range.width())
+            .sum::<u128>()
+            == RingRange::FULL.width()
+    }
+
     /// Copies the shards that are left. Returns the last message.
     async fn copy_left(&mut self) -> Result<CopyShardsResponse, Failure> {
         let request = CopyShardsRequest {

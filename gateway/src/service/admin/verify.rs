@@ -4,20 +4,24 @@
 //! totals kept with every command are compared with those counted again from the records. A replica that does not
 //! answer is unknown, not bad. The programs of each shard are compared with those of the system shard.
 //!
-//! Every shard gets two checkpoints, all first ones before all second ones. The stock of the sites is read at the
+//! Every data shard gets two checkpoints, all first ones before all second ones. The stock of the sites is read at the
 //! first, what the citizens bought at the second (see [`stock`]). Replicas are compared at the second.
 
 mod stock;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use futures_util::{StreamExt as _, future::join_all, stream};
+use futures_util::{
+    StreamExt as _,
+    future::{join, join_all},
+    stream,
+};
 use quorate_proto::{
     admin::{
         DenialCount, Health, ReplicaDigest, ShardVerification, StockVerification, Totals,
         VerifyResponse,
     },
-    cluster::ShardInfo,
+    cluster::{SettingChange, ShardInfo},
     command::GatewayCommand,
     counts::{ShardSummary, StockAudit},
     ids::{NodeId, ReplicaId, ShardId},
@@ -26,7 +30,7 @@ use quorate_proto::{
 };
 
 use self::stock::Comparison;
-use super::status::worst;
+use super::{program, status::worst};
 use crate::{
     answers,
     dispatch::Answered,
@@ -45,39 +49,65 @@ struct Reply {
 /// The log index of a checkpoint, or why there is none.
 type Checkpoint = Result<u64, String>;
 
-/// Verifies every data shard, several at once.
-pub(super) async fn verify(shared: &Shared, map: &ShardMap, deadline: Duration) -> VerifyResponse {
+/// Verifies every shard, several at once. Starts again if one is split meanwhile.
+pub(super) async fn verify(
+    shared: &Shared,
+    map: Arc<ShardMap>,
+    deadline: Duration,
+) -> VerifyResponse {
+    let verify = |map: Arc<ShardMap>| async move { verify_shards(shared, &map, deadline).await };
+    shared.shards.directory.between_splits(map, verify).await
+}
+
+async fn verify_shards(shared: &Shared, map: &ShardMap, deadline: Duration) -> VerifyResponse {
     let shards = map.shards();
-    let sites = checkpoints(shared, shards, deadline).await;
-    let citizens = checkpoints(shared, shards, deadline).await;
+    let write = |info: &ShardInfo| checkpoint(shared, info.shard, deadline);
+    let (system, sites) = join(write(map.system()), join_all(shards.iter().map(write))).await;
+    let citizens = shards.iter().zip(&sites).map(|(info, first)| async {
+        first.clone()?;
+        write(info).await
+    });
+    let citizens = join_all(citizens).await;
     let stock = compare_stock(shared, map, &sites, &citizens, deadline).await;
-    let marked: Vec<_> = shards.iter().cloned().zip(citizens).collect();
-    let verified = stream::iter(marked)
+    let mut marked = vec![(map.system().clone(), system)];
+    marked.extend(shards.iter().cloned().zip(citizens));
+    let (verified, summaries): (Vec<_>, Vec<_>) = stream::iter(marked)
         .map(|(shard, checkpoint)| verify_shard(shared, shard, checkpoint, deadline))
         .buffered(limits::VERIFY_SHARDS_AT_ONCE)
-        .collect::<Vec<_>>()
+        .unzip()
         .await;
+    let data: Option<Vec<&ShardSummary>> = summaries[1..].iter().map(Option::as_ref).collect();
+    let faults = data.map_or_else(Vec::new, |data| ShardSummary::contradictions_of_all(&data));
+    let sums = if faults.is_empty() {
+        Health::Ok
+    } else {
+        Health::Bad
+    };
     let totals = verified.iter().filter_map(|shard| shard.totals.as_ref());
     let healths = verified.iter().map(ShardVerification::health);
     VerifyResponse {
-        health: worst(healths.chain([stock.health()])).into(),
+        health: worst(healths.chain([stock.health(), sums])).into(),
+        detail: faults.join("; "),
         totals: Some(sum(totals)),
         shards: verified,
         stock: Some(stock),
     }
 }
 
-/// Writes a checkpoint into the log of every shard, at about the same time.
-async fn checkpoints(shared: &Shared, shards: &[ShardInfo], deadline: Duration) -> Vec<Checkpoint> {
-    let write = |shard: ShardId| async move {
+/// Writes a checkpoint into the log of a shard. One without a leader leaves most of the time to the others.
+async fn checkpoint(shared: &Shared, shard: ShardId, deadline: Duration) -> Checkpoint {
+    let now = shared.env().monotonic();
+    let deadline = now + limits::CHECKPOINT_TIMEOUT.min(deadline.saturating_sub(now) / 3);
+    let log_index = if shard == ShardId::SYSTEM {
+        let decided = program::decide(shared, &SettingChange::Checkpoint, "", deadline).await;
+        decided.map(|(outcome, _)| outcome.log_index)
+    } else {
         let id = shared.env().random_u64();
         let command = GatewayCommand::Checkpoint { id };
         let written: Result<Answered<()>, _> = shared.write(shard, command, None, deadline).await;
-        written
-            .map(|written| written.position.log_index)
-            .map_err(|status| format!("no checkpoint: {}", status.message()))
+        written.map(|written| written.position.log_index)
     };
-    join_all(shards.iter().map(|info| write(info.shard))).await
+    log_index.map_err(|status| format!("no checkpoint: {}", status.message()))
 }
 
 /// `sites` and `citizens` are the two checkpoints of every shard. One shard's audit is in memory at a time.
@@ -126,21 +156,23 @@ async fn audit(
     Err(why)
 }
 
+/// Also returns what most replicas hold.
 async fn verify_shard(
     shared: &Shared,
     shard: ShardInfo,
     checkpoint: Checkpoint,
     deadline: Duration,
-) -> ShardVerification {
+) -> (ShardVerification, Option<ShardSummary>) {
     let log_index = match checkpoint {
         Ok(log_index) => log_index,
         Err(detail) => {
-            return ShardVerification {
+            let unknown = ShardVerification {
                 shard: shard.shard.get(),
                 health: Health::Unknown.into(),
                 detail,
                 ..ShardVerification::default()
             };
+            return (unknown, None);
         }
     };
     let time_left = deadline.saturating_sub(shared.env().monotonic());
@@ -154,10 +186,15 @@ async fn verify_shard(
         }
     };
     let replies = join_all(shard.replicas.iter().copied().map(call)).await;
+    let held = held_by_most(&replies);
+    if shard.shard == ShardId::SYSTEM {
+        // Its programs are part of the cluster view.
+        return (compare(shard.shard, log_index, replies, &[]), held);
+    }
     // The newest view: a program may have changed since the verification began.
     let map = shared.shards.directory.view();
     let programs = map.as_ref().map_or(&[][..], |map| map.programs());
-    compare(shard.shard, log_index, replies, programs)
+    (compare(shard.shard, log_index, replies, programs), held)
 }
 
 /// Compares the replicas of one shard, and its programs with those of the system shard.
@@ -167,12 +204,8 @@ fn compare(
     replies: Vec<Reply>,
     programs: &[Program],
 ) -> ShardVerification {
-    let expected = most_common(&replies);
-    let matching = replies.iter().find_map(|reply| {
-        let found = reply.summary.as_ref().ok()?;
-        let matches = found.replica == reply.replica && Some(found.summary.digest) == expected;
-        matches.then(|| found.summary.clone())
-    });
+    let matching = held_by_most(&replies);
+    let expected = matching.as_ref().map(|held| held.digest);
     let (faults, outdated) = match &matching {
         None => (Vec::new(), Vec::new()),
         Some(held) => {
@@ -228,6 +261,18 @@ fn replica_digest(reply: Reply, expected: Option<[u8; 32]>) -> ReplicaDigest {
         detail,
         digest: digest.into(),
     }
+}
+
+/// The summary that most replicas have.
+fn held_by_most(replies: &[Reply]) -> Option<ShardSummary> {
+    let digest = most_common(replies)?;
+    let found = replies
+        .iter()
+        .filter_map(|reply| reply.summary.as_ref().ok());
+    found
+        .map(|found| &found.summary)
+        .find(|summary| summary.digest == digest)
+        .cloned()
 }
 
 /// The digest that most replicas have.

@@ -18,9 +18,9 @@ use quorate_proto::{
         ClusterView, JoiningReplica, NodeInfo, PendingChange, ProtectedChange, RestoredCluster,
         SessionLimit, SettingChange, ShardInfo, SystemCommand, SystemOutcome,
     },
-    command::{Split, 
+    command::{
         AcceptDeviceSlips, Batch, Command, CommandBody, CountSession, DeliverStock, PutDevice,
-        RecordSlip, RevokeDevice, SetClockBack,
+        RecordSlip, RevokeDevice, SetClockBack, Split,
     },
     counts::{
         AuditedStock, DayCounts, DayKey, ReasonCounts, RecordTotals, ShadowCounts, ShadowRow,
@@ -28,9 +28,12 @@ use quorate_proto::{
     },
     encoding,
     ids::{
-        ClusterVersion, Epoch, GroundId, NodeId, ProductId, ReplicaId, RuleId, ShardId, SiteType,
+        ClusterVersion, Epoch, GroundId, NodeId, ProductId, ReplicaId, RingPosition, RuleId,
+        ShardId, SiteType,
     },
-    operation::{Plan, ShardSplit, Operation, OperationKind, OperationResult, ReplicaMove, Waiting},
+    operation::{
+        Operation, OperationKind, OperationResult, Plan, ReplicaMove, ShardSplit, Waiting,
+    },
     outcome::{
         ClockOutcome, CommandError, CommandErrorKind, Outcome, PutDeviceOutcome, PutSitesOutcome,
         RecordOutcome, RevocationOutcome, SessionOutcome, SlipOutcome, SlipResult, StockOutcome,
@@ -64,8 +67,14 @@ use crate::common::{
     request, rule, sale, sale_request, site, site_code, void,
 };
 
-const SPLIT: Split = Split { at: RingPosition(1 << 62), new_shard: ShardId(9) };
-const SHARD_SPLIT: ShardSplit = ShardSplit { shard: ShardId(1), at: SPLIT.at };
+const SPLIT: Split = Split {
+    at: RingPosition(1 << 62),
+    new_shard: ShardId(9),
+};
+const SHARD_SPLIT: ShardSplit = ShardSplit {
+    shard: ShardId(1),
+    at: SPLIT.at,
+};
 
 pub(crate) fn product() -> ProductId {
     ProductId::parse("kf94").unwrap()
@@ -114,7 +123,8 @@ pub(crate) fn commands() -> Vec<CommandBody> {
             closed: true,
         },
         CommandBody::DeliverStock(delivery()),
-        CommandBody::AcknowledgeOutbox { seq: 258 }, CommandBody::Split(SPLIT),
+        CommandBody::AcknowledgeOutbox { seq: 258 },
+        CommandBody::Split(SPLIT),
         CommandBody::CountSession(CountSession {
             site_code: site_code(1),
             device_id: device_id(),
@@ -282,6 +292,7 @@ pub(crate) fn queries() -> Vec<Query> {
         Query::Sales {
             citizen: citizen(7),
             program: mask(),
+            after: page.after.clone(),
         },
         Query::Device {
             site_code: site_code(1),
@@ -342,7 +353,10 @@ pub(crate) fn answers() -> Vec<Answer> {
     };
     vec![
         Answer::Check(verdict()),
-        Answer::Sales(citizen_record().sales),
+        Answer::Sales(Page {
+            rows: citizen_record().sales,
+            next: b"next".to_vec(),
+        }),
         Answer::Device(DeviceAnswer {
             site: Some(site_profile()),
             public_key: Some([5; 32].into()),
@@ -402,6 +416,7 @@ pub(crate) fn citizen_record() -> CitizenRecord {
         over_by: 0,
         irregularity: None,
         confirmation: None,
+        postdated_ms: None,
         void_attempts: vec![
             attempt(3, Some(VoidRefusal::OtherSite), NINE_MS + 2),
             attempt(4, None, NINE_MS + 3),
@@ -418,6 +433,7 @@ pub(crate) fn citizen_record() -> CitizenRecord {
         over_by: 2,
         irregularity: Some(DenialReason::ProgramClosed),
         confirmation: Some(Confirmation::Given(correction())),
+        postdated_ms: Some(NINE_MS + 60_000),
         void_attempts: vec![VoidAttempt {
             by: VoidBy::Administrator(correction()),
             ..attempt(7, None, NINE_MS + 8)
@@ -834,7 +850,9 @@ fn operations() -> Vec<Operation> {
         ),
         (OperationKind::MoveReplica(replica_move()), Some(failed)),
         (OperationKind::TransferLeader { shard, to: node }, None),
-        (OperationKind::Balance, None),(OperationKind::SplitShard(SHARD_SPLIT), None), (OperationKind::SplitUntil { shards: 64 }, None),
+        (OperationKind::Balance, None),
+        (OperationKind::SplitShard(SHARD_SPLIT), None),
+        (OperationKind::SplitUntil { shards: 64 }, None),
     ];
     let operations = (8..).zip(operations);
     let operation = |(number, (kind, result))| Operation {
@@ -865,7 +883,7 @@ pub(crate) fn system_commands() -> Vec<(&'static str, SystemCommand)> {
     let register_node = SystemCommand::RegisterNode {
         node: node(),
         fingerprint: "ab".repeat(32),
-        founding: true,
+        has_system_replica: true,
     };
     let shard_formed = SystemCommand::ShardFormed {
         shard: ShardId(1),
@@ -944,7 +962,20 @@ pub(crate) fn system_commands() -> Vec<(&'static str, SystemCommand)> {
         ("system-hold-version", hold_version),
         ("system-finish-upgrade", finish_upgrade),
         ("system-node-silent", SystemCommand::NodeSilent { node }),
-        ("system-node-answers", SystemCommand::NodeAnswers { node }),("system-split-finished", SystemCommand::SplitFinished { new_shard: SPLIT.new_shard }), ("system-shard-outgrown", SystemCommand::ShardOutgrown { shard: ShardId(1), epoch: Epoch(2) }),
+        ("system-node-answers", SystemCommand::NodeAnswers { node }),
+        (
+            "system-split-finished",
+            SystemCommand::SplitFinished {
+                new_shard: SPLIT.new_shard,
+            },
+        ),
+        (
+            "system-shard-outgrown",
+            SystemCommand::ShardOutgrown {
+                shard: ShardId(1),
+                epoch: Epoch(2),
+            },
+        ),
         ("system-begin-restore", begin_restore),
         ("system-finish-restore", finish_restore),
     ]
@@ -1049,7 +1080,11 @@ pub(crate) fn sent_values() -> Vec<(&'static str, Vec<u8>)> {
             refused_for_now: refused.is_some(),
             refused,
             view_version: 7,
-            plan: Plan { moves: vec![replica_move()], splits: vec![SHARD_SPLIT] },
+            plan: Plan {
+                moves: vec![replica_move()],
+                splits: vec![SHARD_SPLIT],
+            },
+            log_index: 9,
         });
     [
         all("command", &commands()),

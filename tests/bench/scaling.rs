@@ -1,0 +1,234 @@
+//! Measures what counters notice while operators change the cluster: `make bench`.
+//!
+//! Clients call at a steady rate through all changes, and their history is checked at the end. A second cluster is loaded fully
+//! with more and more shards. The report is printed and written to `docs/bench/` as Markdown and JSON.
+
+mod output;
+
+use std::{fmt::Write as _, ops::Range, sync::Arc, time::Duration};
+
+use anyhow::Context as _;
+use clap::Parser;
+use quorate_check::history::{History, Reply};
+use quorate_harness::{
+    cluster::{Cluster, ClusterOptions},
+    judge::judge,
+    machine,
+    recorder::Recorder,
+    with_cluster,
+    workload::{Workload, WorkloadOptions},
+};
+use serde::Serialize;
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
+
+const QUIET_TIME: Duration = Duration::from_secs(5);
+const STOP_TIME_MAX: Duration = Duration::from_secs(30);
+
+/// Measure splits, moves and restarts under load.
+#[derive(Parser, Debug)]
+struct Options {
+    #[command(flatten)]
+    output: output::Output,
+}
+
+#[derive(Debug, Serialize)]
+struct Report {
+    machine: machine::Machine,
+    phases: Vec<Phase>,
+    /// Shards, and sales a second with 512 clients.
+    capacity: Vec<(u32, f64)>,
+}
+
+/// The calls that started during one change.
+#[derive(Debug, Serialize)]
+struct Phase {
+    name: &'static str,
+    seconds: f64,
+    calls: usize,
+    errors: usize,
+    p50_ms: f64,
+    p99_ms: f64,
+    longest_ms: f64,
+}
+
+/// The phases so far, in microseconds of the history.
+struct Timeline {
+    recorder: Arc<Recorder>,
+    started_us: u64,
+    phases: Vec<(&'static str, Range<u64>)>,
+}
+
+fn main() -> anyhow::Result<()> {
+    let options = Options::parse();
+    let mut report = Report {
+        machine: machine::describe(),
+        phases: Vec::new(),
+        capacity: Vec::new(),
+    };
+    let one_shard = || ClusterOptions {
+        shards: 1,
+        joining: 2,
+        ..ClusterOptions::new(PROGRAM)
+    };
+    with_cluster(one_shard(), async |cluster| {
+        report.phases = change_under_load(cluster).await?;
+        Ok(())
+    });
+    with_cluster(one_shard(), async |cluster| {
+        for shards in [1, 4, 16, 64] {
+            operate(cluster, &format!("shard split --until {shards}"))?;
+            report.capacity.push((shards, capacity(cluster)?));
+        }
+        Ok(())
+    });
+    options
+        .output
+        .write("scaling", &report.to_markdown(), &report)
+}
+
+async fn change_under_load(cluster: &mut Cluster) -> anyhow::Result<Vec<Phase>> {
+    let env = cluster.env.clone();
+    let calls = WorkloadOptions {
+        interval: Duration::from_millis(80),
+        ..WorkloadOptions::new(1)
+    };
+    let workload = Workload::start(cluster, calls)?;
+    // The clients connect and log in.
+    env.sleep(QUIET_TIME).await;
+    let recorder = workload.recorder();
+    let mut timeline = Timeline {
+        started_us: recorder.now_us(),
+        recorder,
+        phases: Vec::new(),
+    };
+
+    env.sleep(QUIET_TIME).await;
+    timeline.end("no change, 1 shard");
+    for node in [2, 3, 1] {
+        operate(
+            cluster,
+            &format!("shard transfer-leader --shard 1 --to {node}"),
+        )?;
+    }
+    timeline.end("3 changes of the leader");
+    operate(cluster, "shard split --until 64")?;
+    timeline.end("split 1 → 64 shards");
+    env.sleep(QUIET_TIME).await;
+    timeline.end("no change, 64 shards");
+    for node in 1..=3 {
+        cluster.node(node).ask_to_end()?;
+        cluster.node(node).ended(&env, STOP_TIME_MAX).await?;
+        cluster.node(node).start(&[])?;
+        cluster.await_whole().await?;
+    }
+    timeline.end("rolling restart");
+    for node in [4, 5] {
+        cluster.node(node).start(&[])?;
+    }
+    cluster
+        .await_status("the nodes have joined", async |status| {
+            status.nodes.len() == 5
+        })
+        .await?;
+    operate(cluster, "balance")?;
+    timeline.end("3 → 5 nodes");
+    for node in [4, 5] {
+        operate(cluster, &format!("node drain {node}"))?;
+    }
+    timeline.end("5 → 3 nodes");
+
+    let history = workload.finish().await?;
+    println!("{}", judge(cluster, &history, true).await?);
+    Ok(timeline
+        .phases
+        .into_iter()
+        .map(|(name, time)| Phase::of(name, &time, &history))
+        .collect())
+}
+
+/// Runs an operation to its end.
+fn operate(cluster: &Cluster, command: &str) -> anyhow::Result<()> {
+    let line = format!("admin {command} --watch");
+    cluster
+        .cli()
+        .run(0, &line.split(' ').collect::<Vec<_>>())
+        .map(drop)
+}
+
+fn capacity(cluster: &Cluster) -> anyhow::Result<f64> {
+    let line = "load --clients 512 --connections 8 --duration 5s --checks 0";
+    let result = cluster.cli().run(0, &line.split(' ').collect::<Vec<_>>())?;
+    result["per_second"]
+        .as_f64()
+        .context("the load reports no rate")
+}
+
+impl Timeline {
+    /// Ends a phase, and starts the next one.
+    fn end(&mut self, name: &'static str) {
+        println!("measured: {name}");
+        let now_us = self.recorder.now_us();
+        self.phases.push((name, self.started_us..now_us));
+        self.started_us = now_us;
+    }
+}
+
+impl Phase {
+    fn of(name: &'static str, time_us: &Range<u64>, history: &History) -> Self {
+        let calls = history
+            .records
+            .iter()
+            .filter(|call| time_us.contains(&call.start_us));
+        let mut took_us: Vec<u64> = calls
+            .clone()
+            .map(|call| call.end_us - call.start_us)
+            .collect();
+        took_us.sort_unstable();
+        let percentile_ms = |percent: usize| {
+            let at = took_us.len().saturating_sub(1) * percent / 100;
+            took_us.get(at).map_or(f64::NAN, |us| *us as f64 / 1e3)
+        };
+        Self {
+            name,
+            seconds: (time_us.end - time_us.start) as f64 / 1e6,
+            calls: took_us.len(),
+            errors: calls
+                .filter(|call| matches!(call.reply, Reply::NotDone { .. } | Reply::Unknown { .. }))
+                .count(),
+            p50_ms: percentile_ms(50),
+            p99_ms: percentile_ms(99),
+            longest_ms: percentile_ms(100),
+        }
+    }
+}
+
+impl Report {
+    fn to_markdown(&self) -> String {
+        let mut text = format!(
+            "# Changing a cluster under load\n\n{}. All nodes, the gateways and 16 clients share this machine.\n\n\
+             Targets: no errors; p99 at most twice that without a change; no call waits more than 100 ms for a split or a new \
+             leader.\n\n\
+             | during | seconds | calls | errors | p50 ms | p99 ms | longest ms |\n|---|---:|---:|---:|---:|---:|---:|\n",
+            self.machine
+        );
+        for phase in &self.phases {
+            let _ = writeln!(
+                text,
+                "| {} | {:.1} | {} | {} | {:.1} | {:.1} | {:.0} |",
+                phase.name,
+                phase.seconds,
+                phase.calls,
+                phase.errors,
+                phase.p50_ms,
+                phase.p99_ms,
+                phase.longest_ms
+            );
+        }
+        text.push_str("\n| shards | sales a second, 512 clients |\n|---:|---:|\n");
+        for (shards, per_second) in &self.capacity {
+            let _ = writeln!(text, "| {shards} | {per_second:.0} |");
+        }
+        text
+    }
+}

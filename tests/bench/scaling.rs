@@ -159,7 +159,7 @@ fn operate(cluster: &Cluster, command: &str) -> anyhow::Result<()> {
 fn capacity(cluster: &Cluster) -> anyhow::Result<f64> {
     let line = "load --clients 512 --connections 8 --duration 5s --checks 0";
     let result = cluster.cli().run(0, &line.split(' ').collect::<Vec<_>>())?;
-    result["per_second"]
+    result["sales"]["per_second"]
         .as_f64()
         .context("the load reports no rate")
 }

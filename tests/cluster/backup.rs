@@ -42,7 +42,7 @@ const REQUEST: &str = "01a2014c-7c1e-7a5a-8793-ff22a3188b1e";
 type Purchases = BTreeMap<u64, Vec<Purchase>>;
 
 /// The place of the backups and their key, which outlive the clusters of a test.
-struct Archive {
+pub(crate) struct Archive {
     place: String,
     key: String,
     /// The environment of commands that use it.
@@ -51,7 +51,7 @@ struct Archive {
 
 impl Archive {
     /// In a directory.
-    fn new(cluster: &Cluster) -> anyhow::Result<Self> {
+    pub(crate) fn new(cluster: &Cluster) -> anyhow::Result<Self> {
         let key = cluster.path("backup-key");
         fs::write(&key, "5a".repeat(32))?;
         fs::set_permissions(&key, fs::Permissions::from_mode(0o600))?;
@@ -75,12 +75,12 @@ impl Archive {
         cluster.cli().with_variables(self.variables.clone())
     }
 
-    fn arguments<'a>(&'a self, command: &[&'a str]) -> Vec<&'a str> {
+    pub(crate) fn arguments<'a>(&'a self, command: &[&'a str]) -> Vec<&'a str> {
         [command, &[&self.place, "--key", &self.key]].concat()
     }
 
     /// Makes a backup of a running cluster, and returns its name.
-    fn create(&self, cluster: &Cluster) -> anyhow::Result<String> {
+    pub(crate) fn create(&self, cluster: &Cluster) -> anyhow::Result<String> {
         let arguments = self.arguments(&["admin", "backup", "create"]);
         let made = self.cli(cluster).run(0, &arguments)?;
         Ok(made["backup"].as_str().context("no name")?.to_owned())

@@ -11,7 +11,7 @@ use quorate_harness::{
 };
 use quorate_proto::admin::GetStatusResponse;
 
-use crate::PROGRAM;
+use crate::{PROGRAM, backup::Archive};
 
 const SALES: u64 = 300;
 const SALES_TIME_MAX: Duration = Duration::from_secs(60);
@@ -119,12 +119,10 @@ fn shards_are_split_while_each_node_is_killed_and_a_backup_is_made() {
             cluster.await_whole().await?;
         }
 
-        let [archive, key] =
-            ["archive", "backup.key"].map(|name| cluster.path(name).display().to_string());
-
+        let archive = Archive::new(cluster)?;
         split(&["--until", "64"])?;
-        cli.run(0, &["admin", "backup", "create", &archive, "--key", &key])?;
-        cli.run(0, &["admin", "backup", "verify", &archive, "--key", &key])?;
+        archive.create(cluster)?;
+        cli.run(0, &archive.arguments(&["admin", "backup", "verify"]))?;
         split(&["--until", "64", "--watch"])?;
         ensure!(cluster.await_whole().await?.shards.len() == 1 + 64);
         let report = judge(cluster, &workload.finish().await?, true).await?;

@@ -16,8 +16,8 @@ const INVARIANT: &str = "ranges";
 pub(super) struct Ranges {
     views: BTreeMap<u64, ClusterView>,
     ranges: BTreeMap<(ShardId, Epoch), RingRange>,
-    /// The last epoch of each shard in the views of each node.
-    epochs: BTreeMap<(ProcessId, ShardId), Epoch>,
+    /// The newest view with each shard, and its epoch there. A node may start with an older view than it had before.
+    epochs: BTreeMap<ShardId, (u64, Epoch)>,
 }
 
 impl Ranges {
@@ -49,11 +49,11 @@ impl Ranges {
             if let Some(conflict) = self.conflict(shard, epoch, range) {
                 broken(conflict);
             }
-            let last = self.epochs.entry((node, shard)).or_default();
-            if epoch < *last {
+            let last = self.epochs.entry(shard).or_default();
+            if version > last.0 && epoch < last.1 {
                 broken(format!("the epoch of shard {shard} decreased"));
             }
-            *last = epoch;
+            *last = (version, epoch).max(*last);
         }
         if next.is_some() {
             broken(format!("view {version} ends at {next:?}"));

@@ -61,13 +61,15 @@ test("only the page itself may call", async () => {
   assert.equal(await status({ cookie, host: "rebound.example" }), 421);
 });
 
-test("it shows every node, shard and program", async () => {
+test("it shows every node, shard, program and rule", async () => {
   const { nodes, shards, programs } = quorate("admin", "status");
   const page = await open({ storageState });
   await page.locator(".shards tbody tr").first().waitFor();
   assert.equal(await page.locator(".shards tbody tr").count(), nodes.length);
   assert.equal(await page.locator(".shards td.leads").count(), shards.filter((shard) => shard.leader_node).length);
   await page.getByRole("rowheader", { name: programs[0].program }).waitFor();
+  await page.locator("summary", { hasText: "rule" }).first().click();
+  await page.locator("details[open] dt", { hasText: "largest sale" }).waitFor();
   await page.context().close();
 });
 
@@ -179,6 +181,8 @@ test("an update with 64 shards on 30 nodes takes at most a frame of script", asy
   while (updates < first + 4) await page.waitForTimeout(500);
   const perUpdate = ((await scriptMs()) - before) / (updates - first);
   assert.equal(await leaders.count(), 64);
+  const fits = await page.locator(".shards").evaluate((table) => table.offsetWidth <= table.parentElement.clientWidth);
+  assert.ok(fits, "all columns fit on a laptop");
   assert.ok(perUpdate <= 16, `${perUpdate} ms`);
   await page.context().close();
 });

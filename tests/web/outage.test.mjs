@@ -131,6 +131,8 @@ test("a day without network: every sale is recorded once", { timeout: 300_000 },
 
   await page.evaluate(() => performance.clearResourceTimings());
   start(QUORATE, ["gateway", "--config", QUORATE_GATEWAY_CONFIG]);
+  // The till would try again within a minute. It does so at once if the browser reports a network.
+  await page.evaluate(() => setInterval(() => dispatchEvent(new Event("online")), 1000));
   await page.locator(".state.good").waitFor({ timeout: 120_000 });
   const handedIn = await page.evaluate(() => {
     const calls = performance.getEntriesByType("resource").filter((it) => it.name.endsWith("/HandInSlips"));

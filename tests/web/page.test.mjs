@@ -2,9 +2,11 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { get } from "node:http";
 import { after, before, test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { address, barriers, launch } from "./browser.mjs";
+import { address, barriers, launch, longest } from "./browser.mjs";
 
 /** A phone near the shops of the demo. */
 const phone = { viewport: { width: 390, height: 844 }, hasTouch: true };
@@ -14,6 +16,7 @@ const shops = "/?near=37.571,126.978";
 const firstAnswerMax = 14 * 1024;
 const scriptMax = 6 * 1024;
 const readableMax = 2000;
+const writtenMax = 5;
 
 let browser;
 before(async () => {
@@ -49,6 +52,19 @@ test("the first answer fits into the first packets, and its script is small", as
   assert.ok((await transferred(script)) <= scriptMax);
   const update = await transferred(`${shops}&part=answer`);
   assert.ok(update < first / 2, `an update has ${update} of ${first} bytes`);
+});
+
+test("the gateway writes a page within five milliseconds", async () => {
+  const times = [];
+  // A place for each request, so that no cache answers.
+  for (let at = 0; at < 800 && longest(times) > writtenMax; at += 1) {
+    const startedAt = performance.now();
+    const [answer] = await once(get(`${address}/?near=37.${560 + (at % 20)},126.${960 + Math.floor(at / 20)}`), "response");
+    times.push(performance.now() - startedAt);
+    assert.equal(answer.statusCode, 200);
+    await once(answer.resume(), "end");
+  }
+  assert.ok(longest(times) <= writtenMax, `${longest(times)} ms`);
 });
 
 test("answers are compressed, those of 2020 too", async () => {
@@ -92,7 +108,8 @@ async function timeToRead() {
 
 test("the list is readable within two seconds on an old phone with a slow line", async () => {
   // The machine also runs the cluster: the best of three counts.
-  const times = [await timeToRead(), await timeToRead(), await timeToRead()];
+  const times = [];
+  while (times.length < 3 && Math.min(...times) > readableMax) times.push(await timeToRead());
   assert.ok(Math.min(...times) <= readableMax, `${times.map(Math.round)} ms`);
 });
 
@@ -111,11 +128,12 @@ test("everything is there without a script", async () => {
 });
 
 test("a search leads to a station, a quarter, a street and a shop", async () => {
+  const { page, close } = await open("/");
   for (const name of ["보기역", "보기동", "본보기로", "큰나무약국", "Bogi"]) {
-    const { page, close } = await open(`/?q=${encodeURIComponent(name)}`);
+    await page.goto(`${address}/?q=${encodeURIComponent(name)}`);
     assert.ok((await page.locator(".sites li").count()) > 0, name);
-    await close();
   }
+  await close();
 });
 
 const pages = [shops, `${shops}&all=1`, "/", "/?q=%EC%97%86%EB%8A%94%EA%B3%B3", "/embed?q=%EB%B3%B4%EA%B8%B0%EB%8F%99", "/api"];
@@ -123,21 +141,23 @@ const pages = [shops, `${shops}&all=1`, "/", "/?q=%EC%97%86%EB%8A%94%EA%B3%B3", 
 for (const colorScheme of ["light", "dark"]) {
   for (const lang of ["ko", "en"]) {
     test(`no barriers: ${lang}, ${colorScheme}`, async () => {
+      const { page, close } = await open("/", { colorScheme });
       for (const path of pages) {
         const query = lang === "en" ? `${path.includes("?") ? "&" : "?"}lang=en` : "";
-        const { page, close } = await open(path + query, { colorScheme });
+        await page.goto(address + path + query);
         assert.deepEqual(await barriers(page), [], path);
         // The age changes every second.
         assert.equal(await page.locator("[aria-live], [role=status], [role=alert], [role=timer]").count(), 0, path);
-        await close();
       }
+      await close();
     });
   }
 }
 
 test("it fits on 320 pixels, and every target is large enough for a finger", async () => {
+  const { page, close } = await open("/", { viewport: { width: 320, height: 640 } });
   for (const path of pages) {
-    const { page, close } = await open(path, { viewport: { width: 320, height: 640 } });
+    await page.goto(address + path);
     const sideways = await page.evaluate(() => document.documentElement.scrollWidth > innerWidth);
     assert.ok(!sideways, `${path} scrolls sideways`);
     const small = await page.evaluate(() =>
@@ -147,8 +167,8 @@ test("it fits on 320 pixels, and every target is large enough for a finger", asy
         .map((it) => it.outerHTML.slice(0, 80)),
     );
     assert.deepEqual(small, [], path);
-    await close();
   }
+  await close();
 });
 
 test("the large map opens and closes with the keyboard", async () => {
@@ -180,6 +200,8 @@ test("a refused place moves the focus to the field", async () => {
 
 test("a delivery is shown within two seconds on reload, and within 20 without", async () => {
   const { page, close } = await open(shops);
+  await page.clock.install();
+  await page.reload();
   const number = page.locator(".sites li", { hasText: "첫째보기약국" }).locator(".left b");
   const shown = Number(await number.textContent());
   execFileSync(process.env.QUORATE, ["stock", "receive", "5"]);
@@ -191,10 +213,8 @@ test("a delivery is shown within two seconds on reload, and within 20 without", 
     await reloaded.page.reload();
   }
   await reloaded.close();
-  await page.waitForFunction(
-    (expected) => [...document.querySelectorAll(".left b")].some((it) => it.textContent === expected),
-    String(shown + 5),
-    { timeout: 20_000 },
-  );
+  await page.clock.fastForward(20_000);
+  // Shorter than the pause between two requests of the page.
+  await number.getByText(String(shown + 5), { exact: true }).waitFor({ timeout: 5000 });
   await close();
 });

@@ -42,17 +42,26 @@ export async function enter(page) {
   await page.keyboard.press("Enter");
 }
 
+/** The text of an element, as soon as it is there. A locator looks only at intervals, and slowly beside a list of 400 sales. */
+const textOf = (page, selector) =>
+  page.evaluate(async (selector) => {
+    for (const deadline = performance.now() + 30_000; !document.querySelector(selector); ) {
+      if (performance.now() > deadline) throw new Error(`there is no ${selector}`);
+      await new Promise((resolve) => setTimeout(resolve, 4));
+    }
+    return document.querySelector(selector).textContent;
+  }, selector);
+
 /**
  * Sells what the customer may have; `answer` is "good", or "paper" without a connection. Then somebody who has bought here
  * before gets more only with a click.
  */
 export async function sell(page, number, answer = "good") {
-  const button = page.locator(`.answer.${answer} .sell`);
   await show(page, number);
-  await button.waitFor();
-  if (await button.locator("kbd").isVisible()) await enter(page);
-  else await button.click();
-  await page.locator(`.answer.${answer}:not(:has(.sell))`).waitFor();
+  const label = await textOf(page, `.answer.${answer} .sell`);
+  if (label.endsWith("Enter")) await enter(page);
+  else await page.locator(".sell").click();
+  await textOf(page, `.answer.${answer}:not(:has(.sell))`);
 }
 
 /**

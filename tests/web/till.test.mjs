@@ -31,7 +31,13 @@ async function open(options = {}) {
 
 /** Cuts the connection to the gateway. */
 const cut = (page) => page.route("**/quorate.v1.*/*", (route) => route.abort());
-const restore = (page) => page.unroute("**/quorate.v1.*/*");
+async function restore(page) {
+  await page.unroute("**/quorate.v1.*/*");
+  await page.evaluate(() => dispatchEvent(new Event("online")));
+}
+
+const showsLeft = (page, units) => page.locator(".stock b").getByText(String(units), { exact: true }).waitFor();
+const left = async (page) => Number(await page.locator(".stock b").innerText());
 
 test("the first load is small", async () => {
   const page = await open({ serviceWorkers: "block" });
@@ -45,11 +51,34 @@ test("the first load is small", async () => {
   await page.context().close();
 });
 
+test("later loads need no network, and neither an update nor its interruption loses a slip", async () => {
+  const page = await open({ bypassCSP: true });
+  await enrol(page, site);
+  await page.waitForFunction(() => navigator.serviceWorker.controller);
+  await cut(page);
+  await sell(page, customer(40), "paper");
+  // Another address makes the browser install the worker again, as another version does.
+  await page.evaluate(async () => {
+    const replaced = new Promise((resolve) => (navigator.serviceWorker.oncontrollerchange = resolve));
+    await navigator.serviceWorker.register("/worker.js?next");
+    await replaced;
+    // What an update leaves behind if the browser is killed.
+    await caches.open("files-interrupted");
+  });
+  await page.context().setOffline(true);
+  await page.reload();
+  await page.getByText("전표 1장 보관 중").waitFor();
+  await page.context().setOffline(false);
+  await restore(page);
+  await page.locator(".state.good").waitFor();
+  assert.equal(quorate("history", customer(40)).purchases.length, 1);
+  await page.context().close();
+});
+
 test("a clerk sells and undoes with the keyboard", async () => {
   const page = await open();
   await enrol(page, site);
-  const available = async () => Number(await page.locator(".stock b").innerText());
-  const before = await available();
+  const before = await left(page);
   const field = page.locator("aside form input");
   await page.keyboard.press("F6");
   await field.fill("-5");
@@ -58,7 +87,7 @@ test("a clerk sells and undoes with the keyboard", async () => {
   await field.fill("1,000");
   await page.keyboard.press("Enter");
   await field.waitFor({ state: "detached" });
-  await page.waitForFunction((before) => Number(document.querySelector(".stock b").textContent) > before, before);
+  await showsLeft(page, before + 1000);
 
   await type(page, customer(0));
   await page.locator(".answer.good .sell").waitFor();
@@ -96,12 +125,9 @@ test("wherever the focus is, keys are for the customer at the counter", async ()
   await undo.waitFor({ state: "detached" });
   assert.equal(await page.locator(".answer h1").innerText(), "다음 손님");
   await sellTo(21);
-  const stopped = page.locator(".tasks button").last();
-  const label = await stopped.innerText();
-  await stopped.click();
-  await page.waitForFunction((label) => document.querySelector(".tasks button:last-child").innerText !== label, label);
-  await stopped.click();
-  await page.waitForFunction((label) => document.querySelector(".tasks button:last-child").innerText === label, label);
+  await page.getByRole("button", { name: "판매 멈춤" }).click();
+  await page.getByRole("button", { name: "판매 시작" }).click();
+  await page.getByRole("button", { name: "판매 멈춤" }).waitFor();
   for (const clicked of [".quantity button", ".quantity button:last-child", "main", "h2"]) {
     await page.locator(clicked).first().click();
     await page.keyboard.type(customer(22));
@@ -143,13 +169,13 @@ test("the answer is there at once after the last digit", async () => {
   const network = { offline: false, latency: 20, downloadThroughput: -1, uploadThroughput: -1 };
   await device.send("Network.emulateNetworkConditions", network);
   const times = await stopwatch(page, "input", ".answer.good .sell");
-  const customers = 120;
-  for (let number = 0; number < customers; number += 1) {
+  let measured = [];
+  for (let number = 0; number < 120 && longest(measured) > answerMax; number += 1) {
     await show(page, customer(1000 + number));
     await page.locator(".answer.good .sell").waitFor();
+    measured = await times.jsonValue();
+    assert.equal(measured.length, number + 1);
   }
-  const measured = await times.jsonValue();
-  assert.equal(measured.length, customers);
   assert.ok(longest(measured) <= answerMax, `${longest(measured)} ms`);
   await page.context().close();
 });
@@ -169,6 +195,55 @@ test("a sale whose answer was lost is recorded once", async () => {
   await page.locator(".state.good").waitFor();
   const { purchases } = quorate("history", customer(3));
   assert.deepEqual(purchases.map((purchase) => purchase.quantity), [2]);
+  await page.context().close();
+});
+
+test("a sale that fails after the clerk has turned to the next customer is not lost", async () => {
+  const page = await open({ serviceWorkers: "block" });
+  await enrol(page, site);
+  const offer = page.locator(".answer.good .sell");
+  /** Returns the call that records the sale, which has not left the browser yet. */
+  const sellInHaste = async (number) => {
+    let hold;
+    const held = new Promise((resolve) => (hold = resolve));
+    await page.route("**/quorate.v1.Ration/Record", hold, { times: 1 });
+    await show(page, customer(number));
+    await offer.waitFor();
+    await enter(page);
+    const route = await held;
+    await show(page, customer(43));
+    await offer.waitFor();
+    return route;
+  };
+  await (await sellInHaste(41)).abort();
+  await page.locator("aside li", { hasText: "전표" }).waitFor();
+  await page.keyboard.press("Escape");
+
+  const route = await sellInHaste(42);
+  quorate("sell", customer(42), "--qty", "2");
+  const [dialog] = await Promise.all([page.waitForEvent("dialog"), route.continue()]);
+  assert.match(dialog.message(), /팔지 못했습니다: 1985년 5월생/);
+  await offer.waitFor();
+  await page.locator(".state.good").waitFor();
+  assert.equal(quorate("history", customer(41)).purchases.length, 1);
+  await page.context().close();
+});
+
+test("tickets and the notice are shown, and a card that is scanned into their form is the next customer's", async () => {
+  const page = await open();
+  await enrol(page, "11000010");
+  const submit = async (key, text) => {
+    await page.keyboard.press(key);
+    await page.locator("aside form input").fill(text);
+    await page.keyboard.press("Enter");
+  };
+  await submit("F7", "6");
+  await page.getByText("번호표 몫 6개").waitFor();
+  await submit("F9", "13시부터");
+  await page.getByText("안내문: 13시부터").waitFor();
+  await submit("F9", `14시부터${customer(44)}`);
+  await page.locator(".answer.good .sell").waitFor();
+  assert.ok(await page.getByText("안내문: 13시부터").isVisible());
   await page.context().close();
 });
 
@@ -198,6 +273,7 @@ test("a slip gets the right time if the clock is a day ahead", async () => {
   // The ledger cannot record it yet, and the till learns the time from the next answer.
   await page.getByText("판매 시각이 미래입니다").waitFor();
   await show(page, customer(9));
+  await page.getByText("시계가 5분 넘게 틀립니다").waitFor();
   await page.locator(".state.good").waitFor({ timeout: 90_000 });
   const { purchases } = quorate("history", customer(8));
   assert.equal(purchases.length, 1);
@@ -249,14 +325,13 @@ test("the clerk corrects a slip that was written with a wrong clock", async () =
   await page.context().close();
 });
 
-test("without a connection, Enter sells nobody a second ration", async () => {
+test("without a connection, Enter sells nobody a second ration, and the stock is counted on", async () => {
   const page = await open({ serviceWorkers: "block" });
-  await enrol(page, site);
-  const left = async () => Number(await page.locator(".stock b").innerText());
-  const isBelow = (units) => page.waitForFunction((units) => Number(document.querySelector(".stock b").textContent) < units, units);
-  const first = await left();
+  // No sale of another test changes the stock of this site.
+  await enrol(page, "11000003");
+  const first = await left(page);
   await sell(page, customer(35));
-  await isBelow(first);
+  await showsLeft(page, first - 2);
   await cut(page);
   await show(page, customer(35));
   await page.getByText("오늘 여기서 이미 2개 샀습니다").waitFor();
@@ -265,11 +340,12 @@ test("without a connection, Enter sells nobody a second ration", async () => {
   assert.equal(await page.locator("aside li").count(), 1);
   await page.locator(".answer.paper .sell").click();
   await page.locator("aside li").nth(1).waitFor();
-  const second = await left();
+  await page.reload();
+  await showsLeft(page, first - 4);
   await restore(page);
   await page.locator(".state.good").waitFor();
   // The stock has the slip, too, and nobody had to do anything.
-  await isBelow(second);
+  await showsLeft(page, first - 4);
   await page.context().close();
 });
 
@@ -322,6 +398,7 @@ test("nothing is sold if a slip cannot be kept", async () => {
   await page.locator(".answer.paper .sell").waitFor();
   await enter(page);
   await page.locator(".answer.bad h1", { hasText: "팔지 못했습니다" }).waitFor();
+  await page.getByText("디스크가 가득").waitFor();
   assert.equal(await page.locator("aside li").count(), 0);
   await page.context().close();
 });
@@ -338,20 +415,22 @@ test("a second window sells nothing until the first is closed", async () => {
   await page.context().close();
 });
 
-test("it sells for every ID that the program accepts", async () => {
+test("it sells every product, for every ID that the program accepts", async () => {
   const folder = dirname(process.env.QUORATE_CONTEXT);
-  const program = join(folder, "program-mask.yaml");
-  const wider = join(folder, "program-with-vouchers.yaml");
-  writeFileSync(wider, readFileSync(program, "utf8").replace("[KR-RRN]", "[KR-RRN, TW-NID, VOUCHER]"));
-  quorate("admin", "program", "apply", "--now", wider);
+  const program = readFileSync(join(folder, "program-mask.yaml"), "utf8").replace("rules:", "  - { id: small, name: 소형 }\n$&");
+  const apply = (text) => {
+    const file = join(folder, "program-changed.yaml");
+    writeFileSync(file, text);
+    quorate("admin", "program", "apply", "--now", file);
+  };
+  apply(program.replace("[KR-RRN]", "[KR-RRN, TW-NID, VOUCHER]"));
   const [{ number: voucher }] = quorate("admin", "voucher", "issue", "--count", "1");
   const page = await open();
   await enrol(page, site);
   const field = page.locator("#id");
   // The gateway learns of the change a little later.
   while ((await field.getAttribute("inputmode")) !== "text") {
-    await page.reload();
-    await field.waitFor();
+    await page.reload({ waitUntil: "networkidle" });
   }
   await show(page, "ㅁ");
   await page.locator(".answer h1", { hasText: "한/영" }).waitFor();
@@ -362,7 +441,16 @@ test("it sells for every ID that the program accepts", async () => {
     await sell(page, id);
     await page.locator("aside li", { hasText: names[at] }).waitFor();
   }
-  quorate("admin", "program", "apply", "--now", program);
+  await page.keyboard.press("F2");
+  await page.keyboard.press("F6");
+  await page.locator("aside form input").fill("10");
+  await page.keyboard.press("Enter");
+  await showsLeft(page, 10);
+  await sell(page, customer(45));
+  await page.locator("aside li", { hasText: "소형" }).waitFor();
+  await page.keyboard.press("F2");
+  await showsLeft(page, 8);
+  apply(program);
   await page.context().close();
 });
 

@@ -50,6 +50,7 @@ impl Desk {
         Ok(json!({
             "status": json::value(&status?),
             "operations": json::value(&operations?)["operations"],
+            "rules": programs.iter().flat_map(rules).collect::<Vec<_>>(),
             "changes": pending.collect::<Vec<_>>(),
             "approval_required": changes.approval_required,
             "admission": admission.collect::<Vec<_>>(),
@@ -58,6 +59,15 @@ impl Desk {
             "time_zone": self.context.file.value.time_zone,
         }))
     }
+}
+
+/// A program and each of its rules, as `quorate admin program` shows them.
+fn rules(program: &admin::Program) -> Vec<Value> {
+    let parsed = Program::try_from(program.clone());
+    let sections = parsed.iter().flat_map(program_text::sections);
+    sections
+        .map(|section| json!({ "name": section.name, "facts": section.facts }))
+        .collect()
 }
 
 /// A change that awaits approval, as lines that say what it would change.

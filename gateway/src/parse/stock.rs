@@ -91,7 +91,24 @@ pub(crate) fn stopped(
 pub(crate) fn notice(message: SetNoticeRequest) -> Result<(RequestId, StockChangeKind), Status> {
     let request_id = request_id("request_id", &message.request_id)?;
     line("notice", &message.notice, STOCK_TEXT_BYTES_MAX)?;
+    if may_contain_id(&message.notice) {
+        let text =
+            "a notice is public, and must not contain a number that looks like a national ID";
+        return Err(errors::invalid("notice", text));
+    }
     Ok((request_id, StockChangeKind::Notice(message.notice)))
+}
+
+/// Whether a text has the shape of a Korean or Taiwanese ID in it: scanners type into any field that is open.
+fn may_contain_id(text: &str) -> bool {
+    let shape = text.chars().map(|character| match character {
+        '0'..='9' => '0',
+        'A'..='Z' => 'A',
+        other => other,
+    });
+    let shape = shape.chain([' ']).collect::<String>();
+    let ids = ["000000-0000000", "0000000000000", "A000000000 "];
+    ids.iter().any(|id| shape.contains(id))
 }
 
 /// The first instant of a day and that of the next, Unix milliseconds. Only the sales of today and yesterday, by the
@@ -256,5 +273,22 @@ mod tests {
         }
         let status = day("2020-03-09", &zone, noon).unwrap_err();
         assert!(status.message().contains("today, 2020-03-11"), "{status:?}");
+    }
+
+    #[test]
+    fn a_notice_may_have_a_telephone_number_but_no_id() {
+        let is_accepted = |text: &str| {
+            let message = SetNoticeRequest {
+                request_id: "01a2014c-7c1e-7a5a-8793-ff22a3188b1e".to_owned(),
+                notice: text.to_owned(),
+            };
+            notice(message).is_ok()
+        };
+        for text in ["문의 010-0000-0000", "TEL01000000000", "2020-03-09 13:00"] {
+            assert!(is_accepted(text), "{text}");
+        }
+        for text in ["13시부터8505041200000", "850504-1200000 님", "A123456789"] {
+            assert!(!is_accepted(text), "{text}");
+        }
     }
 }

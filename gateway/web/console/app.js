@@ -9,6 +9,8 @@ import { isKorean, words } from "./words.js";
 const LAG_MAX = 1000;
 /** Operations that are listed. */
 const OPERATIONS_SHOWN = 8;
+/** With more shards, the columns are narrow, and only every eighth has its number. */
+const WIDE_COLUMNS_MAX = 24;
 
 const number = (value) => value.toLocaleString(isKorean ? "ko" : "en", { maximumFractionDigits: value < 10 ? 1 : 0 });
 /** In the program's time zone, whatever this machine's is. */
@@ -25,7 +27,7 @@ const Wide = ({ of, children }) => html`<div class="scrolls" tabindex="0" role="
 function Line({ values }) {
   const most = Math.max(...values, 1);
   const points = values.map((value, at) => `${at},${20 - (18 * value) / most}`);
-  return html`<svg class="line" viewBox="0 0 59 20" preserveAspectRatio="none" aria-hidden="true"><polyline points=${points.join(" ")} /></svg>`;
+  return html`<svg class="line" viewBox="0 0 ${Math.max(1, values.length - 1)} 21" preserveAspectRatio="none" aria-hidden="true"><polyline points=${points.join(" ")} /></svg>`;
 }
 
 function Figures() {
@@ -49,7 +51,7 @@ function Figures() {
     [words.nodes, `${healthy} / ${status.nodes.length}`],
   ];
   return html`<dl class="figures">${figures.map(
-    ([name, value, line]) => html`<div><dt>${name}</dt><dd>${value}</dd>${line}</div>`,
+    ([name, value, line]) => html`<div><dt>${name}</dt><dd><span>${value}</span>${line}</dd></div>`,
   )}</dl>`;
 }
 
@@ -93,7 +95,8 @@ function Shards() {
   const nodes = [...status.nodes].sort((a, b) => a.zone.localeCompare(b.zone) || a.node_id - b.node_id);
   const cell = (node, shard) => {
     const state = replicaState(node, shard);
-    return state ? html`<td class=${state} aria-label=${words.replica[state]}>${symbols[state]}</td>` : html`<td></td>`;
+    if (!state) return html`<td class="none"></td>`;
+    return html`<td class=${state} aria-label=${words.replica[state]} title=${`${words.shard} ${shard.shard}`}>${symbols[state]}</td>`;
   };
   const row = (node, at) => html`<tr key=${node.node_id} class=${at > 0 && nodes[at - 1].zone !== node.zone ? "zone" : ""}>
     <th scope="row">${node.node_id}</th><td>${node.zone}</td><td class=${node.health}>${words.health[node.health]}</td>
@@ -101,15 +104,19 @@ function Shards() {
     <td class="number">${node.leaders}</td><td class="number">${gibibytes(node.memory_bytes)}</td>
     ${allowsChanges && html`<td><${NodeButtons} node=${node} /></td>`}
   </tr>`;
+  const isDense = status.shards.length > WIDE_COLUMNS_MAX;
+  const heading = ({ shard }, at) =>
+    html`<th scope="col" class="shard" aria-label=${`${words.shard} ${shard}`}>${(!isDense || at % 8 === 0) && shard}</th>`;
   const faults = [...status.nodes, ...status.shards].filter((one) => one.detail);
   const named = (one) => (one.address ? `${words.node} ${one.node_id}` : `${words.shard} ${one.shard}`);
   return html`<section class="wide" aria-labelledby="shards">
-    <h2 id="shards">${words.shards}</h2><p>${words.shardsHint}</p>
-    <${Button} text=${words.balance} change=${operation(status.cluster_id, { balance: {} })} />
-    <${Wide} of="shards"><table class="shards">
+    <div class="title"><h2 id="shards">${words.shards}</h2><p class="soft">${words.shardsHint}</p>
+      <${Button} text=${words.balance} change=${operation(status.cluster_id, { balance: {} })} /></div>
+    <${Wide} of="shards"><table class="shards ${isDense ? "dense" : ""}">
       <thead><tr><th scope="col">${words.node}</th><th scope="col">${words.zone}</th><td></td>
-        ${status.shards.map(({ shard }) => html`<th scope="col" aria-label=${`${words.shard} ${shard}`}>${shard}</th>`)}
-        <th scope="col">${words.leads}</th><th scope="col">${words.memory}</th>${allowsChanges && html`<th scope="col">${words.change}</th>`}
+        ${status.shards.map(heading)}
+        <th scope="col" class="number">${words.leads}</th><th scope="col" class="number">${words.memory}</th>
+        ${allowsChanges && html`<th scope="col">${words.change}</th>`}
       </tr></thead>
       <tbody>${nodes.map(row)}</tbody>
     </table><//>
@@ -124,7 +131,7 @@ function Operations() {
   const newest = overview.value.operations.slice(-OPERATIONS_SHOWN).reverse();
   const row = (one) => {
     const [[type, value]] = Object.entries(one.kind);
-    const title = words.operation[type](value);
+    const title = words.operation[type]?.(value) ?? type;
     const moved = words.moved(one.replicas_moved, one.replicas_moved + one.replicas_left);
     const isUnderWay = one.state === "OPERATION_STATE_UNDER_WAY";
     const end = {
@@ -164,15 +171,15 @@ function Admission() {
   return html`<section aria-labelledby="admission"><h2 id="admission">${words.admission}</h2><p>${words.admissionHint}</p>
     ${missing > 0 && html`<p>${words.gatewaysMissing(missing)}</p>`}
     <${Wide} of="admission"><table>
-      <thead><tr><td></td><th scope="col">${words.served} <small>${words.perSecond}</small></th>
-        <th scope="col">${words.rejected} <small>${words.perSecond}</small></th><th scope="col">${words.waiting}</th><td></td><td></td></tr></thead>
+      <thead><tr><td></td><th scope="col" class="number">${words.served} <small>${words.perSecond}</small></th>
+        <th scope="col" class="number">${words.rejected} <small>${words.perSecond}</small></th><th scope="col" class="number">${words.waiting}</th><td></td><td></td></tr></thead>
       <tbody>${siteTypes.map(row)}</tbody>
     </table><//>
   </section>`;
 }
 
 function Programs() {
-  const { status, changes, approval_required: isApprovalRequired } = overview.value;
+  const { status, rules, changes, approval_required: isApprovalRequired } = overview.value;
   const pending = (one) => {
     const lines = [...(one.differences ?? [words.liftsApproval]), ...(one.immediate ? [words.immediate] : [])];
     const title = words.pending(one.number, one.operator);
@@ -185,11 +192,14 @@ function Programs() {
       ${change(words.approve, "ApproveChange", () => lines)}${change(words.discard, "DiscardChange", () => [words.dropped, ...lines])}
     </li>`;
   };
+  const rule = ({ name, facts }) => html`<details lang="en"><summary>${name}</summary>
+    <dl>${facts.map(([fact, value]) => value && html`<dt>${fact}</dt><dd>${value}</dd>`)}</dl></details>`;
   return html`<section aria-labelledby="programs"><h2 id="programs">${words.programs}</h2>
     <${Wide} of="programs"><table><thead><tr><th scope="col">${words.program}</th><th scope="col">${words.version}</th><th scope="col">${words.inForce}</th></tr></thead>
       <tbody>${status.programs.map(
         (one) => html`<tr><th scope="row">${one.program}</th><td>${one.version}</td><td>${one.shards_current} / ${one.shards_total}</td></tr>`,
       )}</tbody></table><//>
+    ${rules.map(rule)}
     <p>${isApprovalRequired ? words.approvalRequired : words.approvalNotRequired} ${changes.length === 0 && words.noChanges}</p>
     <ul class="rows">${changes.map(pending)}</ul>
   </section>`;
@@ -324,7 +334,7 @@ function Audit() {
   const log = audit.value;
   const row = (entry) => html`<tr key=${entry.number}>
     <td>${time(entry.at_ms)}</td><td>${entry.operator}</td><td>${entry.action}</td><td>${entry.subject}</td></tr>`;
-  return html`<section aria-labelledby="audit"><h2 id="audit">${words.audit}</h2><p>${words.auditHint}</p>
+  return html`<section class="wide" aria-labelledby="audit"><h2 id="audit">${words.audit}</h2><p>${words.auditHint}</p>
     <button onClick=${verify}>${words.verify}</button>
     <p role="alert">${auditProblem.value || log?.fault}</p>
     <p role="status">${log && !log.fault && html`<strong class="HEALTH_OK">${words.intact(log.total)}</strong>`}</p>

@@ -42,7 +42,7 @@ function total(gateways) {
     for (const name of counts) sum[name] += one[name];
     byType.set(one.site_type, sum);
   }
-  return [...byType.values()].sort((a, b) => (a.type || "~").localeCompare(b.type || "~"));
+  return [...byType.values()].sort((a, b) => Number(!a.type) - Number(!b.type) || a.type.localeCompare(b.type));
 }
 
 let readAt = 0;

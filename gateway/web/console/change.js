@@ -42,7 +42,8 @@ const close = (event) => event.target.closest("dialog").close();
 async function make(event) {
   event.preventDefault();
   const change = asked.value;
-  problem.value = "";
+  // This disables the button, so that a second Enter does not make the change again.
+  problem.value = typed.value = "";
   try {
     const answer = await call(change.method, change.request(reason.value));
     const text = change.done?.(answer);

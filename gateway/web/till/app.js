@@ -3,11 +3,11 @@
 import { html, render, signal } from "./libraries.js";
 import { Enrol } from "./enrol.js";
 import { call, handIn, ownKeys, refusal } from "./gateway.js";
-import { clean, hasLetters, isBeginning, nameOf, printed, whole } from "./id.js";
+import { clean, hasLetters, hidden, idAtEnd, isBeginning, nameOf, printed, whole } from "./id.js";
 import * as journal from "./journal.js";
 import * as saved from "./saved.js";
 import { mark, seal, sign, signedBytes, timestamp, unixMs } from "./slip.js";
-import { isKorean, words } from "./words.js";
+import { isKorean, switchLanguage, words } from "./words.js";
 
 /** Decisions and outcomes of the contract. */
 const GRANTED = 1;
@@ -23,14 +23,22 @@ const UNITS_MAX = 1000000;
 const STOCK_DELAY = 1500;
 /** A clock that is wrong by less is right, milliseconds. */
 const CLOCK_TOLERANCE = 10000;
+/** The clerk is told of a clock that is wrong by more, milliseconds. */
+const CLOCK_WARNING = 300000;
 /** How often the time of an answer is kept, although the clock is as right or wrong as before, milliseconds. */
 const CLOCK_KEPT = 3600000;
 /** How long a clerk waits before a slip is offered, milliseconds. */
 const PATIENCE = 1500;
 /** Characters of a scanner follow each other faster than this, milliseconds. */
 const SCAN = 35;
+/** The shortest and the longest mean pause between two tries to hand slips in, milliseconds. */
+const PAUSE_MIN = 5000;
+const PAUSE_MAX = 40000;
+/** A larger ration is shown as a number only. */
+const BOXES_MAX = 10;
 
-const isEnrolled = signal(null);
+/** The names of this till and its site; null: not read yet, undefined: it is not enrolled. */
+const device = signal(null);
 const site = signal(null);
 const isOnline = signal(true);
 const slipsWaiting = signal(0);
@@ -41,7 +49,10 @@ const misdated = signal([]);
 /** Why the ledger refuses this till; null: it does not. */
 const refused = signal(null);
 const sales = signal([]);
+/** The site's products and notice, from the last answer. */
 const stock = signal(null);
+/** The product that the clerk has chosen; empty: the program's first. */
+const product = signal("");
 const typed = signal("");
 const quantity = signal(1);
 /** Why another person buys for the customer; empty: nobody does. */
@@ -74,6 +85,8 @@ function compareClocks(decidedAt) {
   if (Math.abs(newer.aheadMs - clock.aheadMs) <= CLOCK_TOLERANCE && ageMs >= 0 && ageMs < CLOCK_KEPT) return;
   clock = newer;
   journal.setFact("clock", clock);
+  // The times of waiting slips may need a correction.
+  handInNow();
 }
 
 function learn(verdict) {
@@ -93,7 +106,7 @@ const focusId = () => document.getElementById("id")?.focus();
 function clear(next = { kind: "ready" }) {
   customer = null;
   typed.value = "";
-  ground.value = buyer.value = "";
+  ground.value = buyer.value = product.value = "";
   screen.value = next;
 }
 
@@ -130,6 +143,7 @@ const proxy = () => ({ ground: ground.value, buyer: whole(buyer.value, site.valu
 const goods = (current, units) => ({
   citizen: current.id,
   program: site.value.program,
+  product: product.value,
   quantity: units,
   proxy: ground.value ? proxy() : undefined,
 });
@@ -137,7 +151,7 @@ const goods = (current, units) => ({
 /** Another rule may apply to the same customer. */
 function setGround(next) {
   ground.value = next;
-  if (customer) check(customer);
+  if (customer && !customer.isBeingSold) check(customer);
 }
 
 function chooseGround(event) {
@@ -155,14 +169,27 @@ function typeBuyer(event) {
   focusId();
 }
 
-/** The next of the grounds, and at last the customer again. */
-function nextGround() {
-  const grounds = ["", ...site.value.proxyGrounds];
-  setGround(grounds[(grounds.indexOf(ground.value) + 1) % grounds.length]);
+/** The choice after the present one, and after the last the first. */
+const following = (choices, present) => choices[(choices.indexOf(present) + 1) % choices.length];
+
+const grounds = () => ["", ...site.value.proxyGrounds];
+
+/** What `product` can be, in the order of the site's products. */
+const productChoices = () => site.value.products.map(({ id }, at) => (at === 0 ? "" : id));
+
+const productOf = (choice) => site.value.products[productChoices().indexOf(choice)];
+
+function chooseProduct(event) {
+  product.value = event.target.value;
+  focusId();
 }
 
+/** Checks so far. Only the answer to the last is shown. */
+let checks = 0;
+
 async function check(current) {
-  const isCurrent = () => customer === current;
+  const number = (checks += 1);
+  const isCurrent = () => customer === current && checks === number;
   current.mark ??= await mark((await ownKeys()).marking, current.id);
   if (!isCurrent()) return;
   screen.value = isOnline.value ? { kind: "checking" } : { kind: "unanswered" };
@@ -170,32 +197,33 @@ async function check(current) {
   const waited = setTimeout(() => isCurrent() && (screen.value = { kind: "unanswered" }), PATIENCE);
   try {
     const { verdict } = await call("Ration", "check", goods(current, 1));
+    if (!isOnline.value) handInNow();
     isOnline.value = true;
     learn(verdict);
     if (!isCurrent() || !["checking", "unanswered"].includes(screen.value.kind)) return;
     quantity.value = Math.max(1, verdict.remaining);
     screen.value = { kind: verdict.decision === GRANTED ? "yes" : "no", verdict };
   } catch (error) {
-    failed(current, error);
+    const next = failure(error);
+    if (isCurrent()) screen.value = next;
   } finally {
     clearTimeout(waited);
   }
 }
 
-/** Without an answer, a slip is offered. */
-function failed(current, error) {
+/** The screen after a call has failed. Without an answer, a slip is offered. */
+function failure(error) {
   const reason = refusal(error);
   isOnline.value = reason !== null;
-  if (customer !== current) return;
-  screen.value = reason === null ? { kind: "unanswered" } : { kind: "failed", reason };
+  return reason === null ? { kind: "unanswered" } : { kind: "failed", reason };
 }
 
 /** What the till remembers of a sale. Its ID can only be read by a gateway. */
-async function remembered(current, units, isPaper) {
-  const { requestId, name, mark } = current;
-  const { program } = site.value;
-  return { requestId, name, mark, quantity: units, program, sealed: await current.sealed, isPaper, soldAtMs: Date.now() };
+async function remembered({ requestId, name, mark, sealed }, { program, product, quantity }, isPaper) {
+  return { requestId, name, mark, program, product, quantity, sealed: await sealed, isPaper, soldAtMs: Date.now() };
 }
+
+const sumOfUnits = (sales) => sales.reduce((sum, sale) => sum + sale.quantity, 0);
 
 /**
  * Units that the customer has bought here today and the ledger's answer does not include: all without an answer, and
@@ -203,10 +231,10 @@ async function remembered(current, units, isPaper) {
  */
 function boughtUnseen() {
   const { kind } = screen.value;
-  const isUnseen = (sale) => isSold(sale) && (kind === "unanswered" || (sale.isPaper && sale.outcome === undefined));
+  const isUnseen = (sale) => isSold(sale) && (kind === "unanswered" || journal.isWaiting(sale));
   // Two people can have the same mark, but hardly the same name, too.
   const isTheirs = (sale) => sale.mark === customer?.mark && words.customer(sale.name) === words.customer(customer.name);
-  return sales.value.filter((sale) => isTheirs(sale) && isUnseen(sale)).reduce((sum, sale) => sum + sale.quantity, 0);
+  return sumOfUnits(sales.value.filter((sale) => isTheirs(sale) && isUnseen(sale)));
 }
 
 async function sell() {
@@ -215,24 +243,34 @@ async function sell() {
   // A second Enter must not write a second slip.
   if (!current || !sellNow || current.isBeingSold) return;
   current.isBeingSold = true;
-  await sellNow(current, quantity.value);
+  await sellNow(current, goods(current, quantity.value));
   current.isBeingSold = false;
 }
 
-async function sellOnline(current, units) {
+async function sellOnline(current, request) {
   screen.value = { kind: "checking" };
   try {
-    const { verdict } = await call("Ration", "record", { ...goods(current, units), requestId: current.requestId }, 4000);
-    if (verdict.decision !== GRANTED) {
-      screen.value = { kind: "no", verdict };
-      return;
-    }
-    const sale = await remembered(current, units, false);
+    const { verdict } = await call("Ration", "record", { ...request, requestId: current.requestId }, 4000);
+    if (verdict.decision !== GRANTED) return notSold(current, { kind: "no", verdict });
+    const sale = await remembered(current, request, false);
     await journal.putSale(sale);
     sold(current, sale);
   } catch (error) {
-    failed(current, error);
+    const next = failure(error);
+    // A clerk who has turned to the next customer has handed the goods over.
+    if (next.kind === "unanswered" && customer !== current) await sellOnPaper(current, request);
+    else notSold(current, next);
   }
+}
+
+/** Shows why. If the next customer is on the screen already, the message names the one before. */
+function notSold(current, next) {
+  if (customer === current) {
+    screen.value = next;
+    return;
+  }
+  const why = next.verdict ? words.reasons[next.verdict.reason] : explain(next.reason);
+  alert(`${words.notSold}: ${words.customer(current.name)}\n${why}`);
 }
 
 /** The slip with this time, signed. `clockAheadMs` is how wrong the clock was thought to be. */
@@ -242,21 +280,19 @@ async function signed(slip, soldAtMs) {
   return { ...timed, signature: await sign(privateKey, signedBytes(timed)) };
 }
 
-async function sellOnPaper(current, units) {
-  const proxyGround = ground.value;
-  const device = await journal.fact("device");
+async function sellOnPaper(current, request) {
   let sale;
   try {
-    sale = await remembered(current, units, true);
+    sale = await remembered(current, request, true);
     const make = (sequence) => {
       const slip = {
-        ...device,
+        ...device.value,
         sequence,
         requestId: current.requestId,
         program: sale.program,
-        product: "",
-        quantity: units,
-        proxyGround,
+        product: sale.product,
+        quantity: sale.quantity,
+        proxyGround: request.proxy?.ground ?? "",
         sealingKeyId: sale.sealed.sealingKeyId,
         sealedCitizen: sale.sealed.sealed,
         answeredAt: clock.answeredAtMs === null ? undefined : timestamp(clock.answeredAtMs),
@@ -266,8 +302,7 @@ async function sellOnPaper(current, units) {
     await journal.addSlip(make, sale);
   } catch {
     // The disk may be full. Nothing was sold.
-    screen.value = { kind: "failed", reason: "JOURNAL" };
-    return;
+    return notSold(current, { kind: "failed", reason: "JOURNAL" });
   }
   sold(current, sale);
 }
@@ -276,11 +311,13 @@ function sold(current, sale) {
   if (customer === current) clear({ kind: "sold", units: sale.quantity, isPaper: sale.isPaper, name: current.name });
   sales.value = [sale, ...sales.value];
   if (sale.isPaper) slipsWaiting.value += 1;
-  else setTimeout(refresh, STOCK_DELAY);
+  else refreshSoon();
 }
 
-/** Brings the list of the day, and the stock if there is a connection. */
-async function refresh() {
+const refreshSoon = () => setTimeout(refresh, STOCK_DELAY);
+
+/** Reads the list of the day and the waiting slips. */
+async function readJournal() {
   let before;
   let kept;
   do {
@@ -293,9 +330,16 @@ async function refresh() {
   slipsWaiting.value = waiting.length;
   misdated.value = waiting.filter((slip) => isClockKnown && hasWrongTime(slip) && !isExplained(slip));
   rejections.value = [...new Set(waiting.map((slip) => slip.rejection).filter(Boolean))];
+}
+
+/** Reads the journal, and the stock if there is a connection. */
+async function refresh() {
+  await readJournal();
   try {
-    const { products } = await call("Stock", "getStock", {});
-    stock.value = products[0] ?? null;
+    const { products, notice } = await call("Stock", "getStock", {});
+    stock.value = { products, notice };
+    // On a full disk, only the count in an outage is older.
+    journal.setFact("stock", stock.value).catch(() => {});
     isOnline.value = true;
     refused.value = null;
   } catch (error) {
@@ -304,11 +348,14 @@ async function refresh() {
   }
 }
 
+const described = (sale) => words.sale(words.customer(sale.name), sale.quantity);
+
 /** Without a connection, the ledger undoes the sale later. */
 async function undo(sale) {
-  if (!confirm(words.undoWhom(`${words.customer(sale.name)} ${words.units(sale.quantity)}`))) return;
+  if (!confirm(words.undoWhom(described(sale)))) return;
   if (screen.value.kind === "sold") clear();
   await journal.putSale({ ...sale, undoId: crypto.randomUUID(), isRefused: false });
+  await readJournal();
   await settle().catch(() => {});
   await refresh();
 }
@@ -321,7 +368,7 @@ async function settle() {
     const { voided } = await call("Ration", "void", { requestId, saleRequestId, program, sealedCitizen });
     await journal.putSale({ ...sale, undoId: null, isUndone: voided, isRefused: !voided, answeredAtMs: Date.now() });
   }
-  setTimeout(refresh, STOCK_DELAY);
+  refreshSoon();
 }
 
 const isSold = (sale) => !sale.isUndone && !sale.undoId;
@@ -403,14 +450,21 @@ function renew() {
   if (!customer && new Date().toDateString() !== startedOn) location.reload();
 }
 
-/** Slips go out by themselves, 5 to 60 seconds apart, not from all tills at once. */
-async function handInLater(pause = 5000) {
-  await new Promise((resolve) => setTimeout(resolve, pause * (0.5 + Math.random())));
-  let next = 5000;
+/** Ends the pause before slips are handed in. */
+let handInNow = () => {};
+addEventListener("online", () => handInNow());
+
+/** Slips go out by themselves, at most a minute apart, not from all tills at once. */
+async function handInLater(pause = PAUSE_MIN) {
+  await new Promise((resolve) => {
+    handInNow = () => resolve(null);
+    setTimeout(resolve, pause * (0.5 + Math.random()));
+  });
+  let next = PAUSE_MIN;
   const open = [...(await journal.waiting()), ...(await journal.beingUndone())];
   if (open.length > 0) {
     await settle().catch(() => {
-      next = Math.min(pause * 2, 60000);
+      next = Math.min(pause * 2, PAUSE_MAX);
     });
     await refresh();
   } else if (!isOnline.value) {
@@ -420,7 +474,7 @@ async function handInLater(pause = 5000) {
   handInLater(next);
 }
 
-const explain = (reason) => (reason === null ? words.noAnswer : (words.refusals[reason] ?? reason));
+const explain = (reason) => (reason === null ? words.noAnswer : (words.refusals[reason] ?? words.refused(reason)));
 
 /** Units as people write them, such as 1,000; null: these are none. */
 function readUnits(text, least) {
@@ -431,8 +485,8 @@ function readUnits(text, least) {
 
 /** Goods in, tickets and the notice: one line each. */
 const tasks = {
-  F6: { label: words.goodsIn, call: "receiveStock", request: (text) => ({ quantity: readUnits(text, 1) }) },
-  F7: { label: words.tickets, call: "setHeld", request: (text) => ({ held: readUnits(text, 0) }) },
+  F6: { label: words.goodsIn, call: "receiveStock", request: (text) => ({ product: product.value, quantity: readUnits(text, 1) }) },
+  F7: { label: words.tickets, call: "setHeld", request: (text) => ({ product: product.value, held: readUnits(text, 0) }) },
   F9: { label: words.notice, call: "setNotice", request: (text) => ({ notice: text }) },
 };
 
@@ -454,20 +508,45 @@ async function changeStock(method, request) {
   await refresh();
 }
 
-const stopOrResume = () => changeStock(stock.value?.salesStopped ? "resumeSales" : "stopSales", {});
+/** The stock of the chosen product; undefined: it is not known, or the site has never had any. */
+const shelf = () => stock.value?.products.find((one) => one.product === productOf(product.value)?.id);
+
+const stopOrResume = () => changeStock(shelf()?.salesStopped ? "resumeSales" : "stopSales", { product: product.value });
 
 async function finish(event) {
   event.preventDefault();
   const { request, call: method } = tasks[task.value];
-  const change = request(new FormData(event.target).get("value"));
+  const text = new FormData(event.target).get("value");
+  // A card that is scanned while the form is open is the next customer's. A notice would publish its number.
+  const id = idAtEnd(text, site.value.idSchemes);
+  if (id) {
+    focusId();
+    return type(id.number);
+  }
+  const change = request(text);
   if (Object.values(change).includes(null)) {
-    alert(words.refusals.INVALID_QUANTITY);
+    alert(words.notUnits);
     event.target.elements.value.focus();
     return;
   }
   focusId();
   await changeStock(method, change);
 }
+
+function undoLast() {
+  const last = sales.value.find(isSold);
+  if (last) undo(last);
+}
+
+const functionKeys = {
+  F2: () => (product.value = following(productChoices(), product.value)),
+  F3: () => setGround(following(grounds(), ground.value)),
+  F4: undoLast,
+  F6: () => (task.value = "F6"),
+  F7: () => (task.value = "F7"),
+  F8: stopOrResume,
+  F9: () => (task.value = "F9"),
+};
 
 /** After a click, the keys are the next customer's again. Listens first, because what is clicked may move the focus, too. */
 addEventListener("click", ({ target }) => target.closest("form, label, input, select") || focusId(), true);
@@ -485,19 +564,9 @@ addEventListener("keydown", (event) => {
     if (key === "Escape") focusId();
     return;
   }
-  if (key in tasks) {
+  if (key in functionKeys) {
     event.preventDefault();
-    task.value = key;
-  } else if (key === "F3") {
-    event.preventDefault();
-    nextGround();
-  } else if (key === "F8") {
-    event.preventDefault();
-    stopOrResume();
-  } else if (key === "F4") {
-    event.preventDefault();
-    const last = sales.value.find(isSold);
-    if (last) undo(last);
+    functionKeys[key]();
   } else if (key === "Escape") {
     clear();
   } else if (key === "Enter") {
@@ -507,7 +576,7 @@ addEventListener("keydown", (event) => {
   } else if ((key === "+" || key === "-") && customer) {
     event.preventDefault();
     change(key === "+" ? 1 : -1);
-  } else if (isText(event) && !target.closest(".ground input")) {
+  } else if (isText(event) && !target.closest(".choices input")) {
     // The character arrives where the focus is then.
     focusId();
   }
@@ -557,6 +626,15 @@ function Purchases({ verdict }) {
   )}</ul>`;
 }
 
+/** One box for each unit that the customer may have. Those that Enter sells are filled. */
+function Boxes({ units }) {
+  const box = (_, at) => html`<span class=${at < quantity.value ? "chosen" : ""}>${at + 1}</span>`;
+  return units <= BOXES_MAX && html`<div class="boxes" aria-hidden="true">${Array.from({ length: units }, box)}</div>`;
+}
+
+/** By the colour of an answer, which not everybody can see. */
+const symbols = { good: "M7 12.5l3.5 3.5 6.5-7.5", bad: "M8 8l8 8m0-8l-8 8", paper: "M8 6h5l3 3v9H8zm3 8h2" };
+
 function Answer() {
   const { kind, verdict, units, isPaper, name, reason } = screen.value;
   const who = customer?.name ?? name;
@@ -568,9 +646,9 @@ function Answer() {
     return ["", button(text(quantity.value), html`<kbd>Enter</kbd>`)];
   };
   const says = {
-    ready: () => [words.next],
+    ready: () => [words.next, words.howToBegin],
     checking: () => [words.checking],
-    wrong: () => [words.wrongId],
+    wrong: () => [words.refusals.INVALID_CITIZEN_ID],
     hangul: () => [words.latinLetters],
     yes: () => [words.mayBuy(verdict.remaining), ...offer(words.sell)],
     no: () => {
@@ -583,14 +661,14 @@ function Answer() {
     failed: () => [words.notSold, explain(reason)],
   };
   const [headline, detail, action] = says[kind]();
-  const isGood = kind === "yes" || (kind === "sold" && !isPaper);
-  const colour = isGood ? "good" : kind === "no" || kind === "wrong" || kind === "failed" ? "bad" : "";
-  const isAmber = kind === "unanswered" || isPaper;
-  return html`<section class="answer ${isAmber ? "paper" : colour}">
-    <h1 role="status">${headline}</h1>
+  const colours = { yes: "good", sold: isPaper ? "paper" : "good", unanswered: "paper", no: "bad", wrong: "bad", failed: "bad" };
+  const colour = colours[kind] ?? "";
+  return html`<section class="answer ${colour}">
+    <h1 role="status">${colour && html`<svg viewBox="0 0 24 24" aria-hidden="true"><path d=${symbols[colour]} /></svg>`}${headline}</h1>
     ${who && html`<p class="who">${words.customer(who)}</p>`}
     <p>${detail}</p>
     ${verdict?.warnings.length > 0 && html`<p>${words.readAgain}</p>`}
+    ${kind === "yes" && html`<${Boxes} units=${verdict.remaining} />`}
     ${kind === "no" && html`<${Purchases} verdict=${verdict} />`}${action}
   </section>`;
 }
@@ -604,7 +682,8 @@ function row(sale) {
   const state = sale.undoId ? words.undoing : words.undone;
   const made = html`<li key=${sale.requestId}>
     <time>${when(new Date(sale.soldAtMs))}</time>
-    <span>${words.customer(sale.name)} <b>${words.units(sale.quantity)}</b>${sale.isPaper && html` <i>${words.paper}</i>`}</span>
+    <span>${words.customer(sale.name)} <b>${words.units(sale.quantity)}</b> ${sale.product && productOf(sale.product)?.name}
+      ${sale.isPaper && html`<i>${words.paper}</i>`}</span>
     ${words.outcomes[sale.outcome]} ${sale.isRefused && words.undoRefused}
     ${isSold(sale) ? html`<button onClick=${() => undo(sale)}>${words.undo}</button>` : state}
   </li>`;
@@ -612,7 +691,11 @@ function row(sale) {
   return made;
 }
 
-const Sales = () => html`<ul>${sales.value.map(row)}</ul>`;
+function Sales() {
+  const counted = sales.value.filter(isSold);
+  return html`<h2>${words.today} <b>${words.totals(counted.length, sumOfUnits(counted))}</b></h2>
+    <ul>${sales.value.map(row)}</ul>`;
+}
 
 /** Asks for the time of one misdated slip after the other. */
 function Misdated() {
@@ -620,7 +703,7 @@ function Misdated() {
   const sale = sales.value.find((sale) => sale.requestId === slip?.requestId);
   if (!sale) return null;
   return html`<form key=${slip.sequence} onSubmit=${(event) => correctTime(event, slip)}>
-    <label>${words.soldWhen(`${words.customer(sale.name)} ${words.units(sale.quantity)}`)}
+    <label>${words.soldWhen(described(sale))}
       <input name="value" type="datetime-local" required value=${toZone(unixMs(slip.soldAt))} /></label>
     <button>${words.save}</button></form>`;
 }
@@ -628,74 +711,119 @@ function Misdated() {
 /** Runs once for each new field. */
 const focusFirst = (field) => field?.focus();
 
-function Till() {
-  const { idSchemes } = site.value;
-  const keyboard = hasLetters(idSchemes) ? "text" : "numeric";
+function Header() {
   const slips = slipsWaiting.value;
   const state = [isOnline.value ? words.connected : words.disconnected, slips > 0 && words.slips(slips)];
-  return html`
-    <header><img src="/icon.svg" alt="" width="26" height="26" /><strong>${site.value.name}</strong>
-      <span class="state ${isOnline.value && slips === 0 ? "good" : "paper"}">${state.filter(Boolean).join(" · ")}</span></header>
-    <main>
-      <div class="entry">
-        <label for="id">${words.id}</label>
-        <input id="id" inputmode=${keyboard} autocomplete="off" placeholder=${words.next} ref=${focusFirst}
-          value=${printed(typed.value, idSchemes)} onFocus=${() => (task.value = null)} onInput=${(event) => type(event.target.value)} />
-        <div class="quantity" role="group" aria-label=${words.quantity}>
-          <button aria-label=${words.fewer} onClick=${() => change(-1)}>−</button>
-          <output>${quantity.value}</output>
-          <button aria-label=${words.more} onClick=${() => change(1)}>+</button>
-        </div>
-        ${site.value.proxyGrounds.length > 0 && html`<label class="ground">${words.buyer}<kbd>F3</kbd>
-          <select value=${ground.value} onChange=${chooseGround}>
-            ${["", ...site.value.proxyGrounds].map((id) => html`<option value=${id}>${words.grounds[id] ?? id}</option>`)}
-          </select></label>`}
-        ${ground.value && html`<label class="ground">${words.buyerId}
-          <input inputmode=${keyboard} autocomplete="off" value=${buyer.value} onInput=${typeBuyer} /></label>`}
-      </div>
-      <${Answer} />
-    </main>
-    <aside>
-      ${stock.value && html`<p class="stock"><b>${String(stock.value.available)}</b> ${words.left}</p>`}
-      <div class="tasks">${Object.entries(tasks).map(
-        ([key, { label }]) => html`<button onClick=${() => (task.value = key)}>${label}<kbd>${key}</kbd></button>`,
-      )}<button onClick=${stopOrResume}>${stock.value?.salesStopped ? words.resume : words.stop}<kbd>F8</kbd></button></div>
-      ${task.value && html`<form onSubmit=${finish}><label>${tasks[task.value].label}
-        <input name="value" autocomplete="off" required=${task.value !== "F9"}
-          inputmode=${task.value === "F9" ? "text" : "numeric"} ref=${(field) => field?.focus()} /></label>
-        <button>${words.save}</button></form>`}
-      <h2>${words.today}</h2>
-      <${Sales} />
-      ${rejections.value.map((rejection) => html`<p>${words.paper}: ${words.rejections[rejection]}</p>`)}
-      <${Misdated} />
-      <div class="files">
-        ${slips > 0 && html`<button onClick=${saveSlips}>${words.saveSlips}</button>`}
-        <label>${words.handInFile}<input type="file" accept=".json" onChange=${handInFile} /></label>
-      </div>
-    </aside>`;
+  return html`<header><img src="/icon.svg" alt="" width="26" height="26" /><strong>${site.value.name}</strong>
+    <small>${device.value.deviceId}</small>
+    <span class="state ${isOnline.value && slips === 0 ? "good" : "paper"}">${state.filter(Boolean).join(" · ")}</span></header>`;
+}
+
+function Entry() {
+  const { idSchemes } = site.value;
+  const keyboard = hasLetters(idSchemes) ? "text" : "numeric";
+  const number = printed(typed.value, idSchemes);
+  // The queue can see the screen. A doubtful number stays readable.
+  const isHidden = screen.value.verdict?.warnings.length === 0;
+  return html`<div class="entry">
+    <div class="number"><label for="id">${words.id}</label>
+      <input id="id" inputmode=${keyboard} autocomplete="off" ref=${focusFirst}
+        value=${number} onFocus=${() => (task.value = null)} onInput=${(event) => type(event.target.value)} />
+      ${isHidden && html`<span aria-hidden="true">${hidden(number)}</span>`}</div>
+    <div class="quantity" role="group" aria-label=${words.quantity}>
+      <button aria-label=${words.fewer} onClick=${() => change(-1)}>−</button>
+      <output>${quantity.value}</output>
+      <button aria-label=${words.more} onClick=${() => change(1)}>+</button>
+    </div>
+    <div class="choices">
+      ${productChoices().length > 1 && html`<label>${words.product}<kbd>F2</kbd>
+        <select value=${product.value} onChange=${chooseProduct}>
+          ${productChoices().map((choice) => html`<option value=${choice}>${productOf(choice).name}</option>`)}
+        </select></label>`}
+      ${grounds().length > 1 && html`<label>${words.buyer}<kbd>F3</kbd>
+        <select value=${ground.value} onChange=${chooseGround}>
+          ${grounds().map((id) => html`<option value=${id}>${words.grounds[id] ?? id}</option>`)}
+        </select></label>`}
+      ${ground.value && html`<label>${words.buyerId}
+        <input inputmode=${keyboard} autocomplete="off" value=${buyer.value} onInput=${typeBuyer} /></label>`}
+    </div>
+    ${Math.abs(clock.aheadMs) > CLOCK_WARNING && html`<p class="warning">${words.wrongClock}</p>`}
+  </div>`;
+}
+
+/** What the public sees of the site, less the slips that the ledger does not have yet. */
+function Stock() {
+  if (!stock.value) return null;
+  const { available = 0, held = 0, salesStopped = false } = shelf() ?? {};
+  const onSlips = sales.value.filter((sale) => isSold(sale) && journal.isWaiting(sale) && sale.product === product.value);
+  return html`<p class="stock"><b>${Math.max(0, Number(available) - sumOfUnits(onSlips))}</b> ${words.left}
+      ${held > 0 && html`<small>${words.held(held)}</small>`}</p>
+    ${salesStopped && html`<p class="warning">${words.stopped}</p>`}
+    ${stock.value.notice && html`<p><small>${words.notice}: ${stock.value.notice}</small></p>`}`;
+}
+
+function Tasks() {
+  const label = (key) => tasks[key]?.label ?? (shelf()?.salesStopped ? words.resume : words.stop);
+  const button = (key) => html`<button onClick=${functionKeys[key]}>${label(key)}<kbd>${key}</kbd></button>`;
+  return html`<div class="tasks">${["F6", "F7", "F8", "F9"].map(button)}</div>
+    ${task.value && html`<form onSubmit=${finish}><label>${label(task.value)}
+      <input name="value" autocomplete="off" required=${task.value !== "F9"}
+        inputmode=${task.value === "F9" ? "text" : "numeric"} ref=${(field) => field?.focus()} /></label>
+      <button>${words.save}</button></form>`}`;
+}
+
+const Problems = () =>
+  html`${refused.value && html`<p class="warning">${explain(refused.value)}</p>`}
+    ${rejections.value.map((rejection) => html`<p class="warning">${words.paper}: ${words.rejections[rejection]}</p>`)}
+    <${Misdated} />`;
+
+function Footer() {
+  const last = sales.value.find(isSold);
+  return html`<footer>
+    <span><kbd>Esc</kbd> ${words.next}</span><span><kbd>+</kbd> <kbd>−</kbd> ${words.quantity}</span>
+    ${last && html`<span><kbd>F4</kbd> ${words.undo}: ${described(last)}</span>`}
+    <div class="files">
+      ${slipsWaiting.value > 0 && html`<button onClick=${saveSlips}>${words.saveSlips}</button>`}
+      <label>${words.handInFile}<input type="file" accept=".json" onChange=${handInFile} /></label>
+    </div>
+    <button lang=${isKorean ? "en" : "ko"} onClick=${switchLanguage}>${words.otherLanguage}</button>
+  </footer>`;
 }
 
 function App() {
-  if (isEnrolled.value === null) return null;
-  if (!isEnrolled.value) return html`<${Enrol} enrolled=${start} />`;
-  return site.value ? html`<${Till} />` : html`<main class="enrol"><p>${explain(refused.value)}</p></main>`;
+  if (device.value === null) return null;
+  if (!device.value) return html`<${Enrol} enrolled=${start} />`;
+  if (!site.value) {
+    const isTrying = isOnline.value && refused.value === null;
+    return html`<main class="enrol"><p>${isTrying ? words.checking : explain(refused.value)}</p></main>`;
+  }
+  return html`<${Header} />
+    <main><${Entry} /><${Answer} /></main>
+    <aside><${Stock} /><${Tasks} /><${Problems} /><${Sales} /></aside>
+    <${Footer} />`;
 }
 
 async function start() {
-  isEnrolled.value = (await journal.fact("device")) !== undefined;
-  if (!isEnrolled.value) return;
+  device.value = await journal.fact("device");
+  if (!device.value) return;
   usual = (await journal.fact("usual")) ?? 1;
   clock = (await journal.fact("clock")) ?? clock;
+  stock.value = await journal.fact("stock");
+  await readJournal();
+  // It opens with what it knows, without waiting for a gateway. The login brings newer settings.
+  site.value = await journal.fact("site");
   await refresh();
-  site.value = (await journal.fact("site")) ?? null;
-  if (!site.value) setTimeout(start, 5000);
+  site.value = await journal.fact("site");
+  if (!site.value) setTimeout(start, PAUSE_MIN);
   else handInLater();
 }
 
+document.title = words.title;
 document.documentElement.lang = isKorean ? "ko" : "en";
 const worker = "/worker.js";
 const policy = globalThis.trustedTypes?.createPolicy("worker", { createScriptURL: () => worker });
-navigator.serviceWorker.register(policy ? policy.createScriptURL("") : worker);
+// Without a network, the worker that is installed stays.
+navigator.serviceWorker.register(policy ? policy.createScriptURL("") : worker).catch(() => {});
 
 // Two windows would show two customers of one till. The second one waits until the first is closed.
 navigator.locks.request("till", { ifAvailable: true }, async (lock) => {

@@ -76,6 +76,8 @@ async function logIn() {
   await journal.setFact("site", {
     name: siteName,
     program: program.id,
+    // A program that lists no products has one, with its own id.
+    products: program.products.length > 0 ? program.products : [{ id: program.id }],
     timeZone: program.timeZone,
     proxyGrounds: program.proxyGrounds,
     idSchemes: program.idSchemes,

@@ -24,6 +24,15 @@ export function whole(text, schemes) {
   return null;
 }
 
+/** The whole number with which any text ends, and its scheme. Undefined: there is none. */
+export function idAtEnd(text, schemes) {
+  const plain = text.trim().toUpperCase().replaceAll("-", "");
+  return schemes.map((scheme) => whole(plain.slice(-shapes[scheme].length), [scheme])).find(Boolean);
+}
+
+/** With dots for its last six characters. */
+export const hidden = (number) => number.slice(0, -6) + "•".repeat(6);
+
 /** With hyphens, as on the card. */
 export function printed(text, schemes) {
   if (schemes.includes("KR-RRN") && /^\d*$/.test(text)) return text.replace(/^(\d{6})(\d)/, "$1-$2");

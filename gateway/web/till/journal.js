@@ -34,6 +34,9 @@ export const fact = async (name) => done((await opened).transaction("facts").obj
 
 export const setFact = (name, value) => write(["facts"], (facts) => facts.put(value, name));
 
+/** Whether a sale is on a slip that has no final answer yet. */
+export const isWaiting = (sale) => sale.isPaper && sale.outcome === undefined;
+
 /**
  * The sales of today in the program's time zone, newest first, and older ones that the ledger has answered for only today,
  * or not yet: these can be undone, too. Others are forgotten, because they say who bought here.
@@ -42,7 +45,7 @@ export async function sales() {
   const timeZone = (await fact("site"))?.timeZone;
   const { format: day } = new Intl.DateTimeFormat("en", { timeZone });
   const today = day(Date.now());
-  const isOpen = (sale) => sale.undoId || (sale.isPaper && sale.outcome === undefined);
+  const isOpen = (sale) => sale.undoId || isWaiting(sale);
   const isOver = (sale) => {
     const lastMs = sale.answeredAtMs ?? sale.soldAtMs;
     // If the clock was set back, sales of its old day stay.

@@ -1,6 +1,8 @@
 // The texts of the till, in Korean and English.
 
 const korean = {
+  title: "계산대",
+  otherLanguage: "English",
   enrolTitle: "이 컴퓨터를 계산대로 등록",
   enrolHint: "받은 등록 번호를 넣으세요. 한 번만 쓸 수 있습니다.",
   enrolCode: "등록 번호",
@@ -10,8 +12,16 @@ const korean = {
   refusals: {
     SITE_SUSPENDED: "이 판매처는 판매가 멈춰 있습니다.",
     DEVICE_REVOKED: "이 계산대의 등록이 취소되었습니다.",
-    INVALID_QUANTITY: "수량은 1,000처럼 숫자로 쓰세요. 백만 개까지 됩니다.",
+    INVALID_CITIZEN_ID: "없는 번호입니다. 신분증을 다시 보세요.",
+    INVALID_QUANTITY: "한 번에 팔 수 있는 수량을 넘었습니다.",
+    INVALID_FIELD: "너무 길거나 쓸 수 없는 내용입니다.",
+    TOO_MANY_LOOKUPS: "판매 없이 조회한 번호가 너무 많습니다. 나중에 다시 하세요.",
+    TOO_MANY_TERMINALS: "이 판매처에 접속한 계산대가 너무 많습니다.",
+    JOURNAL: "전표를 저장하지 못했습니다. 디스크가 가득 찼는지 확인하세요.",
   },
+  refused: (reason) => `다시 해 보고, 안 되면 운영자에게 알리세요: ${reason}`,
+  notUnits: "수량은 1,000처럼 숫자로 쓰세요. 백만 개까지 됩니다.",
+  wrongClock: "이 컴퓨터의 시계가 5분 넘게 틀립니다. 시계를 맞추세요.",
   wasRecorded: "앞서 보낸 것이 이미 기록되어 있습니다. 새로 들어온 것이면 한 번 더 쓰세요.",
   // Why slips still wait, by the number of the rejection.
   rejections: {
@@ -32,11 +42,12 @@ const korean = {
   key: ["열쇠는 이 컴퓨터 밖으로 나갈 수 없습니다", "이 브라우저는 열쇠를 지킬 수 없습니다. 새 브라우저를 쓰세요"],
   id: "신분증 번호",
   next: "다음 손님",
+  howToBegin: "신분증 번호를 입력하거나 스캔하세요.",
+  product: "상품",
   quantity: "수량",
   fewer: "한 개 적게",
   more: "한 개 많이",
   checking: "확인 중",
-  wrongId: "없는 번호입니다. 신분증을 다시 보세요.",
   latinLetters: "한/영 키를 눌러 영문으로 쓰세요.",
   mayBuy: (units) => `${units}개 팔 수 있습니다`,
   sell: (units) => `${units}개 판매`,
@@ -53,6 +64,8 @@ const korean = {
   today: "오늘 판매",
   customer: ({ year, month, ending }) => (ending ? `…${ending}` : `${year}년 ${month}월생`),
   units: (units) => `${units}개`,
+  sale: (who, units) => `${who} ${units}개`,
+  totals: (sales, units) => `${sales}건 · ${units}개`,
   paper: "전표",
   undo: "취소",
   undone: "취소됨",
@@ -82,6 +95,8 @@ const korean = {
     "nursing-home": "대리: 요양시설 입소자",
   },
   left: "개 남음",
+  held: (units) => `번호표 몫 ${units}개`,
+  stopped: "시민에게 판매 중지로 표시됩니다.",
   goodsIn: "입고",
   tickets: "번호표",
   stop: "판매 멈춤",
@@ -106,7 +121,11 @@ const korean = {
   ],
 };
 
+const counted = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;
+
 const english = {
+  title: "Till",
+  otherLanguage: "한국어",
   enrolTitle: "Register this computer as a till",
   enrolHint: "Enter the code that you have received. It works once.",
   enrolCode: "Code",
@@ -116,8 +135,16 @@ const english = {
   refusals: {
     SITE_SUSPENDED: "This site is suspended.",
     DEVICE_REVOKED: "This till is no longer registered.",
-    INVALID_QUANTITY: "Write the quantity as a number such as 1,000, up to a million.",
+    INVALID_CITIZEN_ID: "There is no such number. Look at the ID again.",
+    INVALID_QUANTITY: "This is more than one sale may have.",
+    INVALID_FIELD: "This text is too long, or not allowed.",
+    TOO_MANY_LOOKUPS: "Too many IDs were checked without a sale. Try again later.",
+    TOO_MANY_TERMINALS: "Too many tills of this site are logged in.",
+    JOURNAL: "The slip could not be saved. The disk may be full.",
   },
+  refused: (reason) => `Try again. If that fails, tell an operator: ${reason}`,
+  notUnits: "Write the quantity as a number such as 1,000, up to a million.",
+  wrongClock: "This computer's clock is wrong by more than five minutes. Please set it.",
   wasRecorded: "This was already recorded when it was sent before. If there is more, enter it again.",
   rejections: {
     1: "The time of the sale is too long ago. Check this computer's clock.",
@@ -136,11 +163,12 @@ const english = {
   key: ["Its key cannot leave this computer", "This browser cannot protect a key: use a newer one"],
   id: "ID number",
   next: "Next customer",
+  howToBegin: "Type or scan the ID.",
+  product: "Product",
   quantity: "Quantity",
   fewer: "One less",
   more: "One more",
   checking: "Checking",
-  wrongId: "There is no such number. Look at the ID again.",
   latinLetters: "Switch the keyboard to Latin letters.",
   mayBuy: (units) => `${units} may be sold`,
   sell: (units) => `Sell ${units}`,
@@ -153,21 +181,23 @@ const english = {
   notSold: "Not sold",
   connected: "Connected",
   disconnected: "No internet",
-  slips: (count) => `${count} slips waiting`,
+  slips: (count) => `${counted(count, "slip")} waiting`,
   today: "Sold today",
   customer: ({ year, month, ending }) => (ending ? `…${ending}` : `born ${month}/${year}`),
-  units: (units) => `${units}`,
+  units: (units) => counted(units, "unit"),
+  sale: (who, units) => `${who}, ${counted(units, "unit")}`,
+  totals: (sales, units) => `${counted(sales, "sale")} · ${counted(units, "unit")}`,
   paper: "slip",
   undo: "Undo",
   undone: "undone",
-  undoWhom: (who) => `Undo the sale to ${who}?`,
+  undoWhom: (who) => `Undo this sale: ${who}?`,
   undoing: "being undone",
   undoRefused: "not undone",
   outcomes: { 3: "over the ration", 4: "not recorded", 6: "to be confirmed" },
   saveSlips: "Save the slips to a file",
   handInFile: "Hand in the slips of another till",
-  notSlips: "This is no file with slips.",
-  slipsLeft: (count) => `${count} slips were not handed in. Try again later.`,
+  notSlips: "This file has no slips.",
+  slipsLeft: (count) => `${counted(count, "slip")} could not be handed in. Try again later.`,
   slipsDone: "All slips are handed in.",
   here: "here",
   siteTypes: { "01": "pharmacy", "02": "post office", "03": "mart" },
@@ -186,10 +216,12 @@ const english = {
     "nursing-home": "Another: nursing home",
   },
   left: "left",
+  held: (units) => `${units} held for tickets`,
+  stopped: "The public sees that sales are stopped.",
   goodsIn: "Goods in",
   tickets: "Tickets",
   stop: "Stop sales",
-  resume: "Resume sales",
+  resume: "Resume",
   notice: "Notice",
   save: "Save",
   soldWhen: (who) => `When was it sold? ${who}`,
@@ -210,5 +242,10 @@ const english = {
   ],
 };
 
-export const isKorean = !navigator.language.startsWith("en");
+export const isKorean = !(localStorage.getItem("language") ?? navigator.language).startsWith("en");
 export const words = isKorean ? korean : english;
+
+export function switchLanguage() {
+  localStorage.setItem("language", isKorean ? "en" : "ko");
+  location.reload();
+}

@@ -18,11 +18,9 @@ const files = [
   "/contract.bin",
 ];
 
-/** The newest version whose files are complete. */
-const newest = async () => (await caches.keys()).sort().at(-1);
-
+/** A cache gets all its files at once or none, so the old version serves until the new one is complete. */
 async function update() {
-  const name = `files-${String(Date.now()).padStart(16, "0")}`;
+  const name = `files-${crypto.randomUUID()}`;
   const cache = await caches.open(name);
   try {
     await cache.addAll(files.map((path) => new Request(path, { cache: "no-cache" })));
@@ -40,6 +38,5 @@ addEventListener("activate", (event) => event.waitUntil(clients.claim()));
 addEventListener("fetch", (event) => {
   const { pathname } = new URL(event.request.url);
   if (event.request.method !== "GET" || !files.includes(pathname)) return;
-  const kept = newest().then((name) => name && caches.open(name).then((cache) => cache.match(pathname)));
-  event.respondWith(kept.then((file) => file ?? fetch(event.request)));
+  event.respondWith(caches.match(pathname).then((file) => file ?? fetch(event.request)));
 });

@@ -245,7 +245,7 @@ mod tests {
         assert_eq!(row.notes, ["13:00부터 판매", "번호표로 8개 예약됨"]);
         let row = &list(&app, "2020-03-10T23:00:00", Lang::English)[0];
         assert_eq!(row.address, "Noryangjin-ro 152");
-        assert_eq!(row.facts, ["Sold 21:29", "New 11:36"]);
+        assert_eq!(row.facts, ["Sold 21:29", "Delivered 11:36"]);
     }
 
     #[test]

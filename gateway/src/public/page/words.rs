@@ -99,7 +99,7 @@ const ENGLISH: Words = Words {
     other_name: "한국어",
     about: "Where it is in stock, how many are left, and who may buy today.",
     search: "Search",
-    search_hint: "Area, station or shop",
+    search_hint: "Area, station, shop",
     near_me: "Near me",
     seconds_ago: "Checked {} s ago",
     minutes_ago: "This is {} min old. Waiting for the connection.",
@@ -338,15 +338,15 @@ impl Lang {
 
     pub(super) fn delivered(self, when: When) -> String {
         match when {
-            When::Minutes(0) => self.pick("방금 들어옴", "New just now").to_owned(),
+            When::Minutes(0) => self.pick("방금 들어옴", "Delivered just now").to_owned(),
             When::Minutes(minutes) => self.pick(
                 format!("{minutes}분 전 들어옴"),
-                format!("New {minutes} min ago"),
+                format!("Delivered {minutes} min ago"),
             ),
-            When::Today(time) => self.pick(format!("{time} 들어옴"), format!("New {time}")),
+            When::Today(time) => self.pick(format!("{time} 들어옴"), format!("Delivered {time}")),
             When::On(date) => {
                 let date = self.date(date);
-                self.pick(format!("{date} 들어옴"), format!("New {date}"))
+                self.pick(format!("{date} 들어옴"), format!("Delivered {date}"))
             }
         }
     }

@@ -60,6 +60,25 @@ where
         .map_err(|error| DecodeError::invalid(what, error))
 }
 
+/// Decodes a short list of large items into a vector of its size, for `#[cbor(decode_with = "…")]`. A vector that grows
+/// starts with room for four, and allocations of more than a kilobyte are slow.
+///
+/// # Errors
+/// The bytes are not such a list.
+pub fn sized_list<'b, Ctx, T: Decode<'b, Ctx>>(
+    d: &mut Decoder<'b>,
+    ctx: &mut Ctx,
+) -> Result<Vec<T>, minicbor::decode::Error> {
+    let Some(len) = d.array()? else {
+        return Err(minicbor::decode::Error::message("a list has no length"));
+    };
+    let mut list = Vec::with_capacity(len.min(limits::LIST_RESERVED_MAX) as usize);
+    for _ in 0..len {
+        list.push(T::decode(d, ctx)?);
+    }
+    Ok(list)
+}
+
 // Encoding writes few bytes at a time, so inlining these writers makes it much faster.
 
 /// A writer that appends to a vector. That of `minicbor` cannot be inlined.

@@ -39,6 +39,9 @@ pub const AUDIT_SUBJECT_BYTES_MAX: usize = 400;
 /// Rows in one page of an answer: about 100 KiB.
 pub const PAGE_ROWS_MAX: u32 = 500;
 
+/// Items of a list for which memory is reserved before they are decoded: damaged bytes can claim any length.
+pub const LIST_RESERVED_MAX: u64 = 8;
+
 /// Vouchers that one call issues, by contract: 250 KiB, and about 20 ms of work.
 pub const VOUCHERS_MAX: u32 = 10_000;
 

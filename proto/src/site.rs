@@ -234,6 +234,7 @@ pub struct Region(#[n(0)] Inline<{ limits::REGION_BYTES_MAX }>);
 impl Region {
     /// The region of that name; `None` if it is longer than [`limits::REGION_BYTES_MAX`].
     #[must_use]
+    #[inline]
     pub fn new(name: &str) -> Option<Self> {
         Inline::new(name).map(Self)
     }

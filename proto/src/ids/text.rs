@@ -19,6 +19,7 @@ impl<const N: usize> Inline<N> {
     const FITS: () = assert!(N <= u8::MAX as usize, "the length is stored in one byte");
 
     /// The text; `None` if it is longer than `N` bytes.
+    #[inline]
     pub(crate) fn new(text: &str) -> Option<Self> {
         let () = Self::FITS;
         let mut bytes = [0; N];
@@ -31,6 +32,7 @@ impl<const N: usize> Inline<N> {
         })
     }
 
+    #[inline]
     fn parse(text: &str, allowed: impl Fn(u8) -> bool) -> Result<Self, TextError> {
         if text.is_empty() {
             return Err(TextError::Empty);
@@ -77,6 +79,7 @@ macro_rules! text_id {
             ///
             /// # Errors
             /// The text is empty, too long, or contains a character that is not allowed.
+            #[inline]
             pub fn parse(text: &str) -> Result<Self, TextError> {
                 Inline::parse(text, $allowed).map(Self)
             }

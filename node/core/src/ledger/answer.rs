@@ -17,7 +17,7 @@ use super::{
     account::Account,
     decide::{Decision, decide, recorded_goods},
     errors::{Undecided, answered, check_owner, check_site, unknown_program},
-    history::{self, Viewpoint},
+    history,
     judge::Asked,
     older,
     record::{RevokedKey, ShardFacts},
@@ -66,7 +66,7 @@ impl<'v> Answerer<'v> {
                 let (account, known) = self.open(&sale.citizen, &sale.program, now_ms)?;
                 recorded_goods(&known.program, sale.goods)?;
                 let decided = decide(&account, &account.bought(), &known, &Asked::from(sale))?;
-                Answer::Check(verdict(&account, &decided))
+                Answer::Check(verdict(account, &decided))
             }
             Query::Sales { citizen, program } => {
                 let (account, _) = self.open(citizen, program, now_ms)?;
@@ -163,7 +163,7 @@ impl<'v> Answerer<'v> {
 }
 
 /// The answer to a check: nothing is deducted.
-fn verdict(account: &Account, decision: &Decision<'_>) -> Verdict {
+fn verdict(account: Account, decision: &Decision<'_>) -> Verdict {
     Verdict {
         denied: decision.result.err(),
         remaining: decision.judged.remaining,
@@ -172,6 +172,6 @@ fn verdict(account: &Account, decision: &Decision<'_>) -> Verdict {
         rule: decision.judged.rule.map(|rule| rule.id),
         window: decision.judged.window,
         next_eligible_ms: decision.next_eligible_ms,
-        sales: history::sales_in(&account.record, decision.judged.window, Viewpoint::Now),
+        sales: history::sales_now(account.record, decision.judged.window),
     }
 }

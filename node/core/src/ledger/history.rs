@@ -15,8 +15,7 @@ use crate::error::CoreError;
 
 /// The point in a record's history from which the sales of a window are listed.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Viewpoint {
-    Now,
+enum Viewpoint {
     /// Right after the sale at this index.
     Sale(usize),
     /// At the denial with this stamp.
@@ -71,14 +70,29 @@ pub(super) fn newest_first(sales: &mut [Sale]) {
     sales.sort_by_key(|sale| std::cmp::Reverse(sale.sold_at_ms));
 }
 
+/// Sales of the window that are not undone, newest first. Takes the record, so that a check copies no sale.
+pub(super) fn sales_now(record: CitizenRecord, window: Option<Window>) -> Vec<Sale> {
+    let is_inside = |sale: &Sale| window.is_some_and(|window| window.contains(sale.sold_at_ms));
+    let mut sales = record.sales;
+    sales.retain(|sale| is_inside(sale) && sale.voided_at_ms().is_none());
+    sales.reverse();
+    for_verdict(sales)
+}
+
 /// Sales of the window that had been made and not undone at the viewpoint, newest first.
-pub(super) fn sales_in(
-    record: &CitizenRecord,
-    window: Option<Window>,
-    viewpoint: Viewpoint,
-) -> Vec<Sale> {
-    let counted = window.map(|window| counted(record, window, viewpoint));
-    let mut sales: Vec<_> = counted.into_iter().flatten().cloned().collect();
+fn sales_in(record: &CitizenRecord, window: Option<Window>, viewpoint: Viewpoint) -> Vec<Sale> {
+    let Some(window) = window else {
+        return Vec::new();
+    };
+    let counted = || counted(record, window, viewpoint);
+    // Sales are large, and `collect` would allocate room for at least four.
+    let mut sales = Vec::with_capacity(counted().count());
+    counted().for_each(|sale| sales.push(sale.clone()));
+    for_verdict(sales)
+}
+
+/// Sales that count, the last recorded first, as a verdict lists them.
+fn for_verdict(mut sales: Vec<Sale>) -> Vec<Sale> {
     // None of the attempts to undo them had succeeded.
     sales.iter_mut().for_each(|sale| sale.void_attempts.clear());
     newest_first(&mut sales);
@@ -131,7 +145,6 @@ fn counted(
         let voided = sale.voided_at_ms();
         window.contains(sale.sold_at_ms)
             && match viewpoint {
-                Viewpoint::Now => voided.is_none(),
                 Viewpoint::Sale(at) => {
                     let recorded_ms = record.sales[at].recorded_at_ms;
                     *index <= at && voided.is_none_or(|voided_ms| voided_ms >= recorded_ms)

@@ -6,7 +6,7 @@ use quorate_proto::{
     backup::BackupId,
     command::RecordSlip,
     counts::ShardTotals,
-    encoding::DecodeError,
+    encoding::{DecodeError, sized_list},
     ids::{
         ClusterVersion, DeviceId, Epoch, GroundId, ProductId, RequestId, RingPosition, RuleId,
         SiteCode,
@@ -25,10 +25,10 @@ use crate::{codec::Stored, limits};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct CitizenRecord {
     /// Granted sales and slips, in the order in which they were recorded; the last [`limits::SALES_KEPT_MAX`].
-    #[n(0)]
+    #[cbor(n(0), decode_with = "sized_list")]
     pub sales: Vec<Sale>,
     /// Denied sales, oldest first.
-    #[n(1)]
+    #[cbor(n(1), decode_with = "sized_list")]
     pub denials: Vec<Denial>,
     /// Older sales, which have rows of their own. Nearly nobody has any.
     #[n(2)]

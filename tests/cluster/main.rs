@@ -1,4 +1,4 @@
-//! Tests on clusters of real processes. Each test starts a cluster of its own, and one runs at a time.
+//! Tests on clusters of real processes. Each test starts a cluster of its own; `.config/nextest.toml` says which run alone.
 
 mod backup;
 mod bad_entries;

@@ -7,9 +7,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use openraft::async_runtime::WatchReceiver as _;
-use openraft::errors::{ClientWriteError, LinearizableReadError, RaftError};
+use openraft::errors::{ClientWriteError, Fatal, LinearizableReadError, RaftError};
 use openraft::impls::OneshotResponder;
 use openraft::raft::{ClientWriteResult, ReadPolicy, TransferLeaderRequest};
 use openraft::type_config::alias::OneshotReceiverOf;
@@ -189,8 +190,8 @@ impl Group {
             env: env.clone(),
         };
         let start = || {
-            Raft::new(
-                replica.get(),
+            start_raft(
+                replica,
                 options::raft_config(&parts.cluster_id, shard, parts.log_keep_entries),
                 network(),
                 log.clone(),
@@ -452,6 +453,17 @@ fn proposed(result: ClientWriteResult<TypeConfig>) -> Proposed {
             ClientWriteError::ChangeMembershipError(_) | ClientWriteError::PreconditionFailed(_),
         ) => Proposed::NotLeader(None),
     }
+}
+
+/// Not `async`: every crate that awaits an `async fn` compiles its body again, and this one contains all of openraft.
+fn start_raft(
+    replica: ReplicaId,
+    config: Arc<openraft::Config>,
+    network: GroupNetwork,
+    log: GroupLog,
+    machine: StateMachine,
+) -> BoxFuture<'static, Result<Raft<TypeConfig, StateMachine>, Fatal<TypeConfig>>> {
+    Box::pin(Raft::new(replica.get(), config, network, log, machine))
 }
 
 /// Derives the leadership from openraft's metrics. If openraft panics, only the closed channel shows it.

@@ -1,12 +1,13 @@
 //! A real cluster of child processes on loopback. Every node and gateway can be killed, frozen, restarted, and can lose
 //! its disk.
 //!
-//! Invariants: one cluster at a time on this machine; no child outlives the cluster; every wait has a deadline. After a
-//! failed test the directory stays, and its path is printed.
+//! Invariants: clusters that run at the same time have different ports; no child outlives the cluster; every wait has a
+//! deadline. After a failed test the directory stays, and its path is printed.
 
 mod files;
 mod observe;
 mod process;
+mod slot;
 
 use std::{
     fs::{self, File},
@@ -34,6 +35,7 @@ pub use files::ClockOptions;
 use files::{CLUSTER_ID, Files, Secrets, Shape};
 pub use observe::shards_by_leader;
 pub use process::Process;
+pub use slot::take_turn;
 
 /// The program that every cluster starts with.
 pub const PROGRAM: &str = "ration";
@@ -130,7 +132,7 @@ pub struct Cluster {
     options: ClusterOptions,
     files: Files,
     directory: Option<TempDir>,
-    _one_at_a_time: File,
+    turn: File,
 }
 
 impl Cluster {
@@ -213,7 +215,7 @@ impl Cluster {
             options,
             files,
             directory: None,
-            _one_at_a_time: lock,
+            turn: lock,
         })
     }
 
@@ -258,7 +260,7 @@ impl Cluster {
         };
         let cluster_id = format!("{}-{shards}", self.files.cluster_id);
         let (root, secrets) = (self.path(&cluster_id), self.files.secrets);
-        let lock = self._one_at_a_time.try_clone()?;
+        let lock = self.turn.try_clone()?;
         let env = self.env.clone();
         let mut successor = Self::write(options, &root, &cluster_id, secrets, env, lock)?;
         successor.found_empty().await?;
@@ -515,24 +517,6 @@ impl Drop for Cluster {
             );
         }
     }
-}
-
-/// Waits for the lock that allows one cluster at a time on this machine: two would distort each other's measurements.
-/// Dropping the file releases it.
-///
-/// # Errors
-/// The lock cannot be opened.
-pub async fn take_turn(env: &Env) -> anyhow::Result<File> {
-    let path = std::env::temp_dir().join("quorate-cluster-tests.lock");
-    let file = File::options()
-        .create(true)
-        .write(true)
-        .truncate(false)
-        .open(path)?;
-    while file.try_lock().is_err() {
-        env.sleep(POLL_INTERVAL).await;
-    }
-    Ok(file)
 }
 
 /// [`PROGRAM`].

@@ -3,12 +3,10 @@
 use std::{
     fs,
     io::Write as _,
-    net::TcpListener,
     os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf},
 };
 
-use anyhow::Context as _;
 use data_encoding::HEXLOWER;
 use jiff::Timestamp;
 use quorate_client::DeviceKey;
@@ -54,9 +52,6 @@ impl Secrets {
         }
     }
 }
-
-/// Below the ports that the system gives to outgoing connections.
-const PORTS: std::ops::Range<u16> = 12_000..32_000;
 
 /// All nodes and their clients share one machine.
 const SNAPSHOT_MIB_PER_SECOND: u16 = 4;
@@ -105,7 +100,8 @@ impl Files {
         shape: &Shape,
         env: &Env,
     ) -> anyhow::Result<Self> {
-        let mut ports = free_ports(usize::from(2 * (shape.nodes + shape.gateways)), env)?;
+        let mut ports =
+            super::slot::free_ports(usize::from(2 * (shape.nodes + shape.gateways)), env)?;
         let own_ports = ports.split_off(usize::from(shape.nodes + 2 * shape.gateways));
         let public_ports = ports.split_off(usize::from(shape.nodes + shape.gateways));
         let gateway_ports = ports.split_off(usize::from(shape.nodes));
@@ -313,21 +309,4 @@ fn write_secret(path: &Path, content: &[u8]) -> anyhow::Result<()> {
         .mode(0o600)
         .open(path)?;
     Ok(file.write_all(content)?)
-}
-
-/// Free ports. Each stays bound until all are found.
-fn free_ports(count: usize, env: &Env) -> anyhow::Result<Vec<u16>> {
-    let span = u64::from(PORTS.end - PORTS.start);
-    let start = u16::try_from(env.random_u64() % span)?;
-    let mut held = Vec::new();
-    for offset in 0..PORTS.end - PORTS.start {
-        let port = PORTS.start + (start + offset) % (PORTS.end - PORTS.start);
-        if let Ok(listener) = TcpListener::bind(("127.0.0.1", port)) {
-            held.push((port, listener));
-        }
-        if held.len() == count {
-            return Ok(held.into_iter().map(|(port, _)| port).collect());
-        }
-    }
-    None.context("not enough free ports on loopback")
 }

@@ -1,0 +1,51 @@
+//! Lets the clusters of several tests share a machine. Each slot has its own ports, and one cluster at a time.
+//!
+//! nextest gives each running test another slot. Everything else uses the first, so measurements do not distort each other.
+
+use std::{fs::File, net::TcpListener};
+
+use anyhow::ensure;
+use quorate_link::Env;
+
+use super::POLL_INTERVAL;
+
+const SLOTS: u16 = 4;
+/// The ports of all slots are below those of demos in tests, and those that the system gives to outgoing connections.
+const FIRST_PORT: u16 = 10_000;
+const SLOT_PORTS: u16 = 500;
+
+/// Waits until no other cluster uses the slot of this process. Dropping the file releases it.
+///
+/// # Errors
+/// The lock cannot be opened.
+pub async fn take_turn(env: &Env) -> anyhow::Result<File> {
+    let path = std::env::temp_dir().join(format!("quorate-cluster-tests-{}.lock", slot()));
+    let file = File::options()
+        .create(true)
+        .write(true)
+        .truncate(false)
+        .open(path)?;
+    while file.try_lock().is_err() {
+        env.sleep(POLL_INTERVAL).await;
+    }
+    Ok(file)
+}
+
+/// Free ports in the slot of this process.
+pub(super) fn free_ports(count: usize, env: &Env) -> anyhow::Result<Vec<u16>> {
+    let first = FIRST_PORT + slot() * SLOT_PORTS;
+    let start = u16::try_from(env.random_u64() % u64::from(SLOT_PORTS))?;
+    let ports: Vec<_> = (0..SLOT_PORTS)
+        .map(|offset| first + (start + offset) % SLOT_PORTS)
+        .filter(|&port| TcpListener::bind(("127.0.0.1", port)).is_ok())
+        .take(count)
+        .collect();
+    ensure!(ports.len() == count, "not enough free ports on loopback");
+    Ok(ports)
+}
+
+#[expect(clippy::disallowed_methods, reason = "the test runner sets it")]
+fn slot() -> u16 {
+    let given = std::env::var("NEXTEST_TEST_GLOBAL_SLOT").unwrap_or_default();
+    given.parse().unwrap_or(0) % SLOTS
+}

@@ -147,6 +147,7 @@ impl Dispatcher {
     ) -> Result<Answered<A>, CallError> {
         let mut progress = Progress::new(A::WRITES);
         let mut refused = None;
+        let started = self.env.monotonic();
         if self.time_left(deadline).is_zero() {
             return Err(CallError::Failed(Failure::DeadlinePassed));
         }
@@ -166,7 +167,9 @@ impl Dispatcher {
                 Next::Now => {}
                 Next::After(pause) => {
                     refused = None;
-                    self.pause(pause.min(time_left), seen).await;
+                    // Changes of other shards end pauses early, so a call may have made many attempts in a short time.
+                    let waited = limits::NO_LEADER_PAUSE_MIN.max(self.env.monotonic() - started);
+                    self.pause(pause.min(waited).min(time_left), seen).await;
                 }
                 Next::Fail(failure) => return Err(CallError::Failed(failure)),
             }

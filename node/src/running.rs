@@ -70,6 +70,7 @@ pub struct RunningNode {
     pub(crate) replicas: Arc<ReplicaSet>,
     pub(crate) admission: Arc<Admission>,
     pub(crate) system: Arc<System>,
+    pub(crate) links: Arc<PeerLinks>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) failure: Failure,
     pub(crate) rollback: Arc<RollbackDetector>,
@@ -152,6 +153,7 @@ impl RunningNode {
             engine: Arc::clone(&parts.engine),
             replicas,
             system,
+            links,
             metrics: Arc::new(Metrics::new()),
             failure,
             rollback,
@@ -161,20 +163,25 @@ impl RunningNode {
             queue,
             committer: Mutex::new(committer),
         });
-        node.start_tasks(parts, links);
+        node.start_tasks(parts);
         Ok(node)
     }
 
-    fn start_tasks(&self, parts: NodeParts, links: Arc<PeerLinks>) {
+    fn start_tasks(&self, parts: NodeParts) {
         let env = &self.env;
         let system = || Arc::clone(&self.system);
         let replicas = || Arc::clone(&self.replicas);
+        let links = || Arc::clone(&self.links);
+        env.spawn(
+            "neighbours",
+            links().connect_neighbours(self.system.views.subscribe()),
+        );
         env.spawn("local view", system().run_local_view());
         env.spawn("remote view", system().run_remote_view());
         let record = run_view_record(self.system.views.subscribe(), self.queue.clone());
         env.spawn("view record", record);
         if let Some(longest) = parts.cluster.node_silence_max {
-            let watch = run_silence_watch(longest, links, system());
+            let watch = run_silence_watch(longest, links(), system());
             env.spawn("silence watch", watch);
         }
         let patience = parts.upkeep.balance_patience;

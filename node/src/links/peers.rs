@@ -13,7 +13,8 @@ use futures_util::stream::BoxStream;
 use quorate_link::env::Env;
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::{Envelope, SessionEnd, SnapshotFrame, SnapshotReply, envelope};
-use tokio::sync::mpsc;
+use quorate_proto::shard_map::ShardMap;
+use tokio::sync::{Notify, mpsc, watch};
 
 use super::frames::peer_frames;
 use crate::calls::Calls;
@@ -41,9 +42,12 @@ pub(crate) struct PeerLinkParts {
 }
 
 /// The link to one node; `connection` is `None` while it is not connected.
+#[derive(Default)]
 struct Link {
     sessions_opened: AtomicU64,
     connection: Mutex<Option<Connection>>,
+    /// Ends the pause before the next attempt to connect.
+    is_back: Notify,
 }
 
 struct Connection {
@@ -64,6 +68,40 @@ impl PeerLinks {
         self.link(node);
     }
 
+    /// Keeps connections to all nodes that share a shard with this one, until the node stops. A follower needs them only when it
+    /// asks for votes, and would lose that election if it had to connect first.
+    pub(crate) async fn connect_neighbours(
+        self: Arc<Self>,
+        mut views: watch::Receiver<Option<Arc<ShardMap>>>,
+    ) {
+        let this = self.parts.this;
+        loop {
+            let map = views.borrow_and_update().clone();
+            for info in map.iter().flat_map(|map| &map.view().shards) {
+                let hosts = || info.placed().map(|(_, node)| node);
+                if hosts().any(|node| node == this) {
+                    hosts()
+                        .filter(|node| *node != this)
+                        .for_each(|node| self.connect(node));
+                }
+            }
+            if views.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Notes that a node has connected to this one. If the link to it is broken, it is tried again at once.
+    pub(crate) fn heard_from(&self, node: NodeId) {
+        let links = self
+            .links
+            .lock()
+            .expect("no thread panics while it holds this lock");
+        if let Some(link) = links.get(&node) {
+            link.is_back.notify_waiters();
+        }
+    }
+
     /// The link to a node. The first use starts connecting.
     fn link(&self, node: NodeId) -> Arc<Link> {
         let mut links = self
@@ -71,10 +109,7 @@ impl PeerLinks {
             .lock()
             .expect("no thread panics while it holds this lock");
         let link = links.entry(node).or_insert_with(|| {
-            let link = Arc::new(Link {
-                sessions_opened: AtomicU64::new(0),
-                connection: Mutex::new(None),
-            });
+            let link = Arc::new(Link::default());
             self.parts.env.spawn(
                 "peer link",
                 keep_connected(Arc::clone(&self.parts), node, Arc::clone(&link)),
@@ -205,7 +240,13 @@ async fn keep_connected(parts: Arc<PeerLinkParts>, node: NodeId, link: Arc<Link>
         }
         // Dropping the connection closes the reply queues, which ends its sessions.
         *link.lock() = None;
-        parts.env.sleep(pause).await;
+        // The shortest pause is always kept, so that two nodes cannot keep each other busy.
+        let is_back = link.is_back.notified();
+        parts.env.sleep(limits::RECONNECT_PAUSE_MIN).await;
+        let _ = parts
+            .env
+            .timeout(pause - limits::RECONNECT_PAUSE_MIN, is_back)
+            .await;
     }
 }
 
@@ -258,10 +299,7 @@ mod tests {
         let waiting = Envelope::default();
         outgoing.try_send(waiting.clone()).expect("there is room");
         let session = OpenSession {
-            link: Arc::new(Link {
-                sessions_opened: AtomicU64::new(8),
-                connection: Mutex::new(None),
-            }),
+            link: Arc::default(),
             route: Route {
                 group: ShardId::new(1),
                 from: ReplicaId::new(1),

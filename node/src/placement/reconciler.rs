@@ -3,7 +3,7 @@
 //! A reconciler runs beside every replica, but only the one beside the leader acts. It takes one step at a time; the
 //! next leader continues where it stopped.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use quorate_core::CoreError;
 use quorate_core::ledger;
 use quorate_proto::cluster::SystemCommand;
 use quorate_proto::command::{Batch, Split};
-use quorate_proto::ids::{ReplicaId, ShardId};
+use quorate_proto::ids::{NodeId, ReplicaId, ShardId};
 use quorate_proto::shard_map::{ShardInfo, ShardMap};
 
 use super::plan::{self, ShardContents};
@@ -26,7 +26,7 @@ pub(crate) fn start_reconciler(group: Arc<Group>, system: Arc<System>) {
         group,
         system,
         heard: BTreeMap::new(),
-        handed_over_at: None,
+        handover: None,
         prepared: None,
     };
     env.spawn("reconciler", reconciler.run());
@@ -37,8 +37,8 @@ struct Reconciler {
     system: Arc<System>,
     /// When the replicas that an operation waits for last answered this leader. Monotonic time, as the next field.
     heard: BTreeMap<ReplicaId, Duration>,
-    /// When this replica last tried to hand its leadership over.
-    handed_over_at: Option<Duration>,
+    /// When this replica last tried to hand its leadership over, and to which nodes; `None` once one of them leads.
+    handover: Option<(Duration, BTreeSet<NodeId>)>,
     /// The last split for which the state was flushed.
     prepared: Option<Split>,
 }
@@ -50,9 +50,11 @@ impl Reconciler {
         loop {
             let known = view.borrow_and_update().clone();
             self.prepare_split(known.as_deref()).await;
-            let here = leadership.borrow_and_update().here;
+            let now = leadership.borrow_and_update().clone();
+            self.handover
+                .take_if(|(_, nodes)| now.leader.is_some_and(|leader| nodes.contains(&leader)));
             let pause = match known {
-                Some(known) if here => self.reconcile(&known).await,
+                Some(known) if now.here => self.reconcile(&known).await,
                 _ => {
                     self.heard.clear();
                     limits::RECONCILE_IDLE_INTERVAL
@@ -179,7 +181,7 @@ impl Reconciler {
     /// Hands the leadership over if the view wants another leader.
     async fn hand_over(&mut self, view: &ShardMap, info: &ShardInfo) {
         let now = self.system.env.monotonic();
-        let tried_at = self.handed_over_at;
+        let tried_at = self.handover.as_ref().map(|(at, _)| *at);
         if tried_at.is_some_and(|at| now.saturating_sub(at) < limits::HANDOVER_PAUSE) {
             return;
         }
@@ -187,7 +189,7 @@ impl Reconciler {
         let reliable = self.system.clock.reliable_nodes();
         for nodes in plan::successors(view.view(), info, &members, self.system.this) {
             if self.group.hand_over(&(&nodes & &reliable)).await {
-                self.handed_over_at = Some(now);
+                self.handover = Some((now, nodes));
                 return;
             }
         }

@@ -23,6 +23,7 @@ impl RunningNode {
         from: NodeId,
         mut frames: BoxStream<'static, PeerFrame>,
     ) -> BoxStream<'static, PeerFrame> {
+        self.links.heard_from(from);
         let (replies, queue) = mpsc::channel(limits::PEER_QUEUE);
         let groups: Arc<dyn FindGroup> = Arc::clone(&self.replicas) as _;
         let mut inbound = Inbound::new(groups, self.env.clone(), replies);

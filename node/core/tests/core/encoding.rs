@@ -238,6 +238,7 @@ fn a_gateway_cannot_express_the_commands_of_nodes() {
                 | CommandBody::PutProgram(_)
                 | CommandBody::DeliverStock(_)
                 | CommandBody::AcknowledgeOutbox { .. }
+                | CommandBody::Split(_)
         );
         let sent = decode_lenient::<GatewayCommand>("command", &encode(&command));
         match sent {

@@ -1,4 +1,5 @@
-//! Splits with replicas that are down, behind or new, and with a power cut at every step.
+//! Splits with replicas that are down, behind or new, and with a power cut at every step; and the changes of leaders that
+//! follow.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -86,13 +87,14 @@ fn a_power_cut_of_all_nodes_at_any_step_loses_nothing() {
     for writes in 0.. {
         let (mut cluster, nodes) = with_sales();
         start(&cluster, &nodes, SPLIT);
-        let written =
-            |cluster: &Cluster| -> u64 { cluster.disks.values().map(|disk| disk.written()).sum() };
-        let cut_at = written(&cluster) + writes;
+        let hashes = |cluster: &Cluster| [1, 2, 3].map(|node| cluster.disks[&node].written());
         let is_finished = || leader(&nodes, NEW).is_some();
-        run_until(&mut cluster, |cluster| {
-            written(cluster) >= cut_at || is_finished()
-        });
+        for _ in 0..writes {
+            let before = hashes(&cluster);
+            run_until(&mut cluster, |cluster| {
+                hashes(cluster) != before || is_finished()
+            });
+        }
         let was_finished = is_finished();
         for node in 1..=3 {
             cluster.crash(node, Crash::Power);
@@ -189,4 +191,25 @@ fn leaders_are_spread_after_a_split_and_return_after_a_restart() {
     );
     cluster.run(BALANCED);
     assert_eq!(led(&nodes)[0], 2, "the operator's choice stays");
+}
+
+#[test]
+fn a_node_that_has_never_led_takes_over_without_an_election_timeout() {
+    let (mut cluster, nodes) = with_sales();
+    for to in [2, 3, 1, 2] {
+        start(
+            &cluster,
+            &nodes,
+            OperationKind::TransferLeader {
+                shard: OLD,
+                to: NodeId(to),
+            },
+        );
+        cluster.run(Duration::from_millis(100));
+        assert!(
+            nodes[to as usize - 1].observe(OLD).unwrap().leads,
+            "node {to}"
+        );
+        cluster.run(Duration::from_secs(1));
+    }
 }

@@ -167,9 +167,13 @@ impl Dispatcher {
                 Next::Now => {}
                 Next::After(pause) => {
                     refused = None;
-                    // Changes of other shards end pauses early, so a call may have made many attempts in a short time.
-                    let waited = limits::NO_LEADER_PAUSE_MIN.max(self.env.monotonic() - started);
-                    self.pause(pause.min(waited).min(time_left), seen).await;
+                    let pause = match attempt {
+                        Attempt::Busy | Attempt::QueueFull => pause,
+                        // Changes of other shards end pauses early, so a call may have made many attempts in a short time.
+                        _ => pause
+                            .min(limits::NO_LEADER_PAUSE_MIN.max(self.env.monotonic() - started)),
+                    };
+                    self.pause(pause.min(time_left), seen).await;
                 }
                 Next::Fail(failure) => return Err(CallError::Failed(failure)),
             }

@@ -24,6 +24,7 @@ use quorate_proto::{
     audit,
     id_scheme::IdScheme,
     ids::{CitizenKey, DeviceId, GroundId, ProgramId, RequestId, SiteCode},
+    pepper::PepperName,
     sale::{Claims, Proxy, SaleSite},
     site::KeyId,
     status::{ErrorReason, to_status},
@@ -35,11 +36,14 @@ use zeroize::Zeroizing;
 
 pub(crate) use challenge::{Challenger, public_key, signed_by, signed_challenge};
 pub(crate) use enrollment::device;
+pub use keys::pepper_name;
 pub use national_id::korean_check_digit;
 pub(crate) use national_id::{CitizenHasher, NationalId, Vouchers};
 pub(crate) use token::{Tokens, session_of};
 
-use crate::{GatewayError, RotatingKeys, TerminalsConfig, errors, metrics::Metrics};
+use crate::{
+    GatewayError, RotatingKeys, TerminalsConfig, directory::Directory, errors, metrics::Metrics,
+};
 use keys::Keys;
 use national_id::NationalIdError;
 use token::TokenError;
@@ -86,8 +90,8 @@ pub(crate) struct Auth {
     hasher: CitizenHasher,
     /// From which each site's key for paper lists is derived. From the pepper, because that never changes.
     paper_lists: Zeroizing<[u8; 32]>,
-    /// For the log: a gateway with another pepper than the others would find no earlier sale.
-    pepper_name: String,
+    pepper_name: PepperName,
+    directory: Arc<Directory>,
     env: Env,
 }
 
@@ -95,11 +99,12 @@ impl Auth {
     pub(crate) fn new(
         config: &TerminalsConfig,
         cluster_id: String,
+        directory: Arc<Directory>,
         env: Env,
     ) -> Result<Auth, GatewayError> {
         let keys = Keys::new(&config.keys.first, &cluster_id)?;
-        let pepper_name = keys::name(&config.pepper);
-        keys.log(&pepper_name);
+        let pepper_name = pepper_name(&config.pepper);
+        keys.log(pepper_name);
         Ok(Auth {
             keys: watch::Sender::new(Arc::new(keys)),
             hasher: CitizenHasher::new(&config.pepper),
@@ -108,6 +113,7 @@ impl Auth {
             session_lifetime: config.session_lifetime,
             cluster_id,
             pepper_name,
+            directory,
             env,
         })
     }
@@ -131,7 +137,7 @@ impl Auth {
             metrics.key_files_refused.set(keys.is_err().into());
             match keys {
                 Ok(keys) => {
-                    keys.log(&self.pepper_name);
+                    keys.log(self.pepper_name);
                     self.keys.send_replace(Arc::new(keys));
                 }
                 Err(error) => tracing::warn!(error, "the changed key files are not used"),
@@ -140,8 +146,18 @@ impl Auth {
     }
 
     /// Names the pepper without revealing it. Gateways with the same one find the same people.
-    pub(crate) fn pepper_name(&self) -> &str {
-        &self.pepper_name
+    pub(crate) fn pepper_name(&self) -> PepperName {
+        self.pepper_name
+    }
+
+    /// Refuses a call if this gateway lacks the cluster's pepper: it would find no earlier sale.
+    pub(crate) fn check_pepper(&self) -> Result<(), Status> {
+        match self.directory.pepper() {
+            Some(needed) if needed != self.pepper_name => {
+                Err(errors::pepper_missing(needed, &self.env))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// The key from which the terminals of a site derive the request ids of paper lists.

@@ -9,6 +9,7 @@ use quorate_proto::{
     encoding::{self, DecodeError},
     ids::{CitizenKey, Epoch, NodeId, RingPosition, ShardId, SiteCode, SiteKey},
     internal::ClusterEvent,
+    pepper::PepperName,
     shard_map::{ShardInfo, ShardMap, ShardMapError},
     site::KeyId,
 };
@@ -167,6 +168,11 @@ impl Directory {
         let state = self.state.borrow();
         let view = state.view.as_ref();
         view.is_some_and(|map| map.view().is_being_restored())
+    }
+
+    /// The pepper that the newest view names.
+    pub(crate) fn pepper(&self) -> Option<PepperName> {
+        self.state.borrow().view.as_ref()?.view().pepper
     }
 
     /// The leader of a shard, if any node has reported one.

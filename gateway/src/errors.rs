@@ -6,6 +6,7 @@ use quorate_link::{Env, OperatorRole};
 use quorate_proto::{
     ids::{DeviceId, RequestId, ShardId},
     outcome::{CommandError, CommandErrorKind},
+    pepper::PepperName,
     status::{
         ErrorReason, METADATA_FIELD, METADATA_REQUEST_ID, reason_of, retry_after_of, to_status,
     },
@@ -31,6 +32,11 @@ pub(crate) fn invalid(field: &str, message: impl Into<Cow<'static, str>>) -> Sta
 pub(crate) fn site_unknown() -> Status {
     let message = "there is no such site";
     wrong_field(ErrorReason::UnknownSite, "site_code", message)
+}
+
+pub(crate) fn program_unknown() -> Status {
+    let message = "there is no such program";
+    wrong_field(ErrorReason::UnknownProgram, "program", message)
 }
 
 pub(crate) fn plain(reason: ErrorReason, message: &'static str) -> Status {
@@ -112,6 +118,16 @@ pub(crate) fn being_restored(env: &Env) -> Status {
     to_status(ErrorReason::ShardUnavailable, message, &[], Some(wait))
 }
 
+/// Clients try another gateway.
+pub(crate) fn pepper_missing(needed: PepperName, env: &Env) -> Status {
+    let message = format!(
+        "this gateway serves nobody, because it lacks the cluster's pepper {needed} and would not find what people have bought: \
+         an operator must give it the file `pepper` of the other gateways; nothing was done"
+    );
+    let wait = spread(limits::RETRY_AFTER_UNAVAILABLE, env);
+    to_status(ErrorReason::ShardUnavailable, message, &[], Some(wait))
+}
+
 /// Between `wait` and twice that, so that clients that were refused together do not retry together.
 fn spread(wait: Duration, env: &Env) -> Duration {
     wait + env.random_up_to(wait)
@@ -164,11 +180,7 @@ fn rejected(error: CommandError, request_id: Option<RequestId>) -> Status {
             "this request id was used before, with other content",
             request_id,
         ),
-        CommandErrorKind::UnknownProgram => wrong_field(
-            ErrorReason::UnknownProgram,
-            "program",
-            "there is no such program",
-        ),
+        CommandErrorKind::UnknownProgram => program_unknown(),
         CommandErrorKind::UnknownProduct => wrong_field(
             ErrorReason::InvalidField,
             "product",

@@ -44,7 +44,7 @@ use zeroize::Zeroizing;
 
 use admission::{Admission, Lookups, PaperSales};
 use auth::Auth;
-pub use auth::korean_check_digit;
+pub use auth::{korean_check_digit, pepper_name};
 use directory::Directory;
 use dispatch::Dispatcher;
 pub use limits::{
@@ -332,7 +332,12 @@ fn shared(
 ) -> Result<Shared, GatewayError> {
     let env = shards.env.clone();
     Ok(Shared {
-        auth: Arc::new(Auth::new(config, cluster_id, env.clone())?),
+        auth: Arc::new(Auth::new(
+            config,
+            cluster_id,
+            shards.directory.clone(),
+            env.clone(),
+        )?),
         admission: Admission::new(env.clone()),
         lockout: Arc::new(Lockout::new(
             shards.directory.clone(),

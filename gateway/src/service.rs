@@ -6,6 +6,7 @@
 
 mod admin;
 mod enrollment;
+mod pepper;
 mod ration;
 mod server;
 mod sessions;
@@ -99,13 +100,15 @@ impl Shared {
 
     /// The person whom a terminal asks about, if its budget allows it. IDs that are not valid use it up too, so that
     /// nobody can search for valid ones.
-    fn look_up(
+    async fn look_up(
         &self,
-        session: &Session,
+        call: &TerminalCall,
         kind: LookupKind,
         id: Option<ClearId>,
         program: &str,
     ) -> Result<Person, Status> {
+        let session = &call.session;
+        self.await_pepper(call.deadline).await?;
         let person = self.auth.person(id, program);
         let citizen = person.as_ref().ok().map(|person| person.citizen);
         let now = self.env().monotonic();
@@ -117,12 +120,32 @@ impl Shared {
         person
     }
 
+    /// The person of a slip, or of an operator's call.
+    async fn person(
+        &self,
+        id: Option<ClearId>,
+        program: &str,
+        deadline: Duration,
+    ) -> Result<Person, Status> {
+        self.await_pepper(deadline).await?;
+        self.auth.person(id, program)
+    }
+
     /// The newest shard map; waits for the first one.
     async fn shard_map(&self, deadline: Duration) -> Result<Arc<ShardMap>, Status> {
+        self.shard_map_with(deadline, |_| true).await
+    }
+
+    /// Waits for a shard map that meets the condition.
+    async fn shard_map_with(
+        &self,
+        deadline: Duration,
+        condition: impl Fn(&ShardMap) -> bool,
+    ) -> Result<Arc<ShardMap>, Status> {
         let directory = &self.shards.directory;
         loop {
             let seen = directory.revision();
-            if let Some(map) = directory.view() {
+            if let Some(map) = directory.view().filter(|map| condition(map)) {
                 return Ok(map);
             }
             let time_left = deadline.saturating_sub(self.env().monotonic());

@@ -8,6 +8,7 @@ use crate::{
     backup::{BackupId, ClusterSettings},
     ids::{ClusterVersion, Epoch, NodeId, ReplicaId, ShardId, SiteType},
     operation::{Operation, OperationKind, ReplicaMove},
+    pepper::PepperName,
     program::Program,
     ring::RingRange,
     version::SupportedVersions,
@@ -64,6 +65,9 @@ pub struct ClusterView {
     /// The backup that the cluster was filled from, or is being filled from; `None`: it started empty.
     #[n(15)]
     pub restored: Option<RestoredCluster>,
+    /// The pepper that every gateway must have. `None` until the cluster has its first program.
+    #[n(16)]
+    pub pepper: Option<PepperName>,
 }
 
 /// The restore of a backup into a new cluster.
@@ -452,6 +456,13 @@ pub enum SettingChange {
         #[n(1)]
         settings: ClusterSettings,
     },
+    /// Names the pepper of a new cluster. Ignored if it has one.
+    #[n(40)]
+    NamePepper {
+        /// That of the gateway.
+        #[n(0)]
+        name: PepperName,
+    },
 }
 
 impl SettingChange {
@@ -481,6 +492,7 @@ impl SettingChange {
             | Self::CancelOperation { .. }
             | Self::HoldVersion { .. }
             | Self::FinishUpgrade
+            | Self::NamePepper { .. }
             | Self::BeginRestore { .. }
             | Self::FinishRestore { .. } => None,
         }

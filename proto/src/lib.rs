@@ -26,6 +26,7 @@ pub mod ids;
 pub mod limits;
 pub mod operation;
 pub mod outcome;
+pub mod pepper;
 pub mod program;
 pub mod query;
 mod redact;

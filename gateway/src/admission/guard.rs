@@ -102,6 +102,9 @@ impl Gate {
             return Err(errors::deadline_passed());
         }
         let path = request.uri().path();
+        if path.starts_with("/quorate.") {
+            self.auth.check_pepper()?;
+        }
         if path.starts_with("/quorate.v1.") {
             self.lockout.check_cluster()?;
         }
@@ -259,13 +262,14 @@ mod tests {
             paper_sales_per_day: 1000,
             purchases_in_full: false,
         };
-        let auth = Auth::new(&config, "test".to_owned(), env.clone()).unwrap();
+        let directory = Arc::new(Directory::new("test"));
+        let auth = Auth::new(&config, "test".to_owned(), directory.clone(), env.clone()).unwrap();
         let gate = Gate {
             auth: Arc::new(auth),
             admission: Admission::new(env.clone()),
             open_calls: OpenCalls::new(env.clone()),
             lockout: Arc::new(Lockout::new(
-                Arc::new(Directory::new("test")),
+                directory,
                 Arc::new(Snapshot::new(env.clone(), false)),
                 env.clone(),
             )),

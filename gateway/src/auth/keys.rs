@@ -3,8 +3,8 @@
 //! Of each kind, the first key is used for everything new, and all are accepted. So a new key is accepted everywhere before
 //! any gateway uses it, and an old one for as long as something depends on it.
 
-use data_encoding::HEXLOWER;
 use quorate_link::{SealingKey, SealingSecret};
+use quorate_proto::pepper::PepperName;
 use zeroize::Zeroizing;
 
 use super::{Challenger, Tokens, enrollment::EnrollmentCodes, mac};
@@ -31,7 +31,11 @@ impl Keys {
             tokens: Tokens::new(&keys.token_keys, cluster_id),
             enrollment_codes: EnrollmentCodes::new(&keys.token_keys),
             sealing: sealing.map(|key| SealingSecret::from_bytes(key)).collect(),
-            token_names: keys.token_keys.iter().map(|key| name(key)).collect(),
+            token_names: keys
+                .token_keys
+                .iter()
+                .map(|key| format!("{:016x}", name(key)))
+                .collect(),
         })
     }
 
@@ -48,10 +52,10 @@ impl Keys {
     }
 
     /// Logs the names of the keys, so that operators can compare gateways.
-    pub(crate) fn log(&self, pepper_name: &str) {
+    pub(crate) fn log(&self, pepper: PepperName) {
         let sealing = self.sealing.iter().map(|secret| secret.public().id());
         tracing::info!(
-            pepper = pepper_name,
+            %pepper,
             token_keys = self.token_names.join(","),
             sealing_keys = sealing.collect::<Vec<_>>().join(","),
             "keys in use"
@@ -70,10 +74,16 @@ fn check(field: &'static str, keys: &[Zeroizing<[u8; 32]>]) -> Result<(), Gatewa
     }
 }
 
+/// The name of a pepper in the cluster view, in backups and in the log.
+#[must_use]
+pub fn pepper_name(pepper: &[u8; 32]) -> PepperName {
+    PepperName(name(pepper))
+}
+
 /// A name for a secret key, from which the key cannot be found out.
-pub(crate) fn name(key: &[u8; 32]) -> String {
+fn name(key: &[u8; 32]) -> u64 {
     let digest = mac::derive(key, "quorate key name v1");
-    HEXLOWER.encode(&digest[..8])
+    u64::from_be_bytes(std::array::from_fn(|index| digest[index]))
 }
 
 #[cfg(test)]

@@ -422,7 +422,10 @@ impl Admin for Services {
     ) -> Result<Response<ListCitizenSalesResponse>, Status> {
         let id = take_id(&mut request.get_mut().citizen);
         let call = self.admit(&request, &permissions::LIST_CITIZEN_SALES)?;
-        let person = self.shared.auth.person(id, &request.get_ref().program)?;
+        let person = self
+            .shared
+            .person(id, &request.get_ref().program, call.admitted.deadline)
+            .await?;
         let admitted = call.record(&self.shared, &subject(&person)).await?;
         let response = citizen::list(&self.shared, &person, admitted.deadline).await?;
         Ok(Response::new(response))
@@ -435,7 +438,10 @@ impl Admin for Services {
         let id = take_id(&mut request.get_mut().citizen);
         let call = self.admit(&request, &permissions::CORRECT_SALE)?;
         let request = request.into_inner();
-        let person = self.shared.auth.person(id, &request.program)?;
+        let person = self
+            .shared
+            .person(id, &request.program, call.admitted.deadline)
+            .await?;
         let subject = format!(
             "{}, sale {}, case {}: {}",
             subject(&person),
@@ -468,7 +474,10 @@ impl Admin for Services {
         let id = take_id(&mut request.get_mut().citizen);
         let call = self.admit(&request, &permissions::REVIEW_LARGE_SALE)?;
         let request = request.into_inner();
-        let person = self.shared.auth.person(id, &request.program)?;
+        let person = self
+            .shared
+            .person(id, &request.program, call.admitted.deadline)
+            .await?;
         let subject = format!(
             "{}, {} paper sale {}, case {}: {}",
             subject(&person),

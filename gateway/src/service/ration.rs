@@ -29,7 +29,9 @@ impl Ration for Services {
         let shared = &*self.shared;
         let call = shared.terminal_call(&request).await?;
         let request = request.into_inner();
-        let person = shared.look_up(&call.session, LookupKind::Read, id, &request.program)?;
+        let person = shared
+            .look_up(&call, LookupKind::Read, id, &request.program)
+            .await?;
         let proxy = shared.auth.proxy(request.proxy.as_ref(), buyer)?;
         let goods = parse::goods(&request)?;
         let sale = shared.sale_request(&person, goods, proxy, call.session.site);
@@ -57,7 +59,9 @@ impl Ration for Services {
         let call = shared.terminal_call(&request).await?;
         let request = request.into_inner();
         let request_id = parse::request_id("request_id", &request.request_id)?;
-        let person = shared.look_up(&call.session, LookupKind::Sale, id, &request.program)?;
+        let person = shared
+            .look_up(&call, LookupKind::Sale, id, &request.program)
+            .await?;
         let proxy = shared.auth.proxy(request.proxy.as_ref(), buyer)?;
         let goods = parse::goods(&request)?;
         let sale = shared.sale_request(&person, goods, proxy, call.session.site);
@@ -119,7 +123,9 @@ impl Ration for Services {
             }
             None => id,
         };
-        let person = shared.look_up(&call.session, LookupKind::Sale, id, &request.program)?;
+        let person = shared
+            .look_up(&call, LookupKind::Sale, id, &request.program)
+            .await?;
 
         let command = GatewayCommand::VoidSale(VoidSale {
             request_id,
@@ -147,7 +153,7 @@ impl Ration for Services {
         let shared = &*self.shared;
         let call = shared.terminal_call(&request).await?;
         let program = &request.get_ref().program;
-        let person = shared.look_up(&call.session, LookupKind::Read, id, program)?;
+        let person = shared.look_up(&call, LookupKind::Read, id, program).await?;
 
         let query = Query::Sales {
             citizen: person.citizen,

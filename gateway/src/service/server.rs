@@ -1,7 +1,7 @@
 //! Serves all services on one listener.
 //!
-//! The health service reports `SERVING` from the moment a leader of every shard is known until the gateway is stopped.
-//! Calls in progress then have [`limits::DRAIN_TIMEOUT`] to finish.
+//! The health service reports `SERVING` from the moment a leader of every shard is known until the gateway is stopped, unless it
+//! lacks the cluster's pepper. When it is stopped, calls in progress have [`limits::DRAIN_TIMEOUT`] to finish.
 
 use std::{future::Future, sync::Arc};
 
@@ -25,7 +25,7 @@ use tonic::transport::Server;
 use tonic_health::{ServingStatus, server::HealthReporter};
 use tower::layer::layer_fn;
 
-use super::{Services, Shared};
+use super::{Services, Shared, pepper};
 use crate::{
     admission::{Gate, OpenCalls},
     limits,
@@ -45,6 +45,7 @@ pub(crate) async fn serve(
     let (reporter, health) = tonic_health::server::health_reporter();
     set_health(&reporter, ServingStatus::NotServing).await;
     let mut healthy = env.spawn("health", report_health(shared.clone(), reporter.clone()));
+    let naming = env.spawn("pepper", pepper::name(shared.clone()));
 
     let reflection = || {
         tonic_reflection::server::Builder::configure()
@@ -130,6 +131,7 @@ pub(crate) async fn serve(
     };
     healthy.abort();
     stalled.abort();
+    naming.abort();
     served
 }
 
@@ -143,13 +145,24 @@ async fn set_health(reporter: &HealthReporter, status: ServingStatus) {
 /// not serve it either, so nothing changes.
 async fn report_health(shared: Arc<Shared>, reporter: HealthReporter) {
     let directory = &shared.shards.directory;
+    let (mut has_leaders, mut reported) = (false, None);
     loop {
         let seen = directory.revision();
-        if directory.is_complete() {
-            break;
+        has_leaders |= directory.is_complete();
+        let pepper = shared.auth.check_pepper();
+        let status = match pepper {
+            Ok(()) => has_leaders.then_some(ServingStatus::Serving),
+            Err(_) => Some(ServingStatus::NotServing),
+        };
+        if let Some(status) = status
+            && reported.replace(status) != Some(status)
+        {
+            set_health(&reporter, status).await;
+            match pepper {
+                Ok(()) => tracing::info!("every shard has a leader; serving"),
+                Err(refusal) => tracing::error!("{}", refusal.message()),
+            }
         }
         directory.changed_since(seen).await;
     }
-    set_health(&reporter, ServingStatus::Serving).await;
-    tracing::info!("every shard has a leader; serving");
 }

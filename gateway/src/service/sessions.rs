@@ -76,6 +76,8 @@ impl Sessions for Services {
         };
         let asked_at = shared.env().monotonic();
         let device = shared.read(site_code, query, deadline).await?;
+        // The first view may have arrived only now.
+        auth.check_pepper()?;
         let DeviceAnswer {
             site,
             public_key,

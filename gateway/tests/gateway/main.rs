@@ -10,6 +10,7 @@ mod lockout;
 mod logs;
 mod operators;
 mod people;
+mod pepper;
 mod public;
 mod reports;
 mod roles;

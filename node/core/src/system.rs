@@ -8,6 +8,7 @@ mod approval;
 mod bootstrap;
 mod nodes;
 mod operations;
+mod pepper;
 mod planner;
 mod programs;
 mod restore;
@@ -154,6 +155,7 @@ fn change_setting(view: ClusterView, change: &SettingChange) -> Decided {
         SettingChange::CancelOperation { number } => operations::cancel(view, *number),
         SettingChange::HoldVersion { held } => upgrade::hold(view, *held),
         SettingChange::FinishUpgrade => upgrade::finish(view),
+        SettingChange::NamePepper { name } => Ok(pepper::name(view, *name)),
         SettingChange::BeginRestore { backup } => restore::begin(view, *backup),
         SettingChange::FinishRestore { backup, settings } => {
             restore::finish(view, *backup, settings)

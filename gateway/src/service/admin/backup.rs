@@ -54,7 +54,7 @@ async fn settings(shared: &Shared) -> Result<CopyShardsResponse, Status> {
     let settings = ClusterSettings::from(map.view());
     Ok(CopyShardsResponse {
         settings: encoding::encode(&settings).into(),
-        pepper_id: shared.auth.pepper_name().to_owned().into(),
+        pepper_id: shared.auth.pepper_name().to_string().into(),
         ..CopyShardsResponse::default()
     })
 }
@@ -140,7 +140,7 @@ pub(super) async fn begin(
     start: &RestoreStart,
     admitted: &Admitted,
 ) -> Result<BackupId, Status> {
-    if !start.pepper_id.is_empty() && start.pepper_id != shared.auth.pepper_name() {
+    if !start.pepper_id.is_empty() && start.pepper_id != shared.auth.pepper_name().to_string() {
         let message = "these gateways have another pepper than those of the backup, so they would find nobody's purchases: \
                        give them the old one";
         return Err(errors::invalid("pepper_id", message));

@@ -129,7 +129,7 @@ impl Recorder {
                 parsed.request_id,
             )
             .map_err(|why| Rejected(SlipRejection::UnreadableId, why))?;
-        let person = self.person(id, &slip.program)?;
+        let person = self.person(id, &slip.program, deadline).await?;
         let goods =
             Goods::try_from(&slip).map_err(|error| Rejected(error.into(), error.to_string()))?;
         // The buyer's ID is not on a slip.
@@ -253,12 +253,18 @@ impl Recorder {
         Ok(keys)
     }
 
-    fn person(&self, id: ClearId, program: &str) -> Result<Person, NotRecorded> {
-        let person = self.shared.auth.person(Some(id), program);
+    async fn person(
+        &self,
+        id: ClearId,
+        program: &str,
+        deadline: Duration,
+    ) -> Result<Person, NotRecorded> {
+        let person = self.shared.person(Some(id), program, deadline).await;
         person.map_err(|status| {
             let rejection = match reason_of(&status) {
                 Some(ErrorReason::UnknownProgram) => SlipRejection::UnknownProgram,
-                _ => SlipRejection::InvalidId,
+                Some(ErrorReason::InvalidCitizenId) => SlipRejection::InvalidId,
+                _ => return NotDecided(status.message().to_owned()),
             };
             Rejected(rejection, status.message().to_owned())
         })

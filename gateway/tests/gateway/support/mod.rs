@@ -8,7 +8,7 @@ use bytes::Bytes;
 use ed25519_dalek::{Signer as _, SigningKey};
 use quorate_gateway::{
     GatewayConfig, GatewayError, LOOKUPS_PER_MINUTE_MAX, Listening, PAPER_SALES_PER_DAY_MAX,
-    PublicConfig, RotatingKeys, TerminalsConfig,
+    PublicConfig, RotatingKeys, TerminalsConfig, pepper_name,
 };
 use quorate_link::{
     ChannelOptions, ConnectError, Env, Role, TlsClient, TlsMaterial,
@@ -40,6 +40,8 @@ pub(crate) const DEVICE: &str = "till-1";
 pub(crate) const CITIZEN: &str = "900101-1234568";
 
 pub(crate) const REQUEST_ID: &str = "0190f3a2-7c1b-7d4e-8f00-1234567890ab";
+
+pub(crate) const PEPPER: [u8; 32] = [3; 32];
 
 /// Deadline of calls that should succeed.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(4);
@@ -364,7 +366,7 @@ pub(crate) fn gateway_config(
         terminals: Some(TerminalsConfig {
             listen: "127.0.0.1:0".parse().unwrap(),
             tills: None,
-            pepper: [3; 32].into(),
+            pepper: PEPPER.into(),
             keys: keys(&[4]).into(),
             session_lifetime: Duration::from_secs(3600),
             lookups_per_minute: LOOKUPS_PER_MINUTE_MAX,
@@ -414,6 +416,7 @@ pub(crate) fn view(addresses: &[String], shards: u32) -> ClusterView {
         nodes: (1..).zip(addresses).map(node).collect(),
         shards: std::iter::once(shard(0, None)).chain(data).collect(),
         programs: vec![Program::try_from(program()).unwrap().with_version(1)],
+        pepper: Some(pepper_name(&PEPPER)),
         ..ClusterView::default()
     }
 }

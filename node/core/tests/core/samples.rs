@@ -36,6 +36,7 @@ use quorate_proto::{
         RecordOutcome, RevocationOutcome, SessionOutcome, SlipOutcome, SlipResult, StockOutcome,
         VoidOutcome,
     },
+    pepper::PepperName,
     program::{
         BirthYearLimit, BirthYears, Digits, Product, Program, ProgramDraft, ProxyGround, Rotation,
         RotationDigit, Rule, RuleState, WindowKind,
@@ -802,6 +803,7 @@ pub(crate) fn view() -> ClusterView {
             backup: BackupId::new([8; 16]),
             complete: false,
         }),
+        pepper: Some(PepperName(5)),
     }
 }
 
@@ -919,6 +921,7 @@ pub(crate) fn system_commands() -> Vec<(&'static str, SystemCommand)> {
             programs: vec![program()],
             session_limits: Vec::new(),
             approval_required: true,
+            pepper: view().pepper,
         },
     });
     vec![

@@ -1,6 +1,9 @@
 //! The restore of a backup into a new cluster.
 
-use quorate_proto::backup::{BackupId, ClusterSettings};
+use quorate_proto::{
+    backup::{BackupId, ClusterSettings},
+    pepper::PepperName,
+};
 
 use super::*;
 
@@ -16,6 +19,7 @@ fn finish(backup: BackupId) -> SystemCommand {
         programs: vec![Program::new(program(2)).unwrap()],
         session_limits: Vec::new(),
         approval_required: true,
+        pepper: Some(PepperName(1)),
     };
     SystemCommand::ChangeSetting(SettingChange::FinishRestore { backup, settings })
 }
@@ -34,6 +38,7 @@ fn an_interrupted_restore_goes_on_and_ends_once() {
     let complete = cluster.view().unwrap();
     assert!(!complete.is_being_restored() && complete.approval_required);
     assert_eq!(complete.programs.len(), 1);
+    assert_eq!(complete.pepper, Some(PepperName(1)));
     // The answer was lost, and the whole restore is repeated.
     for command in [begin(BACKUP), finish(BACKUP)] {
         assert_eq!(cluster.apply(command), Ok(complete.version));

@@ -5,6 +5,7 @@ mod backup;
 mod clock;
 mod device;
 mod operations;
+mod pepper;
 mod program;
 mod report;
 mod sales;
@@ -43,6 +44,9 @@ pub(crate) enum AdminCommand {
     /// Upgrades: when the nodes use what only the new build can read
     #[command(subcommand)]
     Upgrade(upgrade::UpgradeCommand),
+    /// The secret with which national IDs become keys
+    #[command(subcommand)]
+    Pepper(pepper::PepperCommand),
     /// Sales sites
     #[command(subcommand)]
     Sites(sites::SitesCommand),
@@ -97,6 +101,7 @@ pub(crate) async fn run(
         AdminCommand::Balance(args) => operations::balance(args, &context()?).await,
         AdminCommand::Operations(command) => operations::operations(command, &context()?).await,
         AdminCommand::Upgrade(command) => upgrade::run(command, &context()?).await,
+        AdminCommand::Pepper(command) => pepper::run(command, &context()?).await,
         AdminCommand::Sites(command) => sites::run(command, &context()?).await,
         AdminCommand::Sessions(command) => sessions::run(command, &context()?).await,
         AdminCommand::Device(command) => device::run(command, &context()?).await,

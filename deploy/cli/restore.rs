@@ -22,6 +22,7 @@ use quorate_proto::{
     backup::{self, BackupId, RestoreStep, StoredRow},
     encoding,
     ids::{RingPosition, ShardId},
+    pepper::Peppers,
     ring::RingRange,
 };
 use serde_json::json;
@@ -147,6 +148,7 @@ async fn fill(
     }
     let rest = redistribution.finish();
     let rest = rest.map_err(|error| Failure::unexpected(error.to_string()))?;
+    sender.flush().await?;
     sender.add(rest.rows).await?;
     sender.flush().await?;
     for (shard, totals) in rest.totals {
@@ -154,6 +156,8 @@ async fn fill(
     }
     sender.settle().await?;
     settings.programs = rest.programs;
+    let newer = rest.peppers.filter(|it| it.is_newer_than(settings.peppers));
+    settings.peppers = newer.or(settings.peppers);
     sender
         .send(Step::Settings(encoding::encode(&settings).into()))
         .await?;
@@ -178,9 +182,15 @@ struct Waiting {
 
 impl Sender {
     async fn start(backup: &Backup, context: &CliContext) -> Result<Self, Failure> {
+        let peppers = backup
+            .manifest
+            .settings
+            .peppers
+            .into_iter()
+            .flat_map(Peppers::names);
         let start = RestoreStart {
             backup: backup.name.clone(),
-            pepper_id: backup.manifest.pepper_id.clone().into(),
+            peppers: peppers.map(|name| name.to_string()).collect(),
             backup_id: backup.id.bytes().to_vec().into(),
         };
         let start = RestoreBackupRequest {

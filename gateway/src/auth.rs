@@ -23,8 +23,8 @@ use quorate_link::{ClearId, Env, Operator, Role, peer_role};
 use quorate_proto::{
     audit,
     id_scheme::IdScheme,
-    ids::{CitizenKey, DeviceId, GroundId, ProgramId, RequestId, SiteCode},
-    pepper::PepperName,
+    ids::{CitizenKey, DeviceId, GroundId, ProgramId, RequestId},
+    pepper::Peppers,
     sale::{Claims, Proxy, SaleSite},
     site::KeyId,
     status::{ErrorReason, to_status},
@@ -42,7 +42,8 @@ pub(crate) use national_id::{CitizenHasher, NationalId, Vouchers};
 pub(crate) use token::{Tokens, session_of};
 
 use crate::{
-    GatewayError, RotatingKeys, TerminalsConfig, directory::Directory, errors, metrics::Metrics,
+    GatewayError, RotatingKeys, TerminalsConfig, directory::Directory, dispatch::RecordKeys,
+    errors, metrics::Metrics,
 };
 use keys::Keys;
 use national_id::NationalIdError;
@@ -62,8 +63,9 @@ pub(crate) struct Session {
 
 /// The person of a request, in one program.
 pub(crate) struct Person {
+    /// Under the pepper that was current when the call began.
     pub(crate) citizen: CitizenKey,
-    pub(crate) program: ProgramId,
+    pub(crate) record: RecordKeys,
     /// Of the ID.
     pub(crate) id_scheme: IdScheme,
     pub(crate) claims: Claims,
@@ -85,12 +87,7 @@ pub(crate) fn take_id(field: &mut Option<v1::CitizenId>) -> Option<ClearId> {
 pub(crate) struct Auth {
     cluster_id: String,
     keys: watch::Sender<Arc<Keys>>,
-    pub(crate) vouchers: Vouchers,
     pub(crate) session_lifetime: Duration,
-    hasher: CitizenHasher,
-    /// From which each site's key for paper lists is derived. From the pepper, because that never changes.
-    paper_lists: Zeroizing<[u8; 32]>,
-    pepper_name: PepperName,
     directory: Arc<Directory>,
     env: Env,
 }
@@ -103,16 +100,11 @@ impl Auth {
         env: Env,
     ) -> Result<Auth, GatewayError> {
         let keys = Keys::new(&config.keys.first, &cluster_id)?;
-        let pepper_name = pepper_name(&config.pepper);
-        keys.log(pepper_name);
+        keys.log();
         Ok(Auth {
             keys: watch::Sender::new(Arc::new(keys)),
-            hasher: CitizenHasher::new(&config.pepper),
-            paper_lists: mac::derive(&config.pepper, "quorate paper lists v1"),
-            vouchers: Vouchers::new(&config.pepper),
             session_lifetime: config.session_lifetime,
             cluster_id,
-            pepper_name,
             directory,
             env,
         })
@@ -121,6 +113,11 @@ impl Auth {
     /// The newest keys.
     pub(crate) fn keys(&self) -> Arc<Keys> {
         self.keys.borrow().clone()
+    }
+
+    /// Is notified when the keys change.
+    pub(crate) fn watch_keys(&self) -> watch::Receiver<Arc<Keys>> {
+        self.keys.subscribe()
     }
 
     /// Uses each change of the keys. One that cannot be used changes nothing.
@@ -132,12 +129,16 @@ impl Auth {
         while let Some(change) = changes.next().await {
             let keys = change.and_then(|keys| {
                 let keys = Keys::new(&keys, &self.cluster_id);
-                keys.map_err(|error| error.to_string())
+                let keys = keys.map_err(|error| error.to_string())?;
+                match keys.missing_pepper(self.directory.peppers()) {
+                    Some(missing) => Err(format!("the cluster's pepper {missing} is missing")),
+                    None => Ok(keys),
+                }
             });
             metrics.key_files_refused.set(keys.is_err().into());
             match keys {
                 Ok(keys) => {
-                    keys.log(self.pepper_name);
+                    keys.log();
                     self.keys.send_replace(Arc::new(keys));
                 }
                 Err(error) => tracing::warn!(error, "the changed key files are not used"),
@@ -145,24 +146,13 @@ impl Auth {
         }
     }
 
-    /// Names the pepper without revealing it. Gateways with the same one find the same people.
-    pub(crate) fn pepper_name(&self) -> PepperName {
-        self.pepper_name
-    }
-
-    /// Refuses a call if this gateway lacks the cluster's pepper: it would find no earlier sale.
-    pub(crate) fn check_pepper(&self) -> Result<(), Status> {
-        match self.directory.pepper() {
-            Some(needed) if needed != self.pepper_name => {
-                Err(errors::pepper_missing(needed, &self.env))
-            }
-            _ => Ok(()),
+    /// Refuses a call if this gateway lacks a pepper of the cluster: it would find no earlier sale.
+    pub(crate) fn check_peppers(&self) -> Result<(), Status> {
+        let needed = self.directory.peppers();
+        match self.keys.borrow().missing_pepper(needed) {
+            Some(missing) => Err(errors::pepper_missing(missing, &self.env)),
+            None => Ok(()),
         }
-    }
-
-    /// The key from which the terminals of a site derive the request ids of paper lists.
-    pub(crate) fn paper_list_key(&self, site: &SiteCode) -> Zeroizing<[u8; 32]> {
-        mac::derive(&self.paper_lists, site.as_str())
     }
 
     /// The session of a terminal's call.
@@ -200,7 +190,12 @@ impl Auth {
     }
 
     /// Turns the ID of a request into a key.
-    pub(crate) fn person(&self, id: Option<ClearId>, program: &str) -> Result<Person, Status> {
+    pub(crate) fn person(
+        &self,
+        id: Option<ClearId>,
+        program: &str,
+        peppers: Peppers,
+    ) -> Result<Person, Status> {
         let Some(ClearId { scheme, number }) = id else {
             return Err(errors::wrong_field(
                 ErrorReason::InvalidCitizenId,
@@ -219,20 +214,27 @@ impl Auth {
             true => Vec::new(),
             false => vec![v1::Warning::IdChecksumMismatch],
         };
+        let by_pepper = self.keys.borrow().citizen_keys(&id);
+        let record = RecordKeys { program, by_pepper };
+        let missing = || errors::pepper_missing(peppers.current, &self.env);
         Ok(Person {
-            citizen: self.hasher.key(&id),
-            program,
+            citizen: record.current(peppers).ok_or_else(missing)?,
+            record,
             id_scheme: id.scheme,
             claims: id.claims,
             warnings,
         })
     }
 
-    /// The name in the audit log of the person with this ID.
-    pub(crate) fn pseudonym(&self, ClearId { scheme, number }: ClearId) -> Result<String, Status> {
+    /// The names in the audit log of the person with this ID: one for each pepper of this gateway.
+    pub(crate) fn pseudonyms(
+        &self,
+        ClearId { scheme, number }: ClearId,
+    ) -> Result<Vec<String>, Status> {
         let id = self.parse_id(&scheme, number);
         let id = id.map_err(|error| invalid_id("citizen", error))?;
-        Ok(audit::pseudonym(&self.hasher.key(&id)))
+        let keys = self.keys().citizen_keys(&id);
+        Ok(keys.iter().map(|(_, key)| audit::pseudonym(key)).collect())
     }
 
     fn parse_id(
@@ -240,7 +242,12 @@ impl Auth {
         scheme: &str,
         number: Zeroizing<String>,
     ) -> Result<NationalId, NationalIdError> {
-        NationalId::parse(scheme, number, self.env.unix_ms(), &self.vouchers)
+        NationalId::parse(
+            scheme,
+            number,
+            self.env.unix_ms(),
+            &self.keys.borrow().vouchers,
+        )
     }
 
     /// Who buys for the person. Only what the buyer's ID says about their day is kept.

@@ -67,7 +67,7 @@ fn record(bytes: &[u8]) {
             &id.scheme,
             Zeroizing::new(id.number),
             NOW_MS,
-            &Vouchers::new(&KEY),
+            &Vouchers::new(&[KEY.into()]),
         );
     }
 }
@@ -118,7 +118,7 @@ fn national_id(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else {
         return;
     };
-    let vouchers = Vouchers::new(&KEY);
+    let vouchers = Vouchers::new(&[KEY.into()]);
     for scheme in ["KR-RRN", "TW-NID", "VOUCHER", text] {
         let _ = NationalId::parse(scheme, Zeroizing::new(text.to_owned()), NOW_MS, &vouchers);
     }

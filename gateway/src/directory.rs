@@ -9,7 +9,7 @@ use quorate_proto::{
     encoding::{self, DecodeError},
     ids::{CitizenKey, Epoch, NodeId, RingPosition, ShardId, SiteCode, SiteKey},
     internal::ClusterEvent,
-    pepper::PepperName,
+    pepper::Peppers,
     shard_map::{ShardInfo, ShardMap, ShardMapError},
     site::KeyId,
 };
@@ -170,9 +170,9 @@ impl Directory {
         view.is_some_and(|map| map.view().is_being_restored())
     }
 
-    /// The pepper that the newest view names.
-    pub(crate) fn pepper(&self) -> Option<PepperName> {
-        self.state.borrow().view.as_ref()?.view().pepper
+    /// The peppers that the newest view names.
+    pub(crate) fn peppers(&self) -> Option<Peppers> {
+        self.state.borrow().view.as_ref()?.view().peppers
     }
 
     /// The leader of a shard, if any node has reported one.

@@ -3,6 +3,8 @@
 //! The caller always gets an answer by its deadline, and a write that may have been recorded is never reported as not
 //! done (see [`retry`](crate::retry)).
 
+mod person;
+
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
@@ -18,6 +20,8 @@ use quorate_proto::{
     query::{Answer, Query},
     v1::LogPosition,
 };
+
+pub use person::RecordKeys;
 
 use crate::{
     directory::{Directory, Revision, Route, Target},
@@ -100,8 +104,9 @@ impl Dispatcher {
         command: &GatewayCommand,
         deadline: Duration,
     ) -> Result<Answered<T>, CallError> {
-        let body = shard_command::Body::Write(encoding::encode(command).into());
-        self.call::<Outcome, T>(target.into(), body, deadline).await
+        let mut progress = Progress::new(Outcome::WRITES);
+        self.call::<Outcome, T>(target.into(), write_body(command), &mut progress, deadline)
+            .await
     }
 
     /// Sends a query to its shard, which answers it. `deadline` is by the monotonic clock.
@@ -111,17 +116,20 @@ impl Dispatcher {
         query: &Query,
         deadline: Duration,
     ) -> Result<Answered<T>, CallError> {
-        let body = shard_command::Body::Query(encoding::encode(query).into());
-        self.call::<Answer, T>(target.into(), body, deadline).await
+        let mut progress = Progress::new(Answer::WRITES);
+        self.call::<Answer, T>(target.into(), query_body(query), &mut progress, deadline)
+            .await
     }
 
     async fn call<A: ShardAnswer, T: TryFrom<A>>(
         &self,
         target: Target,
         body: shard_command::Body,
+        progress: &mut Progress,
         deadline: Duration,
     ) -> Result<Answered<T>, CallError> {
-        let Answered { answer, position } = self.repeat::<A>(target, &body, deadline).await?;
+        let Answered { answer, position } =
+            self.repeat::<A>(target, &body, progress, deadline).await?;
         match T::try_from(answer) {
             Ok(answer) => Ok(Answered { answer, position }),
             Err(_) => {
@@ -143,12 +151,14 @@ impl Dispatcher {
         &self,
         target: Target,
         body: &shard_command::Body,
+        progress: &mut Progress,
         deadline: Duration,
     ) -> Result<Answered<A>, CallError> {
-        let mut progress = Progress::new(A::WRITES);
         let mut refused = None;
         if self.time_left(deadline).is_zero() {
-            return Err(CallError::Failed(Failure::DeadlinePassed));
+            return Err(CallError::Failed(
+                progress.ended_by(Failure::DeadlinePassed),
+            ));
         }
         loop {
             // Taken before the attempt, so that a change during it ends the pause.
@@ -248,6 +258,14 @@ impl Dispatcher {
             false => time_left,
         }
     }
+}
+
+fn write_body(command: &GatewayCommand) -> shard_command::Body {
+    shard_command::Body::Write(encoding::encode(command).into())
+}
+
+fn query_body(query: &Query) -> shard_command::Body {
+    shard_command::Body::Query(encoding::encode(query).into())
 }
 
 fn read_reply<A: ShardAnswer>(reply: Reply, route: &Route) -> Tried<A> {

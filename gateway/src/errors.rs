@@ -203,7 +203,9 @@ fn rejected(error: CommandError, request_id: Option<RequestId>) -> Status {
         ),
         CommandErrorKind::NotRestored => invalid("shard", error.detail),
         // The dispatcher tries again instead.
-        CommandErrorKind::WrongShard => {
+        CommandErrorKind::WrongShard
+        | CommandErrorKind::WrongPepper
+        | CommandErrorKind::NotCopied => {
             plain(ErrorReason::Internal, "the shard map is out of date")
         }
     }

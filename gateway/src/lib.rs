@@ -5,7 +5,7 @@
 //! answers from memory only.
 //!
 //! A write that may have been recorded is never reported as not done, and every caller gets an answer by its deadline.
-//! Gateways store nothing: run any number with the same pepper and keys.
+//! Gateways store nothing: run any number with the same keys.
 
 #![forbid(unsafe_code)]
 
@@ -86,10 +86,7 @@ pub struct TerminalsConfig {
     pub listen: SocketAddr,
     /// Tills in browsers; `None`: not served.
     pub tills: Option<TillsConfig>,
-    /// The secret with which national IDs become keys. It must be the same in all gateways of a cluster and never
-    /// change: with another pepper, existing sales are not found.
-    pub pepper: Zeroizing<[u8; 32]>,
-    /// The secrets that can change.
+    /// The secrets.
     pub keys: Reloadable<RotatingKeys>,
     /// How long a session lasts: one minute to seven days.
     pub session_lifetime: Duration,
@@ -103,9 +100,13 @@ pub struct TerminalsConfig {
 }
 
 /// Keys that are the same in all gateways of a cluster, except while they are replaced. There are one to eight of each
-/// kind. The first is used for everything new; all are accepted.
+/// kind. Except for peppers, the first is used for everything new, and all are accepted.
 #[derive(Clone, PartialEq, Eq)]
 pub struct RotatingKeys {
+    /// Turn national IDs into keys. The cluster view says which are used; a new cluster takes the first.
+    pub peppers: Vec<Zeroizing<[u8; 32]>>,
+    /// Make the numbers of vouchers.
+    pub voucher_keys: Vec<Zeroizing<[u8; 32]>>,
     /// Seal session tokens.
     pub token_keys: Vec<Zeroizing<[u8; 32]>>,
     /// Open national IDs that are sealed on slips.

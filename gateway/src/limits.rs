@@ -12,7 +12,7 @@ use quorate_proto::limits::{
 /// afterwards.
 pub(crate) const CHALLENGE_LIFETIME: Duration = Duration::from_secs(120);
 
-/// Token keys, and sealing keys, that a gateway accepts. An invalid token is tried with each. Replacing a key takes two.
+/// Keys of one kind that a gateway accepts. An invalid token is tried with each. Replacing a key takes two.
 pub(crate) const KEYS_MAX: usize = 8;
 
 /// Longest token that is decrypted, bytes. Usual ones have about 300.

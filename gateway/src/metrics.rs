@@ -43,7 +43,7 @@ impl Metrics {
         let key_files_refused = Gauge::default();
         registry.register(
             "key_files_refused",
-            "1 if changed files with token keys or sealing keys cannot be used",
+            "1 if changed files with keys or peppers cannot be used",
             key_files_refused.clone(),
         );
         Metrics {

@@ -138,11 +138,16 @@ impl Progress {
         limits::NO_LEADER_PAUSE_MAX.min(limits::NO_LEADER_PAUSE_MIN * (1 << doublings))
     }
 
-    fn failure(&self, last: Attempt) -> Failure {
-        if self.maybe_done {
-            return Failure::OutcomeUnknown;
+    /// What the caller is told if the call ends for this reason.
+    pub(crate) fn ended_by(&self, failure: Failure) -> Failure {
+        match self.maybe_done {
+            true => Failure::OutcomeUnknown,
+            false => failure,
         }
-        match last {
+    }
+
+    fn failure(&self, last: Attempt) -> Failure {
+        self.ended_by(match last {
             Attempt::Busy | Attempt::QueueFull => Failure::Overloaded,
             Attempt::DeadlinePassed | Attempt::Silent { .. } => Failure::DeadlinePassed,
             Attempt::Malformed => Failure::Internal,
@@ -152,7 +157,7 @@ impl Progress {
             | Attempt::OutcomeUnknown
             | Attempt::Lost { .. }
             | Attempt::Superseded { .. } => Failure::Unavailable,
-        }
+        })
     }
 }
 

@@ -9,12 +9,13 @@ use quorate_link::{Env, TaskHandle};
 use quorate_proto::{
     cluster::SettingChange,
     command::GatewayCommand,
-    ids::RingPosition,
+    ids::{CitizenKey, RingPosition},
     outcome::{CommandError, Outcome},
     query::{Answer, Query},
     v1::LogPosition,
 };
 
+pub use crate::dispatch::RecordKeys;
 pub use crate::nodes::dial::{
     Dial, Incoming, LinkError, NodeCallError, NodeConnection, SystemError,
 };
@@ -108,6 +109,32 @@ impl Dispatch {
     ) -> Result<(Answer, LogPosition), DispatchError> {
         let target = Target::Position(position);
         answer(self.dispatcher.read(target, query, deadline).await)
+    }
+
+    /// As [`Dispatch::write`], about a person. `command` makes the command for the key under the current pepper.
+    ///
+    /// # Errors
+    /// See [`DispatchError`].
+    pub async fn write_about(
+        &self,
+        keys: &RecordKeys,
+        command: impl Fn(CitizenKey) -> GatewayCommand,
+        deadline: Duration,
+    ) -> Result<(Outcome, LogPosition), DispatchError> {
+        answer(self.dispatcher.write_about(keys, command, deadline).await)
+    }
+
+    /// As [`Dispatch::read`], about a person. `query` makes the query for the key under the current pepper.
+    ///
+    /// # Errors
+    /// See [`DispatchError`].
+    pub async fn read_about(
+        &self,
+        keys: &RecordKeys,
+        query: impl Fn(CitizenKey) -> Query,
+        deadline: Duration,
+    ) -> Result<(Answer, LogPosition), DispatchError> {
+        answer(self.dispatcher.read_about(keys, query, deadline).await)
     }
 
     /// Proposes a command to the system shard. Returns the version of the view that contains the change.

@@ -20,7 +20,7 @@ use jiff::tz::TimeZone;
 use quorate_link::{ClearId, Env};
 use quorate_proto::{
     command::GatewayCommand,
-    ids::{ProgramId, RequestId, SiteCode},
+    ids::{CitizenKey, ProgramId, RequestId, SiteCode},
     outcome::Outcome,
     query::{Answer, Query},
     sale::{Goods, Proxy, SaleRequest, SaleSite},
@@ -108,8 +108,8 @@ impl Shared {
         program: &str,
     ) -> Result<Person, Status> {
         let session = &call.session;
-        self.await_pepper(call.deadline).await?;
-        let person = self.auth.person(id, program);
+        let peppers = self.peppers(call.deadline).await?;
+        let person = self.auth.person(id, program, peppers);
         let citizen = person.as_ref().ok().map(|person| person.citizen);
         let now = self.env().monotonic();
         let taken = self.lookups.take(session, kind, citizen, now);
@@ -127,8 +127,8 @@ impl Shared {
         program: &str,
         deadline: Duration,
     ) -> Result<Person, Status> {
-        self.await_pepper(deadline).await?;
-        self.auth.person(id, program)
+        let peppers = self.peppers(deadline).await?;
+        self.auth.person(id, program, peppers)
     }
 
     /// The newest shard map; waits for the first one.
@@ -182,7 +182,7 @@ impl Shared {
     ) -> SaleRequest {
         SaleRequest {
             citizen: person.citizen,
-            program: person.program,
+            program: person.record.program,
             goods,
             site,
             claims: person.claims,
@@ -203,6 +203,34 @@ impl Shared {
     ) -> Result<Answered<T>, Status> {
         let answered = self.shards.write(target, &command, deadline).await;
         answered.map_err(|error| errors::call(error, request_id, self.env()))
+    }
+
+    /// `command` makes the command for the person's key, which changes with the pepper.
+    async fn write_about<T: TryFrom<Outcome>>(
+        &self,
+        person: &Person,
+        command: impl Fn(CitizenKey) -> GatewayCommand,
+        request_id: RequestId,
+        deadline: Duration,
+    ) -> Result<Answered<T>, Status> {
+        let answered = self
+            .shards
+            .write_about(&person.record, command, deadline)
+            .await;
+        answered.map_err(|error| errors::call(error, Some(request_id), self.env()))
+    }
+
+    async fn read_about<T: TryFrom<Answer>>(
+        &self,
+        person: &Person,
+        query: impl Fn(CitizenKey) -> Query,
+        deadline: Duration,
+    ) -> Result<Answered<T>, Status> {
+        let answered = self
+            .shards
+            .read_about(&person.record, query, deadline)
+            .await;
+        answered.map_err(|error| errors::call(error, None, self.env()))
     }
 
     async fn read<T: TryFrom<Answer>>(

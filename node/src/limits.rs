@@ -212,6 +212,10 @@ pub(crate) const RECONCILE_IDLE_INTERVAL: Duration = Duration::from_secs(5);
 /// The same after a failed proposal: a new leader may be ready soon.
 pub(crate) const RECONCILE_RETRY: Duration = Duration::from_millis(30);
 
+/// The same while records of a retired pepper are being deleted: ten million rows take about an hour, and sales keep nearly all
+/// of the shard's time.
+pub(crate) const RECONCILE_DELETING_INTERVAL: Duration = Duration::from_millis(100);
+
 /// How many entries a new replica may be behind when it becomes a voter.
 pub(crate) const PROMOTION_LAG_MAX: u64 = 64;
 

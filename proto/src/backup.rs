@@ -7,7 +7,7 @@ use minicbor::{Decode, Encode};
 use crate::{
     cluster::{ClusterView, SessionLimit},
     counts::ShardTotals,
-    pepper::PepperName,
+    pepper::Peppers,
     program::Program,
 };
 
@@ -97,9 +97,9 @@ pub struct ClusterSettings {
     /// See [`ClusterView::approval_required`].
     #[n(2)]
     pub approval_required: bool,
-    /// See [`ClusterView::pepper`].
+    /// See [`ClusterView::peppers`].
     #[n(3)]
-    pub pepper: Option<PepperName>,
+    pub peppers: Option<Peppers>,
 }
 
 impl From<&ClusterView> for ClusterSettings {
@@ -108,7 +108,7 @@ impl From<&ClusterView> for ClusterSettings {
             programs: view.programs.clone(),
             session_limits: view.session_limits.clone().unwrap_or_default(),
             approval_required: view.approval_required,
-            pepper: view.pepper,
+            peppers: view.peppers,
         }
     }
 }

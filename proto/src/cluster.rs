@@ -8,7 +8,7 @@ use crate::{
     backup::{BackupId, ClusterSettings},
     ids::{ClusterVersion, Epoch, NodeId, ReplicaId, ShardId, SiteType},
     operation::{Operation, OperationKind, ReplicaMove},
-    pepper::PepperName,
+    pepper::{PepperName, Peppers},
     program::Program,
     ring::RingRange,
     version::SupportedVersions,
@@ -65,9 +65,9 @@ pub struct ClusterView {
     /// The backup that the cluster was filled from, or is being filled from; `None`: it started empty.
     #[n(15)]
     pub restored: Option<RestoredCluster>,
-    /// The pepper that every gateway must have. `None` until the cluster has its first program.
+    /// The peppers that every gateway must have. `None` until the cluster has its first program.
     #[n(16)]
-    pub pepper: Option<PepperName>,
+    pub peppers: Option<Peppers>,
 }
 
 /// The restore of a backup into a new cluster.
@@ -463,6 +463,23 @@ pub enum SettingChange {
         #[n(0)]
         name: PepperName,
     },
+    /// Begins the epoch of another pepper.
+    #[n(41)]
+    ReplacePepper {
+        /// The new one.
+        #[n(0)]
+        name: PepperName,
+        /// Set by the node that proposes it, Unix milliseconds.
+        #[n(1)]
+        proposed_at_ms: i64,
+    },
+    /// Gives up the previous pepper and its records, once they have expired.
+    #[n(42)]
+    RetirePepper {
+        /// Set by the node that proposes it, Unix milliseconds.
+        #[n(0)]
+        proposed_at_ms: i64,
+    },
 }
 
 impl SettingChange {
@@ -483,9 +500,10 @@ impl SettingChange {
     /// The time of the proposal, which the proposing node sets.
     pub const fn proposed_at_ms(&mut self) -> Option<&mut i64> {
         match self {
-            Self::Protected { proposed_at_ms, .. } | Self::Approve { proposed_at_ms, .. } => {
-                Some(proposed_at_ms)
-            }
+            Self::Protected { proposed_at_ms, .. }
+            | Self::Approve { proposed_at_ms, .. }
+            | Self::ReplacePepper { proposed_at_ms, .. }
+            | Self::RetirePepper { proposed_at_ms } => Some(proposed_at_ms),
             Self::LimitSessions { .. }
             | Self::Discard { .. }
             | Self::StartOperation { .. }

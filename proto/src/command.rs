@@ -8,11 +8,13 @@ use minicbor::{Decode, Encode};
 
 use crate::{
     audit::OperatorAction,
-    backup::{Restore, RestoreStep},
+    backup::{Restore, RestoreStep, StoredRow},
     encoding::{DecodeError, field},
     ids::{CitizenKey, DeviceId, Epoch, ProgramId, RequestId, ShardId, SiteCode},
     limits,
+    pepper::Peppers,
     program::Program,
+    query::Page,
     ring::RingRange,
     sale::{Claims, Correction, SaleRequest, VoidBy},
     site::{RevocationOrder, SiteProfile},
@@ -151,6 +153,15 @@ pub enum CommandBody {
     /// Fills the shard from a backup, if it is empty.
     #[n(20)]
     Restore(#[n(0)] Restore),
+    /// Takes over newer peppers from the cluster view, and deletes some records of retired ones.
+    #[n(21)]
+    FollowPeppers(#[n(0)] Peppers),
+    /// Copies a part of what a person has under the previous pepper.
+    #[n(22)]
+    CopyRecord(#[n(0)] CopyRecord),
+    /// Takes a slip out of the report of those that await confirmation, because its copy was reviewed.
+    #[n(23)]
+    UnlistSlip(#[n(0)] UnlistSlip),
 }
 
 /// Decides a sale and records it.
@@ -231,6 +242,37 @@ pub struct ReviewLargeSale {
     /// What the person's ID says; what remains may depend on it.
     #[n(5)]
     pub claims: Claims,
+}
+
+/// Copies a part of what a person has under the previous pepper. Ignored unless it is the next part.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct CopyRecord {
+    /// The key under the current pepper.
+    #[n(0)]
+    pub citizen: CitizenKey,
+    /// Under which program.
+    #[n(1)]
+    pub program: ProgramId,
+    /// As in the [`Query::FrozenRecord`](crate::query::Query::FrozenRecord).
+    #[cbor(n(2), with = "minicbor::bytes")]
+    pub after: Vec<u8>,
+    /// Its answer.
+    #[n(3)]
+    pub page: Page<StoredRow>,
+}
+
+/// Takes a slip out of the report of those that await confirmation. Repeating it is safe.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct UnlistSlip {
+    /// The key under the previous pepper.
+    #[n(0)]
+    pub citizen: CitizenKey,
+    /// Under which program.
+    #[n(1)]
+    pub program: ProgramId,
+    /// The slip.
+    #[n(2)]
+    pub request_id: RequestId,
 }
 
 /// Registers the key of a device at a site.
@@ -364,6 +406,9 @@ impl Command {
                 "a range has an epoch of 1 or more",
             )),
             CommandBody::ChangeStock { change, .. } => check_change(&change.kind),
+            CommandBody::CopyRecord(copy) if copy.page.rows.len() > limits::COPIED_ROWS_MAX => Err(
+                DecodeError::invalid("rows of a record", "are too many for one command"),
+            ),
             CommandBody::DeliverStock(delivery) => delivery.check(),
             CommandBody::Restore(Restore {
                 step: RestoreStep::Rows(rows),

@@ -181,8 +181,10 @@ impl SoldUnits {
     /// Counts one sale.
     pub fn add_sale(&mut self, sale: &Sale) {
         let units = u64::from(sale.quantity());
-        self.sold += units;
-        if sale.void().is_some() {
+        if sale.was_sold_here() {
+            self.sold += units;
+        }
+        if sale.was_voided_here() {
             self.voided += units;
         }
     }
@@ -276,13 +278,13 @@ impl ShardTotals {
 /// Counted again from the rows of a shard.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct RecordTotals {
-    /// Citizen records.
+    /// Citizen records. A person can have one under each pepper.
     #[n(0)]
     pub citizens: u64,
     /// Sites.
     #[n(1)]
     pub sites: u64,
-    /// Sales in the records, undone ones included.
+    /// Sales in the records, with undone ones and without copies.
     #[n(2)]
     pub grants: u64,
     /// Units of them.
@@ -296,6 +298,16 @@ pub struct RecordTotals {
     /// Outbox rows present, those deleted, and those that a backup made unnecessary.
     #[n(5)]
     pub outbox_rows: u64,
+}
+
+impl RecordTotals {
+    /// Counts a sale of a record, unless it is a copy.
+    pub fn add_sale(&mut self, sale: &Sale) {
+        if sale.was_sold_here() {
+            self.grants += 1;
+            self.units += u64::from(sale.quantity());
+        }
+    }
 }
 
 /// A shard at one log index, condensed. Replicas at the same index have equal summaries.

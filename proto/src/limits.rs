@@ -60,6 +60,17 @@ pub const RESTORED_ROWS_MAX: usize = 4096;
 /// Rows of a backup are sent together up to this size, bytes: well below the size of a log entry.
 pub const RESTORED_BYTES: usize = 192 << 10;
 
+/// Rows of one person that are copied in one step after the pepper was replaced: a few tens of KiB. Nearly everybody has one.
+pub const COPIED_ROWS_MAX: usize = 64;
+
+/// How long after a pepper was replaced it may still be used for something new, milliseconds. Shards and gateways learn of
+/// the change within seconds; a terminal that reads a paper list has logged in shortly before.
+pub const PEPPER_CHANGE_MS: i64 = DAY_MS;
+
+/// How long a pepper is needed after it was replaced, milliseconds: [`PEPPER_CHANGE_MS`], the retention time, and a day for
+/// differences of clocks.
+pub const PEPPER_KEPT_MS: i64 = 37 * DAY_MS;
+
 /// Longest window of any rule, local days: a month. It must end before a sale in it is forgotten.
 pub const WINDOW_DAYS_MAX: u8 = 31;
 

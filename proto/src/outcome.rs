@@ -45,6 +45,9 @@ pub enum Outcome {
     /// Of the revocation of a device, or of accepting its slips.
     #[n(10)]
     Revocation(#[n(0)] RevocationOutcome),
+    /// Of copying a part of a record.
+    #[n(11)]
+    Copy(#[n(0)] CopyOutcome),
 }
 
 /// The result of a sale.
@@ -227,8 +230,16 @@ pub struct ClockOutcome {
     pub now_ms: i64,
 }
 
+/// How far a record has been copied, by any gateway.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct CopyOutcome {
+    /// Where the next page starts; empty: the copy is complete.
+    #[cbor(n(0), with = "minicbor::bytes")]
+    pub next: Vec<u8>,
+}
+
 /// Why a command or query could not be decided. Repeating it unchanged cannot help, except for
-/// [`CommandErrorKind::WrongShard`].
+/// [`CommandErrorKind::WrongShard`] and [`CommandErrorKind::NotCopied`].
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct CommandError {
     /// The fault.
@@ -267,6 +278,12 @@ pub enum CommandErrorKind {
     /// A backup cannot be restored into this shard. The description says why, and what to do.
     #[n(7)]
     NotRestored,
+    /// The shard and the key are of different epochs of the pepper: refresh the cluster view and try again.
+    #[n(8)]
+    WrongPepper,
+    /// What the person has under the previous pepper has not been copied yet.
+    #[n(9)]
+    NotCopied,
 }
 
 impl CommandError {
@@ -308,6 +325,7 @@ variants!(Outcome {
     Session(SessionOutcome),
     Clock(ClockOutcome),
     Revocation(RevocationOutcome),
+    Copy(CopyOutcome),
 });
 
 impl TryFrom<Outcome> for () {

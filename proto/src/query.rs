@@ -4,6 +4,7 @@ use minicbor::{Decode, Encode, bytes::ByteArray};
 
 use crate::{
     audit::AuditEntry,
+    backup::StoredRow,
     counts::{DayCounts, DayKey, ShadowRow},
     encoding::field,
     ids::{CitizenKey, DeviceId, ProgramId, SiteCode},
@@ -119,6 +120,19 @@ pub enum Query {
     /// Which log entry was applied last? The position of the answer says so. → [`Answer::LogPosition`]
     #[n(11)]
     LogPosition,
+    /// What does this person have under the previous pepper? → [`Answer::FrozenRecord`]
+    #[n(12)]
+    FrozenRecord {
+        /// The key under the previous pepper.
+        #[n(0)]
+        citizen: CitizenKey,
+        /// Under which program.
+        #[n(1)]
+        program: ProgramId,
+        /// [`Page::next`] of the previous page; empty: the first page.
+        #[cbor(n(2), with = "minicbor::bytes")]
+        after: Vec<u8>,
+    },
 }
 
 /// A span of time, Unix milliseconds.
@@ -196,6 +210,9 @@ pub enum Answer {
     /// Nothing but the position of this answer.
     #[n(12)]
     LogPosition,
+    /// The record, its older sales and its unconfirmed slips, in this order.
+    #[n(13)]
+    FrozenRecord(#[n(0)] Page<StoredRow>),
 }
 
 /// A site and one of its devices.
@@ -249,6 +266,7 @@ variants!(Answer {
     Devices(DevicesAnswer),
     KeyBlocked(bool),
     Audit(Vec<AuditEntry>),
+    FrozenRecord(Page<StoredRow>),
 });
 
 impl TryFrom<Answer> for () {

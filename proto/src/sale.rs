@@ -202,6 +202,21 @@ pub struct Sale {
     /// Attempts to undo it, oldest first; at most one succeeded.
     #[cbor(n(14), skip_if = "Vec::is_empty")]
     pub void_attempts: Vec<VoidAttempt>,
+    /// Set if it was copied from the person's record under an earlier pepper.
+    #[n(15)]
+    pub copied: Option<Copied>,
+}
+
+/// What had happened to a sale when it was copied. Sums over all records count this with the original only.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(index_only)]
+pub enum Copied {
+    /// It had been made.
+    #[n(0)]
+    Sold,
+    /// It had been made and undone.
+    #[n(1)]
+    Voided,
 }
 
 impl Sale {
@@ -217,6 +232,18 @@ impl Sale {
         self.void_attempts
             .iter()
             .find(|attempt| attempt.refused.is_none())
+    }
+
+    /// Whether it was recorded in the record that holds it, and not copied there.
+    #[must_use]
+    pub const fn was_sold_here(&self) -> bool {
+        self.copied.is_none()
+    }
+
+    /// Whether it was undone in the record that holds it.
+    #[must_use]
+    pub fn was_voided_here(&self) -> bool {
+        self.void().is_some() && self.copied != Some(Copied::Voided)
     }
 
     /// When the sale was undone, Unix milliseconds.

@@ -1,9 +1,10 @@
-//! The certificate authority, all certificates and the keys of the gateways are replaced under load, without a restart and
-//! without a failed call.
+//! The certificate authority, all certificates, the keys of the gateways and the pepper are replaced under load, without a
+//! restart and without a failed call.
 
 use std::{fs, time::Duration};
 
-use anyhow::{bail, ensure};
+use anyhow::{Context as _, bail, ensure};
+use quorate_check::facts::Fact;
 use quorate_harness::{
     cluster::{Cluster, ClusterOptions, Process},
     history::Reply,
@@ -59,7 +60,7 @@ fn write_keys(cluster: &Cluster, name: &str, keys: [&str; 2]) -> anyhow::Result<
 }
 
 #[test]
-fn everything_except_the_pepper_is_replaced_under_load() {
+fn certificates_keys_and_the_pepper_are_replaced_under_load() {
     with_cluster(ClusterOptions::new(PROGRAM).gateways(2), async |cluster| {
         let new = CertificateAuthority::new("harness")?;
         cluster.change_authorities(|authorities| authorities.push(new))?;
@@ -71,7 +72,9 @@ fn everything_except_the_pepper_is_replaced_under_load() {
         let old_token_key = fs::read_to_string(cluster.path("secrets/token-keys"))?;
         let old_sealing_key = fs::read_to_string(cluster.path("secrets/sealing-keys"))?;
         let (new_token_key, new_sealing_key) = ("a".repeat(64), "b".repeat(64));
+        let old_pepper = fs::read_to_string(cluster.path("secrets/pepper"))?;
 
+        write_keys(cluster, "pepper", [&old_pepper, &"c".repeat(64)])?;
         write_keys(cluster, "token-keys", [&old_token_key, &new_token_key])?;
         write_keys(
             cluster,
@@ -81,6 +84,12 @@ fn everything_except_the_pepper_is_replaced_under_load() {
         cluster.change_authorities(|authorities| authorities.swap(0, 1))?;
         reload_all(cluster).await?;
         workload.await_grants(SALES, SALES_TIME_MAX).await?;
+
+        let cli = cluster.cli();
+        let peppers = cli.run(0, &["admin", "pepper", "status"])?;
+        let new_pepper = peppers["at_gateway"][1].as_str().context("no new pepper")?;
+        let peppers = cli.run(0, &["admin", "pepper", "replace", new_pepper])?;
+        ensure!(peppers["epoch"] == 2, "{peppers}");
 
         write_keys(cluster, "token-keys", [&new_token_key, &old_token_key])?;
         write_keys(
@@ -97,7 +106,8 @@ fn everything_except_the_pepper_is_replaced_under_load() {
         reload_all(cluster).await?;
         workload.await_grants(SALES, SALES_TIME_MAX).await?;
 
-        let history = workload.finish().await?;
+        let mut history = workload.finish().await?;
+        history.facts.push(Fact::PepperReplaced {});
         let failed = history.records.iter().find(|record| {
             let reply = &record.reply;
             matches!(reply, Reply::NotDone { .. } | Reply::Unknown { .. })

@@ -45,7 +45,6 @@ pub fn valid(name: &str) -> Option<Vec<u8>> {
     let manifest = Manifest {
         cluster_id: "demo".to_owned(),
         created_at_ms: 1_583_885_100_000,
-        pepper_id: vec![1; 16],
         settings: ClusterSettings::default(),
         shards: vec![ShardCopy {
             shard: ShardId(1),

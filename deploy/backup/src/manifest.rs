@@ -14,14 +14,11 @@ pub struct Manifest {
     /// When it was completed, Unix milliseconds.
     #[n(1)]
     pub created_at_ms: i64,
-    /// Identifies the pepper of the gateways, without which nobody's purchases are found; empty if it is not known.
-    #[cbor(n(2), with = "minicbor::bytes")]
-    pub pepper_id: Vec<u8>,
     /// Programs and settings.
-    #[n(3)]
+    #[n(2)]
     pub settings: ClusterSettings,
     /// By range. Together they cover the ring exactly once.
-    #[n(4)]
+    #[n(3)]
     pub shards: Vec<ShardCopy>,
 }
 
@@ -120,7 +117,6 @@ mod tests {
         Manifest {
             cluster_id: "test".to_owned(),
             created_at_ms: 0,
-            pepper_id: Vec::new(),
             settings: ClusterSettings::default(),
             shards: (1..).zip(ranges).map(copy).collect(),
         }

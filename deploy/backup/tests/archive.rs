@@ -79,7 +79,6 @@ fn manifest(shards: Vec<ShardCopy>, created_at_ms: i64) -> Manifest {
     Manifest {
         cluster_id: "old".to_owned(),
         created_at_ms,
-        pepper_id: Vec::new(),
         settings: ClusterSettings::default(),
         shards,
     }

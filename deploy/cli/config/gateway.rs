@@ -123,12 +123,14 @@ pub(crate) struct MapFile {
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SecretFiles {
-    /// Turns a national ID into a key. If it is lost or changed, all purchases of all citizens are lost.
+    /// Turns a national ID into a key. If it is lost, all purchases are lost. Two lines while it is being replaced.
     pub(crate) pepper: PathBuf,
     /// Seal session tokens, one key in each line. The first is used, all are accepted.
     pub(crate) token_keys: PathBuf,
     /// Open the national IDs on slips, in the same way.
     pub(crate) sealing_keys: PathBuf,
+    /// Make the numbers of vouchers, in the same way.
+    pub(crate) voucher_keys: PathBuf,
 }
 
 const fn twelve_hours() -> u64 {
@@ -159,6 +161,8 @@ impl Loaded<GatewayFile> {
     pub(crate) fn keys(&self) -> Result<RotatingKeys, ConfigError> {
         let secrets = self.secrets()?;
         Ok(RotatingKeys {
+            peppers: keys::read_keys(&self.resolve(&secrets.pepper))?,
+            voucher_keys: keys::read_keys(&self.resolve(&secrets.voucher_keys))?,
             token_keys: keys::read_keys(&self.resolve(&secrets.token_keys))?,
             sealing_keys: keys::read_keys(&self.resolve(&secrets.sealing_keys))?,
         })
@@ -181,7 +185,6 @@ impl Loaded<GatewayFile> {
                 listen: tills.listen,
                 behind_tls_proxy: tills.behind_tls_proxy,
             }),
-            pepper: keys::read_key(&self.resolve(&self.secrets()?.pepper))?,
             keys: self.keys()?.into(),
             session_lifetime: Duration::from_secs(file.session_lifetime_seconds),
             lookups_per_minute: file

@@ -90,6 +90,7 @@ fn secrets(layout: &Layout, env: &Env) -> Result<(), Failure> {
         (layout.path("secrets/pepper"), random_key(env)),
         (layout.path("secrets/token-keys"), random_key(env)),
         (layout.path("secrets/sealing-keys"), sealing),
+        (layout.path("secrets/voucher-keys"), random_key(env)),
         (layout.path("terminal/sealing.pub"), Zeroizing::new(public)),
         (
             layout.path("terminal/device.key"),
@@ -164,6 +165,7 @@ fn gateway(layout: &Layout, who: ProcessId, ca: &CertificateAuthority) -> Result
             pepper: "../secrets/pepper".into(),
             token_keys: "../secrets/token-keys".into(),
             sealing_keys: "../secrets/sealing-keys".into(),
+            voucher_keys: "../secrets/voucher-keys".into(),
         }),
         tills: Some(TillsFile {
             listen: loopback(layout.tills_port(who)),

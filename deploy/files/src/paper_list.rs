@@ -209,7 +209,7 @@ fn sale(
     *nth += 1;
     let parts = [context.site.as_bytes(), &content, &nth.to_be_bytes()];
     Ok(PaperSale {
-        request_id: context.key.request_id(&parts),
+        request_id: context.key.request_id(sold_at_ms, &parts),
         sequence: 0,
         sold_at_ms,
         answered_at_ms: None,
@@ -226,7 +226,11 @@ fn sale(
 
 /// A hash under which a line's content is counted without keeping it.
 fn hash_of(context: &ListContext, content: &[u8]) -> Vec<u8> {
-    context.key.request_id(&[b"seen", content]).get().to_vec()
+    context
+        .key
+        .request_id(0, &[b"seen", content])
+        .get()
+        .to_vec()
 }
 
 #[cfg(test)]

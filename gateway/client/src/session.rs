@@ -244,7 +244,7 @@ impl SessionKeeper {
             let mut sealing = self.sealing.write().unwrap_or_else(PoisonError::into_inner);
             *sealing = Some(key);
         }
-        if let Some(key) = PaperListKey::from_bytes(&answer.paper_list_key) {
+        if let Some(key) = PaperListKey::of_session(&answer) {
             let paper_lists = self.paper_lists.write();
             *paper_lists.unwrap_or_else(PoisonError::into_inner) = Some(key);
         }

@@ -103,7 +103,7 @@ impl Gate {
         }
         let path = request.uri().path();
         if path.starts_with("/quorate.") {
-            self.auth.check_pepper()?;
+            self.auth.check_peppers()?;
         }
         if path.starts_with("/quorate.v1.") {
             self.lockout.check_cluster()?;
@@ -209,7 +209,6 @@ mod tests {
 
     use quorate_link::Env;
     use quorate_proto::status::{ErrorReason, reason_of};
-    use zeroize::Zeroizing;
 
     use super::*;
     use crate::{RotatingKeys, TerminalsConfig, directory::Directory, public::Snapshot};
@@ -251,8 +250,9 @@ mod tests {
         let config = TerminalsConfig {
             listen: ([127, 0, 0, 1], 0).into(),
             tills: None,
-            pepper: Zeroizing::new([1; 32]),
             keys: RotatingKeys {
+                peppers: vec![[1; 32].into()],
+                voucher_keys: vec![[4; 32].into()],
                 token_keys: vec![[2; 32].into()],
                 sealing_keys: vec![[3; 32].into()],
             }

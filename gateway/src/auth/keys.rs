@@ -1,13 +1,19 @@
 //! The keys that all gateways of a cluster share and that are replaced while they run.
 //!
 //! Of each kind, the first key is used for everything new, and all are accepted. So a new key is accepted everywhere before
-//! any gateway uses it, and an old one for as long as something depends on it.
+//! any gateway uses it, and an old one for as long as something depends on it. Which pepper is used is decided by the cluster
+//! view instead, because all gateways must change together.
 
 use quorate_link::{SealingKey, SealingSecret};
-use quorate_proto::pepper::PepperName;
+use quorate_proto::{
+    ids::{CitizenKey, SiteCode},
+    pepper::{PepperName, Peppers},
+};
 use zeroize::Zeroizing;
 
-use super::{Challenger, Tokens, enrollment::EnrollmentCodes, mac};
+use super::{
+    Challenger, CitizenHasher, NationalId, Tokens, Vouchers, enrollment::EnrollmentCodes, mac,
+};
 use crate::{GatewayError, RotatingKeys, limits};
 
 /// See the module's documentation.
@@ -15,28 +21,80 @@ pub(crate) struct Keys {
     pub(crate) challenger: Challenger,
     pub(crate) tokens: Tokens,
     pub(crate) enrollment_codes: EnrollmentCodes,
+    pub(crate) vouchers: Vouchers,
+    peppers: Vec<Pepper>,
     /// The first is published.
     sealing: Vec<SealingSecret>,
-    /// The names of the token keys.
-    token_names: Vec<String>,
+    /// For the log, as the next field.
+    token_names: String,
+    voucher_names: String,
+}
+
+/// What is derived from one pepper.
+struct Pepper {
+    name: PepperName,
+    hasher: CitizenHasher,
+    /// From which each site's key for paper lists is derived.
+    paper_lists: Zeroizing<[u8; 32]>,
 }
 
 impl Keys {
     pub(crate) fn new(keys: &RotatingKeys, cluster_id: &str) -> Result<Keys, GatewayError> {
         check("token_keys", &keys.token_keys)?;
         check("sealing_keys", &keys.sealing_keys)?;
+        check("voucher_keys", &keys.voucher_keys)?;
+        check("pepper", &keys.peppers)?;
+        let peppers = keys.peppers.iter().map(|pepper| Pepper {
+            name: pepper_name(pepper),
+            hasher: CitizenHasher::new(pepper),
+            paper_lists: mac::derive(pepper, "quorate paper lists v1"),
+        });
         let sealing = keys.sealing_keys.iter();
         Ok(Keys {
             challenger: Challenger::new(&keys.token_keys, cluster_id),
             tokens: Tokens::new(&keys.token_keys, cluster_id),
             enrollment_codes: EnrollmentCodes::new(&keys.token_keys),
             sealing: sealing.map(|key| SealingSecret::from_bytes(key)).collect(),
-            token_names: keys
-                .token_keys
-                .iter()
-                .map(|key| format!("{:016x}", name(key)))
-                .collect(),
+            vouchers: Vouchers::new(&keys.voucher_keys),
+            peppers: peppers.collect(),
+            token_names: names(&keys.token_keys),
+            voucher_names: names(&keys.voucher_keys),
         })
+    }
+
+    /// In the order of the file.
+    pub(crate) fn pepper_names(&self) -> impl Iterator<Item = PepperName> {
+        self.peppers.iter().map(|pepper| pepper.name)
+    }
+
+    /// The pepper for a new cluster.
+    pub(crate) fn first_pepper(&self) -> PepperName {
+        self.peppers[0].name
+    }
+
+    pub(crate) fn has_pepper(&self, name: PepperName) -> bool {
+        self.pepper_names().any(|own| own == name)
+    }
+
+    /// A pepper of the cluster that is not among these keys.
+    pub(super) fn missing_pepper(&self, needed: Option<Peppers>) -> Option<PepperName> {
+        needed?.names().find(|name| !self.has_pepper(*name))
+    }
+
+    /// The key of an ID under each pepper.
+    pub(super) fn citizen_keys(&self, id: &NationalId) -> Vec<(PepperName, CitizenKey)> {
+        let key = |pepper: &Pepper| (pepper.name, pepper.hasher.key(id));
+        self.peppers.iter().map(key).collect()
+    }
+
+    /// The key from which the terminals of a site derive the request ids of paper lists; `None`: there is no such pepper.
+    pub(crate) fn paper_list_key(
+        &self,
+        name: PepperName,
+        site: &SiteCode,
+    ) -> Option<Zeroizing<[u8; 32]>> {
+        let pepper = self.peppers.iter().find(|pepper| pepper.name == name)?;
+        Some(mac::derive(&pepper.paper_lists, site.as_str()))
     }
 
     /// The key to which new slips are sealed.
@@ -52,11 +110,13 @@ impl Keys {
     }
 
     /// Logs the names of the keys, so that operators can compare gateways.
-    pub(crate) fn log(&self, pepper: PepperName) {
+    pub(crate) fn log(&self) {
+        let peppers = self.pepper_names().map(|name| name.to_string());
         let sealing = self.sealing.iter().map(|secret| secret.public().id());
         tracing::info!(
-            %pepper,
-            token_keys = self.token_names.join(","),
+            peppers = peppers.collect::<Vec<_>>().join(","),
+            token_keys = self.token_names,
+            voucher_keys = self.voucher_names,
             sealing_keys = sealing.collect::<Vec<_>>().join(","),
             "keys in use"
         );
@@ -80,6 +140,11 @@ pub fn pepper_name(pepper: &[u8; 32]) -> PepperName {
     PepperName(name(pepper))
 }
 
+fn names(keys: &[Zeroizing<[u8; 32]>]) -> String {
+    let names = keys.iter().map(|key| format!("{:016x}", name(key)));
+    names.collect::<Vec<_>>().join(",")
+}
+
 /// A name for a secret key, from which the key cannot be found out.
 fn name(key: &[u8; 32]) -> u64 {
     let digest = mac::derive(key, "quorate key name v1");
@@ -95,6 +160,8 @@ mod tests {
     fn keys(token: &[u8], sealing: &[u8]) -> Result<Keys, GatewayError> {
         let keys = |bytes: &[u8]| bytes.iter().map(|byte| [*byte; 32].into()).collect();
         let keys = RotatingKeys {
+            peppers: keys(&[1]),
+            voucher_keys: keys(&[1]),
             token_keys: keys(token),
             sealing_keys: keys(sealing),
         };

@@ -146,7 +146,7 @@ mod tests {
     use super::*;
 
     fn parse(scheme: &str, number: &str) -> Result<NationalId, NationalIdError> {
-        let vouchers = Vouchers::new(&[7; 32]);
+        let vouchers = Vouchers::new(&[[7; 32].into()]);
         NationalId::parse(
             scheme,
             number.to_owned().into(),

@@ -10,6 +10,7 @@ mod citizen;
 mod clock;
 mod devices;
 mod operations;
+mod pepper;
 mod permissions;
 mod program;
 mod report;
@@ -31,21 +32,22 @@ use quorate_proto::{
         CopyShardsResponse, CorrectSaleRequest, CorrectSaleResponse, DiscardChangeRequest,
         DiscardChangeResponse, EnrollDeviceRequest, EnrollDeviceResponse, FinishUpgradeRequest,
         FinishUpgradeResponse, ForgetSessionsRequest, ForgetSessionsResponse, GetAdmissionRequest,
-        GetAdmissionResponse, GetShadowCountsRequest, GetShadowCountsResponse, GetStatusRequest,
-        GetStatusResponse, GetUpgradeRequest, GetUpgradeResponse, HoldUpgradeRequest,
-        HoldUpgradeResponse, ImportSitesRequest, ImportSitesResponse, IssueEnrollmentCodeRequest,
-        IssueEnrollmentCodeResponse, IssueVouchersRequest, IssueVouchersResponse,
-        LimitSessionsRequest, LimitSessionsResponse, ListAuditRequest, ListAuditResponse,
-        ListChangesRequest, ListChangesResponse, ListCitizenSalesRequest, ListCitizenSalesResponse,
-        ListDevicesRequest, ListDevicesResponse, ListOperationsRequest, ListOperationsResponse,
-        ListProgramsRequest, ListProgramsResponse, ListSessionLimitsRequest,
-        ListSessionLimitsResponse, PutProgramRequest, PutProgramResponse, ReportDailyRequest,
-        ReportDailyResponse, ReportOverQuotaRequest, ReportOverQuotaResponse,
-        RequireApprovalRequest, RequireApprovalResponse, RestoreBackupRequest,
-        RestoreBackupResponse, ReviewLargeSaleRequest, ReviewLargeSaleResponse,
-        RevokeDeviceRequest, RevokeDeviceResponse, SetClockBackRequest, SetClockBackResponse,
-        StartOperationRequest, StartOperationResponse, SuspendSiteRequest, SuspendSiteResponse,
-        VerifyRequest, VerifyResponse, admin_server::Admin,
+        GetAdmissionResponse, GetPeppersRequest, GetPeppersResponse, GetShadowCountsRequest,
+        GetShadowCountsResponse, GetStatusRequest, GetStatusResponse, GetUpgradeRequest,
+        GetUpgradeResponse, HoldUpgradeRequest, HoldUpgradeResponse, ImportSitesRequest,
+        ImportSitesResponse, IssueEnrollmentCodeRequest, IssueEnrollmentCodeResponse,
+        IssueVouchersRequest, IssueVouchersResponse, LimitSessionsRequest, LimitSessionsResponse,
+        ListAuditRequest, ListAuditResponse, ListChangesRequest, ListChangesResponse,
+        ListCitizenSalesRequest, ListCitizenSalesResponse, ListDevicesRequest, ListDevicesResponse,
+        ListOperationsRequest, ListOperationsResponse, ListProgramsRequest, ListProgramsResponse,
+        ListSessionLimitsRequest, ListSessionLimitsResponse, PutProgramRequest, PutProgramResponse,
+        ReplacePepperRequest, ReplacePepperResponse, ReportDailyRequest, ReportDailyResponse,
+        ReportOverQuotaRequest, ReportOverQuotaResponse, RequireApprovalRequest,
+        RequireApprovalResponse, RestoreBackupRequest, RestoreBackupResponse, RetirePepperRequest,
+        RetirePepperResponse, ReviewLargeSaleRequest, ReviewLargeSaleResponse, RevokeDeviceRequest,
+        RevokeDeviceResponse, SetClockBackRequest, SetClockBackResponse, StartOperationRequest,
+        StartOperationResponse, SuspendSiteRequest, SuspendSiteResponse, VerifyRequest,
+        VerifyResponse, admin_server::Admin,
     },
     audit::{OperatorAction, POSITION, pseudonym},
     cluster::SettingChange,
@@ -155,7 +157,7 @@ fn subject(person: &Person) -> String {
     format!(
         "{} in program {}",
         pseudonym(&person.citizen),
-        person.program
+        person.record.program
     )
 }
 
@@ -563,9 +565,13 @@ impl Admin for Services {
     ) -> Result<Response<Self::ListAuditStream>, Status> {
         let id = take_id(&mut request.get_mut().citizen);
         let call = self.admit(&request, &permissions::LIST_AUDIT)?;
-        let person = id.map(|id| self.shared.auth.pseudonym(id)).transpose()?;
-        let about = person.clone().unwrap_or_else(|| "all entries".to_owned());
-        let admitted = call.record(&self.shared, &about).await?;
+        let person = id.map(|id| self.shared.auth.pseudonyms(id)).transpose()?;
+        let about = person
+            .iter()
+            .flatten()
+            .last()
+            .map_or("all entries", String::as_str);
+        let admitted = call.record(&self.shared, about).await?;
         let after = request.get_ref().after;
         let entries = audit::list(self.shared.clone(), admitted, after, person);
         Ok(Response::new(Box::pin(entries)))
@@ -610,6 +616,37 @@ impl Admin for Services {
     ) -> Result<Response<GetAdmissionResponse>, Status> {
         let _admitted = self.admit_reader(&request)?;
         Ok(Response::new(self.shared.admission.counts()))
+    }
+
+    async fn get_peppers(
+        &self,
+        request: Request<GetPeppersRequest>,
+    ) -> Result<Response<GetPeppersResponse>, Status> {
+        let admitted = self.admit_reader(&request)?;
+        let map = self.shared.shard_map(admitted.deadline).await?;
+        let peppers = Some(pepper::get(&self.shared, &map));
+        Ok(Response::new(GetPeppersResponse { peppers }))
+    }
+
+    async fn replace_pepper(
+        &self,
+        request: Request<ReplacePepperRequest>,
+    ) -> Result<Response<ReplacePepperResponse>, Status> {
+        let call = self.admit(&request, &permissions::REPLACE_PEPPER)?;
+        let name = pepper::own(&self.shared, "name", &request.get_ref().name)?;
+        let admitted = call.record(&self.shared, &format!("pepper {name}")).await?;
+        let peppers = Some(pepper::replace(&self.shared, name, &admitted).await?);
+        Ok(Response::new(ReplacePepperResponse { peppers }))
+    }
+
+    async fn retire_pepper(
+        &self,
+        request: Request<RetirePepperRequest>,
+    ) -> Result<Response<RetirePepperResponse>, Status> {
+        let call = self.admit(&request, &permissions::RETIRE_PEPPER)?;
+        let admitted = call.record(&self.shared, "the previous pepper").await?;
+        let peppers = Some(pepper::retire(&self.shared, &admitted).await?);
+        Ok(Response::new(RetirePepperResponse { peppers }))
     }
 
     async fn get_upgrade(

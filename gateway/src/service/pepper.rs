@@ -6,7 +6,11 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_proto::cluster::SettingChange;
+use bytes::Bytes;
+use quorate_proto::{
+    cluster::SettingChange, ids::SiteCode, pepper::Peppers, time::timestamp,
+    v1::PreviousPaperListKey,
+};
 use tonic::Status;
 
 use super::Shared;
@@ -17,14 +21,14 @@ pub(super) async fn name(shared: Arc<Shared>) {
     let directory = &shared.shards.directory;
     loop {
         let seen = directory.revision();
-        if directory.pepper().is_some() {
+        if directory.peppers().is_some() {
             return;
         }
         if directory.view().is_none_or(|map| map.programs().is_empty()) {
             directory.changed_since(seen).await;
             continue;
         }
-        let name = shared.auth.pepper_name();
+        let name = shared.auth.keys().first_pepper();
         let change = SettingChange::NamePepper { name };
         let proposed = shared
             .shards
@@ -38,14 +42,34 @@ pub(super) async fn name(shared: Arc<Shared>) {
 }
 
 impl Shared {
-    /// Waits until the view names the pepper, and refuses the call if this gateway lacks it.
-    pub(super) async fn await_pepper(&self, deadline: Duration) -> Result<(), Status> {
-        let map = self
-            .shard_map_with(deadline, |map| {
-                map.view().pepper.is_some() || map.programs().is_empty()
-            })
-            .await?;
-        map.view().pepper.ok_or_else(errors::program_unknown)?;
-        self.auth.check_pepper()
+    /// Waits until the view names the peppers. A cluster without programs has none.
+    pub(super) async fn peppers(&self, deadline: Duration) -> Result<Peppers, Status> {
+        let map = self.shard_map_with(deadline, |map| {
+            map.view().peppers.is_some() || map.programs().is_empty()
+        });
+        map.await?
+            .view()
+            .peppers
+            .ok_or_else(errors::program_unknown)
+    }
+
+    /// The site's key for paper lists, and the one before. A line keeps its request id when the pepper is replaced, because
+    /// its time decides between them.
+    pub(super) fn paper_list_keys(
+        &self,
+        site: &SiteCode,
+    ) -> Result<(Bytes, Option<PreviousPaperListKey>), Status> {
+        let keys = self.auth.keys();
+        let peppers = self.shards.directory.peppers();
+        let peppers = peppers.unwrap_or(Peppers::first(keys.first_pepper()));
+        let key = |name| match keys.paper_list_key(name, site) {
+            Some(key) => Ok(Bytes::copy_from_slice(&*key)),
+            None => Err(errors::pepper_missing(name, self.env())),
+        };
+        let previous = peppers.previous.map(|previous| {
+            let sold_before = Some(timestamp(previous.paper_lists_until_ms()));
+            key(previous.name).map(|key| PreviousPaperListKey { key, sold_before })
+        });
+        Ok((key(peppers.current)?, previous.transpose()?))
     }
 }

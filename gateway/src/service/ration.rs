@@ -5,7 +5,7 @@ use quorate_proto::{
     command::{GatewayCommand, RecordSale, VoidSale},
     outcome::{RecordOutcome, VoidOutcome},
     query::Query,
-    sale::{Sale, Verdict, VoidBy},
+    sale::{Sale, SaleRequest, Verdict, VoidBy},
     status::ErrorReason,
     time::timestamp,
     v1::{
@@ -36,8 +36,8 @@ impl Ration for Services {
         let goods = parse::goods(&request)?;
         let sale = shared.sale_request(&person, goods, proxy, call.session.site);
 
-        let query = Query::Check(sale);
-        let verdict = shared.read(sale.citizen, query, call.deadline).await;
+        let query = |citizen| Query::Check(SaleRequest { citizen, ..sale });
+        let verdict = shared.read_about(&person, query, call.deadline).await;
         let verdict: Answered<Verdict> = verdict.inspect_err(|_| {
             let (session, kind) = (&call.session, LookupKind::Read);
             shared.lookups.unanswered(session, kind, sale.citizen);
@@ -66,9 +66,12 @@ impl Ration for Services {
         let goods = parse::goods(&request)?;
         let sale = shared.sale_request(&person, goods, proxy, call.session.site);
 
-        let command = GatewayCommand::RecordSale(RecordSale { request_id, sale });
+        let command = |citizen| {
+            let sale = SaleRequest { citizen, ..sale };
+            GatewayCommand::RecordSale(RecordSale { request_id, sale })
+        };
         let recorded = shared
-            .write(sale.citizen, command, Some(request_id), call.deadline)
+            .write_about(&person, command, request_id, call.deadline)
             .await;
         let recorded: Answered<RecordOutcome> = recorded.inspect_err(|_| {
             let (session, kind) = (&call.session, LookupKind::Sale);
@@ -127,16 +130,18 @@ impl Ration for Services {
             .look_up(&call, LookupKind::Sale, id, &request.program)
             .await?;
 
-        let command = GatewayCommand::VoidSale(VoidSale {
-            request_id,
-            citizen: person.citizen,
-            program: person.program,
-            sale_request_id,
-            by: VoidBy::Site(call.session.site.code),
-            claims: person.claims,
-        });
+        let command = |citizen| {
+            GatewayCommand::VoidSale(VoidSale {
+                request_id,
+                citizen,
+                program: person.record.program,
+                sale_request_id,
+                by: VoidBy::Site(call.session.site.code),
+                claims: person.claims,
+            })
+        };
         let voided = shared
-            .write(person.citizen, command, Some(request_id), call.deadline)
+            .write_about(&person, command, request_id, call.deadline)
             .await;
         let voided: Answered<VoidOutcome> = voided.inspect_err(|_| {
             let (session, kind) = (&call.session, LookupKind::Sale);
@@ -155,16 +160,16 @@ impl Ration for Services {
         let program = &request.get_ref().program;
         let person = shared.look_up(&call, LookupKind::Read, id, program).await?;
 
-        let query = Query::Sales {
-            citizen: person.citizen,
-            program: person.program,
+        let query = |citizen| Query::Sales {
+            citizen,
+            program: person.record.program,
         };
-        let sales = shared.read(person.citizen, query, call.deadline).await;
+        let sales = shared.read_about(&person, query, call.deadline).await;
         let sales: Answered<Vec<Sale>> = sales.inspect_err(|_| {
             let (session, kind) = (&call.session, LookupKind::Read);
             shared.lookups.unanswered(session, kind, person.citizen);
         })?;
-        let reader = shared.reader(person.program, Some(call.session.site.code));
+        let reader = shared.reader(person.record.program, Some(call.session.site.code));
         Ok(Response::new(ListSalesResponse {
             purchases: answers::purchases(&sales.answer, &reader),
             position: Some(sales.position),

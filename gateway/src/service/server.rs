@@ -3,7 +3,7 @@
 //! The health service reports `SERVING` from the moment a leader of every shard is known until the gateway is stopped, unless it
 //! lacks the cluster's pepper. When it is stopped, calls in progress have [`limits::DRAIN_TIMEOUT`] to finish.
 
-use std::{future::Future, sync::Arc};
+use std::{future::Future, pin::pin, sync::Arc};
 
 use futures_util::{
     FutureExt as _,
@@ -145,11 +145,12 @@ async fn set_health(reporter: &HealthReporter, status: ServingStatus) {
 /// not serve it either, so nothing changes.
 async fn report_health(shared: Arc<Shared>, reporter: HealthReporter) {
     let directory = &shared.shards.directory;
+    let mut keys = shared.auth.watch_keys();
     let (mut has_leaders, mut reported) = (false, None);
     loop {
         let seen = directory.revision();
         has_leaders |= directory.is_complete();
-        let pepper = shared.auth.check_pepper();
+        let pepper = shared.auth.check_peppers();
         let status = match pepper {
             Ok(()) => has_leaders.then_some(ServingStatus::Serving),
             Err(_) => Some(ServingStatus::NotServing),
@@ -163,6 +164,6 @@ async fn report_health(shared: Arc<Shared>, reporter: HealthReporter) {
                 Err(refusal) => tracing::error!("{}", refusal.message()),
             }
         }
-        directory.changed_since(seen).await;
+        select(pin!(directory.changed_since(seen)), pin!(keys.changed())).await;
     }
 }

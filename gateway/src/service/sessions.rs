@@ -76,8 +76,7 @@ impl Sessions for Services {
         };
         let asked_at = shared.env().monotonic();
         let device = shared.read(site_code, query, deadline).await?;
-        // The first view may have arrived only now.
-        auth.check_pepper()?;
+
         let DeviceAnswer {
             site,
             public_key,
@@ -127,6 +126,7 @@ impl Sessions for Services {
             errors::plain(ErrorReason::Internal, "the session token cannot be made")
         })?;
         let sealing_key = keys.published();
+        let (paper_list_key, previous_paper_list_key) = shared.paper_list_keys(&site_code)?;
         Ok(Response::new(OpenSessionResponse {
             token,
             expires_at: Some(timestamp(session.expires_ms)),
@@ -136,7 +136,8 @@ impl Sessions for Services {
                 id: sealing_key.id().to_owned(),
                 public_key: Bytes::copy_from_slice(sealing_key.public()),
             }),
-            paper_list_key: Bytes::copy_from_slice(&*auth.paper_list_key(&site_code)),
+            paper_list_key,
+            previous_paper_list_key,
             programs: shared.programs(),
         }))
     }

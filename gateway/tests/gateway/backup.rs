@@ -72,7 +72,7 @@ async fn a_shard_is_copied_from_a_follower_if_one_is_ready() {
     assert_eq!(end.rows_total, Some(2));
     let settings: ClusterSettings = decode("settings", &last.settings).unwrap();
     assert_eq!(settings.programs.len(), 1);
-    assert!(!last.pepper_id.is_empty());
+    assert!(settings.peppers.is_some());
 }
 
 #[tokio::test]
@@ -87,10 +87,10 @@ async fn a_copy_that_breaks_off_is_an_error() {
     assert_eq!(reason_of(status), Some(ErrorReason::ShardUnavailable));
 }
 
-fn start(pepper_id: Vec<u8>) -> RestoreBackupRequest {
+fn start(peppers: Vec<String>) -> RestoreBackupRequest {
     let start = RestoreStart {
         backup: "first".into(),
-        pepper_id: pepper_id.into(),
+        peppers,
         backup_id: vec![7; 16].into(),
     };
     RestoreBackupRequest {
@@ -102,11 +102,11 @@ fn start(pepper_id: Vec<u8>) -> RestoreBackupRequest {
 async fn a_backup_of_gateways_with_another_pepper_is_refused() {
     let cluster = TestCluster::start().await;
     let mut client = cluster.operator().await;
-    let steps = stream::iter([start(vec![1; 8])]);
+    let steps = stream::iter([start(vec!["1".repeat(16)])]);
     let status = client.restore_backup(steps).await.unwrap_err();
     assert_eq!(reason_of(&status), Some(ErrorReason::InvalidField));
     let field = metadata_of(&status, METADATA_FIELD);
-    assert_eq!(field.as_deref(), Some("pepper_id"));
+    assert_eq!(field.as_deref(), Some("peppers"));
     assert_eq!(
         cluster.node(1).audited().len(),
         1,

@@ -2,18 +2,30 @@
 
 use std::time::Duration;
 
-use quorate_gateway::pepper_name;
+use quorate_gateway::{RotatingKeys, pepper_name};
 use quorate_proto::{
-    admin::GetStatusRequest,
+    admin::{GetPeppersRequest, GetStatusRequest, ReviewLargeSaleRequest},
     cluster::{ClusterView, SettingChange},
+    command::CommandBody,
+    ids::PepperEpoch,
+    internal::refusal::Kind,
+    outcome::CommandErrorKind,
+    pepper::{Peppers, PreviousPepper},
     status::{ErrorReason, reason_of},
-    v1::ration_client::RationClient,
+    v1::{ration_client::RationClient, sessions_client::SessionsClient},
 };
 use tonic_health::pb::{
     HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient,
 };
 
-use crate::support::{PEPPER, REQUEST_ID, TestCluster, record, view};
+use crate::{
+    rotation::keys_of,
+    support::{
+        CITIZEN, PEPPER, REQUEST_ID, TestCluster, challenge, citizen, device_key, keys,
+        node::{command_error, in_turn, refuse},
+        open_session, record, view,
+    },
+};
 
 const OTHER: [u8; 32] = [9; 32];
 
@@ -28,6 +40,37 @@ fn publish(cluster: &TestCluster, version: u64, change: impl FnOnce(&mut Cluster
     cluster.node(1).publish(Some(view), vec![]);
 }
 
+fn with_peppers(peppers: &[[u8; 32]]) -> RotatingKeys {
+    RotatingKeys {
+        peppers: peppers.iter().map(|it| (*it).into()).collect(),
+        ..keys(&[4])
+    }
+}
+
+/// Begins the epoch of [`OTHER`], and waits until the gateway knows.
+async fn replace(cluster: &TestCluster) {
+    let peppers = Peppers {
+        epoch: PepperEpoch(2),
+        current: pepper_name(&OTHER),
+        previous: Some(PreviousPepper {
+            name: pepper_name(&PEPPER),
+            replaced_at_ms: 1,
+        }),
+    };
+    publish(cluster, 2, |view| view.peppers = Some(peppers));
+    let mut operator = cluster.operator().await;
+    while let Ok(known) = operator.get_peppers(GetPeppersRequest {}).await
+        && known.get_ref().peppers.as_ref().unwrap().epoch == 1
+    {}
+}
+
+async fn start_with_both() -> TestCluster {
+    let keys = with_peppers(&[PEPPER, OTHER]).into();
+    let cluster = TestCluster::start_with(1, |it| it.terminals.as_mut().unwrap().keys = keys).await;
+    cluster.elect(1, 1);
+    cluster
+}
+
 async fn until(cluster: &TestCluster, condition: impl Fn() -> bool) {
     while !condition() {
         cluster.env.sleep(Duration::from_millis(5)).await;
@@ -39,7 +82,9 @@ async fn a_gateway_with_another_pepper_serves_nobody() {
     let mut cluster = TestCluster::start().await;
     let terminal = cluster.ration().await;
     cluster
-        .change_gateway_with(|config| config.terminals.as_mut().unwrap().pepper = OTHER.into())
+        .change_gateway_with(|config| {
+            config.terminals.as_mut().unwrap().keys = with_peppers(&[OTHER]).into()
+        })
         .await;
     let mut ration = RationClient::new(cluster.channel().await);
     let sale = ration.record(terminal.request(record(REQUEST_ID))).await;
@@ -62,7 +107,7 @@ async fn a_gateway_with_another_pepper_serves_nobody() {
 #[tokio::test]
 async fn nothing_is_sold_before_a_new_cluster_has_named_its_pepper() {
     let mut cluster = TestCluster::start().await;
-    publish(&cluster, 2, |view| view.pepper = None);
+    publish(&cluster, 2, |view| view.peppers = None);
     cluster
         .change_gateway_with(|config| config.seeds.truncate(1))
         .await;
@@ -77,4 +122,86 @@ async fn nothing_is_sold_before_a_new_cluster_has_named_its_pepper() {
     publish(&cluster, 3, |_| {});
     let sale = terminal.request(record(REQUEST_ID));
     terminal.client.record(sale).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_gateway_serves_again_when_it_gets_the_new_pepper_and_keeps_the_previous_one() {
+    let mut files = None;
+    let cluster = TestCluster::start_with(1, |config| files = Some(keys_of(config))).await;
+    cluster.elect(1, 1);
+    let (files, mut terminal) = (files.unwrap(), cluster.ration().await);
+    replace(&cluster).await;
+    for (peppers, serves) in [
+        (&[OTHER][..], false),
+        (&[PEPPER, OTHER], true),
+        (&[OTHER], true),
+    ] {
+        files.change(Ok(with_peppers(peppers))).await;
+        let sale = terminal.request(record(REQUEST_ID));
+        assert_eq!(terminal.client.record(sale).await.is_ok(), serves);
+    }
+}
+
+#[tokio::test]
+async fn a_sale_that_may_be_recorded_under_the_previous_pepper_is_reported_as_unknown() {
+    let cluster = TestCluster::start().await;
+    let mut terminal = cluster.ration().await;
+    let replies = [
+        refuse(Kind::OutcomeUnknown),
+        command_error(CommandErrorKind::WrongPepper),
+    ];
+    cluster.script(1, in_turn(replies, |_| refuse(Kind::DeadlinePassed)));
+    let sale = terminal.request(record(REQUEST_ID));
+    let status = terminal.client.record(sale).await.unwrap_err();
+    assert_eq!(reason_of(&status), Some(ErrorReason::OutcomeUnknown));
+}
+
+#[tokio::test]
+async fn terminals_get_the_previous_key_for_paper_lists_too() {
+    let cluster = start_with_both().await;
+    let mut sessions = SessionsClient::new(cluster.channel().await);
+    let login = open_session(challenge(&mut sessions).await, &device_key());
+    let before = sessions
+        .open_session(login.clone())
+        .await
+        .unwrap()
+        .into_inner();
+    replace(&cluster).await;
+    let after = sessions.open_session(login).await.unwrap().into_inner();
+    assert_ne!(after.paper_list_key, before.paper_list_key);
+    assert_eq!(
+        after.previous_paper_list_key.unwrap().key,
+        before.paper_list_key
+    );
+}
+
+#[tokio::test]
+async fn a_review_takes_the_original_slip_out_of_the_report() {
+    let cluster = start_with_both().await;
+    replace(&cluster).await;
+    let review = ReviewLargeSaleRequest {
+        citizen: citizen(CITIZEN),
+        program: "mask".into(),
+        request_id: REQUEST_ID.into(),
+        confirmed: true,
+        reason: "a care home".into(),
+        case_number: "117".into(),
+    };
+    cluster
+        .operator()
+        .await
+        .review_large_sale(review)
+        .await
+        .unwrap();
+    let commands = cluster.node(1).commands();
+    let [
+        CommandBody::ReviewLargeSale(copy),
+        CommandBody::UnlistSlip(original),
+    ] = &commands[..]
+    else {
+        panic!("{commands:?}");
+    };
+    let keys = [original.citizen, copy.citizen];
+    assert_eq!(keys.map(|key| key.epoch().get()), [1, 2]);
+    assert_ne!(keys[0].get(), keys[1].get());
 }

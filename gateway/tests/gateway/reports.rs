@@ -109,6 +109,7 @@ fn corrected_sale() -> Sale {
         over_by: 1,
         irregularity: Some(DenialReason::NotYourDay),
         confirmation: None,
+        copied: None,
         void_attempts: vec![VoidAttempt {
             request_id: RequestId::from_bytes([8; 16]).unwrap(),
             by: VoidBy::Administrator(correction()),

@@ -81,8 +81,9 @@ fn denied(result: &Result<(), Status>) -> Option<ErrorReason> {
 }
 
 /// Methods for every operator: they show no sales and change nothing. They are not in the audit log.
-const FOR_ALL_OPERATORS: [&str; 8] = [
+const FOR_ALL_OPERATORS: [&str; 9] = [
     "GetAdmission",
+    "GetPeppers",
     "GetStatus",
     "GetUpgrade",
     "ListChanges",
@@ -120,12 +121,13 @@ async fn an_operator_needs_a_role_and_leaves_an_entry() {
             assert!(entries.is_empty(), "{method}: {entries:?}");
         } else {
             assert!((1..=2).contains(&admitted.len()), "{method}: {admitted:?}");
-            // An empty request may be refused before it is recorded, but only because it names nobody, or no backup.
+            // An empty request may be refused before it is recorded, but only because it names nobody, no backup or no pepper.
             let named_nobody = [
                 "ListCitizenSales",
                 "CorrectSale",
                 "ReviewLargeSale",
                 "RestoreBackup",
+                "ReplacePepper",
             ];
             if !named_nobody.contains(&&*method) {
                 assert_eq!(entries, admitted, "{method}");

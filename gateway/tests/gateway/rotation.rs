@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// Stands for the files of a gateway.
-struct Files<T>(mpsc::Sender<Result<T, String>>);
+pub(crate) struct Files<T>(mpsc::Sender<Result<T, String>>);
 
 impl<T> Files<T> {
     /// The files of this value from now on.
@@ -34,7 +34,7 @@ impl<T> Files<T> {
     }
 
     /// Returns when the gateway has used or refused the change.
-    async fn change(&self, to: Result<T, &str>) {
+    pub(crate) async fn change(&self, to: Result<T, &str>) {
         self.0.send(to.map_err(str::to_owned)).await.unwrap();
         // There is room again when the gateway takes the change. It uses it in the same step, and all tasks of a test
         // share one thread.
@@ -42,7 +42,7 @@ impl<T> Files<T> {
     }
 }
 
-fn keys_of(config: &mut GatewayConfig) -> Files<RotatingKeys> {
+pub(crate) fn keys_of(config: &mut GatewayConfig) -> Files<RotatingKeys> {
     Files::of(&mut config.terminals.as_mut().unwrap().keys)
 }
 

@@ -129,8 +129,7 @@ impl Summarizer {
                 let known = program_of(&self.programs, key)?;
                 let sale: Sale = codec::decode(value).map_err(damaged)?;
                 let place = (sale.site.code, known.program.product_of(&sale));
-                self.records.grants += 1;
-                self.records.units += u64::from(sale.quantity());
+                self.records.add_sale(&sale);
                 self.audit.sold.entry(place).or_default().add_sale(&sale);
                 Ok(())
             }
@@ -200,13 +199,10 @@ impl Summarizer {
 
     fn add_citizen(&mut self, key: &[u8], record: &CitizenRecord) -> Result<(), CoreError> {
         self.records.citizens += 1;
-        self.records.grants += record.sales.len() as u64;
-        let units = record.sales.iter().map(|sale| u64::from(sale.quantity()));
-        self.records.units += units.sum::<u64>();
-
         let known = program_of(&self.programs, key)?;
         for sale in &record.sales {
             let place = (sale.site.code, known.program.product_of(sale));
+            self.records.add_sale(sale);
             self.audit.sold.entry(place).or_default().add_sale(sale);
         }
         for (index, sale) in record.sales.iter().enumerate() {

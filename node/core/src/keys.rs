@@ -7,7 +7,8 @@
 //!        0x05 day counts ‖ program ‖ 0x00 ‖ yyyymmdd (4) ‖ site type (1) ‖ region,
 //!        0x06 shadow counts ‖ program ‖ 0x00 ‖ rule, 0x07 retired units ‖ site code ‖ 0x00 ‖ product,
 //!        0x08 watermark ‖ source group (4)
-//! 0x01 ‖ ring position (8) ‖ kind (1) ‖ rest of key (8) ‖ … data, by position and not by group: a split copies no data
+//! 0x01 ‖ ring position (8) ‖ kind (1) ‖ rest of key (8) ‖ epoch of the pepper (2) ‖ …
+//!                                                         data, by position and not by group: a split copies no data
 //!        kind 0x01 citizen record ‖ program id,
 //!        0x02 sale that the citizen record has no room for ‖ program id ‖ 0x00 ‖ request id (16)
 //! 0x02 ‖ group (4) ‖ sequence (8)                          outbox rows
@@ -16,7 +17,7 @@
 //!        0x04 sale ‖ sold at (8) ‖ request id (16), 0x05 paper sale beyond the ration ‖ the same,
 //!        0x06 sessions
 //! 0x03 ‖ 0x07 ‖ public key (32)                            revoked keys of devices, by their first 8 bytes
-//! 0x04 ‖ ring position (8) ‖ 0x01 ‖ rest of key (8) ‖ program id ‖ 0x00 ‖ request id (16)
+//! 0x04 ‖ ring position (8) ‖ 0x01 ‖ rest of key (8) ‖ epoch of the pepper (2) ‖ program id ‖ 0x00 ‖ request id (16)
 //!                                                         slips that await an operator's confirmation
 //! 0x05 ‖ ring position (8) ‖ kind (1) ‖ …                 the audit log
 //!        kind 0x01 last entry, 0x02 entry ‖ number (8)
@@ -31,8 +32,8 @@ use quorate_proto::{
     audit,
     counts::DayKey,
     ids::{
-        CitizenKey, ProductId, ProgramId, RequestId, RingPosition, RuleId, ShardId, SiteCode,
-        SiteKey, SiteType,
+        CitizenKey, PepperEpoch, ProductId, ProgramId, RequestId, RingPosition, RuleId, ShardId,
+        SiteCode, SiteKey, SiteType,
     },
     ring::RingRange,
     site::Region,
@@ -84,8 +85,11 @@ const FACT_SUFFIX_AT: usize = 1 + 4 + 1;
 /// Bytes of a data key before its kind.
 const DATA_KIND_AT: usize = 1 + 8;
 
-/// Bytes of a data key before the program id: family, position, kind and the rest of the citizen's key.
-const DATA_PROGRAM_AT: usize = DATA_KIND_AT + 1 + 8;
+/// Bytes of a data key before the epoch of the pepper: family, position, kind and the rest of the citizen's key.
+const DATA_EPOCH_AT: usize = DATA_KIND_AT + 1 + 8;
+
+/// Bytes of a data key before the program id.
+const DATA_PROGRAM_AT: usize = DATA_EPOCH_AT + 2;
 
 /// Bytes of an older sale's key after the program id: separator and request id.
 const OLDER_SALE_SUFFIX: usize = 1 + 16;
@@ -203,8 +207,17 @@ pub fn site_of_retired(key: &[u8]) -> Option<(SiteCode, ProductId)> {
 pub fn citizen(citizen: &CitizenKey, program: &ProgramId) -> Vec<u8> {
     let position = citizen.position().get().to_be_bytes();
     let rest = citizen.rest();
+    let epoch = citizen.epoch().get().to_be_bytes();
     let program = program.as_bytes();
-    [&[DATA][..], &position, &[DATA_CITIZEN], &rest, program].concat()
+    [
+        &[DATA][..],
+        &position,
+        &[DATA_CITIZEN],
+        &rest,
+        &epoch,
+        program,
+    ]
+    .concat()
 }
 
 /// One sale that the citizen record at `record_key` has no room for.
@@ -541,7 +554,7 @@ impl StateKind {
                 FACT_RETIRED => Some(Self::Retired),
                 _ => None,
             },
-            (DATA, 18..) => match key[DATA_KIND_AT] {
+            (DATA, DATA_PROGRAM_AT..) => match key[DATA_KIND_AT] {
                 DATA_CITIZEN => Some(Self::Citizen),
                 DATA_OLDER_SALE if key.len() >= DATA_PROGRAM_AT + OLDER_SALE_SUFFIX => {
                     Some(Self::OlderSale)
@@ -559,7 +572,7 @@ impl StateKind {
                 (SITE_REVOKED_KEY, REVOKED_KEY) => Some(Self::RevokedKey),
                 _ => None,
             },
-            (UNCONFIRMED, 35..) => Some(Self::UnconfirmedSlip),
+            (UNCONFIRMED, 37..) => Some(Self::UnconfirmedSlip),
             (AUDIT, 10 | 18) => Some(Self::AuditEntry),
             _ => None,
         }
@@ -575,6 +588,21 @@ pub(crate) fn program_of_citizen_key(key: &[u8]) -> Option<ProgramId> {
     };
     let text = std::str::from_utf8(&key[DATA_PROGRAM_AT..end]).ok()?;
     ProgramId::parse(text).ok()
+}
+
+/// The key of the same row about another citizen. A shorter key is returned as it is.
+pub(crate) fn with_citizen(mut key: Vec<u8>, citizen: &CitizenKey) -> Vec<u8> {
+    if key.len() >= DATA_EPOCH_AT {
+        key[1..DATA_KIND_AT].copy_from_slice(&citizen.position().get().to_be_bytes());
+        key[DATA_KIND_AT + 1..DATA_EPOCH_AT].copy_from_slice(&citizen.rest());
+    }
+    key
+}
+
+/// The epoch of the pepper in the key of a citizen record, an older sale or an unconfirmed slip.
+pub(crate) fn epoch_of_citizen_key(key: &[u8]) -> Option<PepperEpoch> {
+    let epoch = key.get(DATA_EPOCH_AT..)?.first_chunk()?;
+    Some(PepperEpoch(u16::from_be_bytes(*epoch)))
 }
 
 /// Describes the row. Citizens are never identified: only the first two bytes of the key are shown.

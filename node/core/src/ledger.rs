@@ -20,6 +20,7 @@ mod explain;
 mod history;
 mod judge;
 mod older;
+mod pepper;
 mod record;
 mod reports;
 mod restore;

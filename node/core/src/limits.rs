@@ -116,6 +116,13 @@ pub const OUTBOX_KEPT_MS: i64 = 60 * 1000;
 /// Outbox rows deleted by one command: at ten commands a second, three times the rows of the busiest shard.
 pub const OUTBOX_TRIMMED_MAX: u64 = 1024;
 
+/// Rows that one command examines for being of a retired pepper: takes the shard a few milliseconds.
+pub const PEPPER_ROWS_EXAMINED_MAX: usize = 256;
+
+const _: () = assert!(
+    PEPPER_KEPT_MS > PEPPER_CHANGE_MS + RETENTION_MS + SLIP_AHEAD_MS_MAX,
+    "everything under a pepper has expired when it is retired"
+);
 const _: () = assert!(
     RETENTION_MS > WINDOW_MS_MAX,
     "a sale must be remembered for as long as it can count"

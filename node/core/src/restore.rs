@@ -14,6 +14,7 @@ use quorate_proto::{
     backup::StoredRow,
     counts::{DayCounts, ShadowCounts, ShardTotals, SoldUnits},
     ids::{ProductId, ProgramId, RingPosition, ShardId, SiteCode, SiteKey},
+    pepper::Peppers,
     program::Program,
     ring::RingRange,
     sale::Sale,
@@ -41,6 +42,10 @@ pub struct Redistribution {
     totals: ShardTotals,
     /// The newest version of each.
     programs: BTreeMap<ProgramId, Program>,
+    /// The newest that any copy has.
+    peppers: Option<Peppers>,
+    /// Rows of the sites' lists for sales that were undone under a later pepper. They replace those of the originals.
+    voided_later: Vec<(Vec<u8>, SiteSale)>,
     /// The clock of the old shard that is being read, Unix milliseconds.
     clock_ms: i64,
     sold: BTreeMap<(SiteCode, ProductId), SoldUnits>,
@@ -61,12 +66,14 @@ struct NewShard {
 /// What is known once all copies were read.
 #[derive(Debug)]
 pub struct Remainder {
-    /// The last rows.
+    /// The last rows. They must be stored after all others, some of which they replace.
     pub rows: Vec<PlacedRow>,
     /// The totals of each new shard.
     pub totals: Vec<(ShardId, ShardTotals)>,
     /// The newest version of each program.
     pub programs: Vec<Program>,
+    /// The newest that any copy has; `None`: the first pepper has not been replaced.
+    pub peppers: Option<Peppers>,
 }
 
 impl Redistribution {
@@ -88,6 +95,8 @@ impl Redistribution {
             shards,
             totals: ShardTotals::default(),
             programs: BTreeMap::new(),
+            peppers: None,
+            voided_later: Vec::new(),
             clock_ms: 0,
             sold: BTreeMap::new(),
             stock: BTreeMap::new(),
@@ -113,6 +122,8 @@ impl Redistribution {
                 let facts: ShardFacts = decode(key, value)?;
                 self.totals.add(&facts.totals);
                 self.clock_ms = facts.clock_ms;
+                let newer = facts.peppers.filter(|it| it.is_newer_than(self.peppers));
+                self.peppers = newer.or(self.peppers);
             }
             Some(StateKind::Program) => self.add_program(decode(key, value)?),
             Some(StateKind::Citizen) => {
@@ -194,6 +205,9 @@ impl Redistribution {
     /// A row belongs to no shard.
     pub fn finish(mut self) -> Result<Remainder, CoreError> {
         let mut rows = Vec::new();
+        for (key, listed) in std::mem::take(&mut self.voided_later) {
+            self.place(key, codec::encode(&listed), &mut rows)?;
+        }
         for ((code, product), units) in std::mem::take(&mut self.sold) {
             let stock = self.stock.entry((SiteKey::of(&code), product));
             let stock = stock.or_insert_with(|| StockRecord {
@@ -233,6 +247,7 @@ impl Redistribution {
                 .map(|shard| (shard.shard, shard.totals))
                 .collect(),
             programs: self.programs.into_values().collect(),
+            peppers: self.peppers,
         })
     }
 
@@ -255,8 +270,10 @@ impl Redistribution {
         let units = self.sold.entry((sale.site.code, listed.product));
         units.or_default().add_sale(sale);
         let citizen = self.owner(keys::position_of(key), key)?;
-        citizen.totals.add_sale(sale);
-        if sale.void().is_some() {
+        if sale.was_sold_here() {
+            citizen.totals.add_sale(sale);
+        }
+        if sale.was_voided_here() {
             citizen.totals.add_void(sale);
         }
         let is_kept = |kept_ms: i64| sale.sold_at_ms > self.clock_ms.saturating_sub(kept_ms);
@@ -272,7 +289,11 @@ impl Redistribution {
                 over_quota.then(|| keys::over_quota(&site, at_ms, id)),
             ];
             for key in lists.into_iter().flatten() {
-                self.place(key, codec::encode(&listed), placed)?;
+                if sale.was_sold_here() {
+                    self.place(key, codec::encode(&listed), placed)?;
+                } else if sale.was_voided_here() {
+                    self.voided_later.push((key, listed));
+                }
             }
         }
         Ok(())

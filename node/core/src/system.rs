@@ -156,6 +156,11 @@ fn change_setting(view: ClusterView, change: &SettingChange) -> Decided {
         SettingChange::HoldVersion { held } => upgrade::hold(view, *held),
         SettingChange::FinishUpgrade => upgrade::finish(view),
         SettingChange::NamePepper { name } => Ok(pepper::name(view, *name)),
+        SettingChange::ReplacePepper {
+            name,
+            proposed_at_ms,
+        } => pepper::replace(view, *name, *proposed_at_ms),
+        SettingChange::RetirePepper { proposed_at_ms } => pepper::retire(view, *proposed_at_ms),
         SettingChange::BeginRestore { backup } => restore::begin(view, *backup),
         SettingChange::FinishRestore { backup, settings } => {
             restore::finish(view, *backup, settings)

@@ -9,6 +9,7 @@ use quorate_proto::cluster::{ClusterView, SystemCommand};
 use quorate_proto::command::{Command, CommandBody};
 use quorate_proto::ids::{Epoch, NodeId, ProgramId, ReplicaId, ShardId};
 use quorate_proto::operation::OperationKind;
+use quorate_proto::pepper::Peppers;
 use quorate_proto::program::Program;
 use quorate_proto::shard_map::ShardInfo;
 
@@ -274,12 +275,17 @@ pub(super) struct ShardContents {
     pub(super) epoch: Epoch,
     /// Version of each program.
     pub(super) programs: BTreeMap<ProgramId, u64>,
+    /// `None`: the first pepper has not been replaced.
+    pub(super) peppers: Option<Peppers>,
+    /// Whether records of retired peppers are left to be deleted.
+    pub(super) is_deleting: bool,
 }
 
-/// The commands that give a shard what its state lacks: its range and the newest programs.
+/// The commands that give a shard what its state lacks: its range, and the newest programs and peppers.
 pub(super) fn missing_commands(
     info: &ShardInfo,
     programs: &[Program],
+    peppers: Option<Peppers>,
     contents: &ShardContents,
 ) -> Vec<Command> {
     let mut commands = Vec::new();
@@ -297,6 +303,8 @@ pub(super) fn missing_commands(
             commands.push(CommandBody::PutProgram(program.clone()));
         }
     }
+    let peppers = peppers.filter(|it| contents.is_deleting || it.is_newer_than(contents.peppers));
+    commands.extend(peppers.map(CommandBody::FollowPeppers));
     commands
         .into_iter()
         .map(|body| Command {
@@ -738,8 +746,10 @@ mod tests {
             let contents = ShardContents {
                 epoch: Epoch::new(epoch),
                 programs: programs.into_iter().collect(),
+                peppers: None,
+                is_deleting: false,
             };
-            let commands = missing_commands(&info, &[program(2)], &contents);
+            let commands = missing_commands(&info, &[program(2)], None, &contents);
             let names = commands.iter().map(|command| match command.body {
                 CommandBody::AdoptRange { .. } => "range",
                 CommandBody::PutProgram(_) => "program",

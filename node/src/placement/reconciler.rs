@@ -1,4 +1,4 @@
-//! Brings one group in line with the cluster view: its members, its leader, its range and its programs.
+//! Brings one group in line with the cluster view: its members, its leader, its range, its programs and its peppers.
 //!
 //! A reconciler runs beside every replica, but only the one beside the leader acts. It takes one step at a time; the
 //! next leader continues where it stopped.
@@ -101,6 +101,11 @@ impl Reconciler {
         let proposed = pending.outcome().await;
         tracing::debug!(%shard, ?proposed, "proposed the shard's range and programs");
         match proposed {
+            Proposed::Applied { .. }
+                if read_contents(&self.group).is_ok_and(|it| it.is_deleting) =>
+            {
+                limits::RECONCILE_DELETING_INTERVAL
+            }
             Proposed::Applied { .. } => pause,
             Proposed::NotLeader(_) | Proposed::Unknown => limits::RECONCILE_RETRY,
         }
@@ -183,7 +188,9 @@ fn missing(
 ) -> Option<CheckedProposal> {
     let shard = group.shard();
     let commands = match read_contents(group) {
-        Ok(contents) => plan::missing_commands(info, view.programs(), &contents),
+        Ok(contents) => {
+            plan::missing_commands(info, view.programs(), view.view().peppers, &contents)
+        }
         Err(error) => {
             system.failure.read_failed(shard, &error);
             return None;
@@ -204,10 +211,12 @@ fn missing(
 
 fn read_contents(group: &Group) -> Result<ShardContents, CoreError> {
     group.state().read(|state, _| {
-        let epoch = ledger::facts(state, group.shard())?.epoch;
+        let facts = ledger::facts(state, group.shard())?;
         let programs = ledger::program_versions(state, group.shard())?;
         Ok(ShardContents {
-            epoch,
+            epoch: facts.epoch,
+            peppers: facts.peppers,
+            is_deleting: facts.deleting_after.is_some(),
             programs: programs.into_iter().collect(),
         })
     })

@@ -3,8 +3,8 @@
 use minicbor::{Decode, Encode};
 
 use super::{
-    AcceptDeviceSlips, CommandBody, CountSession, PutDevice, RecordSale, RecordSlip,
-    ReviewLargeSale, RevokeDevice, SetClockBack, VoidSale,
+    AcceptDeviceSlips, CommandBody, CopyRecord, CountSession, PutDevice, RecordSale, RecordSlip,
+    ReviewLargeSale, RevokeDevice, SetClockBack, UnlistSlip, VoidSale,
 };
 use crate::{
     audit::OperatorAction, backup::Restore, ids::SiteCode, site::SiteProfile, stock::StockChange,
@@ -94,6 +94,12 @@ pub enum GatewayCommand {
     /// See [`CommandBody::Restore`].
     #[n(20)]
     Restore(#[n(0)] Restore),
+    /// See [`CommandBody::CopyRecord`].
+    #[n(22)]
+    CopyRecord(#[n(0)] CopyRecord),
+    /// See [`CommandBody::UnlistSlip`].
+    #[n(23)]
+    UnlistSlip(#[n(0)] UnlistSlip),
 }
 
 impl From<GatewayCommand> for CommandBody {
@@ -126,6 +132,8 @@ impl From<GatewayCommand> for CommandBody {
             GatewayCommand::ReviewLargeSale(review) => Self::ReviewLargeSale(review),
             GatewayCommand::RecordAction(action) => Self::RecordAction(action),
             GatewayCommand::Restore(step) => Self::Restore(step),
+            GatewayCommand::CopyRecord(copy) => Self::CopyRecord(copy),
+            GatewayCommand::UnlistSlip(slip) => Self::UnlistSlip(slip),
         }
     }
 }

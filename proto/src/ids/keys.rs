@@ -7,13 +7,17 @@ use sha2::{Digest as _, Sha256};
 use thiserror::Error;
 use uuid::Uuid;
 
-use super::{RingPosition, SiteCode};
+use super::{PepperEpoch, RingPosition, SiteCode};
 
 /// Identifies a citizen: the first 16 bytes of a keyed hash of the national ID. Without the gateways' secret, the ID
 /// cannot be recovered from it. Only the first two bytes are printed, so that logs do not identify a person.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
-#[cbor(transparent)]
-pub struct CitizenKey(#[cbor(n(0), with = "minicbor::bytes")] [u8; 16]);
+pub struct CitizenKey {
+    #[cbor(n(0), with = "minicbor::bytes")]
+    hash: [u8; 16],
+    #[n(1)]
+    epoch: PepperEpoch,
+}
 
 /// Identifies a site: the first 16 bytes of the SHA-256 hash of "site" followed by the site's code.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
@@ -27,28 +31,43 @@ pub struct SiteKey(#[cbor(n(0), with = "minicbor::bytes")] [u8; 16]);
 pub struct RequestId(#[cbor(n(0), with = "minicbor::bytes")] [u8; 16]);
 
 impl CitizenKey {
-    /// The key with these 16 bytes.
+    /// The key with these 16 bytes, made with the first pepper.
     #[must_use]
-    pub const fn new(bytes: [u8; 16]) -> Self {
-        Self(bytes)
+    pub const fn new(hash: [u8; 16]) -> Self {
+        Self {
+            hash,
+            epoch: PepperEpoch::FIRST,
+        }
+    }
+
+    /// The same bytes, made with the pepper of this epoch.
+    #[must_use]
+    pub const fn in_epoch(self, epoch: PepperEpoch) -> Self {
+        Self { epoch, ..self }
+    }
+
+    /// The epoch of the pepper with which it was made.
+    #[must_use]
+    pub const fn epoch(&self) -> PepperEpoch {
+        self.epoch
     }
 
     /// The 16 bytes.
     #[must_use]
     pub const fn get(self) -> [u8; 16] {
-        self.0
+        self.hash
     }
 
     /// The citizen's ring position: the first 8 bytes, big-endian.
     #[must_use]
     pub const fn position(&self) -> RingPosition {
-        position(&self.0)
+        position(&self.hash)
     }
 
     /// The last 8 bytes.
     #[must_use]
     pub const fn rest(&self) -> [u8; 8] {
-        let [.., a, b, c, d, e, f, g, h] = self.0;
+        let [.., a, b, c, d, e, f, g, h] = self.hash;
         [a, b, c, d, e, f, g, h]
     }
 }
@@ -152,7 +171,7 @@ impl<'b, C> Decode<'b, C> for RequestId {
 
 impl fmt::Debug for CitizenKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:02x}{:02x}…", self.0[0], self.0[1])
+        write!(f, "{:02x}{:02x}…", self.hash[0], self.hash[1])
     }
 }
 

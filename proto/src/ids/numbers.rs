@@ -57,6 +57,10 @@ number_id! {
     ClusterVersion(u32)
 }
 number_id! {
+    /// Counts the peppers of a cluster from 1.
+    PepperEpoch(u16)
+}
+number_id! {
     /// A position on the 64-bit hash ring.
     RingPosition(u64)
 }
@@ -74,6 +78,11 @@ impl ShardId {
 
 impl ClusterVersion {
     /// The version of the first release.
+    pub const FIRST: Self = Self(1);
+}
+
+impl PepperEpoch {
+    /// That of a new cluster.
     pub const FIRST: Self = Self(1);
 }
 

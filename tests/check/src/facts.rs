@@ -22,6 +22,8 @@ pub enum Fact {
     Totals(Totals),
     /// The state of one replica.
     Replica(Replica),
+    /// The pepper was replaced during the run, so a citizen may have moved to another shard.
+    PepperReplaced {},
 }
 
 /// The stock of a site's only product: what the site reports, and what its clients did.

@@ -41,7 +41,7 @@ pub fn check_on(history: &History, threads: usize) -> Report {
         Err(error) => return invalid_rules(history, &error.to_string()),
     };
     let records = &history.records[..];
-    let (records, (shards, in_doubt), windows) = match threads {
+    let (records, (shards, mut in_doubt), windows) = match threads {
         ..=1 => (by_citizen(records), by_shard(records), windows(records)),
         _ => thread::scope(|scope| {
             let shards = scope.spawn(|| (by_shard(records), windows(records)));
@@ -60,7 +60,9 @@ pub fn check_on(history: &History, threads: usize) -> Report {
     let citizens = Citizens {
         groups: groups(&records),
         born: born(&history.facts),
+        moved: moved(&history.facts, &records),
     };
+    in_doubt.extend(&citizens.moved);
     let tasks = AtomicUsize::new(0);
     let sum = Mutex::new((Vec::new(), Counts::default()));
     thread::scope(|scope| {
@@ -158,6 +160,19 @@ fn born(facts: &[Fact]) -> HashMap<u64, u16> {
     born.collect()
 }
 
+/// The citizens whom a new pepper has moved to a second shard.
+fn moved(facts: &[Fact], records: &[Numbered<'_>]) -> HashSet<u64> {
+    if !facts.contains(&Fact::PepperReplaced {}) {
+        return HashSet::new();
+    }
+    let citizens = records.chunk_by(|one, other| one.1.citizen == other.1.citizen);
+    let moved = citizens.filter(|records| {
+        let positions = records.iter().filter_map(|(_, it)| it.reply.position());
+        positions.map(|at| at.shard).collect::<HashSet<_>>().len() == 2
+    });
+    moved.map(|records| records[0].1.citizen).collect()
+}
+
 /// The records of [`limits::CITIZENS_PER_TASK`] citizens each.
 fn groups<'a, 'h>(records: &'a [Numbered<'h>]) -> Vec<&'a [Numbered<'h>]> {
     let mut groups = Vec::new();
@@ -178,6 +193,7 @@ fn groups<'a, 'h>(records: &'a [Numbered<'h>]) -> Vec<&'a [Numbered<'h>]> {
 struct Citizens<'a, 'h> {
     groups: Vec<&'a [Numbered<'h>]>,
     born: HashMap<u64, u16>,
+    moved: HashSet<u64>,
 }
 
 impl Citizens<'_, '_> {
@@ -194,7 +210,11 @@ impl Citizens<'_, '_> {
             let case = Case::new(citizen, born, records);
             counts.add(&case);
             found.append(&mut answers::check(&case, run));
-            found.append(&mut replay::check(&case, run));
+            let has_moved = self.moved.contains(&citizen);
+            if !has_moved {
+                order::one_shard(citizen, records, found);
+            }
+            found.append(&mut replay::check(&case, run, has_moved));
             found.extend(counts::conserved(&case));
         }
     }

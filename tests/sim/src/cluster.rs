@@ -18,6 +18,7 @@ use quorate_node::seams::{ObservedReplica, RunningNode};
 use quorate_proto::cluster::ClusterView;
 use quorate_proto::ids::{NodeId, ShardId};
 use quorate_proto::operation::Operation;
+use quorate_proto::pepper::Peppers;
 use quorate_proto::version::SupportedVersions;
 
 use crate::bug::Bug;
@@ -295,6 +296,11 @@ impl Cluster {
         let state = self.lock();
         let view = state.view.as_ref();
         view.map_or_else(Vec::new, |view| view.operations.clone())
+    }
+
+    /// The peppers in the newest view.
+    pub fn peppers(&self) -> Option<Peppers> {
+        self.lock().view.as_ref()?.peppers
     }
 
     /// Every running node.

@@ -8,11 +8,12 @@ use std::time::Duration;
 use quorate_check::history::{
     Call, ListReply, Position, Purchase, Reply, SlipReply, Verdict, VoidReply,
 };
-use quorate_gateway::seams::{Dispatch, DispatchError};
+use quorate_gateway::seams::{Dispatch, DispatchError, RecordKeys};
 use quorate_proto::command::{GatewayCommand, RecordSale, RecordSlip, VoidSale};
 use quorate_proto::id_scheme::IdScheme;
 use quorate_proto::ids::{CitizenKey, DeviceId, ProgramId, RequestId, SiteCode, SiteKey, SiteType};
 use quorate_proto::outcome::{Outcome, SlipResult};
+use quorate_proto::pepper::PepperName;
 use quorate_proto::query::{Answer, Query};
 use quorate_proto::sale::{self, Claims, Correction, Sale, SaleRequest, SaleSite, VoidBy};
 use quorate_proto::site::Region;
@@ -20,6 +21,9 @@ use quorate_proto::v1::LogPosition;
 
 /// The cause of [`Reply::NotDone`] starts with this if the shard has rejected the request.
 pub const REJECTED: &str = "rejected: ";
+
+/// The peppers that every gateway has. A cluster starts with the first.
+pub const PEPPERS: [PepperName; 2] = [PepperName(0), PepperName(1 << 32)];
 
 /// The only program.
 pub fn program() -> ProgramId {
@@ -29,6 +33,15 @@ pub fn program() -> ProgramId {
 /// The only device of each site.
 pub fn device() -> DeviceId {
     DeviceId::parse("device").expect("a valid id")
+}
+
+/// The keys of a citizen under all peppers.
+fn record_keys(citizen: u64) -> RecordKeys {
+    let key = |pepper: PepperName| (pepper, citizen_key(citizen ^ pepper.0));
+    RecordKeys {
+        program: program(),
+        by_pepper: PEPPERS.map(key).into(),
+    }
 }
 
 /// The key of a citizen. Neighbours are far apart on the ring.
@@ -67,41 +80,43 @@ impl PointOfSale {
         call: Call,
         deadline: Duration,
     ) -> Reply {
-        let key = citizen_key(citizen);
-        let position = key.position();
-        match self.request(key, call) {
-            Request::Query(query) => match gateway.read(position, &query, deadline).await {
-                Ok((answer, at)) => reply_to_query(answer, place(at)),
-                Err(error) => not_done(cause(&error)),
+        let keys = record_keys(citizen);
+        if call.request().is_some() {
+            let result = gateway.write_about(&keys, |key| self.command(key, call), deadline);
+            return written(result.await, |outcome, at| {
+                reply_to_command(outcome, place(at))
+            });
+        }
+        let query = |citizen| match call {
+            Call::Check { quantity } => Query::Check(self.sale(citizen, quantity)),
+            _ => Query::Sales {
+                citizen,
+                program: program(),
             },
-            Request::Command(command) => written(
-                gateway.write(position, &command, deadline).await,
-                |outcome, at| reply_to_command(outcome, place(at)),
-            ),
+        };
+        match gateway.read_about(&keys, query, deadline).await {
+            Ok((answer, at)) => reply_to_query(answer, place(at)),
+            Err(error) => not_done(cause(&error)),
         }
     }
 
-    fn request(self, citizen: CitizenKey, call: Call) -> Request {
-        let program = program();
+    fn command(self, citizen: CitizenKey, call: Call) -> GatewayCommand {
         let void = |request_id, sale_request_id, by| {
-            Request::Command(GatewayCommand::VoidSale(VoidSale {
+            GatewayCommand::VoidSale(VoidSale {
                 request_id,
                 citizen,
-                program,
+                program: program(),
                 sale_request_id,
                 by,
                 claims: Claims::default(),
-            }))
+            })
         };
         match call {
-            Call::Check { quantity } => Request::Query(Query::Check(self.sale(citizen, quantity))),
-            Call::List => Request::Query(Query::Sales { citizen, program }),
-            Call::Sell { request, quantity } => {
-                Request::Command(GatewayCommand::RecordSale(RecordSale {
-                    request_id: request,
-                    sale: self.sale(citizen, quantity),
-                }))
-            }
+            Call::Check { .. } | Call::List => unreachable!("a query has no request id"),
+            Call::Sell { request, quantity } => GatewayCommand::RecordSale(RecordSale {
+                request_id: request,
+                sale: self.sale(citizen, quantity),
+            }),
             Call::Void { request, sale } => void(request, sale, VoidBy::Site(site_code(self.site))),
             Call::Correct { request, sale } => {
                 let correction = Correction {
@@ -115,14 +130,14 @@ impl PointOfSale {
                 request,
                 quantity,
                 sold_ms,
-            } => Request::Command(GatewayCommand::RecordSlip(RecordSlip {
+            } => GatewayCommand::RecordSlip(RecordSlip {
                 request_id: request,
                 sale: self.sale(citizen, quantity),
                 sold_at_ms: sold_ms,
                 device_id: device(),
                 sequence: 1,
                 answered_at_ms: None,
-            })),
+            }),
         }
     }
 
@@ -144,11 +159,6 @@ impl PointOfSale {
             id_mismatch: false,
         }
     }
-}
-
-enum Request {
-    Query(Query),
-    Command(GatewayCommand),
 }
 
 /// Creates a request id that begins with a time, as version 7 UUIDs do.

@@ -32,7 +32,7 @@ use crate::invariants::{Disks, Invariants, OnDisk, Violation};
 use crate::load::Load;
 use crate::net::{Network, ProcessId};
 use crate::plan::{CITIZENS, Plan, SITES, START_UNIX_MS};
-use crate::point_of_sale::{PointOfSale, site_code, site_key};
+use crate::point_of_sale::{PEPPERS, PointOfSale, site_code, site_key};
 use crate::prng::{Prng, mix};
 use crate::shelves;
 use crate::trace::{Log, LogSink};
@@ -295,6 +295,10 @@ impl Driver {
         while !self.cluster.change_program(0).await {
             self.wait(deadline, &what).await?;
         }
+        let pepper = SettingChange::NamePepper { name: PEPPERS[0] };
+        while !self.cluster.change_setting(0, &pepper).await {
+            self.wait(deadline, "the pepper is not named").await?;
+        }
         for site in 0..SITES {
             what = format!("site {site} is not recorded");
             while !self.put_site(site).await {
@@ -388,6 +392,13 @@ impl Driver {
     async fn check_history(&self, totals: Totals) -> usize {
         let mut history = self.load.history();
         history.facts.push(Fact::Totals(totals));
+        if self
+            .cluster
+            .peppers()
+            .is_some_and(|it| it.is_newer_than(None))
+        {
+            history.facts.push(Fact::PepperReplaced {});
+        }
         for site in 0..SITES {
             match self.shelf(site).await {
                 Some(shelf) => history.facts.push(Fact::Shelf(Shelf {

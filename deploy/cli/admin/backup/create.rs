@@ -65,7 +65,6 @@ pub(super) async fn run(args: &ArchiveArgs, context: &CliContext) -> Result<Exit
     let manifest = Manifest {
         cluster_id: status.cluster_id,
         created_at_ms: context.env.unix_ms(),
-        pepper_id: last.pepper_id.to_vec(),
         settings,
         shards: copying.copies,
     };

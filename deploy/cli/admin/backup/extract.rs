@@ -51,7 +51,6 @@ pub(super) async fn run(
     let manifest = Manifest {
         cluster_id,
         created_at_ms: env.unix_ms(),
-        pepper_id: Vec::new(),
         settings,
         shards,
     };

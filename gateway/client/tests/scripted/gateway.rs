@@ -329,6 +329,7 @@ impl Sessions for Gateway {
             site_type: "01".to_owned(),
             sealing_key: None,
             paper_list_key: bytes::Bytes::new(),
+            previous_paper_list_key: None,
             programs: Vec::new(),
         }))
     }

@@ -207,6 +207,27 @@ impl Admin for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn get_peppers(
+        &self,
+        _: Request<admin::GetPeppersRequest>,
+    ) -> Result<Response<admin::GetPeppersResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn replace_pepper(
+        &self,
+        _: Request<admin::ReplacePepperRequest>,
+    ) -> Result<Response<admin::ReplacePepperResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn retire_pepper(
+        &self,
+        _: Request<admin::RetirePepperRequest>,
+    ) -> Result<Response<admin::RetirePepperResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn finish_upgrade(
         &self,
         _: Request<admin::FinishUpgradeRequest>,

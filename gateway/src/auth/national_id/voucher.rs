@@ -5,7 +5,7 @@
 //! by its MAC.
 //!
 //! - Two of 50 million vouchers are the same with a probability of 3 % (11 characters are 55 bits).
-//! - Of 2^45 invented numbers one is valid. With checks, of which a device may make one a second, it takes a million
+//! - Of 2^45 invented numbers one is valid for each key. With checks, of which a device may make one a second, it takes a million
 //!   years to find it; with slips, at 5,000 a second, two hundred.
 
 use hmac::Mac as _;
@@ -31,18 +31,21 @@ const LENGTH: usize = VOUCHER_CHARACTERS;
 /// Numbers are printed in groups of this length.
 const GROUP: usize = 5;
 
-/// The key for vouchers is derived from the pepper, because the pepper never changes.
 const PURPOSE: &str = "quorate-voucher-v1";
 
 /// Issues and recognises vouchers.
 pub(crate) struct Vouchers {
-    keyed: KeyedMac,
+    /// The first issues.
+    keys: Vec<KeyedMac>,
 }
 
 impl Vouchers {
-    pub(crate) fn new(pepper: &[u8; 32]) -> Vouchers {
+    pub(crate) fn new(keys: &[Zeroizing<[u8; 32]>]) -> Vouchers {
+        let keys = keys
+            .iter()
+            .map(|key| mac::keyed(&mac::derive(key, PURPOSE)));
         Vouchers {
-            keyed: mac::keyed(&mac::derive(pepper, PURPOSE)),
+            keys: keys.collect(),
         }
     }
 
@@ -53,7 +56,7 @@ impl Vouchers {
         for byte in &mut number[..SERIAL] {
             *byte = character(*byte);
         }
-        let check = self.check(&number[..SERIAL]);
+        let check = Self::check(&self.keys[0], &number[..SERIAL]);
         number[SERIAL..].copy_from_slice(&check);
         let groups = number.chunks(GROUP).map(String::from_utf8_lossy);
         groups.collect::<Vec<_>>().join("-")
@@ -72,8 +75,11 @@ impl Vouchers {
         }
         let (serial, given) = number.split_at(SERIAL);
         // Compares all characters, so that the time does not tell how many are right.
-        let pairs = self.check(serial).into_iter().zip(given);
-        if pairs.fold(0, |differences, (one, other)| differences | (one ^ other)) != 0 {
+        let has_issued = |key| {
+            let pairs = Self::check(key, serial).into_iter().zip(given);
+            pairs.fold(0, |differences, (one, other)| differences | (one ^ other)) == 0
+        };
+        if !self.keys.iter().any(has_issued) {
             return Err(NationalIdError::VoucherUnknown);
         }
         Ok(NationalId {
@@ -85,8 +91,8 @@ impl Vouchers {
     }
 
     /// The last characters of the number that begins with `serial`.
-    fn check(&self, serial: &[u8]) -> [u8; LENGTH - SERIAL] {
-        let mut mac = self.keyed.clone();
+    fn check(key: &KeyedMac, serial: &[u8]) -> [u8; LENGTH - SERIAL] {
+        let mut mac = key.clone();
         mac.update(serial);
         let tag = mac.finalize().into_bytes();
         std::array::from_fn(|index| character(tag[index]))
@@ -114,7 +120,7 @@ mod tests {
     }
 
     fn vouchers() -> Vouchers {
-        Vouchers::new(&[7; 32])
+        Vouchers::new(&[[7; 32].into()])
     }
 
     fn canonical(number: &str) -> Option<Vec<u8>> {
@@ -151,8 +157,16 @@ mod tests {
             let error = vouchers().parse(&wrong).err();
             assert_eq!(error, Some(NationalIdError::VoucherUnknown), "{at}");
         }
-        let elsewhere = Vouchers::new(&[8; 32]).parse(number.as_bytes());
+        let elsewhere = Vouchers::new(&[[8; 32].into()]).parse(number.as_bytes());
         assert_eq!(elsewhere.err(), Some(NationalIdError::VoucherUnknown));
+    }
+
+    #[test]
+    fn the_first_key_issues_and_all_are_accepted() {
+        let both = Vouchers::new(&[[8; 32].into(), [7; 32].into()]);
+        let old = vouchers().issue(&Counting::default());
+        assert!(both.parse(old.as_bytes()).is_ok());
+        assert_eq!(canonical(&both.issue(&Counting::default())), None);
     }
 
     #[test]

@@ -14,12 +14,12 @@ use tonic::Status;
 use super::Admitted;
 use crate::{directory::Target, dispatch::Answered, service::Shared};
 
-/// Entries after this number, page by page; only those about `person`, if one is given.
+/// Entries after this number, page by page; only those about `person`, if their pseudonyms are given.
 pub(super) fn list(
     shared: Arc<Shared>,
     admitted: Admitted,
     after: u64,
-    person: Option<String>,
+    person: Option<Vec<String>>,
 ) -> impl Stream<Item = Result<ListAuditResponse, Status>> + Send + 'static {
     let start = (shared, admitted, after, person);
     try_unfold(start, |(shared, admitted, after, person)| async move {
@@ -37,7 +37,7 @@ pub(super) fn list(
             let about = &entry.action.subject;
             person
                 .as_ref()
-                .is_none_or(|person| about.starts_with(&**person))
+                .is_none_or(|names| names.iter().any(|name| about.starts_with(name)))
         };
         let entries = page.answer.into_iter().filter(is_wanted).map(entry);
         let response = ListAuditResponse {

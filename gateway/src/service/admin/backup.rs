@@ -24,7 +24,7 @@ use quorate_proto::{
 };
 use tonic::{Status, Streaming};
 
-use super::{Admitted, program};
+use super::{Admitted, pepper, program};
 use crate::{admission, dispatch::Answered, errors, limits, nodes::NodeCallError, service::Shared};
 
 type Copied = BoxStream<'static, Result<CopyShardsResponse, Status>>;
@@ -54,7 +54,6 @@ async fn settings(shared: &Shared) -> Result<CopyShardsResponse, Status> {
     let settings = ClusterSettings::from(map.view());
     Ok(CopyShardsResponse {
         settings: encoding::encode(&settings).into(),
-        pepper_id: shared.auth.pepper_name().to_string().into(),
         ..CopyShardsResponse::default()
     })
 }
@@ -140,10 +139,8 @@ pub(super) async fn begin(
     start: &RestoreStart,
     admitted: &Admitted,
 ) -> Result<BackupId, Status> {
-    if !start.pepper_id.is_empty() && start.pepper_id != shared.auth.pepper_name().to_string() {
-        let message = "these gateways have another pepper than those of the backup, so they would find nobody's purchases: \
-                       give them the old one";
-        return Err(errors::invalid("pepper_id", message));
+    for name in &start.peppers {
+        pepper::own(shared, "peppers", name)?;
     }
     let backup = <[u8; 16]>::try_from(&*start.backup_id);
     let backup = backup.map_err(|_| errors::invalid("backup_id", "has 16 bytes"))?;

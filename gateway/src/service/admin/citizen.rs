@@ -7,7 +7,7 @@ use quorate_proto::{
         CorrectSaleRequest, CorrectSaleResponse, ListCitizenSalesResponse, ReviewLargeSaleRequest,
         ReviewLargeSaleResponse,
     },
-    command::{GatewayCommand, ReviewLargeSale, VoidSale},
+    command::{GatewayCommand, ReviewLargeSale, UnlistSlip, VoidSale},
     limits,
     query::Query,
     sale::{Correction, Sale, VoidBy},
@@ -20,7 +20,7 @@ use crate::{
     answers,
     auth::Person,
     dispatch::Answered,
-    parse,
+    errors, parse,
     service::{Shared, slips::record::recorded},
 };
 
@@ -29,12 +29,12 @@ pub(super) async fn list(
     person: &Person,
     deadline: Duration,
 ) -> Result<ListCitizenSalesResponse, Status> {
-    let query = Query::Sales {
-        citizen: person.citizen,
-        program: person.program,
+    let query = |citizen| Query::Sales {
+        citizen,
+        program: person.record.program,
     };
-    let sales: Answered<Vec<Sale>> = shared.read(person.citizen, query, deadline).await?;
-    let reader = shared.reader(person.program, None);
+    let sales: Answered<Vec<Sale>> = shared.read_about(person, query, deadline).await?;
+    let reader = shared.reader(person.record.program, None);
     Ok(ListCitizenSalesResponse {
         purchases: answers::purchases(&sales.answer, &reader),
     })
@@ -50,16 +50,18 @@ pub(super) async fn correct(
     let request_id = parse::request_id("request_id", &request.request_id)?;
     let sale_request_id = parse::request_id("sale_request_id", &request.sale_request_id)?;
     let correction = correction(request.reason, request.case_number, admitted)?;
-    let command = GatewayCommand::VoidSale(VoidSale {
-        request_id,
-        citizen: person.citizen,
-        program: person.program,
-        sale_request_id,
-        by: VoidBy::Administrator(correction),
-        claims: person.claims,
-    });
+    let command = |citizen| {
+        GatewayCommand::VoidSale(VoidSale {
+            request_id,
+            citizen,
+            program: person.record.program,
+            sale_request_id,
+            by: VoidBy::Administrator(correction.clone()),
+            claims: person.claims,
+        })
+    };
     let voided = shared
-        .write(person.citizen, command, Some(request_id), admitted.deadline)
+        .write_about(person, command, request_id, admitted.deadline)
         .await?;
     Ok(CorrectSaleResponse {
         result: Some(answers::voided(voided, request_id)),
@@ -76,17 +78,33 @@ pub(super) async fn review(
 ) -> Result<ReviewLargeSaleResponse, Status> {
     let request_id = parse::request_id("request_id", &request.request_id)?;
     let by = correction(request.reason, request.case_number, admitted)?;
-    let command = GatewayCommand::ReviewLargeSale(ReviewLargeSale {
-        request_id,
-        citizen: person.citizen,
-        program: person.program,
-        confirmed: request.confirmed,
-        by,
-        claims: person.claims,
-    });
+    let command = |citizen| {
+        GatewayCommand::ReviewLargeSale(ReviewLargeSale {
+            request_id,
+            citizen,
+            program: person.record.program,
+            confirmed: request.confirmed,
+            by: by.clone(),
+            claims: person.claims,
+        })
+    };
     let reviewed = shared
-        .write(person.citizen, command, Some(request_id), admitted.deadline)
+        .write_about(&person, command, request_id, admitted.deadline)
         .await?;
+    // The report lists the original of a slip that was copied.
+    let peppers = shared.shards.directory.peppers();
+    if let Some(citizen) = peppers.and_then(|peppers| person.record.previous(peppers)) {
+        let command = GatewayCommand::UnlistSlip(UnlistSlip {
+            citizen,
+            program: person.record.program,
+            request_id,
+        });
+        let unlisted = shared
+            .shards
+            .write::<()>(citizen, &command, admitted.deadline)
+            .await;
+        unlisted.map_err(|_| errors::outcome_unknown(Some(request_id)))?;
+    }
     let response = UploadSlipsResponse {
         request_id: request_id.to_string(),
         ..UploadSlipsResponse::default()

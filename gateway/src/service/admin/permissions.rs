@@ -54,6 +54,8 @@ pub(super) const CANCEL_OPERATION: Permission = permission("cancel-operation", &
 pub(super) const HOLD_UPGRADE: Permission = permission("hold-upgrade", &[Cluster]);
 pub(super) const FINISH_UPGRADE: Permission = permission("finish-upgrade", &[Cluster]);
 pub(super) const SET_CLOCK_BACK: Permission = permission("set-clock-back", &[Cluster]);
+pub(super) const REPLACE_PEPPER: Permission = permission("replace-pepper", &[Cluster]);
+pub(super) const RETIRE_PEPPER: Permission = permission("retire-pepper", &[Cluster]);
 pub(super) const COPY_SHARDS: Permission = permission("copy-shards", &[Cluster]);
 pub(super) const RESTORE_BACKUP: Permission = permission("restore-backup", &[Cluster]);
 

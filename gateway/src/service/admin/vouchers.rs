@@ -19,9 +19,10 @@ pub(super) fn issue(
         );
         return Err(errors::invalid("count", message));
     }
+    let keys = shared.auth.keys();
     let random = &*shared.env().random;
     let vouchers = (0..request.count).map(|_| Voucher {
-        number: shared.auth.vouchers.issue(random),
+        number: keys.vouchers.issue(random),
     });
     Ok(IssueVouchersResponse {
         vouchers: vouchers.collect(),

@@ -12,7 +12,7 @@ use quorate_proto::{
     ids::DeviceId,
     outcome::{CommandErrorKind, SlipOutcome, SlipResult},
     query::{DeviceAnswer, Query},
-    sale::{Goods, Proxy, SlipRejection},
+    sale::{Goods, Proxy, SaleRequest, SlipRejection},
     site::Device,
     slip::signed_bytes,
     status::{ErrorReason, reason_of},
@@ -138,20 +138,25 @@ impl Recorder {
             buyer: None,
         });
         let sale = shared.sale_request(&person, goods, proxy, self.session.site);
-        let command = GatewayCommand::RecordSlip(RecordSlip {
-            request_id: parsed.request_id,
-            sale,
-            sold_at_ms: parsed.sold_at_ms,
-            device_id: parsed.device,
-            sequence: slip.sequence,
-            answered_at_ms: parsed.answered_at_ms,
-        });
+        let command = |citizen| {
+            GatewayCommand::RecordSlip(RecordSlip {
+                request_id: parsed.request_id,
+                sale: SaleRequest { citizen, ..sale },
+                sold_at_ms: parsed.sold_at_ms,
+                device_id: parsed.device,
+                sequence: slip.sequence,
+                answered_at_ms: parsed.answered_at_ms,
+            })
+        };
         let day = DeviceDay::new(parsed.site, parsed.device, parsed.sold_at_ms);
         if !is_confirmed {
             let taken = shared.paper_sales.take(day);
             taken.map_err(|too_many| self.beyond_limit(parsed.device, too_many))?;
         }
-        let recorded = shared.shards.write(sale.citizen, &command, deadline).await;
+        let recorded = shared
+            .shards
+            .write_about(&person.record, command, deadline)
+            .await;
         if !is_confirmed && !recorded.as_ref().is_ok_and(is_new) {
             shared.paper_sales.give_back(day);
         }
@@ -281,6 +286,8 @@ impl Recorder {
                 CommandErrorKind::QuantityTooLarge
                 | CommandErrorKind::TooMany
                 | CommandErrorKind::WrongShard
+                | CommandErrorKind::WrongPepper
+                | CommandErrorKind::NotCopied
                 | CommandErrorKind::UnknownSlip
                 | CommandErrorKind::NotRestored => None,
             },

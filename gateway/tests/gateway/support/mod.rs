@@ -18,6 +18,7 @@ use quorate_proto::{
     admin::{self, admin_client::AdminClient},
     cluster::{ClusterView, NodeInfo, ShardInfo},
     ids::{Epoch, NodeId, ReplicaId, ShardId},
+    pepper::Peppers,
     program::Program,
     ring::even_split,
     v1::{
@@ -366,7 +367,6 @@ pub(crate) fn gateway_config(
         terminals: Some(TerminalsConfig {
             listen: "127.0.0.1:0".parse().unwrap(),
             tills: None,
-            pepper: PEPPER.into(),
             keys: keys(&[4]).into(),
             session_lifetime: Duration::from_secs(3600),
             lookups_per_minute: LOOKUPS_PER_MINUTE_MAX,
@@ -384,6 +384,8 @@ pub(crate) fn gateway_config(
 /// These token keys, and two sealing keys.
 pub(crate) fn keys(token_keys: &[u8]) -> RotatingKeys {
     RotatingKeys {
+        peppers: vec![PEPPER.into()],
+        voucher_keys: vec![[8; 32].into()],
         token_keys: token_keys.iter().map(|key| [*key; 32].into()).collect(),
         sealing_keys: vec![[6; 32].into(), [7; 32].into()],
     }
@@ -416,7 +418,7 @@ pub(crate) fn view(addresses: &[String], shards: u32) -> ClusterView {
         nodes: (1..).zip(addresses).map(node).collect(),
         shards: std::iter::once(shard(0, None)).chain(data).collect(),
         programs: vec![Program::try_from(program()).unwrap().with_version(1)],
-        pepper: Some(pepper_name(&PEPPER)),
+        peppers: Some(Peppers::first(pepper_name(&PEPPER))),
         ..ClusterView::default()
     }
 }

@@ -175,12 +175,14 @@ fn outcome_of(command: &CommandBody) -> Outcome {
                 undone_at_ms: None,
             })
         }
-        CommandBody::RecordSlip(_) => Outcome::Slip(SlipOutcome {
-            result: SlipResult::Accepted,
-            over_by: 0,
-            remaining: 1,
-            irregularity: None,
-        }),
+        CommandBody::RecordSlip(_) | CommandBody::ReviewLargeSale(_) => {
+            Outcome::Slip(SlipOutcome {
+                result: SlipResult::Accepted,
+                over_by: 0,
+                remaining: 1,
+                irregularity: None,
+            })
+        }
         CommandBody::VoidSale(_) => Outcome::Void(VoidOutcome {
             refused: None,
             quantity: 2,
@@ -237,6 +239,7 @@ fn answer_to(query: &Query) -> Answer {
         Query::OverQuota { .. } => Answer::OverQuota(last_page(Vec::new())),
         Query::Audit { .. } => Answer::Audit(Vec::new()),
         Query::LogPosition => Answer::LogPosition,
+        Query::FrozenRecord { .. } => Answer::FrozenRecord(last_page(Vec::new())),
     }
 }
 

@@ -42,7 +42,7 @@ pub(super) enum Known {
     Void { sale: usize, attempt: usize },
 }
 
-/// Sales that were dropped from the record, and their units.
+/// Sales that were dropped from the record, and their units, without copies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Retired {
     pub(super) sales: u64,
@@ -55,8 +55,10 @@ impl Retired {
     /// Adds a sale that is being dropped.
     pub(super) fn add(&mut self, sale: &Sale, known: &KnownProgram) {
         let place = (sale.site.code, known.program.product_of(sale));
-        self.sales += 1;
-        self.units += u64::from(sale.quantity());
+        if sale.was_sold_here() {
+            self.sales += 1;
+            self.units += u64::from(sale.quantity());
+        }
         self.by_stock.entry(place).or_default().add_sale(sale);
     }
 }
@@ -267,7 +269,7 @@ impl Account {
             }
             keep
         });
-        self.live_sales_from -= retired.sales as usize;
+        self.live_sales_from -= index - self.record.sales.len();
         Ok(retired)
     }
 }

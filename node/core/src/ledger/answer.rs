@@ -19,7 +19,7 @@ use super::{
     errors::{Undecided, answered, check_owner, check_site, unknown_program},
     history::{self, Viewpoint},
     judge::Asked,
-    older,
+    older, pepper,
     record::{RevokedKey, ShardFacts},
     reports,
     rows::{self, KnownProgram},
@@ -138,6 +138,11 @@ impl<'v> Answerer<'v> {
                 Answer::OverQuota(reports::over_quota(state, &self.facts, *sold, page)?)
             }
             Query::LogPosition => Answer::LogPosition,
+            Query::FrozenRecord {
+                citizen,
+                program,
+                after,
+            } => Answer::FrozenRecord(pepper::frozen(state, &self.facts, citizen, program, after)?),
         })
     }
 
@@ -148,7 +153,7 @@ impl<'v> Answerer<'v> {
         id: &ProgramId,
         now_ms: i64,
     ) -> Result<(Account, Rc<KnownProgram>), Undecided> {
-        check_owner(&self.facts, citizen.position())?;
+        pepper::check_person(self.state, self.shard, &self.facts, citizen, id)?;
         let known = match self.programs.entry(*id) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(entry) => {

@@ -13,7 +13,7 @@ use quorate_proto::{
 use super::{
     audit, clock, deliver, devices,
     errors::{Undecided, answered},
-    restore,
+    pepper, restore,
     rows::{self, KnownProgram},
     sale, sessions, site, slip,
     step::Step,
@@ -75,6 +75,9 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
         CommandBody::BlockKey { public_key } => devices::block_key(step, public_key),
         CommandBody::RecordAction(action) => audit::record(step, action),
         CommandBody::Restore(command) => restore::restore(step, command),
+        CommandBody::FollowPeppers(peppers) => pepper::follow(step, *peppers),
+        CommandBody::CopyRecord(command) => pepper::copy(step, command),
+        CommandBody::UnlistSlip(command) => unconfirmed::unlist(step, command),
     }
 }
 

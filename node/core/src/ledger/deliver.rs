@@ -97,15 +97,12 @@ fn list_at(
     row: &OutboxRow,
     kept: bool,
 ) -> Result<(), CoreError> {
-    let sale = match row.kind {
-        OutboxKind::Sold => kept.then_some(row.sale),
-        // A sale that was dropped from the list is not added again.
-        OutboxKind::Voided => rows::load(&*overlay, &key)?.map(|sale| SiteSale {
-            voided_at_ms: Some(row.at_ms),
-            ..sale
-        }),
-    };
-    if let Some(sale) = sale {
+    // After a split, a void is in another outbox than its sale, and may arrive first.
+    let listed: Option<SiteSale> = rows::load(&*overlay, &key)?;
+    if let Some(mut sale) = listed.or(kept.then_some(row.sale)) {
+        if row.kind == OutboxKind::Voided {
+            sale.voided_at_ms = Some(row.at_ms);
+        }
         rows::store(overlay, key, &sale);
     }
     Ok(())

@@ -79,8 +79,11 @@ pub(super) fn sales_in(
 ) -> Vec<Sale> {
     let counted = window.map(|window| counted(record, window, viewpoint));
     let mut sales: Vec<_> = counted.into_iter().flatten().cloned().collect();
-    // None of the attempts to undo them had succeeded.
-    sales.iter_mut().for_each(|sale| sale.void_attempts.clear());
+    for sale in &mut sales {
+        // None of the attempts to undo it had succeeded.
+        sale.void_attempts.clear();
+        sale.copied = None;
+    }
     newest_first(&mut sales);
     sales
 }

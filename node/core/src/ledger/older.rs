@@ -101,12 +101,24 @@ pub(super) fn make_room(
             retired.add(&sale, known);
             continue;
         }
-        add(&mut older, &sale, known)?;
-        older.rows += 1;
-        rows::store(overlay, keys::older_sale(key, sale.request_id), &sale);
+        store(overlay, key, &mut older, &sale, known)?;
     }
     delete_old(overlay, key, account, &mut older, known, retired)?;
     account.record.older = Some(older).filter(|older| older.rows > 0);
+    Ok(())
+}
+
+/// Gives a sale a row of its own.
+pub(super) fn store(
+    overlay: &mut Overlay<'_>,
+    key: &[u8],
+    older: &mut OlderSales,
+    sale: &Sale,
+    known: &KnownProgram,
+) -> Result<(), CoreError> {
+    add(older, sale, known)?;
+    older.rows += 1;
+    rows::store(overlay, keys::older_sale(key, sale.request_id), sale);
     Ok(())
 }
 

@@ -1,6 +1,6 @@
 //! Values that only shards store: citizen records, stock journals and facts about the shard itself.
 
-use minicbor::{Decode, Encode};
+use minicbor::{Decode, Encode, bytes::ByteVec};
 use quorate_proto::{
     audit::AuditEntry,
     backup::BackupId,
@@ -11,6 +11,7 @@ use quorate_proto::{
         ClusterVersion, DeviceId, Epoch, GroundId, ProductId, RequestId, RingPosition, RuleId,
         SiteCode,
     },
+    pepper::Peppers,
     ring::RingRange,
     sale::{Confirmation, DenialReason, Goods, Sale, SaleKind, VoidAttempt},
     stock::StockChange,
@@ -33,6 +34,9 @@ pub struct CitizenRecord {
     /// Older sales, which have rows of their own. Nearly nobody has any.
     #[n(2)]
     pub older: Option<OlderSales>,
+    /// Set while only a part of what the person has under the previous pepper has been copied: where the next page starts.
+    #[n(3)]
+    pub copying_after: Option<ByteVec>,
 }
 
 /// What a record knows of the sales that have rows of their own.
@@ -81,6 +85,9 @@ pub struct UnconfirmedSlip {
     /// Set if an operator rejected it.
     #[n(3)]
     pub rejected: Option<VoidAttempt>,
+    /// Whether reports leave it out: it is a copy of a slip under the previous pepper, or its copy was reviewed.
+    #[n(4)]
+    pub unlisted: bool,
 }
 
 impl UnconfirmedSlip {
@@ -126,6 +133,7 @@ impl UnconfirmedSlip {
             irregularity: Some(DenialReason::QuantityTooLarge),
             confirmation: Some(Confirmation::Awaited),
             void_attempts: self.rejected.into_iter().collect(),
+            copied: None,
         }
     }
 }
@@ -248,6 +256,12 @@ pub struct ShardFacts {
     /// cluster view yet does not lower it.
     #[n(11)]
     pub version: ClusterVersion,
+    /// As in the cluster view; `None`: the first pepper has not been replaced.
+    #[n(12)]
+    pub peppers: Option<Peppers>,
+    /// Set while the records of retired peppers are being deleted: the last key that was examined.
+    #[n(13)]
+    pub deleting_after: Option<ByteVec>,
 }
 
 /// The backup that a shard was filled from.

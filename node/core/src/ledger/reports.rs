@@ -132,7 +132,10 @@ fn unconfirmed_slips(
     })?;
     let sold = sold.from_ms..sold.to_ms;
     let awaited = slips.rows.into_iter().filter(|it| {
-        it.rejected.is_none() && it.is_live(facts.clock_ms) && sold.contains(&it.slip.sold_at_ms)
+        it.rejected.is_none()
+            && !it.unlisted
+            && it.is_live(facts.clock_ms)
+            && sold.contains(&it.slip.sold_at_ms)
     });
     let mut rows = Vec::new();
     for UnconfirmedSlip { slip, product, .. } in awaited {
@@ -183,7 +186,7 @@ fn read_page<T>(
 }
 
 /// Starts after the last key of the previous page, but never before the range.
-fn continue_after(first: Vec<u8>, after: &[u8]) -> Vec<u8> {
+pub(super) fn continue_after(first: Vec<u8>, after: &[u8]) -> Vec<u8> {
     if after < first.as_slice() {
         return first;
     }
@@ -192,7 +195,7 @@ fn continue_after(first: Vec<u8>, after: &[u8]) -> Vec<u8> {
     next
 }
 
-fn next_page(rows: &[Row], more: bool) -> Vec<u8> {
+pub(super) fn next_page(rows: &[Row], more: bool) -> Vec<u8> {
     match rows.last() {
         Some((key, _)) if more => key.clone(),
         _ => Vec::new(),

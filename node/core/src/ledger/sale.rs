@@ -10,7 +10,7 @@ use quorate_proto::{
 use super::{
     account::{Account, Known},
     decide::{Decision, decide, recorded_goods},
-    errors::{Undecided, check_owner, conflict, unknown_program},
+    errors::{Undecided, conflict, unknown_program},
     history,
     judge::{self, Asked, Bought, Want},
     record::Denial,
@@ -22,7 +22,7 @@ use crate::{error::CoreError, keys};
 /// Decides a sale and records it, or repeats the answer to the same request.
 pub(super) fn record(step: &mut Step<'_, '_>, command: &RecordSale) -> Result<Outcome, Undecided> {
     let RecordSale { request_id, sale } = command;
-    check_owner(&step.facts, sale.citizen.position())?;
+    step.check_person(&sale.citizen, &sale.program)?;
     let known = step.program(&sale.program)?;
     let known = known.ok_or_else(|| unknown_program(&sale.program))?;
     let goods = recorded_goods(&known.program, sale.goods)?;
@@ -61,6 +61,7 @@ pub(super) fn record(step: &mut Step<'_, '_>, command: &RecordSale) -> Result<Ou
                 irregularity: None,
                 confirmation: None,
                 void_attempts: Vec::new(),
+                copied: None,
             };
             step.note_sale(&sale, &known)?;
             step.note_id(&command.sale, &known, sale.sold_at_ms)?;

@@ -14,7 +14,7 @@ use quorate_proto::{
 use super::{
     account::{Account, Known},
     decide::recorded_goods,
-    errors::{Undecided, check_owner},
+    errors::Undecided,
     judge::{self, Asked, Bought},
     rows::KnownProgram,
     step::Step,
@@ -24,7 +24,7 @@ use crate::{error::CoreError, keys, limits};
 
 /// Records a slip, or answers that it was recorded before or why it cannot be.
 pub(super) fn record(step: &mut Step<'_, '_>, command: &RecordSlip) -> Result<Outcome, Undecided> {
-    check_owner(&step.facts, command.sale.citizen.position())?;
+    step.check_person(&command.sale.citizen, &command.sale.program)?;
     let Some(known) = step.program(&command.sale.program)? else {
         return Ok(rejected(SlipRejection::UnknownProgram, 0));
     };
@@ -131,6 +131,7 @@ pub(super) fn recorded(
         irregularity: judged.denied.filter(|reason| !is_about_quantity(reason)),
         confirmation: None,
         void_attempts: Vec::new(),
+        copied: None,
     })
 }
 

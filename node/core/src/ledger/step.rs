@@ -4,14 +4,15 @@ use std::{collections::BTreeMap, rc::Rc};
 
 use quorate_proto::{
     counts::SoldUnits,
-    ids::{ClusterVersion, ProgramId, RequestId, ShardId},
+    ids::{CitizenKey, ClusterVersion, ProgramId, RequestId, ShardId},
     sale::{Sale, SaleRequest},
     stock::{OutboxKind, OutboxRow, SiteSale},
 };
 
 use super::{
-    account::Account,
-    older,
+    account::{Account, Retired},
+    errors::Undecided,
+    older, pepper,
     record::ShardFacts,
     rows::{self, KnownProgram},
     tallies::Tallies,
@@ -73,6 +74,15 @@ impl<'s, 'v> Step<'s, 'v> {
         Ok(known)
     }
 
+    /// See [`pepper::check_person`].
+    pub(super) fn check_person(
+        &self,
+        citizen: &CitizenKey,
+        program: &ProgramId,
+    ) -> Result<(), Undecided> {
+        pepper::check_person(&*self.overlay, self.shard, &self.facts, citizen, program)
+    }
+
     /// A citizen's record, with the sales of these requests even if they have rows of their own.
     pub(super) fn account(
         &self,
@@ -96,6 +106,12 @@ impl<'s, 'v> Step<'s, 'v> {
     ) -> Result<(), CoreError> {
         let mut retired = account.retire(known)?;
         older::make_room(self.overlay, &key, &mut account, known, &mut retired)?;
+        rows::store(self.overlay, key, &account.record);
+        self.note_retired(&retired)
+    }
+
+    /// Counts sales that were dropped from the records.
+    pub(super) fn note_retired(&mut self, retired: &Retired) -> Result<(), CoreError> {
         self.facts.totals.grants_retired += retired.sales;
         self.facts.totals.units_retired += retired.units;
         for ((site, product), units) in &retired.by_stock {
@@ -104,7 +120,6 @@ impl<'s, 'v> Step<'s, 'v> {
                 stored.add(units)
             })?;
         }
-        rows::store(self.overlay, key, &account.record);
         Ok(())
     }
 

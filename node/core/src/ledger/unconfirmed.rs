@@ -6,7 +6,7 @@
 //! any other; one that was rejected is remembered, so that uploading it again changes nothing.
 
 use quorate_proto::{
-    command::{RecordSlip, ReviewLargeSale},
+    command::{RecordSlip, ReviewLargeSale, UnlistSlip},
     ids::{GroundId, SiteCode},
     outcome::{CommandError, CommandErrorKind, Outcome, SlipOutcome, SlipResult},
     sale::{Confirmation, DenialReason, Goods, Sale, SlipRejection, VoidAttempt, VoidBy},
@@ -62,6 +62,7 @@ pub(super) fn keep(
                 product: named.unwrap_or_else(|| known.program.first_product()),
                 uploaded_at_ms: step.now_ms,
                 rejected: None,
+                unlisted: false,
             };
             rows::store(step.overlay, row, &uploaded);
             SlipResult::AwaitsConfirmation
@@ -76,7 +77,7 @@ pub(super) fn review(
     step: &mut Step<'_, '_>,
     command: &ReviewLargeSale,
 ) -> Result<Outcome, Undecided> {
-    check_owner(&step.facts, command.citizen.position())?;
+    step.check_person(&command.citizen, &command.program)?;
     let known = step.program(&command.program)?;
     let known = known.ok_or_else(|| unknown_program(&command.program))?;
     let key = keys::citizen(&command.citizen, &command.program);
@@ -122,6 +123,18 @@ pub(super) fn review(
         &stored.slip.sale,
         sale,
     )?)
+}
+
+/// Takes a slip out of the report. It is not deleted, because a backup may lack its copy.
+pub(super) fn unlist(step: &mut Step<'_, '_>, command: &UnlistSlip) -> Result<Outcome, Undecided> {
+    check_owner(&step.facts, command.citizen.position())?;
+    let key = keys::citizen(&command.citizen, &command.program);
+    let row = keys::unconfirmed_slip(&key, command.request_id);
+    if let Some(mut stored) = load(&*step.overlay, &row, step.now_ms)? {
+        stored.unlisted = true;
+        rows::store(step.overlay, row, &stored);
+    }
+    Ok(Outcome::Done)
 }
 
 /// The answer if no such slip awaits confirmation: it may have been confirmed before.

@@ -9,7 +9,7 @@ use quorate_proto::{
 use super::{
     account::{Account, Known},
     calendar::Calendar,
-    errors::{Undecided, check_owner, conflict, unknown_program},
+    errors::{Undecided, conflict, unknown_program},
     step::Step,
 };
 use crate::{error::CoreError, keys, limits};
@@ -18,7 +18,7 @@ use crate::{error::CoreError, keys, limits};
 ///
 /// The attempt is kept with the sale. An attempt that names no known sale is not kept: deciding it again is safe.
 pub(super) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcome, Undecided> {
-    check_owner(&step.facts, command.citizen.position())?;
+    step.check_person(&command.citizen, &command.program)?;
     let known = step.program(&command.program)?;
     let known = known.ok_or_else(|| unknown_program(&command.program))?;
     let key = keys::citizen(&command.citizen, &command.program);

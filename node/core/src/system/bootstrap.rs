@@ -59,7 +59,7 @@ pub(super) fn first_view(
         version_held: false,
         silent: Vec::new(),
         restored: None,
-        pepper: None,
+        peppers: None,
     })
 }
 

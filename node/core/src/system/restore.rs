@@ -52,7 +52,7 @@ pub(super) fn finish(
     let limits = &settings.session_limits;
     view.session_limits = (!limits.is_empty()).then(|| limits.clone());
     view.approval_required = settings.approval_required;
-    view.pepper = settings.pepper;
+    view.peppers = settings.peppers;
     view.restored = Some(RestoredCluster {
         backup,
         complete: true,

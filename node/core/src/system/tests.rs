@@ -1,6 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod operations;
+mod pepper;
 mod restore;
 mod upgrade;
 

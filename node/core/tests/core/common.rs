@@ -15,10 +15,11 @@ use quorate_proto::{
     counts::{ShardSummary, StockAudit},
     id_scheme::IdScheme,
     ids::{
-        CitizenKey, ClusterVersion, DeviceId, Epoch, ProgramId, RequestId, ShardId, SiteCode,
-        SiteKey, SiteType,
+        CitizenKey, ClusterVersion, DeviceId, Epoch, PepperEpoch, ProgramId, RequestId, ShardId,
+        SiteCode, SiteKey, SiteType,
     },
     outcome::{CommandErrorKind, Outcome, RecordOutcome, SlipOutcome, VoidOutcome},
+    pepper::{PepperName, Peppers, PreviousPepper},
     program::{Program, ProgramDraft, Rule, sample},
     query::{Answer, PageRequest, Query},
     ring::RingRange,
@@ -53,6 +54,19 @@ pub(crate) fn citizen(number: u64) -> CitizenKey {
     let mut bytes = [0x11; 16];
     bytes[..8].copy_from_slice(&number.wrapping_mul(0x9e37_79b9_7f4a_7c15).to_be_bytes());
     CitizenKey::new(bytes)
+}
+
+/// The peppers right after this epoch has begun.
+pub(crate) fn peppers(epoch: u16) -> Peppers {
+    let name = u64::from(epoch);
+    Peppers {
+        epoch: PepperEpoch(epoch),
+        current: PepperName(name),
+        previous: Some(PreviousPepper {
+            name: PepperName(name - 1),
+            replaced_at_ms: NINE_MS,
+        }),
+    }
 }
 
 pub(crate) fn site_code(number: u64) -> SiteCode {

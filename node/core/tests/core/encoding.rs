@@ -236,6 +236,7 @@ fn a_gateway_cannot_express_the_commands_of_nodes() {
             command,
             CommandBody::AdoptRange { .. }
                 | CommandBody::PutProgram(_)
+                | CommandBody::FollowPeppers(_)
                 | CommandBody::DeliverStock(_)
                 | CommandBody::AcknowledgeOutbox { .. }
         );

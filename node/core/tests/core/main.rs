@@ -14,6 +14,7 @@ mod in_flight;
 mod model;
 mod ownership;
 mod paper;
+mod pepper;
 mod repeats;
 mod restore;
 mod rules;

@@ -40,13 +40,13 @@ fn restore(backup: BackupId, step: RestoreStep) -> CommandBody {
 }
 
 /// The shards of a cluster.
-struct Cluster {
-    shards: BTreeMap<ShardId, Rows>,
+pub(crate) struct Cluster {
+    pub(crate) shards: BTreeMap<ShardId, Rows>,
 }
 
 impl Cluster {
     /// New shards, filled from these copies. Every step is sent twice.
-    fn restored(copies: &BTreeMap<u32, Rows>, shards: u32) -> Self {
+    pub(crate) fn restored(copies: &BTreeMap<u32, Rows>, shards: u32) -> Self {
         let ranges: Vec<_> = (1..).map(ShardId).zip(even_split(shards)).collect();
         let new = ranges.iter().map(|(shard, _)| (*shard, Rows::new()));
         let mut cluster = Self {
@@ -75,6 +75,9 @@ impl Cluster {
             for program in &rest.programs {
                 cluster.apply(shard, CommandBody::PutProgram(program.clone()));
             }
+            if let Some(peppers) = rest.peppers {
+                cluster.apply(shard, CommandBody::FollowPeppers(peppers));
+            }
         }
         cluster
     }
@@ -100,7 +103,7 @@ impl Cluster {
     }
 
     /// Checks that the counts add up, and that every site has sold exactly what the citizens' records say.
-    fn check(&self) {
+    pub(crate) fn check(&self) {
         let mut sold: BTreeMap<(SiteKey, ProductId), SoldUnits> = BTreeMap::new();
         let mut stock = BTreeMap::new();
         for audit in self.audits() {
@@ -132,7 +135,7 @@ fn totals<'r>(shards: impl Iterator<Item = (ShardId, &'r Rows)>) -> ShardTotals 
 }
 
 /// The rows of these kinds, of all shards.
-fn rows_of<'r>(shards: impl Iterator<Item = &'r Rows>, kinds: &[StateKind]) -> Rows {
+pub(crate) fn rows_of<'r>(shards: impl Iterator<Item = &'r Rows>, kinds: &[StateKind]) -> Rows {
     let rows = shards
         .flatten()
         .map(|(key, value)| (key.clone(), value.clone()));

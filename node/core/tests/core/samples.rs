@@ -19,8 +19,8 @@ use quorate_proto::{
         SessionLimit, SettingChange, ShardInfo, SystemCommand, SystemOutcome,
     },
     command::{
-        AcceptDeviceSlips, Batch, Command, CommandBody, CountSession, DeliverStock, PutDevice,
-        RecordSlip, RevokeDevice, SetClockBack,
+        AcceptDeviceSlips, Batch, Command, CommandBody, CopyRecord, CountSession, DeliverStock,
+        PutDevice, RecordSlip, RevokeDevice, SetClockBack, UnlistSlip,
     },
     counts::{
         AuditedStock, DayCounts, DayKey, ReasonCounts, RecordTotals, ShadowCounts, ShadowRow,
@@ -32,11 +32,10 @@ use quorate_proto::{
     },
     operation::{Operation, OperationKind, OperationResult, ReplicaMove, Waiting},
     outcome::{
-        ClockOutcome, CommandError, CommandErrorKind, Outcome, PutDeviceOutcome, PutSitesOutcome,
-        RecordOutcome, RevocationOutcome, SessionOutcome, SlipOutcome, SlipResult, StockOutcome,
-        VoidOutcome,
+        ClockOutcome, CommandError, CommandErrorKind, CopyOutcome, Outcome, PutDeviceOutcome,
+        PutSitesOutcome, RecordOutcome, RevocationOutcome, SessionOutcome, SlipOutcome, SlipResult,
+        StockOutcome, VoidOutcome,
     },
-    pepper::PepperName,
     program::{
         BirthYearLimit, BirthYears, Digits, Product, Program, ProgramDraft, ProxyGround, Rotation,
         RotationDigit, Rule, RuleState, WindowKind,
@@ -46,7 +45,7 @@ use quorate_proto::{
     },
     ring::RingRange,
     sale::{
-        Claims, Confirmation, DenialReason, Goods, Proxy, Sale, SaleKind, SaleRequest,
+        Claims, Confirmation, Copied, DenialReason, Goods, Proxy, Sale, SaleKind, SaleRequest,
         SlipRejection, Verdict, VoidAttempt, VoidBy, VoidRefusal, Window,
     },
     site::{
@@ -127,6 +126,18 @@ pub(crate) fn commands() -> Vec<CommandBody> {
             reason: "wrong clock".to_owned(),
         }),
         CommandBody::RecordAction(audit_entry().action),
+        CommandBody::FollowPeppers(common::peppers(2)),
+        CommandBody::CopyRecord(CopyRecord {
+            citizen: citizen(7),
+            program: mask(),
+            after: b"after".to_vec(),
+            page: frozen_record(),
+        }),
+        CommandBody::UnlistSlip(UnlistSlip {
+            citizen: citizen(7),
+            program: mask(),
+            request_id: request(1),
+        }),
     ];
     let changes = stock_changes().into_iter();
     let changes = changes.map(|change| CommandBody::ChangeStock {
@@ -158,6 +169,14 @@ pub(crate) fn batch() -> Batch {
         commands: commands
             .map(|(epoch, body)| Command { epoch, body })
             .collect(),
+    }
+}
+
+fn frozen_record() -> Page<StoredRow> {
+    let (key, value) = (vec![1, 2], vec![3]);
+    Page {
+        rows: vec![StoredRow { key, value }],
+        next: b"next".to_vec(),
     }
 }
 
@@ -227,6 +246,9 @@ pub(crate) fn outcomes() -> Vec<Outcome> {
             repeated: true,
         }),
         Outcome::Done,
+        Outcome::Copy(CopyOutcome {
+            next: b"next".to_vec(),
+        }),
         Outcome::Error(command_error()),
         Outcome::Session(SessionOutcome::Counted),
         Outcome::Session(SessionOutcome::Full {
@@ -312,6 +334,11 @@ pub(crate) fn queries() -> Vec<Query> {
             entries_max: 500,
         },
         Query::LogPosition,
+        Query::FrozenRecord {
+            citizen: citizen(7),
+            program: mask(),
+            after: b"after".to_vec(),
+        },
     ]
 }
 
@@ -365,6 +392,7 @@ pub(crate) fn answers() -> Vec<Answer> {
         Answer::OverQuota(page((Some(site_profile()), listed))),
         Answer::Audit(vec![audit_entry()]),
         Answer::LogPosition,
+        Answer::FrozenRecord(frozen_record()),
         Answer::Error(command_error()),
     ]
 }
@@ -400,6 +428,7 @@ pub(crate) fn citizen_record() -> CitizenRecord {
         over_by: 0,
         irregularity: None,
         confirmation: None,
+        copied: None,
         void_attempts: vec![
             attempt(3, Some(VoidRefusal::OtherSite), NINE_MS + 2),
             attempt(4, None, NINE_MS + 3),
@@ -420,6 +449,7 @@ pub(crate) fn citizen_record() -> CitizenRecord {
             by: VoidBy::Administrator(correction()),
             ..attempt(7, None, NINE_MS + 8)
         }],
+        copied: Some(Copied::Voided),
         ..sale.clone()
     };
     let denial = |id, rule| Denial {
@@ -437,6 +467,7 @@ pub(crate) fn citizen_record() -> CitizenRecord {
     CitizenRecord {
         denials: vec![denial(5, Some(rule_id())), denial(6, None)],
         sales: vec![sale, slip],
+        copying_after: Some(vec![1].into()),
         older: Some(OlderSales {
             rows: 2,
             days: vec![DayUnits {
@@ -461,6 +492,7 @@ pub(crate) fn unconfirmed_slip() -> UnconfirmedSlip {
             answered_at_ms: Some(NINE_MS - 1),
         },
         product: product(),
+        unlisted: true,
         uploaded_at_ms: NINE_MS + 1,
         rejected: citizen_record().sales[1].void_attempts.pop(),
     }
@@ -686,6 +718,8 @@ pub(crate) fn shard_facts() -> ShardFacts {
             actions: Some(vec![audit_entry()]),
         }),
         version: ClusterVersion(2),
+        peppers: Some(common::peppers(2)),
+        deleting_after: Some(vec![1].into()),
     }
 }
 
@@ -803,7 +837,7 @@ pub(crate) fn view() -> ClusterView {
             backup: BackupId::new([8; 16]),
             complete: false,
         }),
-        pepper: Some(PepperName(5)),
+        peppers: Some(common::peppers(2)),
     }
 }
 
@@ -921,9 +955,19 @@ pub(crate) fn system_commands() -> Vec<(&'static str, SystemCommand)> {
             programs: vec![program()],
             session_limits: Vec::new(),
             approval_required: true,
-            pepper: view().pepper,
+            peppers: view().peppers,
         },
     });
+    let (name, proposed_at_ms) = (common::peppers(2).current, NINE_MS);
+    let [name_pepper, replace_pepper, retire_pepper] = [
+        SettingChange::NamePepper { name },
+        SettingChange::ReplacePepper {
+            name,
+            proposed_at_ms,
+        },
+        SettingChange::RetirePepper { proposed_at_ms },
+    ]
+    .map(SystemCommand::ChangeSetting);
     vec![
         ("system-bootstrap", bootstrap),
         ("system-register-node", register_node),
@@ -941,6 +985,9 @@ pub(crate) fn system_commands() -> Vec<(&'static str, SystemCommand)> {
         ("system-cancel-operation", cancel_operation),
         ("system-hold-version", hold_version),
         ("system-finish-upgrade", finish_upgrade),
+        ("system-name-pepper", name_pepper),
+        ("system-replace-pepper", replace_pepper),
+        ("system-retire-pepper", retire_pepper),
         ("system-node-silent", SystemCommand::NodeSilent { node }),
         ("system-node-answers", SystemCommand::NodeAnswers { node }),
         ("system-begin-restore", begin_restore),

@@ -3,7 +3,7 @@
 
 use quorate_proto::{ids::RequestId, sale::Window};
 
-use super::{order, violation};
+use super::violation;
 use crate::{
     calendar::Frame,
     case::{Case, Request, Run, fits},
@@ -14,7 +14,6 @@ use crate::{
 /// Checks one citizen.
 pub(crate) fn check(case: &Case<'_>, run: &mut Run<'_>) -> Vec<Violation> {
     let mut found = Vec::new();
-    order::one_shard(case.citizen, case.records, &mut found);
     for request in &case.requests {
         one_answer(case, request, &mut found);
     }

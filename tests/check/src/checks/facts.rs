@@ -46,7 +46,7 @@ pub(crate) fn check(history: &History, counts: &Counts) -> Vec<Violation> {
                     found.push(violation(Check::Replicas, None, [first, line], why));
                 }
             }
-            Fact::Shelf(_) | Fact::Born { .. } => {}
+            Fact::Shelf(_) | Fact::Born { .. } | Fact::PepperReplaced {} => {}
         }
     }
     found

@@ -11,16 +11,21 @@ use crate::{
     search::{self, DeadEnd, Outcome},
 };
 
-/// Checks one citizen.
-pub(crate) fn check(case: &Case<'_>, run: &mut Run<'_>) -> Vec<Violation> {
-    let operations = case.operations(run);
-    let along_the_log = search::along_the_log(&operations);
-    let along_real_time = search::along_real_time(&operations);
+/// Checks one citizen. One who `has_moved` to another shard has two logs, and only real time orders them.
+pub(crate) fn check(case: &Case<'_>, run: &mut Run<'_>, has_moved: bool) -> Vec<Violation> {
+    let mut operations = case.operations(run);
+    if has_moved {
+        // A void has the time of its shard, and the clock of the second shard may be behind.
+        for operation in &mut operations {
+            operation
+                .stamp
+                .take_if(|_| matches!(operation.act, Act::Void { .. }));
+        }
+    }
+    let along_the_log = (!has_moved).then(|| (Check::LogOrder, search::along_the_log(&operations)));
+    let along_real_time = (Check::Linearizable, search::along_real_time(&operations));
     let mut found = Vec::new();
-    for (check, spans) in [
-        (Check::LogOrder, along_the_log),
-        (Check::Linearizable, along_real_time),
-    ] {
+    for (check, spans) in along_the_log.into_iter().chain([along_real_time]) {
         match search::search(case, &operations, &spans) {
             Outcome::Found => {}
             Outcome::NotFound(dead_end) => {

@@ -36,6 +36,7 @@ pub(super) struct Secrets {
     pepper: [u8; 32],
     token_key: [u8; 32],
     sealing_key: [u8; 32],
+    voucher_key: [u8; 32],
     device_key: [u8; 32],
 }
 
@@ -50,6 +51,7 @@ impl Secrets {
             pepper: key(),
             token_key: key(),
             sealing_key: key(),
+            voucher_key: key(),
             device_key: key(),
         }
     }
@@ -137,6 +139,7 @@ impl Files {
             ("pepper", secrets.pepper),
             ("token-keys", secrets.token_key),
             ("sealing-keys", secrets.sealing_key),
+            ("voucher-keys", secrets.voucher_key),
             ("device-key", secrets.device_key),
         ] {
             let path = files.path(&format!("secrets/{name}"));
@@ -260,7 +263,7 @@ impl Files {
             "cluster_id = \"{cluster_id}\"\nname = \"{name}\"\nrole = \"all\"\nlisten = \"{address}\"\nseeds = [{}]\n\
              session_lifetime_seconds = 3600\nlookups_per_minute = 60000000\n\
              paper_sales_per_day = 1000000000\npurchases_in_full = true\n\
-             {TLS}\n[secrets]\npepper = \"../secrets/pepper\"\n\
+             {TLS}\n[secrets]\npepper = \"../secrets/pepper\"\nvoucher_keys = \"../secrets/voucher-keys\"\n\
              token_keys = \"../secrets/token-keys\"\nsealing_keys = \"../secrets/sealing-keys\"\n\n[public]\nlisten = \"{public}\"\n",
             seeds.join(", ")
         );

@@ -3,3 +3,4 @@
 mod clocks;
 mod disk_views;
 mod driver;
+mod pepper;

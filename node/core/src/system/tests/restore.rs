@@ -2,7 +2,7 @@
 
 use quorate_proto::{
     backup::{BackupId, ClusterSettings},
-    pepper::PepperName,
+    pepper::{PepperName, Peppers},
 };
 
 use super::*;
@@ -19,7 +19,7 @@ fn finish(backup: BackupId) -> SystemCommand {
         programs: vec![Program::new(program(2)).unwrap()],
         session_limits: Vec::new(),
         approval_required: true,
-        pepper: Some(PepperName(1)),
+        peppers: Some(Peppers::first(PepperName(1))),
     };
     SystemCommand::ChangeSetting(SettingChange::FinishRestore { backup, settings })
 }
@@ -38,7 +38,7 @@ fn an_interrupted_restore_goes_on_and_ends_once() {
     let complete = cluster.view().unwrap();
     assert!(!complete.is_being_restored() && complete.approval_required);
     assert_eq!(complete.programs.len(), 1);
-    assert_eq!(complete.pepper, Some(PepperName(1)));
+    assert_eq!(complete.peppers, Some(Peppers::first(PepperName(1))));
     // The answer was lost, and the whole restore is repeated.
     for command in [begin(BACKUP), finish(BACKUP)] {
         assert_eq!(cluster.apply(command), Ok(complete.version));

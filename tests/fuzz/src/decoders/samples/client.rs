@@ -69,6 +69,7 @@ fn session() -> v1::OpenSessionResponse {
             public_key: vec![7; 32].into(),
         }),
         paper_list_key: vec![8; 32].into(),
+        previous_paper_list_key: None,
         programs: Vec::new(),
     }
 }

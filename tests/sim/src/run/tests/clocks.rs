@@ -12,7 +12,7 @@ use crate::point_of_sale::request_id;
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
 /// Makes a sale, and repeats it until it is decided.
-async fn sell(driver: &Driver, citizen: u64, quantity: u32) -> Verdict {
+pub(super) async fn sell(driver: &Driver, citizen: u64, quantity: u32) -> Verdict {
     let request = request_id(driver.env.unix_ms(), driver.env.random_u64());
     for attempt in 0..100 {
         let (gateway, env) = driver.cluster.gateway(attempt).unwrap();
@@ -38,7 +38,7 @@ fn leader(driver: &Driver, shard: u32) -> ProcessId {
 }
 
 /// Sets all clocks of the nodes right.
-fn set_clocks_right(driver: &Driver) {
+pub(super) fn set_clocks_right(driver: &Driver) {
     for node in driver.plan.node_ids() {
         let skew_ms = driver.plan.clocks[&node].skew_ms;
         driver.cluster.jump_clock(node, -skew_ms);

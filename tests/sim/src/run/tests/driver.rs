@@ -10,10 +10,18 @@ pub(super) fn with_driver<F>(test: impl FnOnce(Driver) -> F) -> Vec<String>
 where
     F: Future<Output = ()> + Send + 'static,
 {
+    with_plan(Plan::new(7), test)
+}
+
+/// As [`with_driver`], for this plan.
+pub(super) fn with_plan<F>(plan: Plan, test: impl FnOnce(Driver) -> F) -> Vec<String>
+where
+    F: Future<Output = ()> + Send + 'static,
+{
     let lines: Arc<Mutex<Vec<String>>> = Arc::default();
     let written = lines.clone();
     let sink: LogSink = Arc::new(move |line| written.lock().unwrap().push(line.to_owned()));
-    let (mut executor, driver) = prepare(Plan::new(7), None, Some(sink));
+    let (mut executor, driver) = prepare(plan, None, Some(sink));
     let (env, done) = (driver.env.clone(), Arc::new(Mutex::new(false)));
     let test = test(driver);
     let end = done.clone();

@@ -1,0 +1,285 @@
+//! A person's record when the pepper is replaced (`docs/adr/0012`).
+//!
+//! Invariants: a shard decides only under the newest pepper that it knows, so its records under the previous one are frozen;
+//! only frozen records are copied; until the previous pepper is retired, nothing is decided about a person before the copy is
+//! complete; each page is copied once. So at any time at most one record of a person can change, and it has all their sales.
+
+use quorate_proto::{
+    backup::StoredRow,
+    command::CopyRecord,
+    ids::{CitizenKey, PepperEpoch, ProgramId, ShardId},
+    outcome::{CommandError, CommandErrorKind, CopyOutcome, Outcome},
+    pepper::Peppers,
+    query::Page,
+    sale::{Copied, Sale},
+};
+
+use super::{
+    account::Retired,
+    errors::{Undecided, check_owner, unknown_program},
+    older,
+    record::{CitizenRecord, Denial, ShardFacts, UnconfirmedSlip},
+    reports::{continue_after, next_page},
+    rows::{self, KnownProgram, Row},
+    step::Step,
+};
+use crate::{
+    codec,
+    error::CoreError,
+    keys::{self, StateKind},
+    limits,
+    state::StateReader,
+};
+
+/// Refuses a command or query unless the person's record under this key is here, and is the one that counts.
+pub(super) fn check_person(
+    state: &dyn StateReader,
+    shard: ShardId,
+    facts: &ShardFacts,
+    citizen: &CitizenKey,
+    program: &ProgramId,
+) -> Result<(), Undecided> {
+    check_key(facts, citizen, Some(current_epoch(facts)))?;
+    if frozen_epoch(facts).is_none() {
+        return Ok(());
+    }
+    let record: Option<CitizenRecord> = rows::load(state, &keys::citizen(citizen, program))?;
+    let is_copied = record.is_some_and(|record| record.copying_after.is_none());
+    // The caller refuses an unknown program in its own way.
+    if is_copied || rows::load_program(state, shard, program)?.is_none() {
+        return Ok(());
+    }
+    let why = "the record under the previous pepper is needed";
+    Err(CommandError::new(CommandErrorKind::NotCopied, why).into())
+}
+
+/// A page of what a person has under the previous pepper.
+pub(super) fn frozen(
+    state: &dyn StateReader,
+    facts: &ShardFacts,
+    citizen: &CitizenKey,
+    program: &ProgramId,
+    after: &[u8],
+) -> Result<Page<StoredRow>, Undecided> {
+    check_key(facts, citizen, frozen_epoch(facts))?;
+    let key = keys::citizen(citizen, program);
+    let record = (key.clone(), [&key[..], &[0]].concat());
+    let ranges = [
+        record,
+        keys::older_sales(&key),
+        keys::unconfirmed_slips(&key),
+    ];
+    // The copy stores where the next page starts, and must not keep the old key.
+    let after = keys::with_citizen(after.to_vec(), citizen);
+    let Page { rows, next } = page(state, ranges, &after, limits::COPIED_ROWS_MAX)?;
+    let next = keys::with_citizen(next, &CitizenKey::new([0; 16]));
+    let rows = rows
+        .into_iter()
+        .map(|(key, value)| StoredRow { key, value });
+    Ok(Page {
+        rows: rows.collect(),
+        next,
+    })
+}
+
+/// Adds a page to the person's record under the current pepper, if it is the next one. The record agrees with its older
+/// sales after every page, so it can be used even if the copy is never completed.
+pub(super) fn copy(step: &mut Step<'_, '_>, command: &CopyRecord) -> Result<Outcome, Undecided> {
+    let CopyRecord {
+        citizen,
+        program,
+        after,
+        page,
+    } = command;
+    check_key(&step.facts, citizen, Some(current_epoch(&step.facts)))?;
+    if frozen_epoch(&step.facts).is_none() {
+        return Ok(Outcome::Copy(CopyOutcome::default()));
+    }
+    let known = step.program(program)?;
+    let known = known.ok_or_else(|| unknown_program(program))?;
+    let key = keys::citizen(citizen, program);
+    let mut record = match rows::load::<CitizenRecord>(&*step.overlay, &key)? {
+        Some(record) if record.copying_after.as_deref() == Some(after) => record,
+        Some(record) => return Ok(progress(record)),
+        None if after.is_empty() => CitizenRecord::default(),
+        None => return Err(unusable_page().into()),
+    };
+    let parts = page.rows.iter().map(|row| Part::read(row, &known));
+    let parts: Option<Vec<Part>> = parts.collect();
+    for part in parts.ok_or_else(unusable_page)? {
+        match part {
+            Part::Record(frozen) => {
+                record.sales = frozen.sales.into_iter().map(copied).collect();
+                record.denials = frozen.denials;
+            }
+            Part::OlderSale(sale) => {
+                let older = record.older.get_or_insert_default();
+                older::store(step.overlay, &key, older, &copied(*sale), &known)?;
+            }
+            Part::Slip(mut stored) => {
+                stored.slip.sale.citizen = *citizen;
+                stored.unlisted = true;
+                let row = keys::unconfirmed_slip(&key, stored.slip.request_id);
+                rows::store(step.overlay, row, &*stored);
+            }
+        }
+    }
+    record.copying_after = (!page.next.is_empty()).then(|| page.next.clone().into());
+    rows::store(step.overlay, key, &record);
+    Ok(progress(record))
+}
+
+/// Takes over the peppers if they are newer, and deletes the rows of retired ones among the next few.
+pub(super) fn follow(step: &mut Step<'_, '_>, peppers: Peppers) -> Result<Outcome, Undecided> {
+    let facts = &mut step.facts;
+    let mut oldest = facts
+        .peppers
+        .map_or(PepperEpoch::FIRST, Peppers::oldest_epoch);
+    if peppers.is_newer_than(facts.peppers) {
+        if peppers.oldest_epoch() > oldest {
+            facts.deleting_after = Some(Vec::new().into());
+        }
+        oldest = peppers.oldest_epoch();
+        facts.peppers = Some(peppers);
+    }
+    let Some((after, range)) = facts.deleting_after.take().zip(facts.range) else {
+        return Ok(Outcome::Done);
+    };
+    let ranges = [keys::data_range(range), keys::unconfirmed_in(range)];
+    let Page { mut rows, next } = page(
+        &*step.overlay,
+        ranges,
+        &after,
+        limits::PEPPER_ROWS_EXAMINED_MAX,
+    )?;
+    step.facts.deleting_after = (!next.is_empty()).then(|| next.into());
+    rows.retain(|(key, _)| keys::epoch_of_citizen_key(key).is_some_and(|epoch| epoch < oldest));
+    delete(step, rows)?;
+    Ok(Outcome::Done)
+}
+
+/// Deletes rows about people. Their sales stay in the sums.
+fn delete(step: &mut Step<'_, '_>, rows: Vec<Row>) -> Result<(), CoreError> {
+    let mut retired = Retired::default();
+    for (key, value) in rows {
+        // Unconfirmed slips are in no sum.
+        if let Some(program) = keys::program_of_citizen_key(&key)
+            && let Some(known) = step.program(&program)?
+        {
+            let sales = match StateKind::of(&key) {
+                Some(StateKind::OlderSale) => codec::decode(&value).map(|sale| vec![sale]),
+                _ => codec::decode(&value).map(|record: CitizenRecord| record.sales),
+            };
+            for sale in sales.map_err(|fault| rows::damaged(&key, fault))? {
+                retired.add(&sale, &known);
+            }
+        }
+        step.overlay.delete(key);
+    }
+    step.note_retired(&retired)
+}
+
+/// A row of a frozen record.
+enum Part {
+    Record(CitizenRecord),
+    OlderSale(Box<Sale>),
+    Slip(Box<UnconfirmedSlip>),
+}
+
+impl Part {
+    /// `None` for a row that would later stop this shard: it has passed through a gateway, and may name a rule that has not
+    /// arrived here yet.
+    fn read(row: &StoredRow, known: &KnownProgram) -> Option<Self> {
+        let is_time = |at_ms| (0..=limits::TIME_MS_MAX).contains(&at_ms);
+        let is_rule = |id| known.program.rule(id).is_some();
+        let is_denial = |it: &Denial| is_time(it.decided_at_ms) && it.rule.is_none_or(is_rule);
+        let is_sale = |sale: &Sale| {
+            let voids = sale.void_attempts.iter().map(|it| it.decided_at_ms);
+            let mut times = voids.chain([sale.sold_at_ms, sale.recorded_at_ms]);
+            times.all(is_time) && sale.rule.is_none_or(is_rule)
+        };
+        match StateKind::of(&row.key)? {
+            StateKind::Citizen => {
+                let record: CitizenRecord = codec::decode(&row.value).ok()?;
+                let is_valid =
+                    record.sales.iter().all(is_sale) && record.denials.iter().all(is_denial);
+                is_valid.then_some(Self::Record(record))
+            }
+            StateKind::OlderSale => {
+                let sale = codec::decode(&row.value).ok().filter(is_sale)?;
+                Some(Self::OlderSale(Box::new(sale)))
+            }
+            StateKind::UnconfirmedSlip => {
+                let stored: UnconfirmedSlip = codec::decode(&row.value).ok()?;
+                is_time(stored.slip.sold_at_ms).then(|| Self::Slip(Box::new(stored)))
+            }
+            _ => None,
+        }
+    }
+}
+
+fn copied(mut sale: Sale) -> Sale {
+    sale.copied = Some(match sale.void() {
+        Some(_) => Copied::Voided,
+        None => Copied::Sold,
+    });
+    sale
+}
+
+fn progress(record: CitizenRecord) -> Outcome {
+    let next = record.copying_after.map_or_else(Vec::new, Vec::from);
+    Outcome::Copy(CopyOutcome { next })
+}
+
+fn unusable_page() -> CommandError {
+    let why =
+        "the page is out of order or invalid, or names a rule that this shard does not have yet";
+    CommandError::new(CommandErrorKind::NotCopied, why)
+}
+
+fn current_epoch(facts: &ShardFacts) -> PepperEpoch {
+    facts
+        .peppers
+        .map_or(PepperEpoch::FIRST, |peppers| peppers.epoch)
+}
+
+/// That of the previous pepper, until it is retired.
+fn frozen_epoch(facts: &ShardFacts) -> Option<PepperEpoch> {
+    let peppers = facts.peppers.filter(|peppers| peppers.previous.is_some());
+    peppers.map(Peppers::oldest_epoch)
+}
+
+/// Refuses a key of another shard, or of another epoch than this.
+fn check_key(
+    facts: &ShardFacts,
+    citizen: &CitizenKey,
+    epoch: Option<PepperEpoch>,
+) -> Result<(), CommandError> {
+    check_owner(facts, citizen.position())?;
+    if Some(citizen.epoch()) == epoch {
+        return Ok(());
+    }
+    let (here, of_key) = (current_epoch(facts), citizen.epoch());
+    let why = format!("this shard is at pepper {here}, the key is of pepper {of_key}");
+    Err(CommandError::new(CommandErrorKind::WrongPepper, why))
+}
+
+/// The first rows of ascending ranges that come after a key.
+fn page(
+    state: &dyn StateReader,
+    ranges: impl IntoIterator<Item = (Vec<u8>, Vec<u8>)>,
+    after: &[u8],
+    rows_max: usize,
+) -> Result<Page<Row>, CoreError> {
+    let (mut rows, mut more) = (Vec::new(), false);
+    for (first, end) in ranges {
+        let first = continue_after(first, after);
+        if first < end && !more {
+            let found;
+            (found, more) = rows::page(state, &first, &end, rows_max - rows.len())?;
+            rows.extend(found);
+        }
+    }
+    let next = next_page(&rows, more);
+    Ok(Page { rows, next })
+}

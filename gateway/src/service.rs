@@ -6,6 +6,7 @@
 
 mod admin;
 mod enrollment;
+mod pepper;
 mod ration;
 mod server;
 mod sessions;
@@ -19,7 +20,7 @@ use jiff::tz::TimeZone;
 use quorate_link::{ClearId, Env};
 use quorate_proto::{
     command::GatewayCommand,
-    ids::{ProgramId, RequestId, SiteCode},
+    ids::{CitizenKey, ProgramId, RequestId, SiteCode},
     outcome::Outcome,
     query::{Answer, Query},
     sale::{Goods, Proxy, SaleRequest, SaleSite},
@@ -99,14 +100,16 @@ impl Shared {
 
     /// The person whom a terminal asks about, if its budget allows it. IDs that are not valid use it up too, so that
     /// nobody can search for valid ones.
-    fn look_up(
+    async fn look_up(
         &self,
-        session: &Session,
+        call: &TerminalCall,
         kind: LookupKind,
         id: Option<ClearId>,
         program: &str,
     ) -> Result<Person, Status> {
-        let person = self.auth.person(id, program);
+        let session = &call.session;
+        let peppers = self.peppers(call.deadline).await?;
+        let person = self.auth.person(id, program, peppers);
         let citizen = person.as_ref().ok().map(|person| person.citizen);
         let now = self.env().monotonic();
         let taken = self.lookups.take(session, kind, citizen, now);
@@ -117,12 +120,32 @@ impl Shared {
         person
     }
 
+    /// The person of a slip, or of an operator's call.
+    async fn person(
+        &self,
+        id: Option<ClearId>,
+        program: &str,
+        deadline: Duration,
+    ) -> Result<Person, Status> {
+        let peppers = self.peppers(deadline).await?;
+        self.auth.person(id, program, peppers)
+    }
+
     /// The newest shard map; waits for the first one.
     async fn shard_map(&self, deadline: Duration) -> Result<Arc<ShardMap>, Status> {
+        self.shard_map_with(deadline, |_| true).await
+    }
+
+    /// Waits for a shard map that meets the condition.
+    async fn shard_map_with(
+        &self,
+        deadline: Duration,
+        condition: impl Fn(&ShardMap) -> bool,
+    ) -> Result<Arc<ShardMap>, Status> {
         let directory = &self.shards.directory;
         loop {
             let seen = directory.revision();
-            if let Some(map) = directory.view() {
+            if let Some(map) = directory.view().filter(|map| condition(map)) {
                 return Ok(map);
             }
             let time_left = deadline.saturating_sub(self.env().monotonic());
@@ -159,7 +182,7 @@ impl Shared {
     ) -> SaleRequest {
         SaleRequest {
             citizen: person.citizen,
-            program: person.program,
+            program: person.record.program,
             goods,
             site,
             claims: person.claims,
@@ -180,6 +203,34 @@ impl Shared {
     ) -> Result<Answered<T>, Status> {
         let answered = self.shards.write(target, &command, deadline).await;
         answered.map_err(|error| errors::call(error, request_id, self.env()))
+    }
+
+    /// `command` makes the command for the person's key, which changes with the pepper.
+    async fn write_about<T: TryFrom<Outcome>>(
+        &self,
+        person: &Person,
+        command: impl Fn(CitizenKey) -> GatewayCommand,
+        request_id: RequestId,
+        deadline: Duration,
+    ) -> Result<Answered<T>, Status> {
+        let answered = self
+            .shards
+            .write_about(&person.record, command, deadline)
+            .await;
+        answered.map_err(|error| errors::call(error, Some(request_id), self.env()))
+    }
+
+    async fn read_about<T: TryFrom<Answer>>(
+        &self,
+        person: &Person,
+        query: impl Fn(CitizenKey) -> Query,
+        deadline: Duration,
+    ) -> Result<Answered<T>, Status> {
+        let answered = self
+            .shards
+            .read_about(&person.record, query, deadline)
+            .await;
+        answered.map_err(|error| errors::call(error, None, self.env()))
     }
 
     async fn read<T: TryFrom<Answer>>(

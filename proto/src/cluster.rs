@@ -9,6 +9,7 @@ use crate::{
     command::Split,
     ids::{ClusterVersion, Epoch, NodeId, ReplicaId, ShardId, SiteType},
     operation::{Operation, OperationKind, Plan},
+    pepper::{PepperName, Peppers},
     program::Program,
     ring::RingRange,
     version::SupportedVersions,
@@ -65,6 +66,9 @@ pub struct ClusterView {
     /// The backup that the cluster was filled from, or is being filled from; `None`: it started empty.
     #[n(15)]
     pub restored: Option<RestoredCluster>,
+    /// The peppers that every gateway must have. `None` until the cluster has its first program.
+    #[n(16)]
+    pub peppers: Option<Peppers>,
 }
 
 /// The restore of a backup into a new cluster.
@@ -516,6 +520,30 @@ pub enum SettingChange {
     /// Changes nothing. Every replica computes the digest of its state at this entry.
     #[n(10)]
     Checkpoint,
+    /// Names the pepper of a new cluster. Ignored if it has one.
+    #[n(11)]
+    NamePepper {
+        /// That of the gateway.
+        #[n(0)]
+        name: PepperName,
+    },
+    /// Begins the epoch of another pepper.
+    #[n(12)]
+    ReplacePepper {
+        /// The new one.
+        #[n(0)]
+        name: PepperName,
+        /// Set by the node that proposes it, Unix milliseconds.
+        #[n(1)]
+        proposed_at_ms: i64,
+    },
+    /// Gives up the previous pepper and its records, once they have expired.
+    #[n(13)]
+    RetirePepper {
+        /// Set by the node that proposes it, Unix milliseconds.
+        #[n(0)]
+        proposed_at_ms: i64,
+    },
 }
 
 impl SettingChange {
@@ -536,15 +564,17 @@ impl SettingChange {
     /// The time of the proposal, which the proposing node sets.
     pub const fn proposed_at_ms(&mut self) -> Option<&mut i64> {
         match self {
-            Self::Protected { proposed_at_ms, .. } | Self::Approve { proposed_at_ms, .. } => {
-                Some(proposed_at_ms)
-            }
+            Self::Protected { proposed_at_ms, .. }
+            | Self::Approve { proposed_at_ms, .. }
+            | Self::ReplacePepper { proposed_at_ms, .. }
+            | Self::RetirePepper { proposed_at_ms } => Some(proposed_at_ms),
             Self::LimitSessions { .. }
             | Self::Discard { .. }
             | Self::StartOperation { .. }
             | Self::CancelOperation { .. }
             | Self::HoldVersion { .. }
             | Self::FinishUpgrade
+            | Self::NamePepper { .. }
             | Self::BeginRestore { .. }
             | Self::FinishRestore { .. }
             | Self::Checkpoint => None,

@@ -102,6 +102,9 @@ impl Gate {
             return Err(errors::deadline_passed());
         }
         let path = request.uri().path();
+        if path.starts_with("/quorate.") {
+            self.auth.check_peppers()?;
+        }
         if path.starts_with("/quorate.v1.") {
             self.lockout.check_cluster()?;
         }
@@ -207,7 +210,6 @@ mod tests {
 
     use quorate_link::Env;
     use quorate_proto::status::{ErrorReason, reason_of};
-    use zeroize::Zeroizing;
 
     use super::*;
     use crate::{RotatingKeys, TerminalsConfig, directory::Directory, public::Snapshot};
@@ -249,8 +251,9 @@ mod tests {
         let config = TerminalsConfig {
             listen: ([127, 0, 0, 1], 0).into(),
             tills: None,
-            pepper: Zeroizing::new([1; 32]),
             keys: RotatingKeys {
+                peppers: vec![[1; 32].into()],
+                voucher_keys: vec![[4; 32].into()],
                 token_keys: vec![[2; 32].into()],
                 sealing_keys: vec![[3; 32].into()],
             }
@@ -260,13 +263,14 @@ mod tests {
             paper_sales_per_day: 1000,
             purchases_in_full: false,
         };
-        let auth = Auth::new(&config, "test".to_owned(), env.clone()).unwrap();
+        let directory = Arc::new(Directory::new("test"));
+        let auth = Auth::new(&config, "test".to_owned(), directory.clone(), env.clone()).unwrap();
         let gate = Gate {
             auth: Arc::new(auth),
             admission: Admission::new(env.clone()),
             open_calls: OpenCalls::new(env.clone()),
             lockout: Arc::new(Lockout::new(
-                Arc::new(Directory::new("test")),
+                directory,
                 Arc::new(Snapshot::new(env.clone(), false)),
                 env.clone(),
             )),

@@ -110,6 +110,7 @@ fn corrected_sale() -> Sale {
         irregularity: Some(DenialReason::NotYourDay),
         confirmation: None,
         postdated_ms: None,
+        copied: None,
         void_attempts: vec![VoidAttempt {
             request_id: RequestId::from_bytes([8; 16]).unwrap(),
             by: VoidBy::Administrator(correction()),

@@ -1,4 +1,4 @@
-//! Brings one group in line with the cluster view: its members, its leader, its range and its programs.
+//! Brings one group in line with the cluster view: its members, its leader, its range, its programs and its peppers.
 //!
 //! A reconciler runs beside every replica, but only the one beside the leader acts. It takes one step at a time; the
 //! next leader continues where it stopped.
@@ -137,7 +137,10 @@ impl Reconciler {
             Proposed::Applied { .. } => {
                 // The followers must learn at once that a split is committed: the new shard needs their votes.
                 self.group.send_heartbeats().await;
-                pause
+                match read_contents(&self.group).is_ok_and(|it| it.is_deleting) {
+                    true => limits::RECONCILE_DELETING_INTERVAL,
+                    false => pause,
+                }
             }
             Proposed::NotLeader(_) | Proposed::Unknown => limits::RECONCILE_RETRY,
         }
@@ -220,7 +223,9 @@ fn missing(
 ) -> Option<CheckedProposal> {
     let shard = group.shard();
     let commands = match read_contents(group) {
-        Ok(contents) => plan::missing_commands(info, view.programs(), &contents),
+        Ok(contents) => {
+            plan::missing_commands(info, view.programs(), view.view().peppers, &contents)
+        }
         Err(error) => {
             system.failure.read_failed(shard, &error);
             return None;
@@ -241,10 +246,12 @@ fn missing(
 
 fn read_contents(group: &Group) -> Result<ShardContents, CoreError> {
     group.state().read(|state, _| {
-        let epoch = ledger::facts(state, group.shard())?.epoch;
+        let facts = ledger::facts(state, group.shard())?;
         let programs = ledger::program_versions(state, group.shard())?;
         Ok(ShardContents {
-            epoch,
+            epoch: facts.epoch,
+            peppers: facts.peppers,
+            is_deleting: facts.deleting_after.is_some(),
             programs: programs.into_iter().collect(),
         })
     })

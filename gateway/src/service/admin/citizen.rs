@@ -8,7 +8,7 @@ use quorate_proto::{
         CorrectSaleRequest, CorrectSaleResponse, ListCitizenSalesResponse, ReviewLargeSaleRequest,
         ReviewLargeSaleResponse,
     },
-    command::{GatewayCommand, ReviewLargeSale, VoidSale},
+    command::{GatewayCommand, ReviewLargeSale, UnlistSlip, VoidSale},
     limits,
     query::{Page, Query},
     sale::{Correction, Sale, VoidBy},
@@ -21,34 +21,35 @@ use crate::{
     answers,
     auth::Person,
     dispatch::Answered,
-    parse,
+    errors, parse,
     service::{Shared, slips::record::recorded},
 };
 
 /// Every sale of the person, page by page.
 pub(super) fn list(
     shared: Arc<Shared>,
-    person: &Person,
+    person: Person,
     admitted: Admitted,
 ) -> impl Stream<Item = Result<ListCitizenSalesResponse, Status>> + Send + use<> {
-    let (citizen, program) = (person.citizen, person.program);
-    let start = (shared, admitted, Some(Vec::new()));
-    try_unfold(start, move |(shared, admitted, after)| async move {
+    let program = person.record.program;
+    let start = (shared, admitted, person, Some(Vec::new()));
+    try_unfold(start, move |(shared, admitted, person, after)| async move {
         let Some(after) = after else {
             return Ok(None);
         };
-        let query = Query::Sales {
+        let query = |citizen| Query::Sales {
             citizen,
             program,
-            after,
+            after: after.clone(),
         };
-        let page: Answered<Page<Sale>> = shared.read(citizen, query, admitted.deadline).await?;
+        let page: Answered<Page<Sale>> =
+            shared.read_about(&person, query, admitted.deadline).await?;
         let Page { rows, next } = page.answer;
         let response = ListCitizenSalesResponse {
             purchases: answers::purchases(&rows, &shared.reader(program, None)),
         };
         let next = Some(next).filter(|next| !next.is_empty());
-        Ok(Some((response, (shared, admitted, next))))
+        Ok(Some((response, (shared, admitted, person, next))))
     })
 }
 
@@ -62,16 +63,18 @@ pub(super) async fn correct(
     let request_id = parse::request_id("request_id", &request.request_id)?;
     let sale_request_id = parse::request_id("sale_request_id", &request.sale_request_id)?;
     let correction = correction(request.reason, request.case_number, admitted)?;
-    let command = GatewayCommand::VoidSale(VoidSale {
-        request_id,
-        citizen: person.citizen,
-        program: person.program,
-        sale_request_id,
-        by: VoidBy::Administrator(correction),
-        claims: person.claims,
-    });
+    let command = |citizen| {
+        GatewayCommand::VoidSale(VoidSale {
+            request_id,
+            citizen,
+            program: person.record.program,
+            sale_request_id,
+            by: VoidBy::Administrator(correction.clone()),
+            claims: person.claims,
+        })
+    };
     let voided = shared
-        .write(person.citizen, command, Some(request_id), admitted.deadline)
+        .write_about(person, command, request_id, admitted.deadline)
         .await?;
     Ok(CorrectSaleResponse {
         result: Some(answers::voided(voided, request_id)),
@@ -88,17 +91,33 @@ pub(super) async fn review(
 ) -> Result<ReviewLargeSaleResponse, Status> {
     let request_id = parse::request_id("request_id", &request.request_id)?;
     let by = correction(request.reason, request.case_number, admitted)?;
-    let command = GatewayCommand::ReviewLargeSale(ReviewLargeSale {
-        request_id,
-        citizen: person.citizen,
-        program: person.program,
-        confirmed: request.confirmed,
-        by,
-        claims: person.claims,
-    });
+    let command = |citizen| {
+        GatewayCommand::ReviewLargeSale(ReviewLargeSale {
+            request_id,
+            citizen,
+            program: person.record.program,
+            confirmed: request.confirmed,
+            by: by.clone(),
+            claims: person.claims,
+        })
+    };
     let reviewed = shared
-        .write(person.citizen, command, Some(request_id), admitted.deadline)
+        .write_about(&person, command, request_id, admitted.deadline)
         .await?;
+    // The report lists the original of a slip that was copied.
+    let peppers = shared.shards.directory.peppers();
+    if let Some(citizen) = peppers.and_then(|peppers| person.record.previous(peppers)) {
+        let command = GatewayCommand::UnlistSlip(UnlistSlip {
+            citizen,
+            program: person.record.program,
+            request_id,
+        });
+        let unlisted = shared
+            .shards
+            .write::<()>(citizen, &command, admitted.deadline)
+            .await;
+        unlisted.map_err(|_| errors::outcome_unknown(Some(request_id)))?;
+    }
     let response = UploadSlipsResponse {
         request_id: request_id.to_string(),
         ..UploadSlipsResponse::default()

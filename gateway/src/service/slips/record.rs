@@ -12,7 +12,7 @@ use quorate_proto::{
     ids::DeviceId,
     outcome::{CommandErrorKind, SlipOutcome, SlipResult},
     query::{DeviceAnswer, Query},
-    sale::{Goods, Proxy, SlipRejection},
+    sale::{Goods, Proxy, SaleRequest, SlipRejection},
     site::Device,
     slip::signed_bytes,
     status::{ErrorReason, reason_of},
@@ -129,7 +129,7 @@ impl Recorder {
                 parsed.request_id,
             )
             .map_err(|why| Rejected(SlipRejection::UnreadableId, why))?;
-        let person = self.person(id, &slip.program)?;
+        let person = self.person(id, &slip.program, deadline).await?;
         let goods =
             Goods::try_from(&slip).map_err(|error| Rejected(error.into(), error.to_string()))?;
         // The buyer's ID is not on a slip.
@@ -138,20 +138,25 @@ impl Recorder {
             buyer: None,
         });
         let sale = shared.sale_request(&person, goods, proxy, self.session.site);
-        let command = GatewayCommand::RecordSlip(RecordSlip {
-            request_id: parsed.request_id,
-            sale,
-            sold_at_ms: parsed.sold_at_ms,
-            device_id: parsed.device,
-            sequence: slip.sequence,
-            answered_at_ms: parsed.answered_at_ms,
-        });
+        let command = |citizen| {
+            GatewayCommand::RecordSlip(RecordSlip {
+                request_id: parsed.request_id,
+                sale: SaleRequest { citizen, ..sale },
+                sold_at_ms: parsed.sold_at_ms,
+                device_id: parsed.device,
+                sequence: slip.sequence,
+                answered_at_ms: parsed.answered_at_ms,
+            })
+        };
         let day = DeviceDay::new(parsed.site, parsed.device, parsed.sold_at_ms);
         if !is_confirmed {
             let taken = shared.paper_sales.take(day);
             taken.map_err(|too_many| self.beyond_limit(parsed.device, too_many))?;
         }
-        let recorded = shared.shards.write(sale.citizen, &command, deadline).await;
+        let recorded = shared
+            .shards
+            .write_about(&person.record, command, deadline)
+            .await;
         if !is_confirmed && !recorded.as_ref().is_ok_and(is_new) {
             shared.paper_sales.give_back(day);
         }
@@ -253,12 +258,18 @@ impl Recorder {
         Ok(keys)
     }
 
-    fn person(&self, id: ClearId, program: &str) -> Result<Person, NotRecorded> {
-        let person = self.shared.auth.person(Some(id), program);
+    async fn person(
+        &self,
+        id: ClearId,
+        program: &str,
+        deadline: Duration,
+    ) -> Result<Person, NotRecorded> {
+        let person = self.shared.person(Some(id), program, deadline).await;
         person.map_err(|status| {
             let rejection = match reason_of(&status) {
                 Some(ErrorReason::UnknownProgram) => SlipRejection::UnknownProgram,
-                _ => SlipRejection::InvalidId,
+                Some(ErrorReason::InvalidCitizenId) => SlipRejection::InvalidId,
+                _ => return NotDecided(status.message().to_owned()),
             };
             Rejected(rejection, status.message().to_owned())
         })
@@ -275,6 +286,8 @@ impl Recorder {
                 CommandErrorKind::QuantityTooLarge
                 | CommandErrorKind::TooMany
                 | CommandErrorKind::WrongShard
+                | CommandErrorKind::WrongPepper
+                | CommandErrorKind::NotCopied
                 | CommandErrorKind::UnknownSlip
                 | CommandErrorKind::NotRestored => None,
             },

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use ed25519_dalek::{Signer as _, SigningKey};
 use quorate_gateway::{
     GatewayConfig, GatewayError, LOOKUPS_PER_MINUTE_MAX, Listening, PAPER_SALES_PER_DAY_MAX,
-    PublicConfig, RotatingKeys, TerminalsConfig,
+    PublicConfig, RotatingKeys, TerminalsConfig, pepper_name,
 };
 use quorate_link::{
     ChannelOptions, ConnectError, Env, Role, TlsClient, TlsMaterial,
@@ -18,6 +18,7 @@ use quorate_proto::{
     admin::{self, admin_client::AdminClient},
     cluster::{ClusterView, NodeInfo, ShardInfo},
     ids::{Epoch, NodeId, ReplicaId, ShardId},
+    pepper::Peppers,
     program::Program,
     ring::even_split,
     v1::{
@@ -40,6 +41,8 @@ pub(crate) const DEVICE: &str = "till-1";
 pub(crate) const CITIZEN: &str = "900101-1234568";
 
 pub(crate) const REQUEST_ID: &str = "0190f3a2-7c1b-7d4e-8f00-1234567890ab";
+
+pub(crate) const PEPPER: [u8; 32] = [3; 32];
 
 /// Deadline of calls that should succeed.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(4);
@@ -364,7 +367,6 @@ pub(crate) fn gateway_config(
         terminals: Some(TerminalsConfig {
             listen: "127.0.0.1:0".parse().unwrap(),
             tills: None,
-            pepper: [3; 32].into(),
             keys: keys(&[4]).into(),
             session_lifetime: Duration::from_secs(3600),
             lookups_per_minute: LOOKUPS_PER_MINUTE_MAX,
@@ -382,6 +384,8 @@ pub(crate) fn gateway_config(
 /// These token keys, and two sealing keys.
 pub(crate) fn keys(token_keys: &[u8]) -> RotatingKeys {
     RotatingKeys {
+        peppers: vec![PEPPER.into()],
+        voucher_keys: vec![[8; 32].into()],
         token_keys: token_keys.iter().map(|key| [*key; 32].into()).collect(),
         sealing_keys: vec![[6; 32].into(), [7; 32].into()],
     }
@@ -416,6 +420,7 @@ pub(crate) fn view(addresses: &[String], shards: u32) -> ClusterView {
         nodes: (1..).zip(addresses).map(node).collect(),
         shards: std::iter::once(shard(0, None)).chain(data).collect(),
         programs: vec![Program::try_from(program()).unwrap().with_version(1)],
+        peppers: Some(Peppers::first(pepper_name(&PEPPER))),
         ..ClusterView::default()
     }
 }

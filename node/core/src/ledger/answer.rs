@@ -19,6 +19,7 @@ use super::{
     errors::{Undecided, answered, check_owner, check_site, unknown_program},
     history,
     judge::Asked,
+    pepper,
     record::{RevokedKey, ShardFacts},
     reports,
     rows::{self, KnownProgram},
@@ -80,6 +81,8 @@ impl<'v> Answerer<'v> {
             } => {
                 let (account, _) = self.open(citizen, program, now_ms)?;
                 let key = keys::citizen(citizen, program);
+                // The pepper may have been replaced since the previous page.
+                let after = &keys::with_citizen(after.clone(), citizen);
                 Answer::Sales(reports::citizen_sales(
                     state, &key, &account, now_ms, after,
                 )?)
@@ -145,6 +148,11 @@ impl<'v> Answerer<'v> {
                 Answer::OverQuota(reports::over_quota(state, &self.facts, *sold, page)?)
             }
             Query::LogPosition => Answer::LogPosition,
+            Query::FrozenRecord {
+                citizen,
+                program,
+                after,
+            } => Answer::FrozenRecord(pepper::frozen(state, &self.facts, citizen, program, after)?),
         })
     }
 
@@ -155,7 +163,7 @@ impl<'v> Answerer<'v> {
         id: &ProgramId,
         now_ms: i64,
     ) -> Result<(Account, Rc<KnownProgram>), Undecided> {
-        check_owner(&self.facts, citizen.position())?;
+        pepper::check_person(self.state, self.shard, &self.facts, citizen, id)?;
         let known = match self.programs.entry(*id) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(entry) => {

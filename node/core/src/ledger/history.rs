@@ -93,8 +93,11 @@ fn sales_in(record: &CitizenRecord, window: Option<Window>, viewpoint: Viewpoint
 
 /// Sales that count, the last recorded first, as a verdict lists them.
 fn for_verdict(mut sales: Vec<Sale>) -> Vec<Sale> {
-    // None of the attempts to undo them had succeeded.
-    sales.iter_mut().for_each(|sale| sale.void_attempts.clear());
+    for sale in &mut sales {
+        // None of the attempts to undo it had succeeded.
+        sale.void_attempts.clear();
+        sale.copied = None;
+    }
     newest_first(&mut sales);
     sales
 }

@@ -106,6 +106,7 @@ fn summary(digest: u8) -> ShardSummary {
 
 fn system_summary(digest: u8) -> ShardSummary {
     ShardSummary {
+        was_split: false,
         digest: [digest; 32],
         totals: ShardTotals::default(),
         records: RecordTotals::default(),

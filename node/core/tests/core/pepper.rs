@@ -12,7 +12,7 @@ use quorate_proto::{
         CopyOutcome, Outcome,
     },
     pepper::Peppers,
-    query::{Answer, Query, TimeRange},
+    query::{Answer, Page, Query, TimeRange},
     sale::Sale,
 };
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorate_proto::{
     cluster::JoiningReplica,
     ids::{Epoch, RingPosition},
-    operation::{Operation, OperationKind, OperationResult, ReplicaMove, ShardSplit},
+    operation::{Operation, OperationKind, OperationResult, Plan, ReplicaMove, ShardSplit},
     ring::even_split,
 };
 
@@ -147,8 +147,8 @@ fn an_operation_that_is_not_needed_has_no_plan() {
     cluster.apply(cancel(1)).unwrap();
     let view = cluster.view().unwrap();
     let plan = |kind| crate::system::operations::plan(&view, &start(kind, false));
-    assert_ne!(plan(OperationKind::Balance), []);
-    assert_eq!(plan(give_back(4)), [], "it is not drained");
+    assert_ne!(plan(OperationKind::Balance), Plan::default());
+    assert_eq!(plan(give_back(4)), Plan::default(), "it is not drained");
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! The envelope around every value on disk: `version (1) ‖ value ‖ CRC-32C of both, little-endian (4)`.
 //!
 //! Values of the ledger are encoded by `quorate_proto::encoding`; Raft's own records are protobuf messages, because
-//! they are also sent between nodes. Both are read strictly: an unknown field is an error. The bytes are fixed by
-//! `tests/golden`.
+//! they are also sent between nodes. Both are read strictly: an unknown field is an error, except in
+//! `decode_for_query`. The bytes are fixed by `tests/golden`.
 
 use bytes::Bytes;
 use minicbor::{Decode, Encode};
@@ -25,10 +25,18 @@ const VERSION: u8 = 1;
 
 const CHECKSUM_BYTES: usize = 4;
 
+/// Enough for most encoded sales, denials and outbox rows.
+pub(crate) const ENTRY_BYTES: usize = 104;
+
 /// A value of the ledger that is stored or logged.
 pub trait Stored: Encode<()> + for<'b> Decode<'b, ()> {
     /// Its name in errors.
     const NAME: &'static str;
+
+    /// About how many bytes it has when it is encoded.
+    fn len_hint(&self) -> usize {
+        ENTRY_BYTES
+    }
 
     /// Checks invariants that its types do not express.
     ///
@@ -73,7 +81,9 @@ impl Stored for Batch {
 /// Encodes a value of the ledger.
 #[must_use]
 pub fn encode(value: &impl Stored) -> Vec<u8> {
-    in_envelope(128, |bytes| encoding::encode_into(bytes, value))
+    in_envelope(value.len_hint(), |bytes| {
+        encoding::encode_into(bytes, value)
+    })
 }
 
 /// Decodes what [`encode`] wrote.
@@ -82,6 +92,14 @@ pub fn encode(value: &impl Stored) -> Vec<u8> {
 /// The bytes are damaged, of another version, or break an invariant of the value.
 pub fn decode<T: Stored>(bytes: &[u8]) -> Result<T, DecodeError> {
     let value: T = encoding::decode(T::NAME, check_envelope(T::NAME, bytes)?)?;
+    value.check()?;
+    Ok(value)
+}
+
+/// As [`decode`], but faster, because it does not look for unknown fields. Only for a value from which nothing is
+/// written: replicas cannot come to differ by it.
+pub(crate) fn decode_for_query<T: Stored>(bytes: &[u8]) -> Result<T, DecodeError> {
+    let value: T = encoding::decode_lenient(T::NAME, check_envelope(T::NAME, bytes)?)?;
     value.check()?;
     Ok(value)
 }

@@ -157,8 +157,11 @@ impl<'v> Answerer<'v> {
             }
         };
         let known = known.clone().ok_or_else(|| unknown_program(id))?;
-        let account = rows::load_account(self.state, &keys::citizen(citizen, id), now_ms)?;
-        Ok((account, known))
+        let key = keys::citizen(citizen, id);
+        let stored = self.state.get(&key).map_err(CoreError::from)?;
+        let record = stored.as_deref().map(codec::decode_for_query).transpose();
+        let record = record.map_err(|fault| rows::damaged(&key, fault))?;
+        Ok((Account::new(record.unwrap_or_default(), now_ms), known))
     }
 }
 

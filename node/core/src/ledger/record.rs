@@ -16,7 +16,10 @@ use quorate_proto::{
     stock::StockChange,
 };
 
-use crate::{codec::Stored, limits};
+use crate::{
+    codec::{ENTRY_BYTES, Stored},
+    limits,
+};
 
 /// One citizen in one program.
 ///
@@ -311,6 +314,10 @@ impl Stored for Watermark {
 
 impl Stored for CitizenRecord {
     const NAME: &'static str = "citizen record";
+
+    fn len_hint(&self) -> usize {
+        (self.sales.len() + self.denials.len()) * ENTRY_BYTES
+    }
 
     fn check(&self) -> Result<(), DecodeError> {
         let sorted = self.sales.is_sorted_by_key(|sale| sale.recorded_at_ms)

@@ -64,6 +64,7 @@ pub(super) fn record(step: &mut Step<'_, '_>, command: &RecordSale) -> Result<Ou
             };
             step.note_sale(&sale, &known)?;
             step.note_id(&command.sale, &known, sale.sold_at_ms)?;
+            account.record.sales.reserve_exact(1);
             account.record.sales.push(sale);
             let newest = account.record.sales.len() - 1;
             history::grant_verdict(&account.record, newest, &known)?

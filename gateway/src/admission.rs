@@ -4,6 +4,8 @@
 //! more than that, a call waits for at most [`WAIT_MAX`](limits::WAIT_MAX) for its turn (see [`queue`]). Then it is
 //! rejected with `OVERLOADED` and the time at which to return (see [`returns`]).
 //!
+//! New connections are taken more slowly while calls are slow, so that handshakes leave time for sales.
+//!
 //! Every call, whatever it is for, also counts among the [`open_calls`] until its answer was taken.
 //!
 //! Operators, uploads of slips and long lists have limits of their own, so that none of them can take the place of
@@ -69,6 +71,8 @@ struct State {
     returns: BTreeMap<Class, Returns>,
     /// When the last call was rejected.
     rejected_at: Option<Duration>,
+    /// When it is the turn of the next new connection.
+    next_connection_at: Duration,
 }
 
 /// The calls of one class.
@@ -122,6 +126,14 @@ impl State {
         let interval = self.limit.interval(now).as_nanos().max(1);
         let served = limits::WAIT_MAX.as_nanos() / interval;
         (served as usize).clamp(1, limits::WAITING_PER_CLASS_MAX)
+    }
+
+    /// How long one more new connection must wait.
+    fn pace_connection(&mut self, now: Duration) -> Duration {
+        let interval = self.limit.interval(now) * limits::CALLS_PER_NEW_CONNECTION;
+        let turn = self.next_connection_at.max(now);
+        self.next_connection_at = turn + interval.min(limits::CONNECTION_INTERVAL_MAX);
+        turn.saturating_sub(now + limits::CONNECTIONS_AHEAD_MAX)
     }
 
     /// How long a rejected caller should wait.
@@ -217,6 +229,7 @@ impl Admission {
                 queue: Queue::new(Class::share),
                 returns: BTreeMap::new(),
                 rejected_at: None,
+                next_connection_at: Duration::ZERO,
             }),
             lists: Arc::default(),
             operator_calls: Arc::new(Semaphore::new(limits::ADMIN_CALLS_MAX)),
@@ -266,6 +279,15 @@ impl Admission {
                 Err(errors::overloaded(wait))
             }
         }
+    }
+
+    /// Returns a new connection when it is its turn.
+    pub(crate) async fn admit_connection<T>(&self, connection: T) -> T {
+        let wait = self.state().pace_connection(self.env.monotonic());
+        if !wait.is_zero() {
+            self.env.sleep(wait).await;
+        }
+        connection
     }
 
     /// Admits a slip. It can wait as long as its upload does.
@@ -433,6 +455,31 @@ mod tests {
         assert_eq!((pharmacies.waiting, pharmacies.rejected_total), (0, 1));
         drop(served);
         assert_eq!(admission.counts().site_types[0].serving, 0);
+    }
+
+    #[test]
+    fn new_connections_wait_while_calls_are_slow() {
+        let hundredth_waits = |call_time: Duration| {
+            let admission = Admission::new(Env::system());
+            let mut state = admission.state();
+            let calls: Vec<_> = std::iter::from_fn(|| state.limit.start(Duration::ZERO)).collect();
+            for call in calls {
+                state.limit.finish(call, call_time);
+            }
+            assert_eq!(
+                state.pace_connection(call_time),
+                Duration::ZERO,
+                "the first one"
+            );
+            (1..100)
+                .map(|_| state.pace_connection(call_time))
+                .max()
+                .unwrap()
+        };
+        let ms = Duration::from_millis;
+        assert!(hundredth_waits(ms(2)) < ms(30));
+        assert!(hundredth_waits(ms(50)) > ms(200));
+        assert!(hundredth_waits(ms(5000)) < 100 * limits::CONNECTION_INTERVAL_MAX);
     }
 
     #[test]

@@ -76,6 +76,17 @@ pub(crate) const CALL_TIME_TARGET: Duration = Duration::from_millis(100);
 /// How long a call waits for its turn. Together with the way there and back, a rejection takes less than 20 ms.
 pub(crate) const WAIT_MAX: Duration = Duration::from_millis(12);
 
+/// A busy gateway takes one new connection in the time in which it serves this many calls. A handshake and a login cost
+/// about as much as four sales, so about half of the time is left for terminals that are connected.
+pub(crate) const CALLS_PER_NEW_CONNECTION: u32 = 8;
+
+/// Longest time between two new connections. Calls are also slow while a shard has no leader, and the 128 connections that
+/// the operating system keeps waiting must be taken before their clients give up.
+pub(crate) const CONNECTION_INTERVAL_MAX: Duration = Duration::from_millis(5);
+
+/// New connections may be this far ahead of their pace, because timers are not more exact.
+pub(crate) const CONNECTIONS_AHEAD_MAX: Duration = Duration::from_millis(2);
+
 /// How long after a terminal was rejected no report is read.
 pub(crate) const BUSY_TIME: Duration = Duration::from_secs(2);
 

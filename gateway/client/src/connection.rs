@@ -22,7 +22,7 @@ use crate::{
     deadline::Deadline,
     error::Failed,
     outcome::Attempt,
-    retry::{Budget, RetryPolicy},
+    retry::{Budget, RetryPolicy, pause_after_dialling},
 };
 
 /// Less time than this is not enough for another attempt. A late answer to a sale would leave its outcome unknown.
@@ -157,6 +157,7 @@ impl Connection {
         budget.deposit();
         let mut attempts = 0;
         let mut maybe_done = false;
+        let mut dialling = Duration::ZERO;
         loop {
             let left = deadline.left(env);
             if left.is_zero() {
@@ -181,7 +182,15 @@ impl Connection {
             } else {
                 ATTEMPT_TIME_MIN
             };
-            match self.pause_before_next(&judged, attempts) {
+            let mut pause = self.pause_before_next(&judged, attempts);
+            if judged.never_sent() {
+                dialling += left - deadline.left(env);
+                if !self.has_untried(attempts) {
+                    let least = pause_after_dialling(dialling, env.random_u64());
+                    pause = pause.map(|pause| pause.max(least));
+                }
+            }
+            match pause {
                 Some(pause) if pause + needed < deadline.left(env) => {
                     tracing::debug!(attempts, ?pause, message = status.message(), "retrying");
                     self.shared.retries.fetch_add(1, Ordering::Relaxed);
@@ -203,18 +212,20 @@ impl Connection {
         if !judged.retryable {
             return None;
         }
-        let untried = (attempts as usize) < shared.gateways.len();
-        if judged.unreachable && untried {
+        if judged.unreachable && self.has_untried(attempts) {
             // The request goes at once to each gateway that has not been tried yet.
             return Some(Duration::ZERO);
         }
-        let never_sent = judged.unreachable && !judged.maybe_done;
         // An attempt that never left this machine costs the service nothing.
-        if !never_sent && !shared.budget.withdraw() {
+        if !judged.never_sent() && !shared.budget.withdraw() {
             return None;
         }
         let random = shared.env.random_u64();
         Some(shared.retry.pause(attempts, judged.retry_after, random))
+    }
+
+    fn has_untried(&self, attempts: u32) -> bool {
+        (attempts as usize) < self.shared.gateways.len()
     }
 
     fn current(&self) -> (usize, &Gateway) {

@@ -44,6 +44,11 @@ impl Attempt {
         }
     }
 
+    /// Whether the request did not leave this machine.
+    pub(crate) fn never_sent(&self) -> bool {
+        self.unreachable && !self.maybe_done
+    }
+
     /// Whether the session has ended; the request itself may be fine.
     pub(crate) fn session_over(&self) -> bool {
         matches!(

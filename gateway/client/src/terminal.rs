@@ -5,10 +5,10 @@
 
 use std::{future::Future, sync::Arc, time::Duration};
 
+use futures_util::TryFutureExt as _;
 use quorate_link::{Env, SealingKey};
 use quorate_proto::{
     ids::{DeviceId, ProgramId, RequestId, SiteCode},
-    status::ErrorReason,
     v1,
 };
 use tonic::{Request, Status, Streaming, transport::Channel};
@@ -256,7 +256,8 @@ impl Terminal {
         Answer: Future<Output = Result<T, Status>> + Send,
     {
         let env = self.connection.env();
-        self.turn
+        let _first_in_line = self
+            .turn
             .wait(deadline, env)
             .await
             .map_err(CallError::Failed)?;
@@ -274,6 +275,7 @@ impl Terminal {
                     let mut request = timed(message.clone(), left);
                     session.authorize(&mut request);
                     attempt(channel, request)
+                        .inspect_err(|status| self.turn.attempt_failed(status, env))
                 })
                 .await;
             let failed = match answer {
@@ -289,11 +291,6 @@ impl Terminal {
                 false => self.turn.answered(),
             }
             *maybe_done |= failed.maybe_done;
-            if failed.last.reason == Some(ErrorReason::Overloaded)
-                && let Some(wait) = failed.last.retry_after
-            {
-                self.turn.sent_back(wait, env);
-            }
             if replaced || !failed.last.session_over() {
                 return Err(CallError::Failed(failed));
             }

@@ -9,7 +9,9 @@ use std::{
 };
 
 use quorate_link::Env;
-use quorate_proto::status::ErrorReason;
+use quorate_proto::status::{ErrorReason, reason_of, retry_after_of};
+use tokio::sync::{Mutex, MutexGuard};
+use tonic::Status;
 
 use crate::{
     connection::ATTEMPT_TIME_MIN,
@@ -26,27 +28,54 @@ const SILENCE_PAUSE_MAX: Duration = Duration::from_secs(8);
 pub(crate) struct Turn {
     /// Monotonic time.
     until: RwLock<Duration>,
+    /// Calls that had to wait are made one after the other. Together they would be rejected again.
+    line: Mutex<()>,
     /// Calls in a row that no gateway answered in time.
     unanswered: AtomicU32,
 }
 
 impl Turn {
-    /// Waits until the time at which this terminal may call again. Fails if that is too late for this deadline.
-    pub(crate) async fn wait(&self, deadline: Deadline, env: &Env) -> Result<(), Failed> {
-        let until = *self.until.read().unwrap_or_else(PoisonError::into_inner);
-        let wait = until.saturating_sub(env.monotonic());
-        if wait.is_zero() {
-            return Ok(());
+    /// Waits until this terminal may call again. Fails if that is too late for this deadline. The next call that waits
+    /// is made when the result is dropped.
+    pub(crate) async fn wait(
+        &self,
+        deadline: Deadline,
+        env: &Env,
+    ) -> Result<Option<MutexGuard<'_, ()>>, Failed> {
+        let mut first = None;
+        loop {
+            let wait = self.time_to_wait(env);
+            if wait.is_zero() {
+                return Ok(first);
+            }
+            let spare = deadline.left(env).saturating_sub(ATTEMPT_TIME_MIN);
+            if wait > spare {
+                return Err(Failed::sent_back(wait));
+            }
+            if first.is_some() {
+                env.sleep(wait).await;
+            } else {
+                let place = env.timeout(spare, self.line.lock()).await;
+                first = Some(place.map_err(|_| Failed::sent_back(self.time_to_wait(env)))?);
+            }
         }
-        if wait + ATTEMPT_TIME_MIN > deadline.left(env) {
-            return Err(Failed::sent_back(wait));
-        }
-        env.sleep(wait).await;
-        Ok(())
     }
 
-    /// Notes that the gateways had too much to do.
-    pub(crate) fn sent_back(&self, wait: Duration, env: &Env) {
+    fn time_to_wait(&self, env: &Env) -> Duration {
+        let until = self.until.read().unwrap_or_else(PoisonError::into_inner);
+        until.saturating_sub(env.monotonic())
+    }
+
+    /// Notes why an attempt failed.
+    pub(crate) fn attempt_failed(&self, status: &Status, env: &Env) {
+        if reason_of(status) == Some(ErrorReason::Overloaded)
+            && let Some(wait) = retry_after_of(status)
+        {
+            self.sent_back(wait, env);
+        }
+    }
+
+    fn sent_back(&self, wait: Duration, env: &Env) {
         let mut until = self.until.write().unwrap_or_else(PoisonError::into_inner);
         *until = (*until).max(env.monotonic() + wait);
     }

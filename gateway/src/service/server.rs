@@ -6,7 +6,7 @@
 use std::{future::Future, sync::Arc};
 
 use futures_util::{
-    FutureExt as _,
+    FutureExt as _, StreamExt as _,
     future::{Either, select},
 };
 use quorate_link::{TlsServer, aging};
@@ -108,7 +108,8 @@ pub(crate) async fn serve(
     let ages = aging::spread_ages(limits::CONNECTION_AGE_MEAN, limits::CONNECTION_AGES);
     let server = aging::serve(
         ages.map(router).collect(),
-        tls.incoming(listener),
+        tls.incoming(listener)
+            .then(|connection| gate.admission.admit_connection(connection)),
         stopped.map(drop),
         &env,
     );

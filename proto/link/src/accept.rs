@@ -62,7 +62,7 @@ async fn accept_loop(server: TlsServer, listener: TcpListener, sender: mpsc::Sen
         let accepted = tokio::select! {
             biased;
             () = sender.closed() => return,
-            accepted = accept(&listener, &handshakes) => accepted,
+            accepted = accept(&listener, &handshakes, &sender) => accepted,
         };
         let (socket, address, place) = match accepted {
             Ok(accepted) => accepted,
@@ -108,10 +108,17 @@ async fn accept_loop(server: TlsServer, listener: TcpListener, sender: mpsc::Sen
 }
 
 /// Accepts the next connection, and finds a place for its handshake.
+///
+/// Connections that the server has no time for stay with the operating system, where they cost nothing. If all handshakes
+/// began at once, none would end before its client gives up.
 async fn accept(
     listener: &TcpListener,
     handshakes: &Arc<Handshakes>,
+    accepted: &mpsc::Sender<TlsStream>,
 ) -> io::Result<(TcpStream, SocketAddr, Place)> {
+    // Open connections go first.
+    tokio::task::yield_now().await;
+    drop(accepted.reserve().await);
     let (socket, address) = listener.accept().await?;
     let place = handshakes.place(Network::of(address.ip())).await;
     Ok((socket, address, place))

@@ -10,7 +10,7 @@ mod stock_and_reports;
 
 use std::time::Duration;
 
-use futures_util::{StreamExt as _, stream};
+use futures_util::{StreamExt as _, future::join_all, stream};
 use quorate_client::{
     AdminError, IMPORT_BATCH_SITES, NationalId, ReadError, SaleRequest, SessionError, Terminal,
     WriteError, new_request_id, retry::Budget,
@@ -248,10 +248,26 @@ async fn the_requested_delay_is_kept() {
 }
 
 #[tokio::test]
+async fn calls_that_waited_are_not_sent_after_the_first_of_them_was_rejected() {
+    let testbed = Testbed::new();
+    let reject = |wait| Act::RefuseFor(ErrorReason::Overloaded, wait);
+    let (gateway, address) = testbed
+        .gateway(vec![reject(SHORT)], reject(TIME_LIMIT))
+        .await;
+    let terminal = testbed.terminal(&[address]);
+    terminal.log_in(TIME_LIMIT).await.unwrap();
+    record(&testbed, &terminal, SHORT).await.1.unwrap_err();
+    for (_, answer) in join_all((0..10).map(|_| record(&testbed, &terminal, TIME_LIMIT))).await {
+        assert!(matches!(answer, Err(WriteError::Unavailable(_))));
+    }
+    assert_eq!(gateway.seen().len(), 2);
+}
+
+#[tokio::test]
 async fn retries_stay_within_their_budget_during_an_outage() {
     let testbed = Testbed::new();
     let (gateway, address) = testbed
-        .gateway(vec![], Act::Refuse(ErrorReason::Overloaded))
+        .gateway(vec![], Act::Refuse(ErrorReason::ShardUnavailable))
         .await;
     let terminal = testbed.terminal(&[address]);
     let calls = 500;

@@ -4,6 +4,7 @@
 //! nothing; every sale with an unknown outcome is repeated in [`Crowd::settle`].
 
 use std::{
+    mem,
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicU64, Ordering::Relaxed},
@@ -13,7 +14,7 @@ use std::{
 
 use anyhow::{Context as _, bail, ensure};
 use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, future::BoxFuture, stream};
-use quorate_client::{Outage, RationClient, SessionError, WriteError, new_request_id};
+use quorate_client::{RationClient, SessionError, WriteError, new_request_id};
 use quorate_harness::{
     citizens,
     cluster::program_id,
@@ -29,7 +30,7 @@ use quorate_proto::{
 use tonic::{Request, Response, Status};
 
 use crate::{
-    seen::{Call, CallEnd, Seen, Visit, VisitEnd, Window},
+    seen::{Call, CallEnd, Seen, Visit, VisitEnd},
     tills::Till,
 };
 
@@ -150,16 +151,12 @@ impl Crowd {
     }
 
     /// Lets customers arrive at this rate for this time, at one till after the other. Returns when the last one has
-    /// arrived, with the time in which they were due.
-    pub async fn arrive(&self, per_second: f64, time: Duration) -> Window {
+    /// arrived.
+    pub async fn arrive(&self, per_second: f64, time: Duration) {
         let env = &self.shared.env;
         let from = env.monotonic();
-        let window = Window {
-            from,
-            to: from + time,
-        };
         let due = |number: u32| from + Duration::from_secs_f64(f64::from(number) / per_second);
-        for due in (0..).map(due).take_while(|due| *due < window.to) {
+        for due in (0..).map(due).take_while(|due| *due < from + time) {
             let early = due.saturating_sub(env.monotonic());
             if !early.is_zero() {
                 env.sleep(early).await;
@@ -168,7 +165,6 @@ impl Crowd {
             let shared = self.shared.clone();
             env.spawn("visit", async move { shared.visit(due).await });
         }
-        window
     }
 
     /// Waits until every customer has left.
@@ -202,7 +198,7 @@ impl Crowd {
     /// Takes what was seen since the last time.
     #[must_use]
     pub fn take(&self) -> Seen {
-        std::mem::take(&mut *lock(&self.shared.seen))
+        mem::take(&mut *lock(&self.shared.seen))
     }
 
     /// Repeats every sale with an unknown outcome until it is known.
@@ -210,7 +206,7 @@ impl Crowd {
     /// # Errors
     /// One stays unknown.
     pub async fn settle(&self) -> anyhow::Result<()> {
-        let in_doubt = std::mem::take(&mut *lock(&self.shared.in_doubt));
+        let in_doubt = mem::take(&mut *lock(&self.shared.in_doubt));
         let repeated: Vec<_> = in_doubt
             .into_iter()
             .map(|sale| self.shared.repeat(sale))
@@ -250,31 +246,15 @@ impl Shared {
 
     /// Makes the sale with our client.
     async fn wait(&self, sale: Sale, due: Duration, patience: Duration) -> VisitEnd {
-        let till = &self.tills[sale.till];
         let time_left = || (due + patience).saturating_sub(self.env.monotonic());
         let mut end = VisitEnd::OnPaper;
-        let mut first = Some(due);
+        let mut late = self.env.monotonic().saturating_sub(due);
         loop {
-            let turn = match till.was_sent_back() {
-                true => {
-                    first = None;
-                    match self.env.timeout(time_left(), till.line.lock()).await {
-                        Ok(turn) => Some(turn),
-                        Err(_) => return end,
-                    }
-                }
-                false => None,
-            };
             if time_left() < TRY_TIME_MIN {
                 return end;
             }
-            let answer = self.record(sale, first.take(), time_left()).await;
-            drop(turn);
-            let pause = match answer {
-                Ok(answer) => {
-                    till.sent_back.store(false, Relaxed);
-                    return self.sold(&answer);
-                }
+            let pause = match self.record(sale, mem::take(&mut late), time_left()).await {
+                Ok(answer) => return self.sold(&answer),
                 Err(WriteError::OutcomeUnknown { .. }) => {
                     end = VisitEnd::Unknown;
                     TRY_PAUSE
@@ -282,10 +262,7 @@ impl Shared {
                 Err(
                     WriteError::Unavailable(outage)
                     | WriteError::Session(SessionError::Unavailable(outage)),
-                ) => {
-                    till.sent_back.store(is_overload(&outage), Relaxed);
-                    outage.retry_after.unwrap_or(TRY_PAUSE)
-                }
+                ) => outage.retry_after.unwrap_or(TRY_PAUSE),
                 Err(error) => {
                     self.fail(&error);
                     return end;
@@ -298,15 +275,15 @@ impl Shared {
         }
     }
 
-    /// One call of our client. `due`: when its first attempt was to be sent.
+    /// One call of our client. `late`: by how much the generator has delayed it.
     async fn record(
         &self,
         sale: Sale,
-        due: Option<Duration>,
+        late: Duration,
         time_limit: Duration,
     ) -> Result<RecordResponse, WriteError> {
         let start_us = self.recorder.as_ref().map(|recorder| recorder.now_us());
-        let method = measured(self.seen.clone(), self.env.clone(), due);
+        let method = measured(self.seen.clone(), self.env.clone(), late);
         let answer = self.tills[sale.till]
             .terminal
             .write(sale.request_id, sale.message(), method, time_limit)
@@ -360,7 +337,10 @@ impl Shared {
     async fn repeat(&self, sale: Sale) -> anyhow::Result<()> {
         let mut last = None;
         for _ in 0..SETTLE_TRIES_MAX {
-            match self.record(sale, None, SETTLE_CALL_TIME_MAX).await {
+            match self
+                .record(sale, Duration::ZERO, SETTLE_CALL_TIME_MAX)
+                .await
+            {
                 Ok(answer) => {
                     self.sold(&answer);
                     return Ok(());
@@ -385,15 +365,16 @@ impl Shared {
 
 type Answer<'a> = BoxFuture<'a, Result<Response<RecordResponse>, Status>>;
 
-/// The method `Record`, whose attempts are noted. `due`: when the first one was to be sent.
+/// The method `Record`, whose attempts are noted. The time of the first one includes `late`. The time for which the
+/// terminal waits for its turn is part of the visit, not of an attempt.
 fn measured(
     seen: Arc<Mutex<Seen>>,
     env: Env,
-    due: Option<Duration>,
+    late: Duration,
 ) -> impl for<'a> Fn(&'a mut RationClient, Request<RecordRequest>) -> Answer<'a> + Send + Sync {
-    let first = Mutex::new(due);
+    let late = Mutex::new(late);
     move |client, request| {
-        let due = lock(&first).take().unwrap_or_else(|| env.monotonic());
+        let due = env.monotonic() - mem::take(&mut *lock(&late));
         let (seen, env) = (seen.clone(), env.clone());
         async move {
             let answer = client.record(request).await;
@@ -411,10 +392,6 @@ fn note<T>(seen: &Mutex<Seen>, due: Duration, ended: Duration, answer: &Result<T
         Err(_) => CallEnd::Failed,
     };
     lock(seen).calls.push(Call { due, ended, end });
-}
-
-fn is_overload(outage: &Outage) -> bool {
-    outage.reason == Some(ErrorReason::Overloaded)
 }
 
 /// Whether the gateway is certain that it recorded nothing.

@@ -17,7 +17,6 @@ use anyhow::{Context as _, ensure};
 use clap::Parser;
 use jiff::Timestamp;
 use quorate_harness::machine::{self, Machine};
-use tokio::runtime::Builder;
 
 use report::{Outcome, Report};
 use scenarios::{Plan, Scenario};
@@ -60,8 +59,7 @@ struct Options {
 
 fn main() -> ExitCode {
     let options = Options::parse();
-    let runtime = Builder::new_multi_thread().enable_all().build();
-    let played = runtime
+    let played = stage::runtime()
         .context("cannot start")
         .and_then(|runtime| runtime.block_on(play(&options)));
     match played {

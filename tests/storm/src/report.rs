@@ -11,10 +11,10 @@ use std::{
 use anyhow::Context as _;
 use quorate_check::saturation::is_saturated;
 use quorate_harness::machine::Machine;
-use quorate_storm::seen::{CallEnd, Seen, Times, VisitEnd, Window};
+use quorate_storm::seen::{CallEnd, Seen, Times, VisitEnd};
 use serde::{Deserialize, Serialize};
 
-use crate::{plot::Chart, scenarios::Scenario};
+use crate::{plot::Chart, scenarios::Scenario, stage::Phase};
 
 /// All scenarios.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -82,8 +82,8 @@ pub(crate) struct Row {
 }
 
 impl Row {
-    /// `busy`: the share of the generator's cores that was used.
-    pub(crate) fn new(phase: &str, crowd: &str, seen: &Seen, window: Window, busy: f64) -> Self {
+    pub(crate) fn new(name: &str, crowd: &str, seen: &Seen, phase: Phase) -> Self {
+        let Phase { window, busy } = phase;
         let p99 = |times: &Times| ms(times.at(0.99));
         let sales = seen.sale_times(window);
         let rejections = seen.call_times(CallEnd::Rejected, window);
@@ -94,7 +94,7 @@ impl Row {
             .filter(|visit| visit.end == VisitEnd::Unknown);
         let due = visits.count();
         Self {
-            phase: phase.to_owned(),
+            phase: name.to_owned(),
             crowd: crowd.to_owned(),
             offered: due as f64 / seconds,
             sold: seen.sold_per_second(window),
@@ -177,8 +177,6 @@ impl Bar {
         Self {
             what: format!("without admission: {}", self.what),
             misses: true,
-            // A generator that waits for answers all the time proves the same.
-            valid: true,
             ..self.clone()
         }
     }

@@ -4,7 +4,6 @@ use std::{path::Path, process::Command, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, bail, ensure};
 use futures_util::future::join_all;
-use quorate_client::Connection;
 use quorate_harness::cluster::{Cluster, ClusterOptions};
 use quorate_link::Env;
 use quorate_proto::ids::SiteType;
@@ -14,10 +13,11 @@ use quorate_storm::{
     tills::{Till, add_sites},
 };
 use rustix::time::{ClockId, clock_gettime};
+use tokio::runtime::{Builder, Runtime};
 
 use crate::report::Row;
 
-/// Connections that terminals share. Handshakes are measured by the login storm alone.
+/// Connections that the terminals of one crowd share. Handshakes are measured by the login storm alone.
 const CONNECTIONS: usize = 64;
 /// Customers wait for this long at the counter.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(3);
@@ -38,7 +38,6 @@ pub(crate) struct Stage {
     pub(crate) people: Arc<People>,
     pub(crate) env: Env,
     generator_cores: usize,
-    connections: Vec<Connection>,
     /// Of both types of site, in this order: pharmacies, post offices.
     crowds: Vec<Crowd>,
     others: Vec<Crowd>,
@@ -55,6 +54,34 @@ pub(crate) struct Step {
     pub(crate) measured: Window,
 }
 
+/// A time in which customers arrived.
+#[derive(Clone, Copy)]
+pub(crate) struct Phase {
+    pub(crate) window: Window,
+    /// The share of the generators' cores that was used meanwhile, 0 to 1.
+    pub(crate) busy: f64,
+}
+
+impl Phase {
+    /// Without the time in which the service adapts.
+    pub(crate) fn settled(self) -> Self {
+        let window = self.window.after(SETTLING);
+        Self { window, ..self }
+    }
+}
+
+/// A thread for each core of the generators. More threads would delay each other.
+pub(crate) fn runtime() -> anyhow::Result<Runtime> {
+    Ok(match cores()? - 1 {
+        0 => bail!("the generators need a core of their own"),
+        1 => Builder::new_current_thread().enable_all().build()?,
+        threads => Builder::new_multi_thread()
+            .worker_threads(threads)
+            .enable_all()
+            .build()?,
+    })
+}
+
 impl Stage {
     /// Starts a cluster. `bug`: a deliberate one, which the program must have.
     pub(crate) async fn start(
@@ -63,7 +90,6 @@ impl Stage {
         bug: Option<&str>,
     ) -> anyhow::Result<Self> {
         let cores = cores()?;
-        ensure!(cores > 1, "the generators need a core of their own");
         // Child processes inherit the core.
         pin(std::process::id(), &CLUSTER_CORE.to_string())?;
         let options = ClusterOptions {
@@ -81,9 +107,7 @@ impl Stage {
         pin(std::process::id(), &format!("1-{}", cores - 1))?;
         founded?;
         let env = cluster.env.clone();
-        let connections = (0..CONNECTIONS).map(|number| cluster.connection(number));
         Ok(Self {
-            connections: connections.collect::<anyhow::Result<_>>()?,
             cluster,
             people: Arc::default(),
             env,
@@ -118,7 +142,9 @@ impl Stage {
     ) -> anyhow::Result<Vec<Till>> {
         let started = self.env.monotonic();
         let devices = add_sites(&self.cluster, site_type, name, sites).await?;
-        let tills = Till::open(&devices, &self.connections, tills, &self.env).await?;
+        let connections = (0..CONNECTIONS).map(|number| self.cluster.connection(number));
+        let connections: Vec<_> = connections.collect::<anyhow::Result<_>>()?;
+        let tills = Till::open(&devices, &connections, tills, &self.env).await?;
         let took = (self.env.monotonic() - started).as_secs_f64();
         println!(
             "  {} terminals of {name} are ready after {took:.1} s",
@@ -135,24 +161,38 @@ impl Stage {
         crowd
     }
 
+    /// Lets these crowds arrive together. Returns when the last customer has arrived.
+    pub(crate) async fn phase(&self, loads: &[Load<'_>], time: Duration) -> anyhow::Result<Phase> {
+        let (from, used_before) = (self.env.monotonic(), processor_time()?);
+        let arrivals = loads
+            .iter()
+            .map(|(crowd, per_second)| crowd.arrive(*per_second, time));
+        join_all(arrivals).await;
+        let (used, passed) = (processor_time()? - used_before, self.env.monotonic() - from);
+        Ok(Phase {
+            window: Window {
+                from,
+                to: from + time,
+            },
+            busy: used.div_duration_f64(passed) / self.generator_cores as f64,
+        })
+    }
+
     /// Lets these crowds arrive together, and waits until they have gone. One result for each.
     pub(crate) async fn step(
         &self,
-        phase: &str,
+        name: &str,
         loads: &[Load<'_>],
         time: Duration,
     ) -> anyhow::Result<Vec<Step>> {
-        let meter = self.meter()?;
-        let arrivals = loads
-            .iter()
-            .map(|(crowd, per_second)| crowd.arrive(*per_second, SETTLING + time));
-        let windows = join_all(arrivals).await;
-        let busy = meter.busy()?;
-        let mut steps = Vec::new();
-        for ((crowd, _), window) in loads.iter().zip(windows) {
+        let phase = self.phase(loads, SETTLING + time).await?.settled();
+        for (crowd, _) in loads {
             crowd.gone().await?;
-            let (seen, measured) = (crowd.take(), window.after(SETTLING));
-            let row = Row::new(phase, crowd.name(), &seen, measured, busy);
+        }
+        let mut steps = Vec::new();
+        for (crowd, _) in loads {
+            let (seen, measured) = (crowd.take(), phase.window);
+            let row = Row::new(name, crowd.name(), &seen, phase);
             println!("  {row}");
             steps.push(Step {
                 row,
@@ -177,33 +217,6 @@ impl Stage {
             "the cluster counts {counted} sales, and customers were granted {granted}"
         );
         Ok(granted)
-    }
-
-    /// Starts to measure how busy this process is.
-    pub(crate) fn meter(&self) -> anyhow::Result<Meter> {
-        Ok(Meter {
-            env: self.env.clone(),
-            cores: self.generator_cores,
-            started: self.env.monotonic(),
-            used: processor_time()?,
-        })
-    }
-}
-
-/// Measures how busy the generators are.
-pub(crate) struct Meter {
-    env: Env,
-    cores: usize,
-    started: Duration,
-    used: Duration,
-}
-
-impl Meter {
-    /// The share of the generators' cores that was used since the start, 0 to 1.
-    pub(crate) fn busy(&self) -> anyhow::Result<f64> {
-        let used = processor_time()? - self.used;
-        let passed = self.env.monotonic() - self.started;
-        Ok(used.as_secs_f64() / passed.as_secs_f64() / self.cores as f64)
     }
 }
 

@@ -1,10 +1,7 @@
 //! Sites of one type, and terminals at them that are logged in.
 
 use std::{
-    sync::{
-        Arc, OnceLock,
-        atomic::{AtomicBool, Ordering::Relaxed},
-    },
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
@@ -23,7 +20,6 @@ use quorate_proto::{
     ids::{SiteCode, SiteType},
     v1::{CheckRequest, CheckResponse},
 };
-use tokio::sync::Mutex;
 use tonic::{
     Request, Response, Status,
     metadata::{Ascii, MetadataValue},
@@ -32,18 +28,14 @@ use tonic::{
 /// For one call of the preparation.
 const CALL_TIME_MAX: Duration = Duration::from_secs(20);
 /// Concurrent enrolments: gateways accept few calls of operators at a time.
-const ENROLMENTS: usize = 16;
+const ENROLMENTS: usize = 8;
 /// Concurrent logins of the preparation.
 const LOGINS: usize = 64;
 
-/// A terminal, and the customers in front of it.
+/// A terminal at which customers buy.
 pub struct Till {
     /// The terminal.
     pub terminal: Terminal,
-    /// Whether the service had too much to do at its last call.
-    pub(crate) sent_back: AtomicBool,
-    /// While it was sent back, customers are served one after the other.
-    pub(crate) line: Mutex<()>,
     bare: OnceLock<BareSession>,
 }
 
@@ -124,8 +116,6 @@ impl Till {
     pub fn new(connection: Connection, identity: TerminalIdentity) -> Self {
         Self {
             terminal: Terminal::new(connection, identity),
-            sent_back: AtomicBool::new(false),
-            line: Mutex::new(()),
             bare: OnceLock::new(),
         }
     }
@@ -195,10 +185,6 @@ impl Till {
     /// [`Till::open_bare`] was not called.
     pub(crate) fn bare(&self) -> &BareSession {
         self.bare.get().expect("the session is prepared")
-    }
-
-    pub(crate) fn was_sent_back(&self) -> bool {
-        self.sent_back.load(Relaxed)
     }
 }
 

@@ -13,7 +13,6 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use futures_util::future::join;
 use quorate_client::{Connection, ConnectionOptions, TerminalIdentity, public::PublicReader};
 use quorate_link::{Env, TlsClient};
 use quorate_proto::ids::SiteType;
@@ -28,7 +27,7 @@ use super::Plan;
 use crate::{
     plot::Chart,
     report::{Bar, Outcome, Row, ms},
-    stage::Stage,
+    stage::{SETTLING, Stage},
 };
 
 /// Enough for the files of one generator process.
@@ -38,8 +37,8 @@ const PHARMACIES: f64 = 12_000.0;
 const POST_OFFICES: f64 = 48_000.0;
 /// Seconds in which the post offices arrive.
 const MINUTE: f64 = 60.0;
-/// Seconds in which all pharmacies arrive, before.
-const PHARMACIES_ARRIVE: f64 = 5.0;
+/// Seconds in which the pharmacies arrive before them, at the same rate.
+const PHARMACIES_ARRIVE: f64 = MINUTE * PHARMACIES / POST_OFFICES;
 const PHARMACIES_IN_WITHIN: f64 = 30.0;
 const ALL_IN_WITHIN: f64 = 120.0;
 
@@ -51,10 +50,10 @@ const SALES: f64 = 0.3;
 const OTHER_FILES: u64 = 1000;
 /// Memory of a connection, both sides together.
 const CONNECTION_KIB: u64 = 256;
-/// A terminal that is not in by then sells on paper.
-const PATIENCE: Duration = Duration::from_secs(120);
+/// Seconds after which a terminal that is not in sells on paper.
+const PATIENCE: f64 = ALL_IN_WITHIN;
 
-const PUBLIC_PATH: &str = "/v1/sites?limit=100";
+const PUBLIC_PATH: &str = "/v1/sites?per_page=100";
 const PUBLIC_INTERVAL: Duration = Duration::from_millis(100);
 const PUBLIC_TIME_MAX: Duration = Duration::from_secs(5);
 
@@ -67,51 +66,45 @@ pub(crate) async fn logins(stage: &mut Stage, plan: Plan) -> anyhow::Result<Outc
     let early = terminals(stage, &early, count(PHARMACIES))?;
     let late = terminals(stage, &late, count(POST_OFFICES))?;
     let connections = early.connections;
-    let pharmacies = stage.crowd("pharmacies", early.tills, Manner::Waits(PATIENCE));
-    let post_offices = stage.crowd("post offices", late.tills, Manner::Waits(PATIENCE));
+    let manner = Manner::Waits(seconds(PATIENCE));
+    let pharmacies = stage.crowd("pharmacies", early.tills, manner);
+    let post_offices = stage.crowd("post offices", late.tills, manner);
     let (early, late) = (connections.len() as f64, late.connections.len() as f64);
+
+    // Meanwhile the generator starts the tasks of all these terminals.
+    stage.env.sleep(SETTLING).await;
 
     // The first customer of each terminal makes it connect and log in.
     let arriving = seconds(PHARMACIES_ARRIVE);
-    let meter = stage.meter()?;
-    let opening = pharmacies
-        .arrive(early / arriving.as_secs_f64(), arriving)
-        .await;
+    let first_customers = (&pharmacies, early / arriving.as_secs_f64());
+    let opening = stage.phase(&[first_customers], arriving).await?;
     pharmacies.gone().await?;
     let seen = pharmacies.take();
-    let mut rows = vec![Row::new(
-        "opening",
-        "pharmacies",
-        &seen,
-        opening,
-        meter.busy()?,
-    )];
-    let early_in = all_in(&seen, opening);
+    let mut rows = vec![Row::new("opening", "pharmacies", &seen, opening)];
+    let early_in = all_in(&seen, opening.window);
 
     let gateways: Vec<String> = connections
         .iter()
         .map(|it| it.gateway().to_owned())
         .collect();
     let public = Public::poll(stage.cluster.public(1), stage.env.clone());
-    let normal = SALES * plan.capacity;
-    let before = pharmacies.arrive(normal, plan.time).await;
-    let meter = stage.meter()?;
     let minute = seconds(MINUTE);
-    let (storm, selling) = join(
-        post_offices.arrive(late / minute.as_secs_f64(), minute),
-        pharmacies.arrive(normal, minute + plan.time),
-    )
-    .await;
-    let busy = meter.busy()?;
+    let normal = (&pharmacies, SALES * plan.capacity);
+    let first_customers = (&post_offices, late / minute.as_secs_f64());
+    let before = stage.phase(&[normal], plan.time).await?;
+    let storm = stage.phase(&[normal, first_customers], minute).await?;
+    let after = stage.phase(&[normal], plan.time).await?;
     post_offices.gone().await?;
     pharmacies.gone().await?;
     let asked = public.end();
     let (seen, arrived) = (pharmacies.take(), post_offices.take());
-    rows.push(Row::new("before", "pharmacies", &seen, before, busy));
-    rows.push(Row::new("storm", "pharmacies", &seen, selling, busy));
-    rows.push(Row::new("storm", "post offices", &arrived, storm, busy));
+    rows.push(Row::new("before", "pharmacies", &seen, before));
+    rows.push(Row::new("storm", "pharmacies", &seen, storm));
+    rows.push(Row::new("storm", "post offices", &arrived, storm));
+    rows.push(Row::new("after", "pharmacies", &seen, after));
     rows.iter().for_each(|row| println!("  {row}"));
 
+    let [before, storm, after] = [before, storm, after].map(|phase| phase.window);
     let switched = connections.iter().zip(&gateways);
     let cut_off = switched
         .filter(|(now, before)| now.gateway() != **before)
@@ -154,11 +147,11 @@ pub(crate) async fn logins(stage: &mut Stage, plan: Plan) -> anyhow::Result<Outc
     let mut chart = Chart::default();
     let whole = Window {
         from: before.from,
-        to: selling.to,
+        to: after.to,
     };
     chart.line("pharmacies", &seen, whole, before.from);
     let until = Window {
-        to: selling.to,
+        to: after.to,
         ..storm
     };
     chart.line("post offices", &arrived, until, before.from);
@@ -185,7 +178,7 @@ pub(crate) async fn logins(stage: &mut Stage, plan: Plan) -> anyhow::Result<Outc
 
 /// Until the last terminal had made its first sale, in seconds; `None`: one has not.
 fn all_in(seen: &Seen, window: Window) -> Option<f64> {
-    let all = seen.share(VisitEnd::Sold, window) >= 1.0;
+    let all = seen.visits.iter().all(|visit| visit.end == VisitEnd::Sold);
     let last = seen.visits.iter().map(|visit| visit.left).max()?;
     all.then(|| (last - window.from).as_secs_f64())
 }

@@ -17,27 +17,18 @@ const STORM_TIMES: u32 = 6;
 
 pub(crate) async fn recovery(stage: &mut Stage, plan: Plan) -> anyhow::Result<Outcome> {
     let (pharmacies, _) = stage.both().await?;
-    let mut rows = Vec::new();
-    let mut windows = Vec::new();
-    for (rate, time) in [
-        (NORMAL, SETTLING + plan.time),
-        (STORM, STORM_TIMES * plan.time),
-        (NORMAL, 2 * plan.time),
-    ] {
-        let meter = stage.meter()?;
-        let window = pharmacies.arrive(rate * plan.capacity, time).await;
-        windows.push((window, meter.busy()?));
-    }
+    let normal = [(&pharmacies, NORMAL * plan.capacity)];
+    let storm = [(&pharmacies, STORM * plan.capacity)];
+    let phases = [
+        ("before", stage.phase(&normal, SETTLING + plan.time).await?),
+        ("storm", stage.phase(&storm, STORM_TIMES * plan.time).await?),
+        ("after", stage.phase(&normal, 2 * plan.time).await?),
+    ];
     pharmacies.gone().await?;
     let seen = pharmacies.take();
-    for (phase, (window, busy)) in ["before", "storm", "after"].iter().zip(&windows) {
-        let row = Row::new(phase, pharmacies.name(), &seen, *window, *busy);
-        println!("  {row}");
-        rows.push(row);
-    }
-    let [(before, _), (storm, _), (after, _)] = windows[..] else {
-        unreachable!("there are three phases");
-    };
+    let rows = phases.map(|(name, phase)| Row::new(name, pharmacies.name(), &seen, phase));
+    rows.iter().for_each(|row| println!("  {row}"));
+    let [before, storm, after] = phases.map(|(_, phase)| phase.window);
     let usual = seen.usual(before.after(SETTLING));
     let normal = seen.normal_after(usual, after);
     let mut chart = Chart::default();
@@ -53,7 +44,7 @@ pub(crate) async fn recovery(stage: &mut Stage, plan: Plan) -> anyhow::Result<Ou
     let measured = normal.map(|time| time.as_secs_f64());
     Ok(Outcome {
         bars: vec![Bar::at_most(&what, 5.0, "s", measured, rows[2].is_valid())],
-        rows,
+        rows: rows.into(),
         chart: Some(chart),
         ..Outcome::default()
     })

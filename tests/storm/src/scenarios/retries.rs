@@ -14,14 +14,14 @@ use super::Plan;
 use crate::{
     plot::Chart,
     report::{Bar, Outcome, Row},
-    stage::{SETTLING, Stage},
+    stage::{Phase, SETTLING, Stage},
 };
 
 const SITES: usize = 500;
 const TILLS: usize = 1000;
 const NORMAL: f64 = 0.8;
-/// With the repeated calls, five times the capacity.
-const STORM: f64 = 1.25;
+/// All customers of the storm. The additional ones use our client: one core cannot send four calls for each of them.
+const STORM: f64 = 5.0;
 /// The storm lasts so many times longer than other loads.
 const STORM_TIMES: u32 = 3;
 /// Normal service must be back within this time.
@@ -51,27 +51,32 @@ pub(crate) async fn retries(stage: &mut Stage, plan: Plan) -> anyhow::Result<Out
 }
 
 async fn after_a_storm(
-    stage: &Stage,
+    stage: &mut Stage,
     plan: Plan,
     crowd: &Crowd,
     origin: Duration,
     outcome: &mut Outcome,
 ) -> anyhow::Result<()> {
-    let normal = NORMAL * plan.capacity;
-    let before = crowd.arrive(normal, SETTLING + plan.time).await;
-    let storm = STORM * plan.capacity;
-    crowd.arrive(storm, STORM_TIMES * plan.time).await;
-    let meter = stage.meter()?;
-    let after = crowd.arrive(normal, 2 * plan.time).await;
+    let (pharmacies, _) = stage.both().await?;
+    let normal = (crowd, NORMAL * plan.capacity);
+    let more = (&pharmacies, (STORM - NORMAL) * plan.capacity);
+    let before = stage.phase(&[normal], SETTLING + plan.time).await?;
+    let during = stage
+        .phase(&[normal, more], STORM_TIMES * plan.time)
+        .await?;
+    let after = stage.phase(&[normal], 2 * plan.time).await?;
+    pharmacies.gone().await?;
     let trigger = Trigger {
         name: format!(
             "{} s at 5 x the capacity",
             (STORM_TIMES * plan.time).as_secs()
         ),
-        before,
-        after,
-        busy: meter.busy()?,
+        phases: [before.settled(), during, after],
     };
+    let name = format!("during {}", trigger.name);
+    let row = Row::new(&name, pharmacies.name(), &pharmacies.take(), during);
+    println!("  {row}");
+    outcome.rows.push(row);
     trigger.evaluate(crowd, origin, outcome).await
 }
 
@@ -82,20 +87,17 @@ async fn after_a_pause(
     origin: Duration,
     outcome: &mut Outcome,
 ) -> anyhow::Result<()> {
-    let normal = NORMAL * plan.capacity;
+    let normal = (crowd, NORMAL * plan.capacity);
     let leader = stage.cluster.busiest_leader().await?;
     let leader = &stage.cluster.nodes[usize::try_from(leader)? - 1];
-    let before = crowd.arrive(normal, SETTLING + plan.time).await;
+    let before = stage.phase(&[normal], SETTLING + plan.time).await?;
     leader.freeze()?;
-    crowd.arrive(normal, plan.time).await;
+    let during = stage.phase(&[normal], plan.time).await?;
     leader.thaw()?;
-    let meter = stage.meter()?;
-    let after = crowd.arrive(normal, 2 * plan.time).await;
+    let after = stage.phase(&[normal], 2 * plan.time).await?;
     let trigger = Trigger {
         name: format!("a leader paused for {} s", plan.time.as_secs()),
-        before,
-        after,
-        busy: meter.busy()?,
+        phases: [before.settled(), during, after],
     };
     let evaluated = trigger.evaluate(crowd, origin, outcome);
     let (evaluated, whole) = join(evaluated, stage.cluster.await_whole()).await;
@@ -105,9 +107,8 @@ async fn after_a_pause(
 
 struct Trigger {
     name: String,
-    before: Window,
-    after: Window,
-    busy: f64,
+    /// Before, during and after it.
+    phases: [Phase; 3],
 }
 
 impl Trigger {
@@ -119,24 +120,15 @@ impl Trigger {
     ) -> anyhow::Result<()> {
         crowd.gone().await?;
         let seen = crowd.take();
-        let name = self.name;
-        for (phase, window) in [
-            (format!("before {name}"), self.before.after(SETTLING)),
-            (
-                format!("during {name}"),
-                Window {
-                    from: self.before.to,
-                    to: self.after.from,
-                },
-            ),
-            (format!("after {name}"), self.after),
-        ] {
-            let row = Row::new(&phase, crowd.name(), &seen, window, self.busy);
+        let Self { name, phases } = self;
+        for (when, phase) in ["before", "during", "after"].into_iter().zip(phases) {
+            let row = Row::new(&format!("{when} {name}"), crowd.name(), &seen, phase);
             println!("  {row}");
             outcome.rows.push(row);
         }
-        let usual = seen.usual(self.before.after(SETTLING));
-        let normal = seen.normal_after(usual, self.after);
+        let [before, _, after] = phases.map(|phase| phase.window);
+        let usual = seen.usual(before);
+        let normal = seen.normal_after(usual, after);
         let valid = outcome.rows.last().is_some_and(Row::is_valid);
         let what = format!("normal service after {name}, with clients that retry at once");
         let measured = normal.map(|time| time.as_secs_f64());
@@ -144,12 +136,12 @@ impl Trigger {
         outcome.bars.push(bar);
         if let Some(chart) = &mut outcome.chart {
             let whole = Window {
-                from: self.before.from,
-                to: self.after.to,
+                from: before.from,
+                to: after.to,
             };
             chart.line(&format!("before and after {name}"), &seen, whole, origin);
-            chart.mark(self.before.to, origin, "trigger");
-            chart.mark(self.after.from, origin, "normal load");
+            chart.mark(before.to, origin, "trigger");
+            chart.mark(after.from, origin, "normal load");
         }
         Ok(())
     }

@@ -73,8 +73,9 @@ pub(crate) const ANSWER_MARGIN_MAX: Duration = Duration::from_millis(150);
 /// expensive, so a shorter time would cost throughput. The slowest calls take about three times as long as most.
 pub(crate) const CALL_TIME_TARGET: Duration = Duration::from_millis(100);
 
-/// How long a call waits for its turn. Together with the way there and back, a rejection takes less than 20 ms.
-pub(crate) const WAIT_MAX: Duration = Duration::from_millis(12);
+/// How long a call waits for its turn. A rejection should take less than 20 ms, and a busy gateway needs most of that to
+/// read the call and to write the answer.
+pub(crate) const WAIT_MAX: Duration = Duration::from_millis(4);
 
 /// A busy gateway takes one new connection in the time in which it serves this many calls. A handshake and a login cost
 /// about as much as four sales, so about half of the time is left for terminals that are connected.

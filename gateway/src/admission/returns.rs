@@ -9,8 +9,9 @@ use quorate_proto::ids::SiteCode;
 /// Shortest time to wait: less would only repeat the rejection.
 const WAIT_MIN: Duration = Duration::from_millis(250);
 
-/// Longest time to wait: a customer stands at the counter. A crowd that needs longer shares the time.
-const WAIT_MAX: Duration = Duration::from_secs(5);
+/// Longest time to wait: a customer stands at the counter, and service must be normal within 5 s after a storm. A crowd
+/// that needs longer shares the time.
+const WAIT_MAX: Duration = Duration::from_secs(3);
 /// The same for terminals that log in.
 const LOGIN_WAIT_MAX: Duration = Duration::from_secs(20);
 

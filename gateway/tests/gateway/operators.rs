@@ -148,6 +148,28 @@ async fn verify_compares_replicas_at_one_log_index() {
 }
 
 #[tokio::test]
+async fn verify_adds_up_the_records_of_shards_that_were_split() {
+    let cluster = TestCluster::start_sharded(2).await;
+    let mut client = cluster.operator().await;
+    for (units, adds_up) in [([8, 2], true), ([8, 1], false)] {
+        for node in 1..=3 {
+            agree(&cluster, node);
+            for (shard, units) in (1..).zip(units) {
+                let mut part = ShardSummary {
+                    was_split: true,
+                    ..summary(7)
+                };
+                part.records.units = units;
+                cluster.node(node).set_summary(shard, &part);
+            }
+        }
+        let verified = verify(&mut client).await;
+        assert_eq!(verified.detail.is_empty(), adds_up, "{verified:?}");
+        assert_eq!(verified.health() != Health::Bad, adds_up, "{verified:?}");
+    }
+}
+
+#[tokio::test]
 async fn verify_compares_the_other_shards_if_one_does_not_answer() {
     let cluster = TestCluster::start_sharded(2).await;
     let mut client = cluster.operator().await;

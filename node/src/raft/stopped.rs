@@ -158,7 +158,7 @@ mod tests {
     use futures_util::FutureExt as _;
     use openraft::entry::RaftEntry as _;
     use quorate_core::ledger;
-    use quorate_proto::command::{Batch, Command, CommandBody};
+    use quorate_proto::command::{Batch, Command, CommandBody, Split};
     use quorate_proto::ids::{ClusterVersion, Epoch};
     use quorate_proto::ring::RingRange;
     use tempfile::TempDir;
@@ -180,16 +180,15 @@ mod tests {
 
     /// An entry that adopts the whole ring at this time.
     fn entry(index: u64, time_ms: i64) -> Entry {
-        let adopt = Command {
-            epoch: Epoch::new(0),
-            body: CommandBody::AdoptRange {
-                range: RingRange::FULL,
-                epoch: Epoch::new(1),
-            },
-        };
+        let (range, epoch) = (RingRange::FULL, Epoch::new(1));
+        entry_with(index, time_ms, CommandBody::AdoptRange { range, epoch })
+    }
+
+    fn entry_with(index: u64, time_ms: i64, body: CommandBody) -> Entry {
+        let epoch = Epoch::new(0);
         let batch = Batch {
             time_ms,
-            commands: vec![adopt],
+            commands: vec![Command { epoch, body }],
         };
         let proposal = Proposal {
             version: ClusterVersion::FIRST,
@@ -237,6 +236,24 @@ mod tests {
         write(&engine, 2, b"damaged".to_vec());
         assert_eq!(read(&engine).0, 101);
         assert_eq!(last_entry(&engine, GROUP).unwrap(), Some(position(&id(1))));
+    }
+
+    #[test]
+    fn a_shard_that_is_split_off_only_in_the_log_can_be_read() {
+        let dir = TempDir::new().unwrap();
+        let engine = RocksEngine::open(dir.path(), StorageTuning::default()).unwrap();
+        let (at, new_shard) = (RingRange::FULL.middle(), ShardId::new(2));
+        let split = entry_with(1, 100, CommandBody::Split(Split { at, new_shard }));
+        write(&engine, 0, encode_entry(&entry(0, 100)));
+        write(&engine, 1, encode_entry(&split));
+        assert_eq!(pending_splits(&engine, GROUP).unwrap(), [new_shard]);
+        let mut found = Vec::new();
+        let read = read_to_last_entry(&engine, GROUP, new_shard, &mut |key, _| {
+            found.push(key.to_vec());
+            Ok(())
+        });
+        assert_eq!(read, Ok(None));
+        assert_eq!(found, [keys::applied(new_shard), keys::facts(new_shard)]);
     }
 
     #[test]

@@ -308,10 +308,10 @@ pub(crate) mod tests {
     use futures_util::FutureExt as _;
     use quorate_proto::{
         admin,
-        backup::BackupId,
-        cluster::{ClusterView, NodeInfo, RestoredCluster},
+        cluster::{ClusterView, NodeInfo},
         command::Split,
         ids::ReplicaId,
+        pepper::PepperName,
         program::Program,
         ring::even_split,
         version::SupportedVersions,
@@ -416,10 +416,7 @@ pub(crate) mod tests {
     fn new_fields_of_a_view_are_skipped() {
         // Absent fields at the end are not encoded, so the last one must be there.
         let known = ClusterView {
-            restored: Some(RestoredCluster {
-                backup: BackupId::new([1; 16]),
-                complete: true,
-            }),
+            peppers: Some(Peppers::first(PepperName(1))),
             ..view(3, "demo", 2).view().clone()
         };
         let known = ShardMap::new(&known).unwrap();

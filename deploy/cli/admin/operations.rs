@@ -458,7 +458,10 @@ mod tests {
     #[test]
     fn a_plan_lists_every_move() {
         let mut answer = StartOperationResponse::default();
-        assert_eq!(started(&answer, true), "no replica has to be moved");
+        assert_eq!(
+            started(&answer, true),
+            "no replica has to be moved, and no shard split"
+        );
         answer.moves.push(admin::ReplicaMove {
             shard: 2,
             from_node: 3,

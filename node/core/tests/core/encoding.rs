@@ -206,13 +206,14 @@ fn add_item(bytes: &[u8], start: usize, items: &mut Vec<Item>) -> usize {
 fn check_variants<T: Value>(samples: &[T]) {
     samples.iter().for_each(check);
     // An enum is an array of the variant's number and its fields.
-    let numbers: BTreeSet<u8> = samples.iter().map(|sample| encode(sample)[1]).collect();
+    let number = |sample| minicbor::decode::<u8>(&encode(sample)[1..]).unwrap();
+    let numbers: BTreeSet<u8> = samples.iter().map(number).collect();
     let next = numbers.len() as u8;
     assert!(
         numbers.iter().copied().eq(0..next),
         "samples of {numbers:?}"
     );
-    let error = decode_lenient::<T>("value", &[0x82, next, 0x80]).unwrap_err();
+    let error = decode_lenient::<T>("value", &encode(&(next, [0_u8; 0]))).unwrap_err();
     let error = error.to_string();
     assert!(error.contains("unknown enum variant"), "{next}: {error}");
 }

@@ -261,7 +261,7 @@ impl World {
             }
             (CommandBody::RecordSlip(command), Outcome::Slip(_)) => {
                 if first.is_none() {
-                    let named = request.plan.at(command.sold_at_ms);
+                    let named = request.plan.at(command.sold_at_ms.min(self.shard.now_ms));
                     self.slips.push((request.id, request.who, named));
                 }
             }

@@ -249,7 +249,7 @@ pub async fn run(
     let (metrics_listener, metrics_address) = listen(config.metrics_listen).await?;
 
     let directory = Arc::new(Directory::new(&config.cluster_id));
-    let snapshot = Arc::new(Snapshot::new(env.clone(), public.is_some()));
+    let snapshot = Arc::new(Snapshot::new(env.clone(), public.as_ref()));
     let nodes = Nodes::new(nodes::Context {
         cluster_id: config.cluster_id.clone(),
         directory: directory.clone(),

@@ -301,6 +301,9 @@ pub(crate) const PAGE_OLD_SECONDS: u64 = 30;
 /// not known.
 pub(crate) const PAGE_STOCK_KNOWN_MS: i64 = 24 * 60 * 60 * 1000;
 
+/// With levels only, the time of a change of stock is rounded down to this, so that observers cannot count single sales.
+pub(crate) const PUBLIC_LEVELS_TIME_STEP_MS: i64 = 10 * 60_000;
+
 /// Clients of the stream of changes. Each has a connection and a task, and gets every change. To serve more, put a
 /// proxy in front that distributes the stream.
 pub(crate) const DELTA_SUBSCRIBERS_MAX: usize = 512;

@@ -308,7 +308,7 @@ mod tests {
     /// A gateway that reaches no node.
     fn cut_off(env: &Env) -> (Lockout, Dispatcher) {
         let directory = Arc::new(Directory::new("test"));
-        let snapshot = Arc::new(Snapshot::new(env.clone(), false));
+        let snapshot = Arc::new(Snapshot::new(env.clone(), None));
         let authority = CertificateAuthority::new("test").unwrap();
         let tls = TlsClient::anonymous(authority.cert_pem().as_bytes(), env).unwrap();
         let nodes = Nodes::new(nodes::Context {

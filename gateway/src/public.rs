@@ -60,6 +60,8 @@ pub struct PublicConfig {
     pub landmarks: Vec<Landmark>,
     /// The tiles of the large map; `None`: a sketch of the streets that the sites' addresses name.
     pub tiles: Option<MapTiles>,
+    /// Whether the public sees only levels of stock, and no numbers.
+    pub levels_only: bool,
 }
 
 impl PublicConfig {
@@ -72,6 +74,7 @@ impl PublicConfig {
             connections_max: limits::PUBLIC_CONNECTIONS_DEFAULT,
             landmarks: Vec::new(),
             tiles: None,
+            levels_only: false,
         }
     }
 }

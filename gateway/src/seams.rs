@@ -61,7 +61,7 @@ impl Dispatch {
         let nodes = Nodes::new(nodes::Context {
             cluster_id: cluster_id.to_owned(),
             directory: directory.clone(),
-            snapshot: Arc::new(Snapshot::new(env.clone(), false)),
+            snapshot: Arc::new(Snapshot::new(env.clone(), None)),
             dial,
             sends_commands: true,
             env: env.clone(),

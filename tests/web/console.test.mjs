@@ -148,25 +148,63 @@ test("the audit log is verified and has what the console did", async () => {
   await page.context().close();
 });
 
+/** Changes every answer about the whole cluster before the page gets it. */
+const editOverview = (page, edit) =>
+  page.route("**/call", async (route) => {
+    const response = await route.fetch();
+    const body = await response.json();
+    if (route.request().postDataJSON().method === "overview") edit(body.answer);
+    await route.fulfill({ response, json: body });
+  });
+
+test("the plan to double the shards lists the splits, after a warning", async () => {
+  const dataShards = quorate("admin", "status").shards.length - 1;
+  const page = await open({ storageState, locale: "en-US" });
+  await page.getByRole("button", { name: "Double the shards" }).click();
+  await page.locator("dialog .plan li:first-child", { hasText: "cannot be undone" }).waitFor();
+  assert.equal(await page.locator("dialog .plan li", { hasText: "Split shard" }).count(), dataShards);
+  await page.context().close();
+});
+
+test("beyond 64 data shards, a column shows the worst of eight", async () => {
+  const page = await open({ storageState, locale: "en-US" });
+  let dataShards = 64;
+  await editOverview(page, ({ status }) => {
+    const [shard] = status.shards;
+    const replica = (at) => ({ ...shard.replicas[0], health: { 10: "HEALTH_UNKNOWN", 12: "HEALTH_BAD" }[at] ?? "HEALTH_OK" });
+    status.shards = Array.from({ length: dataShards + 1 }, (_, at) => ({ ...shard, shard: at, replicas: [replica(at)] }));
+  });
+  await page.locator("td.bad[title='Shard 12']").waitFor();
+  dataShards = 65;
+  await page.locator("td.bad[title='Shard 9–16']").waitFor();
+  assert.equal(await page.locator("th.shard").count(), 10);
+  await page.context().close();
+});
+
+test("an operation says how long it has waited for the same thing", async () => {
+  const page = await open({ storageState, locale: "en-US" });
+  const operation = { number: 1, kind: { balance: {} }, state: "OPERATION_STATE_UNDER_WAY", steps_done: 0, steps_left: 2, detail: "a copy" };
+  await editOverview(page, (answer) => (answer.operations = [operation]));
+  const waited = page.getByText(/wait for the same thing for \d+ s/);
+  await waited.waitFor();
+  operation.detail = "a leader";
+  await waited.waitFor({ state: "detached" });
+  await page.context().close();
+});
+
 test("an update with 64 shards on 30 nodes takes at most a frame of script", async () => {
   const page = await open({ storageState });
   let updates = 0;
-  await page.route("**/call", async (route) => {
-    const response = await route.fetch();
-    const body = await response.json();
-    if (route.request().postDataJSON().method === "overview") {
-      const { status } = body.answer;
-      const [node, shard] = [status.nodes[0], status.shards[0]];
-      const replica = (at) => ({ ...shard.replicas[0], node_id: at, lag: updates });
-      status.nodes = Array.from({ length: 30 }, (_, at) => ({ ...node, node_id: at + 1, zone: `zone-${at % 3}` }));
-      status.shards = Array.from({ length: 64 }, (_, at) => {
-        const members = [0, 1, 2].map((next) => ((at + next) % 30) + 1);
-        // Each update changes something in every column.
-        return { ...shard, shard: at + 1, leader_node: members[updates % 3], replicas: members.map(replica) };
-      });
-      updates += 1;
-    }
-    await route.fulfill({ response, json: body });
+  await editOverview(page, ({ status }) => {
+    const [node, shard] = [status.nodes[0], status.shards[0]];
+    const replica = (at) => ({ ...shard.replicas[0], node_id: at, lag: updates });
+    status.nodes = Array.from({ length: 30 }, (_, at) => ({ ...node, node_id: at + 1, zone: `zone-${at % 3}` }));
+    status.shards = Array.from({ length: 64 }, (_, at) => {
+      const members = [0, 1, 2].map((next) => ((at + next) % 30) + 1);
+      // Each update changes something in every column.
+      return { ...shard, shard: at + 1, leader_node: members[updates % 3], replicas: members.map(replica) };
+    });
+    updates += 1;
   });
   const leaders = page.locator(".shards td.leads");
   await page.waitForFunction(() => document.querySelectorAll(".shards td.leads").length === 64);

@@ -101,6 +101,9 @@ pub(crate) struct PublicFile {
     /// Largest number of open connections; the gateway's default if absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) connections_max: Option<usize>,
+    /// Whether the public sees only levels of stock, and no numbers.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) levels_only: bool,
     /// A file of places that visitors search for, such as stations.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) landmarks: Option<PathBuf>,
@@ -209,6 +212,7 @@ impl Loaded<GatewayFile> {
         if let Some(path) = &file.landmarks {
             config.landmarks = self.landmarks(&self.resolve(path))?;
         }
+        config.levels_only = file.levels_only;
         config.tiles = file.map.as_ref().map(|map| self.tiles(map)).transpose()?;
         Ok(config)
     }

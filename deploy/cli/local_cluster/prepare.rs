@@ -177,6 +177,7 @@ fn gateway(layout: &Layout, who: ProcessId, ca: &CertificateAuthority) -> Result
             listen: loopback(layout.public_port(who)),
             product: None,
             connections_max: Some(PUBLIC_CONNECTIONS_MAX),
+            levels_only: false,
             landmarks: Some("../landmarks.csv".into()),
             map: None,
         }),

@@ -271,7 +271,7 @@ mod tests {
             open_calls: OpenCalls::new(env.clone()),
             lockout: Arc::new(Lockout::new(
                 directory,
-                Arc::new(Snapshot::new(env.clone(), false)),
+                Arc::new(Snapshot::new(env.clone(), None)),
                 env.clone(),
             )),
             env,

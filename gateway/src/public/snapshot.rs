@@ -36,9 +36,10 @@ use tokio::sync::Notify;
 pub(crate) use gazetteer::Gazetteer;
 pub(crate) use index::SiteIndex;
 pub(crate) use legacy_row::StockReport;
-pub(crate) use site::{Level, Shown, Site};
+pub(crate) use site::{Level, Shown, Site, Stock};
 pub(crate) use spatial::Near;
 
+use super::PublicConfig;
 use feed::{Feeds, RangeEnd};
 
 /// The state of a shard's site feed.
@@ -75,6 +76,8 @@ pub(crate) struct Snapshot {
     env: Env,
     /// Whether the public API is served. If not, no rows are rendered, no index is built and no changes are collected.
     is_public: bool,
+    /// See [`PublicConfig::levels_only`].
+    levels_only: bool,
     /// Locked while a frame is applied.
     applied: Mutex<Applied>,
     sites: RwLock<HashMap<SiteCode, Arc<Site>>>,
@@ -89,14 +92,15 @@ pub(crate) struct Snapshot {
 }
 
 impl Snapshot {
-    pub(crate) fn new(env: Env, is_public: bool) -> Snapshot {
+    pub(crate) fn new(env: Env, public: Option<&PublicConfig>) -> Snapshot {
         let shown = Shown {
             product: None,
             zone: TimeZone::UTC,
         };
         Snapshot {
             env,
-            is_public,
+            is_public: public.is_some(),
+            levels_only: public.is_some_and(|public| public.levels_only),
             applied: Mutex::default(),
             sites: RwLock::default(),
             feeds: RwLock::default(),
@@ -173,7 +177,7 @@ impl Snapshot {
         let known = read(&self.sites).get(&code).cloned();
         if let Some(site) = known.filter(|site| site.profile == state.profile) {
             let was_closed = site.state().closed;
-            if site.update(state, version, shown) {
+            if site.update(state, version, shown, self.levels_only) {
                 if closed != was_closed {
                     self.is_outdated.store(true, Ordering::Release);
                 }
@@ -181,7 +185,7 @@ impl Snapshot {
             }
             return;
         }
-        let site = Arc::new(Site::new(state, version, shown));
+        let site = Arc::new(Site::new(state, version, shown, self.levels_only));
         write(&self.sites).insert(code, site.clone());
         self.is_outdated.store(true, Ordering::Release);
         self.add_change(code, Some(site).filter(|_| !closed));

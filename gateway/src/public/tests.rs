@@ -81,6 +81,11 @@ pub(super) fn frame(term: u64, is_snapshot: bool, sites: Vec<SiteState>) -> Site
 
 /// The API with these sites and a program for masks and soap.
 pub(super) fn app(sites: Vec<SiteState>) -> Arc<App> {
+    app_showing(sites, false)
+}
+
+/// The same, with [`PublicConfig::levels_only`] as given.
+pub(super) fn app_showing(sites: Vec<SiteState>, levels_only: bool) -> Arc<App> {
     let env = Env::system();
     let directory = Arc::new(Directory::new("demo"));
     let program = directory::tests::program("kr", "Asia/Seoul", &["mask", "soap"]);
@@ -93,8 +98,11 @@ pub(super) fn app(sites: Vec<SiteState>) -> Arc<App> {
         )),
         leaders: Vec::new(),
     });
-    let snapshot = Arc::new(Snapshot::new(env.clone(), true));
-    let config = PublicConfig::new(([127, 0, 0, 1], 0).into());
+    let config = PublicConfig {
+        levels_only,
+        ..PublicConfig::new(([127, 0, 0, 1], 0).into())
+    };
+    let snapshot = Arc::new(Snapshot::new(env.clone(), Some(&config)));
     let app = Arc::new(App::new(config, directory, snapshot, env));
     app.snapshot.show(app.shown().unwrap());
     app.snapshot.apply(&frame(1, true, sites));
@@ -159,10 +167,10 @@ fn a_closed_site_is_not_shown_and_cannot_sell() {
 fn frames_of_an_older_leader_are_ignored() {
     let place = Some((37.5, 127.0));
     let app = app(vec![site("A", "서울 중구", place, Some(stock(100, 0)))]);
-    let on_hand = || {
+    let available = || {
         let index = app.snapshot.index();
         let state = index.sites[0].state();
-        state.stock(Some(product("mask"))).unwrap().on_hand()
+        state.stock(Some(product("mask"))).unwrap().available
     };
     app.snapshot.apply(&frame(
         3,
@@ -179,7 +187,7 @@ fn frames_of_an_older_leader_are_ignored() {
         false,
         vec![site("A", "서울 중구", place, Some(stock(8, 0)))],
     ));
-    assert_eq!(on_hand(), 50);
+    assert_eq!(available(), Some(50));
 }
 
 #[test]
@@ -211,4 +219,24 @@ fn only_a_new_profile_changes_the_index() {
     ));
     app.snapshot.rebuild_index();
     assert!(!Arc::ptr_eq(&after.places, &app.snapshot.index().places));
+}
+
+#[test]
+fn with_levels_only_single_sales_are_not_published() {
+    let shop = |stock| vec![site("A", "서울 중구", None, Some(stock))];
+    let app = app_showing(shop(stock(40, 0)), true);
+    app.snapshot.take_changes();
+    for (sold, time, changes) in [
+        (2, "2020-03-10T21:31:00", 0),
+        (11, "2020-03-10T21:32:00", 1),
+    ] {
+        let after = StockRecord {
+            sold,
+            updated_at_ms: at(time),
+            last_sold_ms: Some(at(time)),
+            ..stock(40, 0)
+        };
+        app.snapshot.apply(&frame(1, false, shop(after)));
+        assert_eq!(app.snapshot.take_changes().len(), changes, "{sold} sold");
+    }
 }

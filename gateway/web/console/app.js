@@ -1,7 +1,7 @@
 // The operator's page: the cluster as it is now, and what an operator can change.
 
 import { html, render, signal } from "./libraries.js";
-import { admission, call, follow, overview, problem } from "./calls.js";
+import { admission, call, follow, overview, problem, waits } from "./calls.js";
 import { Button, Dialog } from "./change.js";
 import { isKorean, words } from "./words.js";
 
@@ -9,8 +9,11 @@ import { isKorean, words } from "./words.js";
 const LAG_MAX = 1000;
 /** Operations that are listed. */
 const OPERATIONS_SHOWN = 8;
-/** With more shards, the columns are narrow, and only every eighth has its number. */
+/** With more columns, they are narrow, and only every eighth has its number. */
 const WIDE_COLUMNS_MAX = 24;
+/** With more data shards, a column stands for several. */
+const SINGLE_SHARDS_MAX = 64;
+const SHARDS_PER_COLUMN = 8;
 
 const number = (value) => value.toLocaleString(isKorean ? "ko" : "en", { maximumFractionDigits: value < 10 ? 1 : 0 });
 /** In the program's time zone, whatever this machine's is. */
@@ -68,6 +71,29 @@ function replicaState(node, shard) {
   return replica.lag > LAG_MAX ? "behind" : "follows";
 }
 
+const worstFirst = ["bad", "unheard", "behind", "copying", "leads", "follows"];
+
+/** The worst state of a node's replicas of these shards; undefined: it has none. */
+function worstState(node, shards) {
+  const states = shards.map((shard) => replicaState(node, shard));
+  return worstFirst.find((state) => states.includes(state));
+}
+
+/** The columns of the table, by number. The system shard has its own. */
+function columnsOf(all) {
+  const rest = [...all].sort((a, b) => a.shard - b.shard);
+  const size = countDataShards(all) > SINGLE_SHARDS_MAX ? SHARDS_PER_COLUMN : 1;
+  const columns = [];
+  while (rest.length > 0) {
+    const shards = rest.splice(0, rest[0].shard === 0 ? 1 : size);
+    const [first, last] = [shards[0].shard, shards.at(-1).shard];
+    columns.push({ shards, first, name: `${words.shard} ${first === last ? first : `${first}–${last}`}` });
+  }
+  return columns;
+}
+
+const countDataShards = (shards) => shards.filter(({ shard }) => shard !== 0).length;
+
 /** An operation, whose plan the cluster makes. */
 const operation = (name, kind) => {
   const [[type, value]] = Object.entries(kind);
@@ -75,8 +101,10 @@ const operation = (name, kind) => {
     title: words.operation[type](value),
     name,
     async plan() {
-      const { moves } = await call("plan", { kind });
-      return moves.length > 0 ? moves.map(words.move) : [words.noMoves];
+      const { moves, splits } = await call("plan", { kind });
+      const steps = [...moves.map(words.move), ...splits.map(words.operation.split_shard)];
+      if (splits.length > 0) return [words.staysSplit, ...steps];
+      return steps.length > 0 ? steps : [words.noMoves];
     },
     method: "StartOperation",
     request: () => ({ kind }),
@@ -93,28 +121,31 @@ function NodeButtons({ node }) {
 function Shards() {
   const { status, allows_changes: allowsChanges } = overview.value;
   const nodes = [...status.nodes].sort((a, b) => a.zone.localeCompare(b.zone) || a.node_id - b.node_id);
-  const cell = (node, shard) => {
-    const state = replicaState(node, shard);
+  const columns = columnsOf(status.shards);
+  const hint = columns.length < status.shards.length ? words.groupsHint(SHARDS_PER_COLUMN) : words.shardsHint;
+  const cell = (node, { shards, name }) => {
+    const state = worstState(node, shards);
     if (!state) return html`<td class="none"></td>`;
-    return html`<td class=${state} aria-label=${words.replica[state]} title=${`${words.shard} ${shard.shard}`}>${symbols[state]}</td>`;
+    return html`<td class=${state} aria-label=${words.replica[state]} title=${name}>${symbols[state]}</td>`;
   };
   const row = (node, at) => html`<tr key=${node.node_id} class=${at > 0 && nodes[at - 1].zone !== node.zone ? "zone" : ""}>
     <th scope="row">${node.node_id}</th><td>${node.zone}</td><td class=${node.health}>${words.health[node.health]}</td>
-    ${status.shards.map((shard) => cell(node, shard))}
+    ${columns.map((column) => cell(node, column))}
     <td class="number">${node.leaders}</td><td class="number">${gibibytes(node.memory_bytes)}</td>
     ${allowsChanges && html`<td><${NodeButtons} node=${node} /></td>`}
   </tr>`;
-  const isDense = status.shards.length > WIDE_COLUMNS_MAX;
-  const heading = ({ shard }, at) =>
-    html`<th scope="col" class="shard" aria-label=${`${words.shard} ${shard}`}>${(!isDense || at % 8 === 0) && shard}</th>`;
+  const isDense = columns.length > WIDE_COLUMNS_MAX;
+  const heading = ({ first, name }, at) =>
+    html`<th scope="col" class="shard" aria-label=${name}>${(!isDense || at % 8 === 0) && first}</th>`;
   const faults = [...status.nodes, ...status.shards].filter((one) => one.detail);
   const named = (one) => (one.address ? `${words.node} ${one.node_id}` : `${words.shard} ${one.shard}`);
   return html`<section class="wide" aria-labelledby="shards">
-    <div class="title"><h2 id="shards">${words.shards}</h2><p class="soft">${words.shardsHint}</p>
+    <div class="title"><h2 id="shards">${words.shards}</h2><p class="soft">${hint}</p>
+      <${Button} text=${words.double} change=${operation(status.cluster_id, { split_until: 2 * countDataShards(status.shards) })} />
       <${Button} text=${words.balance} change=${operation(status.cluster_id, { balance: {} })} /></div>
     <${Wide} of="shards"><table class="shards ${isDense ? "dense" : ""}">
       <thead><tr><th scope="col">${words.node}</th><th scope="col">${words.zone}</th><td></td>
-        ${status.shards.map(heading)}
+        ${columns.map(heading)}
         <th scope="col" class="number">${words.leads}</th><th scope="col" class="number">${words.memory}</th>
         ${allowsChanges && html`<th scope="col">${words.change}</th>`}
       </tr></thead>
@@ -134,6 +165,7 @@ function Operations() {
     const title = words.operation[type]?.(value) ?? type;
     const steps = words.steps(one.steps_done, one.steps_done + one.steps_left);
     const isUnderWay = one.state === "OPERATION_STATE_UNDER_WAY";
+    const waited = waits.value.get(one.number)?.seconds;
     const end = {
       title: `${words.end}: ${title}`,
       name: `operation-${one.number}`,
@@ -146,6 +178,7 @@ function Operations() {
       ${isUnderWay && html`<progress aria-label=${title} max=${one.steps_done + one.steps_left || 1} value=${one.steps_done}></progress>
         <p>${steps}</p>`}
       ${one.detail && html`<p>${one.shard !== undefined && `${words.shard} ${one.shard}: `}<span lang="en">${one.detail}</span></p>`}
+      ${isUnderWay && waited > 0 && html`<p class="soft">${words.waited(waited)}</p>`}
       ${isUnderWay && html`<${Button} text=${words.end} change=${end} />`}
     </li>`;
   };

@@ -14,6 +14,8 @@ export const overview = signal(null);
 export const problem = signal("");
 /** By type of site, with the last type empty for logins: what all gateways serve, and the rates of the last two minutes. */
 export const admission = signal({ places: 0, siteTypes: [] });
+/** By number of operation: for how many `seconds` this page has seen it wait for the same thing. */
+export const waits = signal(new Map());
 
 /**
  * @param {string} method of the operators' contract, or of `quorate console`
@@ -62,10 +64,23 @@ function learn(gateways) {
   admission.value = { places: gateways.reduce((sum, gateway) => sum + gateway.places, 0), siteTypes };
 }
 
+/** The cluster does not report when a wait began, so it counts from the first answer that shows it. */
+function timeWaits(operations) {
+  const now = performance.now();
+  const timed = (one) => {
+    const what = [one.steps_done, one.shard, one.detail].join();
+    const past = waits.value.get(one.number);
+    const since = past?.what === what ? past.since : now;
+    return [one.number, { what, since, seconds: Math.floor((now - since) / 1000) }];
+  };
+  waits.value = new Map(operations.map(timed));
+}
+
 export async function refresh() {
   try {
     const answer = await call("overview");
     learn(answer.admission);
+    timeWaits(answer.operations);
     overview.value = answer;
     problem.value = "";
   } catch (error) {

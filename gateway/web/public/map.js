@@ -68,11 +68,13 @@ export async function show(small, opener) {
     const answer = await fetch(`/v1/sites?${query}`).then((it) => it.json());
     pins.clearLayers();
     for (const site of answer.sites) {
-      const number = document.createElement("b");
-      number.textContent = site.available;
-      const size = [22 + 8 * String(site.available).length, 26];
-      const icon = divIcon({ className: `pin ${site.level}`, html: number, iconSize: size });
-      marker([site.latitude, site.longitude], { icon, title: site.name, alt: `${site.name}: ${site.available}` })
+      // There is no number if only levels are public.
+      const text = String(site.available ?? small.dataset[site.level]);
+      const label = document.createElement("b");
+      label.textContent = text;
+      const size = [22 + 8 * text.length, 26];
+      const icon = divIcon({ className: `pin ${site.level}`, html: label, iconSize: size });
+      marker([site.latitude, site.longitude], { icon, title: site.name, alt: `${site.name}: ${text}` })
         .bindPopup(describe(site), { closeButton: false })
         .addTo(pins);
     }

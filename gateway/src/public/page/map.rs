@@ -1,4 +1,4 @@
-//! The small map above the list: sites with stock carry their number, the others are dots.
+//! The small map above the list: sites with stock carry their number or level, the others are dots.
 
 use quorate_proto::site::Coordinates;
 
@@ -10,7 +10,7 @@ use crate::{
     limits,
     public::{
         search::Place,
-        snapshot::{SiteIndex, plane::Plane},
+        snapshot::{Level, SiteIndex, plane::Plane},
     },
 };
 
@@ -20,6 +20,8 @@ pub(super) struct Map {
     pub(super) dots: Vec<Dot>,
     /// The nearest is the last: it is drawn above the others.
     pub(super) pins: Vec<Pin>,
+    /// The words for plenty, some and few, for the large map.
+    pub(super) levels: [&'static str; 3],
 }
 
 /// A site without stock.
@@ -28,11 +30,11 @@ pub(super) struct Dot {
     pub(super) y: i32,
 }
 
-/// The number of a site with stock. Lengths are in pixels from the site.
+/// The number or level of a site with stock. Lengths are in pixels from the site.
 #[derive(Debug)]
 pub(super) struct Pin {
     pub(super) class: &'static str,
-    pub(super) number: u64,
+    pub(super) label: String,
     pub(super) x: i32,
     pub(super) y: i32,
     /// The triangle that points at the site.
@@ -43,7 +45,7 @@ pub(super) struct Pin {
 }
 
 impl Pin {
-    /// Where the middle of the number is.
+    /// Where the middle of the label is.
     pub(super) fn middle(&self) -> i32 {
         self.left + self.width / 2
     }
@@ -94,12 +96,13 @@ pub(super) fn draw(
         }
         let [x, y] = [x, y].map(|it| it.round() as i32);
         let supply = context.supply(site);
-        match supply.available {
-            Some(available) if supply.is_in_stock() && stocked.len() < limits::PAGE_PINS_MAX => {
-                stocked.push((x, y, available, supply.class()));
+        match supply.is_in_stock() {
+            true if stocked.len() < limits::PAGE_PINS_MAX => {
+                let level = || context.lang.level(supply.level).to_owned();
+                let label = supply.available.map_or_else(level, |it| it.to_string());
+                stocked.push((x, y, label, supply.class()));
             }
-            Some(_) if supply.is_in_stock() => {}
-            _ if dots.len() < limits::PAGE_DOTS_MAX => dots.push(Dot { x, y }),
+            false if dots.len() < limits::PAGE_DOTS_MAX => dots.push(Dot { x, y }),
             _ => {}
         }
     }
@@ -110,7 +113,7 @@ pub(super) fn draw(
     taken.push([-9, -9, 9, 9]);
     let mut pins: Vec<Pin> = stocked
         .into_iter()
-        .map(|(x, y, number, class)| pin([x, y], number, class, &mut taken))
+        .map(|(x, y, label, class)| pin([x, y], label, class, &mut taken))
         .collect();
     pins.reverse();
     // Names of quarters that a pin would cover are left out.
@@ -119,7 +122,13 @@ pub(super) fn draw(
         let own = [label.x - half, label.y - 12, label.x + half, label.y + 4];
         !taken.iter().any(|other| meet(own, *other))
     });
-    Map { sketch, dots, pins }
+    let levels = [Level::Plenty, Level::Some, Level::Few].map(|it| context.lang.level(Some(it)));
+    Map {
+        sketch,
+        dots,
+        pins,
+        levels,
+    }
 }
 
 /// Metres in a pixel, so that a phone shows the nearest sites with stock.
@@ -139,9 +148,9 @@ fn meet(a: Area, b: Area) -> bool {
 }
 
 /// A pin beside its site, where it covers the fewest others.
-fn pin([x, y]: [i32; 2], number: u64, class: &'static str, taken: &mut Vec<Area>) -> Pin {
-    let digits = number.to_string().len() as i32;
-    let width = 22 + 8 * digits;
+fn pin([x, y]: [i32; 2], label: String, class: &'static str, taken: &mut Vec<Area>) -> Pin {
+    let letter_width = if label.is_ascii() { 8 } else { 14 };
+    let width = 22 + letter_width * label.chars().count() as i32;
     let places = [
         ("M0 0l-6 -8h12z", -width / 2, -33),
         ("M0 0l-6 8h12z", -width / 2, 7),
@@ -159,7 +168,7 @@ fn pin([x, y]: [i32; 2], number: u64, class: &'static str, taken: &mut Vec<Area>
     taken.push(area(left, top));
     Pin {
         class,
-        number,
+        label,
         x,
         y,
         tip,
@@ -176,7 +185,7 @@ mod tests {
     #[test]
     fn pins_of_neighbours_do_not_cover_each_other() {
         let mut taken = vec![[-3, -3, 3, 3], [7, -3, 13, 3]];
-        let pins = [[0, 0], [10, 0]].map(|at| pin(at, 104, "plenty", &mut taken));
+        let pins = [[0, 0], [10, 0]].map(|at| pin(at, "104".into(), "plenty", &mut taken));
         assert_eq!((pins[0].top, pins[1].top), (-33, 7));
         assert_eq!((pins[0].middle(), pins[0].baseline()), (0, -15));
     }

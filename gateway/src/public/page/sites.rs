@@ -1,7 +1,6 @@
 //! The list of sites near a place.
 
 use jiff::{Timestamp, tz::TimeZone};
-use quorate_proto::stock::StockRecord;
 
 use super::{
     params::degrees,
@@ -13,7 +12,7 @@ use crate::{
         region,
         romanize::romanize,
         search::Place,
-        snapshot::{Level, Near, Shown, Site, SiteIndex},
+        snapshot::{Level, Near, Shown, Site, SiteIndex, Stock},
     },
 };
 
@@ -30,7 +29,7 @@ pub(super) struct Nearby<'a> {
 pub(super) struct Supply {
     /// `None`: the site has reported nothing, or nothing for a long time.
     pub(super) level: Option<Level>,
-    /// `None`: the site has reported nothing.
+    /// `None`: the site has reported nothing, or only levels are public.
     pub(super) available: Option<u64>,
 }
 
@@ -65,6 +64,7 @@ pub(super) struct Row {
     pub(super) route: String,
     /// `latitude,longitude`.
     pub(super) place: String,
+    /// Empty if only the level is public.
     pub(super) number: String,
     pub(super) level: &'static str,
     pub(super) name: String,
@@ -109,14 +109,14 @@ impl Context<'_> {
         let state = site.state();
         let stock = state.stock(self.shown.product);
         let reported = stock.filter(|stock| stock.is_reported());
-        let is_recent = |stock: &&StockRecord| {
+        let is_recent = |stock: &&Stock| {
             self.now_ms.saturating_sub(stock.updated_at_ms) < limits::PAGE_STOCK_KNOWN_MS
         };
         let level = state.level(stock);
         let is_known = reported.filter(is_recent).is_some() || level == Some(Level::Break);
         Supply {
             level: level.filter(|_| is_known),
-            available: reported.map(StockRecord::available),
+            available: stock.and_then(|stock| stock.available),
         }
     }
 
@@ -130,7 +130,7 @@ impl Context<'_> {
         let place = site.profile.coordinates.map(degrees).unwrap_or_default();
         let state = site.state();
         let stock = state.stock(self.shown.product);
-        let held = stock.map_or(0, |stock| stock.held);
+        let held = stock.and_then(|stock| stock.held).unwrap_or(0);
         let sold = stock.and_then(|stock| stock.last_sold_ms);
         let delivered = stock.and_then(|stock| stock.last_received_ms);
         let sold = sold
@@ -147,6 +147,7 @@ impl Context<'_> {
             place,
             number: match supply.available {
                 Some(available) if supply.level != Some(Level::Break) => available.to_string(),
+                None if supply.is_in_stock() => String::new(),
                 _ => "–".to_owned(),
             },
             level: self.lang.level(supply.level),
@@ -203,7 +204,8 @@ mod tests {
     use super::*;
     use crate::public::{
         app::App,
-        tests::{app, at, site, stock},
+        page::map,
+        tests::{app, app_showing, at, site, stock},
     };
 
     const HERE: (f64, f64) = (37.5135, 126.942);
@@ -246,6 +248,25 @@ mod tests {
         let row = &list(&app, "2020-03-10T23:00:00", Lang::English)[0];
         assert_eq!(row.address, "Noryangjin-ro 152");
         assert_eq!(row.facts, ["Sold 21:29", "Delivered 11:36"]);
+    }
+
+    #[test]
+    fn with_levels_only_rows_and_pins_have_a_word() {
+        let app = app_showing(
+            vec![site("1", "서울 중구", Some(HERE), Some(stock(58, 8)))],
+            true,
+        );
+        let (index, shown) = (app.snapshot.index(), app.snapshot.shown());
+        let context = Context {
+            shown: &shown,
+            now_ms: at("2020-03-10T21:30:30"),
+            lang: Lang::English,
+        };
+        let sites = around(&index, place(), &context);
+        let row = context.row(&sites[0]);
+        assert_eq!((&*row.number, row.level, row.notes.len()), ("", "Some", 0));
+        let map = map::draw(&index, place(), &sites, &context);
+        assert_eq!(map.pins[0].label, "Some");
     }
 
     #[test]

@@ -14,6 +14,7 @@ use quorate_proto::{
 use serde::Serialize;
 
 use super::legacy_row;
+use crate::limits;
 
 /// How much is left, in the levels of March 2020.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, utoipa::ToSchema)]
@@ -50,6 +51,53 @@ impl Level {
     }
 }
 
+/// What the public may know of a [`StockRecord`]. The record itself is not kept, so no answer can show more than this.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Stock {
+    /// `None`: the site has reported nothing.
+    level: Option<Level>,
+    /// Units on hand that are not held; `None`: the site has reported nothing, or only levels are public.
+    pub(crate) available: Option<u64>,
+    /// Units reserved by number tickets; `None` as for `available`.
+    pub(crate) held: Option<u32>,
+    pub(crate) sales_stopped: bool,
+    pub(crate) updated_at_ms: i64,
+    pub(crate) last_received_ms: Option<i64>,
+    pub(crate) last_sold_ms: Option<i64>,
+}
+
+impl Stock {
+    /// See [`StockRecord::is_reported`].
+    pub(crate) fn is_reported(&self) -> bool {
+        self.level.is_some()
+    }
+
+    fn of_each(records: &[(ProductId, StockRecord)], levels_only: bool) -> Vec<(ProductId, Stock)> {
+        records
+            .iter()
+            .map(|(id, record)| (*id, Stock::of(record, levels_only)))
+            .collect()
+    }
+
+    fn of(record: &StockRecord, levels_only: bool) -> Stock {
+        let reported = record.is_reported().then_some(record);
+        let counted = reported.filter(|_| !levels_only);
+        let at_ms = record.updated_at_ms;
+        Stock {
+            level: reported.map(Level::of),
+            available: counted.map(StockRecord::available),
+            held: counted.map(|record| record.held),
+            sales_stopped: record.sales_stopped,
+            updated_at_ms: match levels_only {
+                true => at_ms.saturating_sub(at_ms.rem_euclid(limits::PUBLIC_LEVELS_TIME_STEP_MS)),
+                false => at_ms,
+            },
+            last_received_ms: record.last_received_ms,
+            last_sold_ms: record.last_sold_ms.filter(|_| !levels_only),
+        }
+    }
+}
+
 /// How stock is shown.
 #[derive(Clone, Debug)]
 pub(crate) struct Shown {
@@ -76,7 +124,7 @@ pub(crate) struct State {
     pub(crate) revoked_keys: Vec<KeyId>,
     pub(crate) notice: String,
     updated_at_ms: i64,
-    products: Vec<(ProductId, StockRecord)>,
+    products: Vec<(ProductId, Stock)>,
     /// Number of the last change; unique within the process.
     pub(crate) version: u64,
     /// The row in the stock API of March 2020; empty if the public API is not served.
@@ -84,27 +132,27 @@ pub(crate) struct State {
 }
 
 impl State {
-    pub(crate) fn stock(&self, product: Option<ProductId>) -> Option<&StockRecord> {
+    pub(crate) fn stock(&self, product: Option<ProductId>) -> Option<&Stock> {
         let mut products = self.products.iter();
         let found = products.find(|(id, _)| Some(*id) == product);
         found.map(|(_, stock)| stock)
     }
 
     /// How much of this stock can be bought; `None`: the site has reported nothing.
-    pub(crate) fn level(&self, stock: Option<&StockRecord>) -> Option<Level> {
+    pub(crate) fn level(&self, stock: Option<&Stock>) -> Option<Level> {
         match self.suspended {
             true => Some(Level::Break),
-            false => stock.filter(|stock| stock.is_reported()).map(Level::of),
+            false => stock.and_then(|stock| stock.level),
         }
     }
 
     /// Every product that the site has or had.
-    pub(crate) fn products(&self) -> &[(ProductId, StockRecord)] {
+    pub(crate) fn products(&self) -> &[(ProductId, Stock)] {
         &self.products
     }
 
     /// Last change of the site or this stock, Unix milliseconds.
-    pub(crate) fn updated_at_ms(&self, stock: Option<&StockRecord>) -> i64 {
+    pub(crate) fn updated_at_ms(&self, stock: Option<&Stock>) -> i64 {
         stock.map_or(self.updated_at_ms, |stock| {
             stock.updated_at_ms.max(self.updated_at_ms)
         })
@@ -113,7 +161,12 @@ impl State {
 
 impl Site {
     /// `shown` is `None` if the public API is not served.
-    pub(super) fn new(state: SiteState, version: u64, shown: Option<&Shown>) -> Site {
+    pub(super) fn new(
+        state: SiteState,
+        version: u64,
+        shown: Option<&Shown>,
+        levels_only: bool,
+    ) -> Site {
         let site = Site {
             profile: state.profile,
             state: RwLock::new(State {
@@ -122,7 +175,7 @@ impl Site {
                 revoked_keys: state.revoked_keys,
                 notice: state.notice,
                 updated_at_ms: state.updated_at_ms,
-                products: state.products,
+                products: Stock::of_each(&state.products, levels_only),
                 version,
                 legacy_row: Box::default(),
             }),
@@ -137,14 +190,21 @@ impl Site {
     }
 
     /// Replaces the state by another with the same profile. Returns whether the public sees a difference.
-    pub(super) fn update(&self, new: SiteState, version: u64, shown: Option<&Shown>) -> bool {
+    pub(super) fn update(
+        &self,
+        new: SiteState,
+        version: u64,
+        shown: Option<&Shown>,
+        levels_only: bool,
+    ) -> bool {
+        let products = Stock::of_each(&new.products, levels_only);
         let mut state = self.write();
         state.revoked_keys = new.revoked_keys;
         let is_same = state.suspended == new.suspended
             && state.closed == new.closed
             && state.notice == new.notice
             && state.updated_at_ms == new.updated_at_ms
-            && state.products == new.products;
+            && state.products == products;
         if is_same {
             return false;
         }
@@ -152,7 +212,7 @@ impl Site {
         state.closed = new.closed;
         state.notice = new.notice;
         state.updated_at_ms = new.updated_at_ms;
-        state.products = new.products;
+        state.products = products;
         state.version = version;
         self.render(&mut state, shown);
         true

@@ -4,12 +4,11 @@ use jiff::{Timestamp, tz::TimeZone};
 use quorate_proto::{
     ids::{ProductId, SiteCode},
     site::Coordinates,
-    stock::StockRecord,
 };
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::public::snapshot::{Level, Shown, Site};
+use crate::public::snapshot::{Level, Shown, Site, Stock};
 
 const MINUTE_MS: i64 = 60_000;
 
@@ -33,9 +32,9 @@ pub(in crate::public) struct SiteRow<'a> {
     /// plenty: 100 and more, some: 30 to 99, few: 2 to 29, empty: 0 or 1, break: the site has stopped selling or is
     /// suspended; null: the site has reported nothing.
     level: Option<Level>,
-    /// Units on hand that are not held; null: the site has reported nothing.
+    /// Units on hand that are not held; null: the site has reported nothing, or only levels are public.
     available: Option<u64>,
-    /// Units reserved by number tickets.
+    /// Units reserved by number tickets; null as for `available`.
     held: Option<u32>,
     /// The site has stopped selling this product.
     sales_stopped: bool,
@@ -47,7 +46,7 @@ pub(in crate::public) struct SiteRow<'a> {
     updated_at: Option<String>,
     /// Last delivery.
     received_at: Option<String>,
-    /// Last sale, to the minute.
+    /// Last sale, to the minute; null: there was none, or only levels are public.
     last_sale_at: Option<String>,
     /// Distance over ground from the coordinates in `near`, metres.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -84,7 +83,6 @@ pub(super) fn with_row<T>(
     let profile = &site.profile;
     let state = site.state();
     let stock = state.stock(shown.product);
-    let reported = stock.filter(|stock| stock.is_reported());
     take(&SiteRow {
         code: profile.code.as_str(),
         name: &profile.name,
@@ -95,8 +93,8 @@ pub(super) fn with_row<T>(
         longitude: profile.coordinates.map(Coordinates::longitude),
         product: shown.product.as_ref().map(ProductId::as_str),
         level: state.level(stock),
-        available: reported.map(StockRecord::available),
-        held: reported.map(|stock| stock.held),
+        available: stock.and_then(|stock| stock.available),
+        held: stock.and_then(|stock| stock.held),
         sales_stopped: stock.is_some_and(|stock| stock.sales_stopped),
         suspended: state.suspended,
         notice: unless_empty(&state.notice),
@@ -131,17 +129,14 @@ pub(in crate::public) fn gone(code: &SiteCode) -> String {
 /// Every product that the site has or had.
 pub(super) fn products(site: &Site, zone: &TimeZone) -> Vec<ProductRow> {
     let state = site.state();
-    let row = |(product, stock): &(ProductId, StockRecord)| {
-        let reported = Some(stock).filter(|stock| stock.is_reported());
-        ProductRow {
-            product: product.as_str().to_owned(),
-            level: state.level(Some(stock)),
-            available: reported.map(StockRecord::available),
-            held: reported.map(|stock| stock.held),
-            sales_stopped: stock.sales_stopped,
-            updated_at: time(stock.updated_at_ms, zone),
-            received_at: stock.last_received_ms.and_then(|at| time(at, zone)),
-        }
+    let row = |(product, stock): &(ProductId, Stock)| ProductRow {
+        product: product.as_str().to_owned(),
+        level: state.level(Some(stock)),
+        available: stock.available,
+        held: stock.held,
+        sales_stopped: stock.sales_stopped,
+        updated_at: time(stock.updated_at_ms, zone),
+        received_at: stock.last_received_ms.and_then(|at| time(at, zone)),
     };
     state.products().iter().map(row).collect()
 }

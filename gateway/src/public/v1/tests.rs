@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::{super::app::App, *};
-use crate::public::tests::{app, frame, headers, site, stock, text};
+use crate::public::tests::{app, app_showing, frame, headers, site, stock, text};
 
 fn sites_with_stock() -> Arc<App> {
     let near = site(
@@ -215,4 +215,19 @@ fn the_status_counts_sites_and_shards() {
     assert_eq!(status["product"], "mask");
     let wrong = super::status::answer(&app, Some("x=1"));
     assert_eq!(wrong.status, StatusCode::BAD_REQUEST);
+}
+
+#[test]
+fn with_levels_only_no_format_has_a_number() {
+    let app = app_showing(vec![site("A", "서울 중구", None, Some(stock(40, 4)))], true);
+    let one = text(site::answer(&app, "A", None, &headers(&[])));
+    let one: Value = serde_json::from_str(&one).unwrap();
+    let event = rows::to_json(&app.snapshot.index().sites[0], &app.snapshot.shown());
+    let event: Value = serde_json::from_str(&event).unwrap();
+    for row in [&one, &one["products"][0], &event] {
+        assert_eq!(row["level"], "some");
+        assert!(row["available"].is_null() && row["held"].is_null(), "{row}");
+    }
+    let csv = text(sites::answer(&app, Some("format=csv"), &headers(&[])));
+    assert!(csv.contains(",mask,some,,,false,"), "{csv}");
 }

@@ -34,7 +34,7 @@ pub(crate) enum AdminCommand {
     /// Drain, return or remove a node
     #[command(subcommand)]
     Node(operations::NodeCommand),
-    /// Move a replica or the leadership of a shard
+    /// Split a shard, or move one of its replicas or its leadership
     #[command(subcommand)]
     Shard(operations::ShardCommand),
     /// Give every node its share of the replicas; starts by itself when a new node joins

@@ -111,7 +111,7 @@ pub(crate) enum ShardCommand {
 pub(crate) enum OperationsCommand {
     /// List the operations that are under way, and the last ones that have ended
     List,
-    /// End an operation; what it has changed stays so
+    /// End an operation; what it has changed stays so, and a split that has begun is finished
     Cancel {
         /// The operation's number
         #[arg(value_name = "N")]

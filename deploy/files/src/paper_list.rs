@@ -92,6 +92,15 @@ pub fn read(file: impl io::Read, context: &ListContext) -> Result<PaperList, Str
                 continue;
             }
         };
+        let mut unnamed = record.iter().skip(table.header.len());
+        if unnamed.any(|field| !field.is_empty()) {
+            list.bad_lines.push(BadLine {
+                line,
+                column: "",
+                message: "the line has more columns than the first one".to_owned(),
+            });
+            continue;
+        }
         match sale(line, &record, &places, context, &mut seen) {
             Ok(sale) => list.sales.push((line, sale)),
             Err((column, message)) => list.bad_lines.push(BadLine {
@@ -324,7 +333,7 @@ mod tests {
 
     #[test]
     fn the_same_lines_get_the_same_request_ids_in_any_order() {
-        let head = "date,time,id,quantity";
+        let head = "date,time,id,quantity,proxy_reason";
         let once = read_text(&format!("{head}\n{}\n", LINES.join("\n"))).unwrap();
         let mut reversed = LINES;
         reversed.reverse();
@@ -348,6 +357,12 @@ mod tests {
     fn faults(list: &PaperList) -> Vec<(u64, &str)> {
         let faults = list.bad_lines.iter();
         faults.map(|bad| (bad.line, bad.column)).collect()
+    }
+
+    #[test]
+    fn a_second_sale_on_a_line_is_not_dropped_silently() {
+        let text = format!("date,time,id,quantity\n{}{}\n", LINES[0], LINES[1]);
+        assert_eq!(faults(&read_text(&text).unwrap()), [(2, "")]);
     }
 
     #[test]

@@ -44,6 +44,8 @@ struct Reply {
     replica: ReplicaId,
     node: NodeId,
     summary: Result<ReplicaSummary, NodeCallError>,
+    /// The replica has left the shard since the verification began, so its node may have deleted it.
+    has_left: bool,
 }
 
 /// The log index of a checkpoint, or why there is none.
@@ -179,10 +181,14 @@ async fn verify_shard(
     let nodes = &shared.shards.nodes;
     let call = |(replica, node): (ReplicaId, NodeId)| async move {
         let summary = nodes.summary(node, shard.shard, log_index, time_left);
+        let summary = summary.await;
+        let map = shared.shards.directory.view();
+        let newest = map.as_ref().and_then(|map| map.shard(shard.shard));
         Reply {
             replica,
             node,
-            summary: summary.await,
+            summary,
+            has_left: newest.is_some_and(|info| !info.replicas.contains(&(replica, node))),
         }
     };
     let replies = join_all(shard.replicas.iter().copied().map(call)).await;
@@ -237,6 +243,10 @@ fn compare(
 
 fn replica_digest(reply: Reply, expected: Option<[u8; 32]>) -> ReplicaDigest {
     let (health, detail, digest) = match reply.summary {
+        Err(_) if reply.has_left => {
+            let detail = "it was moved meanwhile: verify again".to_owned();
+            (Health::Unknown, detail, Vec::new())
+        }
         Err(error) if error.was_answered() => (Health::Bad, error.to_string(), Vec::new()),
         Err(error) => (Health::Unknown, error.to_string(), Vec::new()),
         Ok(found) if found.replica != reply.replica => {

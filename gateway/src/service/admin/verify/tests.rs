@@ -50,6 +50,7 @@ fn replies(summaries: [Result<ReplicaSummary, NodeCallError>; 3]) -> Vec<Reply> 
         replica: ReplicaId(node),
         node: NodeId(node),
         summary,
+        has_left: false,
     };
     (1..).zip(summaries).map(reply).collect()
 }
@@ -69,6 +70,15 @@ fn healths(verified: &ShardVerification) -> Vec<Health> {
         .iter()
         .map(ReplicaDigest::health)
         .collect()
+}
+
+#[test]
+fn a_replica_that_was_moved_meanwhile_is_not_bad() {
+    let deleted = Err(NodeCallError::Refused("no replica".to_owned()));
+    let mut replies = replies([Ok(summary(1, 9)), Ok(summary(2, 9)), deleted]);
+    replies[2].has_left = true;
+    let verified = compare(ShardId(5), 77, replies, &[mask(2, "mask")]);
+    assert_eq!(verified.health(), Health::Unknown);
 }
 
 #[test]

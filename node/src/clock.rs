@@ -194,7 +194,12 @@ impl ClockMonitor {
     /// over to them.
     pub(crate) fn reliable_nodes(&self, now: Duration) -> BTreeSet<NodeId> {
         let origins = self.origins(now);
-        let off_ms = |sample: &Sample| match self.confirmed_ms {
+        // The first nodes that were heard may have confirmed a time that most nodes contradict.
+        let confirmed_ms = self.confirmed_ms.filter(|confirmed_ms| {
+            let differs = |other: &&i64| confirmed_ms.abs_diff(**other) > limits::CLOCK_WRONG_MS;
+            2 * origins.iter().filter(differs).count() <= origins.len() + 1
+        });
+        let off_ms = |sample: &Sample| match confirmed_ms {
             Some(confirmed_ms) => sample.origin_ms.abs_diff(confirmed_ms),
             None => distance_ms(sample.origin_ms, &origins).unsigned_abs(),
         };
@@ -485,5 +490,18 @@ mod tests {
         ] {
             assert_eq!(Ahead(ahead_ms).to_string(), text);
         }
+    }
+
+    #[test]
+    fn a_clock_that_is_outvoted_after_it_was_confirmed_finds_a_successor() {
+        let (mut monitor, now) = (ClockMonitor::new(5), Duration::ZERO);
+        monitor.receive(NodeId(2), 3_000, now);
+        assert!(monitor.judge(11_000, now).is_usable());
+        let right = [3, 4, 5].map(NodeId);
+        for node in right {
+            monitor.receive(node, 0, now);
+        }
+        assert!(!monitor.judge(11_000, now).may_lead());
+        assert!(monitor.reliable_nodes(now).is_superset(&right.into()));
     }
 }

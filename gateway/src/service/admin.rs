@@ -103,28 +103,35 @@ impl Services {
         self.admit_operator(request, operator.name)
     }
 
-    fn admit<T>(
+    /// Admits an operator who has the permission. A refusal is recorded in the audit log, too.
+    async fn admit<T>(
         &self,
         request: &Request<T>,
         permission: &Permission,
     ) -> Result<Unrecorded, Status> {
         let operator = self.shared.auth.operator(request)?;
-        if !permission.is_held_by(&operator) {
-            tracing::warn!(
-                operator = operator.name,
-                action = permission.action,
-                "refused: the operator has no role for this"
-            );
-            return Err(errors::operator_role(permission.roles));
-        }
+        let is_permitted = permission.is_held_by(&operator);
         // Only those who run the cluster have something to do in it.
-        if !permission.roles.contains(&OperatorRole::Cluster) && self.shared.is_being_restored() {
+        let runs_cluster = is_permitted && permission.roles.contains(&OperatorRole::Cluster);
+        if !runs_cluster && self.shared.is_being_restored() {
             return Err(errors::being_restored(self.shared.env()));
         }
-        Ok(Unrecorded {
-            admitted: self.admit_operator(request, operator.name)?,
-            action: permission.action,
-        })
+        let admitted = self.admit_operator(request, operator.name)?;
+        let action = permission.action;
+        if is_permitted {
+            return Ok(Unrecorded { admitted, action });
+        }
+        tracing::warn!(
+            operator = admitted.operator,
+            action,
+            "refused: the operator has no role for this"
+        );
+        let refusal = Unrecorded {
+            admitted,
+            action: permissions::REFUSED,
+        };
+        refusal.record(&self.shared, action).await?;
+        Err(errors::operator_role(permission.roles))
     }
 
     fn admit_operator<T>(
@@ -141,12 +148,12 @@ impl Services {
     }
 
     /// Admits a call that reads much and can wait.
-    fn admit_report<T>(
+    async fn admit_report<T>(
         &self,
         request: &Request<T>,
         permission: &Permission,
     ) -> Result<Unrecorded, Status> {
-        let admitted = self.admit(request, permission)?;
+        let admitted = self.admit(request, permission).await?;
         self.shared.admission.ensure_not_busy()?;
         Ok(admitted)
     }
@@ -179,7 +186,7 @@ impl Admin for Services {
         &self,
         request: Request<Streaming<ImportSitesRequest>>,
     ) -> Result<Response<Self::ImportSitesStream>, Status> {
-        let call = self.admit(&request, &permissions::IMPORT_SITES)?;
+        let call = self.admit(&request, &permissions::IMPORT_SITES).await?;
         let batches = request.into_inner();
         let admitted = call.record(&self.shared, "a list of sites").await?;
         let responses = sites::import(self.shared.clone(), batches, admitted);
@@ -190,7 +197,7 @@ impl Admin for Services {
         &self,
         request: Request<EnrollDeviceRequest>,
     ) -> Result<Response<EnrollDeviceResponse>, Status> {
-        let call = self.admit(&request, &permissions::ENROLL_DEVICE)?;
+        let call = self.admit(&request, &permissions::ENROLL_DEVICE).await?;
         let request = request.into_inner();
         let subject = format!("device {} of site {}", request.device_id, request.site_code);
         let subject = match &*request.replace_reason {
@@ -206,7 +213,9 @@ impl Admin for Services {
         &self,
         request: Request<IssueEnrollmentCodeRequest>,
     ) -> Result<Response<IssueEnrollmentCodeResponse>, Status> {
-        let call = self.admit(&request, &permissions::ISSUE_ENROLLMENT_CODE)?;
+        let call = self
+            .admit(&request, &permissions::ISSUE_ENROLLMENT_CODE)
+            .await?;
         let request = request.into_inner();
         let subject = format!("site {}", request.site_code);
         let admitted = call.record(&self.shared, &subject).await?;
@@ -222,7 +231,7 @@ impl Admin for Services {
         &self,
         request: Request<ListDevicesRequest>,
     ) -> Result<Response<ListDevicesResponse>, Status> {
-        let call = self.admit(&request, &permissions::LIST_DEVICES)?;
+        let call = self.admit(&request, &permissions::LIST_DEVICES).await?;
         let request = request.into_inner();
         let subject = format!("site {}", request.site_code);
         let admitted = call.record(&self.shared, &subject).await?;
@@ -234,7 +243,7 @@ impl Admin for Services {
         &self,
         request: Request<RevokeDeviceRequest>,
     ) -> Result<Response<RevokeDeviceResponse>, Status> {
-        let call = self.admit(&request, &permissions::REVOKE_DEVICE)?;
+        let call = self.admit(&request, &permissions::REVOKE_DEVICE).await?;
         let request = request.into_inner();
         let subject = format!(
             "device {} of site {}: {}",
@@ -249,7 +258,9 @@ impl Admin for Services {
         &self,
         request: Request<AcceptDeviceSlipsRequest>,
     ) -> Result<Response<AcceptDeviceSlipsResponse>, Status> {
-        let call = self.admit(&request, &permissions::ACCEPT_DEVICE_SLIPS)?;
+        let call = self
+            .admit(&request, &permissions::ACCEPT_DEVICE_SLIPS)
+            .await?;
         let request = request.into_inner();
         let subject = format!("device {} of site {}", request.device_id, request.site_code);
         let admitted = call.record(&self.shared, &subject).await?;
@@ -261,7 +272,7 @@ impl Admin for Services {
         &self,
         request: Request<PutProgramRequest>,
     ) -> Result<Response<PutProgramResponse>, Status> {
-        let call = self.admit(&request, &permissions::PUT_PROGRAM)?;
+        let call = self.admit(&request, &permissions::PUT_PROGRAM).await?;
         let request = request.into_inner();
         let id = request.program.as_ref().map(|program| &*program.id);
         let subject = format!("program {}", id.unwrap_or_default());
@@ -283,7 +294,7 @@ impl Admin for Services {
         &self,
         request: Request<ApproveChangeRequest>,
     ) -> Result<Response<ApproveChangeResponse>, Status> {
-        let call = self.admit(&request, &permissions::APPROVE_CHANGE)?;
+        let call = self.admit(&request, &permissions::APPROVE_CHANGE).await?;
         let number = request.get_ref().number;
         let admitted = call
             .record(&self.shared, &format!("change {number}"))
@@ -296,7 +307,7 @@ impl Admin for Services {
         &self,
         request: Request<DiscardChangeRequest>,
     ) -> Result<Response<DiscardChangeResponse>, Status> {
-        let call = self.admit(&request, &permissions::DISCARD_CHANGE)?;
+        let call = self.admit(&request, &permissions::DISCARD_CHANGE).await?;
         let number = request.get_ref().number;
         let admitted = call
             .record(&self.shared, &format!("change {number}"))
@@ -309,7 +320,7 @@ impl Admin for Services {
         &self,
         request: Request<RequireApprovalRequest>,
     ) -> Result<Response<RequireApprovalResponse>, Status> {
-        let call = self.admit(&request, &permissions::REQUIRE_APPROVAL)?;
+        let call = self.admit(&request, &permissions::REQUIRE_APPROVAL).await?;
         let required = request.get_ref().required;
         let subject = match required {
             true => "changes of programs need a second operator",
@@ -343,7 +354,9 @@ impl Admin for Services {
         &self,
         request: Request<GetShadowCountsRequest>,
     ) -> Result<Response<GetShadowCountsResponse>, Status> {
-        let call = self.admit_report(&request, &permissions::GET_SHADOW_COUNTS)?;
+        let call = self
+            .admit_report(&request, &permissions::GET_SHADOW_COUNTS)
+            .await?;
         let request = request.into_inner();
         let subject = format!("program {}", request.program);
         let admitted = call.record(&self.shared, &subject).await?;
@@ -357,7 +370,7 @@ impl Admin for Services {
         &self,
         request: Request<SuspendSiteRequest>,
     ) -> Result<Response<SuspendSiteResponse>, Status> {
-        let call = self.admit(&request, &permissions::SUSPEND_SITE)?;
+        let call = self.admit(&request, &permissions::SUSPEND_SITE).await?;
         let request = request.into_inner();
         let status = match (request.suspended, request.closed) {
             (_, true) => "closed",
@@ -374,7 +387,7 @@ impl Admin for Services {
         &self,
         request: Request<LimitSessionsRequest>,
     ) -> Result<Response<LimitSessionsResponse>, Status> {
-        let call = self.admit(&request, &permissions::LIMIT_SESSIONS)?;
+        let call = self.admit(&request, &permissions::LIMIT_SESSIONS).await?;
         let request = request.into_inner();
         let most = request.terminals_max;
         let most = most.map_or_else(|| "any number of".to_owned(), |most| most.to_string());
@@ -398,7 +411,7 @@ impl Admin for Services {
         &self,
         request: Request<ForgetSessionsRequest>,
     ) -> Result<Response<ForgetSessionsResponse>, Status> {
-        let call = self.admit(&request, &permissions::FORGET_SESSIONS)?;
+        let call = self.admit(&request, &permissions::FORGET_SESSIONS).await?;
         let request = request.into_inner();
         let subject = format!("site {}", request.site_code);
         let admitted = call.record(&self.shared, &subject).await?;
@@ -410,7 +423,7 @@ impl Admin for Services {
         &self,
         request: Request<IssueVouchersRequest>,
     ) -> Result<Response<IssueVouchersResponse>, Status> {
-        let call = self.admit(&request, &permissions::ISSUE_VOUCHERS)?;
+        let call = self.admit(&request, &permissions::ISSUE_VOUCHERS).await?;
         let request = request.into_inner();
         let subject = format!("{} vouchers", request.count);
         let _admitted = call.record(&self.shared, &subject).await?;
@@ -425,7 +438,9 @@ impl Admin for Services {
         mut request: Request<ListCitizenSalesRequest>,
     ) -> Result<Response<Self::ListCitizenSalesStream>, Status> {
         let id = take_id(&mut request.get_mut().citizen);
-        let call = self.admit(&request, &permissions::LIST_CITIZEN_SALES)?;
+        let call = self
+            .admit(&request, &permissions::LIST_CITIZEN_SALES)
+            .await?;
         let person = self
             .shared
             .person(id, &request.get_ref().program, call.admitted.deadline)
@@ -440,7 +455,7 @@ impl Admin for Services {
         mut request: Request<CorrectSaleRequest>,
     ) -> Result<Response<CorrectSaleResponse>, Status> {
         let id = take_id(&mut request.get_mut().citizen);
-        let call = self.admit(&request, &permissions::CORRECT_SALE)?;
+        let call = self.admit(&request, &permissions::CORRECT_SALE).await?;
         let request = request.into_inner();
         let person = self
             .shared
@@ -462,7 +477,7 @@ impl Admin for Services {
         &self,
         request: Request<SetClockBackRequest>,
     ) -> Result<Response<SetClockBackResponse>, Status> {
-        let call = self.admit(&request, &permissions::SET_CLOCK_BACK)?;
+        let call = self.admit(&request, &permissions::SET_CLOCK_BACK).await?;
         let request = request.into_inner();
         let subject = format!("shard {}: {}", request.shard, request.reason);
         let admitted = call.record(&self.shared, &subject).await?;
@@ -476,7 +491,9 @@ impl Admin for Services {
         mut request: Request<ReviewLargeSaleRequest>,
     ) -> Result<Response<ReviewLargeSaleResponse>, Status> {
         let id = take_id(&mut request.get_mut().citizen);
-        let call = self.admit(&request, &permissions::REVIEW_LARGE_SALE)?;
+        let call = self
+            .admit(&request, &permissions::REVIEW_LARGE_SALE)
+            .await?;
         let request = request.into_inner();
         let person = self
             .shared
@@ -505,7 +522,9 @@ impl Admin for Services {
         &self,
         request: Request<ReportOverQuotaRequest>,
     ) -> Result<Response<Self::ReportOverQuotaStream>, Status> {
-        let call = self.admit_report(&request, &permissions::REPORT_OVER_QUOTA)?;
+        let call = self
+            .admit_report(&request, &permissions::REPORT_OVER_QUOTA)
+            .await?;
         let sold = report::read_range(request.get_ref())?;
         let admitted = call.record(&self.shared, "all sites").await?;
         let map = self.shared.shard_map(admitted.deadline).await?;
@@ -519,7 +538,9 @@ impl Admin for Services {
         &self,
         request: Request<ReportDailyRequest>,
     ) -> Result<Response<Self::ReportDailyStream>, Status> {
-        let call = self.admit_report(&request, &permissions::REPORT_DAILY)?;
+        let call = self
+            .admit_report(&request, &permissions::REPORT_DAILY)
+            .await?;
         let request = request.into_inner();
         let subject = format!("program {}", request.program);
         let admitted = call.record(&self.shared, &subject).await?;
@@ -535,7 +556,7 @@ impl Admin for Services {
         &self,
         request: Request<CopyShardsRequest>,
     ) -> Result<Response<Self::CopyShardsStream>, Status> {
-        let call = self.admit(&request, &permissions::COPY_SHARDS)?;
+        let call = self.admit(&request, &permissions::COPY_SHARDS).await?;
         let request = request.into_inner();
         let subject = format!("{} shards, for a backup", request.shards.len());
         let admitted = call.record(&self.shared, &subject).await?;
@@ -549,7 +570,7 @@ impl Admin for Services {
         &self,
         request: Request<Streaming<RestoreBackupRequest>>,
     ) -> Result<Response<Self::RestoreBackupStream>, Status> {
-        let call = self.admit(&request, &permissions::RESTORE_BACKUP)?;
+        let call = self.admit(&request, &permissions::RESTORE_BACKUP).await?;
         let mut steps = request.into_inner();
         let start = backup::start(&mut steps).await?;
         let subject = format!("backup {}", start.backup);
@@ -566,7 +587,7 @@ impl Admin for Services {
         mut request: Request<ListAuditRequest>,
     ) -> Result<Response<Self::ListAuditStream>, Status> {
         let id = take_id(&mut request.get_mut().citizen);
-        let call = self.admit(&request, &permissions::LIST_AUDIT)?;
+        let call = self.admit(&request, &permissions::LIST_AUDIT).await?;
         let person = id.map(|id| self.shared.auth.pseudonyms(id)).transpose()?;
         let about = person
             .iter()
@@ -583,7 +604,7 @@ impl Admin for Services {
         &self,
         request: Request<StartOperationRequest>,
     ) -> Result<Response<StartOperationResponse>, Status> {
-        let call = self.admit(&request, &permissions::START_OPERATION)?;
+        let call = self.admit(&request, &permissions::START_OPERATION).await?;
         let request = request.into_inner();
         let subject = operations::subject(&request);
         let admitted = call.record(&self.shared, &subject).await?;
@@ -595,7 +616,7 @@ impl Admin for Services {
         &self,
         request: Request<CancelOperationRequest>,
     ) -> Result<Response<CancelOperationResponse>, Status> {
-        let call = self.admit(&request, &permissions::CANCEL_OPERATION)?;
+        let call = self.admit(&request, &permissions::CANCEL_OPERATION).await?;
         let number = request.get_ref().number;
         let subject = format!("operation {number}");
         let admitted = call.record(&self.shared, &subject).await?;
@@ -634,7 +655,7 @@ impl Admin for Services {
         &self,
         request: Request<ReplacePepperRequest>,
     ) -> Result<Response<ReplacePepperResponse>, Status> {
-        let call = self.admit(&request, &permissions::REPLACE_PEPPER)?;
+        let call = self.admit(&request, &permissions::REPLACE_PEPPER).await?;
         let name = pepper::own(&self.shared, "name", &request.get_ref().name)?;
         let admitted = call.record(&self.shared, &format!("pepper {name}")).await?;
         let peppers = Some(pepper::replace(&self.shared, name, &admitted).await?);
@@ -645,7 +666,7 @@ impl Admin for Services {
         &self,
         request: Request<RetirePepperRequest>,
     ) -> Result<Response<RetirePepperResponse>, Status> {
-        let call = self.admit(&request, &permissions::RETIRE_PEPPER)?;
+        let call = self.admit(&request, &permissions::RETIRE_PEPPER).await?;
         let admitted = call.record(&self.shared, "the previous pepper").await?;
         let peppers = Some(pepper::retire(&self.shared, &admitted).await?);
         Ok(Response::new(RetirePepperResponse { peppers }))
@@ -665,7 +686,7 @@ impl Admin for Services {
         &self,
         request: Request<HoldUpgradeRequest>,
     ) -> Result<Response<HoldUpgradeResponse>, Status> {
-        let call = self.admit(&request, &permissions::HOLD_UPGRADE)?;
+        let call = self.admit(&request, &permissions::HOLD_UPGRADE).await?;
         let held = request.get_ref().held;
         let subject = match held {
             true => "the cluster version rises only when an upgrade is finished",
@@ -681,7 +702,7 @@ impl Admin for Services {
         &self,
         request: Request<FinishUpgradeRequest>,
     ) -> Result<Response<FinishUpgradeResponse>, Status> {
-        let call = self.admit(&request, &permissions::FINISH_UPGRADE)?;
+        let call = self.admit(&request, &permissions::FINISH_UPGRADE).await?;
         let admitted = call.record(&self.shared, "the cluster version").await?;
         let change = SettingChange::FinishUpgrade;
         let upgrade = Some(upgrade::change(&self.shared, change, &admitted).await?);

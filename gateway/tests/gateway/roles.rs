@@ -115,7 +115,11 @@ async fn an_operator_needs_a_role_and_leaves_an_entry() {
             }
         }
         let audited = cluster.node(1).audited();
-        let entries: Vec<_> = audited[before..].iter().map(|it| &*it.operator).collect();
+        let (refusals, entries): (Vec<_>, Vec<_>) = audited[before..]
+            .iter()
+            .partition(|it| it.action == "refused");
+        assert_eq!(refusals.len(), callers.len() - admitted.len(), "{method}");
+        let entries: Vec<_> = entries.iter().map(|it| &*it.operator).collect();
         if FOR_ALL_OPERATORS.contains(&&*method) {
             assert_eq!(admitted.len(), OperatorRole::ALL.len(), "{method}");
             assert!(entries.is_empty(), "{method}: {entries:?}");

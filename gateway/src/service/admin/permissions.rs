@@ -5,6 +5,9 @@ use quorate_link::{
     OperatorRole::{self, Auditor, Cluster, Registrar, RuleMaker, Support},
 };
 
+/// What the audit log calls an attempt without the permission. Its subject is the action that was attempted.
+pub(super) const REFUSED: &str = "refused";
+
 /// The permission for one kind of call.
 pub(super) struct Permission {
     /// Its name in the audit log.

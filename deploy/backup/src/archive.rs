@@ -189,5 +189,5 @@ fn backup_id(id: &ContentId) -> BackupId {
 fn name_of(manifest: &Manifest, id: &ContentId) -> String {
     let at = Timestamp::from_millisecond(manifest.created_at_ms).unwrap_or_default();
     let id = id.to_string();
-    format!("{}-{}", at.strftime("%Y-%m-%dT%H%M%SZ"), &id[..8])
+    format!("{}-{}", at.strftime("%Y-%m-%dT%H%M%S%.3fZ"), &id[..8])
 }

@@ -3,8 +3,8 @@
 //! An [`Archive`] holds any number of backups, in a directory or another [`Store`]:
 //!
 //! ```text
-//! backups/2026-05-14T091500Z-1f3a5c7e   a manifest: the cluster's settings, and the files of each shard
-//! data/3b0c…                            some thousand rows of one shard
+//! backups/2026-05-14T091500.250Z-1f3a5c7e   a manifest: the cluster's settings, and the files of each shard
+//! data/3b0c…                                some thousand rows of one shard
 //! ```
 //!
 //! Every file is encrypted and authenticated under the key of the archive ([`seal`]). A data file is named by its

@@ -77,25 +77,27 @@ impl Manifest {
         for copy in &self.shards {
             let first = copy.range.first().get();
             if next != Some(first) {
-                return Err(not_whole(next));
+                return Err(match next.filter(|next| *next < first) {
+                    Some(next) => missing(next, first - 1),
+                    None => BackupError::NotWhole(format!(
+                        "the rows of shard {} are also in another copy, which may be from before a split",
+                        copy.shard
+                    )),
+                });
             }
             next = copy.range.last().get().checked_add(1);
         }
         match next {
             None => Ok(self),
-            Some(_) => Err(not_whole(next)),
+            Some(next) => Err(missing(next, u64::MAX)),
         }
     }
 }
 
-/// `missing_from`: the first ring position that has no copy, or more than one.
-fn not_whole(missing_from: Option<u64>) -> BackupError {
-    BackupError::NotWhole(match missing_from {
-        Some(position) => format!(
-            "there is not exactly one copy of each shard: look at the one that owns the ring position {position:016x}"
-        ),
-        None => "there is more than one copy of the last shard".to_owned(),
-    })
+fn missing(first: u64, last: u64) -> BackupError {
+    BackupError::NotWhole(format!(
+        "there is no copy of the shards with the ring positions {first:016x} to {last:016x}"
+    ))
 }
 
 #[cfg(test)]

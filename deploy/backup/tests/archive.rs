@@ -120,7 +120,7 @@ fn a_backup_has_exactly_the_rows_of_the_cluster() {
     let (archive, cluster) = (archive(dir.path()), cluster(100));
     let (written, _) = back_up(&archive, &cluster, 1_583_885_100_000);
     assert!(
-        written.name.starts_with("2020-03-11T000500Z-"),
+        written.name.starts_with("2020-03-11T000500.000Z-"),
         "{written:?}"
     );
     let read = block_on(archive.backup(Some(&written.name))).unwrap();

@@ -370,6 +370,12 @@ fn end(view: &mut ClusterView, number: u64, result: OperationResult) {
     let Some(operation) = find(view, number) else {
         return;
     };
+    // A split that has begun cannot be taken back.
+    if let OperationKind::SplitShard(_) | OperationKind::SplitUntil { .. } = operation.kind {
+        let begun = operation.changing.len() as u32;
+        operation.done += begun;
+        operation.left = operation.left.saturating_sub(begun);
+    }
     operation.changing.clear();
     operation.waits = None;
     let kind = operation.kind;

@@ -659,6 +659,10 @@ fn the_replicas_of_a_shard_do_not_change_during_its_split() {
         cluster.info(1).splitting.is_some(),
         "it cannot be taken back"
     );
+    assert_eq!(
+        (cluster.operation(2).done, cluster.operation(2).left),
+        (1, 0)
+    );
 
     cluster.start(relocate(1, 1, 4)).unwrap();
     assert_eq!(cluster.joining(), []);

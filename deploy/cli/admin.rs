@@ -4,6 +4,7 @@ mod audit;
 mod backup;
 mod clock;
 mod device;
+mod join;
 mod majority;
 mod operations;
 mod pepper;
@@ -30,8 +31,9 @@ use crate::{
 #[derive(Debug, Subcommand)]
 pub(crate) enum AdminCommand {
     /// Show nodes, shards, leaders, replicas and their lag
+    #[command(visible_aliases = ["nodes", "shards"])]
     Status,
-    /// Drain, return or remove a node
+    /// Add, replace, drain, return or remove a node
     #[command(subcommand)]
     Node(operations::NodeCommand),
     /// Split a shard, or move one of its replicas or its leadership
@@ -40,7 +42,7 @@ pub(crate) enum AdminCommand {
     /// Give every node its share of the replicas; starts by itself when a new node joins
     Balance(operations::StartArgs),
     /// Changes of the cluster that take a while
-    #[command(subcommand)]
+    #[command(subcommand, visible_alias = "ops")]
     Operations(operations::OperationsCommand),
     /// Upgrades: when the nodes use what only the new build can read
     #[command(subcommand)]

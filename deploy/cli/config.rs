@@ -9,6 +9,7 @@ pub(crate) mod context;
 mod error;
 mod file;
 pub(crate) mod gateway;
+pub(crate) mod join_token;
 pub(crate) mod keys;
 pub(crate) mod node;
 pub(crate) mod program;

@@ -87,7 +87,7 @@ pub(crate) async fn run(args: GatewayArgs, output: Output, env: Env) -> Result<E
         })
     };
     let (ended, announced) = tokio::join!(
-        quorate_gateway::run(config, env, ready, shutdown),
+        quorate_gateway::run(config, env, ready, Box::pin(shutdown)),
         announcement
     );
     ended.map_err(|error| explain(error, &args.config))?;

@@ -41,6 +41,7 @@ mod time;
 use std::process::ExitCode;
 
 use clap::Parser as _;
+use futures_util::FutureExt as _;
 use quorate_link::Env;
 
 use cli::{Cli, Command};
@@ -59,9 +60,10 @@ fn main() -> ExitCode {
     if cli.command.has_low_priority() {
         process::lower_priority();
     }
+    // Without the box, every command is compiled three times: once for each way in which a runtime can poll it.
     let ended = ready
         .and_then(|()| process::runtime(cli.command.threads()))
-        .and_then(|runtime| runtime.block_on(run(cli, output)));
+        .and_then(|runtime| runtime.block_on(run(cli, output).boxed_local()));
     let exit = ended.unwrap_or_else(|failure| {
         output.print_failure(&failure);
         failure.exit

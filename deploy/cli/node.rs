@@ -9,7 +9,7 @@ use serde_json::json;
 use tokio::sync::oneshot;
 
 use crate::{
-    config::{self, node::NodeFile, reload::follow_files},
+    config::{self, join_token::JoinToken, node::NodeFile, reload::follow_files},
     exit::{Exit, Failure},
     output::{Output, Style},
     process,
@@ -26,6 +26,10 @@ pub(crate) struct NodeArgs {
     #[arg(long)]
     bootstrap: bool,
 
+    /// The token of `quorate admin node add` or `replace`. At the first start, the configuration and the certificate are written from it
+    #[arg(long, value_name = "TOKEN", conflicts_with = "bootstrap")]
+    join: Option<PathBuf>,
+
     /// Run with a low priority, so that a gateway on the same machine can still reject calls when there are too many
     #[arg(long)]
     pub(crate) low_priority: bool,
@@ -38,6 +42,9 @@ pub(crate) struct NodeArgs {
 pub(crate) async fn run(args: NodeArgs, output: Output, env: Env) -> Result<Exit, Failure> {
     process::end_with_parent(args.parent)?;
     process::forbid_core_dumps()?;
+    if let Some(token) = &args.join {
+        JoinToken::unpack(token, &args.config)?;
+    }
     let file = config::load::<NodeFile>(&args.config)?;
     let mut config = file.to_config(args.bootstrap)?;
     let certificates = move || file.value.tls.read(&file);
@@ -67,7 +74,7 @@ pub(crate) async fn run(args: NodeArgs, output: Output, env: Env) -> Result<Exit
         })
     };
     let (ended, announced) = tokio::join!(
-        quorate_node::run(config, env, ready, shutdown),
+        quorate_node::run(config, env, ready, Box::pin(shutdown)),
         announcement
     );
     ended?;

@@ -31,9 +31,12 @@ pub mod seams;
 mod service;
 mod web;
 
-use std::{fmt, future::Future, io, mem::discriminant, net::SocketAddr, sync::Arc, time::Duration};
+use std::{fmt, io, mem::discriminant, net::SocketAddr, sync::Arc, time::Duration};
 
-use futures_util::{FutureExt as _, future::try_join3};
+use futures_util::{
+    FutureExt as _,
+    future::{BoxFuture, try_join3},
+};
 use quorate_link::{
     Certificates, ClientAuth, Env, Reloadable, Role, ServerLimits, TaskHandle, TlsError,
     TlsMaterial,
@@ -221,11 +224,21 @@ pub enum GatewayError {
 ///
 /// # Errors
 /// It cannot start, or a listener failed.
-pub async fn run(
+pub fn run(
     config: GatewayConfig,
     env: Env,
     ready: oneshot::Sender<Listening>,
-    shutdown: impl Future<Output = ()> + Send + 'static,
+    shutdown: BoxFuture<'static, ()>,
+) -> BoxFuture<'static, Result<(), GatewayError>> {
+    // The code of an unboxed future is compiled again in every crate that awaits it.
+    run_until(config, env, ready, shutdown).boxed()
+}
+
+async fn run_until(
+    config: GatewayConfig,
+    env: Env,
+    ready: oneshot::Sender<Listening>,
+    shutdown: BoxFuture<'static, ()>,
 ) -> Result<(), GatewayError> {
     check(&config)?;
     let certificates = Certificates::new(

@@ -30,6 +30,9 @@ pub(crate) const CLOCK_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// Replicas that are opened at the same time when a node starts. Each reads its log, and some wait for the disk.
 pub(crate) const OPENINGS_AT_ONCE: usize = 8;
 
+/// How long after a node's return all leaders and gateways use it again: longer than their longest pauses between attempts.
+pub(crate) const NEWCOMER_TIME: Duration = Duration::from_millis(1_200);
+
 /// Groups that are handed over at the same time before a node stops. Each is without a leader for a round trip and a
 /// sync, and the other nodes must not get all elections at once.
 pub(crate) const HANDOVERS_AT_ONCE: usize = 8;

@@ -1,11 +1,11 @@
 //! Runs a node as a process: opens its disk and its ports, and shuts it down.
 
-use std::future::Future;
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use quorate_link::env::Env;
 use quorate_link::identity::Role;
 use quorate_link::rotation::Certificates;
@@ -79,11 +79,21 @@ impl From<IdentityError> for NodeError {
 ///
 /// # Errors
 /// See [`NodeError`]. Even then, everything that was acknowledged is durable.
-pub async fn run(
+pub fn run(
     config: NodeConfig,
     env: Env,
     ready: oneshot::Sender<()>,
-    shutdown: impl Future<Output = ()> + Send + 'static,
+    shutdown: BoxFuture<'static, ()>,
+) -> BoxFuture<'static, Result<(), NodeError>> {
+    // The code of an unboxed future is compiled again in every crate that awaits it.
+    run_until(config, env, ready, shutdown).boxed()
+}
+
+async fn run_until(
+    config: NodeConfig,
+    env: Env,
+    ready: oneshot::Sender<()>,
+    shutdown: BoxFuture<'static, ()>,
 ) -> Result<(), NodeError> {
     config.cluster.validate()?;
     let env = config.cluster.with_cluster_clock(env);
@@ -161,7 +171,7 @@ pub async fn run(
     let (failed, draining) = (Arc::clone(&node), Arc::clone(&node));
     let stop = async move {
         let failed = async move { failed.failure().await };
-        futures_util::future::select(Box::pin(shutdown), failed.boxed()).await;
+        futures_util::future::select(shutdown, failed.boxed()).await;
         draining.drain().await;
     };
     let served = transport::serve(listener, certificates, Arc::clone(&node), stop).await;

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use quorate_link::env::{Env, TaskHandle};
 use quorate_proto::cluster::NodeInfo;
 use quorate_proto::ids::NodeId;
@@ -88,7 +89,12 @@ impl RunningNode {
     ///
     /// # Errors
     /// See [`StartError`]. Tasks that were already started end by themselves.
-    pub async fn start(parts: NodeParts) -> Result<Arc<Self>, StartError> {
+    pub fn start(parts: NodeParts) -> BoxFuture<'static, Result<Arc<Self>, StartError>> {
+        // Boxed for the same reason as `run`.
+        Self::open(parts).boxed()
+    }
+
+    async fn open(parts: NodeParts) -> Result<Arc<Self>, StartError> {
         let env = parts.env.clone();
         let failure = Failure::new();
         let rollback =
@@ -222,6 +228,10 @@ impl RunningNode {
 
     /// Hands over the groups that this node leads. Call it before other nodes can no longer reach this one.
     pub async fn drain(&self) {
+        if self.failure.cause().is_none() {
+            // In a rolling restart, the node that was restarted before this one has to take its place.
+            self.links.await_newcomers().await;
+        }
         self.replicas.drain().await;
     }
 

@@ -110,9 +110,14 @@ async fn measure(path: &Path) -> Report {
     };
     let (ready, listening) = oneshot::channel();
     let (stop, stopping) = oneshot::channel::<()>();
-    let gateway = quorate_gateway::run(config, env.clone(), ready, async {
-        let _ = stopping.await;
-    });
+    let gateway = quorate_gateway::run(
+        config,
+        env.clone(),
+        ready,
+        Box::pin(async {
+            let _ = stopping.await;
+        }),
+    );
     let mut gateway = env.spawn("gateway", async move {
         gateway.await.expect("the gateway runs");
     });

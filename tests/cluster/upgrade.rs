@@ -110,7 +110,8 @@ impl NextBuild {
                 let _ = stopped.await;
             };
             let runtime = Runtime::new().expect("a runtime");
-            let result = runtime.block_on(quorate_node::run(config, env, ready, shutdown));
+            let result =
+                runtime.block_on(quorate_node::run(config, env, ready, Box::pin(shutdown)));
             // Ends the tasks that keep the database open.
             drop(runtime);
             // The test may have failed meanwhile.

@@ -9,7 +9,14 @@ cd "$(dirname "$0")/../.."
 
 program=$1
 # Builds of both source trees in one target directory would recompile the workspace each time.
-export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/quorate/target}/mutants
+product=${CARGO_TARGET_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/quorate/target}
+export CARGO_TARGET_DIR=$product/mutants
+
+# The first build starts from what is compiled already.
+if [ ! -d "$CARGO_TARGET_DIR" ] && [ -d "$product/release" ]; then
+  mkdir "$CARGO_TARGET_DIR"
+  cp -a "$product/release" "$CARGO_TARGET_DIR"
+fi
 
 copy=$CARGO_TARGET_DIR/sources
 rm -rf "$copy"

@@ -15,6 +15,7 @@ use quorate_proto::{
     ring::RingRange,
 };
 
+use super::join;
 use crate::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -36,8 +37,12 @@ pub(crate) struct StartArgs {
     watch: bool,
 }
 
-#[derive(Clone, Copy, Debug, Subcommand)]
+#[derive(Debug, Subcommand)]
 pub(crate) enum NodeCommand {
+    /// Write the join token of a new node; started with it, the node gets its share of the replicas
+    Add(join::AddArgs),
+    /// Write the join token of a machine that takes the place of a failed node
+    Replace(join::ReplaceArgs),
     /// Move everything that a node leads and has to other nodes; afterwards it can be stopped
     Drain(NodeArgs),
     /// Give a drained node its share of the replicas again
@@ -122,6 +127,8 @@ pub(crate) enum OperationsCommand {
 pub(crate) async fn node(command: NodeCommand, context: &CliContext) -> Result<Exit, Failure> {
     let node = |args: NodeArgs| NodeId(args.node);
     let (kind, args) = match command {
+        NodeCommand::Add(args) => return join::add(args, context).await,
+        NodeCommand::Replace(args) => return join::replace(args, context).await,
         NodeCommand::Drain(args) => (OperationKind::DrainNode { node: node(args) }, args),
         NodeCommand::Return(args) => (OperationKind::ReturnNode { node: node(args) }, args),
         NodeCommand::Remove(args) => (OperationKind::RemoveNode { node: node(args) }, args),
@@ -172,7 +179,7 @@ pub(crate) async fn shard(command: ShardCommand, context: &CliContext) -> Result
 fn position(text: &str) -> Result<RingPosition, &'static str> {
     let position = u64::from_str_radix(text, 16)
         .ok()
-        .filter(|_| text.len() == 16);
+        .filter(|_| text.len() == 16 && !text.starts_with('+'));
     position
         .map(RingPosition)
         .ok_or("a position has 16 hexadecimal digits, such as 3000000000000000")
@@ -240,9 +247,11 @@ async fn start(
     match &answer.operation {
         Some(operation) if args.watch => watch(operation.number, context).await,
         _ => {
-            context
-                .output
-                .print_message(&answer, |_| started(&answer, args.dry_run))?;
+            let describe = |_| match (&answer.operation, args.dry_run) {
+                (None, false) => format!("there is nothing to do: {}", why_not_needed(kind)),
+                _ => started(&answer, args.dry_run),
+            };
+            context.output.print_message(&answer, describe)?;
             Ok(Exit::Ok)
         }
     }
@@ -289,12 +298,21 @@ async fn watch(number: u64, context: &CliContext) -> Result<Exit, Failure> {
     }
 }
 
+fn why_not_needed(kind: OperationKind) -> &'static str {
+    match kind {
+        OperationKind::SplitShard(_) => "a shard starts at this position already",
+        OperationKind::SplitUntil { .. } => {
+            "there are at least that many shards, and they cannot be merged"
+        }
+        _ => "the cluster is in this state already",
+    }
+}
+
 /// The operation that was started, and its plan.
 fn started(answer: &StartOperationResponse, dry_run: bool) -> String {
-    let headline = match (&answer.operation, dry_run) {
-        (Some(operation), _) => describe(operation),
-        (None, true) => "nothing was changed; the plan:".to_owned(),
-        (None, false) => "there is nothing to do: the cluster is in this state already".to_owned(),
+    let headline = match &answer.operation {
+        Some(operation) => describe(operation),
+        None => "nothing was changed; the plan:".to_owned(),
     };
     if !answer.splits.is_empty() {
         let rows = answer

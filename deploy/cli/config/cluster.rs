@@ -4,7 +4,8 @@ use std::{num::NonZeroU64, time::Duration};
 
 use jiff::Timestamp;
 use quorate_link::SetClock;
-use quorate_node::{Purpose, ShardLimits};
+use quorate_node::{ClusterConfig, InitialNode, Purpose, ShardLimits};
+use quorate_proto::ids::NodeId;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -41,6 +42,25 @@ const SPLIT_ABOVE_MIB: u32 = 1024;
 
 /// Well below what one shard can record (`docs/bench/scaling.md`), so that it is split before it delays anybody.
 const SPLIT_ABOVE_SALES_PER_SECOND: u32 = 5000;
+
+impl From<ClusterFile> for ClusterConfig {
+    fn from(file: ClusterFile) -> Self {
+        let initial_node = |node: NodeEntry| InitialNode {
+            node_id: NodeId::new(node.node_id),
+            address: node.address,
+            zone: node.zone,
+        };
+        Self {
+            node_silence_max: file.node_silence_max(),
+            shard_limits: file.shard_limits(),
+            cluster_id: file.cluster_id,
+            shards: file.shards,
+            initial_nodes: file.initial_nodes.into_iter().map(initial_node).collect(),
+            purpose: file.purpose.into(),
+            clock: file.clock.map(Into::into),
+        }
+    }
+}
 
 impl ClusterFile {
     pub(crate) fn shard_limits(&self) -> ShardLimits {

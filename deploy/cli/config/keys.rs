@@ -49,7 +49,7 @@ pub(crate) fn read(path: &Path) -> Result<Vec<u8>, ConfigError> {
 
 /// Reads a secret file. Refuses one that other users can read or change. The group may read a file of root: that is how
 /// root gives a key to a service.
-fn read_secret(path: &Path) -> Result<Zeroizing<Vec<u8>>, ConfigError> {
+pub(crate) fn read_secret(path: &Path) -> Result<Zeroizing<Vec<u8>>, ConfigError> {
     let metadata = fs::metadata(path).map_err(|source| ConfigError::Read {
         path: path.to_owned(),
         source,

@@ -8,7 +8,7 @@ use std::{
 };
 
 use quorate_core::version::SUPPORTED;
-use quorate_node::{ClusterConfig, InitialNode, NodeConfig, StorageTuning};
+use quorate_node::{NodeConfig, StorageTuning};
 use quorate_proto::ids::NodeId;
 use serde::{Deserialize, Serialize};
 
@@ -52,23 +52,8 @@ impl Loaded<NodeFile> {
     pub(crate) fn to_config(&self, bootstrap: bool) -> Result<NodeConfig, ConfigError> {
         let file = &self.value;
         let cluster = file::load::<ClusterFile>(&self.resolve(&file.cluster))?.value;
-        let node_silence_max = cluster.node_silence_max();
-        let shard_limits = cluster.shard_limits();
-        let initial_nodes = cluster.initial_nodes.into_iter().map(|node| InitialNode {
-            node_id: NodeId::new(node.node_id),
-            address: node.address,
-            zone: node.zone,
-        });
         Ok(NodeConfig {
-            cluster: ClusterConfig {
-                cluster_id: cluster.cluster_id,
-                shards: cluster.shards,
-                initial_nodes: initial_nodes.collect(),
-                purpose: cluster.purpose.into(),
-                clock: cluster.clock.map(Into::into),
-                node_silence_max,
-                shard_limits,
-            },
+            cluster: cluster.into(),
             node_id: NodeId::new(file.node_id),
             listen: file.listen,
             advertise: file.advertise.clone(),

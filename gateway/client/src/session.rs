@@ -10,6 +10,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use futures_util::{FutureExt as _, future::BoxFuture};
 use quorate_link::{Env, SealingKey};
 use quorate_proto::{
     admin,
@@ -205,7 +206,18 @@ impl SessionKeeper {
             .cloned()
     }
 
-    async fn log_in(
+    /// Boxed, because every call would otherwise reserve the memory of a login.
+    fn log_in<'a>(
+        &'a self,
+        for_slips: bool,
+        connection: &'a Connection,
+        deadline: Deadline,
+    ) -> BoxFuture<'a, Result<Session, SessionError>> {
+        self.answer_challenge(for_slips, connection, deadline)
+            .boxed()
+    }
+
+    async fn answer_challenge(
         &self,
         for_slips: bool,
         connection: &Connection,

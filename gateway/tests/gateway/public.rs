@@ -121,9 +121,14 @@ async fn a_public_gateway_reads_the_sites_and_sends_no_commands() {
     config.tls = public_material(&cluster.authority).into();
     let (ready, listening) = oneshot::channel();
     let (stop, stopping) = oneshot::channel::<()>();
-    let run = quorate_gateway::run(config, cluster.env.clone(), ready, async {
-        let _ = stopping.await;
-    });
+    let run = quorate_gateway::run(
+        config,
+        cluster.env.clone(),
+        ready,
+        Box::pin(async {
+            let _ = stopping.await;
+        }),
+    );
     let visit = async {
         let public = listening.await.unwrap().public.unwrap();
         let poll = async {
@@ -174,7 +179,12 @@ async fn a_gateway_refuses_a_certificate_of_another_role() {
     ];
     for (is_public, tls, needed, found) in cases {
         let (ready, _) = oneshot::channel();
-        let run = quorate_gateway::run(config(is_public, tls), Env::system(), ready, async {});
+        let run = quorate_gateway::run(
+            config(is_public, tls),
+            Env::system(),
+            ready,
+            Box::pin(async {}),
+        );
         let error = run.await.expect_err("the role does not fit").to_string();
         for identity in [needed, found] {
             let uri = format!("quorate://{CLUSTER_ID}/{identity}");

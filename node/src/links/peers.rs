@@ -5,7 +5,8 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
@@ -51,6 +52,8 @@ struct Link {
 }
 
 struct Connection {
+    /// Monotonic time.
+    opened_at: Duration,
     outgoing: mpsc::Sender<Envelope>,
     replies: BTreeMap<u64, mpsc::Sender<Envelope>>,
 }
@@ -93,21 +96,29 @@ impl PeerLinks {
 
     /// Notes that a node has connected to this one. If the link to it is broken, it is tried again at once.
     pub(crate) fn heard_from(&self, node: NodeId) {
-        let links = self
-            .links
-            .lock()
-            .expect("no thread panics while it holds this lock");
-        if let Some(link) = links.get(&node) {
+        if let Some(link) = self.links().get(&node) {
             link.is_back.notify_waiters();
         }
     }
 
+    /// Waits until the nodes that are connected now have been so for [`limits::NEWCOMER_TIME`].
+    pub(crate) async fn await_newcomers(&self) {
+        let env = &self.parts.env;
+        let opened_at = |link: &Arc<Link>| Some(link.lock().as_ref()?.opened_at);
+        let newest = self.links().values().filter_map(opened_at).max();
+        let until = newest.map_or(Duration::ZERO, |at| at + limits::NEWCOMER_TIME);
+        env.sleep(until.saturating_sub(env.monotonic())).await;
+    }
+
+    fn links(&self) -> MutexGuard<'_, BTreeMap<NodeId, Arc<Link>>> {
+        self.links
+            .lock()
+            .expect("no thread panics while it holds this lock")
+    }
+
     /// The link to a node. The first use starts connecting.
     fn link(&self, node: NodeId) -> Arc<Link> {
-        let mut links = self
-            .links
-            .lock()
-            .expect("no thread panics while it holds this lock");
+        let mut links = self.links();
         let link = links.entry(node).or_insert_with(|| {
             let link = Arc::new(Link::default());
             self.parts.env.spawn(
@@ -199,7 +210,7 @@ impl Drop for OpenSession {
 }
 
 impl Link {
-    fn lock(&self) -> std::sync::MutexGuard<'_, Option<Connection>> {
+    fn lock(&self) -> MutexGuard<'_, Option<Connection>> {
         self.connection
             .lock()
             .expect("no thread panics while it holds this lock")
@@ -268,6 +279,7 @@ async fn run_connection(
     let mut replies = parts.calls.exchange(node, frames.boxed()).await?;
     tracing::info!(%node, "connected to a node");
     *link.lock() = Some(Connection {
+        opened_at: parts.env.monotonic(),
         outgoing,
         replies: BTreeMap::new(),
     });

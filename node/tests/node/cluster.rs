@@ -116,7 +116,7 @@ impl Cluster {
                 let shutdown = async {
                     let _ = stopped.await;
                 };
-                let run = quorate_node::run(config, node_env, ready, shutdown);
+                let run = quorate_node::run(config, node_env, ready, Box::pin(shutdown));
                 run.await.unwrap();
                 let _ = end.send(());
             });

@@ -1,7 +1,4 @@
-//! A development certificate authority, for `quorate demo` and tests.
-//!
-//! Production clusters use their own authority, whose certificates must carry the same names. Certificates
-//! issued here are valid from 2020 to 2120 by default and cannot be renewed or revoked.
+//! Issues certificates: with a new authority for `quorate demo` and tests, or with a cluster's own for a node that joins.
 
 use std::net::IpAddr;
 
@@ -14,7 +11,7 @@ use zeroize::Zeroizing;
 
 pub use crate::identity::{GATEWAY_SERVER_NAME, NODE_SERVER_NAME, node_server_name};
 use crate::{
-    identity::{Role, identity_of, is_cluster_id},
+    identity::{Role, is_cluster_id},
     tls::TlsMaterial,
 };
 
@@ -27,9 +24,12 @@ pub enum CertificateError {
     /// An additional name is neither a host name nor an IP address.
     #[error("{0:?} is neither a host name nor an IP address")]
     Name(String),
-    /// The PEM was not written by this module.
-    #[error("not the certificate of a development authority")]
-    NotOurs,
+    /// The key cannot be parsed.
+    #[error("not an unencrypted private key in PKCS #8; `openssl pkey` converts other formats")]
+    KeyFormat,
+    /// The key belongs to none of the authorities.
+    #[error("not the key of an authority that the cluster trusts")]
+    ForeignKey,
     /// Generating the key or signing the certificate failed.
     #[error("cannot create the key or certificate")]
     Create(#[from] rcgen::Error),
@@ -50,7 +50,7 @@ pub struct Issued {
     pub key_pem: Zeroizing<String>,
 }
 
-/// Issues the certificates of one development cluster.
+/// Issues the certificates of one cluster.
 pub struct CertificateAuthority {
     cluster_id: String,
     cert_pem: String,
@@ -73,20 +73,22 @@ impl CertificateAuthority {
         })
     }
 
-    /// Restores an authority from its [`cert_pem`](Self::cert_pem) and [`key_pem`](Self::key_pem).
+    /// The authority in `ca_pem`, which may contain several, that has this private key.
     ///
     /// # Errors
-    /// The PEM cannot be parsed or was not written by this module.
+    /// The key cannot be parsed, or belongs to none of them.
     pub fn from_pem(
-        cert_pem: &str,
+        cluster_id: &str,
+        ca_pem: &str,
         key_pem: &str,
     ) -> Result<CertificateAuthority, CertificateError> {
-        let cluster_id = cluster_of(cert_pem).ok_or(CertificateError::NotOurs)?;
-        let key = KeyPair::from_pem(key_pem)?;
+        let key = KeyPair::from_pem(key_pem).map_err(|_| CertificateError::KeyFormat)?;
+        let mut trusted = CertificateDer::pem_slice_iter(ca_pem.as_bytes()).flatten();
+        let own = trusted.find(|certificate| is_authority_with(certificate, &key));
         Ok(CertificateAuthority {
-            issuer: Issuer::new(authority_params(&cluster_id)?, key),
-            cert_pem: cert_pem.to_owned(),
-            cluster_id,
+            issuer: Issuer::from_ca_cert_der(&own.ok_or(CertificateError::ForeignKey)?, key)?,
+            cert_pem: ca_pem.to_owned(),
+            cluster_id: cluster_id.to_owned(),
         })
     }
 
@@ -95,7 +97,7 @@ impl CertificateAuthority {
         &self.cluster_id
     }
 
-    /// The authority's own certificate.
+    /// The authority's own certificate, with any others that it was read with.
     pub fn cert_pem(&self) -> &str {
         &self.cert_pem
     }
@@ -180,7 +182,6 @@ fn params(common_name: &str, (from, until): Validity) -> CertificateParams {
     params
 }
 
-/// Depends on the cluster id alone, so that [`CertificateAuthority::from_pem`] can rebuild it.
 fn authority_params(cluster_id: &str) -> Result<CertificateParams, CertificateError> {
     if !is_cluster_id(cluster_id) {
         return Err(CertificateError::ClusterId);
@@ -196,11 +197,10 @@ fn authority_uri(cluster_id: &str) -> String {
     format!("quorate://{cluster_id}/authority")
 }
 
-/// The cluster id in an authority's certificate.
-fn cluster_of(cert_pem: &str) -> Option<String> {
-    let der = CertificateDer::from_pem_slice(cert_pem.as_bytes()).ok()?;
-    let identity = identity_of(&der).ok()?;
-    identity.strip_suffix("/authority").map(str::to_owned)
+fn is_authority_with(certificate: &CertificateDer<'_>, key: &KeyPair) -> bool {
+    x509_parser::parse_x509_certificate(certificate).is_ok_and(|(_, parsed)| {
+        parsed.is_ca() && parsed.public_key().subject_public_key.data == key.public_key_raw()
+    })
 }
 
 fn name(text: &str) -> Result<SanType, CertificateError> {
@@ -246,8 +246,12 @@ mod tests {
     #[test]
     fn a_restored_authority_can_issue_certificates() {
         let authority = CertificateAuthority::new("demo").unwrap();
-        let restored =
-            CertificateAuthority::from_pem(authority.cert_pem(), &authority.key_pem()).unwrap();
+        let other = CertificateAuthority::new("demo").unwrap();
+        assert!(
+            CertificateAuthority::from_pem("demo", other.cert_pem(), &authority.key_pem()).is_err()
+        );
+        let both = [other.cert_pem(), authority.cert_pem()].concat();
+        let restored = CertificateAuthority::from_pem("demo", &both, &authority.key_pem()).unwrap();
         assert_eq!(restored.cluster_id(), "demo");
         let issued = restored.issue(&Role::Node(NodeId(1)), &[]).unwrap();
         let material = authority.material(&issued);
@@ -261,7 +265,7 @@ mod tests {
         let der = CertificateDer::from_pem_slice(authority.cert_pem().as_bytes()).unwrap();
         assert_eq!(role_of(&der, "demo"), Err(IdentityError::UnknownRole));
         let issued = authority.issue(&Role::Node(NodeId(1)), &[]).unwrap();
-        assert!(CertificateAuthority::from_pem(&issued.cert_pem, &issued.key_pem).is_err());
+        assert!(CertificateAuthority::from_pem("demo", &issued.cert_pem, &issued.key_pem).is_err());
     }
 
     #[test]

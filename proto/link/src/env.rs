@@ -6,7 +6,15 @@
 mod current;
 mod system;
 
-use std::{fmt, future::Future, io, pin::pin, sync::Arc, time::Duration};
+use std::{
+    fmt,
+    future::Future,
+    io,
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll},
+    time::Duration,
+};
 
 pub use current::{EnvRng, current_env, with_current_env};
 pub use system::lower_priority_of_threads;
@@ -15,7 +23,7 @@ use system::{SystemClock, SystemRandom, SystemSpawner};
 pub use futures_util::future::BoxFuture;
 use futures_util::{
     FutureExt as _,
-    future::{AbortHandle, Abortable, Either, select},
+    future::{AbortHandle, Abortable},
 };
 use tokio::sync::oneshot;
 
@@ -135,6 +143,33 @@ pub fn prepare(future: BoxFuture<'static, ()>) -> (BoxFuture<'static, ()>, TaskH
 #[error("timed out")]
 pub struct Elapsed;
 
+pin_project_lite::pin_project! {
+    /// Every call passes through several of these. An `async fn` would need room for its future twice.
+    struct Timeout<'e, F> {
+        #[pin]
+        future: F,
+        env: &'e Env,
+        duration: Duration,
+        // Created only if the future is not ready at once.
+        timer: Option<BoxFuture<'static, ()>>,
+    }
+}
+
+impl<F: Future> Future for Timeout<'_, F> {
+    type Output = Result<F::Output, Elapsed>;
+
+    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        let this = self.project();
+        if let Poll::Ready(output) = this.future.poll(cx) {
+            return Poll::Ready(Ok(output));
+        }
+        let timer = this
+            .timer
+            .get_or_insert_with(|| this.env.sleep(*this.duration));
+        timer.poll_unpin(cx).map(|()| Err(Elapsed))
+    }
+}
+
 /// The clock, random generator and task spawner that a component uses; cheap to clone.
 #[derive(Clone)]
 pub struct Env {
@@ -206,19 +241,16 @@ impl Env {
     ///
     /// # Errors
     /// [`Elapsed`] if the time ran out; the future is then dropped.
-    pub async fn timeout<F: Future>(
+    pub fn timeout<F: Future>(
         &self,
         duration: Duration,
         future: F,
-    ) -> Result<F::Output, Elapsed> {
-        let mut future = pin!(future);
-        // Avoids creating a timer if the future is ready.
-        if let Some(output) = future.as_mut().now_or_never() {
-            return Ok(output);
-        }
-        match select(future, self.sleep(duration)).await {
-            Either::Left((output, _)) => Ok(output),
-            Either::Right(((), _)) => Err(Elapsed),
+    ) -> impl Future<Output = Result<F::Output, Elapsed>> {
+        Timeout {
+            future,
+            env: self,
+            duration,
+            timer: None,
         }
     }
 

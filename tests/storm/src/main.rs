@@ -15,6 +15,7 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use clap::Parser;
+use futures_util::FutureExt as _;
 use jiff::Timestamp;
 use quorate_harness::machine::{self, Machine};
 
@@ -61,7 +62,7 @@ fn main() -> ExitCode {
     let options = Options::parse();
     let played = stage::runtime()
         .context("cannot start")
-        .and_then(|runtime| runtime.block_on(play(&options)));
+        .and_then(|runtime| runtime.block_on(play(&options).boxed_local()));
     match played {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

@@ -112,9 +112,14 @@ impl TestCluster {
         let (ended, stopped) = oneshot::channel();
         let mut config = gateway_config(&authority, addresses);
         change(&mut config);
-        let run = quorate_gateway::run(config, env.clone(), ready, async {
-            let _ = stopping.await;
-        });
+        let run = quorate_gateway::run(
+            config,
+            env.clone(),
+            ready,
+            Box::pin(async {
+                let _ = stopping.await;
+            }),
+        );
         drop(env.spawn("gateway", async move {
             let _ = ended.send(run.await);
         }));
@@ -146,7 +151,12 @@ impl TestCluster {
         let addresses = self.nodes.iter().map(|node| node.address.clone()).collect();
         let mut config = gateway_config(&self.authority, addresses);
         change(&mut config);
-        let run = quorate_gateway::run(config, self.env.clone(), ready, std::future::pending());
+        let run = quorate_gateway::run(
+            config,
+            self.env.clone(),
+            ready,
+            Box::pin(std::future::pending()),
+        );
         drop(self.env.spawn("another gateway", async move {
             run.await.unwrap();
         }));
@@ -337,9 +347,14 @@ pub(crate) async fn listening_with(change: impl FnOnce(&mut GatewayConfig)) -> L
         config.tls = public_material(&authority).into();
     }
     let (stop, stopping) = oneshot::channel::<()>();
-    let run = quorate_gateway::run(config, Env::system(), ready, async {
-        let _ = stopping.await;
-    });
+    let run = quorate_gateway::run(
+        config,
+        Env::system(),
+        ready,
+        Box::pin(async {
+            let _ = stopping.await;
+        }),
+    );
     let listening = async {
         let listening = listening.await.unwrap();
         drop(stop);

@@ -125,3 +125,31 @@ fn a_node_hands_over_its_shards_before_it_stops() {
         assert!(sell(&driver, 1, 1).await.granted());
     });
 }
+
+/// The leader may not send to that node again yet, and gateways may not reach it.
+#[test]
+fn a_node_that_stops_waits_for_one_that_has_just_returned() {
+    with_driver(|driver| async move {
+        set_clocks_right(&driver);
+        driver.form().await.unwrap();
+        let leaving = leader(&driver, 1);
+        let mut replicas = driver.cluster.replicas().into_iter();
+        let (returning, _) = replicas
+            .find(|(_, seen)| seen.shard == ShardId(1) && !seen.leads)
+            .unwrap();
+        driver.cluster.stop(returning, StopKind::Kill).await;
+        driver.env.sleep(Duration::from_secs(5)).await;
+        driver.cluster.start(returning).await;
+        driver.env.sleep(Duration::from_millis(400)).await;
+
+        let mut running = driver.cluster.running().into_iter();
+        let (_, node) = running.find(|(process, _)| *process == leaving).unwrap();
+        driver
+            .cluster
+            .run_on(leaving, async move { node.drain().await });
+        driver.env.sleep(Duration::from_millis(600)).await;
+        assert_eq!(leader(&driver, 1), leaving);
+        driver.env.sleep(Duration::from_secs(4)).await;
+        assert_ne!(leader(&driver, 1), leaving);
+    });
+}

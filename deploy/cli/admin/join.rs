@@ -1,0 +1,268 @@
+//! `quorate admin node add` and `replace`: write the join token of a new machine. The cluster changes when that is started.
+
+use std::{
+    mem,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+    path::{Path, PathBuf},
+};
+
+use clap::{Args, builder::NonEmptyStringValueParser};
+use http::uri::Authority;
+use jiff::{SignedDuration, Timestamp, tz::TimeZone};
+use quorate_client::AdminClient;
+use quorate_link::{Role, certs::CertificateAuthority};
+use quorate_node::ClusterConfig;
+use quorate_proto::{
+    admin::{GetStatusRequest, GetStatusResponse},
+    ids::NodeId,
+};
+use serde_json::json;
+
+use crate::{
+    config::{
+        self,
+        cluster::ClusterFile,
+        join_token::{JoinToken, TlsTexts},
+        keys,
+    },
+    context::CliContext,
+    exit::{Exit, Failure},
+};
+
+#[derive(Args, Debug)]
+pub(crate) struct AddArgs {
+    /// HOST:PORT at which the other nodes and the gateways reach it
+    #[arg(long, value_parser = address)]
+    address: Authority,
+
+    /// Its failure domain, such as a data centre
+    #[arg(long, value_parser = NonEmptyStringValueParser::new())]
+    zone: String,
+
+    #[command(flatten)]
+    token: TokenArgs,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ReplaceArgs {
+    /// HOST:PORT of the new machine [default: that of the failed one]
+    #[arg(long, value_parser = address)]
+    address: Option<Authority>,
+
+    #[command(flatten)]
+    token: TokenArgs,
+}
+
+#[derive(Args, Debug)]
+struct TokenArgs {
+    /// The node's number
+    #[arg(value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    node: u32,
+
+    /// The cluster.toml of any node
+    #[arg(long, value_name = "FILE")]
+    cluster: PathBuf,
+
+    /// The private key of the cluster's certificate authority; it stays on this machine
+    #[arg(long, value_name = "FILE")]
+    authority_key: PathBuf,
+
+    /// Where the token is written [default: node-N.token]
+    #[arg(long, value_name = "FILE")]
+    token: Option<PathBuf>,
+
+    /// Where the new machine keeps its data, relative to its configuration
+    #[arg(long, value_name = "DIR", default_value = "data")]
+    data_dir: PathBuf,
+
+    /// For how many days the node's certificate is valid
+    #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u16).range(2..))]
+    days: u16,
+}
+
+pub(super) async fn add(args: AddArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let status = context
+        .admin(GetStatusRequest {}, AdminClient::get_status)
+        .await?;
+    let id = u64::from(args.token.node);
+    if status.nodes.iter().any(|node| node.node_id == id) {
+        let next = format!(
+            "choose another number, or, if its machine has failed, run `quorate admin node replace {id}`"
+        );
+        return Err(Failure::usage(format!("the cluster has a node {id} already")).next(next));
+    }
+    write_token(args.token, &args.address, &args.zone, &status, context)
+}
+
+pub(super) async fn replace(args: ReplaceArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let status = context
+        .admin(GetStatusRequest {}, AdminClient::get_status)
+        .await?;
+    let id = u64::from(args.token.node);
+    let Some(failed) = status.nodes.iter().find(|node| node.node_id == id) else {
+        return Err(Failure::usage(format!("there is no node {id}"))
+            .next("`quorate admin status` lists the nodes"));
+    };
+    // Only a node that answers names its release.
+    if !failed.release.is_empty() {
+        let next = format!(
+            "add another node and drain node {id}, so that every shard keeps three replicas"
+        );
+        return Err(Failure::usage(format!("node {id} is running")).next(next));
+    }
+    let address = args.address.map_or_else(|| address(&failed.address), Ok);
+    write_token(
+        args.token,
+        &address.map_err(Failure::usage)?,
+        &failed.zone,
+        &status,
+        context,
+    )
+}
+
+fn write_token(
+    args: TokenArgs,
+    address: &Authority,
+    zone: &str,
+    status: &GetStatusResponse,
+    context: &CliContext,
+) -> Result<Exit, Failure> {
+    let node_id = u64::from(args.node);
+    let mut others = status.nodes.iter().filter(|node| node.node_id != node_id);
+    if let Some(other) = others.find(|node| *address == node.address) {
+        return Err(Failure::usage(format!(
+            "{address} is the address of node {}",
+            other.node_id
+        )));
+    }
+    let token = JoinToken {
+        node_id,
+        listen: listen_address(address),
+        advertise: address.to_string(),
+        zone: zone.to_owned(),
+        cluster: cluster_file(&args.cluster, status)?,
+        tls: issue(&args, &status.cluster_id, context)?,
+        data_dir: args.data_dir,
+    };
+    let path = args
+        .token
+        .unwrap_or_else(|| format!("node-{node_id}.token").into());
+    token.write(&path)?;
+    let path = path.display().to_string();
+    let written =
+        json!({ "node_id": node_id, "address": token.advertise, "zone": zone, "token": path });
+    context.output.print(&written, |_| {
+        format!(
+            "{path} contains the key of node {node_id}: keep it secret. Move it to the new machine, and run there:\n\n    \
+             quorate node --join {path} --config node-{node_id}/node.toml"
+        )
+    })?;
+    Ok(Exit::Ok)
+}
+
+/// The cluster's configuration, with the present addresses of its initial nodes.
+fn cluster_file(path: &Path, status: &GetStatusResponse) -> Result<ClusterFile, Failure> {
+    let mut file = config::load::<ClusterFile>(path)?;
+    let valid = ClusterConfig::from(file.value.clone()).validate();
+    valid.map_err(|error| file.invalid(error.to_string()))?;
+    if file.value.cluster_id != status.cluster_id {
+        return Err(file
+            .invalid(format!(
+                "this is not the file of cluster {}",
+                status.cluster_id
+            ))
+            .into());
+    }
+    for initial in &mut file.value.initial_nodes {
+        if let Some(node) = status
+            .nodes
+            .iter()
+            .find(|node| node.node_id == initial.node_id)
+        {
+            initial.address.clone_from(&node.address);
+        }
+    }
+    Ok(file.value)
+}
+
+fn issue(args: &TokenArgs, cluster_id: &str, context: &CliContext) -> Result<TlsTexts, Failure> {
+    let ca = String::from_utf8_lossy(&context.file.ca_pem()?).into_owned();
+    let key = keys::read_secret(&args.authority_key)?;
+    let unusable = |error| Failure::usage(format!("{}: {error}", args.authority_key.display()));
+    let authority = CertificateAuthority::from_pem(cluster_id, &ca, &String::from_utf8_lossy(&key))
+        .map_err(unusable)?;
+
+    let now = Timestamp::from_millisecond(context.env.wall_time().machine_ms).unwrap_or_default();
+    let in_days = |days: i64| {
+        let day = TimeZone::UTC.to_datetime(now + SignedDuration::from_hours(24 * days));
+        (
+            day.year().into(),
+            day.month().unsigned_abs(),
+            day.day().unsigned_abs(),
+        )
+    };
+    // From yesterday, because the clocks of the nodes may be behind this one.
+    let validity = (in_days(-1), in_days(args.days.into()));
+    let role = Role::Node(NodeId(args.node.into()));
+    let mut issued = authority
+        .issue_valid(&role, &[], validity)
+        .map_err(unusable)?;
+    Ok(TlsTexts {
+        ca,
+        cert: issued.cert_pem,
+        key: mem::take(&mut issued.key_pem),
+    })
+}
+
+fn address(text: &str) -> Result<Authority, &'static str> {
+    let is_reachable = |address: &Authority| {
+        address.port_u16() > Some(0)
+            && !text.contains('@')
+            && !["", "0.0.0.0", "[::]"].contains(&address.host())
+    };
+    let address = text.parse().ok().filter(is_reachable);
+    address.ok_or("an address is the machine's name or IP address and a port, such as node-4.example.org:7501")
+}
+
+/// The port on every interface, unless the address is one of loopback.
+fn listen_address(address: &Authority) -> SocketAddr {
+    let ip = match address
+        .as_str()
+        .parse()
+        .map(|address: SocketAddr| address.ip())
+    {
+        Ok(ip) if ip.is_loopback() => ip,
+        Ok(IpAddr::V6(_)) => Ipv6Addr::UNSPECIFIED.into(),
+        _ if address.host() == "localhost" => Ipv4Addr::LOCALHOST.into(),
+        _ => Ipv4Addr::UNSPECIFIED.into(),
+    };
+    SocketAddr::new(ip, address.port_u16().expect("`address` requires a port"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_listens_where_its_address_can_be_reached() {
+        let listen = |text| address(text).map(|address| listen_address(&address).to_string());
+        for (text, expected) in [
+            ("node-4.example.org:7501", "0.0.0.0:7501"),
+            ("127.0.0.2:1", "127.0.0.2:1"),
+            ("localhost:1", "127.0.0.1:1"),
+            ("[2001:db8::4]:1", "[::]:1"),
+        ] {
+            assert_eq!(listen(text).as_deref(), Ok(expected));
+        }
+        for text in [
+            "node-4",
+            "node-4:0",
+            ":1",
+            "0.0.0.0:1",
+            "https://node-4:1",
+            "me@node-4:1",
+        ] {
+            assert!(listen(text).is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! A join token: one secret file with everything that a new node needs (`docs/adr/0017`).
+//!
+//! Invariants: unpacking overwrites no file; the node's configuration is written last, so an interrupted attempt can be repeated.
+
+use std::{
+    fs, io,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+};
+
+use serde::{Deserialize, Serialize};
+use zeroize::{Zeroize as _, Zeroizing};
+
+use super::{
+    cluster::ClusterFile,
+    file,
+    keys::{self, TlsFiles},
+    node::NodeFile,
+};
+use crate::exit::Failure;
+
+/// Fields without a comment are as in [`NodeFile`].
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct JoinToken {
+    pub(crate) node_id: u64,
+    pub(crate) listen: SocketAddr,
+    pub(crate) advertise: String,
+    pub(crate) zone: String,
+    pub(crate) data_dir: PathBuf,
+    /// The contents of `cluster.toml`.
+    pub(crate) cluster: ClusterFile,
+    /// Last in the file, so that one which is cut off cannot be parsed.
+    pub(crate) tls: TlsTexts,
+}
+
+/// The contents of [`TlsFiles`].
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct TlsTexts {
+    pub(crate) ca: String,
+    pub(crate) cert: String,
+    pub(crate) key: String,
+}
+
+impl Drop for TlsTexts {
+    fn drop(&mut self) {
+        self.key.zeroize();
+    }
+}
+
+impl JoinToken {
+    pub(crate) fn write(&self, path: &Path) -> Result<(), Failure> {
+        create(path, &to_toml(self)?)
+    }
+
+    /// Writes the node's configuration to `config`, and its other files beside it. Does nothing if that was done before; the
+    /// token may then have been deleted.
+    pub(crate) fn unpack(token: &Path, config: &Path) -> Result<(), Failure> {
+        if !config.exists() {
+            return Self::read(token)?.create_files(config);
+        }
+        let node_id = file::load::<NodeFile>(config)?.value.node_id;
+        if token.exists() && Self::read(token)?.node_id != node_id {
+            let what = format!(
+                "{} belongs to node {node_id}, and the token to another",
+                config.display()
+            );
+            return Err(Failure::usage(what).next("name a file in a new directory with --config"));
+        }
+        Ok(())
+    }
+
+    fn read(path: &Path) -> Result<Self, Failure> {
+        // The parser's message could quote the key.
+        toml::from_slice(&keys::read_secret(path)?).map_err(|_| {
+            Failure::usage(format!("{} is not a complete join token", path.display()))
+                .next("copy the file that `quorate admin node add` has written")
+        })
+    }
+
+    fn create_files(self, config: &Path) -> Result<(), Failure> {
+        let node = NodeFile {
+            cluster: "cluster.toml".into(),
+            node_id: self.node_id,
+            listen: self.listen,
+            advertise: self.advertise,
+            zone: self.zone,
+            metrics_listen: None,
+            data_dir: self.data_dir,
+            snapshot_mib_per_second: None,
+            log_keep_seconds: None,
+            tls: TlsFiles {
+                ca: "ca.pem".into(),
+                cert: "node.pem".into(),
+                key: "node.key".into(),
+            },
+        };
+        for (name, text) in [
+            (&node.cluster, &*to_toml(&self.cluster)?),
+            (&node.tls.ca, &self.tls.ca),
+            (&node.tls.cert, &self.tls.cert),
+            (&node.tls.key, &self.tls.key),
+        ] {
+            create(&config.with_file_name(name), text)?;
+        }
+        create(config, &to_toml(&node)?)
+    }
+}
+
+fn to_toml(value: &impl Serialize) -> Result<Zeroizing<String>, Failure> {
+    let text = toml::to_string(value).map(Zeroizing::new);
+    text.map_err(|error| Failure::unexpected(format!("cannot write TOML: {error}")))
+}
+
+/// Creates a private file and its directory, unless it exists with this text.
+fn create(path: &Path, text: &str) -> Result<(), Failure> {
+    if fs::read(path).is_ok_and(|found| *Zeroizing::new(found) == text.as_bytes()) {
+        return Ok(());
+    }
+    let directory = path.parent().map_or(Ok(()), fs::create_dir_all);
+    let written = directory.and_then(|()| keys::write_secret(path, text.as_bytes()));
+    written.map_err(|error| {
+        let failure = Failure::usage(format!("cannot write {}: {error}", path.display()));
+        match error.kind() {
+            io::ErrorKind::AlreadyExists => {
+                failure.next("choose another path; nothing was overwritten")
+            }
+            _ => failure,
+        }
+    })
+}

@@ -1,11 +1,13 @@
 //! Measures what counters notice while operators change the cluster: `make bench`.
 //!
-//! Clients call at a steady rate through all changes, and their history is checked at the end. A second cluster is loaded fully
-//! with more and more shards. The report is printed and written to `docs/bench/` as Markdown and JSON.
+//! Clients call at a steady rate through all changes, and their history is checked at the end. Another cluster is loaded fully
+//! with more and more shards, and a last one loses a disk.
+//!
+//! The report is printed and written to `docs/bench/` as Markdown and JSON.
 
 mod output;
 
-use std::{fmt::Write as _, ops::Range, sync::Arc, time::Duration};
+use std::{fmt::Write as _, fs, ops::Range, sync::Arc, time::Duration};
 
 use anyhow::Context as _;
 use clap::Parser;
@@ -25,6 +27,12 @@ const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
 const QUIET_TIME: Duration = Duration::from_secs(5);
 const STOP_TIME_MAX: Duration = Duration::from_secs(30);
 
+/// Numbers of clients, each with 12.5 calls a second: an almost idle cluster, and a busy one.
+const CLIENTS: [u32; 2] = [16, 160];
+
+/// Until nodes have flushed their state and purged their logs, so that a new replica needs a snapshot.
+const PURGE_TIME: Duration = Duration::from_secs(35);
+
 /// Measure splits, moves and restarts under load.
 #[derive(Parser, Debug)]
 struct Options {
@@ -35,9 +43,19 @@ struct Options {
 #[derive(Debug, Serialize)]
 struct Report {
     machine: machine::Machine,
-    phases: Vec<Phase>,
+    /// By number of clients.
+    phases: Vec<(u32, Vec<Phase>)>,
     /// Shards, and sales a second with 512 clients.
     capacity: Vec<(u32, f64)>,
+    refill: Refill,
+}
+
+/// From the start of a node with an empty disk until all its replicas vote.
+#[derive(Debug, Default, Serialize)]
+struct Refill {
+    /// Size of the compressed tables that it has then.
+    mib: f64,
+    seconds: f64,
 }
 
 /// The calls that started during one change.
@@ -65,21 +83,35 @@ fn main() -> anyhow::Result<()> {
         machine: machine::describe(),
         phases: Vec::new(),
         capacity: Vec::new(),
+        refill: Refill::default(),
     };
     let one_shard = || ClusterOptions {
         shards: 1,
         joining: 2,
         ..ClusterOptions::new(PROGRAM)
     };
-    with_cluster(one_shard(), async |cluster| {
-        report.phases = change_under_load(cluster).await?;
-        Ok(())
-    });
+    for clients in CLIENTS {
+        with_cluster(one_shard(), async |cluster| {
+            report
+                .phases
+                .push((clients, change_under_load(cluster, clients).await?));
+            Ok(())
+        });
+    }
     with_cluster(one_shard(), async |cluster| {
         for shards in [1, 4, 16, 64] {
             operate(cluster, &format!("shard split --until {shards}"))?;
-            report.capacity.push((shards, capacity(cluster)?));
+            report.capacity.push((shards, capacity(cluster, 5)?));
         }
+        Ok(())
+    });
+    let short_logs = ClusterOptions {
+        log_keep_seconds: Some(0),
+        snapshot_mib_per_second: None,
+        ..ClusterOptions::new(PROGRAM)
+    };
+    with_cluster(short_logs, async |cluster| {
+        report.refill = refill(cluster).await?;
         Ok(())
     });
     options
@@ -87,9 +119,10 @@ fn main() -> anyhow::Result<()> {
         .write("scaling", &report.to_markdown(), &report)
 }
 
-async fn change_under_load(cluster: &mut Cluster) -> anyhow::Result<Vec<Phase>> {
+async fn change_under_load(cluster: &mut Cluster, clients: u32) -> anyhow::Result<Vec<Phase>> {
     let env = cluster.env.clone();
     let calls = WorkloadOptions {
+        clients,
         interval: Duration::from_millis(80),
         ..WorkloadOptions::new(1)
     };
@@ -156,8 +189,27 @@ fn operate(cluster: &Cluster, command: &str) -> anyhow::Result<()> {
         .map(drop)
 }
 
-fn capacity(cluster: &Cluster) -> anyhow::Result<f64> {
-    let line = "load --clients 512 --connections 8 --duration 5s --checks 0";
+async fn refill(cluster: &mut Cluster) -> anyhow::Result<Refill> {
+    capacity(cluster, 40)?;
+    cluster.env.sleep(PURGE_TIME).await;
+    cluster.node(3).kill();
+    cluster.wipe(3)?;
+    let started = cluster.env.monotonic();
+    cluster.node(3).start(&[])?;
+    cluster.await_whole().await?;
+    let seconds = (cluster.env.monotonic() - started).as_secs_f64();
+    let files = fs::read_dir(cluster.path("node-3/data/db/state"))?;
+    let bytes: u64 = files
+        .filter_map(|file| Some(file.ok()?.metadata().ok()?.len()))
+        .sum();
+    Ok(Refill {
+        mib: bytes as f64 / f64::from(1 << 20),
+        seconds,
+    })
+}
+
+fn capacity(cluster: &Cluster, seconds: u32) -> anyhow::Result<f64> {
+    let line = format!("load --clients 512 --connections 8 --duration {seconds}s --checks 0");
     let result = cluster.cli().run(0, &line.split(' ').collect::<Vec<_>>())?;
     result["sales"]["per_second"]
         .as_f64()
@@ -206,16 +258,20 @@ impl Phase {
 impl Report {
     fn to_markdown(&self) -> String {
         let mut text = format!(
-            "# Changing a cluster under load\n\n{}. All nodes, the gateways and 16 clients share this machine.\n\n\
+            "# Changing a cluster under load\n\n{}. All nodes, the gateways and the clients share this machine.\n\n\
              Targets: no errors; p99 at most twice that without a change; no call waits more than 100 ms for a split or a new \
              leader.\n\n\
-             | during | seconds | calls | errors | p50 ms | p99 ms | longest ms |\n|---|---:|---:|---:|---:|---:|---:|\n",
+             | clients | during | seconds | calls | errors | p50 ms | p99 ms | longest ms |\n|---:|---|---:|---:|---:|---:|---:|---:|\n",
             self.machine
         );
-        for phase in &self.phases {
+        let phases = self
+            .phases
+            .iter()
+            .flat_map(|(clients, phases)| phases.iter().map(move |phase| (clients, phase)));
+        for (clients, phase) in phases {
             let _ = writeln!(
                 text,
-                "| {} | {:.1} | {} | {} | {:.1} | {:.1} | {:.0} |",
+                "| {clients} | {} | {:.1} | {} | {} | {:.1} | {:.1} | {:.0} |",
                 phase.name,
                 phase.seconds,
                 phase.calls,
@@ -229,6 +285,12 @@ impl Report {
         for (shards, per_second) in &self.capacity {
             let _ = writeln!(text, "| {shards} | {per_second:.0} |");
         }
+        let Refill { mib, seconds } = self.refill;
+        let per_gib = seconds / mib * 1024.0;
+        let _ = writeln!(
+            text,
+            "\nAn empty disk was refilled with {mib:.0} MiB of tables in {seconds:.1} s: {per_gib:.0} s for a GiB at that rate."
+        );
         text
     }
 }

@@ -22,7 +22,7 @@ use tokio::runtime::Builder;
 use crate::PROGRAM;
 
 /// Injects each of these kinds once, in an order that depends on the seed. Requests the end after so many steps.
-fn inject(kinds: &[Kind], seed: u64, stop_requested_after: usize) {
+fn inject(kinds: &[Kind], seed: u64, stop_requested_after: usize, operations: bool) {
     let directory = tempfile::Builder::new()
         .prefix(&volume::run_directory_prefix())
         .tempdir()
@@ -42,6 +42,7 @@ fn inject(kinds: &[Kind], seed: u64, stop_requested_after: usize) {
         // No limit is checked here.
         watch: Duration::from_secs(1),
         fill: 0,
+        operations,
     };
     for kind in kinds {
         assert_eq!(options.capabilities.missing(*kind), None, "{kind}");
@@ -64,11 +65,16 @@ fn inject(kinds: &[Kind], seed: u64, stop_requested_after: usize) {
         panic!("{error:?}");
     }
     assert_eq!(report.steps.len(), stop_requested_after);
+    let mut proof = report.steps.iter().flat_map(|step| &step.proof);
+    assert_eq!(
+        proof.any(|line| line.ends_with("are done") && !line.ends_with(" 0 are done")),
+        operations
+    );
     assert!(report.operations > 0 && report.grants > 0);
 }
 
 #[test]
-fn faults_of_processes_links_clocks_and_syncs() {
+fn faults_of_processes_links_clocks_and_syncs_during_operations() {
     let kinds = [
         Kind::PauseNode,
         Kind::PartitionOneWay,
@@ -76,15 +82,15 @@ fn faults_of_processes_links_clocks_and_syncs() {
         Kind::ClockAhead,
         Kind::FailingSync,
     ];
-    inject(&kinds, 1, kinds.len());
+    inject(&kinds, 1, kinds.len(), true);
 }
 
 #[test]
 fn a_disk_with_lost_writes_is_refused() {
-    inject(&[Kind::StaleCopy, Kind::LostDatabase], 2, 2);
+    inject(&[Kind::StaleCopy, Kind::LostDatabase], 2, 2, false);
 }
 
 #[test]
 fn a_run_that_ends_early_is_checked() {
-    inject(&[Kind::PauseNode, Kind::LossyLinks], 3, 1);
+    inject(&[Kind::PauseNode, Kind::LossyLinks], 3, 1, false);
 }

@@ -1,15 +1,20 @@
 //! Nodes join and leave, and shards are split, while counters sell. No sale is lost.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, fs, time::Duration};
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
+use quorate_client::AdminClient;
 use quorate_harness::{
-    cluster::{Cluster, ClusterOptions},
+    cluster::{Cluster, ClusterOptions, Process},
     judge::judge,
     with_cluster,
     workload::{Workload, WorkloadOptions},
 };
-use quorate_proto::admin::GetStatusResponse;
+use quorate_proto::{
+    admin::{GetStatusResponse, OperationState, StartOperationRequest},
+    ids::{NodeId, ShardId},
+    operation::{OperationKind, ReplicaMove, ShardSplit},
+};
 
 use crate::{PROGRAM, backup::Archive};
 
@@ -43,6 +48,46 @@ async fn await_balance(cluster: &Cluster) -> anyhow::Result<()> {
     cluster.await_status(what, is_balanced).await.map(|_| ())
 }
 
+/// Runs `admin node add` or `replace`, which must end with this exit code. Returns the path of the token.
+fn write_token(
+    cluster: &Cluster,
+    code: i32,
+    command: &str,
+    node: u64,
+    more: &[&str],
+) -> anyhow::Result<String> {
+    let [file, key, token] = ["cluster.toml", "ca.key", &format!("{node}.token")]
+        .map(|name| cluster.path(name).display().to_string());
+    let arguments = [
+        "admin",
+        "node",
+        command,
+        &node.to_string(),
+        "--cluster",
+        &file,
+        "--authority-key",
+        &key,
+        "--token",
+        &token,
+    ];
+    let output = cluster.cli().output(&[&arguments, more].concat())?;
+    ensure!(output.status.code() == Some(code), "{output:?}");
+    ensure!(fs::exists(&token)? == (code == 0));
+    Ok(token)
+}
+
+/// Starts a node that has no other file than its token.
+fn start_new_machine(
+    cluster: &mut Cluster,
+    command: &str,
+    node: u64,
+    more: &[&str],
+) -> anyhow::Result<()> {
+    let token = write_token(cluster, 0, command, node, more)?;
+    fs::remove_dir_all(cluster.path(&format!("node-{node}")))?;
+    cluster.node(node).start(&["--join", &token])
+}
+
 #[test]
 fn a_cluster_grows_from_three_to_five_nodes_and_shrinks_again() {
     let options = ClusterOptions {
@@ -59,10 +104,35 @@ fn a_cluster_grows_from_three_to_five_nodes_and_shrinks_again() {
         ensure!(refused.contains("add a node first"), "{refused}");
 
         for node in [4, 5] {
-            cluster.node(node).start(&[])?;
+            let address = cluster.node_address(node);
+            start_new_machine(
+                cluster,
+                "add",
+                node.into(),
+                &["--address", &address, "--zone", &format!("zone-{node}")],
+            )?;
             workload.await_grants(SALES, SALES_TIME_MAX).await?;
         }
         await_balance(cluster).await?;
+        write_token(
+            cluster,
+            2,
+            "add",
+            3,
+            &["--address", "127.0.0.1:1", "--zone", "a"],
+        )?;
+        write_token(
+            cluster,
+            2,
+            "add",
+            6,
+            &["--address", &cluster.node_address(3), "--zone", "a"],
+        )?;
+        write_token(cluster, 2, "replace", 3, &[])?;
+        cluster.await_operations().await?;
+        cluster.node(3).kill();
+        start_new_machine(cluster, "replace", 3, &[])?;
+        cluster.await_whole().await?;
 
         // Two founders leave, among them the one that formed the system shard.
         for node in ["1", "2"] {
@@ -86,7 +156,7 @@ fn a_cluster_grows_from_three_to_five_nodes_and_shrinks_again() {
         let ended = cluster.node(1).ended(&env, SALES_TIME_MAX).await?;
         ensure!(!ended.success(), "the removed node ended with {ended}");
         cluster.node(4).kill();
-        cluster.node(4).start(&[])?;
+        cluster.node(4).start(&["--join", "deleted.token"])?;
         workload.await_grants(SALES, SALES_TIME_MAX).await?;
         let report = judge(cluster, &workload.finish().await?, true).await?;
         println!("{report}");
@@ -129,4 +199,120 @@ fn shards_are_split_while_each_node_is_killed_and_a_backup_is_made() {
         println!("{report}");
         Ok(())
     });
+}
+
+/// Which node is killed during an operation.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Victim {
+    SystemLeader,
+    Leader,
+    /// It is paused from before the operation, and so has missed its steps.
+    LaggingFollower,
+}
+
+/// Operations, and what a node logs at each of their steps. The empty text is found as soon as the operation is accepted.
+const STEPS: [(&str, &str); 6] = [
+    ("split", ""),
+    ("split", "opening a replica after a split"),
+    ("move", "creating a replica"),
+    ("move", "change=Add"),
+    ("move", "change=SetVoters"),
+    ("move", "deleting a replica"),
+];
+
+#[test]
+fn operations_end_whichever_node_is_killed_at_any_step() {
+    let options = ClusterOptions {
+        nodes: 4,
+        shards: 2,
+        ..ClusterOptions::new(PROGRAM)
+    };
+    with_cluster(options, async |cluster| {
+        let calls = WorkloadOptions {
+            interval: Duration::from_millis(100),
+            ..WorkloadOptions::with_slips(13)
+        };
+        let workload = Workload::start(cluster, calls)?;
+        for victim in [
+            Victim::SystemLeader,
+            Victim::Leader,
+            Victim::LaggingFollower,
+        ] {
+            for step in STEPS {
+                kill_at(cluster, step, victim)
+                    .await
+                    .with_context(|| format!("{victim:?} at {step:?}"))?;
+            }
+        }
+        ensure!(cluster.await_whole().await?.shards.len() == 1 + 2 + 6);
+        println!("{}", judge(cluster, &workload.finish().await?, true).await?);
+        Ok(())
+    });
+}
+
+/// Starts an operation on shard 1, kills a node at one of its steps, and waits for the operation's end.
+async fn kill_at(
+    cluster: &mut Cluster,
+    (operation, line): (&str, &str),
+    victim: Victim,
+) -> anyhow::Result<()> {
+    let status = cluster.await_whole().await?;
+    let (system, shard) = (&status.shards[0], &status.shards[1]);
+    let hosts: Vec<u64> = shard
+        .replicas
+        .iter()
+        .map(|replica| replica.node_id)
+        .collect();
+    let followers: Vec<u64> = hosts
+        .iter()
+        .copied()
+        .filter(|node| *node != shard.leader_node)
+        .collect();
+    let free = (1..=4)
+        .find(|node| !hosts.contains(node))
+        .context("a shard has three replicas")?;
+    let kind = match operation {
+        "split" => OperationKind::SplitShard(ShardSplit {
+            shard: ShardId(shard.shard),
+            at: shard.range().context("a data shard")?.middle(),
+        }),
+        _ => OperationKind::MoveReplica(ReplicaMove {
+            shard: ShardId(shard.shard),
+            from: NodeId(followers[0]),
+            to: NodeId(free),
+        }),
+    };
+    let killed = match victim {
+        Victim::SystemLeader => system.leader_node,
+        Victim::Leader => shard.leader_node,
+        Victim::LaggingFollower => followers[1],
+    };
+    if victim == Victim::LaggingFollower {
+        cluster.node(killed).freeze()?;
+    }
+
+    let (env, operator) = (cluster.env.clone(), cluster.operator()?);
+    let lengths: Vec<u64> = cluster.nodes.iter().map(Process::log_length).collect();
+    let request = StartOperationRequest {
+        kind: Some(kind.into()),
+        dry_run: false,
+    };
+    operator
+        .change(request, AdminClient::start_operation, SALES_TIME_MAX)
+        .await?;
+    let deadline = env.monotonic() + SALES_TIME_MAX;
+    let has_logged = |(node, length): (&Process, &u64)| node.log_since(*length).contains(line);
+    while !cluster.nodes.iter().zip(&lengths).any(has_logged) {
+        ensure!(env.monotonic() < deadline, "the step is not reached");
+        env.sleep(Duration::from_millis(1)).await;
+    }
+    cluster.node(killed).kill();
+    cluster.node(killed).start(&[])?;
+    let last = cluster
+        .await_operations()
+        .await?
+        .pop()
+        .context("no operation")?;
+    ensure!(last.state() == OperationState::Done, "{last:?}");
+    Ok(())
 }

@@ -97,7 +97,7 @@ impl InjectedFault {
         let (kind, nodes) = (self.kind, &self.nodes);
         ensure!(
             !self.proof.is_empty(),
-            "{kind} on nodes {nodes:?}had no effect that can be proven"
+            "{kind} on nodes {nodes:?} had no effect that can be proven"
         );
         let said: Vec<&str> = self
             .about
@@ -124,7 +124,7 @@ pub async fn inject(
     }
     let (node, led) = target(testbed, kind, affected, rng).await;
     let mut shims = BTreeMap::new();
-    for node in Testbed::nodes() {
+    for node in testbed.nodes() {
         if let Ok(shim) = testbed.shim(node) {
             shims.insert(node, shim.counts()?);
         }
@@ -203,10 +203,10 @@ async fn target(testbed: &Testbed, kind: Kind, affected: &[u16], rng: &mut StdRn
         ) => testbed.busiest(affected, rng).await,
         (Kind::PartitionFollower, _) => {
             let (busiest, _) = testbed.busiest(affected, rng).await;
-            let node = pick(&Testbed::nodes(), &[affected, &[busiest]].concat(), rng);
+            let node = pick(&testbed.nodes(), &[affected, &[busiest]].concat(), rng);
             (node, testbed.led(node).await)
         }
-        _ => (pick(&Testbed::nodes(), affected, rng), Led::default()),
+        _ => (pick(&testbed.nodes(), affected, rng), Led::default()),
     }
 }
 
@@ -259,7 +259,7 @@ pub async fn heal(
 /// # Errors
 /// A replica is not new, or the replicas are not known.
 pub async fn after_whole(
-    testbed: &mut Testbed,
+    testbed: &Testbed,
     fault: &InjectedFault,
 ) -> anyhow::Result<Option<String>> {
     let Some(node) = fault.emptied else {
@@ -267,7 +267,6 @@ pub async fn after_whole(
     };
     let replicas = Replicas::of(&testbed.cluster.await_whole().await?);
     let new = replicas.all_new_on(node, &testbed.replicas)?;
-    testbed.replicas = replicas;
     Ok(Some(format!("all {new} replicas of node {node} are new")))
 }
 

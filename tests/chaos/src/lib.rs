@@ -18,6 +18,7 @@ mod goodput;
 mod grants;
 pub mod kind;
 pub mod links;
+mod operations;
 mod other_shards;
 mod replicas;
 pub mod report;

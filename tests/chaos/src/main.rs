@@ -64,6 +64,10 @@ struct Options {
     #[arg(long)]
     alone: bool,
 
+    /// Split shards, move replicas and transfer leaderships during the faults, in a cluster of four nodes
+    #[arg(long)]
+    operations: bool,
+
     /// The most steps; some kinds may then not come up
     #[arg(long)]
     steps: Option<usize>,
@@ -266,6 +270,7 @@ fn run_options(
         clients: options.clients,
         interval: Duration::from_millis(options.interval),
         watch: WATCH,
+        operations: options.operations,
         fill: options.fill,
     })
 }
@@ -338,7 +343,7 @@ fn finish(
         totals.seconds,
         totals.faults,
         totals.calls,
-        totals.power_cuts_of_one(),
+        totals.power_cuts,
         totals.power_cuts_of_all,
         totals.unknown_attempts,
         totals.failed
@@ -407,6 +412,9 @@ fn replay_line(options: &Options, seed: u64) -> String {
     if options.alone {
         flags += " --alone";
     }
+    if options.operations {
+        flags += " --operations";
+    }
     if options.allow_missing {
         flags += " --allow-missing";
     }
@@ -456,7 +464,7 @@ mod tests {
 
     #[test]
     fn the_command_that_repeats_a_run_has_all_its_options() {
-        let shaped = "--seed 7 --duration 61s --kinds kill-node,bit-flip --alone --steps 3 --round 4 \
+        let shaped = "--seed 7 --duration 61s --kinds kill-node,bit-flip --alone --operations --steps 3 --round 4 \
                       --clients 5 --interval 6 --fill 8 --allow-missing";
         for flags in [shaped, ""] {
             let asked = Options {

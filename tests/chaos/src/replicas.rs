@@ -19,26 +19,29 @@ impl Replicas {
         Self(shards.collect())
     }
 
-    /// Checks that a node whose disk was emptied after `before` has a replica of every shard, with a higher id than
-    /// any that the shard had. Returns the number of these replicas.
+    /// Checks that a node whose disk was emptied after `before` has only replicas with a higher id than any that their
+    /// shard had, and that no shard has fewer replicas. Returns the number of these replicas.
     ///
     /// # Errors
     /// A replica is missing or not new.
     pub(crate) fn all_new_on(&self, node: u16, before: &Self) -> anyhow::Result<usize> {
+        let mut new = 0;
         for (shard, old) in &before.0 {
             let newest = old.iter().map(|(_, id)| *id).max().unwrap_or(0);
             let now = self.0.get(shard).into_iter().flatten();
             let there: Vec<u64> = now
+                .clone()
                 .filter(|(at, _)| *at == u64::from(node))
                 .map(|(_, id)| *id)
                 .collect();
             ensure!(
-                !there.is_empty() && there.iter().all(|id| *id > newest),
+                now.count() >= old.len() && there.iter().all(|id| *id > newest),
                 "node {node} lost its disk and has replicas {there:?} of shard {shard}, which had {old:?}"
             );
+            new += there.len();
         }
         ensure!(!before.0.is_empty(), "the earlier replicas are not known");
-        Ok(before.0.len())
+        Ok(new)
     }
 }
 

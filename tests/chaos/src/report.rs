@@ -19,7 +19,7 @@ pub use self::{
     },
     spread::Spread,
 };
-use crate::{kind::Kind, testbed::NODES};
+use crate::kind::Kind;
 
 /// All runs.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -45,7 +45,7 @@ pub struct Totals {
     pub calls: usize,
     /// Operations that were checked.
     pub operations: usize,
-    /// Power cuts by node; one of all nodes at once counts for each of them.
+    /// Power cuts of a single node.
     pub power_cuts: usize,
     /// Power cuts of all nodes at once.
     pub power_cuts_of_all: usize,
@@ -53,15 +53,6 @@ pub struct Totals {
     pub unknown_attempts: u64,
     /// Runs that broke a guarantee or did not end.
     pub failed: usize,
-}
-
-impl Totals {
-    /// Power cuts of one node alone.
-    #[must_use]
-    pub fn power_cuts_of_one(&self) -> usize {
-        let with_others = self.power_cuts_of_all * usize::from(NODES);
-        self.power_cuts.saturating_sub(with_others)
-    }
 }
 
 /// The results of one kind.
@@ -207,7 +198,7 @@ impl Report {
         let totals = &self.totals;
         let mut text = format!(
             "# Chaos on real processes\n\n\
-             {} runs, {} minutes, {} faults, {} calls checked, {} power cuts of one node and {} of all {NODES} at once,\n\
+             {} runs, {} minutes, {} faults, {} calls checked, {} power cuts of one node and {} of all at once,\n\
              {} attempts with unknown outcome, all resolved. Runs that broke a guarantee or did not end: {}.\n\n\
              A call is one attempt. An operation is an answered read, or a request with all its attempts; there were {}.\n\n\
              | begun (UTC) | commit | minutes | steps | calls | operations | failure | limits exceeded |\n\
@@ -216,7 +207,7 @@ impl Report {
             totals.seconds / 60,
             totals.faults,
             totals.calls,
-            totals.power_cuts_of_one(),
+            totals.power_cuts,
             totals.power_cuts_of_all,
             totals.unknown_attempts,
             totals.failed,
@@ -361,17 +352,14 @@ mod tests {
         };
         let mut report = Report::default();
         report.add(RunReport {
-            power_cuts: 5,
+            power_cuts: 2,
             steps: vec![all_at_once],
             ..RunReport::default()
         });
         let totals = report.totals;
-        assert_eq!(
-            (totals.power_cuts_of_one(), totals.power_cuts_of_all),
-            (2, 1)
-        );
+        assert_eq!((totals.power_cuts, totals.power_cuts_of_all), (2, 1));
         let text = report.to_markdown();
-        let cuts = "2 power cuts of one node and 1 of all 3 at once";
+        let cuts = "2 power cuts of one node and 1 of all at once";
         assert!(text.contains(cuts), "{text}");
     }
 

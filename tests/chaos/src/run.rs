@@ -13,6 +13,7 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
+use futures_util::{FutureExt as _, future::LocalBoxFuture};
 use quorate_harness::{
     checker::{Report as CheckResult, facts::Totals},
     cluster::ClusterOptions,
@@ -28,7 +29,9 @@ use crate::{
     faults::{self, InjectedFault},
     goodput::{self, Goodput},
     kind::HEALS_LAST,
+    operations::Operations,
     other_shards::{self, LeaderFault},
+    replicas::Replicas,
     report::{RunReport, StepReport},
     schedule::{Schedule, Step},
     testbed::Testbed,
@@ -79,13 +82,25 @@ pub struct RunOptions {
     pub watch: Duration,
     /// Sales made at full speed before the first fault, so that nodes have something to lose, to replay and to send.
     pub fill: u64,
+    /// Whether shards are split and replicas moved during the faults. The cluster then has one more node.
+    pub operations: bool,
 }
 
 /// Runs the schedule. `log` is called with a line for each step and each round.
 ///
 /// # Errors
 /// A guarantee was broken, a fault had no effect, or the cluster did not recover. The cluster's files are kept.
-pub async fn run(
+pub fn run<'a>(
+    options: &'a RunOptions,
+    schedule: &'a mut Schedule,
+    report: &'a mut RunReport,
+    log: &'a mut dyn FnMut(&str),
+) -> LocalBoxFuture<'a, anyhow::Result<()>> {
+    // The code of an unboxed future is compiled again wherever it is awaited.
+    on_new_testbed(options, schedule, report, log).boxed_local()
+}
+
+async fn on_new_testbed(
     options: &RunOptions,
     schedule: &mut Schedule,
     report: &mut RunReport,
@@ -93,7 +108,10 @@ pub async fn run(
 ) -> anyhow::Result<()> {
     let directory = options.directory.clone();
     let testbed = Testbed::start(
-        options.cluster.clone(),
+        ClusterOptions {
+            nodes: options.cluster.nodes + u16::from(options.operations),
+            ..options.cluster.clone()
+        },
         &options.capabilities,
         directory,
         options.seed,
@@ -237,6 +255,7 @@ struct Round {
     begun: Duration,
     interval: Duration,
     watch: Duration,
+    has_operations: bool,
     /// Calls a second that its clients try to make.
     requested: f64,
     /// The rate before each step.
@@ -276,6 +295,7 @@ impl Round {
             begun,
             interval: options.interval,
             watch: options.watch,
+            has_operations: options.operations,
             requested: f64::from(options.clients) / options.interval.as_secs_f64(),
             rates: Vec::new(),
             leader_faults: Vec::new(),
@@ -291,16 +311,34 @@ impl Round {
         let env = testbed.env();
         let mut rng = StdRng::seed_from_u64(step.seed);
         env.sleep(CALM).await;
+        testbed.replicas = Replicas::of(&testbed.cluster.await_whole().await?);
         let before = self.goodput.usual(CALM);
         ensure!(before > 0.0, "no calls are answered before the fault");
         let usual = goodput::usual_rate(before, &self.rates, self.requested);
         self.rates.push(before);
-        let led = led_alone(testbed, step).await;
+        let operations = self
+            .has_operations
+            .then(|| Operations::new(&testbed.cluster, step.seed));
+        let mut operations = operations.transpose()?;
+        // Operations change which shards a node leads.
+        let led = led_alone(testbed, step)
+            .await
+            .filter(|_| operations.is_none());
         let begun = env.monotonic();
-        let mut injected = inject(testbed, step, &mut rng).await?;
-        env.sleep(step.hold).await;
-        self.note_leader_fault(number, led, begun..env.monotonic());
-        let (mut proof, ended) = heal(testbed, step, &mut injected, &mut rng).await?;
+        let faults = async {
+            let mut injected = inject(testbed, step, &mut rng).await?;
+            env.sleep(step.hold).await;
+            self.note_leader_fault(number, led, begun..env.monotonic());
+            let healed = heal(testbed, step, &mut injected, &mut rng).await?;
+            anyhow::Ok((injected, healed))
+        };
+        let (injected, (mut proof, ended)) = match &mut operations {
+            Some(operations) => operations.during(faults).await?,
+            None => faults.await?,
+        };
+        if let Some(operations) = operations {
+            proof.push(operations.finish(&testbed.cluster).await?);
+        }
         testbed.cluster.await_whole().await?;
         let whole = env.monotonic();
         let until = whole.max(ended + self.watch);

@@ -23,8 +23,6 @@ use crate::{
     volume::{self, Volume},
 };
 
-/// Number of nodes: the guarantees are about minorities of three replicas.
-pub const NODES: u16 = 3;
 /// Number of gateways: one may fail.
 pub const GATEWAYS: u16 = 2;
 
@@ -45,14 +43,16 @@ pub struct Testbed {
     pub(crate) volumes: Vec<Volume>,
     /// Measure how long shards are silent.
     pub(crate) probes: Probes,
-    /// Power cuts, counted by node.
+    /// Power cuts of a single node.
     pub(crate) power_cuts: usize,
-    /// The replicas when the cluster was last whole.
+    /// The replicas before the current step.
     pub(crate) replicas: Replicas,
     /// The node that is being replaced.
     pub(crate) refilled: Option<u16>,
+    /// Number of nodes.
+    nodes: u16,
     endpoints: Arc<Endpoints>,
-    /// How far each process's log was log_searched for panics, in bytes.
+    /// How far each process's log was searched for panics, in bytes.
     log_searched: BTreeMap<Endpoint, u64>,
 }
 
@@ -67,14 +67,14 @@ impl Testbed {
         directory: PathBuf,
         seed: u64,
     ) -> anyhow::Result<Self> {
-        options.nodes = NODES;
+        let nodes = options.nodes;
         options.gateways = GATEWAYS;
         options.behind_links = true;
         options.directory = Some(directory);
         let mut cluster = Cluster::lay_out(options).await?;
         let endpoints = Arc::new(Endpoints::default());
         let mut links = Links::new(endpoints.clone(), cluster.env.clone(), seed);
-        for node in 1..=NODES {
+        for node in 1..=nodes {
             let at = cluster.node_address(node).parse()?;
             let listens_at = cluster.node_listens_at(node).parse()?;
             links.lay(Endpoint::Node(node), at, listens_at).await?;
@@ -84,7 +84,7 @@ impl Testbed {
         let mut shims = BTreeMap::new();
         if capabilities.no_shim.is_none() {
             let library = shim::build(&work_dir)?;
-            for endpoint in all_endpoints() {
+            for endpoint in all_endpoints(nodes) {
                 let control = work_dir.join(format!("{endpoint}.control"));
                 let process = process(&mut cluster, endpoint)?;
                 shims.insert(endpoint, Shim::preload(&library, process, &control)?);
@@ -93,7 +93,7 @@ impl Testbed {
         let mut volumes = Vec::new();
         if capabilities.no_volumes.is_none() {
             let switch = volume::build_power_switch(&work_dir)?;
-            for node in 1..=NODES {
+            for node in 1..=nodes {
                 let image = work_dir.join(format!("node-{node}.img"));
                 let data = cluster.path(&format!("node-{node}/data"));
                 volumes.push(Volume::new(&image, &data, &switch)?);
@@ -109,18 +109,19 @@ impl Testbed {
             power_cuts: 0,
             replicas: Replicas::default(),
             refilled: None,
+            nodes,
             endpoints,
             log_searched: BTreeMap::new(),
         };
         let founded = testbed.cluster.found();
         // Connections are matched to processes by their ids, which are known only from here on.
         founded.await?;
-        for endpoint in all_endpoints() {
+        for endpoint in all_endpoints(nodes) {
             testbed.note_started(endpoint)?;
         }
         // Earlier connections are not matched to a process: reset them.
         testbed.links.break_all();
-        testbed.replicas = Replicas::of(&testbed.cluster.await_whole().await?);
+        testbed.cluster.await_whole().await?;
         Ok(testbed)
     }
 
@@ -132,8 +133,8 @@ impl Testbed {
 
     /// All nodes.
     #[must_use]
-    pub fn nodes() -> Vec<u16> {
-        (1..=NODES).collect()
+    pub fn nodes(&self) -> Vec<u16> {
+        (1..=self.nodes).collect()
     }
 
     fn note_started(&mut self, endpoint: Endpoint) -> anyhow::Result<()> {
@@ -218,7 +219,7 @@ impl Testbed {
         self.cluster.node(node.into()).log_since(length)
     }
 
-    /// The complete lines that a process has logged since the last call, to be log_searched for panics.
+    /// The complete lines that a process has logged since the last call, to be searched for panics.
     pub(crate) fn new_log_lines(&mut self, endpoint: Endpoint) -> anyhow::Result<String> {
         let from = self.log_searched.entry(endpoint).or_default();
         let log = process(&mut self.cluster, endpoint)?.log_since(*from);
@@ -232,7 +233,7 @@ impl Testbed {
     /// # Errors
     /// A process has panicked.
     pub fn ensure_no_panics(&mut self) -> anyhow::Result<()> {
-        for endpoint in all_endpoints() {
+        for endpoint in all_endpoints(self.nodes) {
             let panics = panics(&self.new_log_lines(endpoint)?);
             ensure!(
                 panics.is_empty(),
@@ -263,13 +264,14 @@ impl Testbed {
     /// The node that leads the most shards, of those that are not affected yet, and these shards. Any node if the
     /// leaders are unknown.
     pub(crate) async fn busiest(&self, affected: &[u16], rng: &mut StdRng) -> (u16, Led) {
-        let any = pick(&Self::nodes(), affected, rng);
+        let any = pick(&self.nodes(), affected, rng);
         let (by_leader, unknown) = self.leads().await;
         let leads = |node: u16| {
             let led = by_leader.get(&u64::from(node));
             led.cloned().unwrap_or_default()
         };
-        let free = Self::nodes()
+        let free = self
+            .nodes()
             .into_iter()
             .filter(|node| !affected.contains(node));
         let leading = free.filter(|node| !leads(*node).is_empty());
@@ -320,12 +322,12 @@ pub(crate) fn pick(among: &[u16], affected: &[u16], rng: &mut StdRng) -> u16 {
     from[rng.random_range(0..from.len())]
 }
 
-fn all_endpoints() -> impl Iterator<Item = Endpoint> {
-    let nodes = (1..=NODES).map(Endpoint::Node);
+fn all_endpoints(nodes: u16) -> impl Iterator<Item = Endpoint> {
+    let nodes = (1..=nodes).map(Endpoint::Node);
     nodes.chain((1..=GATEWAYS).map(Endpoint::Gateway))
 }
 
-/// The process of a endpoint.
+/// The process of an endpoint.
 pub(crate) fn process(cluster: &mut Cluster, endpoint: Endpoint) -> anyhow::Result<&mut Process> {
     match endpoint {
         Endpoint::Node(node) => Ok(cluster.node(node.into())),

@@ -75,6 +75,8 @@ pub struct ClusterOptions {
     pub limit: u32,
     /// How long nodes keep durable entries in their logs; the default if `None`.
     pub log_keep_seconds: Option<u32>,
+    /// The rate at which nodes send snapshots; the default if `None`.
+    pub snapshot_mib_per_second: Option<u16>,
     /// `None`: real time.
     pub clock: Option<ClockOptions>,
     /// Nodes are reached through the test's proxies: each listens at another address than the one it advertises.
@@ -98,6 +100,8 @@ impl ClusterOptions {
             shards: 8,
             limit: 100,
             log_keep_seconds: None,
+            // All nodes and their clients share one machine.
+            snapshot_mib_per_second: Some(4),
             clock: None,
             behind_links: false,
             nodes_have_low_priority: false,
@@ -187,6 +191,7 @@ impl Cluster {
             gateways: options.gateways,
             shards: options.shards,
             log_keep_seconds: options.log_keep_seconds,
+            snapshot_mib_per_second: options.snapshot_mib_per_second,
             clock: options.clock,
             behind_links: options.behind_links,
         };

@@ -73,7 +73,7 @@ pub(super) async fn change_files(
     );
 }
 
-/// Whether a node start_damaged that its disk is damaged.
+/// Whether a node noticed that its disk is damaged.
 enum Notice {
     /// It noticed and stopped, with this message.
     Stopped(String),

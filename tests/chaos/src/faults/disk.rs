@@ -16,9 +16,16 @@ use crate::{
 
 const HOUR_MS: i64 = 3_600_000;
 /// Clock offsets, in milliseconds. With the first two a node may lead, with the others it must not: if it stamps an entry all
-/// the same, the shard's clock stays ahead, and the cluster does not become whole in time. The last one is next week, in
-/// which everybody has another ration.
-const SKEWS_MS: [i64; 5] = [300, 2_000, 600_000, 5 * HOUR_MS, 8 * 24 * HOUR_MS];
+/// the same, the shard's clock stays ahead, and the cluster does not become whole in time. With the last two, everybody
+/// has another ration, and with the last one, all records have expired.
+const SKEWS_MS: [i64; 6] = [
+    300,
+    2_000,
+    600_000,
+    5 * HOUR_MS,
+    8 * 24 * HOUR_MS,
+    2 * 365 * 24 * HOUR_MS,
+];
 /// A tenth faster or slower, far more than any real clock.
 const DRIFT_PPM: i64 = 100_000;
 /// Power cuts in one step.
@@ -40,7 +47,7 @@ pub(super) fn change_clock(
         Kind::ClockBehind => testbed.shim(node)?.set_clock(-skew, 0),
         _ => {
             let faster = testbed.shim(node)?.set_clock(0, DRIFT_PPM);
-            let other = crate::testbed::pick(&Testbed::nodes(), &[node], rng);
+            let other = crate::testbed::pick(&testbed.nodes(), &[node], rng);
             faster.and(testbed.shim(other)?.set_clock(0, -DRIFT_PPM))?;
             fault.nodes.push(other);
             Ok(())
@@ -158,9 +165,9 @@ pub(super) async fn cut_all_power(
     testbed: &mut Testbed,
     fault: &mut InjectedFault,
 ) -> anyhow::Result<()> {
-    fault.nodes = Testbed::nodes();
-    cut(testbed, &Testbed::nodes()).await?;
-    for node in Testbed::nodes() {
+    fault.nodes = testbed.nodes();
+    cut(testbed, &fault.nodes).await?;
+    for node in testbed.nodes() {
         testbed.volume(node)?.restore_power()?;
     }
     fault.prove("all nodes lost power");
@@ -180,7 +187,7 @@ async fn cut(testbed: &mut Testbed, nodes: &[u16]) -> anyhow::Result<()> {
     }
     for &node in nodes {
         testbed.volume(node)?.cut_power()?;
-        testbed.power_cuts += 1;
+        testbed.power_cuts += usize::from(nodes.len() == 1);
     }
     for &node in nodes {
         testbed.kill(Endpoint::Node(node))?;

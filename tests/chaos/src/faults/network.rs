@@ -20,8 +20,8 @@ const CUT: Quality = Quality {
     breaks: 0,
 };
 
-fn others(node: u16) -> impl Iterator<Item = Endpoint> {
-    let nodes = Testbed::nodes().into_iter();
+fn others(testbed: &Testbed, node: u16) -> impl Iterator<Item = Endpoint> + use<> {
+    let nodes = testbed.nodes().into_iter();
     nodes
         .filter(move |other| *other != node)
         .map(Endpoint::Node)
@@ -35,7 +35,7 @@ pub(super) fn isolate(
 ) -> anyhow::Result<()> {
     let (node, lost) = (fault.first()?, testbed.env().monotonic());
     fault.nodes.clear();
-    for other in others(node) {
+    for other in others(testbed, node) {
         testbed.links.set_both(Endpoint::Node(node), other, CUT);
     }
     testbed.probes.leader_lost(led, lost)
@@ -52,15 +52,15 @@ pub(super) fn inject(
     let links = &testbed.links;
     match fault.kind {
         Kind::PartitionMajority => {
-            for one in Testbed::nodes() {
-                for other in others(one) {
+            for one in testbed.nodes() {
+                for other in others(testbed, one) {
                     links.set(Endpoint::Node(one), other, CUT);
                 }
             }
         }
         Kind::PartitionOneWay => {
             let cuts_outgoing = rng.random_bool(0.5);
-            for other in others(node) {
+            for other in others(testbed, node) {
                 if cuts_outgoing {
                     links.set(Endpoint::Node(node), other, CUT);
                 } else {
@@ -73,7 +73,7 @@ pub(super) fn inject(
             links.set_both(gateway, Endpoint::Node(node), CUT);
         }
         Kind::PartitionBridge => {
-            let other = pick(&Testbed::nodes(), &[node], rng);
+            let other = pick(&testbed.nodes(), &[node], rng);
             links.set_both(Endpoint::Node(node), Endpoint::Node(other), CUT);
         }
         Kind::SlowLinks => everywhere(
@@ -97,9 +97,9 @@ pub(super) fn inject(
 }
 
 fn everywhere(testbed: &Testbed, quality: Quality) {
-    for node in Testbed::nodes() {
+    for node in testbed.nodes() {
         let gateways = (1..=GATEWAYS).map(Endpoint::Gateway);
-        for other in others(node).chain(gateways) {
+        for other in others(testbed, node).chain(gateways) {
             testbed.links.set_both(Endpoint::Node(node), other, quality);
         }
     }

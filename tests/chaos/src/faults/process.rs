@@ -28,8 +28,8 @@ pub(super) fn kill(
 }
 
 pub(super) fn kill_all(testbed: &mut Testbed, fault: &mut InjectedFault) -> anyhow::Result<()> {
-    fault.nodes = Testbed::nodes();
-    for node in Testbed::nodes() {
+    fault.nodes = testbed.nodes();
+    for node in testbed.nodes() {
         testbed.kill(Endpoint::Node(node))?;
     }
     fault.prove("all nodes were killed");
@@ -121,8 +121,8 @@ pub(super) async fn rolling_restart(
     testbed: &mut Testbed,
     fault: &mut InjectedFault,
 ) -> anyhow::Result<()> {
-    fault.nodes = Testbed::nodes();
-    for node in Testbed::nodes() {
+    fault.nodes = testbed.nodes();
+    for node in testbed.nodes() {
         let status = testbed.ask_to_end(Endpoint::Node(node)).await?;
         ensure!(
             status.success(),

@@ -55,7 +55,7 @@ pub struct RunReport {
     pub unknown_attempts: u64,
     /// Repeated answers to requests that were sent again.
     pub repeated: u64,
-    /// Power cuts by node; one of all nodes at once counts for each of them.
+    /// Power cuts of a single node.
     pub power_cuts: usize,
     /// Sums over the steps.
     pub counts: Counts,

@@ -55,9 +55,6 @@ impl Secrets {
     }
 }
 
-/// All nodes and their clients share one machine.
-const SNAPSHOT_MIB_PER_SECOND: u16 = 4;
-
 /// The cluster's directory, ports and keys.
 pub(super) struct Files {
     pub(super) root: PathBuf,
@@ -76,6 +73,7 @@ pub(super) struct Files {
     pub(super) public_ports: Vec<u16>,
     clock: Option<ClockOptions>,
     log_keep_seconds: Option<u32>,
+    snapshot_mib_per_second: Option<u16>,
     started_real_ms: i64,
     pub(super) device_key: DeviceKey,
     pub(super) sealing_key: SealingKey,
@@ -89,6 +87,7 @@ pub(super) struct Shape {
     pub(super) gateways: u16,
     pub(super) shards: u32,
     pub(super) log_keep_seconds: Option<u32>,
+    pub(super) snapshot_mib_per_second: Option<u16>,
     pub(super) clock: Option<ClockOptions>,
     pub(super) behind_links: bool,
 }
@@ -126,6 +125,7 @@ impl Files {
             public_ports,
             clock: shape.clock,
             log_keep_seconds: shape.log_keep_seconds,
+            snapshot_mib_per_second: shape.snapshot_mib_per_second,
             started_real_ms: env.unix_ms(),
             device_key: DeviceKey::from_seed(&secrets.device_key),
         };
@@ -160,6 +160,10 @@ impl Files {
     /// Writes a new certificate for every process and the operator.
     pub(super) fn write_certificates(&self) -> anyhow::Result<()> {
         fs::write(self.path("ca.pem"), self.ca_pem())?;
+        write_secret(
+            &self.path("ca.key"),
+            self.authorities[0].key_pem().as_bytes(),
+        )?;
         for id in 1..=self.node_ports.len() {
             let role = Role::Node(NodeId::new(u64::try_from(id)?));
             self.write_keys(&format!("node-{id}"), &role)?;
@@ -233,12 +237,14 @@ impl Files {
         let directory = self.path(&format!("node-{id}"));
         fs::create_dir_all(&directory)?;
         let (listen, address) = (self.node_listens_at(id), self.node_address(id));
+        let rate = self.snapshot_mib_per_second.map_or(String::new(), |rate| {
+            format!("snapshot_mib_per_second = {rate}\n")
+        });
         let keep = self.log_keep_seconds;
         let keep = keep.map_or(String::new(), |keep| format!("log_keep_seconds = {keep}\n"));
         let text = format!(
             "cluster = \"../cluster.toml\"\nnode_id = {id}\nlisten = \"{listen}\"\nadvertise = \"{address}\"\n\
-             zone = \"zone-{id}\"\ndata_dir = \"data\"\n\
-             snapshot_mib_per_second = {SNAPSHOT_MIB_PER_SECOND}\n{keep}{TLS}"
+             zone = \"zone-{id}\"\ndata_dir = \"data\"\n{rate}{keep}{TLS}"
         );
         Ok(fs::write(directory.join("node.toml"), text)?)
     }

@@ -5,7 +5,8 @@ use std::{collections::BTreeMap, time::Duration};
 use anyhow::{Context as _, bail};
 use quorate_client::AdminClient;
 use quorate_proto::admin::{
-    GetStatusRequest, GetStatusResponse, Health, ShardStatus, Totals, VerifyRequest, VerifyResponse,
+    GetStatusRequest, GetStatusResponse, Health, ListOperationsRequest, Operation, OperationState,
+    ShardStatus, Totals, VerifyRequest, VerifyResponse,
 };
 
 use super::{CALL_TIME_MAX, Cluster, POLL_INTERVAL};
@@ -98,6 +99,34 @@ impl Cluster {
                 bail!("not so after {settles_in:?}: {what}; last status: {answer:?}");
             }
             self.env.sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Waits until no operation is under way, and returns the last ones.
+    ///
+    /// # Errors
+    /// One is still under way after [`ClusterOptions::settles_in`](super::ClusterOptions).
+    pub async fn await_operations(&self) -> anyhow::Result<Vec<Operation>> {
+        let operator = self.operator()?;
+        let deadline = self.env.monotonic() + self.options.settles_in;
+        let has_ended = |operation: &Operation| operation.state() != OperationState::UnderWay;
+        loop {
+            match operator
+                .call(
+                    ListOperationsRequest {},
+                    AdminClient::list_operations,
+                    CALL_TIME_MAX,
+                )
+                .await
+            {
+                Ok(listed) if listed.operations.iter().all(has_ended) => {
+                    return Ok(listed.operations);
+                }
+                answer if self.env.monotonic() > deadline => {
+                    bail!("an operation does not end: {answer:?}")
+                }
+                _ => self.env.sleep(POLL_INTERVAL).await,
+            }
         }
     }
 

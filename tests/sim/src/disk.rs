@@ -176,6 +176,12 @@ impl SimDisk {
         content.refused + content.damaged.found()
     }
 
+    /// Number of reads that have found the log damaged.
+    #[must_use]
+    pub fn damaged_log_reads(&self) -> u64 {
+        self.lock().damaged.found_in_log()
+    }
+
     /// Starts or ends a fault that makes syncs and flushes fail.
     pub fn fail_sync(&self, fails: bool) {
         count(&mut self.lock().faults.failing, fails);

@@ -65,9 +65,19 @@ impl Cluster {
             .log
             .write(format_args!("start: node {process} disk {}", run.disk));
         let (sender, result) = oneshot::channel();
+        let cluster = self.clone();
         env.spawn("start", async move {
+            let damaged_reads = || cluster.disk(process).damaged_log_reads();
+            let before = damaged_reads();
+            let started = RunningNode::start(parts).await;
+            if started.is_ok() && damaged_reads() > before {
+                cluster.report(
+                    "damage is not ignored",
+                    format!("node {process} has read a damaged log, and has started"),
+                );
+            }
             // Fails if the driver was ended meanwhile.
-            let _ = sender.send(RunningNode::start(parts).await);
+            let _ = sender.send(started);
         });
         match result.await {
             Ok(Ok(node)) => self.started(run, &node),

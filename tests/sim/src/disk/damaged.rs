@@ -15,6 +15,7 @@ type DamagedRow = (bool, Vec<u8>);
 pub(super) struct Damaged {
     rows: BTreeSet<DamagedRow>,
     found: Arc<AtomicU64>,
+    found_in_log: Arc<AtomicU64>,
 }
 
 impl Damaged {
@@ -41,6 +42,8 @@ impl Damaged {
             return Ok(());
         }
         self.found.fetch_add(1, Ordering::Relaxed);
+        self.found_in_log
+            .fetch_add(u64::from(family == Family::Log), Ordering::Relaxed);
         let row = HEXLOWER.encode(key);
         let detail = format!("checksum mismatch in row {row}");
         Err(StorageError::new("reading a row", detail))
@@ -49,6 +52,11 @@ impl Damaged {
     /// Number of failed reads.
     pub(super) fn found(&self) -> u64 {
         self.found.load(Ordering::Relaxed)
+    }
+
+    /// Number of failed reads of the log.
+    pub(super) fn found_in_log(&self) -> u64 {
+        self.found_in_log.load(Ordering::Relaxed)
     }
 
     /// Repairs all rows.

@@ -9,7 +9,7 @@ const SEEDS: u64 = 100;
 #[test]
 fn deliberate_bugs_are_found() {
     for &(name, bug) in Bug::ALL {
-        // Needs hundreds of seeds; `make mutants` runs them.
+        // Needs a rare fault; `make mutants` runs enough seeds.
         if bug == Bug::TruncatedLog {
             continue;
         }

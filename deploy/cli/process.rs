@@ -74,8 +74,9 @@ pub(crate) fn hide_memory(parent: Option<u32>) -> Result<(), Failure> {
         .map_err(|error| Failure::unexpected(format!("cannot hide its memory: {error}")))
 }
 
-/// The niceness of a node with `--low-priority`: on a busy core, it gets a third of the time of another process.
-const NICENESS: i32 = 5;
+/// The niceness of a node with `--low-priority`: on a busy core, it gets a ninth of the time of another process. With a third,
+/// three nodes and their threads delay the rejections of a gateway by more than 100 ms.
+const NICENESS: i32 = 10;
 
 /// Lowers the priority of this thread and of all that it starts.
 pub(crate) fn lower_priority() {

@@ -56,13 +56,14 @@ impl Random for SystemRandom {
     }
 }
 
-/// At this niceness a thread gets about a tenth of a core that it shares with a normal thread.
+/// With this much more niceness, a thread gets about a tenth of a core that it shares with a normal thread.
 const LOW_PRIORITY_NICENESS: i32 = 10;
 
 /// Lowers the scheduling priority of all current threads of this process with this name, for libraries that
 /// start their own threads. Linux truncates thread names to 15 bytes. Does nothing on other systems or without
 /// permission.
 pub fn lower_priority_of_threads(name: &str) {
+    let niceness = rustix::process::getpriority_process(None).unwrap_or(0) + LOW_PRIORITY_NICENESS;
     for task in fs::read_dir("/proc/self/task").into_iter().flatten() {
         let Ok(task) = task else { continue };
         let thread_name = fs::read_to_string(task.path().join("comm")).unwrap_or_default();
@@ -71,8 +72,7 @@ pub fn lower_priority_of_threads(name: &str) {
             && let Some(thread) = thread_id.and_then(rustix::process::Pid::from_raw)
         {
             // On Linux, setpriority with a thread id changes only that thread.
-            let _ignored =
-                rustix::process::setpriority_process(Some(thread), LOW_PRIORITY_NICENESS);
+            let _ignored = rustix::process::setpriority_process(Some(thread), niceness);
         }
     }
 }

@@ -1,9 +1,9 @@
 //! The page of `quorate console`: HTTP for one operator, on this machine only.
 //!
 //! Everything that the page shows and changes goes through [`Calls`], which has the operator's certificate. So a request is
-//! answered only if it comes from the page itself: with the cookie that the browser got for the token in the printed address,
+//! answered only if it comes from the page itself: with the secret that the browser got for the token in the printed address,
 //! which works once; from the page's own origin; and to the address as it was printed, which a foreign name that leads to this
-//! machine (DNS rebinding) is not.
+//! machine (DNS rebinding) is not. The secret is no cookie, because browsers send those to every port of an address.
 
 use std::{
     io,
@@ -15,8 +15,8 @@ use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use futures_util::{FutureExt as _, future::BoxFuture};
 use http::{
-    HeaderMap, HeaderValue, Method, Request, StatusCode,
-    header::{CONTENT_TYPE, COOKIE, HOST, ORIGIN, SET_COOKIE},
+    HeaderMap, Method, Request, StatusCode,
+    header::{AUTHORIZATION, CONTENT_TYPE, HOST, ORIGIN},
 };
 use http_body_util::{BodyExt as _, Limited};
 use quorate_link::Env;
@@ -40,6 +40,9 @@ const FILES: [File; 8] = [
     file!("/words.js", "console/words.js"),
     file!("/libraries.js", "vendor/libraries.js"),
 ];
+
+/// Where the page exchanges the token for the secret.
+const LOGIN: &str = "/login";
 
 /// Where the page sends its calls.
 const CALLS: &str = "/call";
@@ -67,9 +70,8 @@ impl Console {
         Ok(Console {
             listener,
             access: Access {
-                // Not `localhost`: browsers send cookies to all ports of a name, and the pages for everybody may have that one.
                 host: format!("{}:{port}", Ipv4Addr::LOCALHOST),
-                cookie: format!("quorate-console-{port}={}", secret(&env)),
+                authorization: format!("Bearer {}", secret(&env)),
                 token: Mutex::new(Some(digest(&token))),
             },
             token,
@@ -77,7 +79,7 @@ impl Console {
         })
     }
 
-    /// The address for the operator's browser. It works once; afterwards the browser has a cookie.
+    /// The address for the operator's browser. It works once; afterwards the browser has a secret.
     #[must_use]
     pub fn address(&self) -> String {
         format!("http://{}/?token={}", self.access.host, self.token)
@@ -116,8 +118,8 @@ fn digest(secret: &str) -> [u8; 32] {
 struct Access {
     /// As in the printed address.
     host: String,
-    /// Its name and value. The name has the port, because a machine can have several consoles.
-    cookie: String,
+    /// The header with the secret.
+    authorization: String,
     /// The digest of the token; `None`: it was used.
     token: Mutex<Option<[u8; 32]>>,
 }
@@ -129,8 +131,7 @@ impl Access {
             .is_some_and(|host| host == self.host.as_str())
     }
 
-    /// Whether the page itself makes this call. Pages on other ports of this machine count as the same site for cookies, but
-    /// they have another origin.
+    /// Whether the page itself makes this call.
     fn is_own_call(&self, headers: &HeaderMap) -> bool {
         let origin = headers.get(ORIGIN).and_then(|origin| origin.to_str().ok());
         let is_own_origin =
@@ -138,15 +139,14 @@ impl Access {
         let is_json = headers
             .get(CONTENT_TYPE)
             .is_some_and(|it| it == "application/json");
-        let cookies = headers.get_all(COOKIE).iter();
-        let mut cookies = cookies
-            .filter_map(|line| line.to_str().ok())
-            .flat_map(|line| line.split("; "));
-        is_own_origin && is_json && cookies.any(|cookie| digest(cookie) == digest(&self.cookie))
+        let secret = headers
+            .get(AUTHORIZATION)
+            .and_then(|secret| secret.to_str().ok());
+        is_own_origin && is_json && secret.map(digest) == Some(digest(&self.authorization))
     }
 
-    /// The cookie for the browser that brings the token.
-    fn admit(&self, query: Option<&str>) -> Option<HeaderValue> {
+    /// The secret for the browser that brings the token.
+    fn admit(&self, query: Option<&str>) -> Option<&str> {
         let token = query?.strip_prefix("token=")?;
         // No code panics while it holds the lock.
         let mut expected = self.token.lock().unwrap_or_else(PoisonError::into_inner);
@@ -154,8 +154,7 @@ impl Access {
             return None;
         }
         *expected = None;
-        let cookie = format!("{}; Path=/; HttpOnly; SameSite=Strict", self.cookie);
-        Some(HeaderValue::from_str(&cookie).expect("the cookie is ASCII"))
+        Some(&self.authorization)
     }
 }
 
@@ -178,11 +177,11 @@ async fn answer(access: &Access, calls: &Calls, request: Request<Incoming>) -> A
                 Err(_) => Answer::empty(StatusCode::PAYLOAD_TOO_LARGE),
             }
         }
+        (&Method::POST, LOGIN) => match access.admit(head.uri.query()) {
+            Some(secret) => Answer::ok("text/plain", secret.to_owned().into()),
+            None => Answer::empty(StatusCode::FORBIDDEN),
+        },
         (&Method::GET, path) => match FILES.iter().find(|file| file.path == path) {
-            Some(file) if path == "/" => match access.admit(head.uri.query()) {
-                Some(cookie) => file.answer().with(SET_COOKIE, cookie),
-                None => file.answer(),
-            },
             Some(file) => file.answer(),
             None => Answer::empty(StatusCode::NOT_FOUND),
         },
@@ -200,7 +199,7 @@ mod tests {
     fn access() -> Access {
         Access {
             host: "127.0.0.1:7500".to_owned(),
-            cookie: "quorate-console-7500=secret".to_owned(),
+            authorization: "Bearer secret".to_owned(),
             token: Mutex::new(Some(digest("once"))),
         }
     }
@@ -217,10 +216,7 @@ mod tests {
         let access = access();
         assert!(access.admit(None).is_none());
         assert!(access.admit(Some("token=guessed")).is_none());
-        let cookie = access.admit(Some("token=once")).unwrap();
-        let cookie = cookie.to_str().unwrap();
-        assert!(cookie.starts_with("quorate-console-7500=secret; "));
-        assert!(cookie.contains("SameSite=Strict") && cookie.contains("HttpOnly"));
+        assert_eq!(access.admit(Some("token=once")), Some("Bearer secret"));
         assert!(access.admit(Some("token=once")).is_none());
     }
 
@@ -240,7 +236,7 @@ mod tests {
         let own = [
             (ORIGIN, "http://127.0.0.1:7500"),
             (CONTENT_TYPE, "application/json"),
-            (COOKIE, "other=1; quorate-console-7500=secret"),
+            (AUTHORIZATION, "Bearer secret"),
         ];
         assert!(access.is_own_call(&headers(&own)));
         for (at, wrong) in [
@@ -248,7 +244,7 @@ mod tests {
             (0, "http://127.0.0.1:7551"),
             // A form sends this type without asking first.
             (1, "text/plain"),
-            (2, "quorate-console-7500=guessed"),
+            (2, "Bearer guessed"),
         ] {
             let mut changed = own.clone();
             changed[at].1 = wrong;

@@ -7,7 +7,7 @@ import { barriers, launch, quorate, startConsole, wordsOf } from "./browser.mjs"
 
 let browser;
 let started;
-/** The cookie of the first browser. */
+/** The secret of the first browser. */
 let storageState;
 
 before(async () => {
@@ -52,13 +52,13 @@ const status = (headers) =>
   });
 
 test("only the page itself may call", async () => {
-  const [{ name, value }] = storageState.cookies;
-  const cookie = `${name}=${value}`;
-  assert.equal(await status({ cookie }), 200);
+  assert.deepEqual(storageState.cookies, [], "a cookie would be sent to other ports");
+  const authorization = storageState.origins[0].localStorage.find(({ name }) => name === "authorization").value;
+  assert.equal(await status({ authorization }), 200);
   assert.equal(await status({}), 403);
-  assert.equal(await status({ cookie, origin: "http://localhost:7450" }), 403);
-  assert.equal(await status({ cookie, "content-type": "text/plain" }), 403);
-  assert.equal(await status({ cookie, host: "rebound.example" }), 421);
+  assert.equal(await status({ authorization, origin: "http://localhost:7450" }), 403);
+  assert.equal(await status({ authorization, "content-type": "text/plain" }), 403);
+  assert.equal(await status({ authorization, host: "rebound.example" }), 421);
 });
 
 test("it shows every node, shard, program and rule", async () => {

@@ -389,7 +389,5 @@ function App() {
 }
 
 document.documentElement.lang = isKorean ? "ko" : "en";
-// The token works once; nobody needs to see it.
-history.replaceState(null, "", "/");
 render(html`<${App} />`, document.body);
 follow();

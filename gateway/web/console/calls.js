@@ -17,6 +17,17 @@ export const admission = signal({ places: 0, siteTypes: [] });
 /** By number of operation: for how many `seconds` this page has seen it wait for the same thing. */
 export const waits = signal(new Map());
 
+/** Exchanges the token in the address, which works once, for the secret of this browser. */
+async function logIn() {
+  const { search } = location;
+  history.replaceState(null, "", "/");
+  const response = search && (await fetch(`/login${search}`, { method: "POST" }).catch(() => null));
+  if (response?.ok) localStorage.setItem("authorization", await response.text());
+  return localStorage.getItem("authorization") ?? "";
+}
+
+const authorization = logIn();
+
 /**
  * @param {string} method of the operators' contract, or of `quorate console`
  * @param {object | string} request its message
@@ -24,7 +35,7 @@ export const waits = signal(new Map());
 export async function call(method, request = {}) {
   const response = await fetch("/call", {
     method: "POST",
-    headers: { "content-type": "application/json" },
+    headers: { "content-type": "application/json", authorization: await authorization },
     body: JSON.stringify({ method, request }),
   }).catch(() => null);
   if (!response) throw new Error(words.consoleEnded);

@@ -114,8 +114,13 @@ pub(crate) fn notice_set(
     })
 }
 
-pub(crate) fn site_stock(site: SiteState, position: v1::LogPosition) -> v1::GetStockResponse {
+pub(crate) fn site_stock(
+    site: SiteState,
+    now_ms: i64,
+    position: v1::LogPosition,
+) -> v1::GetStockResponse {
     v1::GetStockResponse {
+        read_at: Some(timestamp(now_ms)),
         site_code: site.profile.code.to_string(),
         site_name: site.profile.name,
         site_type: site.profile.site_type.to_string(),

@@ -75,6 +75,15 @@ test("later loads need no network, and neither an update nor its interruption lo
   await page.context().close();
 });
 
+test("a wrong code is called so", async () => {
+  const page = await open({ serviceWorkers: "block", locale: "en-US" });
+  await openWithCode(page, site);
+  await page.locator(".enrol input").fill(`${site}-0000-0000-0000`);
+  await page.keyboard.press("Enter");
+  await page.getByText("The code is wrong or was used already.").waitFor();
+  await page.context().close();
+});
+
 test("a clerk sells and undoes with the keyboard", async () => {
   const page = await open();
   await enrol(page, site);
@@ -265,13 +274,12 @@ test("pressing Enter twice writes one slip", async () => {
 
 test("a slip gets the right time if the clock is a day ahead", async () => {
   const page = await open({ serviceWorkers: "block" });
-  await page.clock.setSystemTime(Date.now() + 24 * 60 * 60 * 1000);
   await enrol(page, site);
   await cut(page);
+  await page.clock.setSystemTime(Date.now() + 24 * 60 * 60 * 1000);
   await sell(page, customer(8), "paper");
   await restore(page);
   // The ledger cannot record it yet, and the till learns the time from the next answer.
-  await page.getByText("판매 시각이 미래입니다").waitFor();
   await show(page, customer(9));
   await page.getByText("시계가 5분 넘게 틀립니다").waitFor();
   await page.locator(".state.good").waitFor({ timeout: 90_000 });
@@ -289,15 +297,31 @@ test("a clock that falls back while the browser is closed gives no second ration
   await page.clock.setSystemTime(Date.now() - 4 * 24 * 60 * 60 * 1000);
   await page.reload();
   await sell(page, customer(31), "paper");
+  // The answer about the stock would tell the time.
+  await page.route("**/GetStock", (route) => route.abort());
   await restore(page);
   await page.getByText("컴퓨터 시계가 늦어").waitFor();
   assert.equal(quorate("history", customer(31)).purchases.length, 0);
   // The ledger does not know of the sale, but the till does. Its next answer tells the time.
   await show(page, customer(31));
   await page.locator(".answer.good p", { hasText: "오늘 여기서 이미 2개 샀습니다" }).waitFor();
+  await page.unroute("**/GetStock");
   await page.locator(".state.good").waitFor({ timeout: 90_000 });
   const { purchases } = quorate("history", customer(31));
   assert.ok(Math.abs(Date.parse(purchases[0].sold_at) - Date.now()) < 5 * 60 * 1000, purchases[0].sold_at);
+  await page.context().close();
+});
+
+test("a till knows the time before its first customer, and keeps its list when the clock is corrected", async () => {
+  const page = await open({ serviceWorkers: "block" });
+  const bornLater = "1104283900001";
+  await page.clock.setSystemTime(new Date("2009-01-01"));
+  await enrol(page, site);
+  await page.getByText("시계가 5분 넘게 틀립니다").waitFor();
+  await sell(page, bornLater);
+  await page.clock.setSystemTime(Date.now());
+  await page.reload();
+  await page.locator("aside li", { hasText: "2011" }).waitFor();
   await page.context().close();
 });
 

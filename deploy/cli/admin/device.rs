@@ -182,7 +182,10 @@ async fn code(site: SiteCode, till: Option<u32>, context: &CliContext) -> Result
     context.output.print_message(&answer, |painter| {
         let until = time::short(answer.expires_at, &context.time_zone);
         let code = painter.paint(Style::Strong, &answer.code);
-        format!("{code}\nfor {}, once, until {until}", answer.device_id)
+        format!(
+            "{code}\nfor {}, once, until {until}; name another till with --till",
+            answer.device_id
+        )
     })?;
     Ok(Exit::Ok)
 }

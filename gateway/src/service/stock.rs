@@ -131,7 +131,11 @@ impl Stock for Services {
         let call = shared.terminal_call(&request).await?;
         let found = find(shared, call.session.site.code, call.deadline).await?;
         let site = found.answer.site.ok_or_else(errors::site_unknown)?;
-        Ok(Response::new(answers::site_stock(site, found.position)))
+        Ok(Response::new(answers::site_stock(
+            site,
+            found.answer.now_ms,
+            found.position,
+        )))
     }
 
     type ListSiteSalesStream = BoxStream<'static, Result<ListSiteSalesResponse, Status>>;

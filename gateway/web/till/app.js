@@ -76,16 +76,20 @@ let clock = { aheadMs: 0, answeredAtMs: null };
 /** Whether there was an answer since the page was opened. */
 let isClockKnown = false;
 
-function compareClocks(decidedAt) {
+/** The ledger's time as far as it is known, Unix milliseconds. */
+const now = () => Date.now() - clock.aheadMs;
+
+function compareClocks(answeredAt) {
   isClockKnown = true;
-  const answeredAtMs = Number(decidedAt.seconds) * 1000;
+  const answeredAtMs = Number(answeredAt.seconds) * 1000;
   const aheadMs = Date.now() - answeredAtMs;
   const newer = { aheadMs: Math.abs(aheadMs) > CLOCK_TOLERANCE ? aheadMs : 0, answeredAtMs };
   const ageMs = answeredAtMs - (clock.answeredAtMs ?? 0);
   if (Math.abs(newer.aheadMs - clock.aheadMs) <= CLOCK_TOLERANCE && ageMs >= 0 && ageMs < CLOCK_KEPT) return;
   clock = newer;
   journal.setFact("clock", clock);
-  // The times of waiting slips may need a correction.
+  // The list of the day and the times of waiting slips may need a correction.
+  readJournal();
   handInNow();
 }
 
@@ -127,7 +131,7 @@ async function type(text) {
     return;
   }
   if (customer) return;
-  const name = nameOf(id);
+  const name = nameOf(id, now());
   if (!name) {
     screen.value = { kind: "wrong" };
     return;
@@ -220,7 +224,7 @@ function failure(error) {
 
 /** What the till remembers of a sale. Its ID can only be read by a gateway. */
 async function remembered({ requestId, name, mark, sealed }, { program, product, quantity }, isPaper) {
-  return { requestId, name, mark, program, product, quantity, sealed: await sealed, isPaper, soldAtMs: Date.now() };
+  return { requestId, name, mark, program, product, quantity, sealed: await sealed, isPaper, soldAtMs: now() };
 }
 
 const sumOfUnits = (sales) => sales.reduce((sum, sale) => sum + sale.quantity, 0);
@@ -297,7 +301,7 @@ async function sellOnPaper(current, request) {
         sealedCitizen: sale.sealed.sealed,
         answeredAt: clock.answeredAtMs === null ? undefined : timestamp(clock.answeredAtMs),
       };
-      return signed(slip, sale.soldAtMs - clock.aheadMs);
+      return signed(slip, now());
     };
     await journal.addSlip(make, sale);
   } catch {
@@ -322,7 +326,7 @@ async function readJournal() {
   let kept;
   do {
     before = sales.value;
-    kept = await journal.sales();
+    kept = await journal.sales(now(), clock.answeredAtMs);
     // Again, if a sale was made meanwhile.
   } while (sales.value !== before);
   sales.value = kept;
@@ -336,7 +340,8 @@ async function readJournal() {
 async function refresh() {
   await readJournal();
   try {
-    const { products, notice } = await call("Stock", "getStock", {});
+    const { products, notice, readAt } = await call("Stock", "getStock", {});
+    compareClocks(readAt);
     stock.value = { products, notice };
     // On a full disk, only the count in an outage is older.
     journal.setFact("stock", stock.value).catch(() => {});
@@ -366,7 +371,7 @@ async function settle() {
   for (const sale of await journal.beingUndone()) {
     const { requestId: saleRequestId, program, sealed: sealedCitizen, undoId: requestId } = sale;
     const { voided } = await call("Ration", "void", { requestId, saleRequestId, program, sealedCitizen });
-    await journal.putSale({ ...sale, undoId: null, isUndone: voided, isRefused: !voided, answeredAtMs: Date.now() });
+    await journal.putSale({ ...sale, undoId: null, isUndone: voided, isRefused: !voided, answeredAtMs: now() });
   }
   refreshSoon();
 }
@@ -406,7 +411,7 @@ const handInSlips = () =>
   navigator.locks.request("slips", async () => {
     await correctTimes();
     await handInAll(await journal.waiting(), async (slip, { outcome, rejection }, isFinal) => {
-      if (isFinal) await journal.settle(slip, outcome);
+      if (isFinal) await journal.settle(slip, outcome, now());
       else if (rejection !== (slip.rejection ?? 0)) await journal.putSlip({ ...slip, rejection });
     });
   });
@@ -415,7 +420,7 @@ const handInSlips = () =>
 async function correctTime(event, { sequence }) {
   event.preventDefault();
   const soldAtMs = fromZone(new FormData(event.target).get("value"));
-  if (soldAtMs > Date.now() - clock.aheadMs) return alert(words.inFuture);
+  if (soldAtMs > now()) return alert(words.inFuture);
   focusId();
   await navigator.locks.request("slips", async () => {
     // It may have been recorded meanwhile.
@@ -615,7 +620,7 @@ function fromZone(text) {
 }
 
 /** The time of a sale of today, and the day of an older one. */
-const when = (date) => (day(date) === day(new Date()) ? time(date) : day(date));
+const when = (date) => (day(date) === day(now()) ? time(date) : day(date));
 
 /** What the customer has bought, and where. */
 function Purchases({ verdict }) {

@@ -33,7 +33,8 @@ async function submit(event, enrolled) {
     await enrol(code.value);
   } catch (error) {
     const reason = refusal(error);
-    problem.value = reason === null ? words.noAnswer : (words.refusals[reason] ?? words.enrolFailed);
+    const refusals = { ...words.refusals, INVALID_FIELD: words.enrolFailed };
+    problem.value = reason === null ? words.noAnswer : (refusals[reason] ?? words.enrolFailed);
     return;
   }
   enrolled();

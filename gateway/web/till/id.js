@@ -45,11 +45,11 @@ const centuries = [1800, 1900, 1900, 2000, 2000, 1900, 1900, 2000, 2000, 1800];
  * How the till names a customer: by the month of birth, or by the last characters if the number has no date.
  * @returns {{ year: number, month: number } | { ending: string } | null} null: there is no such date
  */
-export function nameOf({ scheme, number }) {
+export function nameOf({ scheme, number }, nowMs) {
   if (scheme !== "KR-RRN") return { ending: number.slice(-3) };
   const [year, month, day] = [0, 2, 4].map((at) => Number(number.slice(at, at + 2)));
   const born = new Date(0);
   born.setUTCFullYear(centuries[Number(number[6])] + year, month - 1, day);
-  const exists = born.getUTCMonth() === month - 1 && born.getUTCDate() === day && born.getTime() < Date.now();
+  const exists = born.getUTCMonth() === month - 1 && born.getUTCDate() === day && born.getTime() < nowMs;
   return exists ? { year: born.getUTCFullYear(), month } : null;
 }

@@ -40,21 +40,22 @@ export const isWaiting = (sale) => sale.isPaper && sale.outcome === undefined;
 /**
  * The sales of today in the program's time zone, newest first, and older ones that the ledger has answered for only today,
  * or not yet: these can be undone, too. Others are forgotten, because they say who bought here.
+ * @param {number} nowMs
+ * @param {number | null} answeredAtMs the ledger's time in an answer. Only this deletes sales: the machine's clock can jump.
  */
-export async function sales() {
+export async function sales(nowMs, answeredAtMs) {
   const timeZone = (await fact("site"))?.timeZone;
   const { format: day } = new Intl.DateTimeFormat("en", { timeZone });
-  const today = day(Date.now());
   const isOpen = (sale) => sale.undoId || isWaiting(sale);
-  const isOver = (sale) => {
+  const isOver = (sale, atMs) => {
     const lastMs = sale.answeredAtMs ?? sale.soldAtMs;
     // If the clock was set back, sales of its old day stay.
-    return !isOpen(sale) && lastMs < Date.now() && day(lastMs) !== today;
+    return !isOpen(sale) && lastMs < atMs && day(lastMs) !== day(atMs);
   };
   const kept = await all("sales");
-  const over = kept.filter(isOver);
+  const over = kept.filter((sale) => isOver(sale, answeredAtMs ?? 0));
   if (over.length > 0) await write(["sales"], (sales) => over.forEach(({ requestId }) => sales.delete(requestId)));
-  return kept.filter((sale) => !isOver(sale)).sort((a, b) => b.soldAtMs - a.soldAtMs);
+  return kept.filter((sale) => !isOver(sale, nowMs)).sort((a, b) => b.soldAtMs - a.soldAtMs);
 }
 
 /** Sales that the clerk has undone, and the ledger has not yet. */
@@ -87,9 +88,9 @@ export const addSlip = (make, sale) =>
 export const putSlip = (slip) => write(["slips"], (slips) => slips.put(slip));
 
 /** Notes the final answer to a slip, and with its sale. The slip stays in the journal. */
-export const settle = (slip, outcome) =>
+export const settle = (slip, outcome, answeredAtMs) =>
   write(["slips", "sales"], (slips, sales) => {
     slips.put({ ...slip, outcome });
     const sale = sales.get(slip.requestId);
-    sale.onsuccess = () => sale.result && sales.put({ ...sale.result, outcome, answeredAtMs: Date.now() });
+    sale.onsuccess = () => sale.result && sales.put({ ...sale.result, outcome, answeredAtMs });
   });

@@ -76,12 +76,14 @@ pub(crate) fn product(map: &ShardMap, text: &str) -> Result<ProductId, Status> {
     }
 }
 
-/// Checks that a text is one line of at most `bytes_max` bytes. It may be empty.
+/// Checks that a text is one line of at most `bytes_max` bytes, without a national ID. It may be empty.
 pub(crate) fn line(field: &str, text: &str, bytes_max: usize) -> Result<(), Status> {
     let must = if text.len() > bytes_max {
         format!("must not be longer than {bytes_max} bytes")
     } else if text.chars().any(char::is_control) {
         "must not contain control characters".to_owned()
+    } else if may_contain_id(text) {
+        "must not contain a number that looks like a national ID".to_owned()
     } else {
         return Ok(());
     };
@@ -98,6 +100,33 @@ pub(crate) fn required_line(field: &str, text: &str, bytes_max: usize) -> Result
         )),
         false => Ok(()),
     }
+}
+
+/// Hides what looks like a national ID in a text that is recorded before it is checked.
+pub(crate) fn without_ids(text: &str) -> String {
+    let words = text.split(' ').map(|word| {
+        // Pseudonyms and ring positions can have many digits in a row.
+        let bare = word.trim_end_matches([',', ':']);
+        let is_hash = bare.len() >= 16 && bare.bytes().all(|byte| byte.is_ascii_hexdigit());
+        if may_contain_id(word) && !is_hash {
+            "[ID]"
+        } else {
+            word
+        }
+    });
+    words.collect::<Vec<_>>().join(" ")
+}
+
+/// Whether a text has the shape of a Korean or Taiwanese ID in it: scanners type into any field that is open.
+fn may_contain_id(text: &str) -> bool {
+    let shape = text.chars().map(|character| match character {
+        '0'..='9' => '0',
+        'A'..='Z' => 'A',
+        other => other,
+    });
+    let shape = shape.chain([' ']).collect::<String>();
+    let ids = ["000000-0000000", "0000000000000", "A000000000 "];
+    ids.iter().any(|id| shape.contains(id))
 }
 
 /// A field in words: "the case number" for `case_number`, "the name" for `sites[3].name`.
@@ -126,5 +155,16 @@ mod tests {
         }
         let status = required_line("sites[3].case_number", "", 200).unwrap_err();
         assert_eq!(status.message(), "the case number is required");
+    }
+
+    #[test]
+    fn no_text_brings_an_id_into_the_ledger() {
+        for id in ["000101-9000001", "(0001019000001)", "A100000000"] {
+            let reason = format!("customer {id} called");
+            assert!(line("reason", &reason, 200).is_err(), "{id}");
+            assert_eq!(without_ids(&reason), "customer [ID] called");
+        }
+        let harmless = "person 0001019000001abc, call 010-0000-0000";
+        assert_eq!(without_ids(harmless), harmless);
     }
 }

@@ -95,29 +95,12 @@ pub(crate) fn notice(message: SetNoticeRequest) -> Result<(RequestId, StockChang
         let why = "the notice must not contain characters that set the direction of text";
         return Err(errors::invalid("notice", why));
     }
-    if may_contain_id(&message.notice) {
-        let text =
-            "a notice is public, and must not contain a number that looks like a national ID";
-        return Err(errors::invalid("notice", text));
-    }
     Ok((request_id, StockChangeKind::Notice(message.notice)))
 }
 
 /// Unicode's embeddings, overrides and isolates. They can reverse what an app shows after the notice.
 fn sets_direction(character: char) -> bool {
     matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-}
-
-/// Whether a text has the shape of a Korean or Taiwanese ID in it: scanners type into any field that is open.
-fn may_contain_id(text: &str) -> bool {
-    let shape = text.chars().map(|character| match character {
-        '0'..='9' => '0',
-        'A'..='Z' => 'A',
-        other => other,
-    });
-    let shape = shape.chain([' ']).collect::<String>();
-    let ids = ["000000-0000000", "0000000000000", "A000000000 "];
-    ids.iter().any(|id| shape.contains(id))
 }
 
 /// The first instant of a day and that of the next, Unix milliseconds. Only the sales of today and yesterday, by the

@@ -64,7 +64,7 @@ use crate::{
     auth::{Person, take_id},
     directory::Target,
     dispatch::Answered,
-    errors,
+    errors, parse,
 };
 
 /// An operator's call that was admitted.
@@ -86,7 +86,7 @@ impl Unrecorded {
     /// Adds the call to the audit log. `subject` is the site, person or program, and the operator's reason.
     async fn record(self, shared: &Shared, subject: &str) -> Result<Admitted, Status> {
         let Self { admitted, action } = self;
-        let action = OperatorAction::new(&admitted.operator, action, subject);
+        let action = OperatorAction::new(&admitted.operator, action, &parse::without_ids(subject));
         let command = GatewayCommand::RecordAction(action);
         let position = Target::Position(POSITION);
         let _: Answered<()> = shared

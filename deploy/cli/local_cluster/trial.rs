@@ -1,6 +1,9 @@
 //! A trial: a local cluster for one command, with a clock of its own, in a temporary directory.
 
-use std::{fs, path::PathBuf};
+use std::{
+    fs::{self, File},
+    path::PathBuf,
+};
 
 use jiff::Timestamp;
 use quorate_link::Env;
@@ -53,6 +56,10 @@ impl Trial {
             }),
             ..Shape::default()
         };
+        // Two trials that start at the same moment would find the same ports free.
+        let locked =
+            File::open(std::env::temp_dir()).and_then(|shared| shared.lock().map(|()| shared));
+        let _one_at_a_time = locked.ok();
         let layout = PORT_BASES
             .step_by(200)
             .map(|port_base| Layout::new(&root, shape(port_base)))

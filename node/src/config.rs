@@ -156,10 +156,11 @@ impl ClusterConfig {
         }
     }
 
-    /// The addresses of the nodes of the first start.
-    pub fn addresses(&self) -> Arc<AddressBook> {
+    /// The addresses of the nodes of the first start, and of these further ones.
+    pub fn addresses(&self, seeds: &[(NodeId, String)]) -> Arc<AddressBook> {
         let nodes = self.initial_nodes.iter();
-        AddressBook::new(nodes.map(|node| (node.node_id, node.address.clone())))
+        let nodes = nodes.map(|node| (node.node_id, node.address.clone()));
+        AddressBook::new(seeds.iter().cloned().chain(nodes))
     }
 
     /// The nodes that host the system shard at the first start.
@@ -187,6 +188,8 @@ pub struct NodeConfig {
     pub listen: SocketAddr,
     /// `host:port` at which other nodes and gateways reach this node.
     pub advertise: String,
+    /// Nodes and their `host:port` through which this one finds the cluster, besides the initial ones.
+    pub seeds: Vec<(NodeId, String)>,
     /// The address for metrics; `None` to disable them.
     pub metrics_listen: Option<SocketAddr>,
     /// Failure zone.

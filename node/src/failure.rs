@@ -15,8 +15,9 @@ use tokio::sync::watch;
 
 use crate::storage::StorageError;
 
-/// What the error of a node says if an operator has removed it.
-pub const REMOVED: &str = "the node was removed";
+/// What the error of a node says if an operator has removed or replaced it.
+pub const REMOVED: &str =
+    "the node was removed or replaced, and this data directory cannot join the cluster again";
 
 /// Why a node did not start.
 #[derive(Clone, Debug, thiserror::Error)]

@@ -127,7 +127,7 @@ async fn run_until(
     };
 
     let engine = RocksEngine::open(&config.data_dir, config.storage).map_err(storage_failed)?;
-    let addresses = config.cluster.addresses();
+    let addresses = config.cluster.addresses(&config.seeds);
     let calls = NodeCalls::new(
         config.cluster.cluster_id.clone(),
         Arc::clone(&addresses),

@@ -51,7 +51,7 @@ pub struct ClusterView {
     /// Nodes that get no replicas, and lead nothing while others can.
     #[n(10)]
     pub drained: Vec<NodeId>,
-    /// Nodes that were removed, and their disks: such a disk cannot join again.
+    /// Disks that were replaced or whose node was removed, with their nodes: such a disk cannot join again.
     #[n(11)]
     pub removed: Vec<(NodeId, u64)>,
     /// By which log entries are written and applied. Every node supports it.
@@ -91,6 +91,16 @@ pub struct VersionOfView {
 }
 
 impl ClusterView {
+    /// Whether a replica on this node has yet to get its data or its vote. Until then, the disk that it replaces may be needed.
+    #[must_use]
+    pub fn is_refilling(&self, node: NodeId) -> bool {
+        let is_refilling = |info: &ShardInfo| {
+            info.replica_on(node)
+                .is_some_and(|id| info.refilling.contains(&id))
+        };
+        self.shards.iter().any(is_refilling)
+    }
+
     /// How many terminals of a site of this type may be logged in at the same time; `None`: any number.
     #[must_use]
     pub fn terminals_max(&self, site_type: SiteType) -> Option<NonZeroU32> {

@@ -84,14 +84,17 @@ fn start_new_machine(
     more: &[&str],
 ) -> anyhow::Result<()> {
     let token = write_token(cluster, 0, command, node, more)?;
-    fs::remove_dir_all(cluster.path(&format!("node-{node}")))?;
+    fs::rename(
+        cluster.path(&format!("node-{node}")),
+        cluster.path(&format!("old-{node}")),
+    )?;
     cluster.node(node).start(&["--join", &token])
 }
 
 #[test]
 fn a_cluster_grows_from_three_to_five_nodes_and_shrinks_again() {
     let options = ClusterOptions {
-        joining: 2,
+        joining: 3,
         // New replicas need snapshots.
         log_keep_seconds: Some(0),
         ..ClusterOptions::new(PROGRAM)
@@ -133,6 +136,15 @@ fn a_cluster_grows_from_three_to_five_nodes_and_shrinks_again() {
         cluster.node(3).kill();
         start_new_machine(cluster, "replace", 3, &[])?;
         cluster.await_whole().await?;
+        cluster.node(3).kill();
+        let old = cluster.path("old-3/node.toml").display().to_string();
+        let returned = cli.output(&["node", "--config", &old])?;
+        ensure!(
+            format!("{returned:?}").contains("or replaced"),
+            "{returned:?}"
+        );
+        cluster.node(3).start(&[])?;
+        cluster.await_whole().await?;
 
         // Two founders leave, among them the one that formed the system shard.
         for node in ["1", "2"] {
@@ -155,6 +167,21 @@ fn a_cluster_grows_from_three_to_five_nodes_and_shrinks_again() {
         let env = cluster.env.clone();
         let ended = cluster.node(1).ended(&env, SALES_TIME_MAX).await?;
         ensure!(!ended.success(), "the removed node ended with {ended}");
+        // A node joins while none of the founders runs.
+        cluster.node(3).kill();
+        let address = cluster.node_address(6);
+        start_new_machine(
+            cluster,
+            "add",
+            6,
+            &["--address", &address, "--zone", "zone-6"],
+        )?;
+        cluster
+            .await_status("node 6 has joined", async |status| status.nodes.len() == 4)
+            .await?;
+        cluster.node(3).start(&[])?;
+        cluster.await_operations().await?;
+
         cluster.node(4).kill();
         cluster.node(4).start(&["--join", "deleted.token"])?;
         workload.await_grants(SALES, SALES_TIME_MAX).await?;

@@ -159,6 +159,7 @@ fn config_of(cluster: &Cluster, node: u64) -> anyhow::Result<NodeConfig> {
         key_pem: pem("key")?.into(),
     };
     Ok(NodeConfig {
+        seeds: Vec::new(),
         cluster: ClusterConfig {
             cluster_id: text(&shared, "cluster_id")?,
             shards: number(&shared, "shards")?,

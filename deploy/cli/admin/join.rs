@@ -21,7 +21,7 @@ use serde_json::json;
 use crate::{
     config::{
         self,
-        cluster::ClusterFile,
+        cluster::{ClusterFile, NodeEntry},
         join_token::{JoinToken, TlsTexts},
         keys,
     },
@@ -128,18 +128,24 @@ fn write_token(
     context: &CliContext,
 ) -> Result<Exit, Failure> {
     let node_id = u64::from(args.node);
-    let mut others = status.nodes.iter().filter(|node| node.node_id != node_id);
-    if let Some(other) = others.find(|node| *address == node.address) {
+    let others = status.nodes.iter().filter(|node| node.node_id != node_id);
+    if let Some(other) = others.clone().find(|node| *address == node.address) {
         return Err(Failure::usage(format!(
             "{address} is the address of node {}",
             other.node_id
         )));
     }
+    let seeds = others.map(|node| NodeEntry {
+        node_id: node.node_id,
+        address: node.address.clone(),
+        zone: node.zone.clone(),
+    });
     let token = JoinToken {
         node_id,
         listen: listen_address(address),
         advertise: address.to_string(),
         zone: zone.to_owned(),
+        seeds: seeds.collect(),
         cluster: cluster_file(&args.cluster, status)?,
         tls: issue(&args, &status.cluster_id, context)?,
         data_dir: args.data_dir,
@@ -163,15 +169,9 @@ fn write_token(
 /// The cluster's configuration, with the present addresses of its initial nodes.
 fn cluster_file(path: &Path, status: &GetStatusResponse) -> Result<ClusterFile, Failure> {
     let mut file = config::load::<ClusterFile>(path)?;
-    let valid = ClusterConfig::from(file.value.clone()).validate();
-    valid.map_err(|error| file.invalid(error.to_string()))?;
-    if file.value.cluster_id != status.cluster_id {
-        return Err(file
-            .invalid(format!(
-                "this is not the file of cluster {}",
-                status.cluster_id
-            ))
-            .into());
+    if ClusterConfig::from(file.value.clone()).fingerprint() != status.fingerprint {
+        let what = "its id, shards, initial nodes, purpose or clock are not those of the cluster";
+        return Err(Failure::from(file.invalid(what)).next("copy cluster.toml from a running node"));
     }
     for initial in &mut file.value.initial_nodes {
         if let Some(node) = status

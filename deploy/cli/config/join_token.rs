@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use zeroize::{Zeroize as _, Zeroizing};
 
 use super::{
-    cluster::ClusterFile,
+    cluster::{ClusterFile, NodeEntry},
     file,
     keys::{self, TlsFiles},
     node::NodeFile,
@@ -28,6 +28,7 @@ pub(crate) struct JoinToken {
     pub(crate) advertise: String,
     pub(crate) zone: String,
     pub(crate) data_dir: PathBuf,
+    pub(crate) seeds: Vec<NodeEntry>,
     /// The contents of `cluster.toml`.
     pub(crate) cluster: ClusterFile,
     /// Last in the file, so that one which is cut off cannot be parsed.
@@ -60,13 +61,16 @@ impl JoinToken {
         if !config.exists() {
             return Self::read(token)?.create_files(config);
         }
-        let node_id = file::load::<NodeFile>(config)?.value.node_id;
-        if token.exists() && Self::read(token)?.node_id != node_id {
+        let node = file::load::<NodeFile>(config)?;
+        if token.exists()
+            && Self::read(token)?.tls.cert.as_bytes() != node.value.tls.read(&node)?.cert_pem
+        {
             let what = format!(
-                "{} belongs to node {node_id}, and the token to another",
+                "{} exists, with another certificate than that of the token",
                 config.display()
             );
-            return Err(Failure::usage(what).next("name a file in a new directory with --config"));
+            let next = "to use the token, name a file in a new directory with --config; to use this file, leave out --join";
+            return Err(Failure::usage(what).next(next));
         }
         Ok(())
     }
@@ -90,6 +94,7 @@ impl JoinToken {
             data_dir: self.data_dir,
             snapshot_mib_per_second: None,
             log_keep_seconds: None,
+            seeds: self.seeds,
             tls: TlsFiles {
                 ca: "ca.pem".into(),
                 cert: "node.pem".into(),

@@ -13,7 +13,7 @@ use quorate_proto::ids::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    cluster::ClusterFile,
+    cluster::{ClusterFile, NodeEntry},
     error::ConfigError,
     file::{self, Loaded},
     keys::TlsFiles,
@@ -44,6 +44,9 @@ pub(crate) struct NodeFile {
     /// How long durable entries stay in the logs, for nodes that were down meanwhile; 60 if absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) log_keep_seconds: Option<u32>,
+    /// Nodes through which this one finds the cluster, besides the initial ones.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) seeds: Vec<NodeEntry>,
     pub(crate) tls: TlsFiles,
 }
 
@@ -57,6 +60,11 @@ impl Loaded<NodeFile> {
             node_id: NodeId::new(file.node_id),
             listen: file.listen,
             advertise: file.advertise.clone(),
+            seeds: file
+                .seeds
+                .iter()
+                .map(|seed| (NodeId::new(seed.node_id), seed.address.clone()))
+                .collect(),
             metrics_listen: file.metrics_listen,
             zone: file.zone.clone(),
             data_dir: self.resolve(&file.data_dir),

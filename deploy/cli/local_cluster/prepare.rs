@@ -140,6 +140,7 @@ fn node(layout: &Layout, who: ProcessId, ca: &CertificateAuthority) -> Result<()
         data_dir: "data".into(),
         snapshot_mib_per_second: Some(SNAPSHOT_MIB_PER_SECOND),
         log_keep_seconds: None,
+        seeds: Vec::new(),
         tls,
     };
     write_toml(&layout.config_file(who), "One node.", &file)

@@ -52,7 +52,8 @@ pub(crate) async fn run_registration(node: NodeInfo, fingerprint: String, system
 }
 
 /// Opens the replicas that splits have prepared, creates those that each new view places on this node, and deletes those that it
-/// has replaced, until the node stops. Stops the node if it was removed from the cluster.
+/// has replaced, until the node stops. Stops the node if it was removed from the cluster. If another disk has replaced this one,
+/// its replicas stay as they are, and the node stops when their votes are no longer needed.
 pub(crate) async fn run_replica_placement(
     incarnation: u64,
     replicas: Arc<ReplicaSet>,
@@ -66,11 +67,12 @@ pub(crate) async fn run_replica_placement(
         let known = view.borrow_and_update().clone();
         if let Some(known) = known {
             if known.view().removed.contains(&(system.this, incarnation)) {
-                let cause = Cause::new("following the cluster view", REMOVED);
-                system.failure.raise(cause);
-                return;
-            }
-            if let Err(error) = place_replicas(&known, incarnation, &replicas).await {
+                if !known.view().is_refilling(system.this) {
+                    return system
+                        .failure
+                        .raise(Cause::new("following the cluster view", REMOVED));
+                }
+            } else if let Err(error) = place_replicas(&known, incarnation, &replicas).await {
                 system.failure.raise(error);
                 return;
             }

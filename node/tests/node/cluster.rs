@@ -91,6 +91,7 @@ impl Cluster {
             let metrics = free_address();
             let (certificates, changes) = mpsc::channel(1);
             let config = NodeConfig {
+                seeds: Vec::new(),
                 cluster: config.clone(),
                 node_id: id,
                 listen: node.address.parse().unwrap(),

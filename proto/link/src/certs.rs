@@ -1,6 +1,6 @@
 //! Issues certificates: with a new authority for `quorate demo` and tests, or with a cluster's own for a node that joins.
 
-use std::net::IpAddr;
+use std::{collections::BTreeSet, net::IpAddr};
 
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
@@ -30,6 +30,11 @@ pub enum CertificateError {
     /// The key belongs to none of the authorities.
     #[error("not the key of an authority that the cluster trusts")]
     ForeignKey,
+    /// `rcgen` would drop a part of the authority's name.
+    #[error(
+        "the authority's name has a part such as DC or OU twice: issue the certificate with OpenSSL (docs/scaling.md)"
+    )]
+    RepeatedName,
     /// Generating the key or signing the certificate failed.
     #[error("cannot create the key or certificate")]
     Create(#[from] rcgen::Error),
@@ -76,7 +81,7 @@ impl CertificateAuthority {
     /// The authority in `ca_pem`, which may contain several, that has this private key.
     ///
     /// # Errors
-    /// The key cannot be parsed, or belongs to none of them.
+    /// The key cannot be parsed, or belongs to none of them, or the authority's name cannot be copied.
     pub fn from_pem(
         cluster_id: &str,
         ca_pem: &str,
@@ -85,8 +90,12 @@ impl CertificateAuthority {
         let key = KeyPair::from_pem(key_pem).map_err(|_| CertificateError::KeyFormat)?;
         let mut trusted = CertificateDer::pem_slice_iter(ca_pem.as_bytes()).flatten();
         let own = trusted.find(|certificate| is_authority_with(certificate, &key));
+        let own = own.ok_or(CertificateError::ForeignKey)?;
+        if repeats_part_of_name(&own) {
+            return Err(CertificateError::RepeatedName);
+        }
         Ok(CertificateAuthority {
-            issuer: Issuer::from_ca_cert_der(&own.ok_or(CertificateError::ForeignKey)?, key)?,
+            issuer: Issuer::from_ca_cert_der(&own, key)?,
             cert_pem: ca_pem.to_owned(),
             cluster_id: cluster_id.to_owned(),
         })
@@ -197,6 +206,16 @@ fn authority_uri(cluster_id: &str) -> String {
     format!("quorate://{cluster_id}/authority")
 }
 
+fn repeats_part_of_name(certificate: &CertificateDer<'_>) -> bool {
+    x509_parser::parse_x509_certificate(certificate).is_ok_and(|(_, parsed)| {
+        let mut seen = BTreeSet::new();
+        !parsed
+            .subject()
+            .iter_attributes()
+            .all(|part| seen.insert(part.attr_type().as_bytes()))
+    })
+}
+
 fn is_authority_with(certificate: &CertificateDer<'_>, key: &KeyPair) -> bool {
     x509_parser::parse_x509_certificate(certificate).is_ok_and(|(_, parsed)| {
         parsed.is_ca() && parsed.public_key().subject_public_key.data == key.public_key_raw()
@@ -285,5 +304,18 @@ mod tests {
             CertificateAuthority::new("no/slash"),
             Err(CertificateError::ClusterId)
         ));
+    }
+
+    #[test]
+    fn an_authority_whose_name_would_be_shortened_is_refused() {
+        let (key, mut params) = (
+            KeyPair::generate().unwrap(),
+            authority_params("demo").unwrap(),
+        );
+        let common_name = DnType::CustomDnType(vec![2, 5, 4, 3]);
+        params.distinguished_name.push(common_name, "a second one");
+        let ca_pem = params.self_signed(&key).unwrap().pem();
+        let read = CertificateAuthority::from_pem("demo", &ca_pem, &key.serialize_pem());
+        assert!(matches!(read, Err(CertificateError::RepeatedName)));
     }
 }

@@ -68,6 +68,7 @@ fn assemble(map: &ShardMap, reports: &Reports) -> GetStatusResponse {
     GetStatusResponse {
         cluster_id: map.cluster_id().to_owned(),
         view_version: map.version(),
+        fingerprint: map.view().fingerprint.clone(),
         health: worst(healths).into(),
         programs: programs(map, reports),
         nodes,
@@ -136,7 +137,11 @@ fn shard_status(shard: &ShardInfo, reports: &Reports) -> ShardStatus {
             (Health::Bad, replica.clock_fault.clone())
         }
         // The last one may be a replica that is still joining, and that nothing depends on.
-        _ => shard_health(leader.is_some(), &replicas[..shard.replicas.len()]),
+        _ => shard_health(
+            leader.is_some(),
+            voters(shard.shard, reports),
+            &replicas[..shard.replicas.len()],
+        ),
     };
     ShardStatus {
         shard: shard.shard.get(),
@@ -169,7 +174,16 @@ fn leader(shard: ShardId, reports: &Reports) -> Option<(NodeId, &ReplicaReport)>
         .max_by_key(|(_, replica)| replica.term)
 }
 
-fn shard_health(has_leader: bool, replicas: &[ReplicaStatus]) -> (Health, String) {
+/// Includes a replica that is being moved away: it votes until its successor does.
+fn voters(shard: ShardId, reports: &Reports) -> usize {
+    let replicas = reports
+        .values()
+        .flatten()
+        .filter_map(|report| replica_of(report, shard));
+    replicas.filter(|replica| replica.is_voter).count()
+}
+
+fn shard_health(has_leader: bool, voters: usize, replicas: &[ReplicaStatus]) -> (Health, String) {
     let with = |health: Health| {
         replicas
             .iter()
@@ -179,6 +193,10 @@ fn shard_health(has_leader: bool, replicas: &[ReplicaStatus]) -> (Health, String
     let (bad, unknown) = (with(Health::Bad), with(Health::Unknown));
     let all = replicas.len();
     match (has_leader, bad, unknown) {
+        (true, 0, 0) if voters < all => (
+            Health::Bad,
+            format!("has a leader; only {voters} of {all} replicas vote until a copy is complete"),
+        ),
         (true, 0, 0) => (Health::Ok, String::new()),
         (true, 0, _) => (
             Health::Unknown,

@@ -22,6 +22,15 @@ pub(super) fn must_wait(view: &ClusterView, command: &SystemCommand) -> Option<S
         return None;
     };
     let known = view.nodes.iter().find(|other| other.id == node.id)?;
+    if view.removed.contains(&(node.id, node.incarnation)) {
+        return view.is_refilling(node.id).then(|| {
+            format!(
+                "this data directory of node {} was replaced by one at {}, which is still receiving its copies; if that one is \
+                 lost, keep this one, and start the node with another data_dir",
+                node.id, known.address
+            )
+        });
+    }
     let hosted = view
         .shards
         .iter()
@@ -76,7 +85,7 @@ pub(super) fn register(
     }
     if view.removed.contains(&(node.id, node.incarnation)) {
         return Err(format!(
-            "node {} was removed from the cluster: to use the machine again, start it with an empty data directory",
+            "node {} was removed from the cluster or replaced: to use the machine again, add it as a new node with an empty data directory",
             node.id
         ));
     }
@@ -94,6 +103,9 @@ pub(super) fn register(
         Some(at) if view.nodes[at] == *node => Ok(None),
         Some(at) => {
             let known = std::mem::replace(&mut view.nodes[at], node.clone());
+            if ![0, node.incarnation].contains(&known.incarnation) {
+                operations::bar_disk(&mut view, (known.id, known.incarnation));
+            }
             let is_lost = |shard| has_lost(shard, &known, node, has_system_replica);
             replace_replicas(&mut view, node.id, is_lost)?;
             Ok(Some(view))

@@ -398,12 +398,17 @@ fn end(view: &mut ClusterView, number: u64, result: OperationResult) {
     }
 }
 
-fn remove_node(view: &mut ClusterView, node: NodeId) {
-    let removed = view.nodes.iter().filter(|info| info.id == node);
-    let removed: Vec<_> = removed.map(|info| (info.id, info.incarnation)).collect();
-    view.removed.extend(removed);
+/// Keeps a disk of a node from joining again.
+pub(super) fn bar_disk(view: &mut ClusterView, disk: (NodeId, u64)) {
+    view.removed.push(disk);
     let surplus = view.removed.len().saturating_sub(limits::NODES_MAX);
     view.removed.drain(..surplus);
+}
+
+fn remove_node(view: &mut ClusterView, node: NodeId) {
+    if let Some(info) = view.nodes.iter().find(|info| info.id == node) {
+        bar_disk(view, (node, info.incarnation));
+    }
     view.nodes.retain(|info| info.id != node);
     view.drained.retain(|drained| *drained != node);
     view.silent.retain(|silent| *silent != node);

@@ -275,6 +275,18 @@ fn a_node_with_another_configuration_is_refused() {
 }
 
 #[test]
+fn a_disk_that_was_replaced_does_not_take_its_place_back() {
+    let mut cluster = Cluster::formed(2, &[1, 2, 3]);
+    let old = cluster.map().node(NodeId(2)).unwrap().clone();
+    cluster.apply(register(node(2, 77))).unwrap();
+    let waits = cluster.apply(register(old.clone())).unwrap_err();
+    assert!(waits.contains("still receiving"), "{waits}");
+    cluster.refill();
+    let refused = cluster.apply(register(old)).unwrap_err();
+    assert!(refused.contains("or replaced"), "{refused}");
+}
+
+#[test]
 fn a_lost_disk_gets_unused_replica_ids() {
     let mut cluster = Cluster::formed(4, &[1, 2, 3]);
     let mut used: BTreeMap<u32, Vec<u64>> = BTreeMap::new();

@@ -64,6 +64,13 @@ fn a_healthy_cluster_is_ok() {
 }
 
 #[test]
+fn a_shard_that_cannot_spare_a_node_is_not_ok() {
+    let mut reports = healthy();
+    replica(&mut reports, 3, 2).is_voter = false;
+    assert_eq!(status(&reports).health(), Health::Bad);
+}
+
+#[test]
 fn a_shard_with_another_version_of_a_program_is_not_current() {
     for version in [1, 3, 1 << 40] {
         let mut reports = healthy();

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Compiles RocksDB once for all clones of this user, and makes cargo link it.
 #
-# The 343 source files of RocksDB include mostly the same headers. This script compiles up to 16 files of one folder
+# The 343 source files of RocksDB include mostly the same headers. This script compiles up to 16 files of one top-level folder
 # as a single file, which takes a quarter of the time that the crate librocksdb-sys needs. The sources are those that
 # cargo fetched with the crate.
 #
@@ -72,7 +72,7 @@ trap 'rm -rf -- "$work"' EXIT
 awk -v most="$files_per_group" -v work="$work" '
   $0 == "util/build_version.cc" { next }   # replaced by the one in the crate, which contains the version
   {
-    folder = $0; sub("/[^/]*$", "", folder)
+    folder = $0; sub("/.*", "", folder)
     if (!(folder in group) || size[folder] == most) { group[folder] = ++groups; size[folder] = 0 }
     size[folder]++
     file = sprintf("%s/group-%03d.cc", work, group[folder])
@@ -88,7 +88,7 @@ compile() {
 
 jobs=$(nproc)
 sources=("$work"/*.cc)
-say "compiling RocksDB in ${#sources[@]} parts, $jobs at a time: about 5 minutes on two cores, once for all clones"
+say "compiling RocksDB in ${#sources[@]} parts, $jobs at a time: about 4 minutes on two cores, once for all clones"
 started=0
 for source in "${sources[@]}"; do
   if [ "$started" -ge "$jobs" ]; then

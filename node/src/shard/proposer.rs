@@ -297,7 +297,8 @@ mod tests {
         let engine: Arc<dyn Engine> = Arc::new(engine);
         let rollback = RollbackDetector::open(&*engine, 1, &[0; 32]).expect("an empty database");
         let (queue, committer) = LogCommitter::new(Arc::clone(&engine), rollback);
-        std::thread::spawn(move || futures_executor::block_on(committer.run()));
+        // A thread could still be closing the database while the process exits.
+        env.spawn("log committer", committer.run().map(drop));
         let parts = GroupParts {
             ranges_changed: Arc::default(),
             cluster_id: "test".to_owned(),

@@ -38,8 +38,6 @@ mod stock;
 mod terminal;
 mod time;
 
-use std::process::ExitCode;
-
 use clap::Parser as _;
 use futures_util::FutureExt as _;
 use quorate_link::Env;
@@ -49,7 +47,7 @@ use context::CliContext;
 use exit::{Exit, Failure};
 use output::Output;
 
-fn main() -> ExitCode {
+fn main() {
     let cli = Cli::parse();
     let output = Output::new(cli.common.output, process::plain_output());
     let log = cli.common.log.as_deref();
@@ -68,7 +66,7 @@ fn main() -> ExitCode {
         output.print_failure(&failure);
         failure.exit
     });
-    ExitCode::from(exit as u8)
+    process::end(exit)
 }
 
 async fn run(cli: Cli, output: Output) -> Result<Exit, Failure> {

@@ -2,7 +2,7 @@
 
 use std::{
     env, fmt,
-    io::{self, IsTerminal as _},
+    io::{self, IsTerminal as _, Write as _},
 };
 
 use rustix::{
@@ -18,7 +18,7 @@ use tokio::{
 };
 use tracing_subscriber::EnvFilter;
 
-use crate::exit::Failure;
+use crate::exit::{Exit, Failure};
 
 /// Whether the environment forbids colours (<https://no-color.org>).
 pub(crate) fn plain_output() -> bool {
@@ -121,6 +121,14 @@ pub(crate) fn hangups() -> Result<unix::Signal, Failure> {
 fn catch(kind: SignalKind) -> Result<unix::Signal, Failure> {
     unix::signal(kind)
         .map_err(|error| Failure::unexpected(format!("cannot catch signals: {error}")))
+}
+
+/// Ends this process without running the destructors of C++. Those of RocksDB abort it if a thread that reads or flushes the
+/// database has not ended yet, and such a thread can take minutes.
+pub(crate) fn end(exit: Exit) -> ! {
+    // The reader may have gone.
+    let _ = io::stdout().flush();
+    signal_hook::low_level::exit(exit as i32)
 }
 
 /// Ends this process when process `parent` ends, which must have started it.

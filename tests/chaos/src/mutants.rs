@@ -28,8 +28,9 @@ const PAIRS: [(&str, Kind); 4] = [
     ("unsynced-log", Kind::PowerCutAll),
     // Clients repeat some requests anyway, and all whose answer was lost.
     ("double-apply", Kind::KillNode),
-    // The next leader delivers again what the last one had not acknowledged yet.
-    ("outbox-twice", Kind::KillNode),
+    // The next leader delivers again what the last one had not acknowledged yet. That is much if another node
+    // failed just before.
+    ("outbox-twice", Kind::PowerCut),
     // Deliveries to the dead node fail.
     ("outbox-lost", Kind::KillNode),
 ];

@@ -113,7 +113,8 @@ test("a clerk sells and undoes with the keyboard", async () => {
   await show(page, customer(2));
   await page.locator(".answer.good .sell").waitFor();
   await page.keyboard.press("F4");
-  await page.locator("aside li button").waitFor({ state: "detached" });
+  // The button is gone before the ledger has answered.
+  await page.locator("aside li", { hasText: "취소됨" }).waitFor();
   assert.equal(quorate("check", customer(1)).remaining, 2);
   await page.context().close();
 });

@@ -3,7 +3,7 @@
 //! Everything that the page shows and changes goes through [`Calls`], which has the operator's certificate. So a request is
 //! answered only if it comes from the page itself: with the secret that the browser got for the token in the printed address,
 //! which works once; from the page's own origin; and to the address as it was printed, which a foreign name that leads to this
-//! machine (DNS rebinding) is not. The secret is no cookie, because browsers send those to every port of an address.
+//! machine (DNS rebinding) is not. The secret is not a cookie, because browsers send those to every port of an address.
 
 use std::{
     io,

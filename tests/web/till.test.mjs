@@ -75,7 +75,7 @@ test("later loads need no network, and neither an update nor its interruption lo
   await page.context().close();
 });
 
-test("a wrong code is called so", async () => {
+test("a wrong code is reported as wrong", async () => {
   const page = await open({ serviceWorkers: "block", locale: "en-US" });
   await openWithCode(page, site);
   await page.locator(".enrol input").fill(`${site}-0000-0000-0000`);

@@ -101,7 +101,7 @@ impl PeerLinks {
         }
     }
 
-    /// Waits until the nodes that are connected now have been so for [`limits::NEWCOMER_TIME`].
+    /// Waits until the newest connection has been open for [`limits::NEWCOMER_TIME`].
     pub(crate) async fn await_newcomers(&self) {
         let env = &self.parts.env;
         let opened_at = |link: &Arc<Link>| Some(link.lock().as_ref()?.opened_at);

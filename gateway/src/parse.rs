@@ -5,6 +5,8 @@ pub(crate) mod sites;
 pub(crate) mod slip;
 pub(crate) mod stock;
 
+use std::ops::Range;
+
 use quorate_proto::{
     ids::{DeviceId, ProductId, ProgramId, RequestId, SiteCode},
     program::Program,
@@ -82,7 +84,7 @@ pub(crate) fn line(field: &str, text: &str, bytes_max: usize) -> Result<(), Stat
         format!("must not be longer than {bytes_max} bytes")
     } else if text.chars().any(char::is_control) {
         "must not contain control characters".to_owned()
-    } else if may_contain_id(text) {
+    } else if find_id(text).is_some() {
         "must not contain a number that looks like a national ID".to_owned()
     } else {
         return Ok(());
@@ -103,30 +105,43 @@ pub(crate) fn required_line(field: &str, text: &str, bytes_max: usize) -> Result
 }
 
 /// Hides what looks like a national ID in a text that is recorded before it is checked.
-pub(crate) fn without_ids(text: &str) -> String {
-    let words = text.split(' ').map(|word| {
-        // Pseudonyms and ring positions can have many digits in a row.
-        let bare = word.trim_end_matches([',', ':']);
-        let is_hash = bare.len() >= 16 && bare.bytes().all(|byte| byte.is_ascii_hexdigit());
-        if may_contain_id(word) && !is_hash {
-            "[ID]"
-        } else {
-            word
-        }
-    });
-    words.collect::<Vec<_>>().join(" ")
+pub(crate) fn without_ids(mut text: &str) -> String {
+    let mut hidden = String::new();
+    while let Some(id) = find_id(text) {
+        hidden.extend([&text[..id.start], "[ID]"]);
+        text = &text[id.end..];
+    }
+    hidden + text
 }
 
-/// Whether a text has the shape of a Korean or Taiwanese ID in it: scanners type into any field that is open.
-fn may_contain_id(text: &str) -> bool {
-    let shape = text.chars().map(|character| match character {
-        '0'..='9' => '0',
-        'A'..='Z' => 'A',
-        other => other,
+/// The first bytes of a text that have the shape of a Korean or Taiwanese ID: scanners type into any field that is open.
+fn find_id(text: &str) -> Option<Range<usize>> {
+    const IDS: [&str; 4] = [
+        "000000-0000000",
+        "000000---0000000",
+        "0000000000000",
+        "A000000000-",
+    ];
+    let words = text.as_bytes().split(|byte| !byte.is_ascii_alphanumeric());
+    let shapes = words.flat_map(|word| {
+        // The end of a UUID, ring positions and digests can have many digits in a row.
+        let is_hash = (word.len() == 12 || word.len().is_multiple_of(16))
+            && word.iter().all(u8::is_ascii_hexdigit);
+        let shape = move |byte: &u8| {
+            if byte.is_ascii_digit() && !is_hash {
+                '0'
+            } else {
+                'A'
+            }
+        };
+        word.iter().map(shape).chain(['-'])
     });
-    let shape = shape.chain([' ']).collect::<String>();
-    let ids = ["000000-0000000", "0000000000000", "A000000000 "];
-    ids.iter().any(|id| shape.contains(id))
+    let shape: String = shapes.collect();
+    let found = IDS.iter().filter_map(|id| {
+        let start = shape.find(id)?;
+        Some(start..start + id.trim_end_matches('-').len())
+    });
+    found.min_by_key(|id| id.start)
 }
 
 /// A field in words: "the case number" for `case_number`, "the name" for `sites[3].name`.
@@ -159,12 +174,26 @@ mod tests {
 
     #[test]
     fn no_text_brings_an_id_into_the_ledger() {
-        for id in ["000101-9000001", "(0001019000001)", "A100000000"] {
-            let reason = format!("customer {id} called");
-            assert!(line("reason", &reason, 200).is_err(), "{id}");
-            assert_eq!(without_ids(&reason), "customer [ID] called");
+        let korean = [
+            "000101-9000001",
+            "0001019000001",
+            "000101 9000001",
+            "000101 - 9000001",
+            "000101–9000001",
+        ];
+        for id in korean.into_iter().chain(["A100000000", "a100000000"]) {
+            for text in [
+                "[ID]",
+                "customer [ID] called",
+                "([ID]), [ID].",
+                "고객[ID]님",
+            ] {
+                let reason = text.replace("[ID]", id);
+                assert!(line("reason", &reason, 200).is_err(), "{reason}");
+                assert_eq!(without_ids(&reason), text);
+            }
         }
-        let harmless = "person 0001019000001abc, call 010-0000-0000";
+        let harmless = "person 0001019000001abc, sale 0190a000-0000-7000-8000-abc100000000, call 010-0000-0000";
         assert_eq!(without_ids(harmless), harmless);
     }
 }

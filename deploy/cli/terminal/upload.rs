@@ -391,6 +391,10 @@ fn as_text(uploaded: &Uploaded, painter: Painter) -> String {
     let answers = uploaded.answers.iter().map(|(_, answer)| answer);
     let waiting = answers.clone().filter(|answer| !answer.is_final()).count();
     let mut text = hand_in::summary(answers, waiting, painter);
+    if !uploaded.bad_lines.is_empty() {
+        let left = format!("\n{} not uploaded: see below", uploaded.bad_lines.len());
+        text.push_str(&painter.paint(Style::Bad, &left));
+    }
     let rows = uploaded.answers.iter().map(|(line, answer)| {
         [
             line.to_string(),
@@ -422,4 +426,25 @@ fn ended(uploaded: Uploaded) -> Result<Exit, Failure> {
         _ if !uploaded.bad_lines.is_empty() => Exit::Usage,
         exit => exit,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::output::{Format, Output};
+
+    #[test]
+    fn the_summary_counts_the_lines_that_were_left_out() {
+        let uploaded = Uploaded {
+            bad_lines: vec![BadLine {
+                line: 2,
+                column: "id",
+                message: "is missing".to_owned(),
+            }],
+            answers: Vec::new(),
+            stopped_by: None,
+        };
+        let text = as_text(&uploaded, Output::new(Format::Table, true).painter());
+        assert!(text.contains("1 not uploaded"), "{text}");
+    }
 }

@@ -31,7 +31,9 @@ pub(crate) fn number(
         return Err(DIGITS_LOST);
     }
     let is_short = (10..DIGITS).contains(&text.len());
-    if !is_short || !text.bytes().all(|byte| byte.is_ascii_digit()) {
+    // The same number after the column was given another format.
+    let is_rounded = text.len() == DIGITS && text.ends_with("000000");
+    if !(is_short || is_rounded) || !text.bytes().all(|byte| byte.is_ascii_digit()) {
         return Ok(Zeroizing::new(text.to_owned()));
     }
     let padded = Zeroizing::new(format!("{text:0>DIGITS$}"));
@@ -73,7 +75,12 @@ mod tests {
     #[test]
     fn digits_that_cannot_be_restored_are_reported() {
         // The second lacks its last digit; with a zero in front, it would name somebody born in 1907.
-        for saved in ["8.00122E+12", "710101123456", "900101123456"] {
+        for saved in [
+            "8.00122E+12",
+            "710101123456",
+            "900101123456",
+            "8001220000000",
+        ] {
             assert_eq!(read(saved), Err(DIGITS_LOST), "{saved}");
         }
     }

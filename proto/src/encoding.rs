@@ -18,7 +18,8 @@ use crate::limits;
 /// Encodes a value.
 #[must_use]
 pub fn encode(value: &impl Encode<()>) -> Vec<u8> {
-    let mut bytes = Vec::new();
+    // Enough for a sale or its outcome.
+    let mut bytes = Vec::with_capacity(256);
     encode_into(&mut bytes, value);
     bytes
 }

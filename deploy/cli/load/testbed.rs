@@ -9,11 +9,14 @@ use std::{
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_client::{
-    AdminClient, Connection, DeviceKey, NationalId, Operator, SaleRequest, SessionError, Terminal,
-    TerminalIdentity,
+    AdminClient, Connection, DeviceKey, NationalId, Operator, SaleRequest, SessionError,
+    SessionsClient, Terminal, TerminalIdentity,
 };
 use quorate_link::Env;
-use quorate_proto::ids::{DeviceId, ProgramId, SiteCode};
+use quorate_proto::{
+    ids::{DeviceId, ProgramId, SiteCode},
+    v1::GetChallengeRequest,
+};
 
 use super::{
     args::{LoadArgs, Profile},
@@ -27,9 +30,9 @@ use crate::{
 const STEADY_SITES_DEFAULT: u32 = 100;
 
 /// Concurrent enrolments: gateways accept few operator calls at a time.
-const ENROLMENTS: usize = 16;
+const ENROLMENTS: usize = 8;
 
-/// Concurrent logins.
+/// Concurrent logins, and handshakes.
 const LOGINS: usize = 128;
 
 /// How long terminals keep trying to log in while the gateways have too much to do.
@@ -104,6 +107,9 @@ impl Testbed {
             _ => vec![Some(context.terminal()?.over(connections[0].clone()))],
         };
         log_in(&terminals, context).await?;
+        if let Some(terminal) = terminals.iter().flatten().next() {
+            connect(terminal, &connections, context).await;
+        }
         Ok(Self {
             terminals,
             connections,
@@ -198,6 +204,31 @@ fn device_of(key: &DeviceKey) -> DeviceId {
     let [a, b, c, d, e, f, g, h, ..] = key.public();
     let number = u64::from_be_bytes([a, b, c, d, e, f, g, h]);
     DeviceId::parse(&format!("load-{number:016x}")).expect("letters, digits and '-'")
+}
+
+/// Makes a call on every connection, so that the load does not measure the handshakes.
+async fn connect(terminal: &Terminal, connections: &[Connection], context: &CliContext) {
+    let request = &GetChallengeRequest {
+        site_code: terminal.site().to_string(),
+        device_id: terminal.device().to_string(),
+    };
+    let bar = &progress::counter("connections", connections.len() as u64, context.output);
+    let call = |connection: Connection| async move {
+        let terminal = terminal.over(connection);
+        // A connection that fails is dialled again by the load, which reports it.
+        let _ = terminal
+            .read(
+                request.clone(),
+                SessionsClient::get_challenge,
+                context.time_limit,
+            )
+            .await;
+        bar.inc(1);
+    };
+    stream::iter(connections.iter().cloned())
+        .for_each_concurrent(LOGINS, call)
+        .await;
+    bar.finish_and_clear();
 }
 
 async fn log_in(terminals: &[Option<Terminal>], context: &CliContext) -> Result<(), Failure> {

@@ -137,7 +137,9 @@ impl ConcurrencyLimit {
             if self.slow > self.fast {
                 self.places *= 0.9;
             } else if self.was_full {
-                self.places *= 1.1;
+                // Half as many calls again take at most half as long again.
+                let has_room = self.typical * 3 / 2 < self.target;
+                self.places *= if has_room { 1.5 } else { 1.1 };
             }
             self.places = self.places.clamp(PLACES_MIN, PLACES_MAX);
         } else {
@@ -190,6 +192,14 @@ mod tests {
         // 10,000 a second with endless batches.
         assert!(per_second > 8_500, "{per_second}");
         assert!(took < TARGET * 5 / 4, "{took:?}");
+    }
+
+    #[test]
+    fn a_sudden_crowd_finds_enough_places_within_a_second() {
+        let mut limit = ConcurrencyLimit::new(TARGET);
+        overload(&mut limit, Duration::ZERO, 1);
+        // 540 calls take as long as the target.
+        assert!((450..650).contains(&limit.places()), "{limit:?}");
     }
 
     #[test]

@@ -33,6 +33,8 @@ pub struct ClusterConfig {
     pub clock: Option<SetClock>,
     /// How long a node may be silent before its replicas are copied to other nodes; `None`: they never are.
     pub node_silence_max: Option<Duration>,
+    /// Time between two splits or moves of an operation, on average.
+    pub step_pause: Duration,
     /// When a shard is split without an operator.
     pub shard_limits: ShardLimits,
 }
@@ -128,8 +130,8 @@ impl ClusterConfig {
         Ok(())
     }
 
-    /// Hexadecimal SHA-256 of everything that must be the same on all nodes. Addresses, [`Self::shard_limits`] and
-    /// [`Self::node_silence_max`] may change and are not included.
+    /// Hexadecimal SHA-256 of everything that must be the same on all nodes. Addresses, [`Self::shard_limits`],
+    /// [`Self::step_pause`] and [`Self::node_silence_max`] may change and are not included.
     #[must_use]
     pub fn fingerprint(&self) -> String {
         let mut text = format!("quorate cluster 1\n{}\n{}\n", self.cluster_id, self.shards);
@@ -229,6 +231,7 @@ mod tests {
             purpose: Purpose::Production,
             clock: None,
             node_silence_max: None,
+            step_pause: Duration::ZERO,
             shard_limits: ShardLimits::default(),
         }
     }

@@ -377,6 +377,7 @@ const _: () = assert!(
         .as_millis()
         .is_multiple_of(LEADER_CHECK_INTERVAL.as_millis())
 );
+const _: () = assert!(RECONNECT_PAUSE_MAX.as_millis() < NEWCOMER_TIME.as_millis());
 const _: () = assert!(ELECTION_MIN.as_millis() < ELECTION_MAX.as_millis());
 const _: () = assert!(2 * CLOCK_SEND_INTERVAL.as_millis() < CLOCK_SAMPLE_HOLD.as_millis());
 const _: () = assert!(CLOCK_SAMPLE_HOLD.as_millis() < CLOCK_SAMPLE_AGE_MAX.as_millis());

@@ -110,6 +110,7 @@ impl RunningNode {
         let system = Arc::new(System {
             cluster_id: cluster_id.clone(),
             this: parts.node,
+            step_pause: parts.cluster.step_pause,
             replica: watch::Sender::new(None),
             views: watch::Sender::new(None),
             addresses: Arc::clone(&parts.addresses),

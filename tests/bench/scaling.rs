@@ -24,11 +24,8 @@ use serde::Serialize;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
 
-const QUIET_TIME: Duration = Duration::from_secs(5);
+const QUIET_TIME: Duration = Duration::from_secs(10);
 const STOP_TIME_MAX: Duration = Duration::from_secs(30);
-
-/// Numbers of clients, each with 12.5 calls a second: an almost idle cluster, and a busy one.
-const CLIENTS: [u32; 2] = [16, 160];
 
 /// Until nodes have flushed their state and purged their logs, so that a new replica needs a snapshot.
 const PURGE_TIME: Duration = Duration::from_secs(35);
@@ -36,6 +33,14 @@ const PURGE_TIME: Duration = Duration::from_secs(35);
 /// Measure splits, moves and restarts under load.
 #[derive(Parser, Debug)]
 struct Options {
+    /// Numbers of clients, each with 12.5 calls a second
+    #[arg(long, value_delimiter = ',', default_value = "16,80")]
+    clients: Vec<u32>,
+
+    /// Time between two splits or moves [default: that of a cluster]
+    #[arg(long)]
+    step_pause_ms: Option<u16>,
+
     #[command(flatten)]
     output: output::Output,
 }
@@ -90,8 +95,12 @@ fn main() -> anyhow::Result<()> {
         joining: 2,
         ..ClusterOptions::new(PROGRAM)
     };
-    for clients in CLIENTS {
-        with_cluster(one_shard(), async |cluster| {
+    for clients in options.clients {
+        let paced = ClusterOptions {
+            step_pause_ms: options.step_pause_ms,
+            ..one_shard()
+        };
+        with_cluster(paced, async |cluster| {
             report
                 .phases
                 .push((clients, change_under_load(cluster, clients).await?));
@@ -128,7 +137,7 @@ async fn change_under_load(cluster: &mut Cluster, clients: u32) -> anyhow::Resul
     };
     let workload = Workload::start(cluster, calls)?;
     // The clients connect and log in.
-    env.sleep(QUIET_TIME).await;
+    env.sleep(QUIET_TIME / 4).await;
     let recorder = workload.recorder();
     let mut timeline = Timeline {
         started_us: recorder.now_us(),
@@ -166,6 +175,8 @@ async fn change_under_load(cluster: &mut Cluster, clients: u32) -> anyhow::Resul
         .await?;
     operate(cluster, "balance")?;
     timeline.end("3 → 5 nodes");
+    env.sleep(QUIET_TIME).await;
+    timeline.end("no change, 5 nodes");
     for node in [4, 5] {
         operate(cluster, &format!("node drain {node}"))?;
     }

@@ -91,6 +91,30 @@ fn start_new_machine(
     cluster.node(node).start(&["--join", &token])
 }
 
+/// Node 4 must have joined with its token.
+fn refuses_wrong_files(cluster: &Cluster) -> anyhow::Result<()> {
+    let [file, token, config] = ["cluster.toml", "4.token", "node-1/node.toml"]
+        .map(|name| cluster.path(name).display().to_string());
+    let right = fs::read_to_string(&file)?;
+    fs::write(&file, right.replace("shards = 8", "shards = 9"))?;
+    write_token(
+        cluster,
+        2,
+        "add",
+        7,
+        &["--address", "127.0.0.1:1", "--zone", "a"],
+    )?;
+    fs::write(&file, right)?;
+    let started = cluster
+        .cli()
+        .output(&["node", "--join", &token, "--config", &config])?;
+    ensure!(
+        format!("{started:?}").contains("another certificate"),
+        "{started:?}"
+    );
+    Ok(())
+}
+
 #[test]
 fn a_cluster_grows_from_three_to_five_nodes_and_shrinks_again() {
     let options = ClusterOptions {
@@ -132,6 +156,7 @@ fn a_cluster_grows_from_three_to_five_nodes_and_shrinks_again() {
             &["--address", &cluster.node_address(3), "--zone", "a"],
         )?;
         write_token(cluster, 2, "replace", 3, &[])?;
+        refuses_wrong_files(cluster)?;
         cluster.await_operations().await?;
         cluster.node(3).kill();
         start_new_machine(cluster, "replace", 3, &[])?;

@@ -167,6 +167,7 @@ fn config_of(cluster: &Cluster, node: u64) -> anyhow::Result<NodeConfig> {
             purpose: Purpose::Trial,
             clock: None,
             node_silence_max: None,
+            step_pause: Duration::ZERO,
             shard_limits: ShardLimits::default(),
         },
         node_id: NodeId::new(node),

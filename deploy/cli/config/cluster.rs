@@ -23,6 +23,9 @@ pub(crate) struct ClusterFile {
     /// After how long a node that does not answer is replaced: its replicas are copied to others. 0: never; 30 if absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) replace_silent_nodes_minutes: Option<u32>,
+    /// Time between two splits or moves of an operation; 1000 if absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) step_pause_ms: Option<u16>,
     /// The size of its records above which a shard is split. 0: never; 1024 if absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) split_above_mib: Option<u32>,
@@ -36,6 +39,9 @@ pub(crate) struct ClusterFile {
 
 /// Longer than the restart of a machine, or a short repair.
 const REPLACE_SILENT_NODES_MINUTES: u32 = 30;
+
+/// A step delays calls for some tens of milliseconds, so few of them meet one (`docs/bench/scaling.md`).
+const STEP_PAUSE_MS: u16 = 1000;
 
 /// A replica of this size is copied to another node in about half a minute.
 const SPLIT_ABOVE_MIB: u32 = 1024;
@@ -52,6 +58,7 @@ impl From<ClusterFile> for ClusterConfig {
         };
         Self {
             node_silence_max: file.node_silence_max(),
+            step_pause: Duration::from_millis(file.step_pause_ms.unwrap_or(STEP_PAUSE_MS).into()),
             shard_limits: file.shard_limits(),
             cluster_id: file.cluster_id,
             shards: file.shards,

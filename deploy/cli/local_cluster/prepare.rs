@@ -120,6 +120,7 @@ fn cluster(layout: &Layout) -> ClusterFile {
         purpose: PurposeName::Trial,
         initial_nodes: layout.nodes().map(node).collect(),
         replace_silent_nodes_minutes: None,
+        step_pause_ms: None,
         split_above_mib: None,
         split_above_sales_per_second: None,
         clock: layout.shape.clock,

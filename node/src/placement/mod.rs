@@ -23,6 +23,7 @@ mod leaders;
 #[cfg(test)]
 mod model_tests;
 mod node;
+mod pace;
 mod plan;
 mod reconciler;
 mod silence;

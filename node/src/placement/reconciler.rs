@@ -14,9 +14,10 @@ use quorate_proto::command::{Batch, Split};
 use quorate_proto::ids::{NodeId, ReplicaId, ShardId};
 use quorate_proto::shard_map::{ShardInfo, ShardMap};
 
+use super::pace::Pace;
 use super::plan::{self, ShardContents};
 use crate::limits;
-use crate::raft::{CheckedProposal, Group, Members, Proposed};
+use crate::raft::{CheckedProposal, Group, MemberChange, Members, Proposed};
 use crate::system::System;
 
 /// Starts the reconciler of one group. It runs until the replica or the node stops.
@@ -28,6 +29,7 @@ pub(crate) fn start_reconciler(group: Arc<Group>, system: Arc<System>) {
         heard: BTreeMap::new(),
         handover: None,
         prepared: None,
+        pace: Pace::default(),
     };
     env.spawn("reconciler", reconciler.run());
 }
@@ -41,6 +43,7 @@ struct Reconciler {
     handover: Option<(Duration, BTreeSet<NodeId>)>,
     /// The last split for which the state was flushed.
     prepared: Option<Split>,
+    pace: Pace,
 }
 
 impl Reconciler {
@@ -49,18 +52,26 @@ impl Reconciler {
         let mut view = self.system.views.subscribe();
         loop {
             let known = view.borrow_and_update().clone();
-            self.prepare_split(known.as_deref()).await;
+            let wait = known
+                .as_deref()
+                .and_then(|known| self.time_until_step(known));
+            if wait.is_none() {
+                self.prepare_split(known.as_deref()).await;
+            }
             let now = leadership.borrow_and_update().clone();
             self.handover
                 .take_if(|(_, nodes)| now.leader.is_some_and(|leader| nodes.contains(&leader)));
             let pause = match known {
-                Some(known) if now.here => self.reconcile(&known).await,
+                Some(known) if now.here => self.reconcile(&known, wait.is_none()).await,
                 _ => {
                     self.heard.clear();
                     limits::RECONCILE_IDLE_INTERVAL
                 }
             };
-            let pause = self.system.env.sleep(pause);
+            let pause = self
+                .system
+                .env
+                .sleep(wait.map_or(pause, |wait| wait.min(pause)));
             let stopped = tokio::select! {
                 biased;
                 changed = leadership.changed() => changed.is_err(),
@@ -71,6 +82,12 @@ impl Reconciler {
                 return;
             }
         }
+    }
+
+    fn time_until_step(&mut self, view: &ShardMap) -> Option<Duration> {
+        let info = view.shard(self.group.shard())?;
+        self.pace
+            .wait(view.view(), info, self.system.step_pause, &self.system.env)
     }
 
     /// Flushes the state before a split. Sales wait for the flush after the split, which then has little left to write.
@@ -97,8 +114,8 @@ impl Reconciler {
         }
     }
 
-    /// Runs one round. Returns the pause before the next one.
-    async fn reconcile(&mut self, view: &ShardMap) -> Duration {
+    /// Runs one round. Returns the pause before the next one. `is_due`: whether a split or a move may begin.
+    async fn reconcile(&mut self, view: &ShardMap, is_due: bool) -> Duration {
         let shard = self.group.shard();
         let Some(info) = view.shard(shard) else {
             return self.report_split().await;
@@ -106,12 +123,14 @@ impl Reconciler {
         if info.epoch.follows_split() {
             self.group.prevent_replay().await;
         }
-        if let Err(error) = self.change_members(info).await {
+        if let Err(error) = self.change_members(info, is_due).await {
             tracing::debug!(%shard, error, "the members were not changed");
         }
         let members = self.group.members();
         let mut reports = plan::reports(view.view(), info, &members, self.system.this);
-        reports.extend(self.silent_replicas(view, info, &members));
+        if is_due {
+            reports.extend(self.silent_replicas(view, info, &members));
+        }
         for report in reports {
             if let Err(error) = self.system.propose(report).await {
                 tracing::debug!(%shard, %error, "could not report the state of the group");
@@ -126,6 +145,10 @@ impl Reconciler {
         if shard == ShardId::SYSTEM {
             return pause;
         }
+        let info = &ShardInfo {
+            splitting: info.splitting.filter(|_| is_due),
+            ..info.clone()
+        };
         // Read only now: the steps above may have taken a while.
         let Some(proposal) = missing(&self.group, info, view, &self.system) else {
             return pause;
@@ -146,12 +169,16 @@ impl Reconciler {
         }
     }
 
-    async fn change_members(&self, info: &ShardInfo) -> Result<(), String> {
+    async fn change_members(&self, info: &ShardInfo, is_due: bool) -> Result<(), String> {
         let members = self.group.members();
         let next = plan::next_member_change(info, &members, self.group.replica());
         let Some(change) = next.map_err(|outdated| outdated.to_string())? else {
             return Ok(());
         };
+        let joining = info.joining.map(|joining| joining.replica.get());
+        if !is_due && matches!(change, MemberChange::Add(replica, _) if Some(replica) == joining) {
+            return Ok(());
+        }
         tracing::info!(shard = %info.shard, ?change, "changing the members");
         self.group.change_members(change, &members).await
     }

@@ -5,6 +5,7 @@ mod propose;
 mod view;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use quorate_link::env::Env;
 use quorate_proto::ids::NodeId;
@@ -23,6 +24,8 @@ use crate::version::KnownVersion;
 pub(crate) struct System {
     pub(crate) cluster_id: String,
     pub(crate) this: NodeId,
+    /// See [`ClusterConfig::step_pause`](crate::ClusterConfig::step_pause).
+    pub(crate) step_pause: Duration,
     /// This node's replica of the system shard; `None` while it has none.
     pub(crate) replica: watch::Sender<Option<Arc<Group>>>,
     /// The newest known cluster view.

@@ -82,6 +82,7 @@ impl Cluster {
             purpose: Purpose::Production,
             clock: None,
             node_silence_max: None,
+            step_pause: Duration::ZERO,
             shard_limits: ShardLimits::default(),
         };
         let gateway = TlsClient::new(&material(&Role::Gateway("test".to_owned())), &env).unwrap();

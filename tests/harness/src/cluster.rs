@@ -73,6 +73,8 @@ pub struct ClusterOptions {
     pub shards: u32,
     /// Units a week that [`PROGRAM`] allows.
     pub limit: u32,
+    /// Time between two splits or moves; the default if `None`.
+    pub step_pause_ms: Option<u16>,
     /// How long nodes keep durable entries in their logs; the default if `None`.
     pub log_keep_seconds: Option<u32>,
     /// The rate at which nodes send snapshots; the default if `None`.
@@ -99,6 +101,7 @@ impl ClusterOptions {
             gateways: 1,
             shards: 8,
             limit: 100,
+            step_pause_ms: Some(0),
             log_keep_seconds: None,
             // All nodes and their clients share one machine.
             snapshot_mib_per_second: Some(4),
@@ -190,6 +193,7 @@ impl Cluster {
             nodes: options.nodes + options.joining,
             gateways: options.gateways,
             shards: options.shards,
+            step_pause_ms: options.step_pause_ms,
             log_keep_seconds: options.log_keep_seconds,
             snapshot_mib_per_second: options.snapshot_mib_per_second,
             clock: options.clock,
@@ -264,12 +268,31 @@ impl Cluster {
             ..self.options.clone()
         };
         let cluster_id = format!("{}-{shards}", self.files.cluster_id);
-        let (root, secrets) = (self.path(&cluster_id), self.files.secrets);
-        let lock = self.turn.try_clone()?;
-        let env = self.env.clone();
-        let mut successor = Self::write(options, &root, &cluster_id, secrets, env, lock)?;
+        let mut successor = self.write_below(&cluster_id, options)?;
         successor.found_empty().await?;
         Ok(successor)
+    }
+
+    /// Starts another cluster with the same options beside this one. Its files are below those of this cluster.
+    ///
+    /// # Errors
+    /// As [`Cluster::start`].
+    pub async fn twin(&self, cluster_id: &str) -> anyhow::Result<Self> {
+        let mut twin = self.write_below(cluster_id, self.options.clone())?;
+        twin.found().await?;
+        Ok(twin)
+    }
+
+    fn write_below(&self, cluster_id: &str, options: ClusterOptions) -> anyhow::Result<Self> {
+        let (root, lock) = (self.path(cluster_id), self.turn.try_clone()?);
+        Self::write(
+            options,
+            &root,
+            cluster_id,
+            self.files.secrets,
+            self.env.clone(),
+            lock,
+        )
     }
 
     /// Keeps the files after the end, and returns their directory.

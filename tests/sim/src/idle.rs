@@ -180,6 +180,7 @@ fn start(
             purpose: Purpose::Production,
             clock: None,
             node_silence_max: None,
+            step_pause: Duration::ZERO,
             shard_limits: ShardLimits::default(),
         },
         node: NodeId::new(node),

@@ -51,6 +51,8 @@ pub struct Plan {
     pub upkeep: Upkeep,
     /// How long a node may be silent before it is replaced; `None`: it never is.
     pub node_silence_max: Option<Duration>,
+    /// Time between two splits or moves.
+    pub step_pause: Duration,
     /// When shards are split without an operator.
     pub shard_limits: ShardLimits,
     /// Settings of the clients.
@@ -143,6 +145,13 @@ impl Plan {
                 ),
             },
             node_silence_max: node_silence_max(seed, nodes),
+            // 0 in half of the runs.
+            step_pause: Duration::from_millis(
+                Prng::new(seed)
+                    .fork("steps")
+                    .between(0, 600)
+                    .saturating_sub(300),
+            ),
             shard_limits: shard_limits(seed),
             load: Load {
                 clients: u32::try_from(prng.between(2, 6)).unwrap_or(2),

@@ -72,6 +72,7 @@ pub(super) struct Files {
     /// Of the public listeners, by gateway, from 1.
     pub(super) public_ports: Vec<u16>,
     clock: Option<ClockOptions>,
+    step_pause_ms: Option<u16>,
     log_keep_seconds: Option<u32>,
     snapshot_mib_per_second: Option<u16>,
     started_real_ms: i64,
@@ -86,6 +87,7 @@ pub(super) struct Shape {
     pub(super) nodes: u16,
     pub(super) gateways: u16,
     pub(super) shards: u32,
+    pub(super) step_pause_ms: Option<u16>,
     pub(super) log_keep_seconds: Option<u32>,
     pub(super) snapshot_mib_per_second: Option<u16>,
     pub(super) clock: Option<ClockOptions>,
@@ -124,6 +126,7 @@ impl Files {
             founders: shape.founders,
             public_ports,
             clock: shape.clock,
+            step_pause_ms: shape.step_pause_ms,
             log_keep_seconds: shape.log_keep_seconds,
             snapshot_mib_per_second: shape.snapshot_mib_per_second,
             started_real_ms: env.unix_ms(),
@@ -217,6 +220,7 @@ impl Files {
             "cluster_id = \"{}\"\nshards = {shards}\npurpose = \"trial\"\n",
             self.cluster_id
         );
+        text += &setting("step_pause_ms", self.step_pause_ms);
         if let Some(ClockOptions { starts_at, speed }) = self.clock {
             let started_real_ms = self.started_real_ms;
             text += &format!(
@@ -237,11 +241,8 @@ impl Files {
         let directory = self.path(&format!("node-{id}"));
         fs::create_dir_all(&directory)?;
         let (listen, address) = (self.node_listens_at(id), self.node_address(id));
-        let rate = self.snapshot_mib_per_second.map_or(String::new(), |rate| {
-            format!("snapshot_mib_per_second = {rate}\n")
-        });
-        let keep = self.log_keep_seconds;
-        let keep = keep.map_or(String::new(), |keep| format!("log_keep_seconds = {keep}\n"));
+        let rate = setting("snapshot_mib_per_second", self.snapshot_mib_per_second);
+        let keep = setting("log_keep_seconds", self.log_keep_seconds);
         let text = format!(
             "cluster = \"../cluster.toml\"\nnode_id = {id}\nlisten = \"{listen}\"\nadvertise = \"{address}\"\n\
              zone = \"zone-{id}\"\ndata_dir = \"data\"\n{rate}{keep}{TLS}"
@@ -318,4 +319,9 @@ fn write_secret(path: &Path, content: &[u8]) -> anyhow::Result<()> {
         .mode(0o600)
         .open(path)?;
     Ok(file.write_all(content)?)
+}
+
+/// A line of TOML; none without a value.
+fn setting(key: &str, value: Option<impl std::fmt::Display>) -> String {
+    value.map_or(String::new(), |value| format!("{key} = {value}\n"))
 }

@@ -104,6 +104,7 @@ impl Cluster {
             purpose: Purpose::Production,
             clock: None,
             node_silence_max: self.plan().node_silence_max,
+            step_pause: self.plan().step_pause,
             shard_limits: self.plan().shard_limits,
         };
         let disk_here = &self.parts.disks[&process];

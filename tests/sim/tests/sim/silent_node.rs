@@ -59,3 +59,26 @@ fn a_silent_node_is_replaced_and_returns() {
     assert!(has_replicas(&returned), "{:?}", returned.operations);
     assert_eq!((returned.silent, returned.drained), (vec![], vec![]));
 }
+
+#[test]
+fn moves_wait_for_their_pause_unless_a_node_is_silent() {
+    let mut cluster = Cluster::new(1);
+    cluster.config.step_pause = Duration::from_secs(600);
+    cluster.disks.insert(4, SimDisk::new(4));
+    let mut nodes: Vec<Arc<RunningNode>> = (1..=4).map(|node| cluster.start(node, 1)).collect();
+    let on_node_4 = |node: &RunningNode| {
+        hosts(&view(node))
+            .iter()
+            .filter(|nodes| nodes.contains(&NodeId::new(4)))
+            .count()
+    };
+    cluster.run(2 * SETTLED);
+    assert_eq!(on_node_4(&nodes[0]), 0);
+    let balance = view(&nodes[0]).operations.remove(0);
+    assert_eq!((balance.result, balance.silent), (None, vec![]));
+
+    drop(nodes.remove(SILENT as usize - 1));
+    cluster.kill(SILENT);
+    cluster.run(NODE_SILENCE_MAX + SETTLED);
+    assert_eq!(on_node_4(&nodes[0]), 2);
+}

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use quorate_core::keys;
 use quorate_core::version::SUPPORTED;
+use quorate_node::ClusterConfig;
 use quorate_node::seams::RunningNode;
 use quorate_proto::ids::ShardId;
 use quorate_proto::internal::{PeerFrame, SnapshotHeader};
@@ -19,7 +20,7 @@ use quorate_sim::net::{Network, NetworkConditions, ProcessId};
 use quorate_sim::plan::START_UNIX_MS;
 use quorate_sim::prng::Prng;
 
-use crate::support::start_with;
+use crate::support::{self, start_with};
 
 const CALM: NetworkConditions = NetworkConditions {
     delay_min: Duration::from_micros(100),
@@ -49,7 +50,7 @@ pub(crate) struct Cluster {
     pub(crate) executor: Executor,
     pub(crate) network: Network,
     pub(crate) disks: BTreeMap<u64, Arc<SimDisk>>,
-    shards: u32,
+    pub(crate) config: ClusterConfig,
     frames: Arc<Frames>,
 }
 
@@ -62,7 +63,7 @@ impl Cluster {
             executor,
             network,
             disks: disks.collect(),
-            shards,
+            config: support::cluster(shards),
             frames: Arc::default(),
         }
     }
@@ -97,7 +98,7 @@ impl Cluster {
             disk,
             (node, incarnation),
             Arc::new(calls),
-            self.shards,
+            self.config.clone(),
             supported,
         );
         self.run(Duration::from_millis(200));

@@ -83,6 +83,20 @@ fn assert_split(cluster: &mut Cluster, nodes: &Nodes) {
 }
 
 #[test]
+fn there_is_a_pause_before_each_split() {
+    let mut cluster = Cluster::new(1);
+    cluster.config.step_pause = SETTLED;
+    let nodes: Nodes = (1..=3).map(|node| cluster.start(node, 1)).collect();
+    cluster.run(SETTLED / 2);
+    start(&cluster, &nodes, OperationKind::SplitUntil { shards: 3 });
+    cluster.run(SETTLED / 2);
+    for data_shards in 1..=3 {
+        assert_eq!(nodes[0].shards().len(), data_shards + 1);
+        cluster.run(SETTLED);
+    }
+}
+
+#[test]
 fn a_power_cut_of_all_nodes_at_any_step_loses_nothing() {
     for writes in 0.. {
         let (mut cluster, nodes) = with_sales();

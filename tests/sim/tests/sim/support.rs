@@ -31,7 +31,7 @@ const NODES: u64 = 5;
 /// After this time, a node is replaced if there are enough others.
 pub(crate) const NODE_SILENCE_MAX: Duration = Duration::from_secs(20);
 
-fn cluster(shards: u32) -> ClusterConfig {
+pub(crate) fn cluster(shards: u32) -> ClusterConfig {
     let node = |id: u64| InitialNode {
         node_id: NodeId::new(id),
         address: format!("node-{id}:1"),
@@ -44,6 +44,7 @@ fn cluster(shards: u32) -> ClusterConfig {
         purpose: Purpose::Production,
         clock: None,
         node_silence_max: Some(NODE_SILENCE_MAX),
+        step_pause: Duration::ZERO,
         shard_limits: ShardLimits::default(),
     }
 }
@@ -58,16 +59,16 @@ pub(crate) fn start(
     disk_of: (u64, u64),
     calls: Arc<dyn Calls>,
 ) -> Slot {
-    start_with(executor, disk, disk_of, calls, 1, SUPPORTED)
+    start_with(executor, disk, disk_of, calls, cluster(1), SUPPORTED)
 }
 
-/// The same in a cluster with this many data shards, as a build that supports these cluster versions.
+/// The same in this cluster, as a build that supports these cluster versions.
 pub(crate) fn start_with(
     executor: &Executor,
     disk: &SimDisk,
     (node, incarnation): (u64, u64),
     calls: Arc<dyn Calls>,
-    shards: u32,
+    cluster: ClusterConfig,
     supported: SupportedVersions,
 ) -> Slot {
     let env = executor.tasks().env(node);
@@ -94,7 +95,7 @@ pub(crate) fn start_with(
             ..Upkeep::default()
         },
         env: env.clone(),
-        cluster: cluster(shards),
+        cluster,
     };
     let slot = Slot::default();
     let started = Arc::clone(&slot);

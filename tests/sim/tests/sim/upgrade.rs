@@ -16,7 +16,7 @@ use quorate_sim::executor::Executor;
 use crate::cluster_views::{NODE, until, view};
 use crate::dead_shard::{ask, change_setting, write};
 use crate::snapshot_install::Cluster;
-use crate::support::{Peers, Proposals, start_with};
+use crate::support::{self, Peers, Proposals, start_with};
 use crate::unknown_entry::Nodes;
 
 const ONE: ClusterVersion = ClusterVersion::FIRST;
@@ -150,7 +150,14 @@ fn follower(
         ..view(1, 1, &[(1, 5)])
     };
     peers.publish(1, newer);
-    let starting = start_with(executor, disk, (NODE, 1), peers, 1, supported);
+    let starting = start_with(
+        executor,
+        disk,
+        (NODE, 1),
+        peers,
+        support::cluster(1),
+        supported,
+    );
     until(executor, || starting.lock().unwrap().is_some());
     let node = starting.lock().unwrap().take();
     node.unwrap()
@@ -177,7 +184,14 @@ fn an_old_build_does_not_start_on_the_disk_of_a_newer_one() {
     executor.tasks().kill(NODE);
 
     let nobody = Peers::new(Proposals::Unreachable);
-    let starting = start_with(&executor, &disk, (NODE, 1), nobody, 1, OLD);
+    let starting = start_with(
+        &executor,
+        &disk,
+        (NODE, 1),
+        nobody,
+        support::cluster(1),
+        OLD,
+    );
     let refused = executor.run_for(SETTLED).unwrap_err().panic.message;
     assert!(refused.contains(ADVICE), "{refused}");
     assert!(starting.lock().unwrap().is_none());

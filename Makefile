@@ -51,6 +51,7 @@ fuzz: deps ## fuzz every decoder with coverage guidance, FUZZ_TIME seconds each 
 
 bench: build ## run the benchmarks; writes docs/bench/
 	@cargo bench --locked --profile release --bench cluster -- $(BENCH_FLAGS)
+	@cargo bench --locked --profile release --bench population
 	@cargo bench --locked --profile release --bench replicas
 	@cargo bench --locked --profile release --bench scaling
 	@cargo bench --locked --profile release --bench terminals

@@ -62,7 +62,7 @@ async fn no_log_line_contains_a_national_id() {
     operator.suspend_site(suspend).await.unwrap_err();
 
     let text = String::from_utf8_lossy(&captured.0.lock().unwrap()).into_owned();
-    assert!(text.contains("gateway listening") && text.contains("TRACE"));
+    assert!(text.contains("gateway listening") && text.contains("DEBUG"));
     for part in ["1234568", "9001011", "900101-", "9002301", "900230-"] {
         assert!(!text.contains(part), "{part} was logged");
     }

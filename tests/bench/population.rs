@@ -1,0 +1,178 @@
+//! Measures how the rate of sales depends on the number of citizens on disk: `make bench`.
+//!
+//! Selling to millions would take hours. So some customers buy once, the nodes are stopped, and copies of their records are
+//! written between them. Then the customers buy again, each with a record that must be read from a table. The clusters take turns.
+//!
+//! The report is printed and written to `docs/bench/` as Markdown and JSON.
+
+mod output;
+
+use std::{fmt::Write as _, fs, path::PathBuf, time::Duration};
+
+use anyhow::{Context as _, ensure};
+use clap::Parser;
+use quorate_core::keys;
+use quorate_harness::{
+    cluster::{Cluster, ClusterOptions, program_id},
+    machine,
+};
+use quorate_node::{
+    StorageTuning,
+    seams::{Engine as _, Family, RocksEngine, Row},
+};
+use quorate_proto::{
+    ids::CitizenKey,
+    ring::{RingRange, even_split},
+};
+use serde::Serialize;
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
+
+const ROUNDS: u32 = 5;
+const CUSTOMERS_PER_ROUND: u32 = 20_000;
+
+/// About 64 MiB before compression, as RocksDB's own tables.
+const RECORDS_PER_TABLE: u32 = 500_000;
+
+/// Until the nodes have flushed their state.
+const FLUSH_TIME: Duration = Duration::from_secs(40);
+
+/// Measure sales with millions of citizens on disk.
+#[derive(Parser, Debug)]
+struct Options {
+    /// Numbers of citizens, millions
+    #[arg(long, value_delimiter = ',', default_value = "1,10,50")]
+    millions: Vec<u32>,
+
+    #[command(flatten)]
+    output: output::Output,
+}
+
+#[derive(Debug, Serialize)]
+struct Report {
+    machine: machine::Machine,
+    /// Millions of citizens, and the median of sales a second.
+    rates: Vec<(u32, f64)>,
+}
+
+#[tokio::main]
+async fn main() -> anyhow::Result<()> {
+    let options = Options::parse();
+    let mut clusters: Vec<(u32, Cluster, Vec<f64>)> = Vec::new();
+    for &millions in &options.millions {
+        println!("starting the cluster for {millions} million");
+        let cluster = match clusters.first() {
+            Some((_, first, _)) => first.twin(&format!("millions-{millions}")).await?,
+            None => Cluster::start(ClusterOptions::new(PROGRAM)).await?,
+        };
+        sell(&cluster, 0, ROUNDS * CUSTOMERS_PER_ROUND)?;
+        clusters.push((millions, cluster, Vec::new()));
+    }
+    clusters[0].1.env.sleep(FLUSH_TIME).await;
+    for (millions, cluster, _) in &mut clusters {
+        println!("writing {millions} million records");
+        populate(cluster, *millions * 1_000_000).await?;
+    }
+    for round in 0..ROUNDS {
+        for (millions, cluster, rates) in &mut clusters {
+            let rate = sell(cluster, round * CUSTOMERS_PER_ROUND, CUSTOMERS_PER_ROUND)?;
+            println!("{millions} million: {rate:.0} sales a second");
+            rates.push(rate);
+        }
+    }
+    let medians = clusters.iter_mut().map(|(millions, _, rates)| {
+        rates.sort_by(f64::total_cmp);
+        (*millions, rates[rates.len() / 2])
+    });
+    let report = Report {
+        machine: machine::describe(),
+        rates: medians.collect(),
+    };
+    options
+        .output
+        .write("population", &report.to_markdown(), &report)
+}
+
+/// Sells once to each of these customers. Returns the sales a second.
+fn sell(cluster: &Cluster, first: u32, count: u32) -> anyhow::Result<f64> {
+    let line = format!(
+        "load --clients 256 --connections 8 --seed 1 --first-citizen {first} --citizens {count} --count {count}"
+    );
+    let result = cluster.cli().run(0, &line.split(' ').collect::<Vec<_>>())?;
+    result["sales"]["per_second"]
+        .as_f64()
+        .context("the load reports no rate")
+}
+
+/// Adds this many records to the state of every node. The totals of the shards do not include them.
+async fn populate(cluster: &mut Cluster, citizens: u32) -> anyhow::Result<()> {
+    let mut nodes: Vec<(PathBuf, RocksEngine)> = Vec::new();
+    for node in 1..=3 {
+        cluster.node(node).kill();
+        let data = cluster.path(&format!("node-{node}/data"));
+        nodes.push((
+            data.join("snapshots"),
+            RocksEngine::open(&data, StorageTuning::default())?,
+        ));
+    }
+    let (written, source) = &nodes[0];
+    let mut tables = Vec::new();
+    for range in even_split(citizens / RECORDS_PER_TABLE) {
+        let table = format!("{}.sst", tables.len());
+        source.write_table(&table, &filled(source, range)?).await?;
+        for (directory, _) in &nodes[1..] {
+            fs::create_dir_all(directory)?;
+            fs::hard_link(written.join(&table), directory.join(&table))?;
+        }
+        tables.push(table);
+    }
+    for (node, (_, engine)) in (1..).zip(nodes) {
+        engine
+            .replace_state(&[keys::data_range(RingRange::FULL)], &tables)
+            .await?;
+        drop(engine);
+        cluster.node(node).start(&[])?;
+    }
+    cluster.await_whole().await.map(drop)
+}
+
+/// The records of a range, and [`RECORDS_PER_TABLE`] copies of them under other keys.
+fn filled(engine: &RocksEngine, range: RingRange) -> anyhow::Result<Vec<Row>> {
+    let (first, end) = keys::data_range(range);
+    let mut rows: Vec<Row> = Vec::new();
+    engine.scan(Family::State, &first, &end, &mut |key, value| {
+        rows.push((key.to_vec(), value.to_vec()));
+        Ok(())
+    })?;
+    ensure!(!rows.is_empty(), "no customer is in {range}");
+    let (program, distance) = (program_id(), range.width() / u128::from(RECORDS_PER_TABLE));
+    for number in 0..RECORDS_PER_TABLE {
+        let position = u128::from(range.first().get()) + u128::from(number) * distance;
+        let citizen = CitizenKey::new((position << 64).to_be_bytes());
+        rows.push((
+            keys::citizen(&citizen, &program),
+            rows[number as usize].1.clone(),
+        ));
+    }
+    rows.sort();
+    Ok(rows)
+}
+
+impl Report {
+    fn to_markdown(&self) -> String {
+        let mut text = format!(
+            "# Sales by the number of citizens\n\n{}. 256 clients, medians of {ROUNDS} rounds. The operating system has the \
+             tables in its cache.\n\nTarget: within 15% of the first row.\n\n\
+             | citizens, millions | sales a second | of the first row |\n|---:|---:|---:|\n",
+            self.machine
+        );
+        for (millions, rate) in &self.rates {
+            let _ = writeln!(
+                text,
+                "| {millions} | {rate:.0} | {:.2} |",
+                rate / self.rates[0].1
+            );
+        }
+        text
+    }
+}

@@ -425,7 +425,7 @@ pub(crate) const SLIP_STREAMS_MAX: usize = 8192;
 pub(crate) const SLIPS_HANDED_IN_MAX: usize = 100;
 
 /// Concurrent slips of one upload: enough to hide the latency of a shard, few enough to leave room for others.
-pub(crate) const SLIPS_AT_ONCE: usize = 64;
+pub(crate) const SLIPS_AT_ONCE: usize = 16;
 
 /// Concurrent slips in the process. They can wait; customers at a counter cannot.
 pub(crate) const SLIPS_UNDER_WAY_MAX: usize = 512;

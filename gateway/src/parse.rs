@@ -116,6 +116,7 @@ pub(crate) fn without_ids(mut text: &str) -> String {
 
 /// The first bytes of a text that have the shape of a Korean or Taiwanese ID: scanners type into any field that is open.
 fn find_id(text: &str) -> Option<Range<usize>> {
+    // `0` is a digit, `A` a letter, and `-` any other byte.
     const IDS: [&str; 4] = [
         "000000-0000000",
         "000000---0000000",

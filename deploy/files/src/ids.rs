@@ -31,7 +31,7 @@ pub(crate) fn number(
         return Err(DIGITS_LOST);
     }
     let is_short = (10..DIGITS).contains(&text.len());
-    // The same number after the column was given another format.
+    // Such as `8001220000000`: the rounded number, written out.
     let is_rounded = text.len() == DIGITS && text.ends_with("000000");
     if !(is_short || is_rounded) || !text.bytes().all(|byte| byte.is_ascii_digit()) {
         return Ok(Zeroizing::new(text.to_owned()));

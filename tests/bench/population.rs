@@ -1,7 +1,7 @@
 //! Measures how the rate of sales depends on the number of citizens on disk: `make bench`.
 //!
 //! Selling to millions would take hours. So some customers buy once, the nodes are stopped, and copies of their records are
-//! written between them. Then the customers buy again, each with a record that must be read from a table. The clusters take turns.
+//! added under new keys. Then the customers buy again, each with a record that must be read from a table. The clusters take turns.
 //!
 //! The report is printed and written to `docs/bench/` as Markdown and JSON.
 

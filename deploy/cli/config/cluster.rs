@@ -40,7 +40,7 @@ pub(crate) struct ClusterFile {
 /// Longer than the restart of a machine, or a short repair.
 const REPLACE_SILENT_NODES_MINUTES: u32 = 30;
 
-/// A step delays calls for some tens of milliseconds, so few of them meet one (`docs/bench/scaling.md`).
+/// Much longer than a split or a move delays calls, which is tens of milliseconds (`docs/bench/scaling.md`).
 const STEP_PAUSE_MS: u16 = 1000;
 
 /// A replica of this size is copied to another node in about half a minute.

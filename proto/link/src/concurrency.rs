@@ -137,7 +137,7 @@ impl ConcurrencyLimit {
             if self.slow > self.fast {
                 self.places *= 0.9;
             } else if self.was_full {
-                // Half as many calls again take at most half as long again.
+                // With 50% more calls at once, each takes at most 50% longer.
                 let has_room = self.typical * 3 / 2 < self.target;
                 self.places *= if has_room { 1.5 } else { 1.1 };
             }

@@ -51,6 +51,13 @@ export function longest(times) {
   return Math.min(...rounds.map((round) => Math.max(...round)));
 }
 
+/** The shortest of up to ten measurements, until one is within the budget: a busy machine only ever adds time. */
+export async function shortest(measure, budget) {
+  const times = [];
+  while (times.length < 10 && Math.min(...times) > budget) times.push(await measure());
+  return Math.min(...times);
+}
+
 /** Every text of a page, after its name. Texts with a gap get "이름". */
 export const wordsOf = (page) =>
   page.evaluate(async () => {

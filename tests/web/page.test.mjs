@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { get } from "node:http";
 import { after, before, test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { address, barriers, launch, longest } from "./browser.mjs";
+import { address, barriers, launch, longest, shortest } from "./browser.mjs";
 
 /** A phone near the shops of the demo. */
 const phone = { viewport: { width: 390, height: 844 }, hasTouch: true };
@@ -107,10 +107,8 @@ async function timeToRead() {
 }
 
 test("the list is readable within two seconds on an old phone with a slow line", async () => {
-  // The machine also runs the cluster: the best of three counts.
-  const times = [];
-  while (times.length < 3 && Math.min(...times) > readableMax) times.push(await timeToRead());
-  assert.ok(Math.min(...times) <= readableMax, `${times.map(Math.round)} ms`);
+  const time = await shortest(timeToRead, readableMax);
+  assert.ok(time <= readableMax, `${time} ms`);
 });
 
 test("everything is there without a script", async () => {

@@ -15,7 +15,8 @@ const WIDE_COLUMNS_MAX = 24;
 const SINGLE_SHARDS_MAX = 64;
 const SHARDS_PER_COLUMN = 8;
 
-const number = (value) => value.toLocaleString(isKorean ? "ko" : "en", { maximumFractionDigits: value < 10 ? 1 : 0 });
+const [whole, tenths] = [0, 1].map((digits) => new Intl.NumberFormat(isKorean ? "ko" : "en", { maximumFractionDigits: digits }));
+const number = (value) => (value < 10 ? tenths : whole).format(value);
 /** In the program's time zone, whatever this machine's is. */
 const time = (at) => {
   const { time_zone: timeZone } = overview.value;
@@ -60,23 +61,26 @@ function Figures() {
 
 const symbols = { leads: "●", follows: "○", behind: "◐", copying: "+", bad: "!", unheard: "?" };
 
-/** How a node has a shard; undefined: it has no replica. */
-function replicaState(node, shard) {
-  const replica = shard.replicas.find((one) => one.node_id === node.node_id);
-  if (!replica) return undefined;
+function replicaState(replica, shard) {
   if (replica.health === "HEALTH_BAD") return "bad";
   if (replica.health !== "HEALTH_OK") return "unheard";
   if (!replica.voter) return "copying";
-  if (shard.leader_node === node.node_id) return "leads";
+  if (shard.leader_node === replica.node_id) return "leads";
   return replica.lag > LAG_MAX ? "behind" : "follows";
 }
 
 const worstFirst = ["bad", "unheard", "behind", "copying", "leads", "follows"];
 
-/** The worst state of a node's replicas of these shards; undefined: it has none. */
-function worstState(node, shards) {
-  const states = shards.map((shard) => replicaState(node, shard));
-  return worstFirst.find((state) => states.includes(state));
+/** The worst state of each node's replicas of these shards, by the id of the node. */
+function worstStates(shards) {
+  const worst = new Map();
+  for (const shard of shards) {
+    for (const replica of shard.replicas) {
+      const states = [worst.get(replica.node_id), replicaState(replica, shard)];
+      worst.set(replica.node_id, worstFirst.find((state) => states.includes(state)));
+    }
+  }
+  return worst;
 }
 
 /** The columns of the table, by number. The system shard has its own. */
@@ -87,9 +91,24 @@ function columnsOf(all) {
   while (rest.length > 0) {
     const shards = rest.splice(0, rest[0].shard === 0 ? 1 : size);
     const [first, last] = [shards[0].shard, shards.at(-1).shard];
-    columns.push({ shards, first, name: `${words.shard} ${first === last ? first : `${first}–${last}`}` });
+    columns.push({ states: worstStates(shards), first, name: `${words.shard} ${first === last ? first : `${first}–${last}`}` });
   }
   return columns;
+}
+
+/** A node's cells. In a large cluster most columns are empty, so empty neighbours share a cell. */
+function cellsOf(node, columns) {
+  const cells = [];
+  for (const { states, name } of columns) {
+    const [state, last] = [states.get(node.node_id), cells.at(-1)];
+    if (!state && last && !last.state) last.span += 1;
+    else cells.push({ state, name, span: 1 });
+  }
+  return cells.map(({ state, name, span }) =>
+    state
+      ? html`<td class=${state} aria-label=${words.replica[state]} title=${name}>${symbols[state]}</td>`
+      : html`<td class="none" colspan=${span}></td>`,
+  );
 }
 
 const countDataShards = (shards) => shards.filter(({ shard }) => shard !== 0).length;
@@ -123,14 +142,9 @@ function Shards() {
   const nodes = [...status.nodes].sort((a, b) => a.zone.localeCompare(b.zone) || a.node_id - b.node_id);
   const columns = columnsOf(status.shards);
   const hint = columns.length < status.shards.length ? words.groupsHint(SHARDS_PER_COLUMN) : words.shardsHint;
-  const cell = (node, { shards, name }) => {
-    const state = worstState(node, shards);
-    if (!state) return html`<td class="none"></td>`;
-    return html`<td class=${state} aria-label=${words.replica[state]} title=${name}>${symbols[state]}</td>`;
-  };
   const row = (node, at) => html`<tr key=${node.node_id} class=${at > 0 && nodes[at - 1].zone !== node.zone ? "zone" : ""}>
     <th scope="row">${node.node_id}</th><td>${node.zone}</td><td class=${node.health}>${words.health[node.health]}</td>
-    ${columns.map((column) => cell(node, column))}
+    ${cellsOf(node, columns)}
     <td class="number">${node.leaders}</td><td class="number">${gibibytes(node.memory_bytes)}</td>
     ${allowsChanges && html`<td><${NodeButtons} node=${node} /></td>`}
   </tr>`;

@@ -29,9 +29,7 @@ use std::{
 
 use quorate_link::{ConcurrencyLimit, Env, Started};
 use quorate_proto::admin::{GetAdmissionResponse, SiteTypeAdmission};
-use tokio::sync::{
-    AcquireError, OwnedSemaphorePermit, Semaphore, SemaphorePermit, TryAcquireError, oneshot,
-};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, oneshot};
 use tonic::{Request, Status};
 
 pub(crate) use deadline::{OPERATOR, TERMINAL, TimeLimits, has_passed, time_for_answer};
@@ -60,7 +58,7 @@ pub(crate) struct Admission {
     /// By name. Only the cluster's authority makes new names.
     calls_by_operator: Mutex<BTreeMap<String, Arc<Semaphore>>>,
     slip_streams: Arc<Semaphore>,
-    slips: Semaphore,
+    slips: Arc<Semaphore>,
     env: Env,
 }
 
@@ -235,7 +233,7 @@ impl Admission {
             operator_calls: Arc::new(Semaphore::new(limits::ADMIN_CALLS_MAX)),
             calls_by_operator: Mutex::default(),
             slip_streams: Arc::new(Semaphore::new(limits::SLIP_STREAMS_MAX)),
-            slips: Semaphore::new(limits::SLIPS_UNDER_WAY_MAX),
+            slips: Arc::new(Semaphore::new(limits::SLIPS_UNDER_WAY_MAX)),
             env,
         })
     }
@@ -294,8 +292,9 @@ impl Admission {
     pub(crate) async fn admit_slip(
         self: &Arc<Self>,
         caller: Caller,
-    ) -> Result<(SemaphorePermit<'_>, Permit), AcquireError> {
-        let slip = self.slips.acquire().await?;
+    ) -> Result<(OwnedSemaphorePermit, Permit), Status> {
+        let slip = self.slips.clone().acquire_owned().await;
+        let slip = slip.map_err(|_| errors::too_many(&self.env))?;
         loop {
             match self.admit(caller, Duration::MAX).await {
                 Ok(permit) => return Ok((slip, permit)),

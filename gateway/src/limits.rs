@@ -424,8 +424,15 @@ pub(crate) const SLIP_STREAMS_MAX: usize = 8192;
 /// Slips of one `HandInSlips`, by contract: about 40 KiB.
 pub(crate) const SLIPS_HANDED_IN_MAX: usize = 100;
 
-/// Concurrent slips of one upload: enough to hide the latency of a shard, few enough to leave room for others.
-pub(crate) const SLIPS_AT_ONCE: usize = 16;
+/// Slips of one upload that are being decided or whose answer is unread: enough to hide the latency of a shard, few enough to
+/// leave room for others.
+pub(crate) const SLIPS_AT_ONCE: usize = 64;
+
+/// Largest slip, bytes. A valid one has about 400. Answers may quote a slip, and stay in memory until they are read.
+pub(crate) const SLIP_BYTES_MAX: usize = 1024;
+
+/// Characters of a request id that the answer repeats. A UUID has 36.
+pub(crate) const ECHOED_CHARS_MAX: usize = 64;
 
 /// Concurrent slips in the process. They can wait; customers at a counter cannot.
 pub(crate) const SLIPS_UNDER_WAY_MAX: usize = 512;

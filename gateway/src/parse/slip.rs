@@ -1,10 +1,13 @@
 //! Slips.
 
+use prost::Message as _;
 use quorate_proto::{
     ids::{DeviceId, GroundId, RequestId, SiteCode},
     time::unix_ms,
     v1,
 };
+
+use crate::limits::SLIP_BYTES_MAX;
 
 /// A slip whose signature has not been checked.
 pub(crate) struct ParsedSlip {
@@ -20,6 +23,9 @@ pub(crate) struct ParsedSlip {
 
 /// Reads the fields that are needed to check the signature. An error starts with the name of the field.
 pub(crate) fn parse(slip: &v1::Slip) -> Result<ParsedSlip, String> {
+    if slip.encoded_len() > SLIP_BYTES_MAX {
+        return Err(format!("slip: has more than {SLIP_BYTES_MAX} bytes"));
+    }
     let sold_at = slip.sold_at.ok_or("sold_at: is missing")?;
     let proxy_ground = match slip.proxy_ground.as_str() {
         "" => None,

@@ -13,26 +13,30 @@
 //! quantity, product; then what the citizen's shard rejects. The ration is no reason to reject a slip: the shard
 //! records every authentic one.
 
+mod ahead;
 pub(super) mod record;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use futures_util::{
-    StreamExt as _,
+    StreamExt as _, TryStreamExt as _,
     stream::{self, BoxStream},
 };
 use quorate_proto::v1::{
-    HandInSlipsRequest, UploadSlipsRequest, UploadSlipsResponse, slips_server::Slips,
+    HandInSlipsRequest, Slip, UploadSlipsRequest, UploadSlipsResponse, slips_server::Slips,
 };
 use tonic::{Request, Response, Status, Streaming};
 
 use super::Services;
-use crate::{admission, errors, limits};
+use crate::{admission, auth::Session, errors, limits};
+use ahead::run_ahead;
 use record::Recorder;
+
+type Answers = BoxStream<'static, Result<UploadSlipsResponse, Status>>;
 
 #[tonic::async_trait]
 impl Slips for Services {
-    type UploadSlipsStream = BoxStream<'static, Result<UploadSlipsResponse, Status>>;
+    type UploadSlipsStream = Answers;
 
     async fn upload_slips(
         &self,
@@ -41,30 +45,12 @@ impl Slips for Services {
         let shared = &self.shared;
         let session = shared.auth.session(request.metadata().as_ref())?;
         let deadline = shared.admission.stream_deadline(&request)?;
-        let permit = shared.admission.admit_slip_stream()?;
-        let recorder = Arc::new(Recorder::new(shared.clone(), session, deadline));
-        recorder.check_access().await?;
-        let responses = request
-            .into_inner()
-            .map(move |message| {
-                let recorder = recorder.clone();
-                async move {
-                    let message = message.map_err(admission::with_reason)?;
-                    // The stream may have been open for hours.
-                    recorder.check_access().await?;
-                    Ok(recorder.respond(message.slip).await)
-                }
-            })
-            .buffer_unordered(limits::SLIPS_AT_ONCE)
-            // Holds the permit until the stream ends.
-            .map(move |response| {
-                let _permit = &permit;
-                response
-            });
-        Ok(Response::new(Box::pin(responses)))
+        let slips = request.into_inner().map_ok(|message| message.slip);
+        let slips = slips.map_err(admission::with_reason);
+        self.record_all(session, deadline, slips.boxed()).await
     }
 
-    type HandInSlipsStream = BoxStream<'static, Result<UploadSlipsResponse, Status>>;
+    type HandInSlipsStream = Answers;
 
     async fn hand_in_slips(
         &self,
@@ -81,20 +67,29 @@ impl Slips for Services {
             );
             return Err(errors::invalid("slips", message));
         }
-        let permit = shared.admission.admit_slip_stream()?;
-        let recorder = Arc::new(Recorder::new(shared.clone(), session, deadline));
+        let slips = stream::iter(slips).map(|slip| Ok(Some(slip)));
+        self.record_all(session, deadline, slips.boxed()).await
+    }
+}
+
+impl Services {
+    /// Reads the next slip only when the one before is admitted, so an upload that waits holds a single message.
+    async fn record_all(
+        &self,
+        session: Session,
+        deadline: Option<Duration>,
+        slips: BoxStream<'static, Result<Option<Slip>, Status>>,
+    ) -> Result<Response<Answers>, Status> {
+        let permit = self.shared.admission.admit_slip_stream()?;
+        let recorder = Arc::new(Recorder::new(self.shared.clone(), session, deadline));
         recorder.check_access().await?;
-        let responses = stream::iter(slips)
-            .map(move |slip| {
-                let recorder = recorder.clone();
-                async move { Ok(recorder.respond(Some(slip)).await) }
-            })
-            .buffer_unordered(limits::SLIPS_AT_ONCE)
-            // Holds the permit until the stream ends.
-            .map(move |response| {
-                let _permit = &permit;
-                response
-            });
-        Ok(Response::new(Box::pin(responses)))
+        let admitted = slips.and_then(move |slip| recorder.clone().admit(slip));
+        let jobs = admitted.map(async |recording| Ok(recording?.await));
+        let answers = run_ahead(jobs, limits::SLIPS_AT_ONCE, self.shared.env());
+        // Holds the permit until the stream ends.
+        let answers = answers.inspect(move |_| {
+            let _permit = &permit;
+        });
+        Ok(Response::new(answers.boxed()))
     }
 }

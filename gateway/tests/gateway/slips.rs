@@ -399,6 +399,20 @@ async fn an_empty_message_is_rejected_without_ending_the_stream() {
 }
 
 #[tokio::test]
+async fn a_large_slip_gets_a_small_answer() {
+    let cluster = TestCluster::start().await;
+    let large = vec![
+        changed(&cluster, 1, |slip| slip.request_id = "x".repeat(60_000)),
+        changed(&cluster, 2, |slip| slip.sealing_key_id = "x".repeat(60_000)),
+    ];
+    let answers = upload(&cluster, large).await;
+    for answer in [&answers[&1], &answers[&2]] {
+        assert_eq!(answer.rejection(), v1::SlipRejection::Malformed);
+        assert!(prost::Message::encoded_len(answer) < 256);
+    }
+}
+
+#[tokio::test]
 async fn an_upload_needs_a_session_and_small_messages() {
     let cluster = TestCluster::start().await;
     let mut client = SlipsClient::new(cluster.channel().await);

@@ -88,8 +88,23 @@ impl Recorder {
             .map_or(own_deadline, |stream| stream.min(own_deadline))
     }
 
+    /// Waits for the slip's turn. Returns the job that records it.
+    pub(super) async fn admit(
+        self: Arc<Self>,
+        slip: Option<v1::Slip>,
+    ) -> Result<impl Future<Output = UploadSlipsResponse>, Status> {
+        // The stream may have been open for hours.
+        self.check_access().await?;
+        let caller = Caller::new(&self.session, Kind::Slip);
+        let permit = self.shared.admission.admit_slip(caller).await?;
+        Ok(async move {
+            let _permit = permit;
+            self.respond(slip).await
+        })
+    }
+
     /// Records a slip and reports the result.
-    pub(super) async fn respond(&self, slip: Option<v1::Slip>) -> UploadSlipsResponse {
+    async fn respond(&self, slip: Option<v1::Slip>) -> UploadSlipsResponse {
         let Some(slip) = slip else {
             let detail = "the message has no slip".to_owned();
             let response = UploadSlipsResponse::default();
@@ -97,7 +112,11 @@ impl Recorder {
         };
         let response = UploadSlipsResponse {
             sequence: slip.sequence,
-            request_id: slip.request_id.clone(),
+            request_id: slip
+                .request_id
+                .chars()
+                .take(limits::ECHOED_CHARS_MAX)
+                .collect(),
             ..UploadSlipsResponse::default()
         };
         match self.record(slip).await {
@@ -115,9 +134,6 @@ impl Recorder {
     ) -> Result<(Answered<SlipOutcome>, Vec<v1::Warning>), NotRecorded> {
         let shared = &*self.shared;
         let parsed = parse(&slip).map_err(|why| Rejected(SlipRejection::Malformed, why))?;
-        let caller = Caller::new(&self.session, Kind::Slip);
-        let permit = shared.admission.admit_slip(caller).await;
-        let _permit = permit.map_err(|_| NotDecided("the gateway is stopping".to_owned()))?;
         let deadline = self.slip_deadline();
 
         let is_confirmed = self.check_signature(&slip, &parsed, deadline).await?;

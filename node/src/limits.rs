@@ -33,9 +33,9 @@ pub(crate) const OPENINGS_AT_ONCE: usize = 8;
 /// How long after a node's return all leaders and gateways use it again: longer than their longest pauses between attempts.
 pub(crate) const NEWCOMER_TIME: Duration = Duration::from_millis(1_200);
 
-/// Groups that are handed over at the same time before a node stops. Each is without a leader for a round trip and a
-/// sync, and the other nodes must not get all elections at once.
-pub(crate) const HANDOVERS_AT_ONCE: usize = 8;
+/// Rounds in which a node that stops hands over its groups. The fewer elections run at once, the shorter each is. This many
+/// fit into [`HANDOVER_TIME_MAX`] on a slow disk.
+pub(crate) const HANDOVER_ROUNDS_MAX: usize = 24;
 
 /// How long a node that is stopping waits for another one to lead a group: several syncs of a slow disk.
 pub(crate) const HANDOVER_WAIT_MAX: Duration = Duration::from_millis(500);

@@ -60,8 +60,9 @@ pub(crate) async fn run_replica_placement(
     system: Arc<System>,
 ) {
     let mut view = system.views.subscribe();
+    let mut has_new_ranges = true;
     loop {
-        if let Err(error) = replicas.open_split_off().await {
+        if has_new_ranges && let Err(error) = replicas.open_split_off().await {
             return system.failure.raise(error);
         }
         let known = view.borrow_and_update().clone();
@@ -77,12 +78,12 @@ pub(crate) async fn run_replica_placement(
                 return;
             }
         }
-        tokio::select! {
+        has_new_ranges = tokio::select! {
             biased;
+            () = replicas.ranges_changed() => true,
             // The sender lives as long as `system`.
-            _ = view.changed() => {}
-            () = replicas.ranges_changed() => {}
-        }
+            _ = view.changed() => false,
+        };
     }
 }
 

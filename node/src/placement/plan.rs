@@ -11,7 +11,7 @@ use quorate_proto::ids::{Epoch, NodeId, ProgramId, ReplicaId, ShardId};
 use quorate_proto::operation::OperationKind;
 use quorate_proto::pepper::Peppers;
 use quorate_proto::program::Program;
-use quorate_proto::shard_map::ShardInfo;
+use quorate_proto::shard_map::{ShardInfo, ShardMap};
 
 use crate::limits;
 use crate::raft::{MemberAddress, MemberChange, Members};
@@ -274,6 +274,17 @@ pub(super) fn is_settled(
         && current.voters() == voters_of(info);
     let must_leave = wanted_leader(view, info.shard).is_some() || view.drained.contains(&here);
     has_members && !is_moving && info.splitting.is_none() && !must_leave
+}
+
+/// Whether a new view may give the leader of a shard something to do. Most views are about other shards.
+pub(super) fn has_changed_for(shard: ShardId, old: &ShardMap, new: &ShardMap) -> bool {
+    let (before, now) = (old.view(), new.view());
+    old.shard(shard) != new.shard(shard)
+        || wanted_leader(before, shard) != wanted_leader(now, shard)
+        || before.drained != now.drained
+        || before.silent != now.silent
+        || before.peppers != now.peppers
+        || old.programs() != new.programs()
 }
 
 /// What a shard's state has taken over from earlier views.

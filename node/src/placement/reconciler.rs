@@ -61,8 +61,8 @@ impl Reconciler {
             let now = leadership.borrow_and_update().clone();
             self.handover
                 .take_if(|(_, nodes)| now.leader.is_some_and(|leader| nodes.contains(&leader)));
-            let pause = match known {
-                Some(known) if now.here => self.reconcile(&known, wait.is_none()).await,
+            let pause = match &known {
+                Some(known) if now.here => self.reconcile(known, wait.is_none()).await,
                 _ => {
                     self.heard.clear();
                     limits::RECONCILE_IDLE_INTERVAL
@@ -72,10 +72,15 @@ impl Reconciler {
                 .system
                 .env
                 .sleep(wait.map_or(pause, |wait| wait.min(pause)));
+            let shard = self.group.shard();
+            let has_news = |next: &Option<Arc<ShardMap>>| match (&known, next) {
+                (Some(known), Some(next)) => plan::has_changed_for(shard, known, next),
+                (_, next) => next.is_some(),
+            };
             let stopped = tokio::select! {
                 biased;
                 changed = leadership.changed() => changed.is_err(),
-                changed = view.changed() => changed.is_err(),
+                changed = view.wait_for(has_news) => changed.is_err(),
                 () = pause => false,
             };
             if stopped {
@@ -232,8 +237,12 @@ impl Reconciler {
 pub(crate) async fn propose_missing(group: Arc<Group>, system: Arc<System>) {
     let view = system.views.borrow().clone();
     let proposal = view.and_then(|view| {
-        let info = view.shard(group.shard())?;
-        missing(&group, info, &view, &system)
+        // The reconciler begins a split, when it is due.
+        let info = ShardInfo {
+            splitting: None,
+            ..view.shard(group.shard())?.clone()
+        };
+        missing(&group, &info, &view, &system)
     });
     if let Some(proposal) = proposal {
         // The reconciler repeats it if necessary.

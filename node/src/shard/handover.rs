@@ -49,12 +49,16 @@ pub(super) async fn hand_over_all(groups: Vec<Arc<Group>>, system: Arc<System>) 
     for group in &groups {
         group.allow_leading(false);
     }
+    let led = groups
+        .iter()
+        .filter(|group| group.leadership().borrow().here);
+    let at_once = led.count() / limits::HANDOVER_ROUNDS_MAX + 1;
     let handovers = groups.into_iter().map(|group| {
         let system = Arc::clone(&system);
         async move { hand_over(&group, &system).await }
     });
     let all = stream::iter(handovers)
-        .buffer_unordered(limits::HANDOVERS_AT_ONCE)
+        .buffer_unordered(at_once)
         .collect::<Vec<()>>();
     if system
         .env

@@ -349,6 +349,12 @@ impl ReplicaSet {
         for group in self.groups() {
             group.shutdown().await;
         }
+        // Saves the next start from applying the last entries again.
+        if self.system.failure.cause().is_none()
+            && let Err(error) = self.flush().await
+        {
+            self.system.failure.raise(error);
+        }
         self.write().clear();
     }
 }

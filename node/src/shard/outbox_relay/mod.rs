@@ -120,8 +120,10 @@ enum Event {
 
 /// Why [`OutboxRelay::relay`] returned.
 enum Ended {
-    /// Another replica leads, or the ranges of the shards have changed.
-    Restart,
+    /// Another replica leads.
+    Deposed,
+    /// The ranges of the shards have changed.
+    NewRanges,
     /// The replica has stopped.
     Stopped,
 }
@@ -129,22 +131,25 @@ enum Ended {
 impl OutboxRelay {
     async fn run(self) {
         let mut leadership = self.group.leadership();
+        let mut confirmed_term = None;
         loop {
-            match leadership
+            let term = match leadership
                 .wait_for(|now| now.here || now.failure.is_some())
                 .await
             {
-                Ok(now) if now.here => {}
+                Ok(now) if now.here => now.term,
                 _ => return,
-            }
-            // Which rows are acknowledged or deleted is known only once all earlier entries are applied.
-            if self.group.linearize().await.is_err() {
+            };
+            // Which rows are acknowledged or deleted is known only once all earlier entries are applied. Once
+            // in a term is enough; otherwise every split would wake all groups.
+            if confirmed_term != Some(term) && self.group.linearize().await.is_err() {
                 let env = &self.replicas.system.env;
                 env.sleep(limits::DELIVERY_PAUSE_MIN).await;
                 continue;
             }
+            confirmed_term = Some(term);
             match self.relay().await {
-                Ok(Ended::Restart) => {}
+                Ok(Ended::Deposed | Ended::NewRanges) => {}
                 Ok(Ended::Stopped) => return,
                 Err(error) => {
                     let system = &self.replicas.system;
@@ -191,13 +196,13 @@ impl OutboxRelay {
                 biased;
                 deposed = leadership.wait_for(|now| !now.here) => {
                     let stopped = deposed.is_err();
-                    return Ok(if stopped { Ended::Stopped } else { Ended::Restart });
+                    return Ok(if stopped { Ended::Stopped } else { Ended::Deposed });
                 }
                 changed = view.changed() => {
                     let now = view.borrow_and_update().clone();
                     match now {
                         _ if changed.is_err() => return Ok(Ended::Stopped),
-                        Some(now) if !now.has_same_ranges(&map) => return Ok(Ended::Restart),
+                        Some(now) if !now.has_same_ranges(&map) => return Ok(Ended::NewRanges),
                         _ => continue,
                     }
                 }

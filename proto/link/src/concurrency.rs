@@ -22,7 +22,10 @@ const SAMPLES_MIN: u32 = 8;
 const SLOWEST: u32 = 4;
 
 /// The lowest limit. Smaller batches would make each call more expensive, and so all of them slower.
-const PLACES_MIN: f64 = 128.0;
+const PLACES_MIN: f64 = 64.0;
+
+/// The limit before any call was measured.
+const PLACES_FIRST: f64 = 128.0;
 
 /// The highest limit: each call needs about 4 KiB.
 const PLACES_MAX: f64 = 16_384.0;
@@ -53,7 +56,7 @@ impl ConcurrencyLimit {
     pub fn new(target: Duration) -> Self {
         Self {
             target,
-            places: PLACES_MIN,
+            places: PLACES_FIRST,
             period: 0,
             in_progress: [0; STALLED_PERIODS as usize],
             fast: 0,
@@ -192,6 +195,14 @@ mod tests {
         // 10,000 a second with endless batches.
         assert!(per_second > 8_500, "{per_second}");
         assert!(took < TARGET * 5 / 4, "{took:?}");
+    }
+
+    #[test]
+    fn the_limit_falls_below_its_first_value_to_keep_the_target() {
+        // 80 calls take this long.
+        let target = 14 * MS;
+        let (_, took) = overload(&mut ConcurrencyLimit::new(target), Duration::ZERO, 10);
+        assert!(took < target * 5 / 4, "{took:?}");
     }
 
     #[test]

@@ -21,6 +21,7 @@ pub(crate) async fn capacity(stage: &mut Stage, time: Duration) -> anyhow::Resul
     let mut outcome = Outcome::default();
     let (mut good, mut bad) = (0.0, f64::INFINITY);
     let mut rate = RATE_FIRST;
+    let mut is_second_try = false;
     while bad / good > PRECISION {
         let steps = stage
             .step("search", &[(&pharmacies, rate)], time / 2)
@@ -32,6 +33,11 @@ pub(crate) async fn capacity(stage: &mut Stage, time: Duration) -> anyhow::Resul
         );
         outcome.rows.push(step.row.clone());
         let holds = step.seen.sold_within(P99_MAX, step.measured) >= SHARE;
+        // One stall of the machine would make the capacity too low, and all other scenarios too easy.
+        is_second_try = !holds && !is_second_try;
+        if is_second_try {
+            continue;
+        }
         match holds {
             true => good = rate,
             false => bad = rate,

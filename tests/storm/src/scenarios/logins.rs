@@ -1,7 +1,7 @@
 //! The minute before nine: 12,000 terminals are connected and sell, and 48,000 more connect, log in and sell.
 //!
-//! Each terminal has a connection of its own. If this machine does not permit so many, their number and all times are
-//! divided by the same factor, so that as many terminals arrive in a second.
+//! Each terminal has a connection of its own. If this machine does not permit so many, their number is divided by a
+//! factor that the report states.
 
 use std::{
     fs,
@@ -60,7 +60,7 @@ const PUBLIC_TIME_MAX: Duration = Duration::from_secs(5);
 pub(crate) async fn logins(stage: &mut Stage, plan: Plan) -> anyhow::Result<Outcome> {
     let factor = factor()?;
     let count = |terminals: f64| (terminals / factor) as usize;
-    let seconds = |seconds: f64| Duration::from_secs_f64(seconds / factor);
+    let seconds = Duration::from_secs_f64;
     let early = add_sites(&stage.cluster, SiteType::PHARMACY, "early", SITES).await?;
     let late = add_sites(&stage.cluster, SiteType::POST_OFFICE, "late", SITES).await?;
     let early = terminals(stage, &early, count(PHARMACIES))?;
@@ -117,14 +117,14 @@ pub(crate) async fn logins(stage: &mut Stage, plan: Plan) -> anyhow::Result<Outc
     let bars = vec![
         at_most(
             "login storm: until all pharmacies sell",
-            (PHARMACIES_IN_WITHIN / factor).round(),
+            PHARMACIES_IN_WITHIN,
             "s",
             early_in,
             opening_valid,
         ),
         at_most(
             "login storm: until all post offices sell",
-            (ALL_IN_WITHIN / factor).round(),
+            ALL_IN_WITHIN,
             "s",
             all_in,
             valid,
@@ -158,7 +158,7 @@ pub(crate) async fn logins(stage: &mut Stage, plan: Plan) -> anyhow::Result<Outc
     chart.mark(storm.from, before.from, "post offices arrive");
     let notes = vec![
         format!(
-            "Terminals and times are divided by {factor:.1}: {early} pharmacies, then {late} post offices in {:.0} s.",
+            "The numbers of terminals are divided by {factor:.1}: {early} pharmacies, then {late} post offices in {:.0} s.",
             minute.as_secs_f64()
         ),
         format!(

@@ -33,9 +33,9 @@ pub(crate) const OPENINGS_AT_ONCE: usize = 8;
 /// How long after a node's return all leaders and gateways use it again: longer than their longest pauses between attempts.
 pub(crate) const NEWCOMER_TIME: Duration = Duration::from_millis(1_200);
 
-/// Rounds in which a node that stops hands over its groups. The fewer elections run at once, the shorter each is. This many
-/// fit into [`HANDOVER_TIME_MAX`] on a slow disk.
-pub(crate) const HANDOVER_ROUNDS_MAX: usize = 24;
+/// Time between two handovers of a node that stops; shorter if it leads too many groups for that. Elections in quick
+/// succession would delay the sales of all shards.
+pub(crate) const HANDOVER_INTERVAL: Duration = Duration::from_millis(40);
 
 /// How long a node that is stopping waits for another one to lead a group: several syncs of a slow disk.
 pub(crate) const HANDOVER_WAIT_MAX: Duration = Duration::from_millis(500);

@@ -28,6 +28,7 @@ use crate::placement::{
 use crate::raft::{GroupParts, SnapshotThrottle};
 use crate::shard::{
     ReplicaSet, Upkeep, run_clock_guard, run_flusher, run_heartbeats, run_outbox_relays,
+    run_reconnections,
 };
 use crate::storage::{Engine, LogCommitter, LogQueue, RollbackDetector, StorageError};
 use crate::system::{AddressBook, System, run_view_record};
@@ -210,6 +211,7 @@ impl RunningNode {
         let placement = run_replica_placement(parts.incarnation, replicas(), system());
         env.spawn("placement", placement);
         env.spawn("heartbeats", run_heartbeats(replicas()));
+        env.spawn("reconnections", run_reconnections(replicas(), links()));
         env.spawn("clock guard", run_clock_guard(replicas()));
         env.spawn("flusher", run_flusher(replicas(), parts.upkeep));
         let relays = run_outbox_relays(replicas(), Arc::clone(&self.metrics));

@@ -29,6 +29,7 @@ use crate::storage::RollbackDetector;
 pub(crate) struct PeerLinks {
     parts: Arc<PeerLinkParts>,
     links: Mutex<BTreeMap<NodeId, Arc<Link>>>,
+    connected: Arc<Notify>,
 }
 
 /// What each link's task needs.
@@ -49,6 +50,8 @@ struct Link {
     connection: Mutex<Option<Connection>>,
     /// Ends the pause before the next attempt to connect.
     is_back: Notify,
+    /// Shared by all links.
+    connected: Arc<Notify>,
 }
 
 struct Connection {
@@ -63,6 +66,7 @@ impl PeerLinks {
         Self {
             parts: Arc::new(parts),
             links: Mutex::default(),
+            connected: Arc::default(),
         }
     }
 
@@ -101,6 +105,11 @@ impl PeerLinks {
         }
     }
 
+    /// Completes when a connection was opened since the last call. Only one task may wait for it.
+    pub(crate) async fn connected(&self) {
+        self.connected.notified().await;
+    }
+
     /// Waits until the newest connection has been open for [`limits::NEWCOMER_TIME`].
     pub(crate) async fn await_newcomers(&self) {
         let env = &self.parts.env;
@@ -120,7 +129,10 @@ impl PeerLinks {
     fn link(&self, node: NodeId) -> Arc<Link> {
         let mut links = self.links();
         let link = links.entry(node).or_insert_with(|| {
-            let link = Arc::new(Link::default());
+            let link = Arc::new(Link {
+                connected: Arc::clone(&self.connected),
+                ..Link::default()
+            });
             self.parts.env.spawn(
                 "peer link",
                 keep_connected(Arc::clone(&self.parts), node, Arc::clone(&link)),
@@ -283,6 +295,7 @@ async fn run_connection(
         outgoing,
         replies: BTreeMap::new(),
     });
+    link.connected.notify_one();
     while let Some(frame) = replies.next().await {
         if let Err(rolled_back) = parts.rollback.receive(node, frame.disk.as_ref()) {
             parts

@@ -67,6 +67,13 @@ impl Group {
         let _ = self.raft().trigger().heartbeat().await;
     }
 
+    /// Ends the pauses after failed appends. Only a successful append does so otherwise, so the next entry of an idle group
+    /// would wait for a replica that returned long ago.
+    pub(crate) async fn end_backoff(&self) {
+        // Fails if the replica has stopped, which is reported elsewhere.
+        let _ = self.raft().trigger().reset_backoff([]).await;
+    }
+
     /// The answer to a heartbeat that changes nothing; `None` if openraft must handle it.
     pub(super) fn answer_asleep(
         &self,

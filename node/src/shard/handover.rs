@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use futures_util::{StreamExt as _, stream};
+use futures_util::future::join_all;
 
 use super::replica_set::ReplicaSet;
 use crate::clock::ClockState;
@@ -43,23 +43,23 @@ fn report(state: ClockState, reported: &mut ClockState) {
     }
 }
 
-/// Hands over every group that this node leads, a few at a time, and waits until others lead them. Gives up after
+/// Hands over every group that this node leads, one after the other, and waits until others lead them. Gives up after
 /// [`limits::HANDOVER_TIME_MAX`]; the other nodes then elect leaders as after a crash.
-pub(super) async fn hand_over_all(groups: Vec<Arc<Group>>, system: Arc<System>) {
+pub(super) async fn hand_over_all(mut groups: Vec<Arc<Group>>, system: Arc<System>) {
     for group in &groups {
         group.allow_leading(false);
     }
-    let led = groups
-        .iter()
-        .filter(|group| group.leadership().borrow().here);
-    let at_once = led.count() / limits::HANDOVER_ROUNDS_MAX + 1;
-    let handovers = groups.into_iter().map(|group| {
+    groups.retain(|group| group.leadership().borrow().here);
+    let time_for_each =
+        (limits::HANDOVER_TIME_MAX - limits::HANDOVER_WAIT_MAX) / (groups.len() as u32 + 1);
+    let interval = time_for_each.min(limits::HANDOVER_INTERVAL);
+    let all = join_all((0..).zip(groups).map(|(turn, group)| {
         let system = Arc::clone(&system);
-        async move { hand_over(&group, &system).await }
-    });
-    let all = stream::iter(handovers)
-        .buffer_unordered(at_once)
-        .collect::<Vec<()>>();
+        async move {
+            system.env.sleep(interval * turn).await;
+            hand_over(&group, &system).await;
+        }
+    }));
     if system
         .env
         .timeout(limits::HANDOVER_TIME_MAX, all)

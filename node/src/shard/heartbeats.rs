@@ -9,6 +9,7 @@ use futures_util::future::join_all;
 
 use super::replica_set::ReplicaSet;
 use crate::limits;
+use crate::links::PeerLinks;
 
 /// Runs until the replicas are stopped.
 pub(crate) async fn run_heartbeats(replicas: Arc<ReplicaSet>) {
@@ -25,5 +26,15 @@ pub(crate) async fn run_heartbeats(replicas: Arc<ReplicaSet>) {
             let _ = env.timeout(limits::LEADER_CHECK_INTERVAL, sent).await;
         }
         env.sleep(limits::LEADER_CHECK_INTERVAL).await;
+    }
+}
+
+/// Lets the groups that this node leads use a node as soon as it is connected again. Runs until the node stops.
+pub(crate) async fn run_reconnections(replicas: Arc<ReplicaSet>, links: Arc<PeerLinks>) {
+    loop {
+        links.connected().await;
+        let mut groups = replicas.groups();
+        groups.retain(|group| group.leadership().borrow().here);
+        join_all(groups.iter().map(|group| group.end_backoff())).await;
     }
 }

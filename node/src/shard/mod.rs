@@ -18,7 +18,7 @@ mod upkeep;
 
 pub(crate) use flusher::run_flusher;
 pub(crate) use handover::run_clock_guard;
-pub(crate) use heartbeats::run_heartbeats;
+pub(crate) use heartbeats::{run_heartbeats, run_reconnections};
 pub(crate) use hosted::{Hosted, stored_shards};
 pub(crate) use outbox_relay::{ShardDelivery, deliver_locally, run_outbox_relays};
 pub(crate) use replica_set::{Leaders, ReplicaSet};

@@ -83,6 +83,23 @@ fn assert_split(cluster: &mut Cluster, nodes: &Nodes) {
 }
 
 #[test]
+fn an_idle_shard_uses_a_restarted_node_without_a_pause() {
+    let (mut cluster, nodes) = with_sales();
+    cluster.run(SETTLED);
+    cluster.kill(2);
+    cluster.run(SETTLED);
+    let nodes = vec![Arc::clone(&nodes[0]), cluster.start(2, 1)];
+    cluster.run(SETTLED);
+    cluster.kill(3);
+    cluster.run(SETTLED);
+
+    start(&cluster, &nodes, SPLIT);
+    // Shorter than the first pause after a failed append.
+    cluster.run(Duration::from_millis(90));
+    assert!(nodes[0].observe(NEW).is_some());
+}
+
+#[test]
 fn there_is_a_pause_before_each_split() {
     let mut cluster = Cluster::new(1);
     cluster.config.step_pause = SETTLED;

@@ -35,8 +35,12 @@ pub(super) fn run(args: CorrectTimeArgs, context: &CliContext) -> Result<Exit, F
     let identity = context.file.terminal()?;
     let journal = open::journal(context)?;
     let mut journal = journal.lock();
-    let clock_ahead_ms = journal.slips().clock().map_or(0, |clock| clock.ahead_ms);
-    if sold_at_ms > open::env(context).unix_ms() - clock_ahead_ms {
+    let now_ms = open::env(context).unix_ms();
+    let clock_ahead_ms = journal
+        .slips()
+        .clock()
+        .map_or(0, |clock| clock.ahead_at(now_ms));
+    if sold_at_ms > now_ms - clock_ahead_ms {
         return Err(Failure::usage("this time is in the future")
             .next("is the clock of this machine right?"));
     }

@@ -54,7 +54,12 @@ pub(super) async fn run(args: HandInArgs, context: &CliContext) -> Result<Exit, 
         let failure = Failure::from(error);
         let waiting = sell::slips(report.waiting);
         let what = format!("{waiting} not uploaded yet: {}", failure.what);
-        return Err(Failure { what, ..failure }.next("hand in again; no slip is lost"));
+        let first = failure
+            .next
+            .as_ref()
+            .map_or(String::new(), |advice| format!("{advice}; then "));
+        let next = format!("{first}hand in again; no slip is lost");
+        return Err(Failure { what, ..failure }.next(next));
     }
     Ok(exit(report.answers.iter()))
 }

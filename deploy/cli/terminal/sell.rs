@@ -99,7 +99,9 @@ fn in_words(receipt: &PaperReceipt, quantity: u32, zone: &TimeZone, painter: Pai
             false => "behind",
         };
         let note = format!(
-            "this machine's clock is {error:#} {direction}: set it right; the slip has the time of the cluster"
+            "this machine's clock was {error:#} {direction} at the last online sale, and the slip's time is corrected for that. \
+             If the clock was set since, run `quorate terminal correct-time {} TIME`; if not, set it after the outage",
+            receipt.sequence
         );
         details.push(("clock", painter.paint(Style::Warning, &note)));
     }
@@ -170,7 +172,7 @@ mod tests {
         assert!(text.contains("Wed 11 Mar 2020 09:25:00"), "{text}");
         assert!(text.contains("2 slips to be uploaded"), "{text}");
         assert!(text.contains("it counts once"), "{text}");
-        assert!(text.contains("clock is 72h behind"), "{text}");
+        assert!(text.contains("clock was 72h behind"), "{text}");
         assert_eq!(to_json(&receipt)["paper"], true);
         assert_eq!(to_json(&receipt)["sold_at"], "2020-03-11T00:25:00Z");
     }

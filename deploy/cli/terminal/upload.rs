@@ -13,7 +13,7 @@ use std::{
 
 use clap::{Args, ValueEnum};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 use quorate_client::{
     PaperListKey, PaperSale, ReadError, SignedSlip, Terminal, retry::RetryPolicy,
 };
@@ -45,6 +45,9 @@ const FAILED_STREAMS_MAX: u32 = 6;
 /// Persons whose earlier sales are read at once: enough to hide the latency, few enough to leave room for customers.
 const LISTS_AT_ONCE: usize = 8;
 
+/// How far the time on a list may be from that of the same sale in the ledger.
+const WRITTEN_WITHIN: SignedDuration = SignedDuration::from_mins(15);
+
 /// The format of the file.
 const UPLOAD_HELP: &str = "\
 The first line names the columns: date, time, id, quantity, proxy_reason (or 날짜, 시각, 주민등록번호, 수량,
@@ -52,8 +55,9 @@ The first line names the columns: date, time, id, quantity, proxy_reason (or 날
 the others. Uploading the same file again counts no sale twice, whichever terminal of the site does it.
 
 A line is held back if it seems to correct one that was uploaded before: this site has another paper sale to the
-same person on the same day, or this terminal has uploaded the list with another line of the same time. So is a
-line that is typed twice. --yes uploads it as a sale of its own.
+same person on the same day or at the same time of another day, or this terminal has uploaded the list with
+another line of the same time. So is a line that is typed twice, or that this site sold online within 15 minutes.
+--yes uploads it as a sale of its own.
 
 The file contains readable national IDs. Keep it private, and delete it when every line is recorded.";
 
@@ -72,7 +76,7 @@ pub(crate) struct UploadArgs {
     #[arg(long, value_name = "ID")]
     product: Option<ProductId>,
 
-    /// Upload also the lines that add a second paper sale to the same person on the same day
+    /// Upload also the lines that seem to be recorded already
     #[arg(long)]
     yes: bool,
 
@@ -137,7 +141,7 @@ pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, 
         .filter(|sale| answers.get(&sale.request_id).is_some_and(is_recorded))
         .map(UploadedLine::from)
         .collect();
-    uploaded_lines::add(&earlier, &recorded, open::env(context).unix_ms());
+    uploaded_lines::add(&earlier, &recorded);
     let answers = list.sales.iter().map(|(line, sale)| {
         let answer = answers.get(&sale.request_id).cloned();
         let not_answered = || UploadSlipsResponse {
@@ -225,7 +229,7 @@ fn hold_back_repeated(list: &mut PaperList, before: &[UploadedLine]) {
     });
 }
 
-/// Takes out the lines that would add a second paper sale to the same person on the same day.
+/// Takes out the lines that the ledger seems to have in another form.
 async fn hold_back_second_sales(
     list: &mut PaperList,
     terminal: &Terminal,
@@ -271,17 +275,14 @@ async fn second_sale(
         return Ok(None);
     }
     let zone = &context.time_zone;
-    let day = |at: Option<Timestamp>| at.map(|at| at.to_zoned(zone.clone()).date());
-    let sold_on = day(Timestamp::from_millisecond(*sold_at_ms).ok());
     let is_other = |known: &&Purchase| {
         known.own_site
-            && known.kind() == SaleKind::Paper
             && known.voided_at.is_none()
             && !listed.contains(&known.request_id)
             && request
                 .product
                 .is_none_or(|product| known.product == product.as_str())
-            && day(instant(known.sold_at)) == sold_on
+            && may_be_same_sale(known, *sold_at_ms, request.quantity, zone)
     };
     let other = purchases.iter().find(is_other);
     Ok(other.map(|other| BadLine {
@@ -298,6 +299,22 @@ async fn second_sale(
             other.request_id,
         ),
     }))
+}
+
+/// Whether a line may be this sale of the same site to the same person: corrected, or written down although it was recorded.
+fn may_be_same_sale(known: &Purchase, sold_at_ms: i64, quantity: u32, zone: &TimeZone) -> bool {
+    let (Some(recorded), Ok(listed)) = (
+        instant(known.sold_at),
+        Timestamp::from_millisecond(sold_at_ms),
+    ) else {
+        return false;
+    };
+    let has_quantity = known.quantity == quantity;
+    if known.kind() != SaleKind::Paper {
+        return has_quantity && listed.duration_since(recorded).abs() <= WRITTEN_WITHIN;
+    }
+    let [recorded, listed] = [recorded, listed].map(|at| zone.to_datetime(at));
+    recorded.date() == listed.date() || (has_quantity && recorded.time() == listed.time())
 }
 
 /// Uploads slips, and tries again if the gateway cannot decide now.
@@ -446,5 +463,27 @@ mod tests {
         };
         let text = as_text(&uploaded, Output::new(Format::Table, true).painter());
         assert!(text.contains("1 not uploaded"), "{text}");
+    }
+
+    #[test]
+    fn a_corrected_date_and_a_sale_that_was_made_online_are_recognised() {
+        const DAY: i64 = 24 * 60;
+        for (kind, minutes_later, quantity, is_same) in [
+            (SaleKind::Paper, 300, 1, true),
+            (SaleKind::Paper, DAY, 2, true),
+            (SaleKind::Paper, DAY + 1, 2, false),
+            (SaleKind::Online, -15, 2, true),
+            (SaleKind::Online, 16, 2, false),
+            (SaleKind::Online, 1, 1, false),
+        ] {
+            let known = Purchase {
+                kind: kind.into(),
+                quantity: 2,
+                sold_at: Some(timestamp(0)),
+                ..Purchase::default()
+            };
+            let found = may_be_same_sale(&known, minutes_later * 60_000, quantity, &TimeZone::UTC);
+            assert_eq!(found, is_same, "{kind:?}, {minutes_later} minutes later");
+        }
     }
 }

@@ -58,15 +58,17 @@ pub(super) fn read(path: &Path) -> Vec<UploadedLine> {
     })
 }
 
-/// Adds lines, and drops those that the cluster has forgotten.
-pub(super) fn add(path: &Path, recorded: &[UploadedLine], now_ms: i64) {
+/// Adds lines, and drops those that the cluster has forgotten. This machine's clock may be wrong, so their age is
+/// counted from the newest line.
+pub(super) fn add(path: &Path, recorded: &[UploadedLine]) {
     let mut lines = read(path);
     let known: BTreeSet<_> = lines.iter().map(|line| line.request_id.clone()).collect();
     let new = recorded
         .iter()
         .filter(|line| !known.contains(&line.request_id));
     lines.extend(new.cloned());
-    lines.retain(|line| line.sold_at_ms > now_ms.saturating_sub(RETENTION_MS));
+    let newest_ms = lines.iter().map(|line| line.sold_at_ms).max().unwrap_or(0);
+    lines.retain(|line| line.sold_at_ms > newest_ms.saturating_sub(RETENTION_MS));
     let replaced = path.with_extension("new");
     let written = serde_json::to_vec(&lines)
         .map_err(io::Error::from)
@@ -142,11 +144,12 @@ mod tests {
         let path = directory.path().join(FILE_NAME);
         assert_eq!(read(&path), []);
         let (old, new) = (line("old", 5), line("new", RETENTION_MS));
-        add(&path, &[old.clone(), new.clone()], RETENTION_MS);
-        add(&path, std::slice::from_ref(&new), RETENTION_MS);
+        add(&path, &[old.clone(), new.clone()]);
+        add(&path, std::slice::from_ref(&new));
         assert_eq!(read(&path), [old, new.clone()]);
-        add(&path, &[], RETENTION_MS + 5);
-        assert_eq!(read(&path), [new]);
+        let newest = line("newest", RETENTION_MS + 5);
+        add(&path, std::slice::from_ref(&newest));
+        assert_eq!(read(&path), [new, newest]);
         fs::write(&path, "[{").unwrap();
         assert_eq!(read(&path), []);
     }

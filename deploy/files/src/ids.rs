@@ -9,8 +9,7 @@ use zeroize::Zeroizing;
 /// Digits of a Korean number.
 const DIGITS: usize = 13;
 
-const DIGITS_LOST: &str =
-    "the number has lost digits: format the column as text and type the number again";
+const DIGITS_LOST: &str = "the number has lost digits: format the column as text and type the number again, with its hyphen";
 
 /// The number as it was typed: without the marks of a text, `'…` and `="…"`, and with the zeros at the beginning, which
 /// a spreadsheet program removes from a number without a hyphen.
@@ -31,15 +30,15 @@ pub(crate) fn number(
         return Err(DIGITS_LOST);
     }
     let is_short = (10..DIGITS).contains(&text.len());
-    // Such as `8001220000000`: the rounded number, written out.
-    let is_rounded = text.len() == DIGITS && text.ends_with("000000");
+    // Such as `8001221230000`: the rounded number, written out. One in ten has a check digit that fits.
+    let is_rounded = text.len() == DIGITS && text.ends_with("0000");
     if !(is_short || is_rounded) || !text.bytes().all(|byte| byte.is_ascii_digit()) {
         return Ok(Zeroizing::new(text.to_owned()));
     }
     let padded = Zeroizing::new(format!("{text:0>DIGITS$}"));
     let has_shape = NationalId::new(scheme, padded.as_str()).check_shape(now_ms);
     // One in five numbers with a forgotten digit gets the shape of another person's.
-    match has_shape.is_ok() && has_check_digit(&padded) {
+    match has_shape.is_ok() && has_check_digit(&padded) && !text.ends_with("000000") {
         true => Ok(padded),
         false => Err(DIGITS_LOST),
     }
@@ -80,6 +79,8 @@ mod tests {
             "710101123456",
             "900101123456",
             "8001220000000",
+            "8505042000000",
+            "8505041990000",
         ] {
             assert_eq!(read(saved), Err(DIGITS_LOST), "{saved}");
         }

@@ -22,6 +22,17 @@ impl KnownClock {
         }
     }
 
+    /// How far this machine's clock is ahead when it shows `now_ms`. It was set right if only the uncorrected time is after
+    /// the last answer.
+    #[must_use]
+    pub fn ahead_at(self, now_ms: i64) -> i64 {
+        let is_possible =
+            |at_ms: i64| at_ms.saturating_add(CLOCK_TOLERANCE_MS) >= self.answered_at_ms;
+        let was_set_right =
+            is_possible(now_ms) && !is_possible(now_ms.saturating_sub(self.ahead_ms));
+        if was_set_right { 0 } else { self.ahead_ms }
+    }
+
     /// Whether a journal that has `self` must be told about `newer`. Not every sale is worth a write.
     pub(crate) fn is_outdated(self, newer: Self) -> bool {
         let change_ms = newer.ahead_ms.saturating_sub(self.ahead_ms);
@@ -41,6 +52,14 @@ mod tests {
         let ahead_ms = |late_ms| KnownClock::of_answer(decided_ms + late_ms, decided_ms).ahead_ms;
         assert_eq!((ahead_ms(4_000), ahead_ms(-1_000)), (0, 0));
         assert_eq!(ahead_ms(-259_200_000), -259_200_000);
+    }
+
+    #[test]
+    fn a_fast_clock_that_was_set_right_is_not_corrected_again() {
+        const WEEK_MS: i64 = 7 * 86_400_000;
+        let known = KnownClock::of_answer(WEEK_MS, 0);
+        assert_eq!(known.ahead_at(WEEK_MS + 60_000), WEEK_MS);
+        assert_eq!(known.ahead_at(60_000), 0);
     }
 
     #[test]

@@ -169,9 +169,10 @@ impl<O: Online> PointOfSale<O> {
         let mut journal = self.journal.lock();
         let slips = journal.slips();
         let clock = slips.clock();
-        let clock_ahead_ms = clock.map_or(0, |clock| clock.ahead_ms);
+        let now_ms = self.env.unix_ms();
+        let clock_ahead_ms = clock.map_or(0, |clock| clock.ahead_at(now_ms));
         let answered_at_ms = clock.map(|clock| clock.answered_at_ms);
-        let sold_at_ms = self.env.unix_ms().saturating_sub(clock_ahead_ms);
+        let sold_at_ms = now_ms.saturating_sub(clock_ahead_ms);
         match sale.citizen.check_shape(sold_at_ms) {
             // The clock is wrong and not the ID. The slip waits until its time is corrected.
             Err(IdShapeError::FutureDate) if sold_at_ms < limits::CLOCK_MS_MIN => {}
@@ -219,7 +220,7 @@ impl<O: Online> PointOfSale<O> {
             let ahead_seconds = clock.ahead_ms / 1000;
             tracing::warn!(
                 ahead_seconds,
-                "this machine's clock is wrong: set it right; until then, paper sales get the time of the cluster"
+                "this machine's clock is wrong: set it right before an online sale, not during an outage; until then, paper sales get the time of the cluster"
             );
         }
         self.journal.lock().note_clock(clock);

@@ -8,13 +8,14 @@ pub(crate) mod stock;
 use std::ops::Range;
 
 use quorate_proto::{
-    ids::{DeviceId, ProductId, ProgramId, RequestId, SiteCode},
+    ids::{DeviceId, ProductId, ProgramId, RequestId, SiteCode, TextError},
     program::Program,
     sale::{Goods, contract::GoodsError},
     shard_map::ShardMap,
     status::ErrorReason,
 };
 use tonic::Status;
+use unicode_width::UnicodeWidthChar as _;
 
 use crate::errors;
 
@@ -114,22 +115,39 @@ pub(crate) fn without_ids(mut text: &str) -> String {
     hidden + text
 }
 
+/// The id of a program, product or ground as the nodes may see it: a placeholder if it looks like a national ID and no program
+/// uses it. The shard then answers as for any other id that it does not know.
+pub(crate) fn harmless_id<Id>(id: Id, text: &str, is_known: impl FnOnce() -> bool) -> Id
+where
+    Id: for<'t> TryFrom<&'t str, Error = TextError>,
+{
+    match find_id(text).is_none() || is_known() {
+        true => id,
+        false => Id::try_from("hidden-id").expect("the placeholder is a valid id"),
+    }
+}
+
 /// The first bytes of a text that have the shape of a Korean or Taiwanese ID: scanners type into any field that is open.
 fn find_id(text: &str) -> Option<Range<usize>> {
-    // `0` is a digit, `A` a letter, and `-` any other byte.
-    const IDS: [&str; 4] = [
+    // `0` is a digit of any script, `A` a letter, and `-` any other character.
+    const IDS: [&str; 5] = [
         "000000-0000000",
         "000000---0000000",
+        "00-00-00-0000000",
         "0000000000000",
         "A000000000-",
     ];
-    let words = text.as_bytes().split(|byte| !byte.is_ascii_alphanumeric());
+    // Most texts end here, without an allocation.
+    text.find(char::is_numeric)?;
+    let visible = text.char_indices().filter(|(_, it)| it.width() != Some(0));
+    let (starts, characters): (Vec<usize>, Vec<char>) = visible.unzip();
+    let words = characters.split(|it| !it.is_ascii_alphabetic() && !it.is_numeric());
     let shapes = words.flat_map(|word| {
         // The end of a UUID, ring positions and digests can have many digits in a row.
         let is_hash = (word.len() == 12 || word.len().is_multiple_of(16))
-            && word.iter().all(u8::is_ascii_hexdigit);
-        let shape = move |byte: &u8| {
-            if byte.is_ascii_digit() && !is_hash {
+            && word.iter().all(char::is_ascii_hexdigit);
+        let shape = move |it: &char| {
+            if it.is_numeric() && !is_hash {
                 '0'
             } else {
                 'A'
@@ -138,9 +156,10 @@ fn find_id(text: &str) -> Option<Range<usize>> {
         word.iter().map(shape).chain(['-'])
     });
     let shape: String = shapes.collect();
+    let byte_at = |index: usize| starts.get(index).copied().unwrap_or(text.len());
     let found = IDS.iter().filter_map(|id| {
         let start = shape.find(id)?;
-        Some(start..start + id.trim_end_matches('-').len())
+        Some(byte_at(start)..byte_at(start + id.trim_end_matches('-').len()))
     });
     found.min_by_key(|id| id.start)
 }
@@ -181,6 +200,10 @@ mod tests {
             "000101 9000001",
             "000101 - 9000001",
             "000101–9000001",
+            "000101 – 9000001",
+            "０００１０１-９０００００１",
+            "000\u{200b}101-900\u{fe0f}0001",
+            "00-01-01-9000001",
         ];
         for id in korean.into_iter().chain(["A100000000", "a100000000"]) {
             for text in [

@@ -22,6 +22,8 @@ use quorate_proto::{
     command::GatewayCommand,
     ids::{CitizenKey, ProgramId, RequestId, SiteCode},
     outcome::Outcome,
+    pepper::Peppers,
+    program::{Program, Rule},
     query::{Answer, Query},
     sale::{Goods, Proxy, SaleRequest, SaleSite},
     shard_map::ShardMap,
@@ -40,6 +42,7 @@ use crate::{
     errors,
     lockout::{Lockout, Purpose},
     metrics::Metrics,
+    parse::harmless_id,
     public::Snapshot,
 };
 
@@ -109,7 +112,7 @@ impl Shared {
     ) -> Result<Person, Status> {
         let session = &call.session;
         let peppers = self.peppers(call.deadline).await?;
-        let person = self.auth.person(id, program, peppers);
+        let person = self.identify(id, program, peppers);
         let citizen = person.as_ref().ok().map(|person| person.citizen);
         let now = self.env().monotonic();
         let taken = self.lookups.take(session, kind, citizen, now);
@@ -128,7 +131,19 @@ impl Shared {
         deadline: Duration,
     ) -> Result<Person, Status> {
         let peppers = self.peppers(deadline).await?;
-        self.auth.person(id, program, peppers)
+        self.identify(id, program, peppers)
+    }
+
+    fn identify(
+        &self,
+        id: Option<ClearId>,
+        program: &str,
+        peppers: Peppers,
+    ) -> Result<Person, Status> {
+        let mut person = self.auth.person(id, program, peppers)?;
+        let is_known = || self.any_program(|known| known.id() == person.record.program);
+        person.record.program = harmless_id(person.record.program, program, is_known);
+        Ok(person)
     }
 
     /// The newest shard map; waits for the first one.
@@ -173,13 +188,27 @@ impl Shared {
         }
     }
 
+    fn any_program(&self, condition: impl Fn(&Program) -> bool) -> bool {
+        let map = self.shards.directory.view();
+        map.is_some_and(|map| map.programs().iter().any(condition))
+    }
+
     fn sale_request(
         &self,
         person: &Person,
-        goods: Goods,
-        proxy: Option<Proxy>,
+        mut goods: Goods,
+        mut proxy: Option<Proxy>,
         site: SaleSite,
     ) -> SaleRequest {
+        if let Some(product) = goods.product {
+            let is_known = || self.any_program(|program| program.has_product(product));
+            goods.product = Some(harmless_id(product, product.as_str(), is_known));
+        }
+        if let Some(Proxy { ground, .. }) = &mut proxy {
+            let has_ground = |rule: &Rule| rule.proxies.iter().any(|it| it.id == *ground);
+            let is_known = || self.any_program(|program| program.rules().iter().any(has_ground));
+            *ground = harmless_id(*ground, ground.as_str(), is_known);
+        }
         SaleRequest {
             citizen: person.citizen,
             program: person.record.program,

@@ -98,12 +98,12 @@ impl Lookups {
 
     /// Gives back what the last look-ups of this person took: the device has sold to them.
     pub(crate) fn sold(&self, session: &Session, person: CitizenKey) {
-        self.unanswered(session, LookupKind::Read, person);
-        self.unanswered(session, LookupKind::Sale, person);
+        self.give_back(session, LookupKind::Read, person);
+        self.give_back(session, LookupKind::Sale, person);
     }
 
-    /// Gives back what the last look-up of this kind took, if it was of this person: the call failed.
-    pub(crate) fn unanswered(&self, session: &Session, kind: LookupKind, person: CitizenKey) {
+    /// Gives back what the last look-up of this kind took, if it was of this person: the call revealed nothing.
+    pub(crate) fn give_back(&self, session: &Session, kind: LookupKind, person: CitizenKey) {
         if let Some(budget) = self.budgets().get_mut(&key(session, kind))
             && budget.person == Some(person)
         {
@@ -228,7 +228,7 @@ mod tests {
                 .take(&session, kind, Some(person(1)), START)
                 .unwrap();
         }
-        lookups.unanswered(&session, LookupKind::Sale, person(1));
+        lookups.give_back(&session, LookupKind::Sale, person(1));
         assert_eq!(use_up(&lookups, &session, START).0, 118);
     }
 

@@ -40,7 +40,7 @@ impl Ration for Services {
         let verdict = shared.read_about(&person, query, call.deadline).await;
         let verdict: Answered<Verdict> = verdict.inspect_err(|_| {
             let (session, kind) = (&call.session, LookupKind::Read);
-            shared.lookups.unanswered(session, kind, sale.citizen);
+            shared.lookups.give_back(session, kind, sale.citizen);
         })?;
         let reader = shared.reader(sale.program, Some(sale.site.code));
         let verdict = answers::verdict(verdict, &reader, &person.warnings);
@@ -75,7 +75,7 @@ impl Ration for Services {
             .await;
         let recorded: Answered<RecordOutcome> = recorded.inspect_err(|_| {
             let (session, kind) = (&call.session, LookupKind::Sale);
-            shared.lookups.unanswered(session, kind, sale.citizen);
+            shared.lookups.give_back(session, kind, sale.citizen);
         })?;
         let RecordOutcome {
             verdict,
@@ -83,7 +83,13 @@ impl Ration for Services {
             undone_at_ms,
         } = recorded.answer;
         if verdict.denied.is_none() && undone_at_ms.is_none() {
-            shared.lookups.sold(&call.session, sale.citizen);
+            match repeated {
+                false => shared.lookups.sold(&call.session, sale.citizen),
+                // The old answer says nothing new, but one sale must not pay for any number of look-ups.
+                true => shared
+                    .lookups
+                    .give_back(&call.session, LookupKind::Sale, sale.citizen),
+            }
         }
         let verdict = Answered {
             answer: verdict,
@@ -145,7 +151,7 @@ impl Ration for Services {
             .await;
         let voided: Answered<VoidOutcome> = voided.inspect_err(|_| {
             let (session, kind) = (&call.session, LookupKind::Sale);
-            shared.lookups.unanswered(session, kind, person.citizen);
+            shared.lookups.give_back(session, kind, person.citizen);
         })?;
         Ok(Response::new(answers::voided(voided, request_id)))
     }
@@ -168,7 +174,7 @@ impl Ration for Services {
         let sales = shared.read_about(&person, query, call.deadline).await;
         let sales: Answered<Page<Sale>> = sales.inspect_err(|_| {
             let (session, kind) = (&call.session, LookupKind::Read);
-            shared.lookups.unanswered(session, kind, person.citizen);
+            shared.lookups.give_back(session, kind, person.citizen);
         })?;
         let reader = shared.reader(person.record.program, Some(call.session.site.code));
         Ok(Response::new(ListSalesResponse {

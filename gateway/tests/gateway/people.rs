@@ -157,3 +157,22 @@ async fn a_sale_that_was_undone_pays_for_no_look_ups() {
     let status = terminal.client.record(request).await.unwrap_err();
     assert!(is_refused(&status), "{status:?}");
 }
+
+#[tokio::test]
+async fn a_repeated_sale_pays_for_no_look_ups() {
+    let cluster = TestCluster::start_limited(1).await;
+    cluster.script(1, |received| {
+        let mut reply = succeed(received);
+        if let Reply::Outcome(Outcome::Record(record)) = &mut reply {
+            record.repeated = true;
+        }
+        reply
+    });
+    let mut terminal = cluster.ration().await;
+    for is_allowed in [true, true, false] {
+        let request = terminal.request(check());
+        assert_eq!(terminal.client.check(request).await.is_ok(), is_allowed);
+        let request = terminal.request(record(REQUEST_ID));
+        terminal.client.record(request).await.unwrap();
+    }
+}

@@ -399,6 +399,25 @@ async fn an_empty_message_is_rejected_without_ending_the_stream() {
 }
 
 #[tokio::test]
+async fn an_id_in_the_wrong_field_reaches_no_node() {
+    let cluster = TestCluster::start().await;
+    let scanned = changed(&cluster, 1, |slip| {
+        [slip.program, slip.product, slip.proxy_ground] = [CITIZEN; 3].map(String::from);
+    });
+    upload(&cluster, vec![scanned]).await;
+    let sale = recorded(&cluster)[0].sale;
+    let (product, proxy) = (sale.goods.product.unwrap(), sale.proxy.unwrap());
+    assert_eq!(
+        [
+            sale.program.as_str(),
+            product.as_str(),
+            proxy.ground.as_str()
+        ],
+        ["hidden-id"; 3]
+    );
+}
+
+#[tokio::test]
 async fn a_large_slip_gets_a_small_answer() {
     let cluster = TestCluster::start().await;
     let large = vec![

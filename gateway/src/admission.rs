@@ -65,6 +65,8 @@ pub(crate) struct Admission {
 struct State {
     limit: ConcurrencyLimit,
     calls: BTreeMap<Class, Calls>,
+    /// Slips among the calls in progress.
+    slips: u32,
     queue: Queue<oneshot::Sender<Permit>>,
     returns: BTreeMap<Class, Returns>,
     /// When the last call was rejected.
@@ -84,19 +86,26 @@ struct Calls {
 }
 
 impl State {
-    /// Takes a place for a call that need not wait: there is one, or its class has not used up its share. Calls end in
-    /// batches, so a class would otherwise have to wait for one although it is entitled to a place.
-    fn start(&mut self, class: Class, now: Duration) -> Option<Started> {
+    /// Takes a place for a call that need not wait: there is one, its class has not used up its share, or slips hold
+    /// the place. Calls end in batches, so it would otherwise be rejected although it is entitled to a place.
+    fn start(&mut self, Caller { class, kind, .. }: Caller, now: Duration) -> Option<Started> {
         let free = match self.queue.is_empty() {
             true => self.limit.start(now),
             false => None,
         };
         let started = free.or_else(|| {
             let used = self.calls.get(&class).map_or(0, |calls| calls.serving);
-            (used < self.guaranteed(class)).then(|| self.limit.start_anyway(now))
+            let is_entitled = used < self.guaranteed(class)
+                || (kind != Kind::Slip && self.has_room_without_slips());
+            is_entitled.then(|| self.limit.start_anyway(now))
         })?;
         self.serve(class);
         Some(started)
+    }
+
+    fn has_room_without_slips(&self) -> bool {
+        let serving: u32 = self.calls.values().map(|calls| calls.serving).sum();
+        self.slips > 0 && serving - self.slips < self.limit.places()
     }
 
     fn serve(&mut self, class: Class) {
@@ -206,6 +215,18 @@ impl Drop for Permit {
     }
 }
 
+/// The place of a slip.
+pub(crate) struct SlipPermit {
+    call: Permit,
+    _under_way: OwnedSemaphorePermit,
+}
+
+impl Drop for SlipPermit {
+    fn drop(&mut self) {
+        self.call.admission.state().slips -= 1;
+    }
+}
+
 /// Takes a call out of the queue when its caller stops waiting.
 struct Waiting<'a> {
     admission: &'a Admission,
@@ -224,6 +245,7 @@ impl Admission {
             state: Mutex::new(State {
                 limit: ConcurrencyLimit::new(limits::CALL_TIME_TARGET),
                 calls: BTreeMap::new(),
+                slips: 0,
                 queue: Queue::new(Class::share),
                 returns: BTreeMap::new(),
                 rejected_at: None,
@@ -252,7 +274,7 @@ impl Admission {
                 drop(state);
                 return Err(errors::overloaded(wait));
             }
-            if let Some(started) = state.start(caller.class, now) {
+            if let Some(started) = state.start(caller, now) {
                 state.queue.pass(caller.source);
                 return Ok(Permit {
                     admission: self.clone(),
@@ -289,15 +311,18 @@ impl Admission {
     }
 
     /// Admits a slip. It can wait as long as its upload does.
-    pub(crate) async fn admit_slip(
-        self: &Arc<Self>,
-        caller: Caller,
-    ) -> Result<(OwnedSemaphorePermit, Permit), Status> {
+    pub(crate) async fn admit_slip(self: &Arc<Self>, caller: Caller) -> Result<SlipPermit, Status> {
         let slip = self.slips.clone().acquire_owned().await;
         let slip = slip.map_err(|_| errors::too_many(&self.env))?;
         loop {
             match self.admit(caller, Duration::MAX).await {
-                Ok(permit) => return Ok((slip, permit)),
+                Ok(call) => {
+                    self.state().slips += 1;
+                    return Ok(SlipPermit {
+                        call,
+                        _under_way: slip,
+                    });
+                }
                 Err(_) => self.env.sleep(limits::SLIP_PAUSE).await,
             }
         }
@@ -426,18 +451,37 @@ mod tests {
         }
     }
 
-    #[tokio::test]
-    async fn reports_are_rejected_while_terminals_are() {
-        let env = Env {
+    fn admission() -> Arc<Admission> {
+        Admission::new(Env {
             clock: Arc::new(StoppedClock(Env::system())),
             ..Env::system()
-        };
-        let admission = Admission::new(env);
-        let caller = Caller {
+        })
+    }
+
+    fn pharmacy(kind: Kind) -> Caller {
+        Caller {
             class: Class::Sites(SiteType::PHARMACY),
-            kind: Kind::Sale,
+            kind,
             source: Source::default(),
-        };
+        }
+    }
+
+    #[tokio::test]
+    async fn slips_take_no_place_from_sales() {
+        let admission = admission();
+        let (mut slips, mut sales) = (Vec::new(), Vec::new());
+        for _ in 0..admission.counts().places {
+            slips.push(admission.admit_slip(pharmacy(Kind::Slip)).await.unwrap());
+        }
+        while let Ok(permit) = admission.admit(pharmacy(Kind::Sale), Duration::MAX).await {
+            sales.push(permit);
+        }
+        assert_eq!(sales.len(), slips.len());
+    }
+
+    #[tokio::test]
+    async fn reports_are_rejected_while_terminals_are() {
+        let (admission, caller) = (admission(), pharmacy(Kind::Sale));
         let mut served = Vec::new();
         while let Ok(permit) = admission.admit(caller, Duration::MAX).await {
             admission.ensure_not_busy().unwrap();

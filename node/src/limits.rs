@@ -238,6 +238,9 @@ pub(crate) const TRANSFER_SILENCE_MAX: Duration = Duration::from_secs(10);
 /// for a second.
 pub(crate) const HANDOVER_PAUSE: Duration = Duration::from_secs(10);
 
+/// Longest time over which a drained node spreads its handovers. A shard gets no new programs while it waits.
+pub(crate) const DRAIN_SPREAD_MAX: Duration = Duration::from_secs(1);
+
 /// See `Upkeep::balance_patience`. Longer than a burst of sales, and than the life of a node that crashes again and again.
 pub(crate) const BALANCE_PATIENCE: Duration = Duration::from_secs(30);
 

@@ -24,7 +24,7 @@ use serde::Serialize;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
 
-const QUIET_TIME: Duration = Duration::from_secs(10);
+const QUIET_TIME: Duration = Duration::from_secs(20);
 const STOP_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// Until nodes have flushed their state and purged their logs, so that a new replica needs a snapshot.
@@ -137,7 +137,7 @@ async fn change_under_load(cluster: &mut Cluster, clients: u32) -> anyhow::Resul
     };
     let workload = Workload::start(cluster, calls)?;
     // The clients connect and log in.
-    env.sleep(QUIET_TIME / 4).await;
+    env.sleep(QUIET_TIME / 8).await;
     let recorder = workload.recorder();
     let mut timeline = Timeline {
         started_us: recorder.now_us(),

@@ -41,7 +41,7 @@ pub(crate) struct ClusterFile {
 const REPLACE_SILENT_NODES_MINUTES: u32 = 30;
 
 /// Much longer than a split or a move delays calls, which is tens of milliseconds (`docs/bench/scaling.md`).
-const STEP_PAUSE_MS: u16 = 1000;
+const STEP_PAUSE_MS: u16 = 2000;
 
 /// A replica of this size is copied to another node in about half a minute.
 const SPLIT_ABOVE_MIB: u32 = 1024;

@@ -220,6 +220,12 @@ impl Reconciler {
         if tried_at.is_some_and(|at| now.saturating_sub(at) < limits::HANDOVER_PAUSE) {
             return;
         }
+        if view.view().drained.contains(&self.system.this) {
+            // All leaders of this node get here with the same view, and should not leave together.
+            let env = &self.system.env;
+            env.sleep(env.random_up_to(self.system.step_pause.min(limits::DRAIN_SPREAD_MAX)))
+                .await;
+        }
         let members = self.group.members();
         let reliable = self.system.clock.reliable_nodes();
         for nodes in plan::successors(view.view(), info, &members, self.system.this) {

@@ -27,7 +27,8 @@ pub(super) fn raft_config(cluster_id: &str, shard: ShardId, log_keep_entries: u6
         // A restarted leader must be elected again: its state may be older than what it acknowledged before.
         enable_leader_restore: Some(false),
         allow_log_reversion: Some(false),
-        backoff: "100ms 200ms ...500ms".to_owned(),
+        // The first append to a new replica often comes a moment before it is open.
+        backoff: "10ms 20ms ...500ms".to_owned(),
         ..Config::default()
     };
     Arc::new(

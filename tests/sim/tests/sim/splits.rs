@@ -84,19 +84,26 @@ fn assert_split(cluster: &mut Cluster, nodes: &Nodes) {
 
 #[test]
 fn an_idle_shard_uses_a_restarted_node_without_a_pause() {
-    let (mut cluster, nodes) = with_sales();
-    cluster.run(SETTLED);
-    cluster.kill(2);
-    cluster.run(SETTLED);
-    let nodes = vec![Arc::clone(&nodes[0]), cluster.start(2, 1)];
-    cluster.run(SETTLED);
-    cluster.kill(3);
-    cluster.run(SETTLED);
-
-    start(&cluster, &nodes, SPLIT);
-    // Shorter than the first pause after a failed append.
-    cluster.run(Duration::from_millis(90));
-    assert!(nodes[0].observe(NEW).is_some());
+    let time_to_split = |restarts| {
+        let (mut cluster, mut nodes) = with_sales();
+        cluster.run(SETTLED);
+        if restarts {
+            cluster.kill(2);
+            cluster.run(SETTLED);
+            nodes[1] = cluster.start(2, 1);
+            cluster.run(SETTLED);
+        }
+        cluster.kill(3);
+        nodes.pop();
+        cluster.run(SETTLED);
+        let started = cluster.executor.now();
+        start(&cluster, &nodes, SPLIT);
+        run_until(&mut cluster, |_| nodes[0].observe(NEW).is_some());
+        cluster.executor.now() - started
+    };
+    let delay = time_to_split(true).saturating_sub(time_to_split(false));
+    // Half of the first pause after a failed append.
+    assert!(delay < Duration::from_millis(5), "{delay:?}");
 }
 
 #[test]

@@ -212,7 +212,7 @@ impl Invariants {
         committed.answered(&*self.shared.disks, members, shard, index, term, found);
     }
 
-    /// Notes that a node has lost its disk and has a new one.
+    /// Notes that a node gets a new disk. Call it while it still has the old one.
     pub fn disk_replaced(&self, node: ProcessId, disk: u64) {
         let mut state = self.lock();
         let State {
@@ -222,7 +222,14 @@ impl Invariants {
             ..
         } = &mut *state;
         for (shard, replica) in identity.lost(node, disk) {
-            let held = acknowledged.held(shard, replica);
+            let disks = &self.shared.disks;
+            let mut held = acknowledged.held(shard, replica);
+            // A leader counts its own sync without sending an acknowledgement.
+            while disks.has(node, shard, replica)
+                && disks.entry(node, shard, held + 1) != OnDisk::Missing
+            {
+                held += 1;
+            }
             members.entry(shard).or_default().lost(replica, held);
         }
     }

@@ -343,12 +343,12 @@ impl Cluster {
 
     /// Gives a node that is down an empty disk. In half of the cases it is started as a founder from then on.
     pub fn replace_disk(&self, process: ProcessId) {
-        self.parts.disks[&process].wipe();
         if let Some(node) = self.lock().nodes.get_mut(&process) {
             node.disk += 1;
             node.founding = self.parts.env.random_u64().is_multiple_of(2);
             self.parts.invariants.disk_replaced(process, node.disk);
         }
+        self.parts.disks[&process].wipe();
     }
 
     /// How often a node has stopped by itself.

@@ -115,7 +115,7 @@ pub(crate) fn without_ids(mut text: &str) -> String {
     hidden + text
 }
 
-/// The id of a program, product or ground as the nodes may see it: a placeholder if it looks like a national ID and no program
+/// The id of a program, product or ground as the nodes may see it: `hidden-id` if it looks like a national ID and no program
 /// uses it. The shard then answers as for any other id that it does not know.
 pub(crate) fn harmless_id<Id>(id: Id, text: &str, is_known: impl FnOnce() -> bool) -> Id
 where
@@ -123,7 +123,7 @@ where
 {
     match find_id(text).is_none() || is_known() {
         true => id,
-        false => Id::try_from("hidden-id").expect("the placeholder is a valid id"),
+        false => Id::try_from("hidden-id").expect("ids may have letters and hyphens"),
     }
 }
 

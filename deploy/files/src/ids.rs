@@ -30,15 +30,19 @@ pub(crate) fn number(
         return Err(DIGITS_LOST);
     }
     let is_short = (10..DIGITS).contains(&text.len());
-    // Such as `8001221230000`: the rounded number, written out. One in ten has a check digit that fits.
+    // Such as `8001221230000`: the rounded number, written out.
     let is_rounded = text.len() == DIGITS && text.ends_with("0000");
     if !(is_short || is_rounded) || !text.bytes().all(|byte| byte.is_ascii_digit()) {
         return Ok(Zeroizing::new(text.to_owned()));
     }
+    // One in ten rounded numbers has a check digit that fits, so the check digit does not excuse this many zeros.
+    if text.ends_with("000000") {
+        return Err(DIGITS_LOST);
+    }
     let padded = Zeroizing::new(format!("{text:0>DIGITS$}"));
     let has_shape = NationalId::new(scheme, padded.as_str()).check_shape(now_ms);
     // One in five numbers with a forgotten digit gets the shape of another person's.
-    match has_shape.is_ok() && has_check_digit(&padded) && !text.ends_with("000000") {
+    match has_shape.is_ok() && has_check_digit(&padded) {
         true => Ok(padded),
         false => Err(DIGITS_LOST),
     }

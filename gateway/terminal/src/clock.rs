@@ -22,14 +22,17 @@ impl KnownClock {
         }
     }
 
-    /// How far this machine's clock is ahead when it shows `now_ms`. It was set right if only the uncorrected time is after
-    /// the last answer.
+    /// Whether a sale cannot have been made at this time, because the last answer was later.
+    pub(crate) const fn is_too_early(self, at_ms: i64) -> bool {
+        at_ms.saturating_add(CLOCK_TOLERANCE_MS) < self.answered_at_ms
+    }
+
+    /// How far this machine's clock is ahead when it shows `now_ms`. If the known correction would turn a possible time into
+    /// one that is too early, the clock has been set right.
     #[must_use]
     pub fn ahead_at(self, now_ms: i64) -> i64 {
-        let is_possible =
-            |at_ms: i64| at_ms.saturating_add(CLOCK_TOLERANCE_MS) >= self.answered_at_ms;
-        let was_set_right =
-            is_possible(now_ms) && !is_possible(now_ms.saturating_sub(self.ahead_ms));
+        let corrected_ms = now_ms.saturating_sub(self.ahead_ms);
+        let was_set_right = !self.is_too_early(now_ms) && self.is_too_early(corrected_ms);
         if was_set_right { 0 } else { self.ahead_ms }
     }
 

@@ -195,8 +195,7 @@ impl<O: Online> PointOfSale<O> {
             sequence: paper.sequence,
             sold_at_ms,
             clock_ahead_ms,
-            is_time_wrong: answered_at_ms
-                .is_some_and(|at_ms| sold_at_ms + limits::CLOCK_TOLERANCE_MS < at_ms),
+            is_time_wrong: clock.is_some_and(|clock| clock.is_too_early(sold_at_ms)),
             cause,
             maybe_recorded,
             waiting: journal.slips().waiting(),

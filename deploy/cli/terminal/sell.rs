@@ -100,7 +100,7 @@ fn in_words(receipt: &PaperReceipt, quantity: u32, zone: &TimeZone, painter: Pai
         };
         let note = format!(
             "this machine's clock was {error:#} {direction} at the last online sale, and the slip's time is corrected for that. \
-             If the clock was set since, run `quorate terminal correct-time {} TIME`; if not, set it after the outage",
+             Set the clock after the outage. If the slip is rejected for its time, run `quorate terminal correct-time {} TIME`",
             receipt.sequence
         );
         details.push(("clock", painter.paint(Style::Warning, &note)));

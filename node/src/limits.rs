@@ -130,8 +130,9 @@ pub(crate) const PEER_FRAME_BYTES: usize = 1 << 20;
 /// Largest message between nodes, bytes. A frame may exceed [`PEER_FRAME_BYTES`] by one append.
 pub(crate) const PEER_MESSAGE_BYTES_MAX: usize = 16 << 20;
 
-/// How long a leader waits for the next entries before it reports separately that the last ones are committed. Followers
-/// apply them that much later, and the nodes exchange up to half as many messages.
+/// How often a leader reports to a follower which entries are committed, and how long it waits for the next entries before it
+/// does so in a separate message. Followers apply entries up to twice that much later, but many at once, and the nodes exchange up to
+/// half as many messages.
 pub(crate) const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(50);
 
 /// Replies queued for one session.

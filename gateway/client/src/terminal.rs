@@ -5,7 +5,7 @@
 
 use std::{future::Future, sync::Arc, time::Duration};
 
-use futures_util::TryFutureExt as _;
+use futures_util::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
 use quorate_link::{Env, SealingKey};
 use quorate_proto::{
     ids::{DeviceId, ProgramId, RequestId, SiteCode},
@@ -114,30 +114,31 @@ impl Terminal {
     ///
     /// # Errors
     /// See [`ReadError`]; a denial is an answer.
-    pub async fn check(
+    pub fn check(
         &self,
         sale: &SaleRequest,
         time_limit: Duration,
-    ) -> Result<v1::Verdict, ReadError> {
-        let request = sale.to_check();
-        let answer = self.read(request, RationClient::check, time_limit).await?;
-        let verdict = answer.verdict.filter(v1::Verdict::is_decided);
-        verdict.ok_or(ReadError::Malformed(MalformedAnswer("no decision")))
+    ) -> BoxFuture<'_, Result<v1::Verdict, ReadError>> {
+        let answer = self.read(sale.to_check(), RationClient::check, time_limit);
+        // Boxed, so that it is compiled once, and optimised whatever the caller's settings are.
+        Box::pin(answer.map(|answer| {
+            let verdict = answer?.verdict.filter(v1::Verdict::is_decided);
+            verdict.ok_or(ReadError::Malformed(MalformedAnswer("no decision")))
+        }))
     }
 
     /// Decides and records a sale. The caller keeps `request_id` until it knows the outcome.
     ///
     /// # Errors
     /// See [`WriteError`]; a denial is an answer.
-    pub async fn record(
+    pub fn record(
         &self,
         request_id: RequestId,
         sale: &SaleRequest,
         time_limit: Duration,
-    ) -> Result<v1::RecordResponse, WriteError> {
+    ) -> BoxFuture<'_, Result<v1::RecordResponse, WriteError>> {
         let request = sale.to_record(request_id);
-        self.write(request_id, request, RationClient::record, time_limit)
-            .await
+        Box::pin(self.write(request_id, request, RationClient::record, time_limit))
     }
 
     /// Undoes a sale of this site on the day of that sale. The caller keeps `request_id`, which is the void's own,

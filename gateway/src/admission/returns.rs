@@ -1,4 +1,4 @@
-//! When rejected callers return: one after the other, at the rate at which calls are served, so that a crowd returns in
+//! When rejected callers return: one after the other, more slowly than calls are served, so that a crowd returns in
 //! order and finds room. Sites take turns, so a site with many terminals returns no more often than one with a single
 //! terminal.
 
@@ -10,10 +10,14 @@ use quorate_proto::ids::SiteCode;
 const WAIT_MIN: Duration = Duration::from_millis(250);
 
 /// Longest time to wait: a customer stands at the counter, and service must be normal within 5 s after a storm. A crowd
-/// that needs longer shares the time.
+/// that needs longer shares its second half.
 const WAIT_MAX: Duration = Duration::from_secs(3);
 /// The same for terminals that log in.
 const LOGIN_WAIT_MAX: Duration = Duration::from_secs(20);
+
+/// Calls that are served between the returns of two terminals. Others keep calling meanwhile, and a terminal that has waited
+/// brings several customers. With 1, a gateway rejects as many calls as it serves, which takes a quarter of its time.
+const CALLS_PER_RETURN: u32 = 4;
 
 /// Time between two removals of sites whose terminals are back.
 const REMOVE_INTERVAL: Duration = Duration::from_secs(1);
@@ -37,13 +41,14 @@ impl Returns {
         now: Duration,
         interval: Duration,
     ) -> Duration {
-        let wait_max = match site {
-            Some(_) => WAIT_MAX,
-            None => LOGIN_WAIT_MAX,
+        let (wait_max, gap) = match site {
+            Some(_) => (WAIT_MAX, interval * CALLS_PER_RETURN),
+            None => (LOGIN_WAIT_MAX, interval),
         };
-        let next = (self.last + interval).max(now + WAIT_MIN);
+        let next = (self.last + gap).max(now + WAIT_MIN);
         self.last = match next > now + wait_max {
-            true => now + WAIT_MIN,
+            // The first half is booked already.
+            true => now + wait_max / 2,
             false => next,
         };
         let Some(site) = site else {
@@ -68,6 +73,10 @@ mod tests {
 
     const MS: Duration = Duration::from_millis(1);
 
+    fn site(number: u32) -> Option<SiteCode> {
+        SiteCode::parse(&format!("site-{number}")).ok()
+    }
+
     #[test]
     fn a_crowd_comes_back_one_by_one() {
         let mut returns = Returns::default();
@@ -80,19 +89,29 @@ mod tests {
     }
 
     #[test]
-    fn a_crowd_that_is_too_large_shares_the_time() {
+    fn a_crowd_that_is_too_large_shares_the_second_half_of_the_time() {
         let mut returns = Returns::default();
         let now = Duration::from_secs(100);
-        let waits = (0..100_000).map(|_| returns.next(None, now, MS));
-        let early = waits.filter(|wait| *wait < LOGIN_WAIT_MAX / 2).count();
-        assert!((45_000..55_000).contains(&early), "{early}");
+        let mut quarters = [0; 4];
+        for _ in 0..100_000 {
+            let wait = returns.next(None, now, MS) - MS;
+            quarters[(4 * wait.as_millis() / LOGIN_WAIT_MAX.as_millis()) as usize] += 1;
+        }
+        assert_eq!(quarters.map(|count| (count + 500) / 1000), [5, 5, 45, 45]);
+    }
+
+    #[test]
+    fn terminals_return_more_slowly_than_calls_are_served() {
+        let mut returns = Returns::default();
+        let now = Duration::from_secs(100);
+        let waits = (0..=100).map(|number| returns.next(site(number), now, MS));
+        assert_eq!(waits.max(), Some(WAIT_MIN + 400 * MS));
     }
 
     #[test]
     fn a_site_with_many_terminals_returns_no_more_often() {
         let mut returns = Returns::default();
         let now = Duration::from_secs(100);
-        let site = |number: u32| SiteCode::parse(&format!("site-{number}")).ok();
         for small in 1..=50 {
             assert!(returns.next(site(small), now, MS) < 2 * WAIT_MIN);
         }

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use futures_util::future::{BoxFuture, Either, select};
 use futures_util::stream::BoxStream;
@@ -207,6 +208,7 @@ impl AppendStream {
             let pacer = env.clone();
             let mut input = stream::once(std::future::ready(first)).chain(rest).fuse();
             async move {
+                let mut next_notice_at = Duration::ZERO;
                 loop {
                     let Ok(permit) = window.acquire().await else {
                         return Ok(());
@@ -215,13 +217,19 @@ impl AppendStream {
                         return Ok(());
                     };
                     // The first request finds out what the replica has. Later ones without entries only report that
-                    // the replica may apply what it has, and the next one with entries reports that as well.
+                    // the replica may apply what it has, and one with entries can report that as well.
                     while request.entries.is_empty() && sent.load(Ordering::Relaxed) > 0 {
                         let next = pacer.timeout(limits::COMMIT_NOTICE_DELAY, input.next());
                         let Ok(Some(next)) = next.await else {
                             break;
                         };
                         request = next;
+                    }
+                    // A follower applies many entries together much faster than one after the other.
+                    let now = pacer.monotonic();
+                    match now < next_notice_at && has_uncommitted(&request) {
+                        true => request.leader_commit = None,
+                        false => next_notice_at = now + limits::COMMIT_NOTICE_DELAY,
                     }
                     permit.forget();
                     sent.fetch_add(1, Ordering::Relaxed);
@@ -298,6 +306,12 @@ impl AppendStream {
             _ => Err(failed(node, "unexpected reply to an append")),
         }
     }
+}
+
+/// Whether the request has an entry that is not committed yet. Another request follows when it is.
+fn has_uncommitted(request: &AppendEntriesRequest<TypeConfig>) -> bool {
+    let last = request.entries.last();
+    last.is_some_and(|entry| Some(entry.log_id) > request.leader_commit)
 }
 
 /// Waits until a new value contains this replica.

@@ -14,6 +14,9 @@ use quorate_sim::bug::Bug;
 use quorate_sim::{LogSink, Outcome};
 use seeds::Seeds;
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Default seeds.
 const SEEDS: Seeds = Seeds::Range(0, 200);
 /// Default seeds with `--bugs`.

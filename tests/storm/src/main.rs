@@ -23,6 +23,9 @@ use report::{Outcome, Report};
 use scenarios::{Plan, Scenario};
 use stage::Stage;
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// The deliberate bug of the control.
 const NO_ADMISSION: &str = "no-admission";
 

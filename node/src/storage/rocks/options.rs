@@ -28,10 +28,16 @@ impl Default for StorageTuning {
 /// has.
 const LEVEL_0_SLOWDOWN_TABLES: i32 = 256;
 
+/// The group and the kind of a row. Each group appends its entries.
+const LOG_PREFIX_BYTES: usize = 5;
+
+/// The kind of a row and, for citizens, one of 256 parts of the ring.
+const STATE_PREFIX_BYTES: usize = 2;
+
 pub(super) fn log_options(tuning: &StorageTuning, cache: &Cache) -> Options {
     let mut table = BlockBasedOptions::default();
     table.set_block_cache(cache);
-    let mut options = Options::default();
+    let mut options = with_insert_hints(LOG_PREFIX_BYTES);
     options.set_block_based_table_factory(&table);
     options.set_write_buffer_size(tuning.log_buffer_bytes);
     options.set_max_write_buffer_number(3);
@@ -47,7 +53,7 @@ pub(super) fn state_options(tuning: &StorageTuning, cache: &Cache) -> Options {
     table.set_bloom_filter(10.0, false);
     table.set_cache_index_and_filter_blocks(true);
     table.set_pin_l0_filter_and_index_blocks_in_cache(true);
-    let mut options = Options::default();
+    let mut options = with_insert_hints(STATE_PREFIX_BYTES);
     options.set_block_based_table_factory(&table);
     options.set_write_buffer_size(tuning.state_buffer_bytes);
     options.set_max_write_buffer_number(4);
@@ -58,6 +64,14 @@ pub(super) fn state_options(tuning: &StorageTuning, cache: &Cache) -> Options {
     options.set_compression_type(DBCompressionType::Lz4);
     avoid_write_stalls(&mut options);
     options
+}
+
+/// Default options, with which RocksDB remembers where it last inserted a key with the same first bytes, and searches from there.
+/// Each prefix takes about 200 bytes.
+fn with_insert_hints(prefix_bytes: usize) -> Options {
+    let hints = format!("memtable_insert_with_hint_prefix_extractor=capped:{prefix_bytes}");
+    let options = Options::default().get_options_from_string(hints);
+    options.expect("RocksDB has this option")
 }
 
 /// Keeps RocksDB from slowing down writes when level 0 has many tables. All groups of the node would wait, and

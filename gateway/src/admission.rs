@@ -80,6 +80,8 @@ struct State {
 struct Calls {
     /// In progress.
     serving: u32,
+    /// Served lately; see [`limits::RECENT_CALLS_PER_PLACE`].
+    recent: u32,
     /// Since this process started.
     served_total: u64,
     rejected_total: u64,
@@ -96,11 +98,24 @@ impl State {
         let started = free.or_else(|| {
             let used = self.calls.get(&class).map_or(0, |calls| calls.serving);
             let is_entitled = used < self.guaranteed(class)
-                || (kind != Kind::Slip && self.has_room_without_slips());
+                || (kind != Kind::Slip && (self.may_burst(class) || self.has_room_without_slips()));
             is_entitled.then(|| self.limit.start_anyway(now))
         })?;
         self.serve(class);
         Some(started)
+    }
+
+    /// Whether a class has lately been served less than its share, and may therefore use as many places as there are. Otherwise
+    /// it would be rejected whenever calls are slow for a moment, although it is another class that sends too many.
+    fn may_burst(&self, class: Class) -> bool {
+        let calls = self.calls.get(&class).copied().unwrap_or_default();
+        let places = self.limit.places();
+        let share = f64::from(self.guaranteed(class)) / f64::from(places);
+        calls.serving < places && f64::from(calls.recent) < share * f64::from(self.recent())
+    }
+
+    fn recent(&self) -> u32 {
+        self.calls.values().map(|calls| calls.recent).sum()
     }
 
     fn has_room_without_slips(&self) -> bool {
@@ -111,7 +126,11 @@ impl State {
     fn serve(&mut self, class: Class) {
         let calls = self.calls.entry(class).or_default();
         calls.serving += 1;
+        calls.recent += 1;
         calls.served_total += 1;
+        if self.recent() > limits::RECENT_CALLS_PER_PLACE * self.limit.places() {
+            self.calls.values_mut().for_each(|calls| calls.recent /= 2);
+        }
     }
 
     /// The places to which a class is entitled beside the others that are served now.
@@ -429,6 +448,7 @@ impl Admission {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
+    use futures_util::FutureExt as _;
     use quorate_link::env::{BoxFuture, Clock};
     use quorate_proto::ids::SiteType;
 
@@ -477,6 +497,30 @@ mod tests {
             sales.push(permit);
         }
         assert_eq!(sales.len(), slips.len());
+    }
+
+    #[tokio::test]
+    async fn a_type_of_site_below_its_share_may_burst() {
+        let admission = admission();
+        let places = admission.counts().places as usize;
+        let post_office = Caller {
+            class: Class::Sites(SiteType::POST_OFFICE),
+            ..pharmacy(Kind::Sale)
+        };
+        let admit_all = |caller| -> Vec<Permit> {
+            let admit = || admission.admit(caller, Duration::MAX).now_or_never()?.ok();
+            std::iter::from_fn(admit).collect()
+        };
+        for _ in 0..100 {
+            drop(admit_all(post_office));
+        }
+        let _flood = admit_all(post_office);
+        let burst = admit_all(pharmacy(Kind::Sale));
+        assert_eq!(burst.len(), places);
+        drop(burst);
+
+        let lasting = (0..100).map(|_| admit_all(pharmacy(Kind::Sale)).len());
+        assert_eq!(lasting.last(), Some(places / 2), "only its share remains");
     }
 
     #[tokio::test]

@@ -77,6 +77,10 @@ pub(crate) const CALL_TIME_TARGET: Duration = Duration::from_millis(90);
 /// read the call and to write the answer.
 pub(crate) const WAIT_MAX: Duration = Duration::from_millis(4);
 
+/// How many served calls count as recent, for each place. Beyond this, all counts are halved. Under overload these are the calls of
+/// one to two seconds, which is longer than a flush or a burst lasts.
+pub(crate) const RECENT_CALLS_PER_PLACE: u32 = 24;
+
 /// A busy gateway takes one new connection in the time in which it serves this many calls. A handshake and a login cost
 /// about as much as four sales, so about half of the time is left for terminals that are connected.
 pub(crate) const CALLS_PER_NEW_CONNECTION: u32 = 8;

@@ -44,8 +44,8 @@ fn pharmacies_sell_while_post_offices_send_too_much() {
         let pharmacies = crowd("pharmacies", SiteType::PHARMACY).await?;
         let post_offices = crowd("post-offices", SiteType::POST_OFFICE).await?;
         join(
-            post_offices.arrive(POST_OFFICES, TIME),
-            pharmacies.arrive(PHARMACIES, TIME),
+            post_offices.arrive(POST_OFFICES, Duration::ZERO, TIME),
+            pharmacies.arrive(PHARMACIES, Duration::ZERO, TIME),
         )
         .await;
         pharmacies.gone().await?;

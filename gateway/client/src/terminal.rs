@@ -243,8 +243,7 @@ impl Terminal {
         rpc::decided(request_id, answer)
     }
 
-    /// Makes one call over a session. A session that a gateway no longer accepts is replaced once. Sets `maybe_done`
-    /// if any attempt may have been carried out.
+    /// Makes one call when it is this terminal's turn. Sets `maybe_done` if any attempt may have been carried out.
     async fn call<Message: Clone + Sync, T, F, Answer>(
         &self,
         message: &Message,
@@ -256,12 +255,25 @@ impl Terminal {
         F: Fn(Channel, Request<Message>) -> Answer + Send + Sync,
         Answer: Future<Output = Result<T, Status>> + Send,
     {
+        let turn = self.turn.wait(deadline, self.connection.env());
+        let _first_in_line = turn.await.map_err(CallError::Failed)?;
+        // Boxed, so that calls need little memory while they wait.
+        Box::pin(self.call_now(message, deadline, maybe_done, attempt)).await
+    }
+
+    /// Makes one call over a session. A session that a gateway no longer accepts is replaced once.
+    async fn call_now<Message: Clone + Sync, T, F, Answer>(
+        &self,
+        message: &Message,
+        deadline: Deadline,
+        maybe_done: &mut bool,
+        attempt: F,
+    ) -> Result<T, CallError>
+    where
+        F: Fn(Channel, Request<Message>) -> Answer + Send + Sync,
+        Answer: Future<Output = Result<T, Status>> + Send,
+    {
         let env = self.connection.env();
-        let _first_in_line = self
-            .turn
-            .wait(deadline, env)
-            .await
-            .map_err(CallError::Failed)?;
         let mut replaced = false;
         loop {
             let session = self
@@ -281,7 +293,7 @@ impl Terminal {
                 .await;
             let failed = match answer {
                 Ok(answer) => {
-                    self.turn.answered();
+                    self.turn.answered(env);
                     return Ok(answer);
                 }
                 Err(failed) => failed,
@@ -289,7 +301,7 @@ impl Terminal {
             let no_answer = failed.last.reason.is_none() && failed.maybe_done;
             match no_answer && deadline.left(env) < ATTEMPT_TIME_MIN {
                 true => self.turn.unanswered(env),
-                false => self.turn.answered(),
+                false => self.turn.answered(env),
             }
             *maybe_done |= failed.maybe_done;
             if replaced || !failed.last.session_over() {

@@ -26,9 +26,9 @@ const SILENCE_PAUSE_MAX: Duration = Duration::from_secs(8);
 /// See the module's documentation.
 #[derive(Debug, Default)]
 pub(crate) struct Turn {
-    /// Monotonic time.
-    until: RwLock<Duration>,
-    /// Calls that had to wait are made one after the other. Together they would be rejected again.
+    /// Monotonic time. It stays set until a call after that time is answered.
+    until: RwLock<Option<Duration>>,
+    /// Calls that begin while `until` is set are made one after the other. Together they would be rejected again.
     line: Mutex<()>,
     /// Calls in a row that no gateway answered in time.
     unanswered: AtomicU32,
@@ -43,9 +43,12 @@ impl Turn {
         env: &Env,
     ) -> Result<Option<MutexGuard<'_, ()>>, Failed> {
         let mut first = None;
+        if self.until().is_none() {
+            return Ok(first);
+        }
         loop {
             let wait = self.time_to_wait(env);
-            if wait.is_zero() {
+            if wait.is_zero() && first.is_some() {
                 return Ok(first);
             }
             let spare = deadline.left(env).saturating_sub(ATTEMPT_TIME_MIN);
@@ -62,8 +65,12 @@ impl Turn {
     }
 
     fn time_to_wait(&self, env: &Env) -> Duration {
-        let until = self.until.read().unwrap_or_else(PoisonError::into_inner);
+        let until = self.until().unwrap_or_default();
         until.saturating_sub(env.monotonic())
+    }
+
+    fn until(&self) -> Option<Duration> {
+        *self.until.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Notes why an attempt failed.
@@ -77,7 +84,7 @@ impl Turn {
 
     fn sent_back(&self, wait: Duration, env: &Env) {
         let mut until = self.until.write().unwrap_or_else(PoisonError::into_inner);
-        *until = (*until).max(env.monotonic() + wait);
+        *until = (*until).max(Some(env.monotonic() + wait));
     }
 
     /// Notes why a login failed.
@@ -91,7 +98,9 @@ impl Turn {
     }
 
     /// Notes that a gateway answered, whatever it said.
-    pub(crate) fn answered(&self) {
+    pub(crate) fn answered(&self, env: &Env) {
+        let mut until = self.until.write().unwrap_or_else(PoisonError::into_inner);
+        until.take_if(|until| *until <= env.monotonic());
         self.unanswered.store(0, Ordering::Relaxed);
     }
 
@@ -101,5 +110,27 @@ impl Turn {
         let before = self.unanswered.fetch_add(1, Ordering::Relaxed);
         let longest = (SILENCE_PAUSE_FIRST * 2_u32.saturating_pow(before)).min(SILENCE_PAUSE_MAX);
         self.sent_back(longest / 2 + env.random_up_to(longest / 2), env);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn after_a_rejection_one_call_finds_out_whether_there_is_room() {
+        let (turn, env) = (Turn::default(), Env::system());
+        let begin = || {
+            let deadline = Deadline::after(&env, Duration::from_secs(600));
+            turn.wait(deadline, &env).now_or_never()
+        };
+        turn.sent_back(Duration::ZERO, &env);
+        let first = begin();
+        assert!(matches!(first, Some(Ok(_))));
+        assert!(begin().is_none(), "the second waits");
+        turn.answered(&env);
+        assert!(matches!(begin(), Some(Ok(None))), "later ones do not");
     }
 }

@@ -151,11 +151,11 @@ impl Crowd {
     }
 
     /// Lets customers arrive at this rate for this time, at one till after the other. Returns when the last one has
-    /// arrived.
-    pub async fn arrive(&self, per_second: f64, time: Duration) {
+    /// arrived. During `rise`, the rate grows evenly from zero.
+    pub async fn arrive(&self, per_second: f64, rise: Duration, time: Duration) {
         let env = &self.shared.env;
         let from = env.monotonic();
-        let due = |number: u32| from + Duration::from_secs_f64(f64::from(number) / per_second);
+        let due = |number: u32| from + arrival(number, per_second, rise);
         for due in (0..).map(due).take_while(|due| *due < from + time) {
             let early = due.saturating_sub(env.monotonic());
             if !early.is_zero() {
@@ -229,7 +229,8 @@ impl Shared {
         };
         let end = match self.manner {
             Manner::Waits(patience) => self.wait(sale, due, patience).await,
-            Manner::Insists => self.insist(sale, due).await,
+            // Boxed, so that the many customers who wait need little memory.
+            Manner::Insists => Box::pin(self.insist(sale, due)).await,
         };
         if end == VisitEnd::Unknown {
             lock(&self.in_doubt).push(sale);
@@ -363,6 +364,15 @@ impl Shared {
     }
 }
 
+/// When a customer arrives, from the start; see [`Crowd::arrive`].
+fn arrival(number: u32, per_second: f64, rise: Duration) -> Duration {
+    let (without_rise, rise) = (f64::from(number) / per_second, rise.as_secs_f64());
+    Duration::from_secs_f64(match without_rise < rise / 2.0 {
+        true => (2.0 * without_rise * rise).sqrt(),
+        false => without_rise + rise / 2.0,
+    })
+}
+
 type Answer<'a> = BoxFuture<'a, Result<Response<RecordResponse>, Status>>;
 
 /// The method `Record`, whose attempts are noted. The time of the first one includes `late`. The time for which the
@@ -405,4 +415,17 @@ fn changed_nothing(status: &Status) -> bool {
 /// A poisoned lock means that another thread has failed; its data is still useful.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_rate_rises_and_then_stays() {
+        let at_ms = |number, rise| arrival(number, 100.0, Duration::from_secs(rise)).as_millis();
+        let numbers = [0, 25, 100, 200, 300];
+        assert_eq!(numbers.map(|it| at_ms(it, 2)), [0, 1000, 2000, 3000, 4000]);
+        assert_eq!(numbers.map(|it| at_ms(it, 0)), [0, 250, 1000, 2000, 3000]);
+    }
 }

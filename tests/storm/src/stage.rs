@@ -29,6 +29,9 @@ const TILLS: usize = 5000;
 const CLUSTER_CORE: usize = 0;
 /// At the start of a step, the service adapts to the load.
 pub(crate) const SETTLING: Duration = Duration::from_secs(2);
+/// Within that time, the load rises for this long. The generator cannot send 10 times the capacity, and has to only until the
+/// gateway has asked the terminals to wait.
+const RISE: Duration = Duration::from_millis(1500);
 /// Between two steps.
 const PAUSE: Duration = Duration::from_secs(2);
 
@@ -163,10 +166,19 @@ impl Stage {
 
     /// Lets these crowds arrive together. Returns when the last customer has arrived.
     pub(crate) async fn phase(&self, loads: &[Load<'_>], time: Duration) -> anyhow::Result<Phase> {
+        self.rising_phase(loads, Duration::ZERO, time).await
+    }
+
+    async fn rising_phase(
+        &self,
+        loads: &[Load<'_>],
+        rise: Duration,
+        time: Duration,
+    ) -> anyhow::Result<Phase> {
         let (from, used_before) = (self.env.monotonic(), processor_time()?);
         let arrivals = loads
             .iter()
-            .map(|(crowd, per_second)| crowd.arrive(*per_second, time));
+            .map(|(crowd, per_second)| crowd.arrive(*per_second, rise, time));
         join_all(arrivals).await;
         let (used, passed) = (processor_time()? - used_before, self.env.monotonic() - from);
         Ok(Phase {
@@ -185,7 +197,10 @@ impl Stage {
         loads: &[Load<'_>],
         time: Duration,
     ) -> anyhow::Result<Vec<Step>> {
-        let phase = self.phase(loads, SETTLING + time).await?.settled();
+        let phase = self
+            .rising_phase(loads, RISE, SETTLING + time)
+            .await?
+            .settled();
         for (crowd, _) in loads {
             crowd.gone().await?;
         }

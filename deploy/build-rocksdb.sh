@@ -13,6 +13,9 @@
 set -euo pipefail
 
 files_per_group=16
+# Parts that only unused functions of the C interface refer to. The linker drops those functions.
+unused='^(tools|test_util)/|^utilities/(agg_merge|backup|blob_db|cache_dump|cassandra|checkpoint|copy_engine|fault_injection'
+unused+='|persistent_cache|secondary_index|simulator_cache|sorted_run_builder|transactions/(lock|optimistic|pessimistic|transaction|write))'
 dir=${1:-${XDG_CACHE_HOME:-$HOME/.cache}/quorate/rocksdb}
 cd "$(dirname "$0")/.."
 
@@ -51,7 +54,7 @@ lz4=$(source_of lz4-sys)
 [ -f "$rocksdb/rocksdb_lib_sources.txt" ] || fail "the list of RocksDB's source files was not found"
 [ -f "$lz4/liblz4/lib/lz4.h" ] || fail "the lz4 headers were not found"
 
-# The definitions are those of the crate's build.rs for Linux.
+# The definitions are those of the crate's build.rs for Linux, and two that leave out counters which Quorate does not read.
 cxx=${CXX:-$(command -v clang++ || echo c++)}   # clang++ takes a quarter less time than g++
 flags=(
   -O2 -std=c++20 -fPIC -w -ffunction-sections -fdata-sections -include cstdint
@@ -59,8 +62,9 @@ flags=(
   -DOS_LINUX -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX
   -DROCKSDB_SCHED_GETCPU_PRESENT -DROCKSDB_AUXV_GETAUXVAL_PRESENT
   -DROCKSDB_FALLOCATE_PRESENT -DROCKSDB_RANGESYNC_PRESENT
+  -DNPERF_CONTEXT -DNIOSTATS_CONTEXT
 )
-key=$({ basename "$rocksdb"; "$cxx" --version; echo "$machine ${flags[*]} $files_per_group"; } | cksum | cut -d' ' -f1)
+key=$({ basename "$rocksdb"; "$cxx" --version; echo "$machine ${flags[*]} $files_per_group $unused"; } | cksum | cut -d' ' -f1)
 library=$dir/$(basename "$rocksdb")-$key
 [ ! -f "$library/librocksdb.a" ] || use "$library"
 
@@ -69,7 +73,8 @@ work=$(mktemp -d "$dir/building.XXXXXX")
 trap 'rm -rf -- "$work"' EXIT
 
 # Each generated file includes the files of one group.
-awk -v most="$files_per_group" -v work="$work" '
+awk -v most="$files_per_group" -v unused="$unused" -v work="$work" '
+  $0 ~ unused { next }
   $0 == "util/build_version.cc" { next }   # replaced by the one in the crate, which contains the version
   {
     folder = $0; sub("/.*", "", folder)

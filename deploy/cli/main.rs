@@ -47,7 +47,9 @@ use context::CliContext;
 use exit::{Exit, Failure};
 use output::Output;
 
-/// Also for RocksDB. It uses huge pages, with which a busy cluster records about a quarter more sales.
+/// Also RocksDB's. With it and its huge pages, a busy cluster records about a third more sales. Tests have an allocator that
+/// counts.
+#[cfg(not(test))]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -72,6 +72,8 @@ struct Phase {
     errors: usize,
     p50_ms: f64,
     p99_ms: f64,
+    /// Divided by that of the last phase without a change.
+    p99_ratio: f64,
     longest_ms: f64,
 }
 
@@ -184,11 +186,16 @@ async fn change_under_load(cluster: &mut Cluster, clients: u32) -> anyhow::Resul
 
     let history = workload.finish().await?;
     println!("{}", judge(cluster, &history, true).await?);
-    Ok(timeline
-        .phases
-        .into_iter()
-        .map(|(name, time)| Phase::of(name, &time, &history))
-        .collect())
+    let mut quiet_p99_ms = f64::NAN;
+    let phases = timeline.phases.into_iter().map(|(name, time)| {
+        let mut phase = Phase::of(name, &time, &history);
+        if name.starts_with("no change") {
+            quiet_p99_ms = phase.p99_ms;
+        }
+        phase.p99_ratio = phase.p99_ms / quiet_p99_ms;
+        phase
+    });
+    Ok(phases.collect())
 }
 
 /// Runs an operation to its end.
@@ -261,6 +268,7 @@ impl Phase {
                 .count(),
             p50_ms: percentile_ms(50),
             p99_ms: percentile_ms(99),
+            p99_ratio: 1.0,
             longest_ms: percentile_ms(100),
         }
     }
@@ -272,7 +280,8 @@ impl Report {
             "# Changing a cluster under load\n\n{}. All nodes, the gateways and the clients share this machine.\n\n\
              Targets: no errors; p99 at most twice that without a change; no call waits more than 100 ms for a split or a new \
              leader.\n\n\
-             | clients | during | seconds | calls | errors | p50 ms | p99 ms | longest ms |\n|---:|---|---:|---:|---:|---:|---:|---:|\n",
+             | clients | during | seconds | calls | errors | p50 ms | p99 ms | × last quiet p99 | longest ms |\n\
+             |---:|---|---:|---:|---:|---:|---:|---:|---:|\n",
             self.machine
         );
         let phases = self
@@ -282,13 +291,14 @@ impl Report {
         for (clients, phase) in phases {
             let _ = writeln!(
                 text,
-                "| {clients} | {} | {:.1} | {} | {} | {:.1} | {:.1} | {:.0} |",
+                "| {clients} | {} | {:.1} | {} | {} | {:.1} | {:.1} | {:.2} | {:.0} |",
                 phase.name,
                 phase.seconds,
                 phase.calls,
                 phase.errors,
                 phase.p50_ms,
                 phase.p99_ms,
+                phase.p99_ratio,
                 phase.longest_ms
             );
         }

@@ -35,6 +35,10 @@ use machine::Machine;
 use report::{Report, Row};
 use sale::Load;
 
+/// As in `quorate`, so that neither the echo nor the generator is at a disadvantage.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Measure Quorate and other systems with the same operation.
 #[derive(Parser, Debug)]
 struct Options {

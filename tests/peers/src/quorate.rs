@@ -93,7 +93,8 @@ pub(crate) async fn upload(program: &Path, directory: &Path) -> anyhow::Result<f
     let path = directory.join("slips.csv");
     fs::write(&path, list)?;
     let mut command = Command::new(program);
-    command.args(["terminal", "upload", "--context"]);
+    // Without `--yes`, the terminal first looks up every person, to find lines that were typed twice.
+    command.args(["terminal", "upload", "--yes", "--context"]);
     command.arg(&cluster.context).arg(path);
     let start = Instant::now();
     let report = json(command).await?;

@@ -69,7 +69,7 @@ struct State {
     slips: u32,
     queue: Queue<oneshot::Sender<Permit>>,
     returns: BTreeMap<Class, Returns>,
-    /// When the last call was rejected.
+    /// When the last call was rejected for lack of a place.
     rejected_at: Option<Duration>,
     /// When it is the turn of the next new connection.
     next_connection_at: Duration,
@@ -88,21 +88,49 @@ struct Calls {
 }
 
 impl State {
-    /// Takes a place for a call that need not wait: there is one, its class has not used up its share, or slips hold
-    /// the place. Calls end in batches, so it would otherwise be rejected although it is entitled to a place.
-    fn start(&mut self, Caller { class, kind, .. }: Caller, now: Duration) -> Option<Started> {
+    /// Takes a place for a call that need not wait: there is one, or the call is entitled to one. Calls end in batches, so it would
+    /// otherwise often be rejected although it is next in turn.
+    fn start(&mut self, caller: Caller, now: Duration) -> Option<Started> {
         let free = match self.queue.is_empty() {
             true => self.limit.start(now),
             false => None,
         };
         let started = free.or_else(|| {
-            let used = self.calls.get(&class).map_or(0, |calls| calls.serving);
-            let is_entitled = used < self.guaranteed(class)
-                || (kind != Kind::Slip && (self.may_burst(class) || self.has_room_without_slips()));
+            let is_entitled = self.is_entitled(caller);
             is_entitled.then(|| self.limit.start_anyway(now))
         })?;
-        self.serve(class);
+        self.serve(caller.class);
         Some(started)
+    }
+
+    /// Whether a call is served although the limit is reached.
+    fn is_entitled(
+        &self,
+        Caller {
+            class,
+            kind,
+            source,
+        }: Caller,
+    ) -> bool {
+        let used = self.calls.get(&class).map_or(0, |calls| calls.serving);
+        if used < self.guaranteed(class) {
+            return true;
+        }
+        let is_quiet = || source.site.is_some_and(|site| self.queue.is_quiet(site));
+        kind != Kind::Slip
+            && (self.may_burst(class)
+                || self.has_room_without_slips()
+                || (self.has_reserve() && is_quiet()))
+    }
+
+    /// Whether the places for quiet sites are not used up.
+    fn has_reserve(&self) -> bool {
+        let places = self.limit.places();
+        self.serving() < places + places / limits::PLACES_PER_RESERVED
+    }
+
+    fn serving(&self) -> u32 {
+        self.calls.values().map(|calls| calls.serving).sum()
     }
 
     /// Whether a class has lately been served less than its share, and may therefore use as many places as there are. Otherwise
@@ -119,8 +147,7 @@ impl State {
     }
 
     fn has_room_without_slips(&self) -> bool {
-        let serving: u32 = self.calls.values().map(|calls| calls.serving).sum();
-        self.slips > 0 && serving - self.slips < self.limit.places()
+        self.slips > 0 && self.serving() - self.slips < self.limit.places()
     }
 
     fn serve(&mut self, class: Class) {
@@ -165,7 +192,6 @@ impl State {
     /// How long a rejected caller should wait.
     fn send_back(&mut self, caller: Caller, now: Duration) -> Duration {
         let interval = self.limit.interval(now);
-        self.rejected_at = Some(now);
         // A slip waits and is tried again.
         if caller.kind != Kind::Slip {
             self.calls.entry(caller.class).or_default().rejected_total += 1;
@@ -204,13 +230,33 @@ pub(crate) struct Permit {
     admission: Arc<Admission>,
     class: Class,
     started: Started,
+    is_answered: bool,
+}
+
+impl Permit {
+    fn new(admission: &Arc<Admission>, class: Class, started: Started) -> Permit {
+        Permit {
+            admission: admission.clone(),
+            class,
+            started,
+            is_answered: false,
+        }
+    }
+
+    /// Ends a call that has succeeded. Only these show how long calls take: anybody can make one fail slowly.
+    pub(crate) fn answered(mut self) {
+        self.is_answered = true;
+    }
 }
 
 impl Drop for Permit {
     fn drop(&mut self) {
         let now = self.admission.env.monotonic();
         let mut state = self.admission.state();
-        state.limit.finish(self.started, now);
+        match self.is_answered {
+            true => state.limit.finish(self.started, now),
+            false => state.limit.abandon(self.started, now),
+        }
         if let Some(calls) = state.calls.get_mut(&self.class) {
             calls.serving -= 1;
         }
@@ -225,11 +271,7 @@ impl Drop for Permit {
         // Without the lock: if a caller has gone, its permit is dropped here.
         drop(state);
         for (turn, class, started) in next {
-            let _ = turn.send(Permit {
-                admission: self.admission.clone(),
-                class,
-                started,
-            });
+            let _ = turn.send(Permit::new(&self.admission, class, started));
         }
     }
 }
@@ -295,11 +337,7 @@ impl Admission {
             }
             if let Some(started) = state.start(caller, now) {
                 state.queue.pass(caller.source);
-                return Ok(Permit {
-                    admission: self.clone(),
-                    class: caller.class,
-                    started,
-                });
+                return Ok(Permit::new(self, caller.class, started));
             }
             let (sender, turn) = oneshot::channel();
             let room = state.room_to_wait(now);
@@ -314,7 +352,10 @@ impl Admission {
             Ok(Ok(permit)) => Ok(permit),
             _ => {
                 let now = self.env.monotonic();
-                let wait = self.state().send_back(caller, now);
+                let mut state = self.state();
+                state.rejected_at = Some(now);
+                let wait = state.send_back(caller, now);
+                drop(state);
                 Err(errors::overloaded(wait))
             }
         }
@@ -450,7 +491,7 @@ mod tests {
 
     use futures_util::FutureExt as _;
     use quorate_link::env::{BoxFuture, Clock};
-    use quorate_proto::ids::SiteType;
+    use quorate_proto::ids::{SiteCode, SiteType};
 
     use super::*;
 
@@ -519,8 +560,28 @@ mod tests {
         assert_eq!(burst.len(), places);
         drop(burst);
 
-        let lasting = (0..100).map(|_| admit_all(pharmacy(Kind::Sale)).len());
-        assert_eq!(lasting.last(), Some(places / 2), "only its share remains");
+        for _ in 0..100 {
+            drop(admit_all(pharmacy(Kind::Sale)));
+        }
+        let lasting = admit_all(pharmacy(Kind::Sale));
+        assert_eq!(lasting.len(), places / 2, "only its share remains");
+    }
+
+    #[tokio::test]
+    async fn quiet_sites_find_a_place_while_another_one_holds_all() {
+        let admission = admission();
+        let admit = |site: u32| {
+            let site = SiteCode::parse(&format!("site-{site}")).ok();
+            let caller = Caller {
+                source: Source { site, device: None },
+                ..pharmacy(Kind::Sale)
+            };
+            admission.admit(caller, Duration::MAX).now_or_never()?.ok()
+        };
+        let flood: Vec<_> = std::iter::from_fn(|| admit(0)).collect();
+        assert_eq!(flood.len(), admission.counts().places as usize);
+        let quiet: Vec<_> = (1..).map_while(admit).collect();
+        assert_eq!(quiet.len(), flood.len() / 4);
     }
 
     #[tokio::test]
@@ -542,6 +603,17 @@ mod tests {
         assert_eq!((pharmacies.waiting, pharmacies.rejected_total), (0, 1));
         drop(served);
         assert_eq!(admission.counts().site_types[0].serving, 0);
+    }
+
+    #[tokio::test]
+    async fn a_short_deadline_does_not_keep_reports_out() {
+        let admission = admission();
+        let call = admission.state().limit.start(Duration::ZERO).unwrap();
+        let took = Duration::from_millis(50);
+        admission.state().limit.finish(call, took);
+        let rejected = admission.admit(Caller::LOGIN, Duration::from_millis(1));
+        assert!(rejected.await.is_err());
+        admission.ensure_not_busy().unwrap();
     }
 
     #[test]

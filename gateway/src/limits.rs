@@ -70,12 +70,16 @@ pub(crate) const ANSWER_MARGIN_MAX: Duration = Duration::from_millis(150);
 // Admission.
 
 /// While most calls take longer than this, fewer are served at once. Calls are decided in batches, and small batches are
-/// expensive, so a shorter time would cost throughput. The slowest calls take about 2.5 times as long as most.
-pub(crate) const CALL_TIME_TARGET: Duration = Duration::from_millis(90);
+/// expensive, so a shorter time would cost throughput. The slowest calls take about 3 times as long as most.
+pub(crate) const CALL_TIME_TARGET: Duration = Duration::from_millis(70);
 
 /// How long a call waits for its turn. A rejection should take less than 20 ms, and a busy gateway needs most of that to
 /// read the call and to write the answer.
 pub(crate) const WAIT_MAX: Duration = Duration::from_millis(4);
+
+/// For so many places there is one more, which only sites with few calls may take. They then need not compete with a few sites that
+/// send too many.
+pub(crate) const PLACES_PER_RESERVED: u32 = 4;
 
 /// How many served calls count as recent, for each place. Beyond this, all counts are halved. Under overload these are the calls of
 /// one to two seconds, which is longer than a flush or a burst lasts.
@@ -167,6 +171,13 @@ pub(crate) const CALLS_PER_DEVICE_MAX: usize = 32;
 /// Open logins from one network when there are many calls. After an outage, thousands of terminals behind one load balancer
 /// log in at the same time.
 pub(crate) const LOGINS_PER_NETWORK_MAX: usize = 4096;
+
+/// From this number of open calls without a session or a certificate on, a network may have only as many as a device. So a few
+/// networks cannot prevent the logins of others.
+pub(crate) const STRANGER_CALLS_MANY: usize = OPEN_CALLS_MAX / 2;
+
+/// All such calls together. The other places are for terminals that are logged in, and for operators.
+pub(crate) const STRANGER_CALLS_MAX: usize = OPEN_CALLS_MAX * 3 / 4;
 
 /// Other open calls without a session from one network when there are many: health checks, and calls of operators.
 pub(crate) const CALLS_PER_NETWORK_MAX: usize = 256;

@@ -103,9 +103,11 @@ impl Drop for Demo {
 
 /// Ports that a demo of three nodes and one gateway can have.
 pub(crate) fn free_port_base(env: &Env) -> anyhow::Result<u16> {
-    let start = env.random_u64() % 90;
-    for offset in 0..90 {
-        let base = 12_000 + u16::try_from((start + offset) % 90)? * 200;
+    // The last one ends below the ports of the trials, which may run at the same time.
+    const BASES: u64 = 26;
+    let start = env.random_u64() % BASES;
+    for offset in 0..BASES {
+        let base = 12_000 + u16::try_from((start + offset) % BASES)? * 200;
         let needed = [
             base,
             base + 50,

@@ -85,7 +85,7 @@ impl Archive {
     pub async fn backup_at(&self, at_ms: i64) -> Result<Backup, BackupError> {
         for name in self.store.list(BACKUPS).await?.iter().rev() {
             let backup = self.read(name).await?;
-            if backup.manifest.created_at_ms <= at_ms {
+            if backup.manifest.created_at_ms() <= at_ms {
                 return Ok(backup);
             }
         }
@@ -187,7 +187,7 @@ fn backup_id(id: &ContentId) -> BackupId {
 
 /// The time in UTC, and the first bytes of the id.
 fn name_of(manifest: &Manifest, id: &ContentId) -> String {
-    let at = Timestamp::from_millisecond(manifest.created_at_ms).unwrap_or_default();
+    let at = Timestamp::from_millisecond(manifest.created_at_ms()).unwrap_or_default();
     let id = id.to_string();
     format!("{}-{}", at.strftime("%Y-%m-%dT%H%M%S%.3fZ"), &id[..8])
 }

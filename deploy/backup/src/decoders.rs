@@ -44,7 +44,6 @@ pub fn valid(name: &str) -> Option<Vec<u8>> {
     let (id, file) = BackupKey::new(&KEY).seal(Kind::Data, &rows);
     let manifest = Manifest {
         cluster_id: "demo".to_owned(),
-        created_at_ms: 1_583_885_100_000,
         settings: ClusterSettings::default(),
         shards: vec![ShardCopy {
             shard: ShardId(1),

@@ -11,14 +11,11 @@ pub struct Manifest {
     /// The cluster that it is of.
     #[n(0)]
     pub cluster_id: String,
-    /// When it was completed, Unix milliseconds.
-    #[n(1)]
-    pub created_at_ms: i64,
     /// Programs and settings.
-    #[n(2)]
+    #[n(1)]
     pub settings: ClusterSettings,
     /// By range. Together they cover the ring exactly once.
-    #[n(3)]
+    #[n(2)]
     pub shards: Vec<ShardCopy>,
 }
 
@@ -61,6 +58,14 @@ impl Manifest {
     #[must_use]
     pub fn rows(&self) -> u64 {
         self.shards.iter().map(|copy| copy.rows).sum()
+    }
+
+    /// The time of its newest log entry, Unix milliseconds. This dates the backup, because the clock of the machine that writes it
+    /// may be wrong. Every backup of a running cluster has a new entry: its own record in the audit log.
+    #[must_use]
+    pub fn created_at_ms(&self) -> i64 {
+        let clocks = self.shards.iter().map(|copy| copy.clock_ms);
+        clocks.max().unwrap_or_default()
     }
 
     /// Up to when it certainly has every sale, Unix milliseconds.
@@ -118,7 +123,6 @@ mod tests {
         };
         Manifest {
             cluster_id: "test".to_owned(),
-            created_at_ms: 0,
             settings: ClusterSettings::default(),
             shards: (1..).zip(ranges).map(copy).collect(),
         }
@@ -132,6 +136,7 @@ mod tests {
         let sorted = manifest(&reversed).sorted().expect("it is whole");
         assert!(sorted.shards.is_sorted_by_key(|copy| copy.range));
         assert_eq!((sorted.rows(), sorted.complete_until_ms()), (8, 96));
+        assert_eq!(sorted.created_at_ms(), 99);
         for missing in 0..4 {
             let mut rest = ranges.clone();
             rest.remove(missing);

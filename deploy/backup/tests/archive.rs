@@ -75,10 +75,11 @@ fn copy(archive: &Archive, shard: ShardId, rows: &Rows) -> (ShardCopy, u64) {
     block_on(writer.finish(rows.len() as u64)).unwrap()
 }
 
-fn manifest(shards: Vec<ShardCopy>, created_at_ms: i64) -> Manifest {
+/// `clock_ms`: of all shards.
+fn manifest(mut shards: Vec<ShardCopy>, clock_ms: i64) -> Manifest {
+    shards.iter_mut().for_each(|copy| copy.clock_ms = clock_ms);
     Manifest {
         cluster_id: "old".to_owned(),
-        created_at_ms,
         settings: ClusterSettings::default(),
         shards,
     }
@@ -214,7 +215,7 @@ fn the_newest_backup_before_a_time_is_found() {
     }
     let found = |at_ms| block_on(archive.backup_at(at_ms));
     for (at_ms, expected) in [(10_000, 10_000), (29_999, 20_000), (30_001, 30_000)] {
-        assert_eq!(found(at_ms).unwrap().manifest.created_at_ms, expected);
+        assert_eq!(found(at_ms).unwrap().manifest.created_at_ms(), expected);
     }
     let error = found(9_999).unwrap_err();
     assert!(matches!(error, BackupError::NotFound(_)), "{error}");

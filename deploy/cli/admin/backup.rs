@@ -147,7 +147,7 @@ fn described(backup: &Backup) -> Value {
     json!({
         "backup": backup.name,
         "cluster_id": manifest.cluster_id,
-        "created_at": utc(manifest.created_at_ms),
+        "created_at": utc(manifest.created_at_ms()),
         "complete_until": utc(manifest.complete_until_ms()),
         "shards": manifest.shards.len(),
         "rows": manifest.rows(),

@@ -279,11 +279,6 @@ async fn watch(number: u64, context: &CliContext) -> Result<Exit, Failure> {
         if let Some(problem) = problem(&answer) {
             line = format!("{line}; {problem}");
         }
-        if bar.is_hidden() && line != shown {
-            context.output.print_progress(&line);
-        }
-        bar.set_message(line.clone());
-        shown = line;
         if operation.state() != OperationState::UnderWay {
             bar.finish_and_clear();
             context
@@ -294,6 +289,11 @@ async fn watch(number: u64, context: &CliContext) -> Result<Exit, Failure> {
                 _ => Exit::Failed,
             });
         }
+        if bar.is_hidden() && line != shown {
+            context.output.print_progress(&line);
+        }
+        bar.set_message(line.clone());
+        shown = line;
         context.env.sleep(WATCH_INTERVAL).await;
     }
 }

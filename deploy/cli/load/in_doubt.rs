@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use futures_util::{StreamExt as _, stream};
 use quorate_check::history::{Call, answers};
-use quorate_proto::ids::RequestId;
+use quorate_proto::{ids::RequestId, v1::RecordResponse};
 
 use super::{
     history::{Caller, HistoryFile},
@@ -15,6 +16,9 @@ use crate::context::CliContext;
 
 /// How long unknown outcomes are retried after the load.
 const RESOLVE_TIME_MAX: Duration = Duration::from_secs(60);
+
+/// Sales that are repeated at the same time: no more than a gateway always admits.
+const RESOLVE_AT_ONCE: usize = 64;
 
 /// Between two rounds.
 const RESOLVE_PAUSE: Duration = Duration::from_millis(500);
@@ -45,36 +49,22 @@ pub(super) async fn resolve(
         );
     }
     while !open.is_empty() && env.monotonic() < give_up {
+        let repeats = open.into_iter().map(async |sale| {
+            let answer = match env.monotonic() < give_up {
+                true => repeat(&sale, testbed, history).await,
+                false => None,
+            };
+            (sale, answer)
+        });
+        let mut answers = stream::iter(repeats).buffer_unordered(RESOLVE_AT_ONCE);
         let mut left = Vec::new();
-        for sale in open {
-            if env.monotonic() >= give_up {
-                left.push(sale);
-                continue;
-            }
-            let terminal = testbed.terminal(sale.site, sale.client);
-            let request = testbed.sale(sale.order);
-            let start = env.monotonic();
-            let answer = terminal
-                .record(sale.request_id, &request, testbed.time_limit)
-                .await;
-            if let Some(history) = history {
-                let caller = Caller {
-                    client: sale.client,
-                    person: sale.order.person,
-                };
-                let call = Call::Sell {
-                    request: sale.request_id,
-                    quantity: sale.order.quantity,
-                };
-                let reply = answers::recorded(&answer);
-                history.add(caller, start, env.monotonic(), call, reply);
-            }
+        while let Some((sale, answer)) = answers.next().await {
             match answer {
-                Ok(answer) => {
+                Some(answer) => {
                     tally.sold(&answer, sale.site, sale.order.quantity, None);
                     tally.resolved += 1;
                 }
-                Err(_) => left.push(sale),
+                None => left.push(sale),
             }
         }
         open = left;
@@ -83,4 +73,30 @@ pub(super) async fn resolve(
         }
     }
     open.len()
+}
+
+async fn repeat(
+    sale: &InDoubt,
+    testbed: &Testbed,
+    history: Option<&HistoryFile>,
+) -> Option<RecordResponse> {
+    let terminal = testbed.terminal(sale.site, sale.client);
+    let request = testbed.sale(sale.order);
+    let start = testbed.env.monotonic();
+    let answer = terminal
+        .record(sale.request_id, &request, testbed.time_limit)
+        .await;
+    if let Some(history) = history {
+        let caller = Caller {
+            client: sale.client,
+            person: sale.order.person,
+        };
+        let call = Call::Sell {
+            request: sale.request_id,
+            quantity: sale.order.quantity,
+        };
+        let reply = answers::recorded(&answer);
+        history.add(caller, start, testbed.env.monotonic(), call, reply);
+    }
+    answer.ok()
 }

@@ -1,7 +1,8 @@
 //! When the next visit starts: as soon as a client is free (closed loop), or at a fixed time (open loop).
 //!
 //! Invariant of the open loop: arrival `n` is due `n / rate` after the start, and its latency counts from then. A slow
-//! generator or service increases the latency and never reduces the load.
+//! generator or service increases the latency and does not reduce the load, except that visits are left out which have not
+//! started [`OVERTIME_MAX`] after the end.
 
 use std::{
     sync::{Mutex, PoisonError},
@@ -9,6 +10,9 @@ use std::{
 };
 
 use super::plan::{Plan, Visit};
+
+/// How long after the end of an open loop late visits still start. The report shows such a generator as saturated.
+const OVERTIME_MAX: Duration = Duration::from_secs(1);
 
 /// Distributes the visits to the workers.
 pub(super) struct Feed {
@@ -59,7 +63,7 @@ impl Feed {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let number = state.arrivals;
         let due = self.schedule.due(number);
-        let begins = due.unwrap_or(now);
+        let begins = due.map_or(now, |due| due.max(now.saturating_sub(OVERTIME_MAX)));
         let over = self.schedule.end.is_some_and(|end| begins >= end)
             || self.schedule.arrivals_max.is_some_and(|max| number >= max);
         if over {
@@ -105,8 +109,9 @@ mod tests {
             end: Some(2 * SECOND),
             ..closed()
         });
-        // Long after the end, the visits that were due before it still start, with their due times.
-        let due: Vec<_> = std::iter::from_fn(|| feed.next(100 * SECOND))
+        assert!(feed.next(2 * SECOND + OVERTIME_MAX).is_none());
+        // Just after the end, the visits that were due before it still start, with their due times.
+        let due: Vec<_> = std::iter::from_fn(|| feed.next(2 * SECOND))
             .map(|arrival| arrival.due)
             .collect();
         assert_eq!(due.len(), 10);

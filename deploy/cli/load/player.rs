@@ -7,9 +7,8 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{StreamExt as _, stream, stream::FuturesUnordered};
 use indicatif::ProgressBar;
-use tokio::sync::oneshot;
+use tokio::sync::{Semaphore, oneshot};
 
 use super::{
     args::{DURATION_DEFAULT, LoadArgs, Profile},
@@ -23,7 +22,7 @@ use super::{
     tally::Tally,
     testbed::Testbed,
 };
-use crate::{context::CliContext, exit::Failure, progress, time::Span};
+use crate::{context::CliContext, exit::Failure, process, progress, time::Span};
 
 /// Concurrent requests of an open loop: more would only measure this machine's memory.
 const IN_FLIGHT_MAX: usize = 20_000;
@@ -52,6 +51,7 @@ struct Worker {
     results: Results,
     feed: Arc<Feed>,
     closed: bool,
+    end: oneshot::Sender<(Tally, Vec<InDoubt>)>,
 }
 
 pub(super) async fn play(
@@ -85,20 +85,19 @@ pub(super) async fn play(
     };
     let display = env.spawn("load-display", display(bar.clone(), testbed.clone()));
     let stalls = env.spawn("load-stalls", report_stalls(bar.clone(), testbed.clone()));
-    let on_interrupt = env.spawn("load-interrupt", stop_on_interrupt(testbed.clone()));
+    let stop = stop_on(process::shutdown_signal()?, testbed.clone());
+    let on_interrupt = env.spawn("load-interrupt", stop);
     let mut ends = Vec::new();
     for number in 0..u64::from(args.threads) {
+        let (end, ended) = oneshot::channel();
         let worker = Worker {
             results: Results::new(testbed.clone(), history.clone(), measured_from),
             feed: feed.clone(),
             closed: args.rate.is_none(),
+            end,
         };
         let clients = (number..u64::from(args.clients)).step_by(usize::from(args.threads));
-        let (end, ended) = oneshot::channel();
-        drop(env.spawn("load-worker", async move {
-            // The receiver is gone if another worker failed.
-            let _sent = end.send(worker.run(clients).await);
-        }));
+        drop(env.spawn("load-worker", worker.run(clients)));
         ends.push(ended);
     }
     let mut tally = Tally::new();
@@ -133,43 +132,54 @@ pub(super) async fn play(
 }
 
 impl Worker {
-    async fn run(self, clients: impl Iterator<Item = u64>) -> (Tally, Vec<InDoubt>) {
-        if self.closed {
-            let clients: FuturesUnordered<_> =
-                clients.map(|client| self.closed_loop(client)).collect();
-            clients.collect::<()>().await;
-        } else {
-            self.open_loop().await;
+    /// Starts a task for each client or visit. In a single task, thousands of them would keep each other from running.
+    async fn run(self, clients: impl Iterator<Item = u64>) {
+        let worker = Arc::new(self);
+        match worker.closed {
+            true => clients.for_each(|client| worker.start_client(client)),
+            false => worker.open_loop().await,
         }
-        self.results.into_parts()
+        worker.leave();
     }
 
-    async fn closed_loop(&self, client: u64) {
-        while let Some(arrival) = self.next() {
-            self.serve(arrival, client).await;
-        }
-    }
-
-    async fn open_loop(&self) {
-        let arrivals = stream::unfold((), |()| async {
-            let arrival = self.next()?;
-            let early = arrival
-                .due
-                .map_or(Duration::ZERO, |due| due.saturating_sub(self.results.now()));
-            if !early.is_zero() {
-                self.results.testbed.env.sleep(early).await;
+    fn start_client(self: &Arc<Self>, client: u64) {
+        let worker = self.clone();
+        self.results.testbed.env.spawn("load-client", async move {
+            while let Some(arrival) = worker.next() {
+                worker.serve(arrival, client).await;
             }
-            Some((arrival, ()))
+            worker.leave();
         });
-        arrivals
-            .for_each_concurrent(IN_FLIGHT_MAX, |arrival| {
-                if let Some(due) = arrival.due {
-                    self.results.started(due);
-                }
+    }
+
+    async fn open_loop(self: &Arc<Self>) {
+        let env = &self.results.testbed.env;
+        let places = Arc::new(Semaphore::new(IN_FLIGHT_MAX));
+        while let Ok(place) = places.clone().acquire_owned().await
+            && let Some(arrival) = self.next()
+        {
+            let due = arrival.due.unwrap_or_default();
+            let early = due.saturating_sub(self.results.now());
+            if !early.is_zero() {
+                env.sleep(early).await;
+            }
+            let worker = self.clone();
+            env.spawn("load-visit", async move {
+                worker.results.started(due);
                 let client = arrival.number;
-                self.serve(arrival, client)
-            })
-            .await;
+                worker.serve(arrival, client).await;
+                drop(place);
+                worker.leave();
+            });
+        }
+    }
+
+    /// Ends a task. The last one sends the results.
+    fn leave(self: Arc<Self>) {
+        if let Some(Self { results, end, .. }) = Arc::into_inner(self) {
+            // The receiver is gone if another worker failed.
+            let _sent = end.send(results.into_parts());
+        }
     }
 
     fn next(&self) -> Option<Arrival> {
@@ -267,11 +277,10 @@ async fn report_stalls(bar: ProgressBar, testbed: Arc<Testbed>) {
     progress::watch_stalls(answered, progress::STALL_TIME, report, &testbed.env).await;
 }
 
-/// The first interrupt ends the load, which prints its report.
-async fn stop_on_interrupt(testbed: Arc<Testbed>) {
-    if tokio::signal::ctrl_c().await.is_ok() {
-        testbed.stopped.store(true, Relaxed);
-    }
+/// The first signal ends the load, which prints its report.
+async fn stop_on(signal: impl Future<Output = ()>, testbed: Arc<Testbed>) {
+    signal.await;
+    testbed.stopped.store(true, Relaxed);
 }
 
 /// The processor time that this process has used.

@@ -161,14 +161,16 @@ fn letters(character: char) -> impl Iterator<Item = char> {
     letters.into_iter().flatten().filter_map(char::from_u32)
 }
 
-/// Reads `2`, `２` and `2.0`.
+/// Reads `2`, `２` and `2.00`.
 fn quantity(text: &str) -> Option<u32> {
     let narrow = |letter: char| match letter {
         '０'..='９' => char::from_u32(u32::from(letter) - u32::from('０') + u32::from('0')),
         _ => Some(letter),
     };
     let text: String = text.chars().filter_map(narrow).collect();
-    let whole = text.strip_suffix(".0").unwrap_or(&text);
+    // In some countries, `2.000` is two thousand.
+    let whole = text.strip_suffix(".00").or(text.strip_suffix(".0"));
+    let whole = whole.unwrap_or(&text);
     whole.parse().ok().filter(|quantity| *quantity > 0)
 }
 
@@ -323,7 +325,7 @@ mod tests {
 
     #[test]
     fn a_quantity_is_a_whole_number() {
-        for text in ["2", "２", "2.0"] {
+        for text in ["2", "２", "2.0", "2.00"] {
             assert_eq!(quantity(text), Some(2), "{text}");
         }
         for text in ["", "0", "0.0", "2.5", "-1", "two"] {

@@ -18,6 +18,9 @@ const WORKBOOKS: [&[u8]; 2] = [b"PK\x03\x04", b"\xd0\xcf\x11\xe0"];
 /// The part of a file that shows whether it is UTF-16, bytes: several lines.
 const SAMPLE_BYTES: usize = 1024;
 
+const OPEN_QUOTE: &str =
+    "has a line break in a cell, or a quotation mark that is not closed: remove it";
+
 /// Why a file cannot be read as a table.
 #[derive(Debug, thiserror::Error)]
 pub enum TableError {
@@ -96,9 +99,10 @@ impl Table {
     }
 }
 
-/// Lines with their numbers, from 1. A line ends with `\n`, `\r\n` or `\r`.
+/// Lines with their numbers, from 1. A line ends with `\n`, `\r\n` or `\r`. Some Windows programs end a file with Ctrl-Z.
 fn lines(text: &str) -> impl Iterator<Item = (u64, &str)> {
     let lines = text
+        .trim_end_matches('\x1a')
         .split('\n')
         .flat_map(|line| line.strip_suffix('\r').unwrap_or(line).split('\r'));
     (1..).zip(lines)
@@ -126,7 +130,7 @@ fn fields(line: &str, separator: char) -> Result<StringRecord, &'static str> {
     let mut records = reader.into_records();
     match (records.next(), records.next()) {
         (Some(Ok(fields)), Some(_)) => Ok(fields),
-        _ => Err("has a quotation mark that is not closed"),
+        _ => Err(OPEN_QUOTE),
     }
 }
 
@@ -229,11 +233,16 @@ pub(crate) mod tests {
             ]
             .join(end);
             let rows = rows(text.as_bytes());
-            assert_eq!(rows[0], (2, Err("has a quotation mark that is not closed")));
+            assert_eq!(rows[0], (2, Err(OPEN_QUOTE)));
             assert_eq!(rows[1], (3, good(&["2", "x, \"y\""])));
             assert_eq!(rows[2], (4, good(&["3", "7\" band"])));
             assert_eq!(rows.len(), 3);
         }
+    }
+
+    #[test]
+    fn a_file_may_end_with_ctrl_z() {
+        assert_eq!(rows(b"a,b\r\n1,2\r\n\x1a"), [(2, good(&["1", "2"]))]);
     }
 
     #[test]

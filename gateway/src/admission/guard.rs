@@ -40,7 +40,7 @@ struct Admitted {
     request: Request<Body>,
     call: OpenCall,
     /// `None` if the call has a limit of its own.
-    _permit: Option<Permit>,
+    permit: Option<Permit>,
 }
 
 /// See the module's documentation.
@@ -74,12 +74,18 @@ where
             let Admitted {
                 request,
                 call,
-                _permit,
+                permit,
             } = match gate.admit(request).await {
                 Ok(admitted) => admitted,
                 Err(status) => return Ok(status.into_http()),
             };
             let response = service.call(request).await.map(response_with_reason)?;
+            // An error has its status in the headers.
+            if let Some(permit) = permit
+                && !response.headers().contains_key(Status::GRPC_STATUS)
+            {
+                permit.answered();
+            }
             Ok(call.answer(response))
         }
         .boxed()
@@ -120,7 +126,7 @@ impl Gate {
         let call = self.open_calls.open(owner, peer.filter(|_| in_time))?;
         let streams = takes_a_stream(path);
         let (head, body) = request.into_parts();
-        let (body, _permit) = match caller {
+        let (body, permit) = match caller {
             Some(caller) => {
                 let time = time_left.min(limits::MESSAGE_TIMEOUT);
                 let body = message::receive(body, time, &self.env).await?;
@@ -138,7 +144,7 @@ impl Gate {
         Ok(Admitted {
             request: Request::from_parts(head, body),
             call,
-            _permit,
+            permit,
         })
     }
 

@@ -2,8 +2,8 @@
 //!
 //! Each of them uses memory. While there are few, everybody may have any number. Above
 //! [`limits::CALLS_SHARED_FREELY`], a device may have [`limits::CALLS_PER_DEVICE_MAX`], and one network
-//! [`limits::LOGINS_PER_NETWORK_MAX`] logins and [`limits::CALLS_PER_NETWORK_MAX`] other calls without a session. A client
-//! that does not take its answers is disconnected.
+//! [`limits::LOGINS_PER_NETWORK_MAX`] logins and [`limits::CALLS_PER_NETWORK_MAX`] other calls without a session. Strangers, who have
+//! neither a session nor a certificate, together have at most [`limits::STRANGER_CALLS_MAX`]. A client that does not take its answers is disconnected.
 
 use std::{
     collections::HashMap,
@@ -30,6 +30,8 @@ use crate::{auth::Session, errors, limits};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Owner {
     Device(SiteCode, DeviceId),
+    /// Callers with a certificate.
+    Operator(Network),
     /// Terminals that log in.
     Login(Network),
     /// Other callers without a session. They may keep a stream open for ever, which must not prevent logins.
@@ -46,13 +48,22 @@ impl Owner {
         let network = Network::of(address.map_or(unknown, |it| it.ip()));
         match is_login {
             true => Owner::Login(network),
+            false if peer.is_some_and(PeerInfo::has_certificate) => Owner::Operator(network),
             false => Owner::Network(network),
         }
     }
 
-    fn calls_max(self) -> usize {
+    fn is_stranger(self) -> bool {
+        matches!(self, Owner::Login(_) | Owner::Network(_))
+    }
+
+    /// `strangers`: the open calls of all of them.
+    fn calls_max(self, strangers: usize) -> usize {
         match self {
             Owner::Device(..) => limits::CALLS_PER_DEVICE_MAX,
+            Owner::Operator(_) => limits::CALLS_PER_NETWORK_MAX,
+            _ if strangers >= limits::STRANGER_CALLS_MAX => 0,
+            _ if strangers >= limits::STRANGER_CALLS_MANY => limits::CALLS_PER_DEVICE_MAX,
             Owner::Login(_) => limits::LOGINS_PER_NETWORK_MAX,
             Owner::Network(_) => limits::CALLS_PER_NETWORK_MAX,
         }
@@ -70,6 +81,7 @@ struct State {
     calls: HashMap<u64, Arc<Call>>,
     next_number: u64,
     by_owner: HashMap<Owner, usize>,
+    of_strangers: usize,
 }
 
 struct Call {
@@ -107,7 +119,8 @@ impl OpenCalls {
         let own = state.by_owner.get(&owner).copied().unwrap_or(0);
         let all = state.calls.len();
         let is_shared_freely = all < limits::CALLS_SHARED_FREELY;
-        if all >= limits::OPEN_CALLS_MAX || (!is_shared_freely && own >= owner.calls_max()) {
+        let own_max = owner.calls_max(state.of_strangers);
+        if all >= limits::OPEN_CALLS_MAX || (!is_shared_freely && own >= own_max) {
             drop(state);
             return Err(errors::too_many(&self.env));
         }
@@ -120,6 +133,7 @@ impl OpenCalls {
         state.next_number += 1;
         state.calls.insert(number, call.clone());
         state.by_owner.insert(owner, own + 1);
+        state.of_strangers += usize::from(owner.is_stranger());
         Ok(OpenCall {
             calls: self.clone(),
             number,
@@ -184,6 +198,7 @@ impl Drop for OpenCall {
     fn drop(&mut self) {
         let mut state = self.calls.state();
         state.calls.remove(&self.number);
+        state.of_strangers -= usize::from(self.call.owner.is_stranger());
         if let Some(own) = state.by_owner.get_mut(&self.call.owner) {
             *own -= 1;
             if *own == 0 {
@@ -261,6 +276,24 @@ mod tests {
         let logins = all_of(Owner::new(None, None, true));
         assert_eq!(logins.len(), limits::LOGINS_PER_NETWORK_MAX);
         assert!(calls.open(device("till-1"), None).is_ok());
+    }
+
+    #[test]
+    fn strangers_from_many_networks_leave_room_for_devices_and_operators() {
+        let calls = OpenCalls::new(Env::system());
+        let network = |number: u32| Network::of(Ipv4Addr::from_bits(number << 8).into());
+        let all_of = |number| {
+            let opened =
+                std::iter::from_fn(|| calls.open(Owner::Login(network(number)), None).ok());
+            opened.collect::<Vec<_>>()
+        };
+        let few: Vec<_> = (1..=10).map(all_of).collect();
+        assert!(!all_of(11).is_empty(), "others can still log in");
+        let many: Vec<_> = (11..1000).map(all_of).collect();
+        assert!(calls.open(device("till-1"), None).is_ok());
+        assert!(calls.open(Owner::Operator(network(1)), None).is_ok());
+        drop((few, many));
+        assert_eq!(calls.state().of_strangers, 0);
     }
 
     #[test]

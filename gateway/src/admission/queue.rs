@@ -65,6 +65,8 @@ pub(crate) struct Queue<T> {
     /// The number of the last served call of each site and of each device.
     served: HashMap<(SiteCode, Option<DeviceId>), u64>,
     calls: u64,
+    /// How many calls usually lie between two served ones of a site: an estimate of the median.
+    usual_gap: u64,
 }
 
 struct Call<T> {
@@ -80,6 +82,9 @@ struct Call<T> {
 /// What one call uses of a share of 1.
 const CALL: u64 = 1 << 20;
 
+/// A site is quiet if so many times more calls than usual have passed since it was served.
+const QUIET_GAPS: u64 = 8;
+
 impl<T> Queue<T> {
     /// `share`: the relative share of a class.
     pub(crate) fn new(share: fn(Class) -> u32) -> Self {
@@ -89,6 +94,7 @@ impl<T> Queue<T> {
             used: BTreeMap::new(),
             served: HashMap::new(),
             calls: 0,
+            usual_gap: 0,
         }
     }
 
@@ -100,6 +106,12 @@ impl<T> Queue<T> {
     pub(crate) fn waiting(&self, class: Class) -> u32 {
         let calls = self.waiting.iter().filter(|call| call.class == class);
         calls.count() as u32
+    }
+
+    /// Whether a site calls far less often than those from which most calls come.
+    pub(crate) fn is_quiet(&self, site: SiteCode) -> bool {
+        let last = self.served.get(&(site, None));
+        last.is_none_or(|last| self.calls - last > QUIET_GAPS * self.usual_gap.max(1))
     }
 
     /// Notes a call that is served without waiting.
@@ -195,7 +207,13 @@ impl<T> Queue<T> {
         let Some(site) = source.site else {
             return;
         };
-        self.served.insert((site, None), self.calls);
+        if let Some(last) = self.served.insert((site, None), self.calls) {
+            let step = self.usual_gap / 16 + 1;
+            match self.calls - last > self.usual_gap {
+                true => self.usual_gap += step,
+                false => self.usual_gap -= step,
+            }
+        }
         if source.device.is_some() {
             self.served.insert((site, source.device), self.calls);
         }
@@ -248,6 +266,22 @@ mod tests {
     fn drain(queue: &mut Queue<&'static str>) -> String {
         let order: Vec<_> = std::iter::from_fn(|| Some(queue.pop()?.1)).collect();
         order.join(" ")
+    }
+
+    #[test]
+    fn a_site_is_quiet_only_beside_busier_ones() {
+        for sites in [1, 30, 3000] {
+            let mut queue = queue::<()>();
+            let site = |number: u32| SiteCode::parse(&format!("site-{number}")).expect("a code");
+            let mut pass = |number| {
+                let (site, device) = (Some(site(number)), None);
+                queue.pass(Source { site, device });
+            };
+            pass(sites);
+            (0..sites).cycle().take(60_000).for_each(pass);
+            assert!(queue.is_quiet(site(sites)), "{sites}");
+            assert!(!queue.is_quiet(site(0)), "{sites}");
+        }
     }
 
     #[test]

@@ -558,6 +558,10 @@ impl Admin for Services {
     ) -> Result<Response<Self::CopyShardsStream>, Status> {
         let call = self.admit(&request, &permissions::COPY_SHARDS).await?;
         let request = request.into_inner();
+        if self.shared.is_being_restored() {
+            let why = "a backup is being restored into this cluster: complete the restore first";
+            return Err(errors::invalid("shards", why));
+        }
         let subject = format!("{} shards, for a backup", request.shards.len());
         let admitted = call.record(&self.shared, &subject).await?;
         let rows = backup::copy(self.shared.clone(), request, admitted);

@@ -193,4 +193,7 @@ async fn a_cluster_that_is_being_restored_says_so() {
         let why = status.message();
         assert!(why.contains("a backup is being restored"), "{why}");
     }
+    let copied = operator.copy_shards(CopyShardsRequest::default()).await;
+    let refused = copied.map(drop).unwrap_err();
+    assert!(refused.message().contains("complete the restore first"));
 }

@@ -91,6 +91,9 @@ pub const NODES_MAX: usize = 1024;
 /// few, because each takes a part of the disks and the network from the counters.
 pub const MOVES_AT_ONCE: usize = 4;
 
+/// The same for one node. If it does not answer, moves between other nodes go on.
+pub const MOVES_TO_NODE_AT_ONCE: usize = MOVES_AT_ONCE - 1;
+
 /// Operations under way at the same time. They are part of the cluster view, which is always sent whole.
 pub const OPERATIONS_AT_ONCE: usize = 16;
 

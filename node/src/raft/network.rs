@@ -208,7 +208,7 @@ impl AppendStream {
             let pacer = env.clone();
             let mut input = stream::once(std::future::ready(first)).chain(rest).fuse();
             async move {
-                let mut next_notice_at = Duration::ZERO;
+                let mut notices = CommitNotices::default();
                 loop {
                     let Ok(permit) = window.acquire().await else {
                         return Ok(());
@@ -225,12 +225,7 @@ impl AppendStream {
                         };
                         request = next;
                     }
-                    // A follower applies many entries together much faster than one after the other.
-                    let now = pacer.monotonic();
-                    match now < next_notice_at && has_uncommitted(&request) {
-                        true => request.leader_commit = None,
-                        false => next_notice_at = now + limits::COMMIT_NOTICE_DELAY,
-                    }
+                    notices.thin_out(&mut request, pacer.monotonic());
                     permit.forget();
                     sent.fetch_add(1, Ordering::Relaxed);
                     let body = envelope::Body::Append(append_to_proto(&request));
@@ -308,10 +303,23 @@ impl AppendStream {
     }
 }
 
-/// Whether the request has an entry that is not committed yet. Another request follows when it is.
-fn has_uncommitted(request: &AppendEntriesRequest<TypeConfig>) -> bool {
-    let last = request.entries.last();
-    last.is_some_and(|entry| Some(entry.log_id) > request.leader_commit)
+/// When a follower is told which entries are committed. It applies many entries together faster than one after the other.
+#[derive(Default)]
+struct CommitNotices {
+    /// Monotonic time.
+    next_at: Duration,
+}
+
+impl CommitNotices {
+    /// Removes the committed position from a request if one was sent a moment ago, and another request will follow: it does when
+    /// the last entry of this one is committed.
+    fn thin_out(&mut self, request: &mut AppendEntriesRequest<TypeConfig>, now: Duration) {
+        let last = request.entries.last().map(|entry| entry.log_id);
+        match now < self.next_at && last > request.leader_commit {
+            true => request.leader_commit = None,
+            false => self.next_at = now + limits::COMMIT_NOTICE_DELAY,
+        }
+    }
 }
 
 /// Waits until a new value contains this replica.

@@ -10,7 +10,7 @@ mod peer;
 mod site_feed;
 
 use futures_util::future::join_all;
-use quorate_proto::cluster::{SettingChange, SystemCommand, SystemOutcome};
+use quorate_proto::cluster::{ClusterView, SettingChange, SystemCommand, SystemOutcome};
 use quorate_proto::encoding;
 use quorate_proto::ids::{Epoch, NodeId, ShardId};
 use quorate_proto::internal::{self, DeliverStockRequest, DeliverStockResponse};
@@ -69,7 +69,10 @@ impl RunningNode {
         from: NodeId,
         command: SystemCommand,
     ) -> Result<SystemOutcome, SystemError> {
-        check_proposal(from, &command).map_err(SystemError::Malformed)?;
+        let view = self.system.views.borrow().clone();
+        // Without a view, this node does not lead the system shard yet.
+        let view = view.ok_or(SystemError::NotLeader)?;
+        check_proposal(from, &command, view.view()).map_err(SystemError::Malformed)?;
         self.system.propose_locally(&command).await
     }
 
@@ -94,8 +97,8 @@ impl RunningNode {
     }
 }
 
-/// Checks that a node proposes only what concerns itself, and reports about shards.
-fn check_proposal(from: NodeId, command: &SystemCommand) -> Result<(), String> {
+/// Checks that a node proposes only what concerns itself, and reports only about its own shards.
+fn check_proposal(from: NodeId, command: &SystemCommand, view: &ClusterView) -> Result<(), String> {
     match command {
         SystemCommand::Bootstrap { .. } => {
             Err("only the leader of the system shard writes the first cluster view".to_owned())
@@ -110,15 +113,26 @@ fn check_proposal(from: NodeId, command: &SystemCommand) -> Result<(), String> {
         SystemCommand::LeaderTransferred { node, .. } if *node != from => {
             Err(format!("node {from} cannot report that node {node} leads"))
         }
-        SystemCommand::RegisterNode { .. }
-        | SystemCommand::ShardFormed { .. }
-        | SystemCommand::SplitFinished { .. }
-        | SystemCommand::ShardOutgrown { .. }
-        | SystemCommand::ReplicaFilled { .. }
-        | SystemCommand::ReplicaReady { .. }
-        | SystemCommand::ReplicaSilent { .. }
-        | SystemCommand::LeaderTransferred { .. } => Ok(()),
+        SystemCommand::RegisterNode { .. } => Ok(()),
+        SystemCommand::ShardFormed { shard, .. }
+        | SystemCommand::SplitFinished { new_shard: shard }
+        | SystemCommand::ShardOutgrown { shard, .. }
+        | SystemCommand::ReplicaFilled { shard, .. }
+        | SystemCommand::ReplicaReady { shard, .. }
+        | SystemCommand::ReplicaSilent { shard, .. }
+        | SystemCommand::LeaderTransferred { shard, .. } => match hosts(view, from, *shard) {
+            true => Ok(()),
+            false => Err(format!("node {from} has no replica of shard {shard}")),
+        },
     }
+}
+
+/// Whether a node has a replica of a shard, or of the one from which it is being split off.
+fn hosts(view: &ClusterView, node: NodeId, shard: ShardId) -> bool {
+    view.shards.iter().any(|info| {
+        let is_split_off = info.splitting.is_some_and(|split| split.new_shard == shard);
+        (info.shard == shard || is_split_off) && info.replica_on(node).is_some()
+    })
 }
 
 /// Returns `None` if the sender's version has fields that this node does not know. The delivery is then not applied.

@@ -4,7 +4,7 @@ use quorate_link::client::ChannelOptions;
 use quorate_link::identity::Role;
 use quorate_proto::cluster::{NodeInfo, SettingChange, SystemCommand};
 use quorate_proto::encoding;
-use quorate_proto::ids::NodeId;
+use quorate_proto::ids::{Epoch, NodeId, ShardId};
 use quorate_proto::internal::cluster_client::ClusterClient;
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::shard_client::ShardClient;
@@ -168,6 +168,25 @@ async fn a_node_registers_only_itself() {
     // Its own registration reaches the system shard, if node 1 leads it.
     if let Err(status) = calls.propose_for_node(register(2)).await {
         assert_eq!(status.code(), Code::FailedPrecondition, "{status}");
+    }
+    cluster.stop().await;
+}
+
+/// With these reports, the holder of a join token could add a shard to the view that no node has.
+#[tokio::test]
+async fn a_node_reports_only_about_its_own_shards() {
+    let cluster = Cluster::start().await;
+    let stranger = Role::Node(NodeId::new(9));
+    let mut calls = ClusterClient::new(cluster.channel_as(&stranger).await);
+    let (shard, epoch) = (ShardId::new(1), Epoch::new(1));
+    for command in [
+        SystemCommand::ShardOutgrown { shard, epoch },
+        SystemCommand::SplitFinished { new_shard: shard },
+    ] {
+        let command = encoding::encode(&command).into();
+        let refused = calls.propose_for_node(ProposeForNodeRequest { command });
+        let refused = refused.await.unwrap_err();
+        assert!(refused.message().contains("has no replica"), "{refused}");
     }
     cluster.stop().await;
 }

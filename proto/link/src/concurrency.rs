@@ -5,7 +5,8 @@
 //! waiting time grows.
 //!
 //! A call that has taken longer than [`STALLED`] no longer counts: its shard has no leader, and it uses only memory. So
-//! a shard without a leader does not use up the places of the others.
+//! a shard without a leader does not use up the places of the others. Such calls, and those that failed, also say nothing about how
+//! long a call takes.
 
 use std::time::Duration;
 
@@ -42,7 +43,9 @@ pub struct ConcurrencyLimit {
     // Since the period began:
     fast: u32,
     slow: u32,
+    answered: u32,
     was_full: bool,
+    /// The average time of answered calls.
     typical: Duration,
 }
 
@@ -61,6 +64,7 @@ impl ConcurrencyLimit {
             in_progress: [0; STALLED_PERIODS as usize],
             fast: 0,
             slow: 0,
+            answered: 0,
             was_full: false,
             typical: Duration::ZERO,
         }
@@ -110,20 +114,30 @@ impl ConcurrencyLimit {
         Started(now)
     }
 
-    /// Returns the place of a call that has ended.
+    /// Returns the place of a call that was answered.
     pub fn finish(&mut self, started: Started, now: Duration) {
+        self.abandon(started, now);
+        if !self.is_stalled(started) {
+            self.answered += 1;
+            self.typical = (self.typical * 15 + now.saturating_sub(started.0)) / 16;
+        }
+    }
+
+    /// Returns the place of a call that has failed or was cancelled.
+    pub fn abandon(&mut self, started: Started, now: Duration) {
         self.advance(now);
-        let began = period_of(started.0);
-        if began + STALLED_PERIODS > self.period {
-            let count = &mut self.in_progress[slot(began)];
+        if !self.is_stalled(started) {
+            let count = &mut self.in_progress[slot(period_of(started.0))];
             *count = count.saturating_sub(1);
         }
-        let took = now.saturating_sub(started.0);
-        match took > self.target {
+        match now.saturating_sub(started.0) > self.target {
             true => self.slow += 1,
             false => self.fast += 1,
         }
-        self.typical = (self.typical * 15 + took) / 16;
+    }
+
+    fn is_stalled(&self, started: Started) -> bool {
+        period_of(started.0) + STALLED_PERIODS <= self.period
     }
 
     fn advance(&mut self, now: Duration) {
@@ -145,11 +159,12 @@ impl ConcurrencyLimit {
                 self.places *= if has_room { 1.5 } else { 1.1 };
             }
             self.places = self.places.clamp(PLACES_MIN, PLACES_MAX);
-        } else {
+        }
+        if self.answered < SAMPLES_MIN {
             // An old estimate must not keep new calls out.
             self.typical /= 1 << passed.min(16);
         }
-        (self.fast, self.slow, self.was_full) = (0, 0, false);
+        (self.fast, self.slow, self.answered, self.was_full) = (0, 0, 0, false);
     }
 }
 
@@ -228,15 +243,30 @@ mod tests {
     }
 
     #[test]
+    fn calls_that_stall_or_are_cancelled_keep_no_other_out() {
+        let mut limit = ConcurrencyLimit::new(TARGET);
+        let calls: Vec<_> = std::iter::from_fn(|| limit.start(Duration::ZERO)).collect();
+        let (cancelled, stalled) = calls.split_at(calls.len() / 2);
+        for call in cancelled {
+            limit.abandon(*call, 400 * MS);
+        }
+        assert!(limit.can_end_within(10 * MS, 400 * MS));
+        for call in stalled {
+            limit.finish(*call, 3000 * MS);
+        }
+        assert!(limit.can_end_within(10 * MS, 3000 * MS));
+    }
+
+    #[test]
     fn an_old_estimate_is_forgotten() {
         let mut limit = ConcurrencyLimit::new(TARGET);
         let calls: Vec<_> = std::iter::from_fn(|| limit.start(Duration::ZERO)).collect();
         for call in calls {
-            limit.finish(call, 1000 * MS);
+            limit.finish(call, 400 * MS);
         }
-        assert!(limit.typical(1000 * MS) > 500 * MS);
+        assert!(limit.typical(400 * MS) > 200 * MS);
         assert!(
-            limit.typical(2000 * MS) > 500 * MS,
+            limit.typical(2000 * MS) > 200 * MS,
             "the calls of the last period count"
         );
         assert!(limit.typical(3000 * MS) < MS);

@@ -322,6 +322,11 @@ impl PeerInfo {
         self.address
     }
 
+    /// Whether the peer has a certificate of a trusted authority.
+    pub fn has_certificate(&self) -> bool {
+        self.identity.is_some()
+    }
+
     /// The identity in the peer's certificate; `None` without a certificate.
     pub(crate) fn identity(&self) -> Option<&Result<Identity, IdentityError>> {
         self.identity.as_deref()

@@ -28,6 +28,9 @@ const TARGETS: [(Load, System, f64); 9] = [
 /// The median latency of 8 clients, in relation to that of one.
 const EIGHT_TO_ONE_MAX: f64 = 2.0;
 
+/// Paper sales that are uploaded in a second.
+const SLIPS_PER_SECOND_MIN: f64 = 60_000.0;
+
 /// All measurements.
 #[derive(Debug, Serialize)]
 pub(crate) struct Report {
@@ -170,6 +173,12 @@ impl Report {
             format!("sales, 8 clients: p50 at most {EIGHT_TO_ONE_MAX} × that of 1 client"),
             p50(8).zip(p50(1)).map(|(eight, one)| eight / one),
             &|measured| measured <= EIGHT_TO_ONE_MAX,
+        );
+        let slips = (!self.slips_per_second.is_empty()).then(|| self.slips_per_second.clone());
+        add(
+            format!("paper sales: at least {SLIPS_PER_SECOND_MIN} a second"),
+            slips.map(median),
+            &|measured| measured >= SLIPS_PER_SECOND_MIN,
         );
         text
     }

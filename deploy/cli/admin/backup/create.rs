@@ -65,7 +65,6 @@ pub(super) async fn run(args: &ArchiveArgs, context: &CliContext) -> Result<Exit
         .map_err(|error| Failure::unexpected(format!("cannot read the backup: {error}")))?;
     let manifest = Manifest {
         cluster_id: status.cluster_id,
-        created_at_ms: context.env.unix_ms(),
         settings,
         shards: copying.copies,
     };

@@ -50,7 +50,6 @@ pub(super) async fn run(
     bar.finish_and_clear();
     let manifest = Manifest {
         cluster_id,
-        created_at_ms: env.unix_ms(),
         settings,
         shards,
     };

@@ -6,6 +6,7 @@ use quorate_proto::{
         StartOperationResponse,
     },
     cluster::SettingChange,
+    ids::NodeId,
     operation::{Operation, OperationKind},
     shard_map::ShardMap,
 };
@@ -72,9 +73,56 @@ pub(super) async fn list(shared: &Shared, map: &ShardMap) -> ListOperationsRespo
         0 => (system.health(), system.detail),
         _ => (Health::Ok, String::new()),
     };
+    let is_connected = |node| shared.shards.nodes.is_open(node);
+    let explained = |operation| explained(operation, map, is_connected);
     ListOperationsResponse {
-        operations: operations.iter().map(admin::Operation::from).collect(),
+        operations: operations.iter().map(explained).collect(),
         health: health.into(),
         detail,
+    }
+}
+
+/// Adds to the reason for which an operation waits that a node of that shard is down. The cluster notices this only after a minute.
+fn explained(
+    operation: &Operation,
+    map: &ShardMap,
+    is_connected: impl Fn(NodeId) -> bool,
+) -> admin::Operation {
+    let mut explained = admin::Operation::from(operation);
+    let shard = operation.waits.as_ref().and_then(|it| map.shard(it.shard));
+    let nodes = shard.into_iter().flat_map(|info| info.placed());
+    for (_, node) in nodes.filter(|(_, node)| !is_connected(*node)) {
+        explained.detail += &format!("; node {node} does not answer");
+    }
+    explained
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_proto::{ids::ShardId, operation::Waiting};
+
+    use super::*;
+    use crate::directory::tests::view_with_programs;
+
+    #[test]
+    fn an_operation_names_the_nodes_of_its_shard_that_are_down() {
+        let map = view_with_programs(1, "demo", 2, Vec::new());
+        let operation = Operation {
+            number: 1,
+            kind: OperationKind::Balance,
+            started_by: "kim".to_owned(),
+            done: 0,
+            left: 1,
+            changing: Vec::new(),
+            waits: Some(Waiting {
+                shard: ShardId(1),
+                reason: "it is copied".to_owned(),
+            }),
+            silent: Vec::new(),
+            result: None,
+        };
+        let detail = |down| explained(&operation, &map, |node| node != NodeId(down)).detail;
+        assert_eq!(detail(3), "it is copied; node 3 does not answer");
+        assert_eq!(detail(9), "it is copied");
     }
 }

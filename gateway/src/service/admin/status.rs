@@ -58,7 +58,7 @@ fn assemble(map: &ShardMap, reports: &Reports) -> GetStatusResponse {
             address: info.address.clone(),
             zone: info.zone.clone(),
             drained: map.view().drained.contains(&info.id),
-            ..node_status(info.id, &reports[&info.id])
+            ..node_status(map, info.id, &reports[&info.id])
         })
         .collect();
     let healths = nodes.iter().map(NodeStatus::health);
@@ -82,7 +82,11 @@ fn assemble(map: &ShardMap, reports: &Reports) -> GetStatusResponse {
     }
 }
 
-fn node_status(node: NodeId, report: &Result<StatusResponse, NodeCallError>) -> NodeStatus {
+fn node_status(
+    map: &ShardMap,
+    node: NodeId,
+    report: &Result<StatusResponse, NodeCallError>,
+) -> NodeStatus {
     let status = NodeStatus {
         node_id: node.get(),
         ..NodeStatus::default()
@@ -90,7 +94,9 @@ fn node_status(node: NodeId, report: &Result<StatusResponse, NodeCallError>) -> 
     let report = match report {
         Ok(report) => report,
         Err(error) => {
+            let placed = map.view().shards.iter().flat_map(ShardInfo::placed);
             return NodeStatus {
+                replicas: count(placed.filter(|(_, host)| *host == node)),
                 health: Health::Unknown.into(),
                 detail: error.to_string(),
                 ..status

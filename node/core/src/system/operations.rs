@@ -307,9 +307,11 @@ fn split_next(view: &mut ClusterView, operation: &mut Operation) -> Option<Opera
 
 /// Starts the moves of one operation that can be started. Returns its result if it has ended.
 fn move_next(view: &mut ClusterView, operation: &mut Operation) -> Option<OperationResult> {
+    let number = operation.number;
     let is_changing = |shard: &ShardId| {
-        let mut shards = view.shards.iter();
-        shards.any(|info| info.shard == *shard && state(info).is_some())
+        shard_info(view, *shard).is_ok_and(|info| {
+            info.joining.is_some_and(|it| it.operation == number) || !info.refilling.is_empty()
+        })
     };
     operation.changing.retain(is_changing);
     // A single move is not repeated if another operation undoes it.
@@ -337,7 +339,9 @@ fn move_next(view: &mut ClusterView, operation: &mut Operation) -> Option<Operat
     operation.waits = match operation.kind {
         OperationKind::TransferLeader { shard, to } => Some(Waiting {
             shard,
-            reason: format!("node {to} does not lead it yet"),
+            reason: format!(
+                "node {to} does not lead it yet; it needs the whole log and a correct clock"
+            ),
         }),
         _ => {
             let next = moves.first().map(|next| next.shard);
@@ -445,7 +449,7 @@ fn is_needed(view: &ClusterView, kind: &OperationKind) -> Result<bool, String> {
             }
             Ok(true)
         }
-        OperationKind::MoveReplica(ReplicaMove { shard, from, to }) => {
+        OperationKind::MoveReplica(wanted @ ReplicaMove { shard, from, to }) => {
             let info = shard_info(view, shard)?;
             check_known(view, to)?;
             match (info.replica_on(from), info.replica_on(to)) {
@@ -457,6 +461,9 @@ fn is_needed(view: &ClusterView, kind: &OperationKind) -> Result<bool, String> {
                 (Some(_), None) if view.drained.contains(&to) => {
                     Err(format!("node {to} is drained and gets no replicas"))
                 }
+                (Some(_), None) if planner::loses_zone(view, wanted) => Err(format!(
+                    "shard {shard} has another replica in the zone of node {to}: choose a node in another zone"
+                )),
                 (Some(_), None) => Ok(true),
             }
         }
@@ -551,15 +558,17 @@ fn waiting(view: &ClusterView, shard: ShardId) -> Waiting {
 
 /// Whether a planned move is possible now. It may depend on an earlier one of the same shard.
 fn can_start(view: &ClusterView, next: &ReplicaMove) -> bool {
-    view.shards.iter().any(|info| {
-        info.shard == next.shard
-            && info.forming.is_none()
-            && info.joining.is_none()
-            && info.splitting.is_none()
-            && info.replica_on(next.from).is_some()
-            && info.replica_on(next.to).is_none()
-            && info.refilling_elsewhere(next.from).is_none()
-    })
+    let to_node = joining(view).filter(|joining| joining.node == next.to);
+    to_node.count() < limits::MOVES_TO_NODE_AT_ONCE
+        && view.shards.iter().any(|info| {
+            info.shard == next.shard
+                && info.forming.is_none()
+                && info.joining.is_none()
+                && info.splitting.is_none()
+                && info.replica_on(next.from).is_some()
+                && info.replica_on(next.to).is_none()
+                && info.refilling_elsewhere(next.from).is_none()
+        })
 }
 
 fn joining(view: &ClusterView) -> impl Iterator<Item = &JoiningReplica> {

@@ -38,6 +38,15 @@ pub(super) fn moves(
     }
 }
 
+/// Whether a move leaves its shard in fewer zones.
+pub(super) fn loses_zone(view: &ClusterView, ReplicaMove { shard, from, to }: ReplicaMove) -> bool {
+    let layout = Layout::new(view, &[]);
+    let mut shards = layout.shards.iter().enumerate();
+    shards.any(|(at, placed)| {
+        placed.shard == shard && layout.zones_after(at, from, to) < layout.zones(&placed.nodes)
+    })
+}
+
 /// Chooses other leaders for data shards, until none has a follower whose node leads at least two shards fewer.
 pub(super) fn spread_leaders(view: &mut ClusterView) {
     let mut led: BTreeMap<NodeId, usize> = view.nodes.iter().map(|node| (node.id, 0)).collect();
@@ -128,7 +137,7 @@ impl<'v> Layout<'v> {
         moves
     }
 
-    /// Spreads each data shard over as many zones as possible. Then evens out the number of replicas.
+    /// Spreads each shard over as many zones as possible. Then evens out the number of replicas.
     fn balance(&mut self) -> Vec<ReplicaMove> {
         let mut moves = Vec::new();
         for at in 0..self.shards.len() {
@@ -142,11 +151,11 @@ impl<'v> Layout<'v> {
         moves
     }
 
-    /// A move that brings a data shard to one more zone.
+    /// A move that brings a shard to one more zone.
     fn spreading_move(&self, at: usize) -> Option<(NodeId, NodeId)> {
         let placed = &self.shards[at];
         let zones = self.zones(&placed.nodes);
-        if placed.shard.is_system() || zones == placed.nodes.len() {
+        if zones == placed.nodes.len() {
             return None;
         }
         let moves = placed.nodes.iter().filter_map(|from| {

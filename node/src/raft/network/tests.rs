@@ -12,6 +12,7 @@ use crate::raft::codec::{append_result_to_proto, vote_reply_to_proto};
 use crate::raft::peer::{PeerNetwork, SessionSender};
 use crate::raft::replica_state::ReplicaState;
 use crate::raft::snapshot::{SnapshotThrottle, meta_of};
+use crate::raft::types::{Entry, LeaderId, LogId};
 use crate::storage::{Engine, LogCommitter, RocksEngine, RollbackDetector, RowOp, StorageTuning};
 
 const GROUP: ShardId = ShardId::SYSTEM;
@@ -112,6 +113,37 @@ async fn setup() -> Setup {
         peers,
         _dir: dir,
     }
+}
+
+#[test]
+fn a_busy_follower_learns_of_commits_at_intervals_and_always_of_the_last() {
+    let id = |index| LogId {
+        leader_id: LeaderId {
+            term: 1,
+            node_id: 1,
+        },
+        index,
+    };
+    let mut notices = CommitNotices::default();
+    let mut is_told = |entry: Option<u64>, committed: u64, at_ms: u64| {
+        let entries = entry.map(|index| Entry {
+            log_id: id(index),
+            payload: openraft::EntryPayload::Blank,
+        });
+        let mut request = AppendEntriesRequest {
+            vote: Vote::new_committed(1, 1),
+            prev_log_id: None,
+            entries: entries.into_iter().collect(),
+            leader_commit: Some(id(committed)),
+        };
+        notices.thin_out(&mut request, Duration::from_millis(at_ms));
+        request.leader_commit.is_some()
+    };
+    assert!(is_told(Some(1), 0, 0));
+    assert!(!is_told(Some(2), 1, 49));
+    assert!(is_told(Some(3), 2, 50));
+    assert!(is_told(Some(4), 4, 51), "no request may follow");
+    assert!(is_told(None, 4, 52), "no request may follow");
 }
 
 /// The replica answers, so only the leader can end the stream.

@@ -88,6 +88,7 @@ fn nodes_that_do_not_answer_are_unknown() {
     let status_of_follower_lost = status(&reports);
     assert_eq!(status_of_follower_lost.health(), Health::Unknown);
     assert_eq!(status_of_follower_lost.nodes[2].health(), Health::Unknown);
+    assert_eq!(status_of_follower_lost.nodes[2].replicas, 3);
     let shard = &status_of_follower_lost.shards[1];
     assert_eq!(shard.health(), Health::Unknown);
     assert!(shard.detail.starts_with("has a leader"), "{}", shard.detail);

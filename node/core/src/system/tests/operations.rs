@@ -381,9 +381,49 @@ fn replicas_are_in_different_zones_while_there_are_enough() {
     assert_eq!(zones_of(&cluster, 1), ["a", "b"].into());
     cluster.start(give_back(6)).unwrap();
     cluster.complete();
-    for shard in 1..=6 {
+    for shard in 0..=6 {
         assert_eq!(zones_of(&cluster, shard).len(), 3, "shard {shard}");
     }
+}
+
+#[test]
+fn a_move_into_the_zone_of_another_replica_is_refused() {
+    let mut cluster = Cluster::in_zones(1, &["a", "b", "c"]);
+    let zone = "c".to_owned();
+    let added = register(NodeInfo { zone, ..node(4, 1) });
+    cluster.apply(added).unwrap();
+    cluster.apply(cancel(1)).unwrap();
+    let refused = cluster.start(relocate(1, 1, 4)).unwrap_err();
+    assert!(refused.contains("in the zone of node 4"), "{refused}");
+    cluster.start(relocate(1, 3, 4)).unwrap();
+}
+
+#[test]
+fn copies_to_one_node_leave_room_for_other_moves() {
+    let mut cluster = Cluster::formed(8, &[1, 2, 3]);
+    for id in [4, 5] {
+        cluster.apply(register(node(id, 1))).unwrap();
+    }
+    cluster.apply(cancel(1)).unwrap();
+    // Node 4 never reports a copy.
+    for shard in 1..=7 {
+        cluster.start(relocate(shard, 1, 4)).unwrap();
+    }
+    cluster.start(relocate(8, 1, 5)).unwrap();
+    assert!(cluster.info(8).joining.is_some());
+}
+
+#[test]
+fn a_move_ends_although_another_one_of_its_shard_has_begun() {
+    let mut cluster = Cluster::formed(1, &[1, 2, 3, 4]);
+    cluster.start(relocate(1, 3, 4)).unwrap();
+    cluster.report();
+    cluster.start(relocate(1, 4, 3)).unwrap();
+    let (shard, replica) = (ShardId(1), ReplicaId(4));
+    let filled = SystemCommand::ReplicaFilled { shard, replica };
+    cluster.apply(filled).unwrap();
+    assert_eq!(cluster.result(1), Some(OperationResult::Done));
+    assert_eq!(cluster.result(2), None);
 }
 
 #[test]

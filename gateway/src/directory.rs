@@ -1,13 +1,13 @@
 //! What the gateway knows about the cluster: the newest view, and the leader of each shard.
 //!
-//! A view is only replaced by a newer one. If nodes report different leaders of a shard, the one with the highest term
+//! A view is only replaced by a newer one. If nodes report different leaders of a shard, the one that was elected last
 //! counts. A split counts as finished as soon as the new shard has a leader, so sales do not wait for the system shard.
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use quorate_proto::{
     encoding::{self, DecodeError},
-    ids::{CitizenKey, Epoch, NodeId, RingPosition, ShardId, SiteCode, SiteKey},
+    ids::{CitizenKey, Epoch, NodeId, ReplicaId, RingPosition, ShardId, SiteCode, SiteKey},
     internal::ClusterEvent,
     pepper::Peppers,
     shard_map::{ShardInfo, ShardMap, ShardMapError},
@@ -50,10 +50,11 @@ impl From<ShardId> for Target {
     }
 }
 
-/// Who leads a shard.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// Who leads a shard. Ordered by election: in openraft, a replica with a higher id can replace the leader within a term.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Leader {
     pub(crate) term: u64,
+    pub(crate) replica: ReplicaId,
     pub(crate) node: NodeId,
 }
 
@@ -84,6 +85,7 @@ impl ClusterUpdate {
             .map(|leadership| {
                 let leader = Leader {
                     term: leadership.term,
+                    replica: ReplicaId(leadership.leader_replica),
                     node: NodeId(leadership.leader_node),
                 };
                 (ShardId(leadership.shard), leader)
@@ -107,8 +109,8 @@ pub(crate) struct Route {
     pub(crate) shard: ShardId,
     pub(crate) epoch: Epoch,
     pub(crate) node: NodeId,
-    /// Term of the newest leader known when the route was chosen, whether or not it is `node`.
-    pub(crate) term: Option<u64>,
+    /// The newest leader known when the route was chosen, whether or not it is `node`.
+    pub(crate) leader: Option<Leader>,
 }
 
 #[derive(Default)]
@@ -239,14 +241,14 @@ impl Directory {
             shard: shard.shard,
             epoch: shard.epoch,
             node,
-            term: leader.map(|leader| leader.term),
+            leader: leader.copied(),
         })
     }
 
     /// Whether since the choice of this route another node was elected to lead the shard.
     pub(crate) fn is_superseded(&self, route: &Route) -> bool {
         let leader = self.leader(route.shard);
-        leader.is_some_and(|leader| leader.node != route.node && Some(leader.term) > route.term)
+        leader.is_some_and(|leader| leader.node != route.node && Some(leader) > route.leader)
     }
 }
 
@@ -262,7 +264,7 @@ impl State {
         }
         for (shard, leader) in update.leaders {
             let known = self.leaders.get(&shard);
-            if known.is_none_or(|known| leader.term > known.term) {
+            if known.is_none_or(|known| leader > *known) {
                 self.leaders.insert(shard, leader);
                 changed = true;
             }
@@ -310,7 +312,6 @@ pub(crate) mod tests {
         admin,
         cluster::{ClusterView, NodeInfo},
         command::Split,
-        ids::ReplicaId,
         pepper::PepperName,
         program::Program,
         ring::even_split,
@@ -389,8 +390,12 @@ pub(crate) mod tests {
     }
 
     fn leader(shard: u32, term: u64, node: u64) -> (ShardId, Leader) {
-        let node = NodeId(node);
-        (ShardId(shard), Leader { term, node })
+        let leader = Leader {
+            term,
+            replica: ReplicaId(node),
+            node: NodeId(node),
+        };
+        (ShardId(shard), leader)
     }
 
     fn update(view: Option<ShardMap>, leaders: Vec<(ShardId, Leader)>) -> ClusterUpdate {
@@ -401,7 +406,7 @@ pub(crate) mod tests {
     fn only_newer_views_and_higher_terms_count() {
         let directory = Directory::new("demo");
         assert!(directory.apply(update(Some(view(3, "demo", 2)), vec![leader(1, 5, 1)])));
-        assert!(!directory.apply(update(Some(view(3, "demo", 4)), vec![leader(1, 5, 2)])));
+        assert!(!directory.apply(update(Some(view(3, "demo", 4)), vec![leader(1, 5, 1)])));
         assert!(!directory.apply(update(Some(view(2, "demo", 4)), vec![leader(1, 4, 2)])));
         assert_eq!(directory.view().unwrap().shards().len(), 2);
         assert_eq!(directory.leader(ShardId(1)).unwrap().node, NodeId(1));
@@ -409,6 +414,18 @@ pub(crate) mod tests {
         assert_eq!(directory.leader(ShardId(1)).unwrap().node, NodeId(2));
         assert!(directory.apply(update(Some(view(4, "demo", 4)), vec![])));
         assert_eq!(directory.view().unwrap().shards().len(), 4);
+    }
+
+    #[test]
+    fn a_leader_is_replaced_within_its_term_by_a_replica_with_a_higher_id() {
+        let directory = Directory::new("demo");
+        directory.apply(update(Some(view(1, "demo", 1)), vec![leader(1, 5, 2)]));
+        let route = || directory.route(ShardId(1).into(), None, &|_| true).unwrap();
+        let before = route();
+        assert!(!directory.apply(update(None, vec![leader(1, 5, 1)])));
+        assert!(directory.apply(update(None, vec![leader(1, 5, 3)])));
+        assert!(directory.is_superseded(&before));
+        assert_eq!(route().node, NodeId(3));
     }
 
     /// During an upgrade, nodes may be newer than gateways.

@@ -66,6 +66,8 @@ pub(crate) struct Leadership {
     pub(crate) term: u64,
     /// The node that hosts the leader.
     pub(crate) leader: Option<NodeId>,
+    /// The leader itself. A replica with a higher id can replace it within the term.
+    pub(crate) leader_replica: Option<ReplicaId>,
     /// Whether this replica is the leader.
     pub(crate) here: bool,
     /// Why the replica has stopped; `None` while it runs.
@@ -497,6 +499,7 @@ fn watch_leadership(
                 Leadership {
                     term: metrics.vote.leader_id.term,
                     leader,
+                    leader_replica: metrics.current_leader.map(ReplicaId::new),
                     here: metrics.state == ServerState::Leader
                         && metrics.current_leader == Some(metrics.id),
                     failure: None,

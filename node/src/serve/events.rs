@@ -71,10 +71,11 @@ impl Watcher {
         let leaderships = leaders
             .iter()
             .filter(|(shard, leader)| self.leaders_sent.get(shard) != Some(leader))
-            .map(|(shard, (term, node))| Leadership {
+            .map(|(shard, (term, replica, node))| Leadership {
                 shard: shard.get(),
                 term: *term,
                 leader_node: node.get(),
+                leader_replica: replica.get(),
             })
             .collect();
         self.leaders_sent = leaders;

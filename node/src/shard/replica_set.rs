@@ -45,7 +45,7 @@ pub(crate) struct ReplicaSet {
 type BeforeTerm = fn(Arc<Group>, Arc<System>) -> BoxFuture<'static, ()>;
 
 /// Term and leader of each shard, as known to this node's replicas.
-pub(crate) type Leaders = BTreeMap<ShardId, (u64, NodeId)>;
+pub(crate) type Leaders = BTreeMap<ShardId, (u64, ReplicaId, NodeId)>;
 
 struct OpenReplica {
     group: Arc<Group>,
@@ -398,10 +398,9 @@ async fn watch_leadership(group: Arc<Group>, leaders: watch::Sender<Leaders>, sy
             }
             return;
         }
-        if let Some(leader) = now.leader {
-            leaders.send_if_modified(|leaders| {
-                leaders.insert(group.shard(), (now.term, leader)) != Some((now.term, leader))
-            });
+        if let Some((replica, node)) = now.leader_replica.zip(now.leader) {
+            let leader = (now.term, replica, node);
+            leaders.send_if_modified(|all| all.insert(group.shard(), leader) != Some(leader));
         }
         if leadership.changed().await.is_err() {
             return;

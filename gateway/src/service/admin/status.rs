@@ -169,7 +169,7 @@ fn replica_of(report: &StatusResponse, shard: ShardId) -> Option<&ReplicaReport>
     replicas.find(|replica| replica.shard == shard.get())
 }
 
-/// The node that reports to be the leader; of several, the one with the highest term.
+/// The node that reports to be the leader; of several, the one that was elected last.
 fn leader(shard: ShardId, reports: &Reports) -> Option<(NodeId, &ReplicaReport)> {
     reports
         .iter()
@@ -177,7 +177,7 @@ fn leader(shard: ShardId, reports: &Reports) -> Option<(NodeId, &ReplicaReport)>
             let replica = replica_of(report.as_ref().ok()?, shard)?;
             replica.is_leader.then_some((*node, replica))
         })
-        .max_by_key(|(_, replica)| replica.term)
+        .max_by_key(|(_, replica)| (replica.term, replica.replica_id))
 }
 
 /// Includes a replica that is being moved away: it votes until its successor does.

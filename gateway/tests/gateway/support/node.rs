@@ -583,6 +583,7 @@ impl cluster_server::Cluster for State {
                 shard,
                 term,
                 leader_node,
+                leader_replica: leader_node,
             };
             let event = ClusterEvent {
                 view: now.view.map(|view| encode(&view).into()),

@@ -331,7 +331,7 @@ impl OutboxRelay {
     /// in turn: the known leader may have been replaced.
     fn leader_of(&self, info: &ShardInfo, failures: u32) -> Option<NodeId> {
         let leaders = self.replicas.leaders();
-        let known = leaders.borrow().get(&info.shard).map(|(_, node)| *node);
+        let known = leaders.borrow().get(&info.shard).map(|(.., node)| *node);
         if let Some(node) = known
             && failures.is_multiple_of(2)
         {

@@ -221,6 +221,7 @@ fn cluster_event() -> internal::ClusterEvent {
         shard,
         term: 3,
         leader_node: 2,
+        leader_replica: 2,
     };
     internal::ClusterEvent {
         view: Some(golden::body(&golden::value("view")).to_vec().into()),

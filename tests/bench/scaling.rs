@@ -75,13 +75,16 @@ struct Phase {
     /// Divided by that of the last phase without a change.
     p99_ratio: f64,
     longest_ms: f64,
+    /// See [`machine::stolen_time`].
+    stolen_ms_per_second: f64,
 }
 
-/// The phases so far, in microseconds of the history.
+/// The phases so far, in microseconds of the history, and the time that was stolen during each.
 struct Timeline {
     recorder: Arc<Recorder>,
     started_us: u64,
-    phases: Vec<(&'static str, Range<u64>)>,
+    stolen_before: Duration,
+    phases: Vec<(&'static str, Range<u64>, Duration)>,
 }
 
 fn main() -> anyhow::Result<()> {
@@ -143,6 +146,7 @@ async fn change_under_load(cluster: &mut Cluster, clients: u32) -> anyhow::Resul
     let recorder = workload.recorder();
     let mut timeline = Timeline {
         started_us: recorder.now_us(),
+        stolen_before: machine::stolen_time(),
         recorder,
         phases: Vec::new(),
     };
@@ -187,8 +191,8 @@ async fn change_under_load(cluster: &mut Cluster, clients: u32) -> anyhow::Resul
     let history = workload.finish().await?;
     println!("{}", judge(cluster, &history, true).await?);
     let mut quiet_p99_ms = f64::NAN;
-    let phases = timeline.phases.into_iter().map(|(name, time)| {
-        let mut phase = Phase::of(name, &time, &history);
+    let phases = timeline.phases.into_iter().map(|(name, time, stolen)| {
+        let mut phase = Phase::of(name, &time, stolen, &history);
         if name.starts_with("no change") {
             quiet_p99_ms = phase.p99_ms;
         }
@@ -239,13 +243,15 @@ impl Timeline {
     fn end(&mut self, name: &'static str) {
         println!("measured: {name}");
         let now_us = self.recorder.now_us();
-        self.phases.push((name, self.started_us..now_us));
-        self.started_us = now_us;
+        let stolen = machine::stolen_time();
+        self.phases
+            .push((name, self.started_us..now_us, stolen - self.stolen_before));
+        (self.started_us, self.stolen_before) = (now_us, stolen);
     }
 }
 
 impl Phase {
-    fn of(name: &'static str, time_us: &Range<u64>, history: &History) -> Self {
+    fn of(name: &'static str, time_us: &Range<u64>, stolen: Duration, history: &History) -> Self {
         let calls = history
             .records
             .iter()
@@ -259,9 +265,10 @@ impl Phase {
             let at = took_us.len().saturating_sub(1) * percent / 100;
             took_us.get(at).map_or(f64::NAN, |us| *us as f64 / 1e3)
         };
+        let seconds = (time_us.end - time_us.start) as f64 / 1e6;
         Self {
             name,
-            seconds: (time_us.end - time_us.start) as f64 / 1e6,
+            seconds,
             calls: took_us.len(),
             errors: calls
                 .filter(|call| matches!(call.reply, Reply::NotDone { .. } | Reply::Unknown { .. }))
@@ -270,6 +277,7 @@ impl Phase {
             p99_ms: percentile_ms(99),
             p99_ratio: 1.0,
             longest_ms: percentile_ms(100),
+            stolen_ms_per_second: stolen.as_secs_f64() * 1e3 / seconds,
         }
     }
 }
@@ -280,8 +288,9 @@ impl Report {
             "# Changing a cluster under load\n\n{}. All nodes, the gateways and the clients share this machine.\n\n\
              Targets: no errors; p99 at most twice that without a change; no call waits more than 100 ms for a split or a new \
              leader.\n\n\
-             | clients | during | seconds | calls | errors | p50 ms | p99 ms | × last quiet p99 | longest ms |\n\
-             |---:|---|---:|---:|---:|---:|---:|---:|---:|\n",
+             Stolen: milliseconds a second for which the cores of a virtual machine waited for their host.\n\n\
+             | clients | during | seconds | calls | errors | p50 ms | p99 ms | × last quiet p99 | longest ms | stolen |\n\
+             |---:|---|---:|---:|---:|---:|---:|---:|---:|---:|\n",
             self.machine
         );
         let phases = self
@@ -291,7 +300,7 @@ impl Report {
         for (clients, phase) in phases {
             let _ = writeln!(
                 text,
-                "| {clients} | {} | {:.1} | {} | {} | {:.1} | {:.1} | {:.2} | {:.0} |",
+                "| {clients} | {} | {:.1} | {} | {} | {:.1} | {:.1} | {:.2} | {:.0} | {:.0} |",
                 phase.name,
                 phase.seconds,
                 phase.calls,
@@ -299,7 +308,8 @@ impl Report {
                 phase.p50_ms,
                 phase.p99_ms,
                 phase.p99_ratio,
-                phase.longest_ms
+                phase.longest_ms,
+                phase.stolen_ms_per_second
             );
         }
         text.push_str("\n| shards | sales a second, 512 clients |\n|---:|---:|\n");

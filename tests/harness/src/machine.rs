@@ -40,6 +40,15 @@ pub fn describe() -> Machine {
     }
 }
 
+/// How long the cores of a virtual machine have waited for their host since it started, added up. Zero if it is not counted.
+#[must_use]
+pub fn stolen_time() -> Duration {
+    const TICK_MS: u64 = 10;
+    let stat = fs::read_to_string("/proc/stat").unwrap_or_default();
+    let ticks = stat.split_whitespace().nth(8);
+    Duration::from_millis(ticks.and_then(|it| it.parse().ok()).unwrap_or(0) * TICK_MS)
+}
+
 /// Bytes that a process has written to storage since it started.
 ///
 /// # Errors

@@ -47,7 +47,7 @@ use context::CliContext;
 use exit::{Exit, Failure};
 use output::Output;
 
-/// Also RocksDB's. With it and its huge pages, a busy cluster records about a third more sales. Tests have an allocator that
+/// Also RocksDB's. It takes less processor time than the C library's. Tests have an allocator that
 /// counts.
 #[cfg(not(test))]
 #[global_allocator]

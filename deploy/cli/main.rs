@@ -47,8 +47,7 @@ use context::CliContext;
 use exit::{Exit, Failure};
 use output::Output;
 
-/// Also RocksDB's. It takes less processor time than the C library's. Tests have an allocator that
-/// counts.
+/// Faster than the C library's allocator. RocksDB uses it too. Tests use another one, which counts allocations.
 #[cfg(not(test))]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

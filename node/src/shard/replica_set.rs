@@ -44,7 +44,7 @@ pub(crate) struct ReplicaSet {
 /// Called by the leader of a data shard before its first proposal in each term.
 type BeforeTerm = fn(Arc<Group>, Arc<System>) -> BoxFuture<'static, ()>;
 
-/// Term and leader of each shard, as known to this node's replicas.
+/// The term of each shard, and the replica and node of its leader, as known to this node's replicas.
 pub(crate) type Leaders = BTreeMap<ShardId, (u64, ReplicaId, NodeId)>;
 
 struct OpenReplica {

@@ -133,13 +133,14 @@ impl State {
         self.calls.values().map(|calls| calls.serving).sum()
     }
 
-    /// Whether a class has lately been served less than its share, and may therefore use as many places as there are. Otherwise
-    /// it would be rejected whenever calls are slow for a moment, although it is another class that sends too many.
+    /// Whether a class has lately been served less than its share, and may therefore exceed the limit. Otherwise it would be
+    /// rejected whenever calls are slow for a moment, although it is another class that sends too many.
     fn may_burst(&self, class: Class) -> bool {
         let calls = self.calls.get(&class).copied().unwrap_or_default();
         let places = self.limit.places();
         let share = f64::from(self.guaranteed(class)) / f64::from(places);
-        calls.serving < places && f64::from(calls.recent) < share * f64::from(self.recent())
+        calls.serving < limits::BURST_PER_PLACE * places
+            && f64::from(calls.recent) < share * f64::from(self.recent())
     }
 
     fn recent(&self) -> u32 {
@@ -557,7 +558,7 @@ mod tests {
         }
         let _flood = admit_all(post_office);
         let burst = admit_all(pharmacy(Kind::Sale));
-        assert_eq!(burst.len(), places);
+        assert_eq!(burst.len(), 4 * places);
         drop(burst);
 
         for _ in 0..100 {
@@ -637,7 +638,7 @@ mod tests {
         };
         let ms = Duration::from_millis;
         assert!(hundredth_waits(ms(2)) < ms(30));
-        assert!(hundredth_waits(ms(50)) > ms(200));
+        assert!(hundredth_waits(ms(50)) > ms(500));
         assert!(hundredth_waits(ms(5000)) < 100 * limits::CONNECTION_INTERVAL_MAX);
     }
 

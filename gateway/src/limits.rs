@@ -85,13 +85,17 @@ pub(crate) const PLACES_PER_RESERVED: u32 = 4;
 /// one to two seconds, which is longer than a flush or a burst lasts.
 pub(crate) const RECENT_CALLS_PER_PLACE: u32 = 24;
 
-/// A busy gateway takes one new connection in the time in which it serves this many calls. A handshake and a login cost
-/// about as much as four sales, so about half of the time is left for terminals that are connected.
-pub(crate) const CALLS_PER_NEW_CONNECTION: u32 = 8;
+/// Calls that a type of site below its share may have in progress, for each place. Its calls pile up during a flush, which takes
+/// about three times as long as a call.
+pub(crate) const BURST_PER_PLACE: u32 = 4;
 
-/// Longest time between two new connections. Calls are also slow while a shard has no leader, and the 128 connections that
-/// the operating system keeps waiting must be taken before their clients give up.
-pub(crate) const CONNECTION_INTERVAL_MAX: Duration = Duration::from_millis(5);
+/// A busy gateway takes one new connection in the time in which it serves this many calls. With 8, connected terminals were
+/// rejected in the login storm.
+pub(crate) const CALLS_PER_NEW_CONNECTION: u32 = 16;
+
+/// Longest time between two new connections. The 128 connections that the operating system keeps waiting must be taken
+/// before their clients give up, which ours do after 2 s.
+pub(crate) const CONNECTION_INTERVAL_MAX: Duration = Duration::from_millis(12);
 
 /// New connections may be this far ahead of their pace, because timers are not more exact.
 pub(crate) const CONNECTIONS_AHEAD_MAX: Duration = Duration::from_millis(2);

@@ -7,11 +7,17 @@
 
 mod output;
 
-use std::{fmt::Write as _, fs, ops::Range, sync::Arc, time::Duration};
+use std::{
+    fmt::Write as _,
+    fs,
+    ops::Range,
+    sync::{Arc, mpsc},
+    time::Duration,
+};
 
 use anyhow::Context as _;
 use clap::Parser;
-use quorate_check::history::{History, Reply};
+use quorate_check::history::{History, Record, Reply};
 use quorate_harness::{
     cluster::{Cluster, ClusterOptions},
     judge::judge,
@@ -20,12 +26,23 @@ use quorate_harness::{
     with_cluster,
     workload::{Workload, WorkloadOptions},
 };
+use quorate_link::Env;
 use serde::Serialize;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
 
+const WARM_UP: Duration = Duration::from_secs(3);
+/// Undisturbed time of a phase without a change.
 const QUIET_TIME: Duration = Duration::from_secs(20);
+/// Short changes are repeated until they have had this much.
+const REPEATED_TIME: Duration = Duration::from_secs(6);
+/// Both end after this time, however disturbed it was.
+const WAITING_TIME_MAX: Duration = Duration::from_secs(120);
 const STOP_TIME_MAX: Duration = Duration::from_secs(30);
+
+/// The host of a virtual machine has disturbed an interval if it has stolen more than this. The kernel counts in steps of 10 ms.
+const STOLEN_MAX: Duration = Duration::from_millis(10);
+const STOLEN_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Until nodes have flushed their state and purged their logs, so that a new replica needs a snapshot.
 const PURGE_TIME: Duration = Duration::from_secs(35);
@@ -72,20 +89,31 @@ struct Phase {
     errors: usize,
     p50_ms: f64,
     p99_ms: f64,
+    longest_ms: f64,
+    /// Without the calls that the host has disturbed.
+    undisturbed: Undisturbed,
+}
+
+#[derive(Debug, Serialize)]
+struct Undisturbed {
+    calls: usize,
+    p99_ms: f64,
     /// Divided by that of the last phase without a change.
     p99_ratio: f64,
     longest_ms: f64,
-    /// See [`machine::stolen_time`].
-    stolen_ms_per_second: f64,
 }
 
-/// The phases so far, in microseconds of the history, and the time that was stolen during each.
+/// The phases so far, in microseconds of the history.
 struct Timeline {
     recorder: Arc<Recorder>,
     started_us: u64,
-    stolen_before: Duration,
-    phases: Vec<(&'static str, Range<u64>, Duration)>,
+    phases: Vec<(&'static str, Range<u64>)>,
+    disturbed: Vec<Range<u64>>,
+    host: mpsc::Receiver<Range<u64>>,
 }
+
+/// The times of calls, in ascending order.
+struct Times(Vec<u64>);
 
 fn main() -> anyhow::Result<()> {
     let options = Options::parse();
@@ -140,37 +168,32 @@ async fn change_under_load(cluster: &mut Cluster, clients: u32) -> anyhow::Resul
         interval: Duration::from_millis(80),
         ..WorkloadOptions::new(1)
     };
+    let _awake = machine::Awake::start()?;
     let workload = Workload::start(cluster, calls)?;
     // The clients connect and log in.
-    env.sleep(QUIET_TIME / 8).await;
-    let recorder = workload.recorder();
-    let mut timeline = Timeline {
-        started_us: recorder.now_us(),
-        stolen_before: machine::stolen_time(),
-        recorder,
-        phases: Vec::new(),
-    };
+    env.sleep(WARM_UP).await;
+    let mut timeline = Timeline::start(workload.recorder(), &env);
 
-    env.sleep(QUIET_TIME).await;
-    timeline.end("no change, 1 shard");
-    for node in [2, 3, 1] {
-        operate(
-            cluster,
-            &format!("shard transfer-leader --shard 1 --to {node}"),
-        )?;
+    timeline.rest("no change, 1 shard", &env).await;
+    while timeline.lacks(REPEATED_TIME) {
+        for node in [2, 3, 1] {
+            let command = format!("shard transfer-leader --shard 1 --to {node}");
+            operate(cluster, &command)?;
+        }
     }
-    timeline.end("3 changes of the leader");
+    timeline.end("changes of the leader");
     operate(cluster, "shard split --until 64")?;
     timeline.end("split 1 → 64 shards");
-    env.sleep(QUIET_TIME).await;
-    timeline.end("no change, 64 shards");
-    for node in 1..=3 {
-        cluster.node(node).ask_to_end()?;
-        cluster.node(node).ended(&env, STOP_TIME_MAX).await?;
-        cluster.node(node).start(&[])?;
-        cluster.await_whole().await?;
+    timeline.rest("no change, 64 shards", &env).await;
+    while timeline.lacks(REPEATED_TIME) {
+        for node in 1..=3 {
+            cluster.node(node).ask_to_end()?;
+            cluster.node(node).ended(&env, STOP_TIME_MAX).await?;
+            cluster.node(node).start(&[])?;
+            cluster.await_whole().await?;
+        }
     }
-    timeline.end("rolling restart");
+    timeline.end("rolling restarts");
     for node in [4, 5] {
         cluster.node(node).start(&[])?;
     }
@@ -181,8 +204,7 @@ async fn change_under_load(cluster: &mut Cluster, clients: u32) -> anyhow::Resul
         .await?;
     operate(cluster, "balance")?;
     timeline.end("3 → 5 nodes");
-    env.sleep(QUIET_TIME).await;
-    timeline.end("no change, 5 nodes");
+    timeline.rest("no change, 5 nodes", &env).await;
     for node in [4, 5] {
         operate(cluster, &format!("node drain {node}"))?;
     }
@@ -191,15 +213,35 @@ async fn change_under_load(cluster: &mut Cluster, clients: u32) -> anyhow::Resul
     let history = workload.finish().await?;
     println!("{}", judge(cluster, &history, true).await?);
     let mut quiet_p99_ms = f64::NAN;
-    let phases = timeline.phases.into_iter().map(|(name, time, stolen)| {
-        let mut phase = Phase::of(name, &time, stolen, &history);
+    let phases = timeline.phases.into_iter().map(|(name, time)| {
+        let mut phase = Phase::of(name, &time, &timeline.disturbed, &history);
+        let undisturbed = &mut phase.undisturbed;
         if name.starts_with("no change") {
-            quiet_p99_ms = phase.p99_ms;
+            quiet_p99_ms = undisturbed.p99_ms;
         }
-        phase.p99_ratio = phase.p99_ms / quiet_p99_ms;
+        undisturbed.p99_ratio = undisturbed.p99_ms / quiet_p99_ms;
         phase
     });
     Ok(phases.collect())
+}
+
+/// The intervals that the host of a virtual machine disturbs, in microseconds of the history.
+fn watch_host(recorder: Arc<Recorder>, env: &Env) -> mpsc::Receiver<Range<u64>> {
+    let (sender, disturbed) = mpsc::channel();
+    let clock = env.clone();
+    env.spawn("host", async move {
+        let sample = || (recorder.now_us(), machine::stolen_time());
+        let (mut from_us, mut before) = sample();
+        loop {
+            clock.sleep(STOLEN_INTERVAL).await;
+            let (to_us, stolen) = sample();
+            if stolen - before > STOLEN_MAX && sender.send(from_us..to_us).is_err() {
+                return;
+            }
+            (from_us, before) = (to_us, stolen);
+        }
+    });
+    disturbed
 }
 
 /// Runs an operation to its end.
@@ -239,46 +281,90 @@ fn capacity(cluster: &Cluster, seconds: u32) -> anyhow::Result<f64> {
 }
 
 impl Timeline {
+    fn start(recorder: Arc<Recorder>, env: &Env) -> Self {
+        Self {
+            started_us: recorder.now_us(),
+            host: watch_host(recorder.clone(), env),
+            recorder,
+            phases: Vec::new(),
+            disturbed: Vec::new(),
+        }
+    }
+
+    /// Whether the current phase must go on to have this much undisturbed time.
+    fn lacks(&mut self, time: Duration) -> bool {
+        self.disturbed.extend(self.host.try_iter());
+        let passed = Duration::from_micros(self.recorder.now_us() - self.started_us);
+        let disturbed = self.disturbed.iter().filter(|it| it.end > self.started_us);
+        let lost = Duration::from_micros(disturbed.map(|it| it.end - it.start).sum());
+        passed < WAITING_TIME_MAX.min(time + lost)
+    }
+
+    /// Waits through a phase without a change.
+    async fn rest(&mut self, name: &'static str, env: &Env) {
+        while self.lacks(QUIET_TIME) {
+            env.sleep(STOLEN_INTERVAL).await;
+        }
+        self.end(name);
+    }
+
     /// Ends a phase, and starts the next one.
     fn end(&mut self, name: &'static str) {
         println!("measured: {name}");
+        self.disturbed.extend(self.host.try_iter());
         let now_us = self.recorder.now_us();
-        let stolen = machine::stolen_time();
-        self.phases
-            .push((name, self.started_us..now_us, stolen - self.stolen_before));
-        (self.started_us, self.stolen_before) = (now_us, stolen);
+        self.phases.push((name, self.started_us..now_us));
+        self.started_us = now_us;
     }
 }
 
 impl Phase {
-    fn of(name: &'static str, time_us: &Range<u64>, stolen: Duration, history: &History) -> Self {
+    fn of(
+        name: &'static str,
+        time_us: &Range<u64>,
+        disturbed: &[Range<u64>],
+        history: &History,
+    ) -> Self {
         let calls = history
             .records
             .iter()
             .filter(|call| time_us.contains(&call.start_us));
-        let mut took_us: Vec<u64> = calls
-            .clone()
-            .map(|call| call.end_us - call.start_us)
-            .collect();
-        took_us.sort_unstable();
-        let percentile_ms = |percent: usize| {
-            let at = took_us.len().saturating_sub(1) * percent / 100;
-            took_us.get(at).map_or(f64::NAN, |us| *us as f64 / 1e3)
+        let is_undisturbed = |call: &&Record| {
+            let overlaps = |it: &Range<u64>| it.start < call.end_us && call.start_us < it.end;
+            !disturbed.iter().any(overlaps)
         };
-        let seconds = (time_us.end - time_us.start) as f64 / 1e6;
+        let all = Times::of(calls.clone());
+        let undisturbed = Times::of(calls.clone().filter(is_undisturbed));
         Self {
             name,
-            seconds,
-            calls: took_us.len(),
+            seconds: (time_us.end - time_us.start) as f64 / 1e6,
+            calls: all.0.len(),
             errors: calls
                 .filter(|call| matches!(call.reply, Reply::NotDone { .. } | Reply::Unknown { .. }))
                 .count(),
-            p50_ms: percentile_ms(50),
-            p99_ms: percentile_ms(99),
-            p99_ratio: 1.0,
-            longest_ms: percentile_ms(100),
-            stolen_ms_per_second: stolen.as_secs_f64() * 1e3 / seconds,
+            p50_ms: all.percentile_ms(50),
+            p99_ms: all.percentile_ms(99),
+            longest_ms: all.percentile_ms(100),
+            undisturbed: Undisturbed {
+                calls: undisturbed.0.len(),
+                p99_ms: undisturbed.percentile_ms(99),
+                p99_ratio: 1.0,
+                longest_ms: undisturbed.percentile_ms(100),
+            },
         }
+    }
+}
+
+impl Times {
+    fn of<'a>(calls: impl Iterator<Item = &'a Record>) -> Self {
+        let mut took_us: Vec<u64> = calls.map(|call| call.end_us - call.start_us).collect();
+        took_us.sort_unstable();
+        Self(took_us)
+    }
+
+    fn percentile_ms(&self, percent: usize) -> f64 {
+        let at = self.0.len().saturating_sub(1) * percent / 100;
+        self.0.get(at).map_or(f64::NAN, |us| *us as f64 / 1e3)
     }
 }
 
@@ -288,9 +374,11 @@ impl Report {
             "# Changing a cluster under load\n\n{}. All nodes, the gateways and the clients share this machine.\n\n\
              Targets: no errors; p99 at most twice that without a change; no call waits more than 100 ms for a split or a new \
              leader.\n\n\
-             Stolen: milliseconds a second for which the cores of a virtual machine waited for their host.\n\n\
-             | clients | during | seconds | calls | errors | p50 ms | p99 ms | × last quiet p99 | longest ms | stolen |\n\
-             |---:|---|---:|---:|---:|---:|---:|---:|---:|---:|\n",
+             The last four columns leave out each second in which the cores of a virtual machine waited for their host for more than \
+             10 ms. Loops of the lowest priority keep the cores busy, so this does not depend on what the cluster does.\n\n\
+             | clients | during | seconds | calls | errors | p50 ms | p99 ms | longest ms \
+             | undisturbed calls | p99 ms | × last quiet p99 | longest ms |\n\
+             |---:|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n",
             self.machine
         );
         let phases = self
@@ -300,16 +388,18 @@ impl Report {
         for (clients, phase) in phases {
             let _ = writeln!(
                 text,
-                "| {clients} | {} | {:.1} | {} | {} | {:.1} | {:.1} | {:.2} | {:.0} | {:.0} |",
+                "| {clients} | {} | {:.1} | {} | {} | {:.1} | {:.1} | {:.0} | {} | {:.1} | {:.2} | {:.0} |",
                 phase.name,
                 phase.seconds,
                 phase.calls,
                 phase.errors,
                 phase.p50_ms,
                 phase.p99_ms,
-                phase.p99_ratio,
                 phase.longest_ms,
-                phase.stolen_ms_per_second
+                phase.undisturbed.calls,
+                phase.undisturbed.p99_ms,
+                phase.undisturbed.p99_ratio,
+                phase.undisturbed.longest_ms,
             );
         }
         text.push_str("\n| shards | sales a second, 512 clients |\n|---:|---:|\n");

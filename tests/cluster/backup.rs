@@ -21,7 +21,10 @@ use quorate_harness::{
     workload::{Workload, WorkloadOptions},
 };
 use quorate_proto::{
-    admin::{GetStatusResponse, Health, ListCitizenSalesRequest},
+    admin::{
+        GetStatusResponse, Health, ListCitizenSalesRequest, RestoreBackupRequest, RestoreStart,
+        restore_backup_request::Step,
+    },
     v1::{GetStockRequest, ProductStock, Purchase},
 };
 use serde_json::Value;
@@ -298,6 +301,35 @@ fn a_lost_majority_is_replaced_by_what_the_last_disk_has() {
         archive.restore(&successor, None, 0)?;
         ensure!(purchases(&successor, people).await? == bought);
         ensure!(stock(&successor).await? == in_stock);
+        Ok(())
+    });
+}
+
+#[test]
+fn no_backup_is_extracted_from_a_restore_that_was_interrupted() {
+    with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
+        let archive = Archive::new(cluster)?;
+        let mut successor = cluster.successor(1).await?;
+        let start = RestoreStart {
+            backup: "interrupted".to_owned(),
+            peppers: Vec::new(),
+            backup_id: vec![1; 16].into(),
+        };
+        let step = Some(Step::Start(start));
+        let operator = successor.operator()?;
+        operator
+            .restore(RestoreBackupRequest { step }, CALL_TIME_MAX)
+            .await?;
+
+        let data = [1, 2, 3].map(|node| {
+            successor.node(node).kill();
+            let data = successor.path(&format!("node-{node}/data"));
+            format!("--data={}", data.display())
+        });
+        let mut extract = archive.arguments(&["admin", "backup", "extract"]);
+        extract.extend(data.iter().map(String::as_str));
+        let refused = archive.cli(&successor).error(2, &extract)?;
+        ensure!(refused.contains("only a part of the backup"), "{refused}");
         Ok(())
     });
 }

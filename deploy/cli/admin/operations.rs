@@ -7,8 +7,8 @@ use quorate_client::AdminClient;
 use quorate_proto::{
     admin::{
         self, CancelOperationRequest, GetStatusRequest, Health, ListOperationsRequest,
-        ListOperationsResponse, Operation, OperationState, ShardStatus, StartOperationRequest,
-        StartOperationResponse,
+        ListOperationsResponse, NodeStatus, Operation, OperationState, ShardStatus,
+        StartOperationRequest, StartOperationResponse,
     },
     ids::{NodeId, RingPosition, ShardId},
     operation::{OperationKind, ReplicaMove, ShardSplit},
@@ -244,6 +244,19 @@ async fn start(
         true => context.admin(request, method).await?,
         false => context.change(request, method).await?,
     };
+    if args.dry_run && !answer.moves.is_empty() {
+        // The plan is made from the cluster view, which learns that a node is silent only when a copy to it is tried.
+        let method = AdminClient::get_status;
+        let status = context.admin(GetStatusRequest {}, method).await?;
+        for NodeStatus {
+            node_id, detail, ..
+        } in unhealthy_targets(&answer.moves, &status.nodes)
+        {
+            tracing::warn!(
+                "the plan copies replicas to node {node_id}, which is not healthy ({detail}); it is changed if that node does not answer"
+            );
+        }
+    }
     match &answer.operation {
         Some(operation) if args.watch => watch(operation.number, context).await,
         _ => {
@@ -255,6 +268,18 @@ async fn start(
             Ok(Exit::Ok)
         }
     }
+}
+
+fn unhealthy_targets<'a>(
+    moves: &'a [admin::ReplicaMove],
+    nodes: &'a [NodeStatus],
+) -> impl Iterator<Item = &'a NodeStatus> {
+    let is_target =
+        |node: &&NodeStatus| moves.iter().any(|planned| planned.to_node == node.node_id);
+    nodes
+        .iter()
+        .filter(is_target)
+        .filter(|node| node.health() != Health::Ok)
 }
 
 /// Waits until an operation has ended, and prints it.
@@ -488,6 +513,23 @@ mod tests {
         let plan = started(&answer, true);
         assert!(plan.starts_with("nothing was changed"), "{plan}");
         assert!(plan.contains("TO NODE"), "{plan}");
+    }
+
+    #[test]
+    fn a_plan_names_the_targets_that_are_not_healthy() {
+        let nodes = [(3, Health::Unknown), (4, Health::Unknown), (5, Health::Ok)];
+        let nodes = nodes.map(|(node_id, health)| NodeStatus {
+            node_id,
+            health: health.into(),
+            ..NodeStatus::default()
+        });
+        let moves = [4, 5, 4].map(|to_node| admin::ReplicaMove {
+            shard: 1,
+            from_node: 3,
+            to_node,
+        });
+        let named = unhealthy_targets(&moves, &nodes).map(|node| node.node_id);
+        assert_eq!(named.collect::<Vec<_>>(), [4]);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Receives as many goods as a load has sold, so that its sites have as much stock as before.
 
-use std::{collections::BTreeMap, iter};
+use std::{collections::BTreeMap, iter, time::Duration};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_client::{StockClient, WriteError, new_request_id};
@@ -10,6 +10,9 @@ use super::testbed::Testbed;
 
 /// Concurrent deliveries.
 const DELIVERIES: usize = 64;
+
+/// Time for a delivery, even if the calls of the load had less.
+const DELIVERY_TIME_MIN: Duration = Duration::from_secs(30);
 
 /// `sold`: units by index of the site. A failure is logged: the load itself has succeeded.
 pub(super) async fn restock(sold: &BTreeMap<usize, u64>, testbed: &Testbed) {
@@ -35,9 +38,9 @@ async fn receive(site: usize, quantity: u32, testbed: &Testbed) -> Result<(), Wr
     };
     let method = StockClient::receive_stock;
     let terminal = testbed.terminal(site, site as u64);
-    terminal
-        .write(id, request, method, testbed.time_limit)
-        .await?;
+    // After a load that was too high, the gateways ask terminals to wait.
+    let time_limit = testbed.time_limit.max(DELIVERY_TIME_MIN);
+    terminal.write(id, request, method, time_limit).await?;
     Ok(())
 }
 

@@ -19,6 +19,7 @@ mod device_key;
 mod error;
 mod hand_in;
 mod import;
+mod line;
 mod national_id;
 mod operator;
 mod outcome;

@@ -10,13 +10,13 @@ use std::{
 
 use quorate_link::Env;
 use quorate_proto::status::{ErrorReason, reason_of, retry_after_of};
-use tokio::sync::{Mutex, MutexGuard};
 use tonic::Status;
 
 use crate::{
     connection::ATTEMPT_TIME_MIN,
     deadline::Deadline,
     error::{Failed, SessionError},
+    line::{Line, Place},
 };
 
 /// Longest pause after a first call without an answer; it doubles with each further one.
@@ -29,37 +29,42 @@ pub(crate) struct Turn {
     /// Monotonic time. It stays set until a call after that time is answered.
     until: RwLock<Option<Duration>>,
     /// Calls that begin while `until` is set are made one after the other. Together they would be rejected again.
-    line: Mutex<()>,
+    line: Line,
     /// Calls in a row that no gateway answered in time.
     unanswered: AtomicU32,
 }
 
 impl Turn {
-    /// Waits until this terminal may call again. Fails if that is too late for this deadline. The next call that waits
-    /// is made when the result is dropped.
+    /// Waits until this terminal may call again. Fails if that is too late for this deadline. Of the calls that wait, the
+    /// newest is made when the result is dropped.
     pub(crate) async fn wait(
         &self,
         deadline: Deadline,
         env: &Env,
-    ) -> Result<Option<MutexGuard<'_, ()>>, Failed> {
-        let mut first = None;
+    ) -> Result<Option<Place<'_>>, Failed> {
         if self.until().is_none() {
-            return Ok(first);
+            return Ok(None);
         }
+        let place = self.line.join();
+        let mut is_first = false;
         loop {
             let wait = self.time_to_wait(env);
-            if wait.is_zero() && first.is_some() {
-                return Ok(first);
+            if wait.is_zero() && is_first {
+                if !place.let_newer_pass() {
+                    return Ok(Some(place));
+                }
+                is_first = false;
             }
             let spare = deadline.left(env).saturating_sub(ATTEMPT_TIME_MIN);
             if wait > spare {
                 return Err(Failed::sent_back(wait));
             }
-            if first.is_some() {
+            if is_first {
                 env.sleep(wait).await;
             } else {
-                let place = env.timeout(spare, self.line.lock()).await;
-                first = Some(place.map_err(|_| Failed::sent_back(self.time_to_wait(env)))?);
+                let first = env.timeout(spare, place.until_first()).await;
+                first.map_err(|_| Failed::sent_back(self.time_to_wait(env)))?;
+                is_first = true;
             }
         }
     }
@@ -132,5 +137,19 @@ mod tests {
         assert!(begin().is_none(), "the second waits");
         turn.answered(&env);
         assert!(matches!(begin(), Some(Ok(None))), "later ones do not");
+    }
+
+    #[tokio::test]
+    async fn of_the_calls_that_wait_the_newest_is_made_first() {
+        let (turn, env) = (Turn::default(), Env::system());
+        let deadline = Deadline::after(&env, Duration::from_secs(600));
+        turn.sent_back(Duration::ZERO, &env);
+        let first = turn.wait(deadline, &env).await;
+        let [mut older, mut newer] = [(); 2].map(|()| turn.wait(deadline, &env).boxed());
+        assert!((&mut older).now_or_never().is_none() && (&mut newer).now_or_never().is_none());
+        drop(first);
+        assert!((&mut older).now_or_never().is_none());
+        assert!(newer.now_or_never().is_some());
+        assert!(older.now_or_never().is_some());
     }
 }

@@ -9,15 +9,17 @@ use quorate_proto::ids::SiteCode;
 /// Shortest time to wait: less would only repeat the rejection.
 const WAIT_MIN: Duration = Duration::from_millis(250);
 
-/// Longest time to wait: a customer stands at the counter, and service must be normal within 5 s after a storm. A crowd
-/// that needs longer shares its second half.
-const WAIT_MAX: Duration = Duration::from_secs(3);
+/// Longest time to wait. Service must be normal within 5 s after a storm, and its last customers still wait for half of that time.
+const WAIT_MAX: Duration = Duration::from_millis(2250);
 /// The same for terminals that log in.
 const LOGIN_WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// Calls that are served between the returns of two terminals. Others keep calling meanwhile, and a terminal that has waited
 /// brings several customers. With 1, a gateway rejects as many calls as it serves, which takes a quarter of its time.
 const CALLS_PER_RETURN: u32 = 4;
+
+/// 2^16 divided by the golden ratio. Its multiples are evenly spread, however many are taken.
+const GOLDEN_STEP: u16 = 40_503;
 
 /// Time between two removals of sites whose terminals are back.
 const REMOVE_INTERVAL: Duration = Duration::from_secs(1);
@@ -31,6 +33,8 @@ pub(crate) struct Returns {
     sites: HashMap<SiteCode, Duration>,
     /// When sites whose terminals are back were last removed.
     removed_at: Duration,
+    /// Where in the last third of the longest wait the last caller without a turn was placed, in 2^16 parts.
+    scattered: u16,
 }
 
 impl Returns {
@@ -45,23 +49,34 @@ impl Returns {
             Some(_) => (WAIT_MAX, interval * CALLS_PER_RETURN),
             None => (LOGIN_WAIT_MAX, interval),
         };
-        let next = (self.last + gap).max(now + WAIT_MIN);
-        self.last = match next > now + wait_max {
-            // The first half is booked already.
-            true => now + wait_max / 2,
-            false => next,
-        };
-        let Some(site) = site else {
-            return self.last - now;
-        };
+        let latest = now + wait_max;
+        let mut turn = (self.last + gap).max(now + WAIT_MIN);
+        self.last = turn.min(latest);
+        if let Some(site) = site {
+            self.remove_returned(now);
+            let round = interval * u32::try_from(self.sites.len()).unwrap_or(u32::MAX);
+            let back = self.sites.entry(site).or_default();
+            turn = turn.max(*back + round);
+            *back = turn.min(latest);
+        }
+        match turn <= latest {
+            true => turn - now,
+            false => self.scatter(wait_max),
+        }
+    }
+
+    /// The wait of a caller whose turn is too far away. If all of these waited equally long, a crowd that came at once would
+    /// keep returning at once.
+    fn scatter(&mut self, wait_max: Duration) -> Duration {
+        self.scattered = self.scattered.wrapping_add(GOLDEN_STEP);
+        wait_max - wait_max / 3 * u32::from(self.scattered) / (1 << u16::BITS)
+    }
+
+    fn remove_returned(&mut self, now: Duration) {
         if now >= self.removed_at + REMOVE_INTERVAL {
             self.sites.retain(|_, back| *back > now);
             self.removed_at = now;
         }
-        let round = interval * u32::try_from(self.sites.len()).unwrap_or(u32::MAX);
-        let back = self.sites.entry(site).or_default();
-        *back = (*back + round).max(self.last).min(now + wait_max);
-        *back - now
     }
 }
 
@@ -89,15 +104,16 @@ mod tests {
     }
 
     #[test]
-    fn a_crowd_that_is_too_large_shares_the_second_half_of_the_time() {
+    fn a_crowd_that_is_too_large_shares_the_last_third_of_the_time() {
         let mut returns = Returns::default();
         let now = Duration::from_secs(100);
-        let mut quarters = [0; 4];
-        for _ in 0..100_000 {
-            let wait = returns.next(None, now, MS) - MS;
-            quarters[(4 * wait.as_millis() / LOGIN_WAIT_MAX.as_millis()) as usize] += 1;
+        let mut ninths = [0; 9];
+        for terminal in 0..30_000 {
+            let wait = returns.next(site(terminal % 1000), now, MS) - MS;
+            ninths[(9 * wait.as_millis() / WAIT_MAX.as_millis()) as usize] += 1;
         }
-        assert_eq!(quarters.map(|count| (count + 500) / 1000), [5, 5, 45, 45]);
+        let thousands = ninths.map(|count| (count + 500) / 1000);
+        assert_eq!(thousands, [0, 0, 0, 0, 0, 0, 10, 10, 10]);
     }
 
     #[test]
@@ -115,7 +131,7 @@ mod tests {
         for small in 1..=50 {
             assert!(returns.next(site(small), now, MS) < 2 * WAIT_MIN);
         }
-        let large: Vec<_> = (0..50).map(|_| returns.next(site(0), now, MS)).collect();
+        let large: Vec<_> = (0..30).map(|_| returns.next(site(0), now, MS)).collect();
         let turns = large.windows(2).map(|pair| pair[1] - pair[0]);
         assert!(turns.min().unwrap() >= 50 * MS, "{large:?}");
         assert_eq!(returns.sites.len(), 51);

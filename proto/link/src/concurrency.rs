@@ -116,7 +116,7 @@ impl ConcurrencyLimit {
 
     /// Returns the place of a call that was answered.
     pub fn finish(&mut self, started: Started, now: Duration) {
-        self.abandon(started, now);
+        self.release(started, now);
         if !self.is_stalled(started) {
             self.answered += 1;
             self.typical = (self.typical * 15 + now.saturating_sub(started.0)) / 16;
@@ -125,6 +125,11 @@ impl ConcurrencyLimit {
 
     /// Returns the place of a call that has failed or was cancelled.
     pub fn abandon(&mut self, started: Started, now: Duration) {
+        self.release(started, now);
+    }
+
+    /// Frees the place of a call, and counts the call as fast or slow.
+    fn release(&mut self, started: Started, now: Duration) {
         self.advance(now);
         if !self.is_stalled(started) {
             let count = &mut self.in_progress[slot(period_of(started.0))];

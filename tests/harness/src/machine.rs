@@ -1,6 +1,10 @@
 //! The machine, and the kernel's counters for a process.
 
-use std::{fmt, fs, time::Duration};
+use std::{
+    fmt, fs,
+    process::{Child, Command, Stdio},
+    time::Duration,
+};
 
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
@@ -47,6 +51,39 @@ pub fn stolen_time() -> Duration {
     let stat = fs::read_to_string("/proc/stat").unwrap_or_default();
     let ticks = stat.split_whitespace().nth(8);
     Duration::from_millis(ticks.and_then(|it| it.parse().ok()).unwrap_or(0) * TICK_MS)
+}
+
+/// Keeps all cores busy at the lowest priority, until it is dropped.
+///
+/// An idle core of a virtual machine is returned to the host, and may have to wait for it when work arrives. Busy cores wait less,
+/// and their [`stolen_time`] does not depend on what is measured.
+pub struct Awake(Vec<Child>);
+
+impl Awake {
+    /// Starts a loop on each core. The loops also end if this process is killed.
+    ///
+    /// # Errors
+    /// `taskset` cannot be started.
+    pub fn start() -> anyhow::Result<Self> {
+        let mut awake = Self(Vec::new());
+        for core in 0..describe().cores {
+            let child = Command::new("taskset")
+                .args(["--cpu-list", &core.to_string(), "chrt", "--idle", "0"])
+                .args(["sh", "-c", "while kill -0 $PPID; do :; done"])
+                .stderr(Stdio::null())
+                .spawn();
+            awake.0.push(child.context("cannot start taskset")?);
+        }
+        Ok(awake)
+    }
+}
+
+impl Drop for Awake {
+    fn drop(&mut self) {
+        for child in &mut self.0 {
+            let _already_ended = child.kill().and_then(|()| child.wait());
+        }
+    }
 }
 
 /// Bytes that a process has written to storage since it started.

@@ -49,6 +49,7 @@ const SETTLE_AT_ONCE: usize = 128;
 /// A visit that lasts for so much longer than its time fails the run.
 const OVERTIME_MAX: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+const NOTES_PER_PART: usize = 4096;
 
 /// How customers and terminals react when they are not served.
 #[derive(Clone, Copy, Debug)]
@@ -89,10 +90,42 @@ struct Shared {
     env: Env,
     visits: AtomicU64,
     present: AtomicU64,
-    seen: Arc<Mutex<Seen>>,
+    seen: Arc<Notes>,
     in_doubt: Mutex<Vec<Sale>>,
     /// The first error that no load explains.
     failure: Mutex<Option<String>>,
+}
+
+/// What a crowd has seen, in parts. A single list would be copied whenever it is full, and the generator would stand still for up to
+/// 100 ms.
+#[derive(Default)]
+struct Notes(Mutex<Vec<Seen>>);
+
+impl Notes {
+    fn add(&self, note: impl FnOnce(&mut Seen)) {
+        let mut parts = lock(&self.0);
+        let has_room = |part: &Seen| part.visits.len().max(part.calls.len()) < NOTES_PER_PART;
+        if !parts.last().is_some_and(has_room) {
+            parts.push(Seen::default());
+        }
+        note(parts.last_mut().expect("one was just added"));
+    }
+
+    fn add_call<T>(&self, due: Duration, ended: Duration, answer: &Result<T, Status>) {
+        let end = match answer {
+            Ok(_) => CallEnd::Answered,
+            Err(status) if reason_of(status) == Some(ErrorReason::Overloaded) => CallEnd::Rejected,
+            Err(_) => CallEnd::Failed,
+        };
+        self.add(|seen| seen.calls.push(Call { due, ended, end }));
+    }
+
+    fn take(&self) -> Seen {
+        let mut all = Seen::default();
+        let parts = mem::take(&mut *lock(&self.0));
+        parts.into_iter().for_each(|part| all.extend(part));
+        all
+    }
 }
 
 /// One customer's purchase.
@@ -198,7 +231,7 @@ impl Crowd {
     /// Takes what was seen since the last time.
     #[must_use]
     pub fn take(&self) -> Seen {
-        mem::take(&mut *lock(&self.shared.seen))
+        self.shared.seen.take()
     }
 
     /// Repeats every sale with an unknown outcome until it is known.
@@ -236,12 +269,13 @@ impl Shared {
             lock(&self.in_doubt).push(sale);
         }
         let left = self.env.monotonic();
-        lock(&self.seen).visits.push(Visit {
+        let visit = Visit {
             due,
             started,
             left,
             end,
-        });
+        };
+        self.seen.add(|seen| seen.visits.push(visit));
         self.present.fetch_sub(1, Relaxed);
     }
 
@@ -313,7 +347,7 @@ impl Shared {
             let call = client.record(session.request(sale.message(), IMPATIENCE));
             let answer = self.env.timeout(IMPATIENCE, call).await;
             let answer = answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer")));
-            note(&self.seen, due, self.env.monotonic(), &answer);
+            self.seen.add_call(due, self.env.monotonic(), &answer);
             match answer {
                 Ok(answer) => return self.sold(answer.get_ref()),
                 Err(status) if changed_nothing(&status) => {}
@@ -378,7 +412,7 @@ type Answer<'a> = BoxFuture<'a, Result<Response<RecordResponse>, Status>>;
 /// The method `Record`, whose attempts are noted. The time of the first one includes `late`. The time for which the
 /// terminal waits for its turn is part of the visit, not of an attempt.
 fn measured(
-    seen: Arc<Mutex<Seen>>,
+    seen: Arc<Notes>,
     env: Env,
     late: Duration,
 ) -> impl for<'a> Fn(&'a mut RationClient, Request<RecordRequest>) -> Answer<'a> + Send + Sync {
@@ -388,20 +422,11 @@ fn measured(
         let (seen, env) = (seen.clone(), env.clone());
         async move {
             let answer = client.record(request).await;
-            note(&seen, due, env.monotonic(), &answer);
+            seen.add_call(due, env.monotonic(), &answer);
             answer
         }
         .boxed()
     }
-}
-
-fn note<T>(seen: &Mutex<Seen>, due: Duration, ended: Duration, answer: &Result<T, Status>) {
-    let end = match answer {
-        Ok(_) => CallEnd::Answered,
-        Err(status) if reason_of(status) == Some(ErrorReason::Overloaded) => CallEnd::Rejected,
-        Err(_) => CallEnd::Failed,
-    };
-    lock(seen).calls.push(Call { due, ended, end });
 }
 
 /// Whether the gateway is certain that it recorded nothing.

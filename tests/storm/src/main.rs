@@ -29,10 +29,15 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// The deliberate bug of the control.
 const NO_ADMISSION: &str = "no-admission";
 
+/// How many times their share post offices send.
+const FLOOD: f64 = 20.0;
+/// The same in the control. No terminal is asked to wait there, so the generator would have to send every call of a full flood.
+const CONTROL_FLOOD: f64 = 5.0;
+
 /// Send a cluster more customers than it can serve
 ///
 /// The cluster runs on one core, the customers on the others. The results replace those of the same scenarios in the
-/// report. All scenarios together take about eight minutes.
+/// report. All scenarios together take about twelve minutes.
 #[derive(Parser, Clone, Debug)]
 #[command(version)]
 struct Options {
@@ -86,6 +91,7 @@ async fn play(options: &Options) -> anyhow::Result<()> {
         "the control needs a program without admission: use `make storm CONTROL=1`"
     );
     let time = Duration::from_secs(options.seconds);
+    let _awake = machine::Awake::start()?;
     let mut run = Run {
         options,
         // Later this process is restricted to some cores.
@@ -158,7 +164,7 @@ impl Run<'_> {
             self.announce(scenario);
             let outcome = match scenario {
                 Scenario::Overload => scenarios::overload(&mut stage, plan).await,
-                Scenario::Flood => scenarios::flood(&mut stage, plan).await,
+                Scenario::Flood => scenarios::flood(&mut stage, plan, FLOOD).await,
                 Scenario::OneSite => scenarios::one_site(&mut stage, plan).await,
                 Scenario::Recovery => scenarios::recovery(&mut stage, plan).await,
                 _ => scenarios::retries(&mut stage, plan).await,
@@ -176,7 +182,7 @@ impl Run<'_> {
     async fn control(&mut self, program: &Path, plan: Plan) -> anyhow::Result<()> {
         self.announce(Scenario::Control);
         let mut stage = Stage::start(program, 1, Some(NO_ADMISSION)).await?;
-        let flood = scenarios::flood(&mut stage, plan).await?;
+        let flood = scenarios::flood(&mut stage, plan, CONTROL_FLOOD).await?;
         let retries = scenarios::retries(&mut stage, plan).await?;
         let bars = flood.bars.iter().chain(&retries.bars);
         let outcome = Outcome {

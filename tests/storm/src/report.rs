@@ -79,11 +79,17 @@ pub(crate) struct Row {
     generator_percent: f64,
     /// How late it started visits.
     generator_late_p99: f64,
+    /// Milliseconds a second for which the cores of a virtual machine waited for their host.
+    stolen: f64,
 }
 
 impl Row {
     pub(crate) fn new(name: &str, crowd: &str, seen: &Seen, phase: Phase) -> Self {
-        let Phase { window, busy } = phase;
+        let Phase {
+            window,
+            busy,
+            stolen,
+        } = phase;
         let p99 = |times: &Times| ms(times.at(0.99));
         let sales = seen.sale_times(window);
         let rejections = seen.call_times(CallEnd::Rejected, window);
@@ -108,6 +114,7 @@ impl Row {
             rejection_p99: p99(&rejections),
             generator_percent: 100.0 * busy,
             generator_late_p99: p99(&seen.delays(window)),
+            stolen,
         }
     }
 
@@ -116,6 +123,13 @@ impl Row {
         let late = Duration::from_secs_f64(self.generator_late_p99 / 1000.0);
         !is_saturated(self.generator_percent / 100.0, late)
     }
+
+    /// The same for targets of 30 s or more, for which the generator may be later.
+    pub(crate) fn is_valid_in_seconds(&self) -> bool {
+        const LATE_MS_MAX: f64 = 100.0;
+        !is_saturated(self.generator_percent / 100.0, Duration::ZERO)
+            && self.generator_late_p99 <= LATE_MS_MAX
+    }
 }
 
 impl fmt::Display for Row {
@@ -123,7 +137,8 @@ impl fmt::Display for Row {
         write!(
             f,
             "{}, {}: {:.0}/s offered, {:.0}/s sold; {:.1} % served, {:.1} % on paper, {} unknown; sale p50 {:.0} ms, \
-             p99 {:.0} ms; call p99 {:.0} ms; {:.0}/s rejected, p99 {:.1} ms; generator {:.0} % busy, {:.1} ms late{}",
+             p99 {:.0} ms; call p99 {:.0} ms; {:.0}/s rejected, p99 {:.1} ms; generator {:.0} % busy, {:.1} ms late{}; \
+             {:.0} ms/s stolen",
             self.phase,
             self.crowd,
             self.offered,
@@ -139,6 +154,7 @@ impl fmt::Display for Row {
             self.generator_percent,
             self.generator_late_p99,
             if self.is_valid() { "" } else { ": SATURATED" },
+            self.stolen,
         )
     }
 }
@@ -286,15 +302,15 @@ impl Outcome {
         if !self.rows.is_empty() {
             text.push_str(
                 "\n| phase | customers | offered/s | sold/s | served % | on paper % | unknown | sale p50 ms | sale p99 ms \
-                 | call p99 ms | rejected/s | rejection p99 ms | generator busy % | late ms |\n\
-                 |---|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n",
+                 | call p99 ms | rejected/s | rejection p99 ms | generator busy % | late ms | stolen ms/s |\n\
+                 |---|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n",
             );
         }
         for row in &self.rows {
             let mark = if row.is_valid() { "" } else { " (saturated)" };
             let _ = writeln!(
                 text,
-                "| {} | {} | {:.0} | {:.0} | {:.1} | {:.1} | {} | {:.0} | {:.0} | {:.0} | {:.0} | {:.1} | {:.0}{mark} | {:.1} |",
+                "| {} | {} | {:.0} | {:.0} | {:.1} | {:.1} | {} | {:.0} | {:.0} | {:.0} | {:.0} | {:.1} | {:.0}{mark} | {:.1} | {:.0} |",
                 row.phase,
                 row.crowd,
                 row.offered,
@@ -308,7 +324,8 @@ impl Outcome {
                 row.rejected,
                 row.rejection_p99,
                 row.generator_percent,
-                row.generator_late_p99
+                row.generator_late_p99,
+                row.stolen
             );
         }
         if self.chart.is_some() {

@@ -4,7 +4,10 @@ use std::{path::Path, process::Command, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, bail, ensure};
 use futures_util::future::join_all;
-use quorate_harness::cluster::{Cluster, ClusterOptions};
+use quorate_harness::{
+    cluster::{Cluster, ClusterOptions},
+    machine::stolen_time,
+};
 use quorate_link::Env;
 use quorate_proto::ids::SiteType;
 use quorate_storm::{
@@ -15,7 +18,7 @@ use quorate_storm::{
 use rustix::time::{ClockId, clock_gettime};
 use tokio::runtime::{Builder, Runtime};
 
-use crate::report::Row;
+use crate::report::{Row, ms};
 
 /// Connections that the terminals of one crowd share. Handshakes are measured by the login storm alone.
 const CONNECTIONS: usize = 64;
@@ -63,6 +66,8 @@ pub(crate) struct Phase {
     pub(crate) window: Window,
     /// The share of the generators' cores that was used meanwhile, 0 to 1.
     pub(crate) busy: f64,
+    /// Milliseconds a second; see [`stolen_time`].
+    pub(crate) stolen: f64,
 }
 
 impl Phase {
@@ -176,6 +181,7 @@ impl Stage {
         time: Duration,
     ) -> anyhow::Result<Phase> {
         let (from, used_before) = (self.env.monotonic(), processor_time()?);
+        let stolen_before = stolen_time();
         let arrivals = loads
             .iter()
             .map(|(crowd, per_second)| crowd.arrive(*per_second, rise, time));
@@ -187,6 +193,7 @@ impl Stage {
                 to: from + time,
             },
             busy: used.div_duration_f64(passed) / self.generator_cores as f64,
+            stolen: ms(stolen_time() - stolen_before) / passed.as_secs_f64(),
         })
     }
 

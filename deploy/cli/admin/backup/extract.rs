@@ -96,16 +96,21 @@ fn find(data: &[PathBuf]) -> Result<(String, Replicas), Failure> {
 
 /// The settings of the cluster, from a replica of the system shard.
 fn settings(node: &StoppedNode, replica: StoppedReplica) -> Result<ClusterSettings, Failure> {
-    let mut settings = ClusterSettings::default();
+    let mut view: Option<ClusterView> = None;
     let read = node.read(replica, &mut |key, value| {
         if StateKind::of(key) == Some(StateKind::ClusterView) {
-            let view: ClusterView = codec::decode(value).map_err(ReadError::new)?;
-            settings = (&view).into();
+            view = Some(codec::decode(value).map_err(ReadError::new)?);
         }
         Ok(())
     });
     warn(node, ShardId::SYSTEM, read.map_err(unreadable(node))?);
-    Ok(settings)
+    if view.as_ref().is_some_and(ClusterView::is_being_restored) {
+        let failure = Failure::usage(
+            "this cluster has only a part of the backup that was being restored into it",
+        );
+        return Err(failure.next("restore that backup into a new cluster"));
+    }
+    Ok(view.as_ref().map(Into::into).unwrap_or_default())
 }
 
 /// Copies one shard. The database is read on a thread of its own.

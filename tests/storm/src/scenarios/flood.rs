@@ -1,4 +1,4 @@
-//! Post offices send 20 times their share. Pharmacies must not notice.
+//! Post offices send many times their share. Pharmacies must not notice.
 
 use super::Plan;
 use crate::{
@@ -11,21 +11,26 @@ use crate::{
 const PHARMACIES: f64 = 0.4;
 /// The share of each of two types of site.
 const SHARE: f64 = 0.5;
-const FLOOD: f64 = 20.0 * SHARE;
 
-pub(crate) async fn flood(stage: &mut Stage, plan: Plan) -> anyhow::Result<Outcome> {
+/// `times`: how many times their share post offices send.
+pub(crate) async fn flood(stage: &mut Stage, plan: Plan, times: f64) -> anyhow::Result<Outcome> {
     let (pharmacies, post_offices) = stage.both().await?;
     let normal = (&pharmacies, PHARMACIES * plan.capacity);
-    let flood = (&post_offices, FLOOD * plan.capacity);
+    let share = (&post_offices, SHARE * plan.capacity);
+    let flood = (&post_offices, times * SHARE * plan.capacity);
     let mut alone = stage.step("alone", &[normal], plan.time).await?;
     let alone = alone.remove(0);
+    // Shows how much of the delay comes from the sales to which post offices are entitled.
+    let fair = stage
+        .step("within shares", &[normal, share], plan.time)
+        .await?;
     let together = stage.step("flood", &[normal, flood], plan.time).await?;
     let row = &together[0].row;
     let valid = alone.row.is_valid() && row.is_valid();
     let slower = row.sale_p99 / alone.row.sale_p99;
     let bars = vec![
         Bar::at_least(
-            "pharmacies served while post offices send 20 times their share",
+            &format!("pharmacies served while post offices send {times} times their share"),
             99.0,
             "%",
             row.served_percent,
@@ -48,7 +53,7 @@ pub(crate) async fn flood(stage: &mut Stage, plan: Plan) -> anyhow::Result<Outco
         let origin = step.measured.from - plan.time;
         chart.line(name, &step.seen, step.measured, origin);
     }
-    let rows = together.into_iter().map(|step| step.row);
+    let rows = fair.into_iter().chain(together).map(|step| step.row);
     Ok(Outcome {
         bars,
         rows: std::iter::once(alone.row).chain(rows).collect(),

@@ -110,7 +110,7 @@ pub(crate) async fn logins(stage: &mut Stage, plan: Plan) -> anyhow::Result<Outc
         .filter(|(now, before)| now.gateway() != **before)
         .count();
     let all_in = all_in(&arrived, storm);
-    let (opening_valid, valid) = (rows[0].is_valid(), rows[2].is_valid());
+    let (opening_valid, valid) = (rows[0].is_valid_in_seconds(), rows[2].is_valid_in_seconds());
     let at_most = |what: &str, limit: f64, unit: &str, measured: Option<f64>, valid: bool| {
         Bar::at_most(what, limit, unit, measured, valid)
     };

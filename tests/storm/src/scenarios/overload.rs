@@ -17,52 +17,71 @@ const LOADS: [(f64, Option<f64>); 4] = [
     (10.0, Some(80.0)),
 ];
 
+/// The loads take turns, so that a slow minute of the machine affects all of them.
+const ROUNDS: usize = 3;
+
 pub(crate) async fn overload(stage: &mut Stage, plan: Plan) -> anyhow::Result<Outcome> {
     let (pharmacies, _) = stage.both().await?;
     let mut chart = Chart::default();
-    let mut rows = Vec::new();
-    // The steps are drawn without the pauses between them.
-    let mut drawn = Duration::ZERO;
-    for (factor, _) in LOADS {
-        let phase = format!("{factor} x");
-        let load = [(&pharmacies, factor * plan.capacity)];
-        for step in stage.step(&phase, &load, plan.time).await? {
-            let origin = step.measured.from - drawn;
-            chart.line(&phase, &step.seen, step.measured, origin);
-            drawn += plan.time;
+    let mut rounds = LOADS.map(|_| Vec::new());
+    for round in 1..=ROUNDS {
+        // The last round is drawn, without the pauses between its steps.
+        let mut drawn = Duration::ZERO;
+        for ((factor, _), rows) in LOADS.into_iter().zip(&mut rounds) {
+            let phase = format!("{factor} x");
+            let load = [(&pharmacies, factor * plan.capacity)];
+            let step = stage.step(&phase, &load, plan.time).await?.remove(0);
+            if round == ROUNDS {
+                let origin = step.measured.from - drawn;
+                chart.line(&phase, &step.seen, step.measured, origin);
+                drawn += plan.time;
+            }
             rows.push(step.row);
         }
     }
-    let peak = rows.iter().map(|row| row.sold).fold(0.0, f64::max);
-    let mut bars = Vec::new();
-    for ((factor, share), row) in LOADS.into_iter().zip(&rows) {
-        if let Some(share) = share {
-            let what = format!("goodput at {factor} x the capacity, of the highest");
-            let measured = 100.0 * row.sold / peak;
-            bars.push(Bar::at_least(&what, share, "%", measured, row.is_valid()));
-        }
-    }
-    let at_5 = &rows[2];
-    bars.push(admitted(at_5));
-    bars.push(rejected(at_5));
-    let unknown: u64 = rows.iter().map(|row| row.unknown).sum();
-    let valid = rows.iter().all(Row::is_valid);
-    let what = "sales with an unknown outcome";
-    bars.push(Bar::at_most(what, 0.0, "", Some(unknown as f64), valid));
     Ok(Outcome {
-        bars,
-        rows,
+        bars: bars(&rounds),
+        rows: rounds.concat(),
+        notes: vec![format!(
+            "The targets are compared with the medians of {ROUNDS} rounds."
+        )],
         chart: Some(chart),
         ..Outcome::default()
     })
 }
 
-fn admitted(row: &Row) -> Bar {
-    let what = "p99 of admitted calls at 5 x the capacity";
-    Bar::at_most(what, 250.0, "ms", Some(row.call_p99), row.is_valid())
+/// `rounds`: the rows of each of [`LOADS`].
+fn bars(rounds: &[Vec<Row>]) -> Vec<Bar> {
+    let sold = |rows: &[Row]| median(rows, |row| row.sold);
+    let peak = rounds.iter().map(|rows| sold(rows)).fold(0.0, f64::max);
+    let mut bars = Vec::new();
+    for ((factor, share), rows) in LOADS.into_iter().zip(rounds) {
+        if let Some(share) = share {
+            let what = format!("goodput at {factor} x the capacity, of the highest");
+            let measured = 100.0 * sold(rows) / peak;
+            bars.push(Bar::at_least(&what, share, "%", measured, are_valid(rows)));
+        }
+    }
+    let at_5 = |calls: &str, limit: f64, p99: fn(&Row) -> f64| {
+        let (what, rows) = (format!("p99 of {calls} at 5 x the capacity"), &rounds[2]);
+        Bar::at_most(&what, limit, "ms", Some(median(rows, p99)), are_valid(rows))
+    };
+    bars.push(at_5("admitted calls", 250.0, |row| row.call_p99));
+    bars.push(at_5("rejections", 20.0, |row| row.rejection_p99));
+    let unknown: u64 = rounds.iter().flatten().map(|row| row.unknown).sum();
+    let valid = rounds.iter().all(|rows| are_valid(rows));
+    let what = "sales with an unknown outcome, in all rounds";
+    bars.push(Bar::at_most(what, 0.0, "", Some(unknown as f64), valid));
+    bars
 }
 
-fn rejected(row: &Row) -> Bar {
-    let what = "p99 of rejections at 5 x the capacity";
-    Bar::at_most(what, 20.0, "ms", Some(row.rejection_p99), row.is_valid())
+fn median(rows: &[Row], value: fn(&Row) -> f64) -> f64 {
+    let mut values: Vec<_> = rows.iter().map(value).collect();
+    values.sort_by(f64::total_cmp);
+    values[values.len() / 2]
+}
+
+/// Whether the generator kept up in most rounds.
+fn are_valid(rows: &[Row]) -> bool {
+    2 * rows.iter().filter(|row| row.is_valid()).count() > rows.len()
 }

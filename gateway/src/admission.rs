@@ -22,7 +22,8 @@ mod queue;
 mod returns;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, HashMap},
+    net::SocketAddr,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -41,7 +42,7 @@ pub(crate) use queue::{Caller, Kind};
 
 use crate::{auth::Session, errors, limits};
 use lists::{ListPlace, Lists};
-use queue::{Class, Queue, Source};
+use queue::{Class, Origin, Queue, Source};
 use returns::Returns;
 
 /// The place of an operator's call, until it is dropped.
@@ -67,7 +68,9 @@ struct State {
     calls: BTreeMap<Class, Calls>,
     /// Slips among the calls in progress.
     slips: u32,
-    queue: Queue<oneshot::Sender<Permit>>,
+    /// The calls in progress of each origin that has any.
+    held: HashMap<Origin, u32>,
+    queue: Queue<(Origin, oneshot::Sender<Permit>)>,
     returns: BTreeMap<Class, Returns>,
     /// When the last call was rejected for lack of a place.
     rejected_at: Option<Duration>,
@@ -99,7 +102,7 @@ impl State {
             let is_entitled = self.is_entitled(caller);
             is_entitled.then(|| self.limit.start_anyway(now))
         })?;
-        self.serve(caller.class);
+        self.serve(caller.class, caller.origin);
         Some(started)
     }
 
@@ -110,6 +113,7 @@ impl State {
             class,
             kind,
             source,
+            origin,
         }: Caller,
     ) -> bool {
         let used = self.calls.get(&class).map_or(0, |calls| calls.serving);
@@ -120,10 +124,16 @@ impl State {
         kind != Kind::Slip
             && (self.may_burst(class)
                 || self.has_room_without_slips()
-                || (self.has_reserve() && is_quiet()))
+                || (self.has_reserve() && (is_quiet() || self.holds_few(origin))))
     }
 
-    /// Whether the places for quiet sites are not used up.
+    /// Whether an origin, with one more call, would hold at most half as many places as the average one.
+    fn holds_few(&self, origin: Origin) -> bool {
+        let own = self.held.get(&origin).copied().unwrap_or(0) + 1;
+        2 * own as usize * self.held.len().max(1) <= self.serving() as usize
+    }
+
+    /// Whether the places for those who call less than others are not used up.
     fn has_reserve(&self) -> bool {
         let places = self.limit.places();
         self.serving() < places + places / limits::PLACES_PER_RESERVED
@@ -151,13 +161,23 @@ impl State {
         self.slips > 0 && self.serving() - self.slips < self.limit.places()
     }
 
-    fn serve(&mut self, class: Class) {
+    fn serve(&mut self, class: Class, origin: Origin) {
+        *self.held.entry(origin).or_default() += 1;
         let calls = self.calls.entry(class).or_default();
         calls.serving += 1;
         calls.recent += 1;
         calls.served_total += 1;
         if self.recent() > limits::RECENT_CALLS_PER_PLACE * self.limit.places() {
             self.calls.values_mut().for_each(|calls| calls.recent /= 2);
+        }
+    }
+
+    fn end(&mut self, class: Class, origin: Origin) {
+        if let Some(calls) = self.calls.get_mut(&class) {
+            calls.serving -= 1;
+        }
+        if let Some(held) = self.held.remove(&origin).filter(|held| *held > 1) {
+            self.held.insert(origin, held - 1);
         }
     }
 
@@ -198,7 +218,7 @@ impl State {
             self.calls.entry(caller.class).or_default().rejected_total += 1;
         }
         let returns = self.returns.entry(caller.class).or_default();
-        returns.next(caller.source.site, now, interval)
+        returns.next(caller.origin, now, interval)
     }
 }
 
@@ -212,33 +232,36 @@ impl Caller {
                 site: Some(session.site.code),
                 device: Some(session.device),
             },
+            origin: Origin::Site(session.site.code),
         }
     }
 
     /// A terminal that has none yet.
-    pub(crate) const LOGIN: Caller = Caller {
-        class: Class::Logins,
-        kind: Kind::Login,
-        source: Source {
-            site: None,
-            device: None,
-        },
-    };
+    pub(crate) fn login(address: Option<SocketAddr>) -> Caller {
+        Caller {
+            class: Class::Logins,
+            kind: Kind::Login,
+            source: Source::default(),
+            origin: Origin::Connection(address),
+        }
+    }
 }
 
 /// A place among the calls that are served. Dropping it lets the next call in.
 pub(crate) struct Permit {
     admission: Arc<Admission>,
     class: Class,
+    origin: Origin,
     started: Started,
     is_answered: bool,
 }
 
 impl Permit {
-    fn new(admission: &Arc<Admission>, class: Class, started: Started) -> Permit {
+    fn new(admission: &Arc<Admission>, class: Class, origin: Origin, started: Started) -> Permit {
         Permit {
             admission: admission.clone(),
             class,
+            origin,
             started,
             is_answered: false,
         }
@@ -258,21 +281,19 @@ impl Drop for Permit {
             true => state.limit.finish(self.started, now),
             false => state.limit.abandon(self.started, now),
         }
-        if let Some(calls) = state.calls.get_mut(&self.class) {
-            calls.serving -= 1;
-        }
+        state.end(self.class, self.origin);
         let mut next = Vec::new();
         while !state.queue.is_empty()
             && let Some(started) = state.limit.start(now)
-            && let Some((class, turn)) = state.queue.pop()
+            && let Some((class, (origin, turn))) = state.queue.pop()
         {
-            state.serve(class);
-            next.push((turn, class, started));
+            state.serve(class, origin);
+            next.push((turn, class, origin, started));
         }
         // Without the lock: if a caller has gone, its permit is dropped here.
         drop(state);
-        for (turn, class, started) in next {
-            let _ = turn.send(Permit::new(&self.admission, class, started));
+        for (turn, class, origin, started) in next {
+            let _ = turn.send(Permit::new(&self.admission, class, origin, started));
         }
     }
 }
@@ -308,6 +329,7 @@ impl Admission {
                 limit: ConcurrencyLimit::new(limits::CALL_TIME_TARGET),
                 calls: BTreeMap::new(),
                 slips: 0,
+                held: HashMap::new(),
                 queue: Queue::new(Class::share),
                 returns: BTreeMap::new(),
                 rejected_at: None,
@@ -338,12 +360,12 @@ impl Admission {
             }
             if let Some(started) = state.start(caller, now) {
                 state.queue.pass(caller.source);
-                return Ok(Permit::new(self, caller.class, started));
+                return Ok(Permit::new(self, caller.class, caller.origin, started));
             }
             let (sender, turn) = oneshot::channel();
             let room = state.room_to_wait(now);
             // The call that is removed for this one learns it when its sender is dropped.
-            let (number, _removed) = state.queue.push(caller, room, sender);
+            let (number, _removed) = state.queue.push(caller, room, (caller.origin, sender));
             let admission = &**self;
             (Waiting { admission, number }, turn)
         };
@@ -524,7 +546,7 @@ mod tests {
         Caller {
             class: Class::Sites(SiteType::PHARMACY),
             kind,
-            source: Source::default(),
+            ..Caller::login(None)
         }
     }
 
@@ -586,6 +608,21 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn logins_find_a_place_while_another_connection_holds_all() {
+        let admission = admission();
+        let admit_all = |port: u16| -> Vec<Permit> {
+            let caller = Caller::login(Some(([127, 0, 0, 1], port).into()));
+            let admit = || admission.admit(caller, Duration::MAX).now_or_never()?.ok();
+            std::iter::from_fn(admit).collect()
+        };
+        let flood = admit_all(1);
+        assert_eq!(flood.len(), admission.counts().places as usize);
+        assert_eq!(admit_all(2).len(), flood.len() / 4);
+        drop(flood);
+        assert!(admission.state().held.is_empty());
+    }
+
+    #[tokio::test]
     async fn reports_are_rejected_while_terminals_are() {
         let (admission, caller) = (admission(), pharmacy(Kind::Sale));
         let mut served = Vec::new();
@@ -612,7 +649,7 @@ mod tests {
         let call = admission.state().limit.start(Duration::ZERO).unwrap();
         let took = Duration::from_millis(50);
         admission.state().limit.finish(call, took);
-        let rejected = admission.admit(Caller::LOGIN, Duration::from_millis(1));
+        let rejected = admission.admit(Caller::login(None), Duration::from_millis(1));
         assert!(rejected.await.is_err());
         admission.ensure_not_busy().unwrap();
     }

@@ -77,8 +77,8 @@ pub(crate) const CALL_TIME_TARGET: Duration = Duration::from_millis(70);
 /// read the call and to write the answer.
 pub(crate) const WAIT_MAX: Duration = Duration::from_millis(4);
 
-/// One extra place is reserved for every so many places. Only sites with few calls may take it, so that they need not compete
-/// with a few sites that send too many.
+/// One extra place is reserved for every so many places. Only sites and connections with few calls may take it, so that they need
+/// not compete with a few that send too many.
 pub(crate) const PLACES_PER_RESERVED: u32 = 4;
 
 /// How many served calls count as recent, for each place. Beyond this, all counts are halved. Under overload these are the calls of

@@ -184,6 +184,8 @@ impl RunningNode {
             "neighbours",
             links().connect_neighbours(self.system.views.subscribe()),
         );
+        let addresses = links().follow_addresses(self.system.views.subscribe());
+        env.spawn("addresses", addresses);
         env.spawn("local view", system().run_local_view());
         env.spawn("remote view", system().run_remote_view());
         let record = run_view_record(self.system.views.subscribe(), self.queue.clone());

@@ -92,13 +92,15 @@ async fn sold_on_paper_and_handed_in(cluster: &mut Cluster, cli: &Cli) -> anyhow
     Ok(())
 }
 
+fn yesterday(cluster: &Cluster) -> anyhow::Result<jiff::civil::Date> {
+    let zone = jiff::tz::TimeZone::get("Asia/Seoul").context("the program's zone")?;
+    let now = jiff::Timestamp::from_millisecond(cluster.env.unix_ms())?;
+    Ok(now.to_zoned(zone).date().yesterday()?)
+}
+
 fn a_list_is_typed_in_twice(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> {
     let file = cluster.path("paper.csv");
-    let zone = jiff::tz::TimeZone::get("Asia/Seoul").context("the program's zone")?;
-    let today = jiff::Timestamp::from_millisecond(cluster.env.unix_ms())?
-        .to_zoned(zone)
-        .date();
-    let yesterday = today.yesterday()?;
+    let yesterday = yesterday(cluster)?;
     let bad_id = "990230-1234567";
     let mut text = String::from("date,time,id,quantity,proxy_reason\n");
     for (index, time) in (10..13).zip(["09:10", "09:05", "09:20"]) {
@@ -133,5 +135,36 @@ fn a_terminal_sells_on_paper_and_uploads_later() {
         a_list_is_typed_in_twice(cluster, &cli)?;
         drained(cluster).await?;
         cluster.verify().await.map(|_| ())
+    });
+}
+
+#[test]
+fn a_list_with_more_people_than_may_be_looked_up_at_once_is_uploaded() {
+    const LINES: usize = 125;
+    with_cluster(two_a_week(), async |cluster| {
+        let config = cluster.path("gateway-1/gateway.toml");
+        let usual = fs::read_to_string(&config)?.replace("lookups_per_minute = 60000000\n", "");
+        fs::write(&config, usual)?;
+        cluster.gateways[0].kill();
+        cluster.gateways[0].start(&[])?;
+        cluster.await_whole().await?;
+
+        let yesterday = yesterday(cluster)?;
+        let mut text = String::from("date,time,id,quantity\n");
+        for person in 0..LINES as u64 {
+            let mut id = citizens::number(person);
+            // Without it, some of these IDs look like numbers that a spreadsheet has rounded.
+            id.insert(6, '-');
+            text += &format!("{yesterday},09:00,{id},1\n");
+        }
+        let file = cluster.path("paper.csv");
+        fs::write(&file, text)?;
+        let upload = ["terminal", "upload", &file.to_string_lossy()];
+        let uploaded = outcomes(&cluster.cli().run(0, &upload)?)?;
+        ensure!(
+            count(&uploaded, "SLIP_OUTCOME_ACCEPTED") == LINES,
+            "{uploaded:?}"
+        );
+        Ok(())
     });
 }

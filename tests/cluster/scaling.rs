@@ -116,6 +116,33 @@ fn refuses_wrong_files(cluster: &Cluster) -> anyhow::Result<()> {
 }
 
 #[test]
+fn a_machine_is_replaced_although_it_has_come_back() {
+    let options = ClusterOptions {
+        joining: 1,
+        ..ClusterOptions::new(PROGRAM)
+    };
+    with_cluster(options, async |cluster| {
+        let address = cluster.node_address(4);
+        cluster.node(3).kill();
+        let token = write_token(cluster, 0, "replace", 3, &["--address", &address])?;
+        cluster.node(3).start(&[])?;
+        cluster.await_whole().await?;
+        let lead = "admin shard transfer-leader --shard 1 --to 3 --watch";
+        cluster.cli().run(0, &lead.split(' ').collect::<Vec<_>>())?;
+
+        // The fourth machine becomes node 3.
+        fs::remove_dir_all(cluster.path("node-4"))?;
+        cluster.node(4).start(&["--join", &token])?;
+        let has_moved = async |status: &GetStatusResponse| {
+            status.nodes.iter().any(|node| node.address == address)
+        };
+        cluster.await_status("node 3 has moved", has_moved).await?;
+        cluster.await_whole().await?;
+        cluster.verify().await.map(drop)
+    });
+}
+
+#[test]
 fn a_cluster_grows_from_three_to_five_nodes_and_shrinks_again() {
     let options = ClusterOptions {
         joining: 3,

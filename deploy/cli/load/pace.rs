@@ -24,6 +24,8 @@ struct State {
     plan: Box<dyn Plan>,
     /// Visits so far.
     arrivals: u64,
+    /// Visits that were due and did not start in time.
+    left_out: u64,
 }
 
 /// When visits start, and when the load ends.
@@ -51,7 +53,11 @@ pub(super) struct Arrival {
 
 impl Feed {
     pub(super) fn new(plan: Box<dyn Plan>, schedule: Schedule) -> Self {
-        let state = State { plan, arrivals: 0 };
+        let state = State {
+            plan,
+            arrivals: 0,
+            left_out: 0,
+        };
         Self {
             state: Mutex::new(state),
             schedule,
@@ -67,15 +73,31 @@ impl Feed {
         let over = self.schedule.end.is_some_and(|end| begins >= end)
             || self.schedule.arrivals_max.is_some_and(|max| number >= max);
         if over {
+            state.left_out = self.schedule.visits().saturating_sub(number);
             return None;
         }
         let visit = state.plan.next_visit()?;
         state.arrivals += 1;
         Some(Arrival { number, visit, due })
     }
+
+    /// Visits that were due before the end and did not start.
+    pub(super) fn left_out(&self) -> u64 {
+        self.state
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .left_out
+    }
 }
 
 impl Schedule {
+    /// The visits of an open loop with an end; otherwise 0.
+    fn visits(&self) -> u64 {
+        let visits = self.rate.zip(self.end);
+        let visits = visits.map_or(0.0, |(rate, end)| rate * (end - self.start).as_secs_f64());
+        (visits as u64).min(self.arrivals_max.unwrap_or(u64::MAX))
+    }
+
     fn due(&self, number: u64) -> Option<Duration> {
         let rate = self.rate?;
         Some(self.start + Duration::from_secs_f64(number as f64 / rate))
@@ -91,6 +113,18 @@ mod tests {
 
     fn feed(schedule: Schedule) -> Feed {
         Feed::new(Box::new(Steady::new(1, 1, 10, 1, 0.0)), schedule)
+    }
+
+    #[test]
+    fn visits_that_do_not_start_in_time_are_counted() {
+        let feed = feed(Schedule {
+            end: Some(3 * SECOND),
+            rate: Some(100.0),
+            ..closed()
+        });
+        assert!(feed.next(SECOND).is_some());
+        assert!(feed.next(10 * SECOND).is_none());
+        assert_eq!(feed.left_out(), 199);
     }
 
     fn closed() -> Schedule {

@@ -30,6 +30,9 @@ const IN_FLIGHT_MAX: usize = 20_000;
 /// A client of a closed loop waits this long after a failed call, as a clerk would.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(100);
 
+/// How often an open loop looks for a signal while it waits for the next visit.
+const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(200);
+
 /// How often the progress bar is updated.
 const DISPLAY_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -43,6 +46,8 @@ pub(super) struct Played {
     /// From the start of the warm-up.
     pub(super) wall: Duration,
     pub(super) retries: u64,
+    /// Visits that were due and did not start.
+    pub(super) left_out: u64,
     /// Sales whose outcome is still unknown.
     pub(super) unresolved: usize,
 }
@@ -127,6 +132,7 @@ pub(super) async fn play(
         processor,
         wall: end.saturating_sub(start),
         retries: testbed.retries(),
+        left_out: feed.left_out(),
         unresolved,
     })
 }
@@ -159,9 +165,14 @@ impl Worker {
             && let Some(arrival) = self.next()
         {
             let due = arrival.due.unwrap_or_default();
-            let early = due.saturating_sub(self.results.now());
-            if !early.is_zero() {
-                env.sleep(early).await;
+            while let Some(early) = due
+                .checked_sub(self.results.now())
+                .filter(|it| !it.is_zero())
+            {
+                env.sleep(early.min(STOP_CHECK_INTERVAL)).await;
+                if self.results.testbed.stopped.load(Relaxed) {
+                    return;
+                }
             }
             let worker = self.clone();
             env.spawn("load-visit", async move {

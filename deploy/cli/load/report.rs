@@ -36,6 +36,8 @@ pub(super) struct Report {
     /// Whether the generator could not keep the schedule of an open loop. Latencies are left out then, because they would
     /// be its own.
     generator_saturated: bool,
+    /// Visits that were due, and that a late generator never started.
+    left_out: u64,
     sales: Calls,
     checks: Calls,
     resent: Resent,
@@ -129,6 +131,7 @@ impl Report {
             generator_cores: cores,
             generator_late_us: late.map(micros),
             generator_saturated: saturated,
+            left_out: played.left_out,
             sales: Calls::new(&tally.sales, played.elapsed, saturated),
             checks: Calls::new(&tally.checks, played.elapsed, saturated),
             resent: Resent {
@@ -255,6 +258,10 @@ impl Report {
         if !self.not_answered.is_empty() {
             facts.push(("not answered", reasons(&self.not_answered)));
         }
+        if self.left_out > 0 {
+            let left_out = thousands(self.left_out);
+            facts.push(("never started", format!("{left_out} arrivals")));
+        }
         if self.unknown.count > 0 {
             facts.push((
                 "unknown",
@@ -342,6 +349,7 @@ mod tests {
             generator_cores: 0.5,
             generator_late_us: None,
             generator_saturated: false,
+            left_out: 0,
             sales: none(10),
             checks: none(0),
             resent: Resent {

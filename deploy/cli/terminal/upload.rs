@@ -8,6 +8,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs::File,
     path::PathBuf,
+    sync::Once,
     time::Duration,
 };
 
@@ -15,11 +16,12 @@ use clap::{Args, ValueEnum};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 use quorate_client::{
-    PaperListKey, PaperSale, ReadError, SignedSlip, Terminal, retry::RetryPolicy,
+    Outage, PaperListKey, PaperSale, ReadError, SignedSlip, Terminal, retry::RetryPolicy,
 };
 use quorate_files::paper_list::{self, BadLine, ListContext, PaperList};
 use quorate_proto::{
     ids::{ProductId, ProgramId, RequestId},
+    status::ErrorReason,
     time::{instant, timestamp},
     v1::{Purchase, SaleKind, SlipOutcome, UploadSlipsResponse},
 };
@@ -57,7 +59,8 @@ the others. Uploading the same file again counts no sale twice, whichever termin
 A line is held back if it seems to correct one that was uploaded before: this site has another paper sale to the
 same person on the same day or at the same time of another day, or this terminal has uploaded the list with
 another line of the same time. So is a line that is typed twice, or that this site sold online within 15 minutes.
---yes uploads it as a sale of its own.
+--yes uploads it as a sale of its own. The check looks up every person, and the gateway limits that: by default,
+each line after the first 120 takes a second.
 
 The file contains readable national IDs. Keep it private, and delete it when every line is recorded.";
 
@@ -237,12 +240,31 @@ async fn hold_back_second_sales(
 ) -> Result<(), Failure> {
     let sales = list.sales.iter();
     let listed: BTreeSet<_> = sales.map(|(_, sale)| sale.request_id.to_string()).collect();
-    let checks = list
-        .sales
-        .iter()
-        .map(|(line, sale)| second_sale(*line, sale, &listed, terminal, context));
+    let bar = progress::counter("lines checked", list.sales.len() as u64, context.output);
+    let explained = Once::new();
+    let explain = || {
+        let warn = || {
+            tracing::warn!(
+                "the gateway limits how many people a device looks up, so checking the other lines takes about a second each; \
+                 --yes uploads them without the check for sales that are recorded already"
+            );
+        };
+        explained.call_once(|| bar.suspend(warn));
+    };
+    let checks = list.sales.iter().map(async |(line, sale)| {
+        let purchases = purchases(sale, terminal, context, explain).await?;
+        bar.inc(1);
+        Ok::<_, Failure>(second_sale(
+            *line,
+            sale,
+            &purchases,
+            &listed,
+            &context.time_zone,
+        ))
+    });
     let checked = stream::iter(checks).buffered(LISTS_AT_ONCE);
     let held_back: Vec<Option<BadLine>> = checked.try_collect().await?;
+    bar.finish_and_clear();
     let lines: BTreeSet<_> = held_back.iter().flatten().map(|held| held.line).collect();
     list.sales.retain(|(line, _)| !lines.contains(line));
     list.bad_lines.extend(held_back.into_iter().flatten());
@@ -250,31 +272,51 @@ async fn hold_back_second_sales(
     Ok(())
 }
 
-/// Whether this line would add a second sale; both are described. `listed` are the request ids of the whole list.
-async fn second_sale(
-    line: u64,
-    sale: &PaperSale,
-    listed: &BTreeSet<String>,
+/// What the buyer of a line has bought. While the device's budget of look-ups is used up, it calls `limited` and waits.
+async fn purchases(
+    PaperSale { sale, .. }: &PaperSale,
     terminal: &Terminal,
     context: &CliContext,
-) -> Result<Option<BadLine>, Failure> {
+    limited: impl Fn(),
+) -> Result<Vec<Purchase>, ReadError> {
+    loop {
+        match terminal
+            .list(&sale.citizen, sale.program, context.time_limit)
+            .await
+        {
+            Ok(recorded) => return Ok(recorded.purchases),
+            // The slip is rejected for the same reason, which is then reported.
+            Err(ReadError::Rejected(_)) => return Ok(Vec::new()),
+            Err(ReadError::Unavailable(Outage {
+                reason: Some(ErrorReason::TooManyLookups),
+                retry_after: Some(wait),
+                ..
+            })) => {
+                limited();
+                context.env.sleep(wait).await;
+            }
+            Err(error) => return Err(error),
+        }
+    }
+}
+
+/// Whether this line would add a second sale; both are described. `listed` are the request ids of the whole list.
+fn second_sale(
+    line: u64,
+    sale: &PaperSale,
+    purchases: &[Purchase],
+    listed: &BTreeSet<String>,
+    zone: &TimeZone,
+) -> Option<BadLine> {
     let PaperSale {
         sale: request,
         sold_at_ms,
         ..
     } = sale;
-    let recorded = terminal.list(&request.citizen, request.program, context.time_limit);
-    let purchases = match recorded.await {
-        Ok(recorded) => recorded.purchases,
-        // The slip is rejected for the same reason, which is then reported.
-        Err(ReadError::Rejected(_)) => return Ok(None),
-        Err(error) => return Err(error.into()),
-    };
     let own_id = sale.request_id.to_string();
     if purchases.iter().any(|known| known.request_id == own_id) {
-        return Ok(None);
+        return None;
     }
-    let zone = &context.time_zone;
     let is_other = |known: &&Purchase| {
         known.own_site
             && known.voided_at.is_none()
@@ -285,7 +327,7 @@ async fn second_sale(
             && may_be_same_sale(known, *sold_at_ms, request.quantity, zone)
     };
     let other = purchases.iter().find(is_other);
-    Ok(other.map(|other| BadLine {
+    other.map(|other| BadLine {
         line,
         column: "",
         message: format!(
@@ -298,7 +340,7 @@ async fn second_sale(
             time::short(other.sold_at, zone),
             other.request_id,
         ),
-    }))
+    })
 }
 
 /// Whether a line may be this sale of the same site to the same person: corrected, or written down although it was recorded.
@@ -334,7 +376,9 @@ pub(super) async fn upload(
     while !open.is_empty() && failures < FAILED_STREAMS_MAX {
         let before = open.len();
         let mut failed = None;
-        let batches: Vec<SignedSlip> = open.values().cloned().collect();
+        let mut batches: Vec<SignedSlip> = open.values().cloned().collect();
+        // If the device reaches its limit for a day, it is the last sales that wait.
+        batches.sort_by_key(|slip| instant(slip.message().sold_at));
         for batch in batches.chunks(limits::HAND_IN_BATCH) {
             let answered = |request_id: RequestId, answer: UploadSlipsResponse| {
                 if !hand_in::is_undecided(&answer) && open.remove(&request_id).is_some() {

@@ -119,7 +119,7 @@ impl Gate {
         let kind = kind_of(path);
         let is_login = kind == Some(Kind::Login);
         let owner = Owner::new(session.as_ref().ok(), peer.as_ref(), is_login);
-        let caller = self.caller(kind, session)?;
+        let caller = self.caller(kind, session, peer.as_ref())?;
         let time_left = deadline::time_for_answer(timeout, deadline::TERMINAL);
         // Answers to operators may take minutes on a slow line. Strangers only get errors from this service.
         let in_time = !path.starts_with("/quorate.admin.v1.Admin/");
@@ -153,10 +153,11 @@ impl Gate {
         &self,
         kind: Option<Kind>,
         session: Result<Session, Status>,
+        peer: Option<&PeerInfo>,
     ) -> Result<Option<Caller>, Status> {
         Ok(match kind {
             None => None,
-            Some(Kind::Login) => Some(Caller::LOGIN),
+            Some(Kind::Login) => Some(Caller::login(peer.and_then(PeerInfo::address))),
             Some(kind) => {
                 let session = session?;
                 self.lockout.check_known(&session)?;

@@ -4,7 +4,10 @@
 //! the site that was served the longest time ago, and there to the device that was. So no class, site or device can
 //! delay the others by sending more calls, and idle capacity goes to whoever wants it.
 
-use std::collections::{BTreeMap, HashMap};
+use std::{
+    collections::{BTreeMap, HashMap},
+    net::SocketAddr,
+};
 
 use quorate_proto::ids::{DeviceId, SiteCode, SiteType};
 
@@ -47,12 +50,21 @@ pub(crate) struct Source {
     pub(crate) device: Option<DeviceId>,
 }
 
+/// Callers that take turns with others of their class.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Origin {
+    Site(SiteCode),
+    /// Before a login, nothing else is known. `None`: the connection has no address.
+    Connection(Option<SocketAddr>),
+}
+
 /// A call of a terminal, as far as it is known before its message is read.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Caller {
     pub(crate) class: Class,
     pub(crate) kind: Kind,
     pub(crate) source: Source,
+    pub(crate) origin: Origin,
 }
 
 /// See the module's documentation. `T` is what the caller of [`Queue::push`] gets back with the call's turn.
@@ -132,6 +144,7 @@ impl<T> Queue<T> {
             class,
             kind,
             source,
+            ..
         } = caller;
         self.calls += 1;
         let others = self
@@ -253,6 +266,7 @@ mod tests {
             class,
             kind,
             source: Source::default(),
+            origin: Origin::Connection(None),
         }
     }
 
@@ -389,6 +403,7 @@ mod tests {
             for (class, site) in post.chain(greedy).chain(pharmacy) {
                 sent[usize::from(class == PHARMACIES)] += 1;
                 let caller = Caller {
+                    origin: Origin::Connection(None),
                     class,
                     kind: Kind::Sale,
                     source: source(&site, "a"),

@@ -1,10 +1,10 @@
 //! When rejected callers return: one after the other, more slowly than calls are served, so that a crowd returns in
 //! order and finds room. Sites take turns, so a site with many terminals returns no more often than one with a single
-//! terminal.
+//! terminal. For logins, connections do.
 
 use std::{collections::HashMap, time::Duration};
 
-use quorate_proto::ids::SiteCode;
+use super::queue::Origin;
 
 /// Shortest time to wait: less would only repeat the rejection.
 const WAIT_MIN: Duration = Duration::from_millis(250);
@@ -21,17 +21,17 @@ const CALLS_PER_RETURN: u32 = 4;
 /// 2^16 divided by the golden ratio. Its multiples are evenly spread, however many are taken.
 const GOLDEN_STEP: u16 = 40_503;
 
-/// Time between two removals of sites whose terminals are back.
+/// Time between two removals of origins whose callers are back.
 const REMOVE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// See the module's documentation.
 #[derive(Debug, Default)]
 pub(crate) struct Returns {
-    /// When the last rejected caller should be back.
+    /// When the first caller of the last rejected origin should be back.
     last: Duration,
-    /// When the last rejected terminal of each site should be back.
-    sites: HashMap<SiteCode, Duration>,
-    /// When sites whose terminals are back were last removed.
+    /// When the last rejected caller of each origin should be back.
+    origins: HashMap<Origin, Duration>,
+    /// When origins whose callers are back were last removed.
     removed_at: Duration,
     /// Where in the last third of the longest wait the last caller without a turn was placed, in 2^16 parts.
     scattered: u16,
@@ -39,26 +39,24 @@ pub(crate) struct Returns {
 
 impl Returns {
     /// How long one more rejected caller should wait. `interval`: between two served calls.
-    pub(crate) fn next(
-        &mut self,
-        site: Option<SiteCode>,
-        now: Duration,
-        interval: Duration,
-    ) -> Duration {
-        let (wait_max, gap) = match site {
-            Some(_) => (WAIT_MAX, interval * CALLS_PER_RETURN),
-            None => (LOGIN_WAIT_MAX, interval),
+    pub(crate) fn next(&mut self, origin: Origin, now: Duration, interval: Duration) -> Duration {
+        let (wait_max, gap) = match origin {
+            Origin::Site(_) => (WAIT_MAX, interval * CALLS_PER_RETURN),
+            Origin::Connection(_) => (LOGIN_WAIT_MAX, interval),
         };
+        self.remove_returned(now);
         let latest = now + wait_max;
-        let mut turn = (self.last + gap).max(now + WAIT_MIN);
-        self.last = turn.min(latest);
-        if let Some(site) = site {
-            self.remove_returned(now);
-            let round = interval * u32::try_from(self.sites.len()).unwrap_or(u32::MAX);
-            let back = self.sites.entry(site).or_default();
-            turn = turn.max(*back + round);
-            *back = turn.min(latest);
-        }
+        let round = gap * u32::try_from(self.origins.len()).unwrap_or(u32::MAX);
+        let turn = match self.origins.get(&origin).filter(|back| **back > now) {
+            // However often it is rejected, it delays no other origin.
+            Some(back) => (*back + round).max(now + WAIT_MIN),
+            None => {
+                let turn = (self.last + gap).max(now + WAIT_MIN);
+                self.last = turn.min(latest);
+                turn
+            }
+        };
+        self.origins.insert(origin, turn.min(latest));
         match turn <= latest {
             true => turn - now,
             false => self.scatter(wait_max),
@@ -74,7 +72,7 @@ impl Returns {
 
     fn remove_returned(&mut self, now: Duration) {
         if now >= self.removed_at + REMOVE_INTERVAL {
-            self.sites.retain(|_, back| *back > now);
+            self.origins.retain(|_, back| *back > now);
             self.removed_at = now;
         }
     }
@@ -84,23 +82,42 @@ impl Returns {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
+    use quorate_proto::ids::SiteCode;
+
     use super::*;
 
     const MS: Duration = Duration::from_millis(1);
 
-    fn site(number: u32) -> Option<SiteCode> {
-        SiteCode::parse(&format!("site-{number}")).ok()
+    fn site(number: u32) -> Origin {
+        Origin::Site(SiteCode::parse(&format!("site-{number}")).unwrap())
+    }
+
+    fn connection(port: u16) -> Origin {
+        Origin::Connection(Some(([127, 0, 0, 1], port).into()))
+    }
+
+    #[test]
+    fn a_caller_that_ignores_its_turn_delays_no_other() {
+        let now = Duration::from_secs(100);
+        for (flood, other) in [(site(1), site(2)), (connection(1), connection(2))] {
+            let mut returns = Returns::default();
+            let waits = (0..100_000).map(|_| returns.next(flood, now, MS));
+            assert!(waits.max() >= Some(WAIT_MAX));
+            assert!(returns.next(other, now, MS) < WAIT_MIN + 5 * MS);
+        }
     }
 
     #[test]
     fn a_crowd_comes_back_one_by_one() {
         let mut returns = Returns::default();
         let now = Duration::from_secs(100);
-        let waits: Vec<_> = (0..1000).map(|_| returns.next(None, now, MS)).collect();
+        let waits: Vec<_> = (0..1000)
+            .map(|port| returns.next(connection(port), now, MS))
+            .collect();
         assert_eq!(waits[0], WAIT_MIN);
         assert_eq!(waits[999], WAIT_MIN + 999 * MS);
         // Long after, nobody waits for them.
-        assert_eq!(returns.next(None, now * 2, MS), WAIT_MIN);
+        assert_eq!(returns.next(connection(0), now * 2, MS), WAIT_MIN);
     }
 
     #[test]
@@ -131,11 +148,11 @@ mod tests {
         for small in 1..=50 {
             assert!(returns.next(site(small), now, MS) < 2 * WAIT_MIN);
         }
-        let large: Vec<_> = (0..30).map(|_| returns.next(site(0), now, MS)).collect();
+        let large: Vec<_> = (0..8).map(|_| returns.next(site(0), now, MS)).collect();
         let turns = large.windows(2).map(|pair| pair[1] - pair[0]);
-        assert!(turns.min().unwrap() >= 50 * MS, "{large:?}");
-        assert_eq!(returns.sites.len(), 51);
+        assert!(turns.min().unwrap() >= 200 * MS, "{large:?}");
+        assert_eq!(returns.origins.len(), 51);
         returns.next(site(0), now * 2, MS);
-        assert_eq!(returns.sites.len(), 1, "the others are back");
+        assert_eq!(returns.origins.len(), 1, "the others are back");
     }
 }

@@ -337,6 +337,9 @@ impl Admin for Services {
     ) -> Result<Response<VerifyResponse>, Status> {
         let admitted = self.admit_reader(&request)?;
         let map = self.shared.shard_map(admitted.deadline).await?;
+        if map.view().is_being_restored() {
+            return Err(errors::being_restored(self.shared.env()));
+        }
         let response = verify::verify(&self.shared, map, admitted.deadline).await;
         Ok(Response::new(response))
     }

@@ -5,7 +5,7 @@ use quorate_link::{Operator, OperatorRole, Role};
 use quorate_proto::{
     admin::{
         CopyShardsRequest, CopyShardsResponse, GetStatusRequest, Health, PutProgramRequest,
-        RestoreBackupRequest, RestoreStart, ShardPart, admin_client::AdminClient,
+        RestoreBackupRequest, RestoreStart, ShardPart, VerifyRequest, admin_client::AdminClient,
         restore_backup_request::Step,
     },
     backup::{BackupId, ClusterSettings, Restore, RestoreStep},
@@ -184,6 +184,11 @@ async fn a_cluster_that_is_being_restored_says_so() {
         sessions.get_challenge(login).await.map(drop).unwrap_err(),
         operator
             .put_program(PutProgramRequest::default())
+            .await
+            .map(drop)
+            .unwrap_err(),
+        operator
+            .verify(VerifyRequest {})
             .await
             .map(drop)
             .unwrap_err(),

@@ -50,6 +50,8 @@ struct Link {
     connection: Mutex<Option<Connection>>,
     /// Ends the pause before the next attempt to connect.
     is_back: Notify,
+    /// Ends the connection, or the attempt to make one.
+    has_moved: Notify,
     /// Shared by all links.
     connected: Arc<Notify>,
 }
@@ -90,6 +92,29 @@ impl PeerLinks {
                     hosts()
                         .filter(|node| *node != this)
                         .for_each(|node| self.connect(node));
+                }
+            }
+            if views.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Connects anew to each node whose address changes, until this node stops. A machine that was replaced may still answer at
+    /// the old address.
+    pub(crate) async fn follow_addresses(
+        self: Arc<Self>,
+        mut views: watch::Receiver<Option<Arc<ShardMap>>>,
+    ) {
+        let mut addresses = BTreeMap::new();
+        loop {
+            let map = views.borrow_and_update().clone();
+            for node in map.iter().flat_map(|map| map.nodes()) {
+                let before = addresses.insert(node.id, node.address.clone());
+                if before.is_some_and(|before| before != node.address)
+                    && let Some(link) = self.links().get(&node.id)
+                {
+                    link.has_moved.notify_waiters();
                 }
             }
             if views.changed().await.is_err() {
@@ -248,7 +273,12 @@ async fn keep_connected(parts: Arc<PeerLinkParts>, node: NodeId, link: Arc<Link>
     let mut pause = limits::RECONNECT_PAUSE_MIN;
     let mut reachable = true;
     loop {
-        match run_connection(&parts, node, &link).await {
+        let ended = tokio::select! {
+            biased;
+            () = link.has_moved.notified() => Ok(()),
+            ended = run_connection(&parts, node, &link) => ended,
+        };
+        match ended {
             Ok(()) => {
                 pause = limits::RECONNECT_PAUSE_MIN;
                 reachable = true;

@@ -488,7 +488,8 @@ impl Model {
         }
         self.reports
             .extend(plan::reports(&view, info, &members, here));
-        let successors = plan::successors(&view, info, &members, here).into_iter();
+        let successors =
+            plan::successors(&view, info, &members, ReplicaId::new(leader.id), here).into_iter();
         let mut successors = successors.flatten().map(NodeId::get);
         if let Some(next) = successors.find(|next| self.is_reachable(node, *next)) {
             self.replicate(node, next);

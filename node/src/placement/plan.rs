@@ -166,13 +166,14 @@ pub(super) fn next_member_change(
     Ok(Some(MemberChange::SetVoters(wanted)))
 }
 
-/// To which nodes the leader on node `here` hands its shard over, the preferred ones first. None if it stays.
+/// To which nodes the replica `leader` on node `here` hands its shard over, the preferred ones first. None if it stays.
 ///
 /// These nodes have almost the whole log: the shard accepts nothing until its next leader has the rest.
 pub(super) fn successors(
     view: &ClusterView,
     info: &ShardInfo,
     current: &Members,
+    leader: ReplicaId,
     here: NodeId,
 ) -> Vec<BTreeSet<NodeId>> {
     let voters = current.voters();
@@ -184,6 +185,8 @@ pub(super) fn successors(
     let wanted = wanted_leader(view, info.shard).into_iter();
     let mut successors = vec![among_ready(wanted.collect())];
     let must_leave = match info.replica_on(here) {
+        // Another machine has become this node, and gateways call only that one.
+        Some(placed) if placed > leader => true,
         Some(_) => view.drained.contains(&here),
         // It was replaced. Its successor needs a vote first.
         None => voters_of(info).is_subset(&voters),
@@ -632,9 +635,9 @@ mod tests {
         }
     }
 
-    /// The nodes to which the leader on `here` hands over, the preferred ones first.
+    /// The nodes to which the leader on `here` hands over, the preferred ones first. Its replica has the number of its node.
     fn handed_to(view: &ClusterView, info: &ShardInfo, current: &Members, here: u64) -> Vec<u64> {
-        let nodes = successors(view, info, current, NodeId::new(here));
+        let nodes = successors(view, info, current, ReplicaId::new(here), NodeId::new(here));
         nodes.into_iter().flatten().map(NodeId::get).collect()
     }
 
@@ -648,6 +651,16 @@ mod tests {
         let both = members(&[(1, 1), (2, 2), (3, 3), (4, 4)], &[]);
         assert_eq!(handed_to(&view, &moved(), &both, 3), [4, 1, 2, 4]);
         assert_eq!(handed_to(&view, &moved(), &both, 4), none);
+    }
+
+    #[test]
+    fn a_machine_that_was_replaced_hands_over_at_once() {
+        let info = shard(1, &[(1, 1), (2, 2), (4, 3)]);
+        let current = members(&[(1, 1), (2, 2), (3, 3)], &[]);
+        assert_eq!(
+            handed_to(&ClusterView::default(), &info, &current, 3),
+            [1, 2]
+        );
     }
 
     #[test]

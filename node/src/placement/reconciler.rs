@@ -228,7 +228,8 @@ impl Reconciler {
         }
         let members = self.group.members();
         let reliable = self.system.clock.reliable_nodes();
-        for nodes in plan::successors(view.view(), info, &members, self.system.this) {
+        let (leader, here) = (self.group.replica(), self.system.this);
+        for nodes in plan::successors(view.view(), info, &members, leader, here) {
             if self.group.hand_over(&(&nodes & &reliable)).await {
                 self.handover = Some((now, nodes));
                 return;

@@ -193,8 +193,8 @@ impl Recorder {
             );
         }
         NotDecided(format!(
-            "device \"{device}\" has recorded {per_day_max} paper sales of that day, the most that it may: keep the slip until \
-             an operator has accepted its slips"
+            "device \"{device}\" has recorded {per_day_max} paper sales of that day, the most that it may, so this one was not \
+             looked up and may be among them: keep it until an operator has run `quorate admin device accept-slips`"
         ))
     }
 

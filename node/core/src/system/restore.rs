@@ -14,6 +14,12 @@ use super::{Decided, programs};
 pub(super) fn begin(mut view: ClusterView, backup: BackupId) -> Decided {
     match view.restored {
         Some(restored) if restored.backup == backup => return Ok(None),
+        Some(restored) if !restored.complete => {
+            return Err(
+                "the restore of another backup into this cluster was interrupted: name that one with --backup to continue it"
+                    .to_owned(),
+            );
+        }
         None if view.programs.is_empty() => {}
         _ => {
             return Err(

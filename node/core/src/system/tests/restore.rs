@@ -54,6 +54,9 @@ fn a_cluster_with_programs_or_another_backup_is_not_restored() {
     assert!(restored.apply(finish(other)).is_err());
     let mut in_use = Cluster::formed(1, &[1, 2, 3]);
     in_use.apply(put(program(2))).unwrap();
+    let refused = restored.apply(begin(other)).unwrap_err();
+    assert!(refused.contains("--backup to continue"), "{refused}");
+    restored.apply(finish(BACKUP)).unwrap();
     for mut cluster in [restored, in_use] {
         let refused = cluster.apply(begin(other)).unwrap_err();
         assert!(refused.contains("never restored over data"), "{refused}");

@@ -375,7 +375,7 @@ impl Report {
              Targets: no errors; p99 at most twice that without a change; no call waits more than 100 ms for a split or a new \
              leader.\n\n\
              The last four columns leave out each second in which the cores of a virtual machine waited for their host for more than \
-             10 ms. Loops of the lowest priority keep the cores busy, so this does not depend on what the cluster does.\n\n\
+             10 ms. Loops of the lowest priority keep the cores busy, so that they need not be woken.\n\n\
              | clients | during | seconds | calls | errors | p50 ms | p99 ms | longest ms \
              | undisturbed calls | p99 ms | × last quiet p99 | longest ms |\n\
              |---:|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n",

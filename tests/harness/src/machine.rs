@@ -55,8 +55,7 @@ pub fn stolen_time() -> Duration {
 
 /// Keeps all cores busy at the lowest priority, until it is dropped.
 ///
-/// An idle core of a virtual machine is returned to the host, and may have to wait for it when work arrives. Busy cores wait less,
-/// and their [`stolen_time`] does not depend on what is measured.
+/// An idle core of a virtual machine is returned to the host, and may have to wait for it when work arrives. Busy cores wait less.
 pub struct Awake(Vec<Child>);
 
 impl Awake {

@@ -71,12 +71,12 @@ impl RunningNode {
         }
     }
 
-    /// A summary of a shard's current state; `None` if this node has no replica of it. Reads every row.
+    /// A summary of a shard's current state; `None` if this node has no replica of it, or is installing a snapshot. Reads every row.
     ///
     /// # Errors
     /// The state cannot be read, or is damaged.
     pub fn observe_state(&self, shard: ShardId) -> Result<Option<ObservedState>, CoreError> {
         let group = self.replicas.group(shard);
-        group.map(|group| group.observe_state()).transpose()
+        group.and_then(|group| group.observe_state()).transpose()
     }
 }

@@ -29,8 +29,9 @@ pub(crate) async fn run_growth_watch(
                 continue;
             }
             match Sample::take(&group, system.env.monotonic()) {
-                Ok(sample) => samples.extend([(shard, sample)]),
-                Err(error) => system.failure.read_failed(shard, &error),
+                Some(Ok(sample)) => samples.extend([(shard, sample)]),
+                Some(Err(error)) => system.failure.read_failed(shard, &error),
+                None => {}
             }
             tokio::task::yield_now().await;
         }
@@ -60,7 +61,7 @@ struct Sample {
 }
 
 impl Sample {
-    fn take(group: &Group, at: Duration) -> Result<Self, CoreError> {
+    fn take(group: &Group, at: Duration) -> Option<Result<Self, CoreError>> {
         group.state().read(|state, _| {
             let facts = ledger::facts(state, group.shard())?;
             let bytes = facts

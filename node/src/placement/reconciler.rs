@@ -165,9 +165,9 @@ impl Reconciler {
             Proposed::Applied { .. } => {
                 // The followers must learn at once that a split is committed: the new shard needs their votes.
                 self.group.send_heartbeats().await;
-                match read_contents(&self.group).is_ok_and(|it| it.is_deleting) {
-                    true => limits::RECONCILE_DELETING_INTERVAL,
-                    false => pause,
+                match read_contents(&self.group) {
+                    Some(Ok(it)) if it.is_deleting => limits::RECONCILE_DELETING_INTERVAL,
+                    _ => pause,
                 }
             }
             Proposed::NotLeader(_) | Proposed::Unknown => limits::RECONCILE_RETRY,
@@ -265,7 +265,7 @@ fn missing(
     system: &System,
 ) -> Option<CheckedProposal> {
     let shard = group.shard();
-    let commands = match read_contents(group) {
+    let commands = match read_contents(group)? {
         Ok(contents) => {
             plan::missing_commands(info, view.programs(), view.view().peppers, &contents)
         }
@@ -287,7 +287,7 @@ fn missing(
         .ok()
 }
 
-fn read_contents(group: &Group) -> Result<ShardContents, CoreError> {
+fn read_contents(group: &Group) -> Option<Result<ShardContents, CoreError>> {
     group.state().read(|state, _| {
         let facts = ledger::facts(state, group.shard())?;
         let programs = ledger::program_versions(state, group.shard())?;

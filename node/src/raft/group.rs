@@ -36,7 +36,7 @@ use super::snapshot::{
 use super::state_machine::StateMachine;
 use super::types::{Applied, Entry, LogId, MemberAddress, Proposal, Snapshot, TypeConfig, Vote};
 use crate::limits;
-use crate::storage::{Engine, KeyRange, LogQueue, StorageError};
+use crate::storage::{Engine, KeyRange, LogQueue, StateView, StorageError};
 use crate::version::KnownVersion;
 
 /// What the groups of a node share.
@@ -439,7 +439,7 @@ impl Group {
         self.state.released().await;
         // Otherwise a crash could undo a split, and leave rows that belong to no replica.
         self.state.flush().await?;
-        let owned = self.state.read(|view, _| owned_ranges(view, self.shard));
+        let owned = owned_ranges(&StateView(&*self.state.engine), self.shard);
         owned.map_err(|e| StorageError::new("deleting a replica", e))
     }
 

@@ -192,8 +192,8 @@ impl Group {
         }
     }
 
-    /// Summarizes the current state. Reads every row, so it is only for small states.
-    pub(crate) fn observe_state(&self) -> Result<ObservedState, CoreError> {
+    /// Summarizes the current state. Reads every row, so it is only for small states. `None` while it is being replaced.
+    pub(crate) fn observe_state(&self) -> Option<Result<ObservedState, CoreError>> {
         self.state().read(|view, point| {
             let (summary, _) = checkpoint::summarize(view, self.shard())?;
             let facts = ledger::facts(view, self.shard())?;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
@@ -32,7 +32,7 @@ pub(crate) struct ReplicaState {
     pub(super) group: ShardId,
     pub(super) engine: Arc<dyn Engine>,
     pub(super) queue: LogQueue,
-    point: RwLock<AppliedPoint>,
+    rows: RwLock<Rows>,
     durable: watch::Sender<AppliedPoint>,
     retention: Mutex<Retention>,
     applied_index: watch::Sender<u64>,
@@ -47,6 +47,13 @@ pub(crate) struct ReplicaState {
     writers: watch::Sender<usize>,
     stats: ReplicaStats,
     pub(super) env: Env,
+}
+
+/// What the engine holds of this replica. Readers hold the lock while they read rows.
+struct Rows {
+    point: AppliedPoint,
+    /// A snapshot is being installed: the engine may have the old rows, none, or the new ones.
+    are_being_replaced: bool,
 }
 
 impl ReplicaState {
@@ -72,7 +79,10 @@ impl ReplicaState {
             retention: Mutex::new(Retention::new(log_keep_time, point.clone(), now)),
             applied_index: watch::Sender::new(point.index()),
             not_applied_here: AtomicU64::new(point.index()),
-            point: RwLock::new(point),
+            rows: RwLock::new(Rows {
+                point,
+                are_being_replaced: false,
+            }),
             digests: watch::Sender::new(BTreeMap::new()),
             digests_at_once,
             closed: OnceLock::new(),
@@ -110,21 +120,30 @@ impl ReplicaState {
         &self.stats
     }
 
-    /// Reads the state. The id is that of the last applied entry.
-    pub(crate) fn read<T>(&self, read: impl FnOnce(&dyn StateReader, Option<&LogId>) -> T) -> T {
-        let point = self
-            .point
-            .read()
-            .expect("no thread panics while it holds this lock");
-        read(&StateView(&*self.engine), point.log_id.as_ref())
+    /// Reads the state. The id is that of the last applied entry. `None` while a snapshot is being installed, which happens only
+    /// to followers.
+    pub(crate) fn read<T>(
+        &self,
+        read: impl FnOnce(&dyn StateReader, Option<&LogId>) -> T,
+    ) -> Option<T> {
+        let rows = self.rows();
+        let state = StateView(&*self.engine);
+        (!rows.are_being_replaced).then(|| read(&state, rows.point.log_id.as_ref()))
     }
 
     /// The last applied entry and the membership.
     pub(crate) fn point(&self) -> AppliedPoint {
-        self.point
-            .read()
-            .expect("no thread panics while it holds this lock")
-            .clone()
+        self.rows().point.clone()
+    }
+
+    fn rows(&self) -> RwLockReadGuard<'_, Rows> {
+        let rows = self.rows.read();
+        rows.expect("no thread panics while it holds this lock")
+    }
+
+    fn rows_mut(&self) -> RwLockWriteGuard<'_, Rows> {
+        let rows = self.rows.write();
+        rows.expect("no thread panics while it holds this lock")
     }
 
     /// The applied point up to which the state is durable.
@@ -197,16 +216,21 @@ impl ReplicaState {
         }
     }
 
+    /// Keeps readers out until [`Self::replace_point`].
+    pub(super) fn start_replacing(&self) {
+        self.rows_mut().are_being_replaced = true;
+    }
+
     /// Notes that a snapshot at `point` has replaced the state.
     pub(super) fn replace_point(&self, point: AppliedPoint) -> Result<(), StorageError> {
         self.mark_durable(point.clone());
         self.retention()
             .replace(point.clone(), self.env.monotonic());
         let index = point.index();
-        *self
-            .point
-            .write()
-            .expect("no thread panics while it holds this lock") = point;
+        *self.rows_mut() = Rows {
+            point,
+            are_being_replaced: false,
+        };
         self.applied_index.send_replace(index);
         self.not_applied_here.store(index, Ordering::Relaxed);
         // Wakes callers that wait for a digest that will not be computed.
@@ -228,13 +252,10 @@ impl ReplicaState {
         );
         let writes = overlay.into_writes();
         let update = self.stats.update_for(&writes);
-        let mut current = self
-            .point
-            .write()
-            .expect("no thread panics while it holds this lock");
+        let mut rows = self.rows_mut();
         self.engine.write_state(writes)?;
-        *current = point.clone();
-        drop(current);
+        rows.point = point.clone();
+        drop(rows);
         self.applied_index.send_replace(point.index());
         self.stats.written(update, self.env.monotonic());
         Ok(())

@@ -63,17 +63,10 @@ struct ShardFeed {
 
 /// Why a feed was interrupted.
 enum Ended {
-    /// The gateway has disconnected, or the node stops.
+    /// The gateway has disconnected, the node stops, or the state cannot be used.
     Closed,
     /// This node does not lead the shard any more.
     Deposed,
-}
-
-impl From<CoreError> for Ended {
-    /// The state cannot be used, which has been reported.
-    fn from(_: CoreError) -> Self {
-        Ended::Closed
-    }
 }
 
 impl ShardFeed {
@@ -183,7 +176,7 @@ impl ShardFeed {
         &self,
         term: u64,
         read: impl FnOnce(&dyn StateReader) -> Result<(T, Vec<Bytes>), CoreError>,
-    ) -> Result<(T, SiteFrame), CoreError> {
+    ) -> Result<(T, SiteFrame), Ended> {
         let replica = self.group.state();
         let read = replica.read(|state, applied| {
             let (result, sites) = read(state)?;
@@ -204,9 +197,10 @@ impl ShardFeed {
             };
             Ok((result, frame))
         });
-        read.inspect_err(|error: &CoreError| {
+        read.ok_or(Ended::Deposed)?.map_err(|error: CoreError| {
             let failure = &self.replicas.system.failure;
-            failure.read_failed(self.group.shard(), error);
+            failure.read_failed(self.group.shard(), &error);
+            Ended::Closed
         })
     }
 

@@ -29,24 +29,28 @@ pub(super) async fn run_reader(
         let confirmed = group.linearize().await;
         // A check depends on the time as a sale does.
         let time = confirmed.and_then(|()| system.clock.unix_ms().map_err(|_| ReadRefused(None)));
-        match time {
-            Ok(now_ms) => answer_all(&group, queries, now_ms, &system),
-            Err(ReadRefused(leader)) => {
-                for query in queries {
-                    query.reply.refuse(refusal::Kind::NotLeader, leader);
-                }
+        let answered = time.and_then(|now_ms| answer_all(&group, &mut queries, now_ms, &system));
+        if let Err(ReadRefused(leader)) = answered {
+            for query in queries {
+                query.reply.refuse(refusal::Kind::NotLeader, leader);
             }
         }
     }
 }
 
-fn answer_all(group: &Group, queries: Vec<PendingQuery>, now_ms: i64, system: &System) {
+/// Takes and answers all queries, unless this replica has become a follower whose state is being replaced.
+fn answer_all(
+    group: &Group,
+    queries: &mut Vec<PendingQuery>,
+    now_ms: i64,
+    system: &System,
+) -> Result<(), ReadRefused> {
     let now = system.env.monotonic();
     let shard = group.shard();
-    group.state().read(|state, applied| {
+    let answered = group.state().read(|state, applied| {
         let (term, log_index) = applied.map_or((0, 0), |id| (id.leader_id.term, id.index));
         let mut answerer = Answerer::new(state, shard);
-        for pending in queries {
+        for pending in queries.drain(..) {
             if pending.deadline <= now {
                 pending.reply.refuse(refusal::Kind::DeadlinePassed, None);
                 continue;
@@ -77,4 +81,5 @@ fn answer_all(group: &Group, queries: Vec<PendingQuery>, now_ms: i64, system: &S
             }
         }
     });
+    answered.ok_or(ReadRefused(None))
 }

@@ -53,13 +53,13 @@ impl System {
             loop {
                 applied.borrow_and_update();
                 match group.state().read(|state, _| system::view(state)) {
-                    Ok(None) => {}
-                    Ok(Some(view)) => {
+                    None | Some(Ok(None)) => {}
+                    Some(Ok(Some(view))) => {
                         if let Err(error) = self.publish(&view) {
                             tracing::error!(%error, "the new cluster view is invalid; keeping the last one");
                         }
                     }
-                    Err(error) => self.failure.read_failed(ShardId::SYSTEM, &error),
+                    Some(Err(error)) => self.failure.read_failed(ShardId::SYSTEM, &error),
                 }
                 tokio::select! {
                     biased;

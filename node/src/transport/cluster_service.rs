@@ -244,7 +244,7 @@ fn clock_fault(group: &Group, now_ms: Option<i64>) -> Option<String> {
         return None;
     }
     let shard = group.shard();
-    let facts = group.state().read(|state, _| ledger::facts(state, shard));
+    let facts = group.state().read(|state, _| ledger::facts(state, shard))?;
     shard_clock_fault(shard, facts.ok()?.clock_ms.saturating_sub(now_ms?))
 }
 
@@ -261,6 +261,7 @@ fn report(group: &Group, now: Duration, now_ms: Option<i64>) -> ReplicaReport {
         .state()
         .read(|state, _| ledger::program_versions(state, group.shard()));
     let program_versions: HashMap<String, u64> = versions
+        .and_then(Result::ok)
         .unwrap_or_default()
         .into_iter()
         .map(|(program, version)| (program.to_string(), version))

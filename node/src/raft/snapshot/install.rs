@@ -186,6 +186,7 @@ pub(crate) async fn install(
     // Even if writing the marker fails, it may exist after a restart, and then its tables are needed.
     spooled.installed = true;
     state.queue.write_synced(ACTION, row).await?;
+    state.start_replacing();
     let engine = Arc::clone(&state.engine);
     let replace = async move {
         let clears = clears_of(&pending);

@@ -209,9 +209,20 @@ impl OutboxRelay {
                 Some(event) = running.next(), if !running.is_empty() => match event {
                     Event::Gathered => {
                         gathering = false;
-                        self.read(&mut queues, &map)?;
+                        let Some(rows) = self.rows(&map, queues.read_through(), queues.room())? else {
+                            return Ok(Ended::Deposed);
+                        };
+                        rows.into_iter().for_each(|(row, target)| queues.push(row, target));
                     }
-                    Event::ReadAgain(missing) => self.read_again(&mut queues, &map, &missing)?,
+                    Event::ReadAgain(missing) => {
+                        let Some(rows) = self.rows(&map, missing.after, missing.max)? else {
+                            return Ok(Ended::Deposed);
+                        };
+                        if rows.is_empty() {
+                            return Err(lost_row(missing.after + 1));
+                        }
+                        queues.push_missing(missing.target, rows);
+                    }
                     Event::Delivered { target, through, applied: true } => {
                         queues.applied(target, through);
                     }
@@ -253,41 +264,19 @@ impl OutboxRelay {
         }
     }
 
-    /// Reads the next rows of the outbox into the queues of their shards.
-    fn read(&self, queues: &mut RelayQueues, map: &ShardMap) -> Result<(), CoreError> {
-        for row in self.rows(queues.read_through(), queues.room())? {
-            let target = target(map, &row)?;
-            queues.push(row, target);
-        }
-        Ok(())
-    }
-
-    /// Reads rows again for a shard that is behind.
-    fn read_again(
+    /// Rows of the outbox, and the shards that they are for. `None` if a snapshot from a new leader is being installed.
+    fn rows(
         &self,
-        queues: &mut RelayQueues,
         map: &ShardMap,
-        missing: &MissingRows,
-    ) -> Result<(), CoreError> {
-        let rows = self.rows(missing.after, missing.max)?;
-        if rows.is_empty() {
-            let row = missing.after + 1;
-            let detail = format!("outbox row {row} is missing, but was never acknowledged");
-            return Err(CoreError::Contradiction(detail));
-        }
-        let rows = rows.into_iter().map(|row| {
-            let target = target(map, &row)?;
-            Ok((row, target))
+        after: u64,
+        max: usize,
+    ) -> Result<Option<Vec<(DeliveredRow, ShardId)>>, CoreError> {
+        let rows = self.group.state().read(|state, _| {
+            let rows = ledger::outbox_rows(state, self.group.shard(), after, max)?;
+            let with_target = |row| target(map, &row).map(|target| (row, target));
+            rows.into_iter().map(with_target).collect()
         });
-        let rows: Vec<_> = rows.collect::<Result<_, CoreError>>()?;
-        queues.push_missing(missing.target, rows);
-        Ok(())
-    }
-
-    fn rows(&self, after: u64, max: usize) -> Result<Vec<DeliveredRow>, CoreError> {
-        let shard = self.group.shard();
-        let state = self.group.state();
-        state.read(|state, _| ledger::outbox_rows(state, shard, after, max))
+        rows.transpose()
     }
 
     /// `epoch`: of the range for which the rows were chosen.
@@ -368,6 +357,12 @@ fn target(map: &ShardMap, row: &DeliveredRow) -> Result<ShardId, CoreError> {
     target.ok_or_else(|| {
         CoreError::Contradiction(format!("no shard owns the ring position {position}"))
     })
+}
+
+fn lost_row(row: u64) -> CoreError {
+    CoreError::Contradiction(format!(
+        "outbox row {row} is missing, but was never acknowledged"
+    ))
 }
 
 /// The time until the relays of this node read new rows. They do so whenever [`limits::OUTBOX_GATHER_TIME`] has passed.

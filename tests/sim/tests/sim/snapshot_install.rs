@@ -1,4 +1,4 @@
-//! A disk that fails while a snapshot is being installed.
+//! What happens while a snapshot is being installed: reads, and a disk that fails.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -155,4 +155,31 @@ fn a_node_starts_again_after_the_sync_of_an_install_marker_failed() {
     cluster.run(Duration::from_secs(10));
     assert_eq!(node.failed(), None);
     assert_eq!(node.shards(), [ShardId::SYSTEM, ShardId::new(1)]);
+}
+
+#[test]
+fn a_state_is_not_read_while_a_snapshot_replaces_it() {
+    let mut cluster = Cluster::new(1);
+    let nodes: Vec<_> = (1..=3).map(|node| cluster.start(node, 1)).collect();
+    cluster.run(Duration::from_secs(10));
+    drop(nodes);
+    let disk = Arc::clone(&cluster.disks[&VICTIM]);
+    cluster.kill(VICTIM);
+    disk.wipe();
+    let node = cluster.start(VICTIM, 2);
+
+    let mut digests = BTreeMap::new();
+    let mut has_installed = false;
+    let end = cluster.executor.now() + Duration::from_secs(10);
+    while cluster.executor.now() < end {
+        cluster.executor.step().unwrap();
+        for shard in node.shards() {
+            has_installed |= disk.has_log(&keys::raft::installing(shard));
+            if let Some(state) = node.observe_state(shard).unwrap() {
+                let first = digests.entry((shard, state.at)).or_insert(state.digest);
+                assert_eq!(*first, state.digest, "shard {shard} at {:?}", state.at);
+            }
+        }
+    }
+    assert!(has_installed);
 }

@@ -42,6 +42,7 @@ pub(crate) async fn run(args: GatewayArgs, output: Output, env: Env) -> Result<E
     process::end_with_parent(args.parent)?;
     process::forbid_core_dumps()?;
     process::hide_memory(args.parent)?;
+    process::avoid_huge_pages();
     let file = Arc::new(config::load::<GatewayFile>(&args.config)?);
     let mut config = file.to_config(args.role)?;
     let certificates = {

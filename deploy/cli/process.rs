@@ -85,6 +85,14 @@ pub(crate) fn lower_priority() {
     }
 }
 
+/// Makes this process use only small pages. With huge ones, the unused parts of buffers take memory too: 15 KiB for each idle
+/// connection.
+pub(crate) fn avoid_huge_pages() {
+    if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
+        tracing::warn!(%error, "cannot turn off huge pages; connections will take more memory");
+    }
+}
+
 /// A runtime with this many worker threads; `None`: one per core.
 pub(crate) fn runtime(threads: Option<u16>) -> Result<Runtime, Failure> {
     let mut builder = match threads {

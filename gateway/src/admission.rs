@@ -102,29 +102,22 @@ impl State {
             let is_entitled = self.is_entitled(caller);
             is_entitled.then(|| self.limit.start_anyway(now))
         })?;
-        self.serve(caller.class, caller.origin);
+        self.serve(caller.class, caller.source.origin);
         Some(started)
     }
 
     /// Whether a call is served although the limit is reached.
-    fn is_entitled(
-        &self,
-        Caller {
-            class,
-            kind,
-            source,
-            origin,
-        }: Caller,
-    ) -> bool {
+    fn is_entitled(&self, caller: Caller) -> bool {
+        let (class, source) = (caller.class, caller.source);
         let used = self.calls.get(&class).map_or(0, |calls| calls.serving);
         if used < self.guaranteed(class) {
             return true;
         }
-        let is_quiet = || source.site.is_some_and(|site| self.queue.is_quiet(site));
-        kind != Kind::Slip
+        let is_quiet = || source.site().is_some_and(|site| self.queue.is_quiet(site));
+        caller.kind != Kind::Slip
             && (self.may_burst(class)
                 || self.has_room_without_slips()
-                || (self.has_reserve() && (is_quiet() || self.holds_few(origin))))
+                || (self.has_reserve() && (is_quiet() || self.holds_few(source.origin))))
     }
 
     /// Whether an origin, with one more call, would hold at most half as many places as the average one.
@@ -218,7 +211,7 @@ impl State {
             self.calls.entry(caller.class).or_default().rejected_total += 1;
         }
         let returns = self.returns.entry(caller.class).or_default();
-        returns.next(caller.origin, now, interval)
+        returns.next(caller.source.origin, now, interval)
     }
 }
 
@@ -229,10 +222,9 @@ impl Caller {
             class: Class::Sites(session.site.site_type),
             kind,
             source: Source {
-                site: Some(session.site.code),
+                origin: Origin::Site(session.site.code),
                 device: Some(session.device),
             },
-            origin: Origin::Site(session.site.code),
         }
     }
 
@@ -241,8 +233,10 @@ impl Caller {
         Caller {
             class: Class::Logins,
             kind: Kind::Login,
-            source: Source::default(),
-            origin: Origin::Connection(address),
+            source: Source {
+                origin: Origin::Connection(address),
+                device: None,
+            },
         }
     }
 }
@@ -350,6 +344,7 @@ impl Admission {
         caller: Caller,
         time_left: Duration,
     ) -> Result<Permit, Status> {
+        let origin = caller.source.origin;
         let (waiting, turn) = {
             let now = self.env.monotonic();
             let mut state = self.state();
@@ -360,12 +355,12 @@ impl Admission {
             }
             if let Some(started) = state.start(caller, now) {
                 state.queue.pass(caller.source);
-                return Ok(Permit::new(self, caller.class, caller.origin, started));
+                return Ok(Permit::new(self, caller.class, origin, started));
             }
             let (sender, turn) = oneshot::channel();
             let room = state.room_to_wait(now);
             // The call that is removed for this one learns it when its sender is dropped.
-            let (number, _removed) = state.queue.push(caller, room, (caller.origin, sender));
+            let (number, _removed) = state.queue.push(caller, room, (origin, sender));
             let admission = &**self;
             (Waiting { admission, number }, turn)
         };
@@ -594,9 +589,12 @@ mod tests {
     async fn quiet_sites_find_a_place_while_another_one_holds_all() {
         let admission = admission();
         let admit = |site: u32| {
-            let site = SiteCode::parse(&format!("site-{site}")).ok();
+            let origin = Origin::Site(SiteCode::parse(&format!("site-{site}")).unwrap());
             let caller = Caller {
-                source: Source { site, device: None },
+                source: Source {
+                    origin,
+                    device: None,
+                },
                 ..pharmacy(Kind::Sale)
             };
             admission.admit(caller, Duration::MAX).now_or_never()?.ok()

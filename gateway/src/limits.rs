@@ -85,8 +85,8 @@ pub(crate) const PLACES_PER_RESERVED: u32 = 4;
 /// one to two seconds, which is longer than a flush or a burst lasts.
 pub(crate) const RECENT_CALLS_PER_PLACE: u32 = 24;
 
-/// Calls that a type of site below its share may have in progress, for each place. Its calls pile up during a flush, which takes
-/// about three times as long as a call.
+/// Calls that a type of site below its share may have in progress, for each place. Its calls pile up whenever the nodes are
+/// slow for a moment.
 pub(crate) const BURST_PER_PLACE: u32 = 4;
 
 /// A busy gateway takes one new connection in the time in which it serves this many calls. With 8, connected terminals were

@@ -363,6 +363,11 @@ pub(crate) const OPEN_TABLES: usize = 3072;
 /// How long changes of sites are gathered before they are sent to a gateway. A busy site changes with every sale.
 pub(crate) const SITE_FEED_PAUSE: Duration = Duration::from_millis(100);
 
+/// The pause grows by this much with each site that was sent, up to [`SITE_FEED_PAUSE_MAX`]. Reading a site costs as much as deciding
+/// a sale, and under load most sites change in every pause.
+pub(crate) const SITE_FEED_PAUSE_PER_SITE: Duration = Duration::from_millis(10);
+pub(crate) const SITE_FEED_PAUSE_MAX: Duration = Duration::from_millis(500);
+
 /// Longest time between two frames of a shard, so that a gateway can tell outdated data from idle sites.
 pub(crate) const SITE_FEED_HEARTBEAT: Duration = Duration::from_millis(800);
 
@@ -395,6 +400,7 @@ const _: () = assert!(
     "the deliveries of a call must fit in a message"
 );
 const _: () = assert!(BATCH_BYTES_MAX <= PEER_FRAME_BYTES);
+const _: () = assert!(SITE_FEED_PAUSE_MAX.as_millis() < SITE_FEED_HEARTBEAT.as_millis());
 const _: () = assert!(PEER_FRAME_BYTES + 4 * LOG_READ_BYTES <= PEER_MESSAGE_BYTES_MAX);
 const _: () = assert!(LOG_COMMIT_OPS_MAX <= LOG_QUEUE_OPS_MAX);
 const _: () = assert!(

@@ -180,12 +180,8 @@ impl RunningNode {
         let system = || Arc::clone(&self.system);
         let replicas = || Arc::clone(&self.replicas);
         let links = || Arc::clone(&self.links);
-        env.spawn(
-            "neighbours",
-            links().connect_neighbours(self.system.views.subscribe()),
-        );
-        let addresses = links().follow_addresses(self.system.views.subscribe());
-        env.spawn("addresses", addresses);
+        let views = self.system.views.subscribe();
+        env.spawn("neighbours", links().follow_views(views));
         env.spawn("local view", system().run_local_view());
         env.spawn("remote view", system().run_remote_view());
         let record = run_view_record(self.system.views.subscribe(), self.queue.clone());

@@ -247,10 +247,12 @@ async fn start(
     if args.dry_run && !answer.moves.is_empty() {
         // The plan is made from the cluster view, which learns that a node is silent only when a copy to it is tried.
         let method = AdminClient::get_status;
-        let status = context.admin(GetStatusRequest {}, method).await?;
+        let status = context.admin(GetStatusRequest {}, method).await;
+        // The plan is of use without this warning.
+        let nodes = status.map(|status| status.nodes).unwrap_or_default();
         for NodeStatus {
             node_id, detail, ..
-        } in unhealthy_targets(&answer.moves, &status.nodes)
+        } in unhealthy_targets(&answer.moves, &nodes)
         {
             tracing::warn!(
                 "the plan copies replicas to node {node_id}, which is not healthy ({detail}); it is changed if that node does not answer"

@@ -43,11 +43,21 @@ pub(crate) enum Kind {
     Slip,
 }
 
-/// Who makes a call; empty without a session.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+/// Who makes a call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Source {
-    pub(crate) site: Option<SiteCode>,
+    pub(crate) origin: Origin,
+    /// `None` without a session.
     pub(crate) device: Option<DeviceId>,
+}
+
+impl Source {
+    pub(crate) fn site(&self) -> Option<SiteCode> {
+        match self.origin {
+            Origin::Site(site) => Some(site),
+            Origin::Connection(_) => None,
+        }
+    }
 }
 
 /// Callers that take turns with others of their class.
@@ -64,7 +74,6 @@ pub(crate) struct Caller {
     pub(crate) class: Class,
     pub(crate) kind: Kind,
     pub(crate) source: Source,
-    pub(crate) origin: Origin,
 }
 
 /// See the module's documentation. `T` is what the caller of [`Queue::push`] gets back with the call's turn.
@@ -144,7 +153,6 @@ impl<T> Queue<T> {
             class,
             kind,
             source,
-            ..
         } = caller;
         self.calls += 1;
         let others = self
@@ -156,7 +164,7 @@ impl<T> Queue<T> {
             self.join(class);
         }
         let served = |device| {
-            let site = source.site?;
+            let site = source.site()?;
             self.served.get(&(site, device)).copied()
         };
         let number = self.calls;
@@ -217,7 +225,7 @@ impl<T> Queue<T> {
     }
 
     fn note_served(&mut self, source: Source) {
-        let Some(site) = source.site else {
+        let Some(site) = source.site() else {
             return;
         };
         if let Some(last) = self.served.insert((site, None), self.calls) {
@@ -233,7 +241,7 @@ impl<T> Queue<T> {
         for call in self
             .waiting
             .iter_mut()
-            .filter(|call| call.source.site == Some(site))
+            .filter(|call| call.source.site() == Some(site))
         {
             call.site_served = self.calls;
             if call.source.device == source.device {
@@ -265,14 +273,13 @@ mod tests {
         Caller {
             class,
             kind,
-            source: Source::default(),
-            origin: Origin::Connection(None),
+            ..Caller::login(None)
         }
     }
 
     fn source(site: &str, device: &str) -> Source {
         Source {
-            site: SiteCode::parse(site).ok(),
+            origin: Origin::Site(SiteCode::parse(site).expect("a code")),
             device: DeviceId::parse(device).ok(),
         }
     }
@@ -288,8 +295,8 @@ mod tests {
             let mut queue = queue::<()>();
             let site = |number: u32| SiteCode::parse(&format!("site-{number}")).expect("a code");
             let mut pass = |number| {
-                let (site, device) = (Some(site(number)), None);
-                queue.pass(Source { site, device });
+                let (origin, device) = (Origin::Site(site(number)), None);
+                queue.pass(Source { origin, device });
             };
             pass(sites);
             (0..sites).cycle().take(60_000).for_each(pass);
@@ -403,7 +410,6 @@ mod tests {
             for (class, site) in post.chain(greedy).chain(pharmacy) {
                 sent[usize::from(class == PHARMACIES)] += 1;
                 let caller = Caller {
-                    origin: Origin::Connection(None),
                     class,
                     kind: Kind::Sale,
                     source: source(&site, "a"),

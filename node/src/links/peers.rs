@@ -77,22 +77,20 @@ impl PeerLinks {
         self.link(node);
     }
 
-    /// Keeps connections to all nodes that share a shard with this one, until the node stops. A follower needs them only when it
-    /// asks for votes, and would lose that election if it had to connect first.
-    pub(crate) async fn connect_neighbours(
+    /// Adapts the connections to each new cluster view, until the node stops.
+    pub(crate) async fn follow_views(
         self: Arc<Self>,
         mut views: watch::Receiver<Option<Arc<ShardMap>>>,
     ) {
-        let this = self.parts.this;
+        let mut earlier: Option<Arc<ShardMap>> = None;
         loop {
             let map = views.borrow_and_update().clone();
-            for info in map.iter().flat_map(|map| &map.view().shards) {
-                let hosts = || info.placed().map(|(_, node)| node);
-                if hosts().any(|node| node == this) {
-                    hosts()
-                        .filter(|node| *node != this)
-                        .for_each(|node| self.connect(node));
+            if let Some(map) = map {
+                if let Some(earlier) = &earlier {
+                    self.leave_old_addresses(earlier, &map);
                 }
+                self.connect_neighbours(&map);
+                earlier = Some(map);
             }
             if views.changed().await.is_err() {
                 return;
@@ -100,25 +98,28 @@ impl PeerLinks {
         }
     }
 
-    /// Connects anew to each node whose address changes, until this node stops. A machine that was replaced may still answer at
-    /// the old address.
-    pub(crate) async fn follow_addresses(
-        self: Arc<Self>,
-        mut views: watch::Receiver<Option<Arc<ShardMap>>>,
-    ) {
-        let mut addresses = BTreeMap::new();
-        loop {
-            let map = views.borrow_and_update().clone();
-            for node in map.iter().flat_map(|map| map.nodes()) {
-                let before = addresses.insert(node.id, node.address.clone());
-                if before.is_some_and(|before| before != node.address)
-                    && let Some(link) = self.links().get(&node.id)
-                {
-                    link.has_moved.notify_waiters();
-                }
+    /// Connects to all nodes that share a shard with this one. A follower needs them only when it asks for votes, and would lose
+    /// that election if it had to connect first.
+    fn connect_neighbours(&self, map: &ShardMap) {
+        let this = self.parts.this;
+        for info in &map.view().shards {
+            let hosts = || info.placed().map(|(_, node)| node);
+            if hosts().any(|node| node == this) {
+                hosts()
+                    .filter(|node| *node != this)
+                    .for_each(|node| self.connect(node));
             }
-            if views.changed().await.is_err() {
-                return;
+        }
+    }
+
+    /// Connects anew to each node whose address has changed. A machine that was replaced may still answer at the old one.
+    fn leave_old_addresses(&self, earlier: &ShardMap, map: &ShardMap) {
+        for node in map.nodes() {
+            let before = earlier.node(node.id);
+            if before.is_some_and(|before| before.address != node.address)
+                && let Some(link) = self.links().get(&node.id)
+            {
+                link.has_moved.notify_waiters();
             }
         }
     }

@@ -10,6 +10,7 @@
 //! frames. Usually the heartbeats of the group have done so.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::StreamExt as _;
@@ -133,7 +134,9 @@ impl ShardFeed {
     /// Sends changed sites. Returns when the replica's state was replaced, so that a new snapshot is needed.
     async fn send_changes(&self, term: u64, subscription: &SiteSubscription) -> Result<(), Ended> {
         let mut leadership = self.group.leadership();
+        let mut pause = limits::SITE_FEED_PAUSE;
         loop {
+            self.env.sleep(pause).await;
             tokio::select! {
                 biased;
                 () = self.frames.closed() => return Err(Ended::Closed),
@@ -141,10 +144,8 @@ impl ShardFeed {
                     return Err(deposed.map_or(Ended::Closed, |_| Ended::Deposed));
                 }
                 () = subscription.changed() => {}
-                () = self.env.sleep(limits::SITE_FEED_HEARTBEAT) => {}
+                () = self.env.sleep(limits::SITE_FEED_HEARTBEAT - pause) => {}
             }
-            // Gathers further changes.
-            self.env.sleep(limits::SITE_FEED_PAUSE).await;
             let is_confirmed = self.group.is_confirmed_within(limits::SITE_FEED_HEARTBEAT);
             if !is_confirmed && self.group.linearize().await.is_err() {
                 continue;
@@ -154,6 +155,7 @@ impl ShardFeed {
                 return Ok(());
             }
             let sites: Vec<SiteKey> = changes.sites.into_iter().collect();
+            pause = pause_after(sites.len());
             let mut chunks = sites.chunks(limits::SITES_PER_FRAME);
             // Without changes, an empty frame serves as the heartbeat.
             let mut chunk = chunks.next().unwrap_or_default();
@@ -207,6 +209,13 @@ impl ShardFeed {
     async fn send(&self, frame: SiteFrame) -> Result<(), Ended> {
         self.frames.send(frame).await.map_err(|_| Ended::Closed)
     }
+}
+
+/// How long changes are gathered after so many sites were sent.
+fn pause_after(sites: usize) -> Duration {
+    let sites = u32::try_from(sites).unwrap_or(u32::MAX);
+    let pause = limits::SITE_FEED_PAUSE + limits::SITE_FEED_PAUSE_PER_SITE * sites;
+    pause.min(limits::SITE_FEED_PAUSE_MAX)
 }
 
 /// The encoded states of these sites. Sites that do not exist are left out.

@@ -96,8 +96,7 @@ struct Shared {
     failure: Mutex<Option<String>>,
 }
 
-/// What a crowd has seen, in parts. A single list would be copied whenever it is full, and the generator would stand still for up to
-/// 100 ms.
+/// What a crowd has seen, in parts. A single list grows to tens of megabytes, and no call would be sent while it is copied.
 #[derive(Default)]
 struct Notes(Mutex<Vec<Seen>>);
 

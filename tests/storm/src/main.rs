@@ -4,6 +4,7 @@
 mod plot;
 mod report;
 mod scenarios;
+mod speed;
 mod stage;
 
 use std::{

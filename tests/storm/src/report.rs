@@ -81,6 +81,8 @@ pub(crate) struct Row {
     generator_late_p99: f64,
     /// Milliseconds a second for which the cores of a virtual machine waited for their host.
     stolen: f64,
+    /// The speed of the cluster's core, percent of its highest.
+    core_speed: f64,
 }
 
 impl Row {
@@ -89,6 +91,7 @@ impl Row {
             window,
             busy,
             stolen,
+            speed,
         } = phase;
         let p99 = |times: &Times| ms(times.at(0.99));
         let sales = seen.sale_times(window);
@@ -115,6 +118,7 @@ impl Row {
             generator_percent: 100.0 * busy,
             generator_late_p99: p99(&seen.delays(window)),
             stolen,
+            core_speed: 100.0 * speed,
         }
     }
 
@@ -138,7 +142,7 @@ impl fmt::Display for Row {
             f,
             "{}, {}: {:.0}/s offered, {:.0}/s sold; {:.1} % served, {:.1} % on paper, {} unknown; sale p50 {:.0} ms, \
              p99 {:.0} ms; call p99 {:.0} ms; {:.0}/s rejected, p99 {:.1} ms; generator {:.0} % busy, {:.1} ms late{}; \
-             {:.0} ms/s stolen",
+             {:.0} ms/s stolen, core at {:.0} %",
             self.phase,
             self.crowd,
             self.offered,
@@ -155,6 +159,7 @@ impl fmt::Display for Row {
             self.generator_late_p99,
             if self.is_valid() { "" } else { ": SATURATED" },
             self.stolen,
+            self.core_speed,
         )
     }
 }
@@ -302,15 +307,15 @@ impl Outcome {
         if !self.rows.is_empty() {
             text.push_str(
                 "\n| phase | customers | offered/s | sold/s | served % | on paper % | unknown | sale p50 ms | sale p99 ms \
-                 | call p99 ms | rejected/s | rejection p99 ms | generator busy % | late ms | stolen ms/s |\n\
-                 |---|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n",
+                 | call p99 ms | rejected/s | rejection p99 ms | generator busy % | late ms | stolen ms/s | core speed % |\n\
+                 |---|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n",
             );
         }
         for row in &self.rows {
             let mark = if row.is_valid() { "" } else { " (saturated)" };
             let _ = writeln!(
                 text,
-                "| {} | {} | {:.0} | {:.0} | {:.1} | {:.1} | {} | {:.0} | {:.0} | {:.0} | {:.0} | {:.1} | {:.0}{mark} | {:.1} | {:.0} |",
+                "| {} | {} | {:.0} | {:.0} | {:.1} | {:.1} | {} | {:.0} | {:.0} | {:.0} | {:.0} | {:.1} | {:.0}{mark} | {:.1} | {:.0} | {:.0} |",
                 row.phase,
                 row.crowd,
                 row.offered,
@@ -325,7 +330,8 @@ impl Outcome {
                 row.rejection_p99,
                 row.generator_percent,
                 row.generator_late_p99,
-                row.stolen
+                row.stolen,
+                row.core_speed
             );
         }
         if self.chart.is_some() {

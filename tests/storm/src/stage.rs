@@ -18,7 +18,10 @@ use quorate_storm::{
 use rustix::time::{ClockId, clock_gettime};
 use tokio::runtime::{Builder, Runtime};
 
-use crate::report::{Row, ms};
+use crate::{
+    report::{Row, ms},
+    speed::SpeedMeter,
+};
 
 /// Connections that the terminals of one crowd share. Handshakes are measured by the login storm alone.
 const CONNECTIONS: usize = 64;
@@ -44,6 +47,7 @@ pub(crate) struct Stage {
     pub(crate) people: Arc<People>,
     pub(crate) env: Env,
     generator_cores: usize,
+    speed: SpeedMeter,
     /// Of both types of site, in this order: pharmacies, post offices.
     crowds: Vec<Crowd>,
     others: Vec<Crowd>,
@@ -68,6 +72,8 @@ pub(crate) struct Phase {
     pub(crate) busy: f64,
     /// Milliseconds a second; see [`stolen_time`].
     pub(crate) stolen: f64,
+    /// Of the cluster's core, 0 to 1; see [`SpeedMeter`].
+    pub(crate) speed: f64,
 }
 
 impl Phase {
@@ -120,6 +126,7 @@ impl Stage {
             people: Arc::default(),
             env,
             generator_cores: cores - 1,
+            speed: SpeedMeter::start(CLUSTER_CORE),
             crowds: Vec::new(),
             others: Vec::new(),
         })
@@ -181,7 +188,7 @@ impl Stage {
         time: Duration,
     ) -> anyhow::Result<Phase> {
         let (from, used_before) = (self.env.monotonic(), processor_time()?);
-        let stolen_before = stolen_time();
+        let (stolen_before, mark) = (stolen_time(), self.speed.mark());
         let arrivals = loads
             .iter()
             .map(|(crowd, per_second)| crowd.arrive(*per_second, rise, time));
@@ -194,6 +201,7 @@ impl Stage {
             },
             busy: used.div_duration_f64(passed) / self.generator_cores as f64,
             stolen: ms(stolen_time() - stolen_before) / passed.as_secs_f64(),
+            speed: self.speed.since(mark),
         })
     }
 

@@ -42,8 +42,13 @@ pub(crate) async fn recovery(stage: &mut Stage, plan: Plan) -> anyhow::Result<Ou
     let seconds = (STORM_TIMES * plan.time).as_secs();
     let what = format!("normal service after {seconds} s at 5 x the capacity");
     let measured = normal.map(|time| time.as_secs_f64());
+    let recovery = Bar::at_most(&what, 5.0, "s", measured, rows[2].is_valid());
+    let what = "sales with an unknown outcome, before, in and after that storm";
+    let unknown: u64 = rows.iter().map(|row| row.unknown).sum();
+    let valid = rows.iter().all(Row::is_valid);
+    let unknown = Bar::at_most(what, 0.0, "", Some(unknown as f64), valid);
     Ok(Outcome {
-        bars: vec![Bar::at_most(&what, 5.0, "s", measured, rows[2].is_valid())],
+        bars: vec![recovery, unknown],
         rows: rows.into(),
         chart: Some(chart),
         ..Outcome::default()

@@ -81,7 +81,8 @@ async fn live(
     loop {
         let ended = children.next_end().await;
         report(&ended, layout, checklist);
-        if running(layout, layout.nodes()).is_empty() {
+        // The shards of a removed node are on others, which need not be among those of the demo.
+        if !ended.was_removed() && running(layout, layout.nodes()).is_empty() {
             return Err(Failure::unexpected("no node is running any more"));
         }
     }

@@ -89,7 +89,8 @@ pub(super) async fn play(
         None => progress::ticker("requests", context.output),
     };
     let display = env.spawn("load-display", display(bar.clone(), testbed.clone()));
-    let stalls = env.spawn("load-stalls", report_stalls(bar.clone(), testbed.clone()));
+    let stalls = report_stalls(bar.clone(), testbed.clone(), args.rate);
+    let stalls = env.spawn("load-stalls", stalls);
     let stop = stop_on(process::shutdown_signal()?, testbed.clone());
     let on_interrupt = env.spawn("load-interrupt", stop);
     let mut ends = Vec::new();
@@ -280,12 +281,14 @@ async fn display(bar: ProgressBar, testbed: Arc<Testbed>) {
     }
 }
 
-async fn report_stalls(bar: ProgressBar, testbed: Arc<Testbed>) {
+async fn report_stalls(bar: ProgressBar, testbed: Arc<Testbed>, rate: Option<f64>) {
+    // At a low rate, there may be nothing to answer.
+    let gap = rate.map_or(Duration::ZERO, |rate| Duration::from_secs_f64(1.0 / rate));
     let answered = || testbed.answered.load(Relaxed);
     let report = || async {
         bar.suspend(|| tracing::warn!("no request is answered; see `quorate admin status`"));
     };
-    progress::watch_stalls(answered, progress::STALL_TIME, report, &testbed.env).await;
+    progress::watch_stalls(answered, progress::STALL_TIME + gap, report, &testbed.env).await;
 }
 
 /// The first signal ends the load, which prints its report.

@@ -13,6 +13,7 @@
 
 mod deadline;
 mod guard;
+mod holders;
 mod lists;
 mod lookups;
 mod message;
@@ -22,13 +23,13 @@ mod queue;
 mod returns;
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::BTreeMap,
     net::SocketAddr,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
-use quorate_link::{ConcurrencyLimit, Env, Started};
+use quorate_link::{ConcurrencyLimit, Env, Started, shares::Network};
 use quorate_proto::admin::{GetAdmissionResponse, SiteTypeAdmission};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, oneshot};
 use tonic::{Request, Status};
@@ -41,6 +42,7 @@ pub(crate) use paper_sales::{DeviceDay, PaperSales, TooMany};
 pub(crate) use queue::{Caller, Kind};
 
 use crate::{auth::Session, errors, limits};
+use holders::Holders;
 use lists::{ListPlace, Lists};
 use queue::{Class, Origin, Queue, Source};
 use returns::Returns;
@@ -68,8 +70,9 @@ struct State {
     calls: BTreeMap<Class, Calls>,
     /// Slips among the calls in progress.
     slips: u32,
-    /// The calls in progress of each origin that has any.
-    held: HashMap<Origin, u32>,
+    origins: Holders<Origin>,
+    /// Of logins. Anybody can open many connections, so these alone would not do.
+    networks: Holders<Network>,
     queue: Queue<(Origin, oneshot::Sender<Permit>)>,
     returns: BTreeMap<Class, Returns>,
     /// When the last call was rejected for lack of a place.
@@ -114,16 +117,12 @@ impl State {
             return true;
         }
         let is_quiet = || source.site().is_some_and(|site| self.queue.is_quiet(site));
+        let network = source.origin.network();
         caller.kind != Kind::Slip
             && (self.may_burst(class)
+                || network.is_some_and(|network| self.networks.holds_few(&network))
                 || self.has_room_without_slips()
-                || (self.has_reserve() && (is_quiet() || self.holds_few(source.origin))))
-    }
-
-    /// Whether an origin, with one more call, would hold at most half as many places as the average one.
-    fn holds_few(&self, origin: Origin) -> bool {
-        let own = self.held.get(&origin).copied().unwrap_or(0) + 1;
-        2 * own as usize * self.held.len().max(1) <= self.serving() as usize
+                || (self.has_reserve() && (is_quiet() || self.origins.holds_few(&source.origin))))
     }
 
     /// Whether the places for those who call less than others are not used up.
@@ -155,7 +154,10 @@ impl State {
     }
 
     fn serve(&mut self, class: Class, origin: Origin) {
-        *self.held.entry(origin).or_default() += 1;
+        self.origins.take(origin);
+        if let Some(network) = origin.network() {
+            self.networks.take(network);
+        }
         let calls = self.calls.entry(class).or_default();
         calls.serving += 1;
         calls.recent += 1;
@@ -169,8 +171,9 @@ impl State {
         if let Some(calls) = self.calls.get_mut(&class) {
             calls.serving -= 1;
         }
-        if let Some(held) = self.held.remove(&origin).filter(|held| *held > 1) {
-            self.held.insert(origin, held - 1);
+        self.origins.release(origin);
+        if let Some(network) = origin.network() {
+            self.networks.release(network);
         }
     }
 
@@ -323,7 +326,8 @@ impl Admission {
                 limit: ConcurrencyLimit::new(limits::CALL_TIME_TARGET),
                 calls: BTreeMap::new(),
                 slips: 0,
-                held: HashMap::new(),
+                origins: Holders::new(),
+                networks: Holders::new(),
                 queue: Queue::new(Class::share),
                 returns: BTreeMap::new(),
                 rejected_at: None,
@@ -616,8 +620,19 @@ mod tests {
         let flood = admit_all(1);
         assert_eq!(flood.len(), admission.counts().places as usize);
         assert_eq!(admit_all(2).len(), flood.len() / 4);
-        drop(flood);
-        assert!(admission.state().held.is_empty());
+    }
+
+    #[tokio::test]
+    async fn logins_find_a_place_while_the_connections_of_another_network_hold_all() {
+        let admission = admission();
+        let admit = |address: [u8; 4], port: u16| {
+            let caller = Caller::login(Some((address, port).into()));
+            admission.admit(caller, Duration::MAX).now_or_never()?.ok()
+        };
+        let flood = (0..).map_while(|port| admit([192, 0, 2, 1], port));
+        let _flood: Vec<_> = flood.collect();
+        assert!(admit([192, 0, 2, 2], 1).is_none());
+        assert!(admit([198, 51, 100, 1], 1).is_some());
     }
 
     #[tokio::test]

@@ -507,6 +507,9 @@ pub(crate) const COPY_SILENCE_MAX: Duration = Duration::from_secs(60);
 /// Steps of a restore that are under way at the same time, 200 KiB each: enough to keep the disks of the nodes busy.
 pub(crate) const RESTORE_STEPS_AT_ONCE: usize = 8;
 
+/// How long a verification waits for a replica that may still be receiving its copy.
+pub(crate) const VERIFY_REFILLING_WAIT: Duration = Duration::from_secs(2);
+
 /// Shards verified at the same time: hashing reads the whole state while sales go on.
 pub(crate) const VERIFY_SHARDS_AT_ONCE: usize = 4;
 

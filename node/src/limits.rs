@@ -272,7 +272,10 @@ pub(crate) const FOUNDING_PAUSE: Duration = Duration::from_millis(50);
 /// When a founder without a cluster view says what it waits for. Founders that start together need a second or two.
 pub(crate) const FOUNDING_REPORT_AFTER: Duration = Duration::from_secs(10);
 
-/// How long a caller waits for a digest.
+/// How long a caller waits until a replica has applied a checkpoint. One that is further behind is waiting for a snapshot.
+pub(crate) const CHECKPOINT_WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// How long it then waits for the digest.
 pub(crate) const DIGEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How long a proposal to the system shard is repeated.

@@ -106,6 +106,7 @@ mod tests {
         let metrics = Metrics::new();
         metrics.outbox_acknowledged(Duration::from_millis(300));
         let certificate = CertificateState {
+            valid_from_ms: 0,
             expires_ms: 1_800_000_000_000,
             authority_expires_ms: 1_900_000_000_000,
             refused: Some("cannot read node.pem".to_owned()),

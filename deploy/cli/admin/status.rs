@@ -64,13 +64,20 @@ fn nodes(status: &GetStatusResponse) -> String {
             node.replicas.to_string(),
             bytes(node.memory_bytes),
             bytes(node.written_bytes),
-            match node.drained {
-                true => format!("drained {}", node.detail),
-                false => node.detail.clone(),
+            match (node.drained, has_replicas(status, node.node_id)) {
+                (true, true) => format!("draining {}", node.detail),
+                (true, false) => format!("drained {}", node.detail),
+                (false, _) => node.detail.clone(),
             },
         ]
     });
     table(head, &[0, 5, 6, 7, 8], rows)
+}
+
+/// Also if the node does not answer.
+fn has_replicas(status: &GetStatusResponse, node: u64) -> bool {
+    let mut replicas = status.shards.iter().flat_map(|shard| &shard.replicas);
+    replicas.any(|replica| replica.node_id == node)
 }
 
 fn shards(status: &GetStatusResponse) -> String {
@@ -174,6 +181,8 @@ fn programs(status: &GetStatusResponse) -> String {
 
 #[cfg(test)]
 mod tests {
+    use quorate_proto::admin::NodeStatus;
+
     use super::*;
     use crate::output::{Format, Output};
 
@@ -185,6 +194,31 @@ mod tests {
             voter: true,
             ..ReplicaStatus::default()
         }
+    }
+
+    #[test]
+    fn a_node_is_drained_only_when_it_has_no_replica() {
+        let drained = |node_id| NodeStatus {
+            node_id,
+            drained: true,
+            ..NodeStatus::default()
+        };
+        let status = GetStatusResponse {
+            nodes: vec![drained(1), drained(2)],
+            shards: vec![ShardStatus {
+                replicas: vec![replica(1, Health::Unknown, 0)],
+                ..ShardStatus::default()
+            }],
+            ..GetStatusResponse::default()
+        };
+        let table = nodes(&status);
+        let last_words = table
+            .lines()
+            .filter_map(|line| line.split_whitespace().last());
+        assert_eq!(
+            last_words.skip(1).collect::<Vec<_>>(),
+            ["draining", "drained"]
+        );
     }
 
     #[test]

@@ -9,13 +9,23 @@ use crate::{
     context::CliContext,
     exit::{Exit, Failure},
     output::{Painter, Style, enum_word, facts, table, thousands},
-    show,
+    progress, show,
 };
 
 pub(crate) async fn run(context: &CliContext) -> Result<Exit, Failure> {
     let (method, time_limit) = (AdminClient::verify, context.full_read_time_limit());
     let operator = context.operator()?;
-    let verification = operator.call(VerifyRequest {}, method, time_limit).await?;
+    let notice = async {
+        context.env.sleep(progress::STALL_TIME).await;
+        let text = "still comparing: every replica reads all its rows, and those that are behind are waited for";
+        context.output.print_progress(text);
+        std::future::pending().await
+    };
+    let verification = tokio::select! {
+        biased;
+        verification = operator.call(VerifyRequest {}, method, time_limit) => verification?,
+        never = notice => never,
+    };
     context
         .output
         .print_message(&verification, |painter| render(&verification, painter))?;

@@ -9,6 +9,7 @@ use std::{
     net::SocketAddr,
 };
 
+use quorate_link::shares::Network;
 use quorate_proto::ids::{DeviceId, SiteCode, SiteType};
 
 /// Callers that have a guaranteed share of what the gateway can serve.
@@ -66,6 +67,16 @@ pub(crate) enum Origin {
     Site(SiteCode),
     /// Before a login, nothing else is known. `None`: the connection has no address.
     Connection(Option<SocketAddr>),
+}
+
+impl Origin {
+    /// The network of a terminal that logs in.
+    pub(crate) fn network(self) -> Option<Network> {
+        match self {
+            Origin::Site(_) => None,
+            Origin::Connection(address) => address.map(|address| Network::of(address.ip())),
+        }
+    }
 }
 
 /// A call of a terminal, as far as it is known before its message is read.

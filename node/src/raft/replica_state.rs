@@ -24,7 +24,7 @@ use super::types::LogId;
 use crate::limits;
 use crate::storage::{Engine, LogQueue, ReadView, StateView, StorageError, flush};
 
-/// The digest of the state at a log index, or why there is none.
+/// The digest of the state at a log index, or why the state cannot be read.
 pub(crate) type Digest = Result<(ShardSummary, StockAudit), String>;
 
 /// See the module. Shared by the state machine and by readers.
@@ -200,20 +200,16 @@ impl ReplicaState {
         self.applied_index.subscribe()
     }
 
-    /// Waits until this replica has applied the checkpoint at `index`, and returns its digest.
-    pub(crate) async fn digest(&self, index: u64) -> Arc<Digest> {
-        let skipped = || self.not_applied_here.load(Ordering::Relaxed) >= index;
+    /// Waits for the digest of the checkpoint at `index`. `None` if there will be none: the entry was skipped by a restart or a
+    /// snapshot, or later digests have taken its place.
+    pub(crate) async fn digest(&self, index: u64) -> Option<Arc<Digest>> {
         let mut digests = self.digests.subscribe();
-        let known = digests
-            .wait_for(|digests| digests.contains_key(&index) || skipped())
-            .await;
-        match known.as_deref().map(|digests| digests.get(&index)) {
-            Ok(Some(digest)) => Arc::clone(digest),
-            Ok(None) => Arc::new(Err(format!(
-                "this replica skipped entry {index} because of a restart or a snapshot; verify again"
-            ))),
-            Err(_) => Arc::new(Err("the replica has stopped".to_owned())),
-        }
+        let known = digests.wait_for(|digests| {
+            digests.contains_key(&index)
+                || self.not_applied_here.load(Ordering::Relaxed) >= index
+                || digests.range(index..).count() >= limits::DIGESTS_KEPT
+        });
+        known.await.ok()?.get(&index).cloned()
     }
 
     /// Keeps readers out until [`Self::replace_point`].

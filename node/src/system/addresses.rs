@@ -9,29 +9,32 @@ use quorate_proto::shard_map::ShardMap;
 /// The addresses in the cluster view. Before there is one, those in the cluster configuration.
 ///
 /// A configured address that differs from the view remains the second choice: if all nodes get new addresses at once, none
-/// of them could report its own to the others.
+/// of them could report its own to the others. This does not apply while a node is being replaced: its old machine may still answer
+/// there.
 pub struct AddressBook {
-    configured: BTreeMap<NodeId, String>,
+    configured: Addresses,
     /// `None` until there is a cluster view, which may no longer contain the configured nodes.
-    known: RwLock<Option<BTreeMap<NodeId, String>>>,
+    known: RwLock<Option<Addresses>>,
 }
+
+/// By node, the best one first.
+type Addresses = BTreeMap<NodeId, Vec<String>>;
 
 impl AddressBook {
     /// Starts with the configured addresses.
     pub fn new(configured: impl IntoIterator<Item = (NodeId, String)>) -> Arc<Self> {
+        let configured = configured.into_iter();
         Arc::new(Self {
-            configured: configured.into_iter().collect(),
+            configured: configured
+                .map(|(node, address)| (node, vec![address]))
+                .collect(),
             known: RwLock::new(None),
         })
     }
 
     /// The addresses of a node, the best one first. A node that does not belong to the cluster has none.
     pub fn of(&self, node: NodeId) -> Vec<String> {
-        let known = self.read(|addresses| addresses.get(&node).cloned());
-        let configured = self.configured.get(&node).cloned();
-        let configured =
-            configured.filter(|address| known.as_ref().is_some_and(|it| it != address));
-        known.into_iter().chain(configured).collect()
+        self.read(|addresses| addresses.get(&node).cloned().unwrap_or_default())
     }
 
     /// All nodes with an address.
@@ -39,7 +42,7 @@ impl AddressBook {
         self.read(|addresses| addresses.keys().copied().collect())
     }
 
-    fn read<T>(&self, read: impl FnOnce(&BTreeMap<NodeId, String>) -> T) -> T {
+    fn read<T>(&self, read: impl FnOnce(&Addresses) -> T) -> T {
         let known = self
             .known
             .read()
@@ -49,7 +52,15 @@ impl AddressBook {
 
     /// Takes all addresses from the view.
     pub(super) fn update(&self, map: &ShardMap) {
-        let addresses = map.nodes().map(|node| (node.id, node.address.clone()));
+        let addresses = map.nodes().map(|node| {
+            let configured = self.configured.get(&node.id).into_iter().flatten();
+            let second = configured
+                .filter(|address| **address != node.address && !map.view().is_refilling(node.id));
+            (
+                node.id,
+                [&node.address].into_iter().chain(second).cloned().collect(),
+            )
+        });
         let addresses = Some(addresses.collect());
         let mut known = self
             .known
@@ -73,6 +84,10 @@ mod tests {
 
     /// A cluster of one node with this address.
     fn view(address: &str) -> ShardMap {
+        view_with(address, &[])
+    }
+
+    fn view_with(address: &str, refilling: &[ReplicaId]) -> ShardMap {
         let shard = |shard, range, epoch| ShardInfo {
             shard: ShardId::new(shard),
             range,
@@ -80,7 +95,7 @@ mod tests {
             replicas: vec![(ReplicaId::new(1), NODE)],
             next_replica_id: ReplicaId::new(2),
             forming: None,
-            refilling: Vec::new(),
+            refilling: refilling.to_vec(),
             joining: None,
             splitting: None,
             chosen_leader: None,
@@ -110,5 +125,12 @@ mod tests {
         assert_eq!(addresses.of(NODE), ["new:1"]);
         assert!(addresses.of(REMOVED).is_empty());
         assert_eq!(addresses.nodes(), [NODE]);
+    }
+
+    #[test]
+    fn a_node_that_is_being_replaced_is_not_looked_for_on_its_old_machine() {
+        let addresses = AddressBook::new([(NODE, "old:1".to_owned())]);
+        addresses.update(&view_with("new:1", &[ReplicaId::new(1)]));
+        assert_eq!(addresses.of(NODE), ["new:1"]);
     }
 }

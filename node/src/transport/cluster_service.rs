@@ -38,13 +38,20 @@ impl Services {
         let Some(group) = self.node.replicas.group(shard) else {
             return Err(Status::not_found("this node has no replica of the shard"));
         };
+        let env = &self.node.env;
+        let mut applied = group.state().watch_applied();
+        let reached = async { applied.wait_for(|index| *index >= log_index).await.is_ok() };
+        if env.timeout(limits::CHECKPOINT_WAIT_MAX, reached).await != Ok(true) {
+            let detail = format!("the replica has not reached entry {log_index}: verify again");
+            return Err(Status::aborted(detail));
+        }
         let digest = group.state().digest(log_index);
-        let digest = self.node.env.timeout(limits::DIGEST_TIMEOUT, digest).await;
-        match digest {
-            Ok(digest) => Ok((group, digest)),
-            Err(_) => Err(Status::deadline_exceeded(format!(
-                "the replica has not reached checkpoint {log_index}"
+        match env.timeout(limits::DIGEST_TIMEOUT, digest).await {
+            Ok(Some(digest)) => Ok((group, digest)),
+            Ok(None) => Err(Status::aborted(format!(
+                "the replica has no digest of entry {log_index}, because of a restart, a snapshot or another verification: verify again"
             ))),
+            Err(_) => Err(Status::deadline_exceeded("the digest is not ready")),
         }
     }
 

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod cluster;
+mod digests;
 mod outbox_relay;
 mod roles;
 mod rotation;

@@ -69,6 +69,8 @@ pub struct Certificates {
 /// What operators should know about the certificates of a process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CertificateState {
+    /// From when the process's certificate is valid, Unix milliseconds.
+    pub valid_from_ms: i64,
     /// When the process's certificate expires, Unix milliseconds.
     pub expires_ms: i64,
     /// When the authority that issued it expires, Unix milliseconds.
@@ -193,6 +195,7 @@ impl CertificateState {
             }
         }
         Ok(CertificateState {
+            valid_from_ms,
             expires_ms,
             authority_expires_ms,
             refused: None,
@@ -224,7 +227,13 @@ impl CertificateState {
         let refused = self.refused.iter();
         let refused =
             refused.map(|why| format!("the changed certificate files are not used: {why}"));
-        expiries.chain(refused).collect()
+        let early = (now_ms < self.valid_from_ms).then(|| {
+            format!(
+                "the certificate is not valid before {}, so others refuse this process: check the clock here, and where it was issued",
+                date(self.valid_from_ms)
+            )
+        });
+        expiries.chain(early).chain(refused).collect()
     }
 }
 

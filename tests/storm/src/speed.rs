@@ -36,6 +36,10 @@ impl SpeedMeter {
             cores.set(core);
             sched_setaffinity(None, &cores).expect("the cluster runs on this core");
             loop {
+                #[allow(
+                    clippy::disallowed_methods,
+                    reason = "a thread of its own, on one core"
+                )]
                 thread::sleep(INTERVAL);
                 let sample = sample();
                 match noted.upgrade() {

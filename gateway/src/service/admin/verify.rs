@@ -137,7 +137,7 @@ async fn compare_stock(
     comparison.result()
 }
 
-/// A shard's audit, from its first replica that answers.
+/// A shard's audit, from its first replica that answers. Those that may lack the data are asked last.
 async fn audit(
     shared: &Shared,
     shard: &ShardInfo,
@@ -146,7 +146,9 @@ async fn audit(
 ) -> Result<StockAudit, String> {
     let log_index = checkpoint.clone()?;
     let mut why = "it has no replica".to_owned();
-    for (_, node) in &shard.replicas {
+    let mut replicas = shard.replicas.clone();
+    replicas.sort_by_key(|(replica, _)| shard.refilling.contains(replica));
+    for (_, node) in &replicas {
         let time_left = deadline.saturating_sub(shared.env().monotonic());
         let nodes = &shared.shards.nodes;
         let audit = nodes.audit_stock(*node, shard.shard, log_index, time_left);
@@ -179,9 +181,18 @@ async fn verify_shard(
     };
     let time_left = deadline.saturating_sub(shared.env().monotonic());
     let nodes = &shared.shards.nodes;
+    let shard = &shard;
     let call = |(replica, node): (ReplicaId, NodeId)| async move {
         let summary = nodes.summary(node, shard.shard, log_index, time_left);
-        let summary = summary.await;
+        let summary = match shard.refilling.contains(&replica) {
+            true => {
+                let summary = shared.env().timeout(limits::VERIFY_REFILLING_WAIT, summary);
+                summary.await.ok().filter(Result::is_ok)
+            }
+            false => Some(summary.await),
+        };
+        let has_no_copy = || NodeCallError::Broken("it is still receiving its copy".to_owned());
+        let summary = summary.unwrap_or_else(|| Err(has_no_copy()));
         let map = shared.shards.directory.view();
         let newest = map.as_ref().and_then(|map| map.shard(shard.shard));
         Reply {

@@ -55,16 +55,16 @@ pub(super) fn start(
     }
     match kind {
         OperationKind::DrainNode { node } => {
+            if let Some(number) = started(&view, &OperationKind::ReturnNode { node }) {
+                end(&mut view, number, OperationResult::Cancelled);
+            }
             view.drained.push(node);
             for info in &mut view.shards {
                 info.joining = info.joining.filter(|joining| joining.node != node);
             }
         }
         OperationKind::ReturnNode { node } => {
-            let drain = OperationKind::DrainNode { node };
-            let mut drains = view.operations.iter();
-            let drain = drains.find(|it| it.kind == drain && is_under_way(it));
-            match drain.map(|drain| drain.number) {
+            match started(&view, &OperationKind::DrainNode { node }) {
                 Some(number) => end(&mut view, number, OperationResult::Cancelled),
                 None => view.drained.retain(|drained| *drained != node),
             }
@@ -90,8 +90,14 @@ pub(super) fn balance(view: &mut ClusterView, started_by: &str) {
 
 /// Whether such an operation is under way.
 fn has_started(view: &ClusterView, kind: &OperationKind) -> bool {
+    started(view, kind).is_some()
+}
+
+/// The number of such an operation, if one is under way.
+fn started(view: &ClusterView, kind: &OperationKind) -> Option<u64> {
     let mut operations = view.operations.iter();
-    operations.any(|operation| operation.kind == *kind && is_under_way(operation))
+    let operation = operations.find(|it| it.kind == *kind && is_under_way(it));
+    operation.map(|operation| operation.number)
 }
 
 /// Adds an operation. [`advance`] takes its first steps.
@@ -461,9 +467,14 @@ fn is_needed(view: &ClusterView, kind: &OperationKind) -> Result<bool, String> {
                 (Some(_), None) if view.drained.contains(&to) => {
                     Err(format!("node {to} is drained and gets no replicas"))
                 }
-                (Some(_), None) if planner::loses_zone(view, wanted) => Err(format!(
-                    "shard {shard} has another replica in the zone of node {to}: choose a node in another zone"
-                )),
+                (Some(_), None) if planner::loses_zone(view, wanted) => Err(
+                    match info.joining.is_some_and(|joining| joining.node == to) {
+                        true => format!("node {to} is already receiving a copy of shard {shard}"),
+                        false => format!(
+                            "shard {shard} has another replica in the zone of node {to}: choose a node in another zone"
+                        ),
+                    },
+                ),
                 (Some(_), None) => Ok(true),
             }
         }
@@ -515,8 +526,12 @@ fn check_vacated(view: &ClusterView, node: NodeId) -> Result<(), String> {
     let has_replica = |info: &&ShardInfo| info.placed().any(|(_, host)| host == node);
     let count = view.shards.iter().filter(has_replica).count();
     if count > 0 {
+        let advice = match view.drained.contains(&node) {
+            true => "wait until it is drained",
+            false => "drain it first",
+        };
         return Err(format!(
-            "node {node} still has replicas of {count} shards: drain it first"
+            "node {node} still has replicas of {count} shards: {advice}"
         ));
     }
     let changing = view

@@ -141,7 +141,7 @@ async fn files_that_cannot_be_used_change_nothing() {
         let state = certificates.state();
         let refused = state.refused.clone().unwrap();
         assert!(refused.contains(why), "{refused}");
-        assert_eq!(state.warnings(0).len(), 1, "{state:?}");
+        assert_eq!(state.warnings(state.valid_from_ms).len(), 1, "{state:?}");
         assert_eq!(state.expires_ms, before.expires_ms);
         assert!(connects(&certificates, &certificates).await, "{why}");
     }
@@ -214,6 +214,7 @@ fn a_warning_names_the_day_for_30_days() {
     let state = CertificateState::of(&authority.material(&issued.unwrap())).unwrap();
     let warnings = |days_left: i64| state.warnings(state.expires_ms - days_left * DAY_MS);
     assert!(warnings(31).is_empty());
+    assert!(warnings(367)[0].contains("not valid before 2020-01-01"));
     let expires = ["the certificate expires on 2021-01-01"];
     assert_eq!(warnings(30), expires);
     assert_eq!(warnings(1), expires);

@@ -537,6 +537,19 @@ fn a_move_to_a_node_that_is_drained_meanwhile_fails() {
 }
 
 #[test]
+fn a_drain_cancels_the_return_of_its_node() {
+    let mut cluster = Cluster::formed(8, &[1, 2, 3, 4]);
+    cluster.start(drain(4)).unwrap();
+    let early = cluster.start(remove(4)).unwrap_err();
+    assert!(early.ends_with("wait until it is drained"), "{early}");
+    cluster.complete();
+    cluster.start(give_back(4)).unwrap();
+    cluster.start(drain(4)).unwrap();
+    assert_eq!(cluster.result(2), Some(OperationResult::Cancelled));
+    cluster.start(remove(4)).unwrap();
+}
+
+#[test]
 fn a_transfer_ends_when_the_node_leads() {
     let mut cluster = Cluster::formed(1, &[1, 2, 3]);
     cluster.start(transfer(1, 2)).unwrap();

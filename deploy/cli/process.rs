@@ -74,9 +74,10 @@ pub(crate) fn hide_memory(parent: Option<u32>) -> Result<(), Failure> {
         .map_err(|error| Failure::unexpected(format!("cannot hide its memory: {error}")))
 }
 
-/// The niceness of a node with `--low-priority`: on a busy core, it gets a ninth of the time of another process. With a third,
-/// three nodes and their threads delay the rejections of a gateway by more than 100 ms.
-const NICENESS: i32 = 10;
+/// The niceness of a node with `--low-priority`: on a busy core, it gets a fifth of the time of another process. With a third,
+/// three nodes and their threads delay the rejections of a gateway by more than 100 ms. With a ninth, a gateway that rejects
+/// thousands of calls a second starves them.
+const NICENESS: i32 = 7;
 
 /// Lowers the priority of this thread and of all that it starts.
 pub(crate) fn lower_priority() {

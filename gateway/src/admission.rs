@@ -71,7 +71,7 @@ struct State {
     /// Slips among the calls in progress.
     slips: u32,
     origins: Holders<Origin>,
-    /// Of logins. Anybody can open many connections, so these alone would not do.
+    /// Logins are also counted by network, because one caller can open many connections.
     networks: Holders<Network>,
     queue: Queue<(Origin, oneshot::Sender<Permit>)>,
     returns: BTreeMap<Class, Returns>,

@@ -248,7 +248,7 @@ async fn start(
         // The plan is made from the cluster view, which learns that a node is silent only when a copy to it is tried.
         let method = AdminClient::get_status;
         let status = context.admin(GetStatusRequest {}, method).await;
-        // The plan is of use without this warning.
+        // If the status is not available, the plan is printed without warnings.
         let nodes = status.map(|status| status.nodes).unwrap_or_default();
         for NodeStatus {
             node_id, detail, ..

@@ -74,7 +74,7 @@ fn nodes(status: &GetStatusResponse) -> String {
     table(head, &[0, 5, 6, 7, 8], rows)
 }
 
-/// Also if the node does not answer.
+/// Whether the shard map places replicas on a node. Its own count is missing if it does not answer.
 fn has_replicas(status: &GetStatusResponse, node: u64) -> bool {
     let mut replicas = status.shards.iter().flat_map(|shard| &shard.replicas);
     replicas.any(|replica| replica.node_id == node)

@@ -123,10 +123,8 @@ impl Cluster {
     }
 }
 
-/// The marker of the install is written, but its sync fails: it may be on the disk after a restart, and names tables
-/// that must still be there.
-#[test]
-fn a_node_starts_again_after_the_sync_of_an_install_marker_failed() {
+/// A cluster in which [`VICTIM`] is about to receive snapshots, and the disk and process of that node.
+fn restarted_with_an_empty_disk() -> (Cluster, Arc<SimDisk>, Arc<RunningNode>) {
     let mut cluster = Cluster::new(1);
     let nodes: Vec<_> = (1..=3).map(|node| cluster.start(node, 1)).collect();
     cluster.run(Duration::from_secs(10));
@@ -136,6 +134,14 @@ fn a_node_starts_again_after_the_sync_of_an_install_marker_failed() {
     cluster.kill(VICTIM);
     disk.wipe();
     let node = cluster.start(VICTIM, 2);
+    (cluster, disk, node)
+}
+
+/// The marker of the install is written, but its sync fails: it may be on the disk after a restart, and names tables
+/// that must still be there.
+#[test]
+fn a_node_starts_again_after_the_sync_of_an_install_marker_failed() {
+    let (mut cluster, disk, node) = restarted_with_an_empty_disk();
     let installs = |shard| disk.has_log(&keys::raft::installing(shard));
     while !installs(ShardId::SYSTEM) && !installs(ShardId::new(1)) {
         assert!(
@@ -159,15 +165,7 @@ fn a_node_starts_again_after_the_sync_of_an_install_marker_failed() {
 
 #[test]
 fn a_state_is_not_read_while_a_snapshot_replaces_it() {
-    let mut cluster = Cluster::new(1);
-    let nodes: Vec<_> = (1..=3).map(|node| cluster.start(node, 1)).collect();
-    cluster.run(Duration::from_secs(10));
-    drop(nodes);
-    let disk = Arc::clone(&cluster.disks[&VICTIM]);
-    cluster.kill(VICTIM);
-    disk.wipe();
-    let node = cluster.start(VICTIM, 2);
-
+    let (mut cluster, disk, node) = restarted_with_an_empty_disk();
     let mut digests = BTreeMap::new();
     let mut has_installed = false;
     let end = cluster.executor.now() + Duration::from_secs(10);

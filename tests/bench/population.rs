@@ -1,7 +1,8 @@
 //! Measures how the rate of sales depends on the number of citizens on disk: `make bench`.
 //!
 //! Selling to millions would take hours. So some customers buy once, the nodes are stopped, and copies of their records are
-//! added under new keys. Then the customers buy again, each with a record that must be read from a table. The clusters take turns.
+//! added under new keys. When RocksDB has compacted them, the customers buy again, each with a record that must be read from a
+//! table. The clusters take turns.
 //!
 //! The report is printed and written to `docs/bench/` as Markdown and JSON.
 
@@ -36,6 +37,10 @@ const RECORDS_PER_TABLE: u32 = 500_000;
 
 /// Until the nodes have flushed their state.
 const FLUSH_TIME: Duration = Duration::from_secs(40);
+
+/// Nodes that use less of a core than this are not compacting.
+const IDLE_CORES: f64 = 0.1;
+const IDLE_TIME: Duration = Duration::from_secs(5);
 
 /// Measure sales with millions of citizens on disk.
 #[derive(Parser, Debug)]
@@ -72,6 +77,10 @@ async fn main() -> anyhow::Result<()> {
     for (millions, cluster, _) in &mut clusters {
         println!("writing {millions} million records");
         populate(cluster, *millions * 1_000_000).await?;
+    }
+    for (millions, cluster, _) in &clusters {
+        println!("waiting until {millions} million records are compacted");
+        await_idle(cluster).await?;
     }
     for round in 0..ROUNDS {
         for (millions, cluster, rates) in &mut clusters {
@@ -134,6 +143,17 @@ async fn populate(cluster: &mut Cluster, citizens: u32) -> anyhow::Result<()> {
         cluster.node(node).start(&[])?;
     }
     cluster.await_whole().await.map(drop)
+}
+
+async fn await_idle(cluster: &Cluster) -> anyhow::Result<()> {
+    loop {
+        let before = cluster.node_cpu_time()?;
+        cluster.env.sleep(IDLE_TIME).await;
+        let spent = cluster.node_cpu_time()?.saturating_sub(before);
+        if spent < IDLE_TIME.mul_f64(IDLE_CORES) {
+            return Ok(());
+        }
+    }
 }
 
 /// The records of a range, and [`RECORDS_PER_TABLE`] copies of them under other keys.

@@ -8,7 +8,6 @@ mod output;
 
 use std::{fmt::Write as _, time::Duration};
 
-use anyhow::Context as _;
 use clap::Parser;
 use quorate_harness::{
     cluster::{Cluster, ClusterOptions},
@@ -97,16 +96,13 @@ async fn measure(
     seconds: u64,
     start_seconds: f64,
 ) -> anyhow::Result<Idle> {
-    let pids = cluster.nodes.iter().map(|node| node.pid());
-    let pids: Vec<u32> = pids.collect::<Option<_>>().context("a node has stopped")?;
-    let cpu_time =
-        || -> anyhow::Result<Duration> { pids.iter().map(|pid| machine::cpu_time(*pid)).sum() };
+    let pids = cluster.node_pids()?;
     cluster.env.sleep(SETTLING_TIME).await;
-    let before = cpu_time()?;
+    let before = cluster.node_cpu_time()?;
     let started = cluster.env.monotonic();
     cluster.env.sleep(Duration::from_secs(seconds)).await;
     let passed = cluster.env.monotonic() - started;
-    let spent = cpu_time()? - before;
+    let spent = cluster.node_cpu_time()? - before;
     let memory = pids.iter().map(|pid| machine::resident_bytes(*pid));
     let memory: u64 = memory.sum::<anyhow::Result<u64>>()?;
     let nodes = pids.len() as f64;

@@ -430,6 +430,34 @@ mod tests {
         }
     }
 
+    /// Bytes that this thread has read from files.
+    #[cfg(target_os = "linux")]
+    fn bytes_read() -> u64 {
+        let io = fs::read_to_string("/proc/thread-self/io").unwrap();
+        let count = io.lines().find_map(|line| line.strip_prefix("rchar: "));
+        count.unwrap().parse().unwrap()
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn a_lookup_reads_a_few_blocks_although_the_filter_of_its_table_exceeds_the_cache() {
+        let dir = TempDir::new().unwrap();
+        let tuning = StorageTuning {
+            block_cache_bytes: 64 << 10,
+            ..StorageTuning::default()
+        };
+        let engine = RocksEngine::open(dir.path(), tuning).unwrap();
+        let key = |number: u32| number.to_be_bytes().to_vec();
+        let rows: Vec<Row> = (0..200_000).map(|i| (key(i), vec![0; 100])).collect();
+        engine.write_rows("large.sst", &rows).unwrap();
+        engine.replace_ranges(&[], &["large.sst".into()]).unwrap();
+
+        let before = bytes_read();
+        assert!(engine.get(Family::State, &key(123_456)).unwrap().is_some());
+        let read = bytes_read() - before;
+        assert!(read < 16 << 10, "{read} bytes");
+    }
+
     /// Installs a snapshot of 100 rows whose keys begin with `group`.
     fn install(engine: &RocksEngine, group: u8, value: &[u8]) {
         let rows: Vec<Row> = (0..100).map(|i| (vec![group, i], value.to_vec())).collect();

@@ -1,6 +1,6 @@
 //! RocksDB options of the two families.
 
-use rocksdb::{BlockBasedOptions, Cache, DBCompressionType, Options};
+use rocksdb::{BlockBasedIndexType, BlockBasedOptions, Cache, DBCompressionType, Options};
 
 /// Sizes of the engine's buffers. All in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,6 +53,10 @@ pub(super) fn state_options(tuning: &StorageTuning, cache: &Cache) -> Options {
     table.set_bloom_filter(10.0, false);
     table.set_cache_index_and_filter_blocks(true);
     table.set_pin_l0_filter_and_index_blocks_in_cache(true);
+    // The filter and the index of a full table take megabytes. In one piece, they push each other out of the cache, and a lookup
+    // reads them again.
+    table.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
+    table.set_partition_filters(true);
     let mut options = with_insert_hints(STATE_PREFIX_BYTES);
     options.set_block_based_table_factory(&table);
     options.set_write_buffer_size(tuning.state_buffer_bytes);

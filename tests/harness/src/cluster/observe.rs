@@ -10,6 +10,7 @@ use quorate_proto::admin::{
 };
 
 use super::{CALL_TIME_MAX, Cluster, POLL_INTERVAL};
+use crate::machine;
 
 /// Reads every record of the cluster.
 const VERIFY_TIME_MAX: Duration = Duration::from_secs(120);
@@ -24,6 +25,23 @@ impl Cluster {
         Ok(operator
             .call(GetStatusRequest {}, AdminClient::get_status, CALL_TIME_MAX)
             .await?)
+    }
+
+    /// The process ids of the nodes.
+    ///
+    /// # Errors
+    /// A node has stopped.
+    pub fn node_pids(&self) -> anyhow::Result<Vec<u32>> {
+        let pids = self.nodes.iter().map(|node| node.pid());
+        pids.collect::<Option<_>>().context("a node has stopped")
+    }
+
+    /// The processor time that all nodes have used.
+    ///
+    /// # Errors
+    /// A node has stopped.
+    pub fn node_cpu_time(&self) -> anyhow::Result<Duration> {
+        self.node_pids()?.into_iter().map(machine::cpu_time).sum()
     }
 
     /// The node that leads each shard, as far as known. Shard 0 is the system shard.

@@ -15,8 +15,9 @@ const WAIT_MAX: Duration = Duration::from_millis(2250);
 const LOGIN_WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// Calls that are served between the returns of two terminals. Others keep calling meanwhile, and a terminal that has waited
-/// brings several customers. With 1, a gateway rejects as many calls as it serves, which takes a quarter of its time.
-const CALLS_PER_RETURN: u32 = 4;
+/// brings several customers. With 1, a gateway rejects as many calls as it serves, which takes a quarter of its time. With 4,
+/// terminals are still sent away for seconds when a storm has ended.
+const CALLS_PER_RETURN: u32 = 2;
 
 /// 2^16 divided by the golden ratio. Its multiples are evenly spread, however many are taken.
 const GOLDEN_STEP: u16 = 40_503;
@@ -138,7 +139,7 @@ mod tests {
         let mut returns = Returns::default();
         let now = Duration::from_secs(100);
         let waits = (0..=100).map(|number| returns.next(site(number), now, MS));
-        assert_eq!(waits.max(), Some(WAIT_MIN + 400 * MS));
+        assert_eq!(waits.max(), Some(WAIT_MIN + 200 * MS));
     }
 
     #[test]
@@ -150,7 +151,7 @@ mod tests {
         }
         let large: Vec<_> = (0..8).map(|_| returns.next(site(0), now, MS)).collect();
         let turns = large.windows(2).map(|pair| pair[1] - pair[0]);
-        assert!(turns.min().unwrap() >= 200 * MS, "{large:?}");
+        assert!(turns.min().unwrap() >= 100 * MS, "{large:?}");
         assert_eq!(returns.origins.len(), 51);
         returns.next(site(0), now * 2, MS);
         assert_eq!(returns.origins.len(), 1, "the others are back");

@@ -18,7 +18,7 @@ const LOADS: [(f64, Option<f64>); 4] = [
 ];
 
 /// The loads take turns, so that a slow minute of the machine affects all of them.
-const ROUNDS: usize = 3;
+const ROUNDS: usize = 5;
 
 pub(crate) async fn overload(stage: &mut Stage, plan: Plan) -> anyhow::Result<Outcome> {
     let (pharmacies, _) = stage.both().await?;

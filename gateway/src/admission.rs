@@ -111,18 +111,25 @@ impl State {
 
     /// Whether a call is served although the limit is reached.
     fn is_entitled(&self, caller: Caller) -> bool {
-        let (class, source) = (caller.class, caller.source);
+        let class = caller.class;
         let used = self.calls.get(&class).map_or(0, |calls| calls.serving);
         if used < self.guaranteed(class) {
             return true;
         }
-        let is_quiet = || source.site().is_some_and(|site| self.queue.is_quiet(site));
-        let network = source.origin.network();
         caller.kind != Kind::Slip
             && (self.may_burst(class)
-                || network.is_some_and(|network| self.networks.holds_few(&network))
                 || self.has_room_without_slips()
-                || (self.has_reserve() && (is_quiet() || self.origins.holds_few(&source.origin))))
+                || self.favours(caller.source))
+    }
+
+    /// Whether a call is served because its network, site or connection calls less than others.
+    fn favours(&self, source: Source) -> bool {
+        let network = source.origin.network();
+        if network.is_some_and(|network| self.networks.holds_few(&network)) {
+            return true;
+        }
+        let is_quiet = || source.site().is_some_and(|site| self.queue.is_quiet(site));
+        self.has_reserve() && (is_quiet() || self.origins.holds_few(&source.origin))
     }
 
     /// Whether the places for those who call less than others are not used up.

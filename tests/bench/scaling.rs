@@ -27,6 +27,7 @@ use quorate_harness::{
     workload::{Workload, WorkloadOptions},
 };
 use quorate_link::Env;
+use quorate_storm::seen::Times;
 use serde::Serialize;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
@@ -111,9 +112,6 @@ struct Timeline {
     disturbed: Vec<Range<u64>>,
     host: mpsc::Receiver<Range<u64>>,
 }
-
-/// The times of calls, in ascending order.
-struct Times(Vec<u64>);
 
 fn main() -> anyhow::Result<()> {
     let options = Options::parse();
@@ -333,38 +331,27 @@ impl Phase {
             let overlaps = |it: &Range<u64>| it.start < call.end_us && call.start_us < it.end;
             !disturbed.iter().any(overlaps)
         };
-        let all = Times::of(calls.clone());
-        let undisturbed = Times::of(calls.clone().filter(is_undisturbed));
+        let took = |call: &Record| Duration::from_micros(call.end_us - call.start_us);
+        let all = Times::of(calls.clone().map(took));
+        let undisturbed = Times::of(calls.clone().filter(is_undisturbed).map(took));
+        let ms = |times: &Times, share| times.at(share).as_secs_f64() * 1e3;
         Self {
             name,
             seconds: (time_us.end - time_us.start) as f64 / 1e6,
-            calls: all.0.len(),
+            calls: all.count(),
             errors: calls
                 .filter(|call| matches!(call.reply, Reply::NotDone { .. } | Reply::Unknown { .. }))
                 .count(),
-            p50_ms: all.percentile_ms(50),
-            p99_ms: all.percentile_ms(99),
-            longest_ms: all.percentile_ms(100),
+            p50_ms: ms(&all, 0.5),
+            p99_ms: ms(&all, 0.99),
+            longest_ms: ms(&all, 1.0),
             undisturbed: Undisturbed {
-                calls: undisturbed.0.len(),
-                p99_ms: undisturbed.percentile_ms(99),
+                calls: undisturbed.count(),
+                p99_ms: ms(&undisturbed, 0.99),
                 p99_ratio: 1.0,
-                longest_ms: undisturbed.percentile_ms(100),
+                longest_ms: ms(&undisturbed, 1.0),
             },
         }
-    }
-}
-
-impl Times {
-    fn of<'a>(calls: impl Iterator<Item = &'a Record>) -> Self {
-        let mut took_us: Vec<u64> = calls.map(|call| call.end_us - call.start_us).collect();
-        took_us.sort_unstable();
-        Self(took_us)
-    }
-
-    fn percentile_ms(&self, percent: usize) -> f64 {
-        let at = self.0.len().saturating_sub(1) * percent / 100;
-        self.0.get(at).map_or(f64::NAN, |us| *us as f64 / 1e3)
     }
 }
 

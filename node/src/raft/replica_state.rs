@@ -200,6 +200,13 @@ impl ReplicaState {
         self.applied_index.subscribe()
     }
 
+    /// Whether the entry at `index` is applied within this time.
+    pub(crate) async fn applies_within(&self, index: u64, time: Duration) -> bool {
+        let mut applied = self.watch_applied();
+        let reached = async { applied.wait_for(|applied| *applied >= index).await.is_ok() };
+        self.env.timeout(time, reached).await == Ok(true)
+    }
+
     /// Waits for the digest of the checkpoint at `index`. `None` if there will be none: the entry was skipped by a restart or a
     /// snapshot, or later digests have taken its place.
     pub(crate) async fn digest(&self, index: u64) -> Option<Arc<Digest>> {

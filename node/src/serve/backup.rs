@@ -42,10 +42,8 @@ impl RunningNode {
         let group = self.replicas.group(shard).ok_or(CopyRefused::NotHere)?;
         let permit = Arc::clone(&self.backups).try_acquire_owned();
         let permit = permit.map_err(|_| CopyRefused::Busy)?;
-        let mut applied = group.state().watch_applied();
-        let reached = async { applied.wait_for(|index| *index >= log_index).await.is_ok() };
-        let reached = self.env.timeout(limits::COPY_WAIT_MAX, reached).await;
-        if reached != Ok(true) {
+        let (state, wait) = (group.state(), limits::COPY_WAIT_MAX);
+        if !state.applies_within(log_index, wait).await {
             return Err(CopyRefused::Behind(log_index));
         }
         let frames = group.copy_rows(log_index)?;

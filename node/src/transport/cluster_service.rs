@@ -39,13 +39,12 @@ impl Services {
             return Err(Status::not_found("this node has no replica of the shard"));
         };
         let env = &self.node.env;
-        let mut applied = group.state().watch_applied();
-        let reached = async { applied.wait_for(|index| *index >= log_index).await.is_ok() };
-        if env.timeout(limits::CHECKPOINT_WAIT_MAX, reached).await != Ok(true) {
+        let (state, wait) = (group.state(), limits::CHECKPOINT_WAIT_MAX);
+        if !state.applies_within(log_index, wait).await {
             let detail = format!("the replica has not reached entry {log_index}: verify again");
             return Err(Status::aborted(detail));
         }
-        let digest = group.state().digest(log_index);
+        let digest = state.digest(log_index);
         match env.timeout(limits::DIGEST_TIMEOUT, digest).await {
             Ok(Some(digest)) => Ok((group, digest)),
             Ok(None) => Err(Status::aborted(format!(

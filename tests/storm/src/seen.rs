@@ -229,7 +229,8 @@ impl Seen {
 pub struct Times(Vec<Duration>);
 
 impl Times {
-    fn of(times: impl Iterator<Item = Duration>) -> Self {
+    /// Sorts them.
+    pub fn of(times: impl Iterator<Item = Duration>) -> Self {
         let mut times: Vec<_> = times.collect();
         times.sort_unstable();
         Self(times)

@@ -2,13 +2,19 @@
 //!
 //! Selling to millions would take hours. So some customers buy once, the nodes are stopped, and copies of their records are
 //! added under new keys. When RocksDB has compacted them, the customers buy again, each with a record that must be read from a
-//! table. The clusters take turns.
+//! table: with the tables in the operating system's cache, and without. The clusters take turns.
 //!
 //! The report is printed and written to `docs/bench/` as Markdown and JSON.
 
 mod output;
 
-use std::{fmt::Write as _, fs, path::PathBuf, time::Duration};
+use std::{
+    fmt::Write as _,
+    fs::{self, File},
+    io,
+    path::PathBuf,
+    time::Duration,
+};
 
 use anyhow::{Context as _, ensure};
 use clap::Parser;
@@ -25,12 +31,14 @@ use quorate_proto::{
     ids::CitizenKey,
     ring::{RingRange, even_split},
 };
+use rustix::fs::{Advice, fadvise};
 use serde::Serialize;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
 
 const ROUNDS: u32 = 5;
-const CUSTOMERS_PER_ROUND: u32 = 20_000;
+/// Each measurement has customers of its own.
+const CUSTOMERS: u32 = 20_000;
 
 /// About 64 MiB before compression, as RocksDB's own tables.
 const RECORDS_PER_TABLE: u32 = 500_000;
@@ -56,46 +64,75 @@ struct Options {
 #[derive(Debug, Serialize)]
 struct Report {
     machine: machine::Machine,
-    /// Millions of citizens, and the median of sales a second.
-    rates: Vec<(u32, f64)>,
+    populations: Vec<Population>,
+}
+
+/// Sales a second in each round.
+#[derive(Debug, Default, Serialize)]
+struct Population {
+    millions: u32,
+    cached: Vec<f64>,
+    uncached: Vec<f64>,
 }
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
     let options = Options::parse();
-    let mut clusters: Vec<(u32, Cluster, Vec<f64>)> = Vec::new();
+    let mut clusters: Vec<(Cluster, Population)> = Vec::new();
     for &millions in &options.millions {
         println!("starting the cluster for {millions} million");
         let cluster = match clusters.first() {
-            Some((_, first, _)) => first.twin(&format!("millions-{millions}")).await?,
+            Some((first, _)) => first.twin(&format!("millions-{millions}")).await?,
             None => Cluster::start(ClusterOptions::new(PROGRAM)).await?,
         };
-        sell(&cluster, 0, ROUNDS * CUSTOMERS_PER_ROUND)?;
-        clusters.push((millions, cluster, Vec::new()));
+        sell(&cluster, 0, 2 * ROUNDS * CUSTOMERS)?;
+        let population = Population {
+            millions,
+            ..Population::default()
+        };
+        clusters.push((cluster, population));
     }
-    clusters[0].1.env.sleep(FLUSH_TIME).await;
-    for (millions, cluster, _) in &mut clusters {
+    clusters[0].0.env.sleep(FLUSH_TIME).await;
+    for (cluster, Population { millions, .. }) in &mut clusters {
         println!("writing {millions} million records");
         populate(cluster, *millions * 1_000_000).await?;
     }
-    for (millions, cluster, _) in &clusters {
-        println!("waiting until {millions} million records are compacted");
+    println!("waiting until they are compacted");
+    for (cluster, _) in &clusters {
         await_idle(cluster).await?;
     }
     for round in 0..ROUNDS {
-        for (millions, cluster, rates) in &mut clusters {
-            let rate = sell(cluster, round * CUSTOMERS_PER_ROUND, CUSTOMERS_PER_ROUND)?;
-            println!("{millions} million: {rate:.0} sales a second");
-            rates.push(rate);
+        for (cluster, population) in &mut clusters {
+            for_each_table(cluster, |mut table| {
+                io::copy(&mut table, &mut io::sink()).map(drop)
+            })?;
+            let rate = sell(cluster, round * CUSTOMERS, CUSTOMERS)?;
+            println!(
+                "{} million, cached: {rate:.0} sales a second",
+                population.millions
+            );
+            population.cached.push(rate);
         }
     }
-    let medians = clusters.iter_mut().map(|(millions, _, rates)| {
-        rates.sort_by(f64::total_cmp);
-        (*millions, rates[rates.len() / 2])
-    });
+    for round in ROUNDS..2 * ROUNDS {
+        for (cluster, population) in &mut clusters {
+            for_each_table(cluster, |table| {
+                Ok(fadvise(table, 0, None, Advice::DontNeed)?)
+            })?;
+            let rate = sell(cluster, round * CUSTOMERS, CUSTOMERS)?;
+            println!(
+                "{} million, not cached: {rate:.0} sales a second",
+                population.millions
+            );
+            population.uncached.push(rate);
+        }
+    }
     let report = Report {
         machine: machine::describe(),
-        rates: medians.collect(),
+        populations: clusters
+            .into_iter()
+            .map(|(_, population)| population)
+            .collect(),
     };
     options
         .output
@@ -156,6 +193,20 @@ async fn await_idle(cluster: &Cluster) -> anyhow::Result<()> {
     }
 }
 
+/// Visits the tables of all nodes' state.
+fn for_each_table(cluster: &Cluster, visit: impl Fn(File) -> io::Result<()>) -> anyhow::Result<()> {
+    for node in 1..=3 {
+        for file in fs::read_dir(cluster.path(&format!("node-{node}/data/db/state")))? {
+            match File::open(file?.path()) {
+                // It was compacted meanwhile.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                table => visit(table?)?,
+            }
+        }
+    }
+    Ok(())
+}
+
 /// The records of a range, and [`RECORDS_PER_TABLE`] copies of them under other keys.
 fn filled(engine: &RocksEngine, range: RingRange) -> anyhow::Result<Vec<Row>> {
     let (first, end) = keys::data_range(range);
@@ -181,18 +232,29 @@ fn filled(engine: &RocksEngine, range: RingRange) -> anyhow::Result<Vec<Row>> {
 impl Report {
     fn to_markdown(&self) -> String {
         let mut text = format!(
-            "# Sales by the number of citizens\n\n{}. 256 clients, medians of {ROUNDS} rounds. The operating system has the \
-             tables in its cache.\n\nTarget: within 15% of the first row.\n\n\
-             | citizens, millions | sales a second | of the first row |\n|---:|---:|---:|\n",
+            "# Sales by the number of citizens\n\n{}. 256 clients, medians of {ROUNDS} rounds. Before each round, the tables are read \
+             into the operating system's cache, or removed from it.\n\nTarget: within 15% of the first row.\n\n\
+             | citizens, millions | sales a second, cached | of the first row | not cached | of the first row |\n\
+             |---:|---:|---:|---:|---:|\n",
             self.machine
         );
-        for (millions, rate) in &self.rates {
-            let _ = writeln!(
-                text,
-                "| {millions} | {rate:.0} | {:.2} |",
-                rate / self.rates[0].1
-            );
+        let medians = |it: &Population| [&it.cached, &it.uncached].map(|rates| median(rates));
+        for population in &self.populations {
+            let _ = write!(text, "| {} |", population.millions);
+            for (rate, first) in medians(population)
+                .into_iter()
+                .zip(medians(&self.populations[0]))
+            {
+                let _ = write!(text, " {rate:.0} | {:.2} |", rate / first);
+            }
+            text.push('\n');
         }
         text
     }
+}
+
+fn median(rates: &[f64]) -> f64 {
+    let mut rates = rates.to_vec();
+    rates.sort_by(f64::total_cmp);
+    rates[rates.len() / 2]
 }

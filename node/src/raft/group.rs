@@ -488,6 +488,7 @@ fn watch_leadership(
 ) -> watch::Receiver<Leadership> {
     let (sender, receiver) = watch::channel(Leadership::default());
     let mut metrics = raft.server_metrics();
+    let all_metrics = raft.metrics();
     env.spawn("leadership", async move {
         loop {
             let now = {
@@ -511,11 +512,15 @@ fn watch_leadership(
                 changed
             });
             if metrics.changed().await.is_err() {
+                let failure = match (state.closed(), &all_metrics.borrow_watched().running_state) {
+                    (Some(reason), _) => reason.to_owned(),
+                    (None, Err(Fatal::StorageError(error))) => error.to_string(),
+                    (None, _) => "the replica has stopped".to_owned(),
+                };
                 sender.send_modify(|known| {
                     known.here = false;
                     known.leader = None;
-                    let failure = state.closed().unwrap_or("the replica has stopped");
-                    known.failure = Some(failure.to_owned());
+                    known.failure = Some(failure);
                 });
                 return;
             }

@@ -219,6 +219,14 @@ impl ReplicaState {
         known.await.ok()?.get(&index).cloned()
     }
 
+    /// Why the last digest could not be computed, unless a snapshot has replaced the state since.
+    pub(crate) fn unreadable(&self) -> Option<String> {
+        let digests = self.digests.borrow();
+        let replaced_at = self.not_applied_here.load(Ordering::Relaxed);
+        let (_, last) = digests.range(replaced_at..).next_back()?;
+        Result::as_ref(last).err().cloned()
+    }
+
     /// Keeps readers out until [`Self::replace_point`].
     pub(super) fn start_replacing(&self) {
         self.rows_mut().are_being_replaced = true;
@@ -272,6 +280,9 @@ impl ReplicaState {
                 // The semaphore is never closed.
                 let _permit = state.digests_at_once.acquire().await;
                 let digest = checkpoint::summarize(view, state.group).map_err(|e| e.to_string());
+                if let Err(error) = &digest {
+                    tracing::error!(shard = %state.group, error, "the state cannot be read");
+                }
                 state.digests.send_modify(|digests| {
                     digests.insert(index, Arc::new(digest));
                     while digests.len() > limits::DIGESTS_KEPT {

@@ -272,6 +272,12 @@ fn report(group: &Group, now: Duration, now_ms: Option<i64>) -> ReplicaReport {
         .into_iter()
         .map(|(program, version)| (program.to_string(), version))
         .collect();
+    let unreadable = || {
+        let error = group.state().unreadable()?;
+        Some(format!(
+            "{error}; see \"A damaged disk\" in docs/recovery.md"
+        ))
+    };
     ReplicaReport {
         shard: group.shard().get(),
         replica_id: replica,
@@ -287,7 +293,7 @@ fn report(group: &Group, now: Duration, now_ms: Option<i64>) -> ReplicaReport {
         applied_index: index(status.applied),
         durable_index: index(status.durable),
         purged_index: status.purged.unwrap_or(0),
-        failure: leadership.failure.unwrap_or_default(),
+        failure: leadership.failure.or_else(unreadable).unwrap_or_default(),
         program_versions,
         outbox_pending: status.outbox.pending(),
         outbox_lag_ms: millis(lag),

@@ -94,7 +94,7 @@ async fn start_damaged(
     let mut ended = testbed.stops_by_itself(node, NOTICED_AT_START_MAX).await;
     let mut everything_was_read = false;
     if ended.is_none() {
-        // Reads every row of every replica. A node that finds damage stops, which also ends the comparison.
+        // Reads every row of every replica. A node only reports the damage that this finds, and stops when a sale reads it.
         let env = testbed.env();
         let deadline = env.monotonic() + READ_WHOLE_MAX;
         while !everything_was_read && ended.is_none() && env.monotonic() < deadline {

@@ -126,6 +126,11 @@ impl Failure {
         failure.next(match (outage.reason, outage.retry_after) {
             (Some(ErrorReason::Internal), _) => "see the gateway's log".to_owned(),
             (_, Some(delay)) => format!("try again in {:.1} s", delay.as_secs_f64()),
+            // TLS words a certificate that is not valid yet or any more like this.
+            (None, None) if outage.message.contains("verification time") => {
+                "is the clock of this machine right? If so, the gateway needs a new certificate"
+                    .to_owned()
+            }
             (None, None) => "is the cluster running, and is this the right context?".to_owned(),
             (Some(_), None) => "try again".to_owned(),
         })
@@ -294,6 +299,17 @@ mod tests {
             message: "that is wrong".to_owned(),
             field: Some("quantity".to_owned()),
         }
+    }
+
+    #[test]
+    fn a_certificate_that_is_not_valid_yet_points_to_the_clock() {
+        let message = "certificate not valid yet: verification time 1577509568 (UNIX)".to_owned();
+        let outage = Outage {
+            message,
+            ..outage(None)
+        };
+        let next = Failure::outage(&outage).next.unwrap();
+        assert!(next.contains("clock"), "{next}");
     }
 
     #[test]

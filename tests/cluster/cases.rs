@@ -400,9 +400,17 @@ fn a_clock_jumps_before_a_paper_sale(cluster: &Cluster) -> anyhow::Result<()> {
             "the time of a waiting slip is corrected",
             &till,
             "",
-            correct,
+            &correct,
             0,
             json!({"slip": 1}),
+        ),
+        case(
+            "a corrected slip must be uploaded before it is corrected again",
+            &till,
+            "",
+            &correct,
+            2,
+            json!({"error": {"message": "may be recorded"}}),
         ),
         hands_in("a corrected slip is recorded", &till),
     ];

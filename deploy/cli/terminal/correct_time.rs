@@ -54,6 +54,13 @@ pub(super) fn run(args: CorrectTimeArgs, context: &CliContext) -> Result<Exit, F
         .refused
         .as_ref()
         .map(|refused| refused.answer.rejection());
+    if rejection.is_none() && entry.settled.is_none() {
+        let what = format!("slip {sequence} may be recorded with its present time");
+        return Err(Failure::usage(what).next(
+            "upload it with `quorate terminal hand-in`. If it is rejected because of its time, correct it; if it is \
+             recorded with a wrong one, ask an operator",
+        ));
+    }
     if !matches!(
         rejection,
         Some(SlipRejection::TooOld | SlipRejection::InTheFuture | SlipRejection::ClockBehind)

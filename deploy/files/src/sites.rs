@@ -160,23 +160,24 @@ fn tidy(text: &str) -> String {
 fn coordinates(latitude: &str, longitude: &str) -> Result<Option<(f64, f64)>, String> {
     match (latitude.is_empty(), longitude.is_empty()) {
         (true, true) => Ok(None),
-        (false, false) => Ok(Some((
-            degrees("latitude", latitude, 90.0)?,
-            degrees("longitude", longitude, 180.0)?,
-        ))),
+        (false, false) => {
+            let place = (
+                degrees("latitude", latitude, 90.0)?,
+                degrees("longitude", longitude, 180.0)?,
+            );
+            // Geocoders write this for an address that they do not find.
+            Ok((place != (0.0, 0.0)).then_some(place))
+        }
         (true, false) => Err("`latitude` is empty and `longitude` is not".to_owned()),
         (false, true) => Err("`longitude` is empty and `latitude` is not".to_owned()),
     }
 }
 
 fn degrees(column: &str, text: &str, max: f64) -> Result<f64, String> {
-    let value: f64 = text
-        .parse()
-        .map_err(|_| format!("`{column}` is not a number"))?;
-    if value.is_finite() && value.abs() <= max {
-        Ok(value)
-    } else {
-        Err(format!("`{column}` is beyond {max} degrees"))
+    match text.parse::<f64>() {
+        Ok(value) if value.abs() <= max => Ok(value),
+        Ok(value) if !value.is_nan() => Err(format!("`{column}` is beyond {max} degrees")),
+        _ => Err(format!("`{column}` is not a number")),
     }
 }
 
@@ -221,9 +222,11 @@ mod tests {
 
     #[test]
     fn a_site_without_coordinates_is_accepted() {
-        let file = parse_text(&format!("{HEAD}서울특별시 중구,1,,,가나약국,01\n"));
-        assert_eq!(file.sites[0].latitude, None);
-        assert_eq!(file.without_coordinates(), 1);
+        for place in [",", "0,0.0"] {
+            let file = parse_text(&format!("{HEAD}서울특별시 중구,1,{place},가나약국,01\n"));
+            assert_eq!(file.sites[0].latitude, None);
+            assert_eq!(file.without_coordinates(), 1);
+        }
     }
 
     #[test]
@@ -257,6 +260,7 @@ mod tests {
         assert_eq!(lines, [3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14]);
         assert_eq!(bad[7].1, "code 1 is already on line 2");
         assert_eq!(bad[8].1, "the row ends before `type`");
+        assert_eq!(bad[9].1, "`latitude` is not a number");
         assert!(bad[3].1.contains("`longitude` is empty"), "{bad:?}");
     }
 

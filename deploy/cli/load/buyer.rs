@@ -1,6 +1,6 @@
 //! The calls for one order. Each answer is counted, and written to the history if there is one.
 
-use std::time::Duration;
+use std::{sync::OnceLock, time::Duration};
 
 use quorate_check::history::{Call, answers};
 use quorate_client::{
@@ -17,6 +17,8 @@ pub(super) struct Buyer<'a> {
     pub(super) client: u64,
     pub(super) site: usize,
     pub(super) order: Order,
+    /// How long the service has asked the terminal to wait.
+    pub(super) retry_after: OnceLock<Duration>,
 }
 
 impl Buyer<'_> {
@@ -35,6 +37,9 @@ impl Buyer<'_> {
             Ok(verdict) => tally.checked(verdict, quantity, results.latency(start, end)),
             Err(error) => tally.failed(read_cause(error)),
         });
+        if let Err(ReadError::Unavailable(outage)) = &answer {
+            self.note(outage);
+        }
         answer.is_ok()
     }
 
@@ -73,7 +78,17 @@ impl Buyer<'_> {
                 });
                 None
             }
+            Err(WriteError::Unavailable(outage)) => {
+                self.note(&outage);
+                None
+            }
             Err(_) => None,
+        }
+    }
+
+    fn note(&self, outage: &Outage) {
+        if let Some(wait) = outage.retry_after {
+            self.retry_after.get_or_init(|| wait);
         }
     }
 

@@ -3,7 +3,7 @@
 //! Invariant: at the end every sale with an unknown outcome is repeated until it is answered or the time for that is up.
 
 use std::{
-    sync::{Arc, atomic::Ordering::Relaxed},
+    sync::{Arc, OnceLock, atomic::Ordering::Relaxed},
     time::Duration,
 };
 
@@ -27,7 +27,7 @@ use crate::{context::CliContext, exit::Failure, process, progress, time::Span};
 /// Concurrent requests of an open loop: more would only measure this machine's memory.
 const IN_FLIGHT_MAX: usize = 20_000;
 
-/// A client of a closed loop waits this long after a failed call, as a clerk would.
+/// A client of a closed loop waits this long after a failed call, as a clerk would, unless the service names a time.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(100);
 
 /// How often an open loop looks for a signal while it waits for the next visit.
@@ -214,6 +214,7 @@ impl Worker {
                 client,
                 site,
                 order,
+                retry_after: OnceLock::new(),
             };
             let answered = match order.act {
                 Act::Check => buyer.check(start).await,
@@ -233,7 +234,8 @@ impl Worker {
             if answered {
                 self.results.testbed.answered.fetch_add(1, Relaxed);
             } else if self.closed {
-                self.results.testbed.env.sleep(PAUSE_AFTER_FAILURE).await;
+                let pause = buyer.retry_after.get().unwrap_or(&PAUSE_AFTER_FAILURE);
+                self.results.testbed.env.sleep(*pause).await;
             }
         }
     }

@@ -4,7 +4,8 @@
 //! more than that, a call waits for at most [`WAIT_MAX`](limits::WAIT_MAX) for its turn (see [`queue`]). Then it is
 //! rejected with `OVERLOADED` and the time at which to return (see [`returns`]).
 //!
-//! New connections are taken more slowly while calls are slow, so that handshakes leave time for sales.
+//! New connections are taken more slowly while calls are slow, so that handshakes leave time for sales. Connections with too many calls
+//! that are not served are read more slowly (see [`floods`]).
 //!
 //! Every call, whatever it is for, also counts among the [`open_calls`] until its answer was taken.
 //!
@@ -12,6 +13,7 @@
 //! sales.
 
 mod deadline;
+mod floods;
 mod guard;
 mod holders;
 mod lists;
@@ -29,10 +31,10 @@ use std::{
     time::Duration,
 };
 
-use quorate_link::{ConcurrencyLimit, Env, Started, shares::Network};
+use quorate_link::{ConcurrencyLimit, Env, Started, TlsStream, shares::Network};
 use quorate_proto::admin::{GetAdmissionResponse, SiteTypeAdmission};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, oneshot};
-use tonic::{Request, Status};
+use tonic::{Request, Status, transport::server::Connected as _};
 
 pub(crate) use deadline::{OPERATOR, TERMINAL, TimeLimits, has_passed, time_for_answer};
 pub(crate) use guard::{Gate, with_reason};
@@ -42,6 +44,7 @@ pub(crate) use paper_sales::{DeviceDay, PaperSales, TooMany};
 pub(crate) use queue::{Caller, Kind};
 
 use crate::{auth::Session, errors, limits};
+use floods::Floods;
 use holders::Holders;
 use lists::{ListPlace, Lists};
 use queue::{Class, Origin, Queue, Source};
@@ -56,6 +59,7 @@ pub(crate) struct OperatorPlace {
 /// See the module's documentation.
 pub(crate) struct Admission {
     state: Mutex<State>,
+    floods: Floods,
     lists: Arc<Lists>,
     operator_calls: Arc<Semaphore>,
     /// By name. Only the cluster's authority makes new names.
@@ -128,8 +132,10 @@ impl State {
         if network.is_some_and(|network| self.networks.holds_few(&network)) {
             return true;
         }
-        let is_quiet = || source.site().is_some_and(|site| self.queue.is_quiet(site));
-        self.has_reserve() && (is_quiet() || self.origins.holds_few(&source.origin))
+        let is_quiet = source.site().is_some_and(|site| self.queue.is_quiet(site));
+        let holds_few = self.origins.holds_few(&source.origin);
+        // The reserve can be gone when the limit has just fallen.
+        (is_quiet && holds_few) || ((is_quiet || holds_few) && self.has_reserve())
     }
 
     /// Whether the places for those who call less than others are not used up.
@@ -340,6 +346,7 @@ impl Admission {
                 rejected_at: None,
                 next_connection_at: Duration::ZERO,
             }),
+            floods: Floods::new(env.clone()),
             lists: Arc::default(),
             operator_calls: Arc::new(Semaphore::new(limits::ADMIN_CALLS_MAX)),
             calls_by_operator: Mutex::default(),
@@ -391,11 +398,12 @@ impl Admission {
     }
 
     /// Returns a new connection when it is its turn.
-    pub(crate) async fn admit_connection<T>(&self, connection: T) -> T {
+    pub(crate) async fn admit_connection(&self, connection: TlsStream) -> TlsStream {
         let wait = self.state().pace_connection(self.env.monotonic());
         if !wait.is_zero() {
             self.env.sleep(wait).await;
         }
+        self.floods.connected(&connection.connect_info());
         connection
     }
 
@@ -610,10 +618,12 @@ mod tests {
             };
             admission.admit(caller, Duration::MAX).now_or_never()?.ok()
         };
-        let flood: Vec<_> = std::iter::from_fn(|| admit(0)).collect();
-        assert_eq!(flood.len(), admission.counts().places as usize);
+        // Between its served calls lie so many that it seems quiet, and takes the reserve.
+        let flood: Vec<_> = (0..100_000).filter_map(|_| admit(0)).collect();
+        let places = admission.counts().places as usize;
+        assert_eq!(flood.len(), places + places / 4);
         let quiet: Vec<_> = (1..).map_while(admit).collect();
-        assert_eq!(quiet.len(), flood.len() / 4);
+        assert_eq!(quiet.len(), flood.len() - 1);
     }
 
     #[tokio::test]

@@ -100,6 +100,13 @@ pub(crate) const CONNECTION_INTERVAL_MAX: Duration = Duration::from_millis(12);
 /// New connections may be this far ahead of their pace, because timers are not more exact.
 pub(crate) const CONNECTIONS_AHEAD_MAX: Duration = Duration::from_millis(2);
 
+/// A device or network may make 5,000 calls a second that are not served, which take about a tenth of a core. A load generator makes
+/// all calls as one device, and so many if 10,000 clients return when they are asked to.
+pub(crate) const UNSERVED_CALL_INTERVAL: Duration = Duration::from_micros(200);
+
+/// It may be this far ahead of that rate: 10,000 calls, as when all sessions behind a proxy end at once.
+pub(crate) const UNSERVED_CALLS_AHEAD_MAX: Duration = Duration::from_secs(2);
+
 /// How long after a terminal was rejected no report is read.
 pub(crate) const BUSY_TIME: Duration = Duration::from_secs(2);
 

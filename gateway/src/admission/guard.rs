@@ -71,11 +71,14 @@ where
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let Guard { mut service, gate } = self.clone();
         async move {
+            let (owner, session) = gate.identify(&request);
+            let peer = request.extensions().get::<PeerInfo>();
+            let counted = gate.admission.floods.count(owner, peer);
             let Admitted {
                 request,
                 call,
                 permit,
-            } = match gate.admit(request).await {
+            } = match gate.admit(request, owner, session).await {
                 Ok(admitted) => admitted,
                 Err(status) => return Ok(status.into_http()),
             };
@@ -85,6 +88,7 @@ where
                 && !response.headers().contains_key(Status::GRPC_STATUS)
             {
                 permit.answered();
+                counted.served();
             }
             Ok(call.answer(response))
         }
@@ -99,7 +103,19 @@ impl Gate {
         Guard { service, gate }
     }
 
-    async fn admit(&self, request: Request<Body>) -> Result<Admitted, Status> {
+    fn identify(&self, request: &Request<Body>) -> (Owner, Result<Session, Status>) {
+        let session = self.auth.session(request.headers());
+        let peer = request.extensions().get::<PeerInfo>();
+        let is_login = kind_of(request.uri().path()) == Some(Kind::Login);
+        (Owner::new(session.as_ref().ok(), peer, is_login), session)
+    }
+
+    async fn admit(
+        &self,
+        request: Request<Body>,
+        owner: Owner,
+        session: Result<Session, Status>,
+    ) -> Result<Admitted, Status> {
         let headers = request.headers();
         let timeout = headers
             .get(deadline::HEADER)
@@ -114,12 +130,8 @@ impl Gate {
         if path.starts_with("/quorate.v1.") {
             self.lockout.check_cluster()?;
         }
-        let session = self.auth.session(headers);
         let peer = request.extensions().get::<PeerInfo>().cloned();
-        let kind = kind_of(path);
-        let is_login = kind == Some(Kind::Login);
-        let owner = Owner::new(session.as_ref().ok(), peer.as_ref(), is_login);
-        let caller = self.caller(kind, session, peer.as_ref())?;
+        let caller = self.caller(kind_of(path), session, peer.as_ref())?;
         let time_left = deadline::time_for_answer(timeout, deadline::TERMINAL);
         // Answers to operators may take minutes on a slow line. Strangers only get errors from this service.
         let in_time = !path.starts_with("/quorate.admin.v1.Admin/");

@@ -43,9 +43,7 @@ impl Owner {
         if let Some(session) = session {
             return Owner::Device(session.site.code, session.device);
         }
-        let unknown = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
-        let address = peer.and_then(PeerInfo::address);
-        let network = Network::of(address.map_or(unknown, |it| it.ip()));
+        let network = network_of(peer);
         match is_login {
             true => Owner::Login(network),
             false if peer.is_some_and(PeerInfo::has_certificate) => Owner::Operator(network),
@@ -68,6 +66,13 @@ impl Owner {
             Owner::Network(_) => limits::CALLS_PER_NETWORK_MAX,
         }
     }
+}
+
+/// Callers without an address share one network.
+pub(super) fn network_of(peer: Option<&PeerInfo>) -> Network {
+    let unknown = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
+    let address = peer.and_then(PeerInfo::address);
+    Network::of(address.map_or(unknown, |it| it.ip()))
 }
 
 /// See the module's documentation.

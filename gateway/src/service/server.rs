@@ -6,7 +6,7 @@
 use std::{future::Future, pin::pin, sync::Arc};
 
 use futures_util::{
-    FutureExt as _, StreamExt as _,
+    FutureExt as _, TryStreamExt as _,
     future::{Either, select},
 };
 use quorate_link::{TlsServer, aging};
@@ -110,7 +110,7 @@ pub(crate) async fn serve(
     let server = aging::serve(
         ages.map(router).collect(),
         tls.incoming(listener)
-            .then(|connection| gate.admission.admit_connection(connection)),
+            .and_then(async |connection| Ok(gate.admission.admit_connection(connection).await)),
         stopped.map(drop),
         &env,
     );

@@ -12,10 +12,10 @@ use std::{
     net::SocketAddr,
     pin::Pin,
     sync::{
-        Arc,
+        Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicBool, Ordering},
     },
-    task::{Context, Poll},
+    task::{Context, Poll, ready},
     time::Duration,
 };
 
@@ -36,7 +36,7 @@ use tonic::transport::server::Connected;
 use zeroize::Zeroizing;
 
 use crate::{
-    env::{Clock, Env},
+    env::{BoxFuture, Clock, Env},
     gathered::Gathered,
     identity::{Identity, IdentityError, Role, role_of},
     limits,
@@ -298,23 +298,64 @@ impl ResumedClients {
 #[derive(Clone, Debug)]
 pub struct PeerInfo {
     address: Option<SocketAddr>,
-    closing: Arc<Closing>,
+    reading: Arc<Reading>,
     identity: Option<Arc<Result<Identity, IdentityError>>>,
 }
 
-/// Set when the server closes a connection by itself.
-#[derive(Debug, Default)]
-struct Closing {
-    requested: AtomicBool,
+/// Lets the server stop reading from a connection, for some time or for good.
+#[derive(Default)]
+struct Reading {
+    is_closed: AtomicBool,
+    /// The monotonic time at which a pause ends, and its timer.
+    pause: Mutex<Option<(Duration, BoxFuture<'static, ()>)>>,
     /// The task that reads from the connection.
     reader: AtomicWaker,
+}
+
+impl Reading {
+    fn poll_allowed(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.reader.register(cx.waker());
+        if self.is_closed.load(Ordering::Acquire) {
+            let closed = io::Error::new(io::ErrorKind::ConnectionAborted, "closed by the server");
+            return Poll::Ready(Err(closed));
+        }
+        let mut pause = self.pause();
+        if let Some((_, timer)) = &mut *pause {
+            ready!(timer.as_mut().poll(cx));
+            *pause = None;
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    fn pause(&self) -> MutexGuard<'_, Option<(Duration, BoxFuture<'static, ()>)>> {
+        // No code panics while it holds the lock.
+        self.pause.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl fmt::Debug for Reading {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Reading").finish_non_exhaustive()
+    }
 }
 
 impl PeerInfo {
     /// Closes the connection, with all calls on it.
     pub fn disconnect(&self) {
-        self.closing.requested.store(true, Ordering::Release);
-        self.closing.reader.wake();
+        self.reading.is_closed.store(true, Ordering::Release);
+        self.reading.reader.wake();
+    }
+
+    /// Reads nothing from the connection before this monotonic time. Answers are still sent.
+    pub fn pause_reading(&self, until: Duration, env: &Env) {
+        let mut pause = self.reading.pause();
+        if pause.as_ref().is_none_or(|(end, _)| *end < until) {
+            let timer = env.clock.sleep(until.saturating_sub(env.monotonic()));
+            *pause = Some((until, timer));
+            drop(pause);
+            // It may be waiting for the timer that was replaced.
+            self.reading.reader.wake();
+        }
     }
 
     /// The peer's address.
@@ -355,7 +396,7 @@ impl TlsStream {
             .map(|certificate| Arc::new(Identity::read(certificate)));
         let peer = PeerInfo {
             address: socket.peer_addr().ok(),
-            closing: Arc::default(),
+            reading: Arc::default(),
             identity,
         };
         TlsStream {
@@ -380,15 +421,7 @@ impl AsyncRead for TlsStream {
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let closing = &self.peer.closing;
-        closing.reader.register(cx.waker());
-        if closing.requested.load(Ordering::Acquire) {
-            let message = "closed by the server";
-            return Poll::Ready(Err(io::Error::new(
-                io::ErrorKind::ConnectionAborted,
-                message,
-            )));
-        }
+        ready!(self.peer.reading.poll_allowed(cx))?;
         Pin::new(&mut self.stream).poll_read(cx, buf)
     }
 }

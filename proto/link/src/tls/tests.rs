@@ -203,3 +203,26 @@ async fn nothing_is_resumed_where_certificates_are_required() {
         assert!(!resumed);
     }
 }
+
+#[tokio::test]
+async fn a_paused_connection_is_read_again_when_its_longest_pause_has_ended() {
+    let mut testbed = Testbed::new(ClientAuth::Optional).await;
+    let socket = TcpStream::connect(testbed.address).await.unwrap();
+    let name = ServerName::try_from(GATEWAY_SERVER_NAME).unwrap();
+    let client = TlsConnector::from(testbed.terminal()).connect(name, socket);
+    let mut client = client.await.unwrap();
+    client.write_all(b"?!").await.unwrap();
+    let mut server = testbed.accepted.next().await.unwrap().unwrap();
+
+    let env = Env::system();
+    let until = env.monotonic() + Duration::from_millis(20);
+    server.peer.pause_reading(until, &env);
+    assert_eq!(server.read_u8().await.unwrap(), b'?');
+    assert!(env.monotonic() >= until);
+
+    let in_an_hour = until + Duration::from_secs(3600);
+    server.peer.pause_reading(in_an_hour, &env);
+    server.peer.pause_reading(until, &env);
+    let read = env.timeout(Duration::from_millis(20), server.read_u8());
+    assert!(read.await.is_err());
+}

@@ -1,0 +1,158 @@
+//! Callers that send far more calls than are served.
+//!
+//! Even a rejection takes processor time, and a caller that ignores them can send enough to leave none for others. So every call
+//! counts against its [`Owner`], unless it is a terminal's call that succeeds. While an owner has made too many, the connections
+//! on which it calls are not read, and neither are new ones from its network.
+
+use std::{
+    collections::HashMap,
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use quorate_link::{Env, PeerInfo, shares::Network};
+
+use super::open_calls::{Owner, network_of};
+use crate::limits;
+
+/// Time between two removals of entries that have no effect any more.
+const REMOVE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// See the module's documentation.
+pub(crate) struct Floods {
+    counts: Mutex<Counts>,
+    env: Env,
+}
+
+/// A call that counts when this is dropped, also if it was cancelled.
+pub(super) struct Counted<'a> {
+    floods: &'a Floods,
+    owner: Owner,
+    /// `None`: it does not count.
+    peer: Option<PeerInfo>,
+}
+
+/// Pure. All times are monotonic.
+#[derive(Default)]
+struct Counts {
+    /// When the calls of an owner would have been made at the permitted rate.
+    due: HashMap<Owner, Duration>,
+    /// Until when new connections of a network are not read.
+    paused: HashMap<Network, Duration>,
+    removed_at: Duration,
+}
+
+impl Floods {
+    pub(super) fn new(env: Env) -> Floods {
+        let counts = Mutex::default();
+        Floods { counts, env }
+    }
+
+    /// Operators have limits of their own. A call without a peer came over HTTP/1, which has one call at a time.
+    pub(super) fn count(&self, owner: Owner, peer: Option<&PeerInfo>) -> Counted<'_> {
+        let peer = peer.filter(|_| !matches!(owner, Owner::Operator(_)));
+        Counted {
+            floods: self,
+            owner,
+            peer: peer.cloned(),
+        }
+    }
+
+    /// Pauses a new connection if there is a flood from its network. Otherwise a flood could go on over ever new ones.
+    pub(super) fn connected(&self, peer: &PeerInfo) {
+        let until = self.counts().paused.get(&network_of(Some(peer))).copied();
+        if let Some(until) = until.filter(|_| !peer.has_certificate()) {
+            peer.pause_reading(until, &self.env);
+        }
+    }
+
+    fn counts(&self) -> MutexGuard<'_, Counts> {
+        // No code panics while it holds the lock.
+        self.counts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Counted<'_> {
+    /// The call has succeeded. A login counts nevertheless, because anybody can ask for challenges.
+    pub(super) fn served(mut self) {
+        if matches!(self.owner, Owner::Device(..)) {
+            self.peer = None;
+        }
+    }
+}
+
+impl Drop for Counted<'_> {
+    fn drop(&mut self) {
+        let Some(peer) = &self.peer else {
+            return;
+        };
+        let env = &self.floods.env;
+        let (network, now) = (network_of(Some(peer)), env.monotonic());
+        let until = self.floods.counts().add(self.owner, network, now);
+        if let Some(until) = until {
+            peer.pause_reading(until, env);
+        }
+    }
+}
+
+impl Counts {
+    /// Counts a call. Returns until when its connection is not read; `None`: its owner has not made too many.
+    fn add(&mut self, owner: Owner, network: Network, now: Duration) -> Option<Duration> {
+        self.remove_past(now);
+        let due = self.due.entry(owner).or_default();
+        *due = now.max(*due) + limits::UNSERVED_CALL_INTERVAL;
+        let until = due.saturating_sub(limits::UNSERVED_CALLS_AHEAD_MAX);
+        if until <= now {
+            return None;
+        }
+        let paused = self.paused.entry(network).or_default();
+        *paused = until.max(*paused);
+        Some(until)
+    }
+
+    fn remove_past(&mut self, now: Duration) {
+        if now >= self.removed_at + REMOVE_INTERVAL {
+            self.due.retain(|_, due| *due > now);
+            self.paused.retain(|_, until| *until > now);
+            self.removed_at = now;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    fn network(number: u8) -> Network {
+        Network::of([192, 0, number, 1].into())
+    }
+
+    #[test]
+    fn a_flood_is_slowed_down_to_the_permitted_rate() {
+        let mut counts = Counts::default();
+        let (mut now, mut calls) = (100 * SECOND, 0);
+        while now < 110 * SECOND {
+            let paused = counts.add(Owner::Login(network(1)), network(1), now);
+            now = paused.unwrap_or(now);
+            calls += 1;
+        }
+        assert_eq!(calls, 10_000 + 10 * 5_000);
+    }
+
+    #[test]
+    fn a_flood_pauses_nobody_else_and_is_forgotten() {
+        let mut counts = Counts::default();
+        let mut add = |number, now| counts.add(Owner::Login(network(number)), network(number), now);
+        let last = (0..60_000).map(|_| add(1, 100 * SECOND)).last();
+        assert_eq!(last.unwrap(), Some(110 * SECOND));
+        assert_eq!(add(2, 100 * SECOND), None);
+        assert_eq!(counts.paused, [(network(1), 110 * SECOND)].into());
+
+        counts.remove_past(112 * SECOND);
+        assert!(counts.due.is_empty() && counts.paused.is_empty());
+    }
+}

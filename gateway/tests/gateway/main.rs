@@ -5,6 +5,7 @@
 mod backup;
 mod clock;
 mod faults;
+mod floods;
 mod http_client;
 mod lockout;
 mod logs;

@@ -126,7 +126,7 @@ impl Failure {
         failure.next(match (outage.reason, outage.retry_after) {
             (Some(ErrorReason::Internal), _) => "see the gateway's log".to_owned(),
             (_, Some(delay)) => format!("try again in {:.1} s", delay.as_secs_f64()),
-            // TLS words a certificate that is not valid yet or any more like this.
+            // rustls uses these words for a certificate that has expired or is not valid yet.
             (None, None) if outage.message.contains("verification time") => {
                 "is the clock of this machine right? If so, the gateway needs a new certificate"
                     .to_owned()

@@ -134,7 +134,7 @@ impl State {
         }
         let is_quiet = source.site().is_some_and(|site| self.queue.is_quiet(site));
         let holds_few = self.origins.holds_few(&source.origin);
-        // The reserve can be gone when the limit has just fallen.
+        // Such a site does not need the reserve, which a flood or a falling limit can use up.
         (is_quiet && holds_few) || ((is_quiet || holds_few) && self.has_reserve())
     }
 

@@ -100,8 +100,8 @@ pub(crate) const CONNECTION_INTERVAL_MAX: Duration = Duration::from_millis(12);
 /// New connections may be this far ahead of their pace, because timers are not more exact.
 pub(crate) const CONNECTIONS_AHEAD_MAX: Duration = Duration::from_millis(2);
 
-/// A device or network may make 5,000 calls a second that are not served, which take about a tenth of a core. A load generator makes
-/// all calls as one device, and so many if 10,000 clients return when they are asked to.
+/// A device or network may make 5,000 calls a second that are not served. This leaves room for a load generator: it is a single
+/// device, and reaches this rate with 10,000 clients that each retry after two seconds.
 pub(crate) const UNSERVED_CALL_INTERVAL: Duration = Duration::from_micros(200);
 
 /// It may be this far ahead of that rate: 10,000 calls, as when all sessions behind a proxy end at once.

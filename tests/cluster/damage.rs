@@ -1,4 +1,4 @@
-//! A table of one node is damaged where nothing is read at its start.
+//! A table of one node is damaged in a block that the node does not read at start-up.
 
 use std::{fs, time::Duration};
 

@@ -1,6 +1,6 @@
 //! Callers that send far more calls than are served.
 //!
-//! Even a rejection takes processor time, and a caller that ignores them can send enough to leave none for others. So every call
+//! Even a rejection takes processor time, and a caller that ignores rejections can send enough to leave none for others. So every call
 //! counts against its [`Owner`], unless it is a terminal's call that succeeds. While an owner has made too many, the connections
 //! on which it calls are not read, and neither are new ones from its network.
 
@@ -58,7 +58,7 @@ impl Floods {
         }
     }
 
-    /// Pauses a new connection if there is a flood from its network. Otherwise a flood could go on over ever new ones.
+    /// Pauses a new connection if there is a flood from its network. Otherwise the caller could simply reconnect.
     pub(super) fn connected(&self, peer: &PeerInfo) {
         let until = self.counts().paused.get(&network_of(Some(peer))).copied();
         if let Some(until) = until.filter(|_| !peer.has_certificate()) {

@@ -15,8 +15,8 @@ const WAIT_MAX: Duration = Duration::from_millis(2250);
 const LOGIN_WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// Calls that are served between the returns of two terminals. Others keep calling meanwhile, and a terminal that has waited
-/// brings several customers. With 1, a gateway rejects as many calls as it serves, which takes a quarter of its time. With 4,
-/// terminals are still sent away for seconds when a storm has ended.
+/// brings several customers. With 1, a gateway rejects as many calls as it serves, which takes a quarter of its time. Larger
+/// values keep terminals away for longer after a storm.
 const CALLS_PER_RETURN: u32 = 2;
 
 /// 2^16 divided by the golden ratio. Its multiples are evenly spread, however many are taken.

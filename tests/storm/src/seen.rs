@@ -229,7 +229,7 @@ impl Seen {
 pub struct Times(Vec<Duration>);
 
 impl Times {
-    /// Sorts them.
+    /// Collects times that are given in any order.
     pub fn of(times: impl Iterator<Item = Duration>) -> Self {
         let mut times: Vec<_> = times.collect();
         times.sort_unstable();

@@ -1,13 +1,18 @@
-//! A table of one node is damaged in a block that the node does not read at start-up.
+//! One node has a damaged record, which it does not read at start-up.
 
-use std::{fs, time::Duration};
+use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
+use quorate_core::keys;
 use quorate_harness::{
     cluster::{Cluster, ClusterOptions},
     with_cluster,
 };
-use quorate_proto::admin::Health;
+use quorate_node::{
+    StorageTuning,
+    seams::{Engine as _, Family, RocksEngine},
+};
+use quorate_proto::{admin::Health, ring::even_split};
 
 use crate::PROGRAM;
 
@@ -16,25 +21,22 @@ const STOP_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// Sells once to each of the same citizens.
 fn sell(cluster: &Cluster) -> anyhow::Result<()> {
-    let load = "load --clients 64 --seed 1 --citizens 3000 --count 3000";
+    let load = "load --clients 8 --seed 1 --citizens 100 --count 100";
     let arguments: Vec<_> = load.split(' ').collect();
     cluster.cli().output(&arguments).map(drop)
 }
 
-/// Changes a byte among the citizens' records.
-fn damage_largest_table(cluster: &Cluster) -> anyhow::Result<()> {
-    let mut tables = Vec::new();
-    for file in fs::read_dir(cluster.path(&format!("node-{DAMAGED}/data/db/state")))? {
-        let path = file?.path();
-        if path.extension().is_some_and(|extension| extension == "sst") {
-            tables.push((fs::read(&path)?, path));
-        }
-    }
-    let largest = tables.into_iter().max_by_key(|(bytes, _)| bytes.len());
-    let (mut bytes, path) = largest.context("the state has no table")?;
-    let middle = bytes.len() / 2;
-    bytes[middle] ^= 1;
-    Ok(fs::write(path, bytes)?)
+/// Changes a bit in the record of a citizen. Damage to a table would not do: RocksDB may find it first, when it compacts the table.
+async fn damage_a_record(cluster: &Cluster) -> anyhow::Result<()> {
+    let data = cluster.path(&format!("node-{DAMAGED}/data"));
+    let engine = RocksEngine::open(&data, StorageTuning::default())?;
+    let (first, end) = keys::data_range(even_split(1)[0]);
+    let key = engine.first_key(Family::State, &first, &end)?;
+    let key = key.context("no citizen has a record")?;
+    let mut record = engine.get(Family::State, &key)?.context("no record")?;
+    record[1] ^= 1;
+    engine.write_state([(key, Some(record))].into())?;
+    Ok(engine.flush_state().await?)
 }
 
 #[test]
@@ -49,7 +51,7 @@ fn damage_is_reported_after_a_verification_and_named_when_it_stops_the_node() {
         cluster.verify().await?;
         cluster.node(DAMAGED).ask_to_end()?;
         cluster.node(DAMAGED).ended(&env, STOP_TIME_MAX).await?;
-        damage_largest_table(cluster)?;
+        damage_a_record(cluster).await?;
         cluster.node(DAMAGED).start(&[])?;
         cluster.await_whole().await?;
 

@@ -70,8 +70,8 @@ pub(crate) const ANSWER_MARGIN_MAX: Duration = Duration::from_millis(150);
 // Admission.
 
 /// While most calls take longer than this, fewer are served at once. Calls are decided in batches, and small batches are
-/// expensive, so a shorter time would cost throughput. The slowest calls take about 3 times as long as most.
-pub(crate) const CALL_TIME_TARGET: Duration = Duration::from_millis(70);
+/// expensive, so a shorter time would cost throughput. The slowest calls take up to 3 times as long as most.
+pub(crate) const CALL_TIME_TARGET: Duration = Duration::from_millis(80);
 
 /// How long a call waits for its turn. A rejection should take less than 20 ms, and a busy gateway needs most of that to
 /// read the call and to write the answer.

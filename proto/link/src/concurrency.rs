@@ -19,6 +19,9 @@ const STALLED_PERIODS: u64 = 6;
 /// Calls that must have ended in a period before it changes the limit.
 const SAMPLES_MIN: u32 = 8;
 
+/// The fewest calls whose average time counts as typical.
+const AVERAGED_MIN: u32 = 16;
+
 /// How much longer than usual the slowest calls take.
 const SLOWEST: u32 = 4;
 
@@ -119,7 +122,9 @@ impl ConcurrencyLimit {
         self.release(started, now);
         if !self.is_stalled(started) {
             self.answered += 1;
-            self.typical = (self.typical * 15 + now.saturating_sub(started.0)) / 16;
+            // Calls end in batches, which differ widely. So the average covers as many calls as are in progress.
+            let calls = self.in_progress().max(AVERAGED_MIN);
+            self.typical = (self.typical * (calls - 1) + now.saturating_sub(started.0)) / calls;
         }
     }
 
@@ -260,6 +265,18 @@ mod tests {
             limit.finish(*call, 3000 * MS);
         }
         assert!(limit.can_end_within(10 * MS, 3000 * MS));
+    }
+
+    #[test]
+    fn one_fast_batch_does_not_let_short_deadlines_in() {
+        let mut limit = ConcurrencyLimit::new(TARGET);
+        overload(&mut limit, Duration::ZERO, 10);
+        let now = 10_050 * MS;
+        for _ in 0..30 {
+            let call = limit.start_anyway(now - 10 * MS);
+            limit.finish(call, now);
+        }
+        assert!(!limit.can_end_within(2 * TARGET, now), "{limit:?}");
     }
 
     #[test]

@@ -38,7 +38,7 @@ const CONTROL_FLOOD: f64 = 5.0;
 /// Send a cluster more customers than it can serve
 ///
 /// The cluster runs on one core, the customers on the others. The results replace those of the same scenarios in the
-/// report. All scenarios together take about twelve minutes.
+/// report. All scenarios together take about a quarter of an hour.
 #[derive(Parser, Clone, Debug)]
 #[command(version)]
 struct Options {
@@ -184,7 +184,7 @@ impl Run<'_> {
         self.announce(Scenario::Control);
         let mut stage = Stage::start(program, 1, Some(NO_ADMISSION)).await?;
         let flood = scenarios::flood(&mut stage, plan, CONTROL_FLOOD).await?;
-        let retries = scenarios::retries(&mut stage, plan).await?;
+        let retries = scenarios::triggers(&mut stage, plan).await?;
         let bars = flood.bars.iter().chain(&retries.bars);
         let outcome = Outcome {
             bars: bars.map(report::Bar::must_be_missed).collect(),

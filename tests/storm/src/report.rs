@@ -56,7 +56,7 @@ pub(crate) struct Bar {
 /// One crowd in one phase. Times are milliseconds.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Row {
-    phase: String,
+    pub(crate) phase: String,
     crowd: String,
     /// Customers a second.
     pub(crate) offered: f64,
@@ -75,6 +75,8 @@ pub(crate) struct Row {
     /// Calls a second.
     pub(crate) rejected: f64,
     pub(crate) rejection_p99: f64,
+    /// What the gateways used of the cluster's core, percent.
+    pub(crate) gateway_percent: f64,
     /// Of the generator's cores, percent.
     generator_percent: f64,
     /// How late it started visits.
@@ -89,6 +91,7 @@ impl Row {
     pub(crate) fn new(name: &str, crowd: &str, seen: &Seen, phase: Phase) -> Self {
         let Phase {
             window,
+            gateways,
             busy,
             stolen,
             speed,
@@ -115,6 +118,7 @@ impl Row {
             call_p99: p99(&seen.call_times(CallEnd::Answered, window)),
             rejected: rejections.count() as f64 / seconds,
             rejection_p99: p99(&rejections),
+            gateway_percent: 100.0 * gateways,
             generator_percent: 100.0 * busy,
             generator_late_p99: p99(&seen.delays(window)),
             stolen,
@@ -141,8 +145,8 @@ impl fmt::Display for Row {
         write!(
             f,
             "{}, {}: {:.0}/s offered, {:.0}/s sold; {:.1} % served, {:.1} % on paper, {} unknown; sale p50 {:.0} ms, \
-             p99 {:.0} ms; call p99 {:.0} ms; {:.0}/s rejected, p99 {:.1} ms; generator {:.0} % busy, {:.1} ms late{}; \
-             {:.0} ms/s stolen, core at {:.0} %",
+             p99 {:.0} ms; call p99 {:.0} ms; {:.0}/s rejected, p99 {:.1} ms; gateway {:.0} % busy; generator {:.0} % busy, \
+             {:.1} ms late{}; {:.0} ms/s stolen, core at {:.0} %",
             self.phase,
             self.crowd,
             self.offered,
@@ -155,6 +159,7 @@ impl fmt::Display for Row {
             self.call_p99,
             self.rejected,
             self.rejection_p99,
+            self.gateway_percent,
             self.generator_percent,
             self.generator_late_p99,
             if self.is_valid() { "" } else { ": SATURATED" },
@@ -307,15 +312,16 @@ impl Outcome {
         if !self.rows.is_empty() {
             text.push_str(
                 "\n| phase | customers | offered/s | sold/s | served % | on paper % | unknown | sale p50 ms | sale p99 ms \
-                 | call p99 ms | rejected/s | rejection p99 ms | generator busy % | late ms | stolen ms/s | core speed % |\n\
-                 |---|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n",
+                 | call p99 ms | rejected/s | rejection p99 ms | gateway busy % | generator busy % | late ms | stolen ms/s \
+                 | core speed % |\n\
+                 |---|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n",
             );
         }
         for row in &self.rows {
             let mark = if row.is_valid() { "" } else { " (saturated)" };
             let _ = writeln!(
                 text,
-                "| {} | {} | {:.0} | {:.0} | {:.1} | {:.1} | {} | {:.0} | {:.0} | {:.0} | {:.0} | {:.1} | {:.0}{mark} | {:.1} | {:.0} | {:.0} |",
+                "| {} | {} | {:.0} | {:.0} | {:.1} | {:.1} | {} | {:.0} | {:.0} | {:.0} | {:.0} | {:.1} | {:.0} | {:.0}{mark} | {:.1} | {:.0} | {:.0} |",
                 row.phase,
                 row.crowd,
                 row.offered,
@@ -328,6 +334,7 @@ impl Outcome {
                 row.call_p99,
                 row.rejected,
                 row.rejection_p99,
+                row.gateway_percent,
                 row.generator_percent,
                 row.generator_late_p99,
                 row.stolen,
@@ -348,6 +355,14 @@ impl Outcome {
 
 pub(crate) fn ms(time: Duration) -> f64 {
     time.as_secs_f64() * 1000.0
+}
+
+/// # Panics
+/// There are no values.
+pub(crate) fn median(values: impl Iterator<Item = f64>) -> f64 {
+    let mut values: Vec<_> = values.collect();
+    values.sort_by(f64::total_cmp);
+    values[values.len() / 2]
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ pub(crate) use logins::{GATEWAYS as LOGIN_GATEWAYS, logins};
 pub(crate) use one_site::one_site;
 pub(crate) use overload::overload;
 pub(crate) use recovery::recovery;
-pub(crate) use retries::retries;
+pub(crate) use retries::{retries, triggers};
 
 /// The scenarios, in the order in which they are played.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, Deserialize)]
@@ -35,7 +35,7 @@ pub(crate) enum Scenario {
     OneSite,
     /// A minute at 5 times the capacity, and the time until service is normal
     Recovery,
-    /// Clients that send rejected requests again at once, after a storm and after the loss of a leader
+    /// Clients that send rejected requests again at once, after a storm, the pause of a leader, and a cold start
     Retries,
     /// 12,000 connected terminals become 60,000 within a minute
     Logins,

@@ -6,7 +6,7 @@ use anyhow::{Context as _, bail, ensure};
 use futures_util::future::join_all;
 use quorate_harness::{
     cluster::{Cluster, ClusterOptions},
-    machine::stolen_time,
+    machine::{cpu_time, stolen_time},
 };
 use quorate_link::Env;
 use quorate_proto::ids::SiteType;
@@ -15,7 +15,10 @@ use quorate_storm::{
     seen::{Seen, Window},
     tills::{Till, add_sites},
 };
-use rustix::time::{ClockId, clock_gettime};
+use rustix::{
+    thread::{CpuSet, sched_getaffinity, sched_setaffinity},
+    time::{ClockId, clock_gettime},
+};
 use tokio::runtime::{Builder, Runtime};
 
 use crate::{
@@ -68,6 +71,8 @@ pub(crate) struct Step {
 #[derive(Clone, Copy)]
 pub(crate) struct Phase {
     pub(crate) window: Window,
+    /// The share of the cluster's core that its gateways used meanwhile, 0 to 1.
+    pub(crate) gateways: f64,
     /// The share of the generators' cores that was used meanwhile, 0 to 1.
     pub(crate) busy: f64,
     /// Milliseconds a second; see [`stolen_time`].
@@ -189,6 +194,7 @@ impl Stage {
     ) -> anyhow::Result<Phase> {
         let (from, used_before) = (self.env.monotonic(), processor_time()?);
         let (stolen_before, mark) = (stolen_time(), self.speed.mark());
+        let gateways_before = self.gateway_time()?;
         let arrivals = loads
             .iter()
             .map(|(crowd, per_second)| crowd.arrive(*per_second, rise, time));
@@ -199,10 +205,36 @@ impl Stage {
                 from,
                 to: from + time,
             },
+            gateways: (self.gateway_time()? - gateways_before).div_duration_f64(passed),
             busy: used.div_duration_f64(passed) / self.generator_cores as f64,
             stolen: ms(stolen_time() - stolen_before) / passed.as_secs_f64(),
             speed: self.speed.since(mark),
         })
+    }
+
+    /// The processor time that the gateways have used.
+    fn gateway_time(&self) -> anyhow::Result<Duration> {
+        let gateways = self.cluster.gateways.iter();
+        let pids = gateways.map(|gateway| gateway.pid().context("a gateway has stopped"));
+        pids.map(|pid| cpu_time(pid?)).sum()
+    }
+
+    /// Kills all processes of the cluster, and starts them again on its core.
+    pub(crate) fn restart(&mut self) -> anyhow::Result<()> {
+        let Cluster {
+            nodes, gateways, ..
+        } = &mut self.cluster;
+        let mut processes: Vec<_> = nodes.iter_mut().chain(gateways).collect();
+        for process in &mut processes {
+            process.kill();
+        }
+        let (own_cores, mut core) = (sched_getaffinity(None)?, CpuSet::new());
+        core.set(CLUSTER_CORE);
+        // A process inherits the cores of the thread that starts it.
+        sched_setaffinity(None, &core)?;
+        let started = processes.iter_mut().try_for_each(|it| it.start(&[]));
+        sched_setaffinity(None, &own_cores)?;
+        started
     }
 
     /// Lets these crowds arrive together, and waits until they have gone. One result for each.

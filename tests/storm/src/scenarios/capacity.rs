@@ -1,19 +1,31 @@
-//! Finds the capacity: the highest rate at which 99 of 100 customers have their answer within 100 ms.
+//! Finds the capacity: the rate at which 99 of 100 customers have their answer within 100 ms.
+//!
+//! The speed of a virtual core varies, and a new cluster is faster than one that has tables to search and rows to delete. So the
+//! highest rate that holds once would be too high for the rest of the run. Instead, the rate rises after each step that holds, and
+//! falls after each that does not. The capacity is the median of the last rates.
 
 use std::time::Duration;
 
 use anyhow::ensure;
 
 use super::Plan;
-use crate::{report::Outcome, stage::Stage};
+use crate::{
+    report::{Outcome, median},
+    stage::Stage,
+};
 
 const P99_MAX: Duration = Duration::from_millis(100);
 const SHARE: f64 = 0.99;
 /// A rate that every machine can serve.
 const RATE_FIRST: f64 = 200.0;
-const GROWTH: f64 = 1.6;
-/// The search ends when the bounds are this close.
-const PRECISION: f64 = 1.08;
+/// The factor between two rates until two steps in a row have failed: one can be a stall of the machine.
+const COARSE: f64 = 2.0;
+/// The factor afterwards.
+const FINE: f64 = 1.1;
+/// Fine steps that do not count. They take longer than the minute for which a cluster keeps log entries and outbox rows.
+const STEPS_TO_WARM_UP: usize = 7;
+/// Fine steps that count.
+const STEPS_COUNTED: usize = 9;
 /// A step with a late generator is repeated; so many in a row end the run.
 const INVALID_MAX: u32 = 3;
 
@@ -21,45 +33,97 @@ const INVALID_MAX: u32 = 3;
 pub(crate) async fn capacity(stage: &mut Stage, time: Duration) -> anyhow::Result<(Plan, Outcome)> {
     let (pharmacies, _) = stage.both().await?;
     let mut outcome = Outcome::default();
-    let (mut good, mut bad) = (0.0, f64::INFINITY);
-    let mut rate = RATE_FIRST;
-    let (mut is_second_try, mut invalid) = (false, 0);
-    while bad / good > PRECISION {
-        let steps = stage
-            .step("search", &[(&pharmacies, rate)], time / 2)
-            .await?;
-        let step = &steps[0];
-        outcome.rows.push(step.row.clone());
-        let holds = step.seen.sold_within(P99_MAX, step.measured) >= SHARE;
+    let mut search = Search::new();
+    let mut invalid = 0;
+    loop {
+        if let Some(capacity) = search.result() {
+            let note = format!("The capacity is the median of the last {STEPS_COUNTED} rates.");
+            outcome.notes.push(note);
+            return Ok((Plan { capacity, time }, outcome));
+        }
+        let rate = search.rate;
+        ensure!(
+            rate >= RATE_FIRST,
+            "a p99 of {P99_MAX:?} is exceeded at {RATE_FIRST} sales a second"
+        );
+        let load = [(&pharmacies, rate)];
+        let step = stage.step("search", &load, time / 2).await?.remove(0);
         invalid = if step.row.is_valid() { 0 } else { invalid + 1 };
         ensure!(
             invalid < INVALID_MAX,
             "the generator was saturated at {rate:.0} a second"
         );
-        if invalid > 0 {
-            continue;
+        if invalid == 0 {
+            search.note(step.seen.sold_within(P99_MAX, step.measured) >= SHARE);
         }
-        // One stall of the machine would make the capacity too low, and all other scenarios too easy.
-        is_second_try = !holds && !is_second_try;
-        if is_second_try {
-            continue;
-        }
-        match holds {
-            true => good = rate,
-            false => bad = rate,
-        }
-        rate = match bad.is_finite() {
-            true => (good * bad).sqrt(),
-            false => rate * GROWTH,
-        };
-        ensure!(
-            good > 0.0,
-            "a p99 of {P99_MAX:?} is exceeded at {RATE_FIRST} sales a second"
-        );
+        outcome.rows.push(step.row);
     }
-    let plan = Plan {
-        capacity: good,
-        time,
-    };
-    Ok((plan, outcome))
+}
+
+/// Chooses the rates. Pure.
+struct Search {
+    /// Of the next step.
+    rate: f64,
+    /// Coarse steps in a row that did not hold.
+    failures: u32,
+    /// The rates of the fine steps so far.
+    fine: Vec<f64>,
+}
+
+impl Search {
+    fn new() -> Self {
+        Self {
+            rate: RATE_FIRST,
+            failures: 0,
+            fine: Vec::new(),
+        }
+    }
+
+    /// Notes whether the p99 held at the current rate, and chooses the next one.
+    fn note(&mut self, holds: bool) {
+        match (self.failures, holds) {
+            (0 | 1, true) => (self.rate, self.failures) = (self.rate * COARSE, 0),
+            (0, false) => self.failures = 1,
+            (1, false) => (self.rate, self.failures) = (self.rate / COARSE.sqrt(), 2),
+            _ => {
+                self.fine.push(self.rate);
+                self.rate *= if holds { FINE } else { FINE.recip() };
+            }
+        }
+    }
+
+    /// The capacity; `None` while more steps are needed.
+    fn result(&self) -> Option<f64> {
+        let counted = self.fine.get(STEPS_TO_WARM_UP..)?;
+        (counted.len() == STEPS_COUNTED).then(|| median(counted.iter().copied()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Searches on a machine whose capacity is a function of the step's number.
+    fn found(capacity: impl Fn(usize) -> f64) -> f64 {
+        let mut search = Search::new();
+        let results = (0..).map(|step| {
+            search.note(search.rate <= capacity(step));
+            search.result()
+        });
+        results.flatten().next().expect("the search ends")
+    }
+
+    #[test]
+    fn neither_a_fast_start_nor_single_steps_decide() {
+        let close = 3000.0 / FINE..=3000.0 * FINE;
+        assert!(close.contains(&found(|_| 3000.0)));
+        let fast_start = found(|step| if step < 8 { 5000.0 } else { 3000.0 });
+        assert!(close.contains(&fast_start), "{fast_start}");
+        for unusual in [0.0, 6000.0] {
+            for at in 0..25 {
+                let found = found(|step| if step == at { unusual } else { 3000.0 });
+                assert!(close.contains(&found), "{unusual} in step {at}: {found}");
+            }
+        }
+    }
 }

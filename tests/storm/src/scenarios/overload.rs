@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::Plan;
 use crate::{
     plot::Chart,
-    report::{Bar, Outcome, Row},
+    report::{Bar, Outcome, Row, median},
     stage::Stage,
 };
 
@@ -52,7 +52,7 @@ pub(crate) async fn overload(stage: &mut Stage, plan: Plan) -> anyhow::Result<Ou
 
 /// `rounds`: the rows of each of [`LOADS`].
 fn bars(rounds: &[Vec<Row>]) -> Vec<Bar> {
-    let sold = |rows: &[Row]| median(rows, |row| row.sold);
+    let sold = |rows: &[Row]| median(rows.iter().map(|row| row.sold));
     let peak = rounds.iter().map(|rows| sold(rows)).fold(0.0, f64::max);
     let mut bars = Vec::new();
     for ((factor, share), rows) in LOADS.into_iter().zip(rounds) {
@@ -64,7 +64,8 @@ fn bars(rounds: &[Vec<Row>]) -> Vec<Bar> {
     }
     let at_5 = |calls: &str, limit: f64, p99: fn(&Row) -> f64| {
         let (what, rows) = (format!("p99 of {calls} at 5 x the capacity"), &rounds[2]);
-        Bar::at_most(&what, limit, "ms", Some(median(rows, p99)), are_valid(rows))
+        let measured = median(rows.iter().map(p99));
+        Bar::at_most(&what, limit, "ms", Some(measured), are_valid(rows))
     };
     bars.push(at_5("admitted calls", 250.0, |row| row.call_p99));
     bars.push(at_5("rejections", 20.0, |row| row.rejection_p99));
@@ -73,12 +74,6 @@ fn bars(rounds: &[Vec<Row>]) -> Vec<Bar> {
     let what = "sales with an unknown outcome, in all rounds";
     bars.push(Bar::at_most(what, 0.0, "", Some(unknown as f64), valid));
     bars
-}
-
-fn median(rows: &[Row], value: fn(&Row) -> f64) -> f64 {
-    let mut values: Vec<_> = rows.iter().map(value).collect();
-    values.sort_by(f64::total_cmp);
-    values[values.len() / 2]
 }
 
 /// Whether the generator kept up in most rounds.

@@ -26,11 +26,20 @@ const STORM: f64 = 5.0;
 const STORM_TIMES: u32 = 3;
 /// Normal service must be back within this time.
 const NORMAL_WITHIN_SECONDS: f64 = 10.0;
+/// A rejected call may cost this much of a served one, percent.
+const REJECTION_COST_MAX: f64 = 10.0;
 /// Checks that prepare sessions, at once.
 const CHECKS: usize = 64;
 
-/// Plays both triggers.
+/// Plays all triggers, and finds out what a rejection costs.
 pub(crate) async fn retries(stage: &mut Stage, plan: Plan) -> anyhow::Result<Outcome> {
+    let mut outcome = triggers(stage, plan).await?;
+    outcome.bars.push(rejection_cost(&outcome.rows, plan));
+    Ok(outcome)
+}
+
+/// Plays all triggers. The first row is that of the storm's additional customers.
+pub(crate) async fn triggers(stage: &mut Stage, plan: Plan) -> anyhow::Result<Outcome> {
     let tills = stage
         .tills("insisting", SiteType::PHARMACY, SITES, TILLS)
         .await?;
@@ -47,6 +56,7 @@ pub(crate) async fn retries(stage: &mut Stage, plan: Plan) -> anyhow::Result<Out
     let origin = stage.env.monotonic();
     after_a_storm(stage, plan, &crowd, origin, &mut outcome).await?;
     after_a_pause(stage, plan, &crowd, origin, &mut outcome).await?;
+    after_a_cold_start(stage, plan, &crowd, origin, &mut outcome).await?;
     Ok(outcome)
 }
 
@@ -71,7 +81,9 @@ async fn after_a_storm(
             "{} s at 5 x the capacity",
             (STORM_TIMES * plan.time).as_secs()
         ),
-        phases: [before.settled(), during, after],
+        before,
+        during: Some(during),
+        after,
     };
     let name = format!("during {}", trigger.name);
     let row = Row::new(&name, pharmacies.name(), &pharmacies.take(), during);
@@ -97,7 +109,9 @@ async fn after_a_pause(
     let after = stage.phase(&[normal], 2 * plan.time).await?;
     let trigger = Trigger {
         name: format!("a leader paused for {} s", plan.time.as_secs()),
-        phases: [before.settled(), during, after],
+        before,
+        during: Some(during),
+        after,
     };
     let evaluated = trigger.evaluate(crowd, origin, outcome);
     let (evaluated, whole) = join(evaluated, stage.cluster.await_whole()).await;
@@ -105,10 +119,44 @@ async fn after_a_pause(
     evaluated
 }
 
+/// All processes are killed and started again at once. The time until normal service includes their start.
+async fn after_a_cold_start(
+    stage: &mut Stage,
+    plan: Plan,
+    crowd: &Crowd,
+    origin: Duration,
+    outcome: &mut Outcome,
+) -> anyhow::Result<()> {
+    let normal = (crowd, NORMAL * plan.capacity);
+    let before = stage.phase(&[normal], SETTLING + plan.time).await?;
+    stage.restart()?;
+    let trigger = Trigger {
+        name: "a cold start".to_owned(),
+        before,
+        during: None,
+        after: stage.phase(&[normal], 3 * plan.time).await?,
+    };
+    trigger.evaluate(crowd, origin, outcome).await?;
+    stage.cluster.await_whole().await.map(drop)
+}
+
+/// The gateway's time for a call in the storm, when nearly all are rejected. This is an upper bound, because the others take longer. At the
+/// capacity, sales use the whole core.
+fn rejection_cost(rows: &[Row], plan: Plan) -> Bar {
+    let storm = &rows[0];
+    let crowds = rows.iter().filter(|row| row.phase == storm.phase);
+    let calls: f64 = crowds.map(|row| row.rejected + row.sold).sum();
+    let percent = storm.gateway_percent / calls * plan.capacity;
+    let what = "processor time of a rejected call, compared with a sale";
+    Bar::at_most(what, REJECTION_COST_MAX, "%", Some(percent), true)
+}
+
 struct Trigger {
     name: String,
-    /// Before, during and after it.
-    phases: [Phase; 3],
+    before: Phase,
+    /// `None` if it takes no time.
+    during: Option<Phase>,
+    after: Phase,
 }
 
 impl Trigger {
@@ -120,13 +168,15 @@ impl Trigger {
     ) -> anyhow::Result<()> {
         crowd.gone().await?;
         let seen = crowd.take();
-        let Self { name, phases } = self;
-        for (when, phase) in ["before", "during", "after"].into_iter().zip(phases) {
+        let (name, before, after) = (self.name, self.before.settled(), self.after);
+        let during = self.during.map(|phase| ("during", phase));
+        let phases = [Some(("before", before)), during, Some(("after", after))];
+        for (when, phase) in phases.into_iter().flatten() {
             let row = Row::new(&format!("{when} {name}"), crowd.name(), &seen, phase);
             println!("  {row}");
             outcome.rows.push(row);
         }
-        let [before, _, after] = phases.map(|phase| phase.window);
+        let (before, after) = (before.window, after.window);
         let usual = seen.usual(before);
         let normal = seen.normal_after(usual, after);
         let valid = outcome.rows.last().is_some_and(Row::is_valid);
@@ -139,9 +189,11 @@ impl Trigger {
                 from: before.from,
                 to: after.to,
             };
-            chart.line(&format!("before and after {name}"), &seen, whole, origin);
+            chart.line(&name, &seen, whole, origin);
             chart.mark(before.to, origin, "trigger");
-            chart.mark(after.from, origin, "normal load");
+            if self.during.is_some() {
+                chart.mark(after.from, origin, "normal load");
+            }
         }
         Ok(())
     }

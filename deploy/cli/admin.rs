@@ -1,5 +1,6 @@
 //! `quorate admin`: the commands of an operator.
 
+mod admission;
 mod audit;
 mod backup;
 mod clock;
@@ -33,6 +34,8 @@ pub(crate) enum AdminCommand {
     /// Show nodes, shards, leaders, replicas and their lag
     #[command(visible_aliases = ["nodes", "shards"])]
     Status,
+    /// Show whose calls each gateway serves and rejects, by type of site
+    Admission,
     /// Add, replace, drain, return or remove a node
     #[command(subcommand)]
     Node(operations::NodeCommand),
@@ -113,6 +116,7 @@ async fn dispatch(
 ) -> Result<Exit, Failure> {
     match command {
         AdminCommand::Status => status::run(&context()?).await,
+        AdminCommand::Admission => admission::run(&context()?).await,
         AdminCommand::Node(command) => operations::node(command, &context()?).await,
         AdminCommand::Shard(command) => operations::shard(command, &context()?).await,
         AdminCommand::Balance(args) => operations::balance(args, &context()?).await,

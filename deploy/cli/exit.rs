@@ -152,7 +152,7 @@ fn advice(reason: Option<ErrorReason>) -> Option<&'static str> {
             Some("enrol this device with `quorate admin device enroll`, or choose another context")
         }
         ErrorReason::TooManyTerminals => {
-            Some("an operator frees the places of a site with `quorate admin sessions forget`")
+            Some("an operator frees the places of a site with `quorate admin sessions forget CODE`")
         }
         ErrorReason::DeviceRevoked => {
             Some("an operator enrols a new key with `quorate admin device enroll --replace`")

@@ -59,6 +59,9 @@ pub(crate) async fn run(args: LoadArgs, context: &CliContext) -> Result<Exit, Fa
     let before = totals(verifies, operator.as_ref(), context, "counts before").await?;
     let played = player::play(&args, plan, calls, testbed.clone(), context).await?;
     restock::restock(&played.tally.sold_at, &testbed).await;
+    if let Some(operator) = operator.as_ref().filter(|_| args.sites.is_some()) {
+        testbed.free_places(operator, context).await;
+    }
     let after = totals(verifies, operator.as_ref(), context, "counts after").await?;
     let comparison = before.zip(after).map(|(before, after)| {
         Comparison::new(

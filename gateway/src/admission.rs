@@ -37,7 +37,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, oneshot};
 use tonic::{Request, Status, transport::server::Connected as _};
 
 pub(crate) use deadline::{OPERATOR, TERMINAL, TimeLimits, has_passed, time_for_answer};
-pub(crate) use guard::{Gate, with_reason};
+pub(crate) use guard::{Gate, TillAddress, with_reason};
 pub(crate) use lookups::{LookupKind, Lookups, Refused};
 pub(crate) use open_calls::OpenCalls;
 pub(crate) use paper_sales::{DeviceDay, PaperSales, TooMany};

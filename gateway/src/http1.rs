@@ -4,6 +4,7 @@
 //! its answer too slowly is disconnected. When the gateway stops, requests in progress have [`limits::DRAIN_TIMEOUT`] to
 //! finish.
 
+mod time_share;
 mod write_timeout;
 
 use std::{
@@ -25,6 +26,7 @@ use tokio::{
 };
 
 pub(crate) use hyper::body::Incoming;
+pub(crate) use time_share::TimeShare;
 
 use crate::limits;
 use write_timeout::WriteTimeout;

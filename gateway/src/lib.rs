@@ -327,7 +327,9 @@ async fn run_until(
     };
     let serve_public = async {
         if let Some((config, listener)) = public.zip(public_listener) {
-            public::serve(config, directory, snapshot, env, listener, shutdown.clone()).await;
+            let share = shared.is_some().then(|| http1::TimeShare::new(env.clone()));
+            let shutdown = shutdown.clone();
+            public::serve(config, directory, snapshot, share, env, listener, shutdown).await;
         }
         Ok(())
     };

@@ -245,6 +245,15 @@ pub(crate) const PUBLIC_CONNECTIONS_DEFAULT: usize = 2048;
 /// The most that can be configured.
 pub(crate) const PUBLIC_CONNECTIONS_MAX: usize = 65_536;
 
+/// Beside terminals, the public may use one in so many parts of a core, and so may the files of tills.
+pub(crate) const PAGES_CORE_PART: u32 = 5;
+
+/// They may be this far ahead of that pace: 40 ms of work, as when a page is loaded with all its files.
+pub(crate) const PAGES_AHEAD_MAX: Duration = Duration::from_millis(200);
+
+/// The processor time for reading a request and sending a short answer, which cannot be measured with the answer.
+pub(crate) const PAGE_TRANSFER_TIME: Duration = Duration::from_micros(30);
+
 /// Open connections of tills in browsers: each has up to six.
 pub(crate) const TILLS_CONNECTIONS_MAX: usize = 4096;
 

@@ -41,7 +41,7 @@ pub(crate) use snapshot::{Snapshot, read_sites};
 
 use crate::{
     directory::Directory,
-    http1::{self, Handler},
+    http1::{self, Handler, TimeShare},
     limits,
 };
 use answer::Body;
@@ -79,11 +79,12 @@ impl PublicConfig {
     }
 }
 
-/// Serves until `shutdown`, then finishes the requests in progress.
+/// Serves until `shutdown`, then finishes the requests in progress. `share`: `None` if this process serves nobody else.
 pub(crate) async fn serve(
     config: PublicConfig,
     directory: Arc<Directory>,
     snapshot: Arc<Snapshot>,
+    share: Option<TimeShare>,
     env: Env,
     listener: TcpListener,
     shutdown: impl Future<Output = ()> + Send,
@@ -99,8 +100,15 @@ pub(crate) async fn serve(
             app.deltas.close();
         }
     };
-    let handler: Handler<Body> =
-        Arc::new(move |client, request| ready(routes::respond(&app, client, &request)).boxed());
+    let share = share.map(Arc::new);
+    let handler: Handler<Body> = Arc::new(move |client, request| {
+        let app = app.clone();
+        let respond = move || routes::respond(&app, client, &request);
+        match share.clone() {
+            Some(share) => async move { share.run(client, respond).await }.boxed(),
+            None => ready(respond()).boxed(),
+        }
+    });
     http1::serve(handler, listener, connections_max, env, shutdown).await;
     background.abort();
 }

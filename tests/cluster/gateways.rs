@@ -1,7 +1,7 @@
 //! Several gateways: one is killed, a thousand sales compete for the last unit, one request is sent fifty times at once,
 //! and a site may have one terminal only.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, fs, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, bail, ensure};
 use futures_util::future::join_all;
@@ -195,6 +195,8 @@ fn one_terminal_per_site_is_a_setting_that_applies_at_once() {
             may_log_in(cluster, &second, 0).await?,
             "nothing has changed"
         );
+        let log = cli.run(0, &["admin", "audit", "list"])?.to_string();
+        ensure!(log.contains("of type 01 (only planned)"), "{log}");
         cli.run(0, &[&limit[..], &["--terminals", "1"]].concat())?;
         ensure!(may_log_in(cluster, &first, 0).await?, "the first terminal");
         ensure!(may_log_in(cluster, &first, 0).await?, "it counts once");
@@ -216,6 +218,33 @@ fn one_terminal_per_site_is_a_setting_that_applies_at_once() {
         ensure!(may_log_in(cluster, &first, 0).await?, "there is no limit");
         // The replicas agree about the sessions, too.
         cli.run(0, &["admin", "verify"])?;
+        Ok(())
+    });
+}
+
+#[test]
+fn a_load_frees_the_places_of_its_terminals_and_shows_in_the_admission() {
+    with_cluster(two_gateways(), async |cluster| {
+        let sites = cluster.path("sites.csv");
+        let site =
+            "addr,code,latitude,longitude,name,type\n1 Test Road,L1,37.57,126.98,A pharmacy,01\n";
+        fs::write(&sites, site)?;
+        let sites = sites.to_string_lossy();
+        let cli = cluster.cli();
+        let limit = ["admin", "sessions", "limit", "--site-type", "01"];
+        cli.run(0, &[&limit[..], &["--terminals", "1"]].concat())?;
+        for _ in 0..2 {
+            cli.run(0, &["load", "--count", "10", "--sites", &sites])?;
+        }
+
+        let admission = cli.run(0, &["admin", "admission"])?;
+        let second = &admission["gateways"][1];
+        ensure!(
+            second["address"] == cluster.gateway_addresses()[1],
+            "{admission}"
+        );
+        let logins_first = &admission["gateways"][0]["site_types"];
+        ensure!(logins_first[1]["site_type"] == "01", "{admission}");
         Ok(())
     });
 }

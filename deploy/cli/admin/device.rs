@@ -155,6 +155,8 @@ async fn enroll(
         ..identity.enrollment()
     };
     let answer = context.change(request, method).await?;
+    // In a context, a relative path would start at the context's own directory.
+    let key = std::path::absolute(&key).unwrap_or(key);
     context.output.print_message(&answer, |painter| {
         let (style, headline) = match answer.already_enrolled {
             true if replaces => (

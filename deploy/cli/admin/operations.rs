@@ -264,6 +264,9 @@ async fn start(
         _ => {
             let describe = |_| match (&answer.operation, args.dry_run) {
                 (None, false) => format!("there is nothing to do: {}", why_not_needed(kind)),
+                (None, true) if matches!(kind, OperationKind::TransferLeader { .. }) => {
+                    format!("nothing was changed; the plan: {kind}")
+                }
                 _ => started(&answer, args.dry_run),
             };
             context.output.print_message(&answer, describe)?;

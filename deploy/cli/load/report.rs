@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use quorate_check::saturation::is_saturated;
+use quorate_proto::status::ErrorReason;
 use serde::Serialize;
 
 use super::{
@@ -158,10 +159,12 @@ impl Report {
             Exit::Difference
         } else if self.unknown.left > 0 {
             Exit::Unknown
-        } else if self.answered == 0 {
-            Exit::Unavailable
-        } else {
+        } else if self.answered > 0 {
             Exit::Ok
+        } else if self.not_answered.keys().any(|it| is_wrong_input(it)) {
+            Exit::Usage
+        } else {
+            Exit::Unavailable
         }
     }
 
@@ -322,6 +325,14 @@ fn ratio(part: f64, whole: f64) -> f64 {
     if whole > 0.0 { part / whole } else { 0.0 }
 }
 
+/// Whether a call was refused because of an option or the context.
+fn is_wrong_input(reason: &str) -> bool {
+    matches!(
+        ErrorReason::from_name(reason),
+        Some(ErrorReason::InvalidQuantity | ErrorReason::UnknownProgram)
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use quorate_proto::v1::Verdict;
@@ -417,5 +428,10 @@ mod tests {
             ..report()
         };
         assert_eq!(silent.exit(), Exit::Unavailable);
+        let invalid = Report {
+            not_answered: [("INVALID_QUANTITY".to_owned(), 5)].into(),
+            ..silent
+        };
+        assert_eq!(invalid.exit(), Exit::Usage);
     }
 }

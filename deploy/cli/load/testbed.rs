@@ -7,13 +7,14 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use futures_util::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, stream};
 use quorate_client::{
     AdminClient, Connection, DeviceKey, NationalId, Operator, SaleRequest, SessionError,
     SessionsClient, Terminal, TerminalIdentity,
 };
 use quorate_link::Env;
 use quorate_proto::{
+    admin::{ListSessionLimitsRequest, RevokeDeviceRequest},
     ids::{DeviceId, ProgramId, SiteCode},
     v1::GetChallengeRequest,
 };
@@ -149,6 +150,33 @@ impl Testbed {
         let number = self.population.number(self.first_person + order.person);
         let citizen = NationalId::new(NationalId::KR_RRN, number.to_text());
         SaleRequest::new(citizen, self.program, order.quantity)
+    }
+
+    /// Revokes the devices that were enrolled for this load, if the number of terminals at some sites is limited. They would keep their
+    /// places there for minutes. A failure is logged: the load itself has succeeded.
+    pub(super) async fn free_places(&self, operator: &Operator, context: &CliContext) {
+        let revoke = |terminal: &Terminal| {
+            let request = RevokeDeviceRequest {
+                site_code: terminal.site().to_string(),
+                device_id: terminal.device().to_string(),
+                reason: "the load has ended".to_owned(),
+            };
+            let revoked = operator.change(request, AdminClient::revoke_device, context.time_limit);
+            revoked.map_ok(drop)
+        };
+        let freed = async {
+            let method = AdminClient::list_session_limits;
+            let limits = context.admin(ListSessionLimitsRequest {}, method).await?;
+            if !limits.limits.is_empty() {
+                let revoked = stream::iter(self.terminals.iter().flatten().map(revoke));
+                let revoked = revoked.buffer_unordered(ENROLMENTS);
+                revoked.try_collect::<()>().await?;
+            }
+            Ok::<(), Failure>(())
+        };
+        if let Err(error) = freed.await {
+            tracing::warn!(%error, "the terminals of the load may still hold the places of their sites");
+        }
     }
 
     /// Attempts beyond the first of their calls.

@@ -2,7 +2,8 @@
 //!
 //! Even a rejection takes processor time, and a caller that ignores rejections can send enough to leave none for others. So every call
 //! counts against its [`Owner`], unless it is a terminal's call that succeeds. While an owner has made too many, the connections
-//! on which it calls are not read, and neither are new ones from its network.
+//! on which it calls are not read, and neither are new ones from its network. Tills usually share the connections of a proxy,
+//! so their calls wait instead.
 
 use std::{
     collections::HashMap,
@@ -27,8 +28,8 @@ pub(crate) struct Floods {
 /// A call that counts when this is dropped, also if it was cancelled.
 pub(super) struct Counted<'a> {
     floods: &'a Floods,
-    owner: Owner,
     /// `None`: it does not count.
+    owner: Option<Owner>,
     peer: Option<PeerInfo>,
 }
 
@@ -48,19 +49,30 @@ impl Floods {
         Floods { counts, env }
     }
 
-    /// Operators have limits of their own. A call without a peer came over HTTP/1, which has one call at a time.
-    pub(super) fn count(&self, owner: Owner, peer: Option<&PeerInfo>) -> Counted<'_> {
-        let peer = peer.filter(|_| !matches!(owner, Owner::Operator(_)));
+    /// Begins a call. One without a peer is a till's, and waits while its owner has made too many. It came over HTTP/1, so its
+    /// connection carries no other call meanwhile.
+    pub(super) async fn count(&self, owner: Owner, peer: Option<PeerInfo>) -> Counted<'_> {
+        if peer.is_none() {
+            let wait = self.counts().wait(owner, self.env.monotonic());
+            if !wait.is_zero() {
+                self.env.sleep(wait).await;
+            }
+        }
         Counted {
             floods: self,
-            owner,
-            peer: peer.cloned(),
+            // Operators have limits of their own.
+            owner: Some(owner).filter(|owner| !matches!(owner, Owner::Operator(_))),
+            peer,
         }
     }
 
     /// Pauses a new connection if there is a flood from its network. Otherwise the caller could simply reconnect.
     pub(super) fn connected(&self, peer: &PeerInfo) {
-        let until = self.counts().paused.get(&network_of(Some(peer))).copied();
+        let until = self
+            .counts()
+            .paused
+            .get(&network_of(peer.address()))
+            .copied();
         if let Some(until) = until.filter(|_| !peer.has_certificate()) {
             peer.pause_reading(until, &self.env);
         }
@@ -75,21 +87,21 @@ impl Floods {
 impl Counted<'_> {
     /// The call has succeeded. A login counts nevertheless, because anybody can ask for challenges.
     pub(super) fn served(mut self) {
-        if matches!(self.owner, Owner::Device(..)) {
-            self.peer = None;
-        }
+        self.owner
+            .take_if(|owner| matches!(owner, Owner::Device(..)));
     }
 }
 
 impl Drop for Counted<'_> {
     fn drop(&mut self) {
-        let Some(peer) = &self.peer else {
+        let Some(owner) = self.owner else {
             return;
         };
         let env = &self.floods.env;
-        let (network, now) = (network_of(Some(peer)), env.monotonic());
-        let until = self.floods.counts().add(self.owner, network, now);
-        if let Some(until) = until {
+        let address = self.peer.as_ref().and_then(PeerInfo::address);
+        let (network, now) = (network_of(address), env.monotonic());
+        let until = self.floods.counts().add(owner, network, now);
+        if let Some((peer, until)) = self.peer.as_ref().zip(until) {
             peer.pause_reading(until, env);
         }
     }
@@ -110,6 +122,12 @@ impl Counts {
         Some(until)
     }
 
+    /// How long it takes until an owner has not made too many calls.
+    fn wait(&self, owner: Owner, now: Duration) -> Duration {
+        let due = self.due.get(&owner).copied().unwrap_or_default();
+        due.saturating_sub(now + limits::UNSERVED_CALLS_AHEAD_MAX)
+    }
+
     fn remove_past(&mut self, now: Duration) {
         if now >= self.removed_at + REMOVE_INTERVAL {
             self.due.retain(|_, due| *due > now);
@@ -122,6 +140,8 @@ impl Counts {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use futures_util::FutureExt as _;
 
     use super::*;
 
@@ -141,6 +161,19 @@ mod tests {
             calls += 1;
         }
         assert_eq!(calls, 10_000 + 10 * 5_000);
+    }
+
+    #[tokio::test]
+    async fn the_calls_of_a_till_wait_when_it_has_made_too_many() {
+        let floods = Floods::new(Env::system());
+        let [flood, other] = [1, 2].map(|number| Owner::Login(network(number)));
+        let begins = |owner| floods.count(owner, None).now_or_never().is_some();
+        assert!(begins(flood));
+        assert!(floods.counts().due.contains_key(&flood));
+        floods.counts().due.insert(flood, 3600 * SECOND);
+        assert!(!begins(flood) && begins(other));
+        let due = floods.counts().due[&flood];
+        assert_eq!(due, 3600 * SECOND, "a call that gives up does not count");
     }
 
     #[test]

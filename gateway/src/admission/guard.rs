@@ -4,6 +4,7 @@
 
 use std::{
     convert::Infallible,
+    net::{IpAddr, SocketAddr},
     sync::Arc,
     task::{Context, Poll},
 };
@@ -17,7 +18,7 @@ use tower::Service;
 use super::{
     Admission, Caller, Kind, Permit, deadline,
     message::{self, Limit, Timed},
-    open_calls::{OpenCall, OpenCalls, Owner},
+    open_calls::{OpenCall, OpenCalls, Owner, network_of},
 };
 use crate::{
     auth::{Auth, Session},
@@ -34,6 +35,10 @@ pub(crate) struct Gate {
     pub(crate) lockout: Arc<Lockout>,
     pub(crate) env: Env,
 }
+
+/// Where a till's call comes from. It is an extension of the request, as [`PeerInfo`] is for other calls.
+#[derive(Clone, Copy)]
+pub(crate) struct TillAddress(pub(crate) IpAddr);
 
 /// A call that may go on to its service.
 struct Admitted {
@@ -72,8 +77,8 @@ where
         let Guard { mut service, gate } = self.clone();
         async move {
             let (owner, session) = gate.identify(&request);
-            let peer = request.extensions().get::<PeerInfo>();
-            let counted = gate.admission.floods.count(owner, peer);
+            let peer = request.extensions().get::<PeerInfo>().cloned();
+            let counted = gate.admission.floods.count(owner, peer).await;
             let Admitted {
                 request,
                 call,
@@ -107,7 +112,15 @@ impl Gate {
         let session = self.auth.session(request.headers());
         let peer = request.extensions().get::<PeerInfo>();
         let is_login = kind_of(request.uri().path()) == Some(Kind::Login);
-        (Owner::new(session.as_ref().ok(), peer, is_login), session)
+        let has_certificate = peer.is_some_and(PeerInfo::has_certificate);
+        let network = network_of(address_of(request));
+        let owner = match &session {
+            Ok(session) => Owner::Device(session.site.code, session.device),
+            Err(_) if is_login => Owner::Login(network),
+            Err(_) if has_certificate => Owner::Operator(network),
+            Err(_) => Owner::Network(network),
+        };
+        (owner, session)
     }
 
     async fn admit(
@@ -131,7 +144,7 @@ impl Gate {
             self.lockout.check_cluster()?;
         }
         let peer = request.extensions().get::<PeerInfo>().cloned();
-        let caller = self.caller(kind_of(path), session, peer.as_ref())?;
+        let caller = self.caller(kind_of(path), session, address_of(&request))?;
         let time_left = deadline::time_for_answer(timeout, deadline::TERMINAL);
         // Answers to operators may take minutes on a slow line. Strangers only get errors from this service.
         let in_time = !path.starts_with("/quorate.admin.v1.Admin/");
@@ -165,17 +178,26 @@ impl Gate {
         &self,
         kind: Option<Kind>,
         session: Result<Session, Status>,
-        peer: Option<&PeerInfo>,
+        address: Option<SocketAddr>,
     ) -> Result<Option<Caller>, Status> {
         Ok(match kind {
             None => None,
-            Some(Kind::Login) => Some(Caller::login(peer.and_then(PeerInfo::address))),
+            Some(Kind::Login) => Some(Caller::login(address)),
             Some(kind) => {
                 let session = session?;
                 self.lockout.check_known(&session)?;
                 Some(Caller::new(&session, kind))
             }
         })
+    }
+}
+
+/// The connections of a till count as one.
+fn address_of(request: &Request<Body>) -> Option<SocketAddr> {
+    let extensions = request.extensions();
+    match extensions.get::<TillAddress>() {
+        Some(TillAddress(address)) => Some((*address, 0).into()),
+        None => extensions.get::<PeerInfo>()?.address(),
     }
 }
 
@@ -264,9 +286,8 @@ mod tests {
         answer(code, request)
     }
 
-    fn answer(code: Code, request: Request<Body>) -> (Option<ErrorReason>, Code, u32) {
+    fn gate() -> Gate {
         let env = Env::system();
-        let calls = Arc::new(AtomicU32::new(0));
         let config = TerminalsConfig {
             listen: ([127, 0, 0, 1], 0).into(),
             tills: None,
@@ -284,7 +305,7 @@ mod tests {
         };
         let directory = Arc::new(Directory::new("test"));
         let auth = Auth::new(&config, "test".to_owned(), directory.clone(), env.clone()).unwrap();
-        let gate = Gate {
+        Gate {
             auth: Arc::new(auth),
             admission: Admission::new(env.clone()),
             open_calls: OpenCalls::new(env.clone()),
@@ -294,8 +315,12 @@ mod tests {
                 env.clone(),
             )),
             env,
-        };
-        let mut guard = gate.guard(Inner {
+        }
+    }
+
+    fn answer(code: Code, request: Request<Body>) -> (Option<ErrorReason>, Code, u32) {
+        let calls = Arc::new(AtomicU32::new(0));
+        let mut guard = gate().guard(Inner {
             code,
             calls: calls.clone(),
         });
@@ -318,6 +343,19 @@ mod tests {
         *request.uri_mut() = "/quorate.v1.Ration/Record".parse().unwrap();
         let (reason, _, calls) = answer(Code::Ok, request);
         assert_eq!((reason, calls), (Some(ErrorReason::SessionMissing), 0));
+    }
+
+    #[test]
+    fn the_logins_of_tills_are_counted_by_network() {
+        let gate = gate();
+        let owner = |address: [u8; 4]| {
+            let mut request = Request::new(Body::empty());
+            *request.uri_mut() = "/quorate.v1.Sessions/GetChallenge".parse().unwrap();
+            request.extensions_mut().insert(TillAddress(address.into()));
+            gate.identify(&request).0
+        };
+        assert_eq!(owner([192, 0, 2, 1]), owner([192, 0, 2, 2]));
+        assert_ne!(owner([192, 0, 2, 1]), owner([198, 51, 100, 1]));
     }
 
     #[test]

@@ -7,7 +7,7 @@
 
 use std::{
     collections::HashMap,
-    net::{IpAddr, Ipv4Addr},
+    net::{IpAddr, Ipv4Addr, SocketAddr},
     pin::Pin,
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
@@ -24,7 +24,7 @@ use quorate_link::{Env, PeerInfo, shares::Network};
 use quorate_proto::ids::{DeviceId, SiteCode};
 use tonic::{Status, body::Body};
 
-use crate::{auth::Session, errors, limits};
+use crate::{errors, limits};
 
 /// Whose calls are counted together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -39,18 +39,6 @@ pub(crate) enum Owner {
 }
 
 impl Owner {
-    pub(super) fn new(session: Option<&Session>, peer: Option<&PeerInfo>, is_login: bool) -> Owner {
-        if let Some(session) = session {
-            return Owner::Device(session.site.code, session.device);
-        }
-        let network = network_of(peer);
-        match is_login {
-            true => Owner::Login(network),
-            false if peer.is_some_and(PeerInfo::has_certificate) => Owner::Operator(network),
-            false => Owner::Network(network),
-        }
-    }
-
     fn is_stranger(self) -> bool {
         matches!(self, Owner::Login(_) | Owner::Network(_))
     }
@@ -69,9 +57,8 @@ impl Owner {
 }
 
 /// Callers without an address share one network.
-pub(super) fn network_of(peer: Option<&PeerInfo>) -> Network {
+pub(super) fn network_of(address: Option<SocketAddr>) -> Network {
     let unknown = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
-    let address = peer.and_then(PeerInfo::address);
     Network::of(address.map_or(unknown, |it| it.ip()))
 }
 
@@ -276,9 +263,9 @@ mod tests {
             let opened = std::iter::from_fn(|| calls.open(owner, None).ok());
             opened.collect::<Vec<_>>()
         };
-        let strangers = all_of(Owner::new(None, None, false));
+        let strangers = all_of(Owner::Network(network_of(None)));
         assert_eq!(strangers.len(), limits::CALLS_SHARED_FREELY);
-        let logins = all_of(Owner::new(None, None, true));
+        let logins = all_of(Owner::Login(network_of(None)));
         assert_eq!(logins.len(), limits::LOGINS_PER_NETWORK_MAX);
         assert!(calls.open(device("till-1"), None).is_ok());
     }

@@ -1,5 +1,5 @@
 //! Answers over HTTP: the headers that all of them have, and a bound on the bytes that clients have not read yet. While
-//! that is nearly reached, each network has an equal share of it.
+//! that is nearly reached, the rest is kept for networks that have little unread.
 
 use std::{convert::Infallible, net::IpAddr, sync::Arc};
 

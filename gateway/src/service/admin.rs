@@ -395,6 +395,7 @@ impl Admin for Services {
         let most = request.terminals_max;
         let most = most.map_or_else(|| "any number of".to_owned(), |most| most.to_string());
         let subject = format!("{most} terminals for sites of type {}", request.site_type);
+        let subject = operations::marked_if_planned(subject, request.dry_run);
         let admitted = call.record(&self.shared, &subject).await?;
         let map = self.shared.shard_map(admitted.deadline).await?;
         let response = sessions::limit(&self.shared, &map, &request, admitted.deadline).await?;

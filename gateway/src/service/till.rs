@@ -27,8 +27,8 @@ use tower::{Layer as _, Service as _};
 
 use super::{Services, Shared};
 use crate::{
-    admission::{Gate, OpenCalls},
-    http1::{self, Handler, Incoming},
+    admission::{Gate, OpenCalls, TillAddress},
+    http1::{self, Handler, Incoming, TimeShare},
     limits,
     public::{answer::Answer, gzip},
     web::{self, File, file},
@@ -95,17 +95,23 @@ pub(crate) async fn serve(
         .add_service(SlipsServer::new(services).max_decoding_message_size(small))
         .prepare();
     let calls = GrpcWebLayer::new().layer(gate.guard(routes));
-    let contract = contract();
-    let handler: Handler<Body> = Arc::new(move |_, request: Request<Incoming>| {
+    let contract: Arc<[u8]> = contract().into();
+    let share = Arc::new(TimeShare::new(env.clone()));
+    let handler: Handler<Body> = Arc::new(move |client, mut request: Request<Incoming>| {
         if is_call(request.headers()) {
+            request.extensions_mut().insert(TillAddress(client));
             let mut calls = calls.clone();
             let answered = async move { calls.call(request.map(Body::new)).await };
             return answered
                 .map(|answer| answer.unwrap_or_else(|never| match never {}))
                 .boxed();
         }
-        let answer = gzip::compress(answer(request.uri().path(), &contract), request.headers());
-        std::future::ready(web::respond(answer).map(Body::new)).boxed()
+        let (share, contract) = (share.clone(), contract.clone());
+        let respond = move || {
+            let answer = answer(request.uri().path(), &contract);
+            web::respond(gzip::compress(answer, request.headers())).map(Body::new)
+        };
+        async move { share.run(client, respond).await }.boxed()
     });
     http1::serve(
         handler,

@@ -1,7 +1,7 @@
 //! Places that clients share, such as open connections, so that one address cannot take all of them.
 //!
 //! Many clients may have the same address, behind a load balancer for instance. While there are enough places, everybody
-//! gets one. The last ones are kept for addresses that hold less than an equal share.
+//! gets one. The last ones are kept for networks that hold few, and it takes dozens of networks to use them up.
 
 use std::{
     collections::HashMap,
@@ -72,9 +72,8 @@ impl Shares {
         let before = taken.by_network.get(&network).copied();
         let own = before.unwrap_or(0) + places;
         let scarce = all > self.max - self.max / limits::KEPT_FOR_OTHERS_PART;
-        let networks = taken.by_network.len() + usize::from(before.is_none());
-        // One share is left for the next network.
-        if scarce && places > 0 && own > (self.max / (networks + 1)).max(1) {
+        let holds_few = before.is_none() || own <= (self.max - all) / limits::KEPT_FOR_OTHERS_PART;
+        if scarce && places > 0 && !holds_few {
             return None;
         }
         taken.all = all;
@@ -123,12 +122,23 @@ mod tests {
         assert_eq!(first.len(), 70);
         assert!(take("192.0.2.200").is_none(), "the same network");
         let others: Vec<_> = std::iter::from_fn(|| take("198.51.100.1")).collect();
-        assert_eq!(others.len(), 10);
+        assert_eq!(others.len(), 1);
         drop(first);
         assert!(take("192.0.2.1").is_some());
         drop(others);
         assert_eq!(shares.taken().all, 0);
         assert!(shares.taken().by_network.is_empty());
+    }
+
+    #[test]
+    fn a_few_networks_cannot_either() {
+        let shares = Shares::new(2560);
+        let all_it_can = |network: u8| -> Vec<_> {
+            std::iter::from_fn(|| shares.take([10, 0, network, 1].into(), 1)).collect()
+        };
+        let held: Vec<_> = (0..30).map(all_it_can).collect();
+        assert_eq!((held[0].len(), held[1].len()), (2240, 35));
+        assert!(shares.take(address("192.0.2.1"), 1).is_some());
     }
 
     #[test]

@@ -17,7 +17,7 @@ use quorate_harness::{
 };
 use quorate_link::Env;
 use quorate_proto::{
-    admin::GetStatusRequest,
+    admin::{GetStatusRequest, GetStatusResponse, ShardStatus},
     v1::{GetStockRequest, ReceiveStockRequest},
 };
 use serde::Serialize;
@@ -36,7 +36,7 @@ const SEEN_TIME_MAX: Duration = Duration::from_secs(30);
 /// Between two probes, and between two samples of the outboxes.
 const PROBE_PAUSE: Duration = Duration::from_millis(50);
 /// Log entries a second during the load; preparation and verification write fewer.
-const ENTRIES_A_SECOND_MIN: f64 = 150.0;
+const ENTRIES_A_SECOND_MIN: f64 = 50.0;
 /// Shorter intervals give no usable rate.
 const SAMPLE_INTERVAL_MIN: Duration = Duration::from_millis(10);
 
@@ -92,6 +92,13 @@ pub(crate) async fn measure(
         .events("/v1/deltas", None, CALL_TIME_MAX)
         .await?;
 
+    // Rows from the time of a failover would count as late.
+    let is_delivered = async |status: &GetStatusResponse| {
+        status.shards.iter().all(|shard| shard.outbox_lag_ms == 0)
+    };
+    cluster
+        .await_status("the outboxes are empty", is_delivered)
+        .await?;
     let samples = Arc::new(Mutex::new(Samples::default()));
     let sampling = cluster.env.spawn(
         "sample",
@@ -209,8 +216,12 @@ async fn sample(operator: Operator, samples: Arc<Mutex<Samples>>, env: Env) {
         let status = operator.call(GetStatusRequest {}, method, CALL_TIME_MAX);
         if let Ok(status) = status.await {
             let at = env.monotonic();
-            let replicas = status.shards.iter().flat_map(|shard| &shard.replicas);
-            let entries: u64 = replicas.map(|replica| replica.applied_index).sum();
+            // A replica that catches up is no sign of load.
+            let newest = |shard: &ShardStatus| {
+                let replicas = shard.replicas.iter();
+                replicas.map(|replica| replica.applied_index).max()
+            };
+            let entries: u64 = status.shards.iter().filter_map(newest).sum();
             let lag_ms = status.shards.iter().map(|shard| shard.outbox_lag_ms).max();
             let mut samples = samples.lock().unwrap_or_else(PoisonError::into_inner);
             samples.outbox.push(Sample {

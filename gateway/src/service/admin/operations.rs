@@ -20,9 +20,14 @@ pub(super) fn subject(request: &StartOperationRequest) -> String {
     let kind = request.kind.as_ref();
     let kind = kind.and_then(OperationKind::from_contract);
     let kind = kind.map_or_else(|| "nothing".to_owned(), |kind| kind.to_string());
-    match request.dry_run {
-        true => format!("{kind} (only planned)"),
-        false => kind,
+    marked_if_planned(kind, request.dry_run)
+}
+
+/// The audit log must not show a dry run as a change.
+pub(super) fn marked_if_planned(subject: String, dry_run: bool) -> String {
+    match dry_run {
+        true => format!("{subject} (only planned)"),
+        false => subject,
     }
 }
 

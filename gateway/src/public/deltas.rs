@@ -326,7 +326,8 @@ mod tests {
         let deltas = Deltas::new(&Env::system());
         let subscribe = |client: [u8; 4]| deltas.subscribe(client.into());
         let greedy: Vec<_> = std::iter::from_fn(|| subscribe([192, 0, 2, 1])).collect();
-        let others: Vec<_> = std::iter::from_fn(|| subscribe([198, 51, 100, 1])).collect();
+        let others = (0..=255).map_while(|network| subscribe([10, 0, network, 1]));
+        let others: Vec<_> = others.collect();
         assert!(!others.is_empty(), "one client took every place");
         assert_eq!(greedy.len() + others.len(), limits::DELTA_SUBSCRIBERS_MAX);
         assert!(subscribe([203, 0, 113, 1]).is_none());

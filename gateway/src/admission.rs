@@ -705,7 +705,7 @@ mod tests {
         };
         let ms = Duration::from_millis;
         assert!(hundredth_waits(ms(2)) < ms(30));
-        assert!(hundredth_waits(ms(50)) > ms(500));
+        assert!(hundredth_waits(ms(100)) > ms(500));
         assert!(hundredth_waits(ms(5000)) < 100 * limits::CONNECTION_INTERVAL_MAX);
     }
 

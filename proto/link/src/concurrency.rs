@@ -25,11 +25,9 @@ const AVERAGED_MIN: u32 = 16;
 /// How much longer than usual the slowest calls take.
 const SLOWEST: u32 = 4;
 
-/// The lowest limit. Smaller batches would make each call more expensive, and so all of them slower.
-const PLACES_MIN: f64 = 64.0;
-
-/// The limit before any call was measured.
-const PLACES_FIRST: f64 = 128.0;
+/// The first and lowest limit. On a slow machine, calls exceed the target even in small batches. A lower limit would make them more
+/// expensive and hardly faster, and would reject a load that can be served.
+const PLACES_MIN: f64 = 224.0;
 
 /// The highest limit: each call needs about 4 KiB.
 const PLACES_MAX: f64 = 16_384.0;
@@ -62,7 +60,7 @@ impl ConcurrencyLimit {
     pub fn new(target: Duration) -> Self {
         Self {
             target,
-            places: PLACES_FIRST,
+            places: PLACES_MIN,
             period: 0,
             in_progress: [0; STALLED_PERIODS as usize],
             fast: 0,
@@ -223,11 +221,12 @@ mod tests {
     }
 
     #[test]
-    fn the_limit_falls_below_its_first_value_to_keep_the_target() {
-        // 80 calls take this long.
-        let target = 14 * MS;
-        let (_, took) = overload(&mut ConcurrencyLimit::new(target), Duration::ZERO, 10);
-        assert!(took < target * 5 / 4, "{took:?}");
+    fn batches_stay_large_on_a_machine_that_is_too_slow_for_the_target() {
+        // Two batches take this long even if they are empty.
+        let mut limit = ConcurrencyLimit::new(6 * MS);
+        let (per_second, _) = overload(&mut limit, Duration::ZERO, 10);
+        // 5,200 with 64 places.
+        assert!(per_second > 7_500, "{per_second}");
     }
 
     #[test]
@@ -243,7 +242,7 @@ mod tests {
         let mut limit = ConcurrencyLimit::new(TARGET);
         let mut now = Duration::ZERO;
         let stuck = std::iter::from_fn(|| limit.start(now)).count();
-        assert_eq!(stuck, 128);
+        assert_eq!(stuck, PLACES_MIN as usize);
         now += 500 * MS;
         assert!(limit.start(now).is_none());
         now += 100 * MS;

@@ -33,7 +33,7 @@ const NO_ADMISSION: &str = "no-admission";
 /// How many times their share post offices send.
 const FLOOD: f64 = 20.0;
 /// The same in the control. No terminal is asked to wait there, so the generator would have to send every call of a full flood.
-const CONTROL_FLOOD: f64 = 5.0;
+const CONTROL_FLOOD: f64 = 10.0;
 
 /// Send a cluster more customers than it can serve
 ///

@@ -17,7 +17,7 @@ use quorate_harness::{
 };
 use quorate_link::Env;
 use quorate_proto::{
-    admin::{GetStatusRequest, GetStatusResponse, ShardStatus},
+    admin::{GetStatusRequest, GetStatusResponse},
     v1::{GetStockRequest, ReceiveStockRequest},
 };
 use serde::Serialize;
@@ -35,10 +35,8 @@ const CALL_TIME_MAX: Duration = Duration::from_secs(15);
 const SEEN_TIME_MAX: Duration = Duration::from_secs(30);
 /// Between two probes, and between two samples of the outboxes.
 const PROBE_PAUSE: Duration = Duration::from_millis(50);
-/// Log entries a second during the load; preparation and verification write fewer.
-const ENTRIES_A_SECOND_MIN: f64 = 50.0;
-/// Shorter intervals give no usable rate.
-const SAMPLE_INTERVAL_MIN: Duration = Duration::from_millis(10);
+/// Rows in all outboxes during the load; the probe alone writes fewer.
+const PENDING_ROWS_MIN: u64 = 20;
 
 /// Milliseconds.
 #[derive(Debug, Serialize)]
@@ -64,7 +62,7 @@ struct Sample {
 #[derive(Default)]
 struct Samples {
     outbox: Vec<Sample>,
-    /// Times at which the logs grew at the rate of the load.
+    /// Times at which the outboxes held rows of the load.
     busy: Vec<Duration>,
 }
 
@@ -208,35 +206,23 @@ async fn probe(
     })
 }
 
-/// Samples the outboxes and the growth of the logs, until it is aborted.
+/// Samples the outboxes until it is aborted.
 async fn sample(operator: Operator, samples: Arc<Mutex<Samples>>, env: Env) {
-    let mut last: Option<(Duration, u64)> = None;
     loop {
         let method = AdminClient::get_status;
         let status = operator.call(GetStatusRequest {}, method, CALL_TIME_MAX);
         if let Ok(status) = status.await {
             let at = env.monotonic();
-            // A replica that catches up is no sign of load.
-            let newest = |shard: &ShardStatus| {
-                let replicas = shard.replicas.iter();
-                replicas.map(|replica| replica.applied_index).max()
-            };
-            let entries: u64 = status.shards.iter().filter_map(newest).sum();
+            let pending: u64 = status.shards.iter().map(|shard| shard.outbox_pending).sum();
             let lag_ms = status.shards.iter().map(|shard| shard.outbox_lag_ms).max();
             let mut samples = samples.lock().unwrap_or_else(PoisonError::into_inner);
             samples.outbox.push(Sample {
                 at,
                 ms: lag_ms.unwrap_or(0) as f64,
             });
-            if let Some((before, entries_before)) = last
-                && at - before > SAMPLE_INTERVAL_MIN
-            {
-                let grown = entries.saturating_sub(entries_before) as f64;
-                if grown / (at - before).as_secs_f64() > ENTRIES_A_SECOND_MIN {
-                    samples.busy.push(at);
-                }
+            if pending >= PENDING_ROWS_MIN {
+                samples.busy.push(at);
             }
-            last = Some((at, entries));
         }
         env.sleep(PROBE_PAUSE).await;
     }

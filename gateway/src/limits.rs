@@ -245,7 +245,7 @@ pub(crate) const PUBLIC_CONNECTIONS_DEFAULT: usize = 2048;
 /// The most that can be configured.
 pub(crate) const PUBLIC_CONNECTIONS_MAX: usize = 65_536;
 
-/// Beside terminals, the public may use one in so many parts of a core, and so may the files of tills.
+/// In a gateway that serves terminals, the public may use a fifth of one core. So may the files of tills.
 pub(crate) const PAGES_CORE_PART: u32 = 5;
 
 /// They may be this far ahead of that pace: 40 ms of work, as when a page is loaded with all its files.

@@ -35,8 +35,8 @@ pub const NETWORK_BITS_V4: u32 = 24;
 /// See [`NETWORK_BITS_V4`].
 pub const NETWORK_BITS_V6: u32 = 56;
 
-/// One in so many places is kept for networks that hold few: at most the same part of those that are free. All terminals may be behind
-/// one load balancer, so this must not cost many places.
+/// One in so many places is kept for small networks. A network is small while it holds at most one place for so many free ones. All
+/// terminals may be behind one load balancer, so this must not cost many places.
 pub const KEPT_FOR_OTHERS_PART: usize = 8;
 
 /// Default limit on open connections of one listener. Below the usual limit of 20,000 open files per process,

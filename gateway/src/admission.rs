@@ -2,7 +2,8 @@
 //!
 //! [`guard`] asks here before a call's message is decoded. While calls are fast enough, everybody is served. When there are
 //! more than that, a call waits for at most [`WAIT_MAX`](limits::WAIT_MAX) for its turn (see [`queue`]). Then it is
-//! rejected with `OVERLOADED` and the time at which to return (see [`returns`]).
+//! rejected with `OVERLOADED` and the time at which to return (see [`returns`]). Terminals that wait here for that time are
+//! called back earlier if the overload ends.
 //!
 //! New connections are taken more slowly while calls are slow, so that handshakes leave time for sales. Connections with too many calls
 //! that are not served are read more slowly (see [`floods`]).
@@ -72,13 +73,15 @@ pub(crate) struct Admission {
 struct State {
     limit: ConcurrencyLimit,
     calls: BTreeMap<Class, Calls>,
-    /// Slips among the calls in progress.
-    slips: u32,
+    /// Calls in progress.
+    kinds: BTreeMap<Kind, u32>,
     origins: Holders<Origin>,
     /// Logins are also counted by network, because one caller can open many connections.
     networks: Holders<Network>,
-    queue: Queue<(Origin, oneshot::Sender<Permit>)>,
+    queue: Queue<oneshot::Sender<Permit>>,
     returns: BTreeMap<Class, Returns>,
+    /// Terminals that wait for capacity. The first one holds the only permit.
+    lines: BTreeMap<Class, Arc<Semaphore>>,
     /// When the last call was rejected for lack of a place.
     rejected_at: Option<Duration>,
     /// When it is the turn of the next new connection.
@@ -109,7 +112,7 @@ impl State {
             let is_entitled = self.is_entitled(caller);
             is_entitled.then(|| self.limit.start_anyway(now))
         })?;
-        self.serve(caller.class, caller.source.origin);
+        self.serve(caller);
         Some(started)
     }
 
@@ -120,9 +123,11 @@ impl State {
         if used < self.guaranteed(class) {
             return true;
         }
+        let passes_checks = || self.has_room_without(Kind::Check) && self.has_reserve();
         caller.kind != Kind::Slip
             && (self.may_burst(class)
-                || self.has_room_without_slips()
+                || self.has_room_without(Kind::Slip)
+                || (caller.kind == Kind::Sale && passes_checks())
                 || self.favours(caller.source))
     }
 
@@ -138,7 +143,7 @@ impl State {
         (is_quiet && holds_few) || ((is_quiet || holds_few) && self.has_reserve())
     }
 
-    /// Whether the places for those who call less than others are not used up.
+    /// Whether the reserve is not used up; see [`limits::PLACES_PER_RESERVED`].
     fn has_reserve(&self) -> bool {
         let places = self.limit.places();
         self.serving() < places + places / limits::PLACES_PER_RESERVED
@@ -162,16 +167,20 @@ impl State {
         self.calls.values().map(|calls| calls.recent).sum()
     }
 
-    fn has_room_without_slips(&self) -> bool {
-        self.slips > 0 && self.serving() - self.slips < self.limit.places()
+    /// Whether it is only because of calls of this kind that no place is free.
+    fn has_room_without(&self, kind: Kind) -> bool {
+        let calls = self.kinds.get(&kind).copied().unwrap_or(0);
+        calls > 0 && self.serving() - calls < self.limit.places()
     }
 
-    fn serve(&mut self, class: Class, origin: Origin) {
+    fn serve(&mut self, caller: Caller) {
+        let origin = caller.source.origin;
+        *self.kinds.entry(caller.kind).or_default() += 1;
         self.origins.take(origin);
         if let Some(network) = origin.network() {
             self.networks.take(network);
         }
-        let calls = self.calls.entry(class).or_default();
+        let calls = self.calls.entry(caller.class).or_default();
         calls.serving += 1;
         calls.recent += 1;
         calls.served_total += 1;
@@ -180,10 +189,14 @@ impl State {
         }
     }
 
-    fn end(&mut self, class: Class, origin: Origin) {
-        if let Some(calls) = self.calls.get_mut(&class) {
-            calls.serving -= 1;
-        }
+    fn end(&mut self, caller: Caller) {
+        let origin = caller.source.origin;
+        self.kinds
+            .entry(caller.kind)
+            .and_modify(|calls| *calls -= 1);
+        self.calls
+            .entry(caller.class)
+            .and_modify(|calls| calls.serving -= 1);
         self.origins.release(origin);
         if let Some(network) = origin.network() {
             self.networks.release(network);
@@ -219,15 +232,32 @@ impl State {
         turn.saturating_sub(now + limits::CONNECTIONS_AHEAD_MAX)
     }
 
+    /// Notes that a call found no place.
+    fn note_full(&mut self, caller: Caller, now: Duration) {
+        self.rejected_at = Some(now);
+        // Others may still find one: the places of slips count as free for them.
+        if caller.kind != Kind::Slip {
+            self.returns.entry(caller.class).or_default().note_full(now);
+        }
+    }
+
     /// How long a rejected caller should wait.
     fn send_back(&mut self, caller: Caller, now: Duration) -> Duration {
-        let interval = self.limit.interval(now);
-        // A slip waits and is tried again.
-        if caller.kind != Kind::Slip {
-            self.calls.entry(caller.class).or_default().rejected_total += 1;
+        // A slip is tried again by the gateway, and takes none of its site's turns.
+        if caller.kind == Kind::Slip {
+            return limits::SLIP_PAUSE;
         }
+        self.calls.entry(caller.class).or_default().rejected_total += 1;
+        let interval = self.limit.interval(now);
         let returns = self.returns.entry(caller.class).or_default();
         returns.next(caller.source.origin, now, interval)
+    }
+
+    /// See [`Returns::call_back`].
+    fn call_back(&mut self, caller: Caller, now: Duration) -> Result<(), Duration> {
+        let interval = self.limit.interval(now);
+        let returns = self.returns.entry(caller.class).or_default();
+        returns.call_back(caller.source.origin, now, interval)
     }
 }
 
@@ -260,18 +290,16 @@ impl Caller {
 /// A place among the calls that are served. Dropping it lets the next call in.
 pub(crate) struct Permit {
     admission: Arc<Admission>,
-    class: Class,
-    origin: Origin,
+    caller: Caller,
     started: Started,
     is_answered: bool,
 }
 
 impl Permit {
-    fn new(admission: &Arc<Admission>, class: Class, origin: Origin, started: Started) -> Permit {
+    fn new(admission: &Arc<Admission>, caller: Caller, started: Started) -> Permit {
         Permit {
             admission: admission.clone(),
-            class,
-            origin,
+            caller,
             started,
             is_answered: false,
         }
@@ -291,33 +319,27 @@ impl Drop for Permit {
             true => state.limit.finish(self.started, now),
             false => state.limit.abandon(self.started, now),
         }
-        state.end(self.class, self.origin);
+        state.end(self.caller);
         let mut next = Vec::new();
         while !state.queue.is_empty()
             && let Some(started) = state.limit.start(now)
-            && let Some((class, (origin, turn))) = state.queue.pop()
+            && let Some((caller, turn)) = state.queue.pop()
         {
-            state.serve(class, origin);
-            next.push((turn, class, origin, started));
+            state.serve(caller);
+            next.push((turn, caller, started));
         }
         // Without the lock: if a caller has gone, its permit is dropped here.
         drop(state);
-        for (turn, class, origin, started) in next {
-            let _ = turn.send(Permit::new(&self.admission, class, origin, started));
+        for (turn, caller, started) in next {
+            let _ = turn.send(Permit::new(&self.admission, caller, started));
         }
     }
 }
 
 /// The place of a slip.
 pub(crate) struct SlipPermit {
-    call: Permit,
+    _call: Permit,
     _under_way: OwnedSemaphorePermit,
-}
-
-impl Drop for SlipPermit {
-    fn drop(&mut self) {
-        self.call.admission.state().slips -= 1;
-    }
 }
 
 /// Takes a call out of the queue when its caller stops waiting.
@@ -338,11 +360,12 @@ impl Admission {
             state: Mutex::new(State {
                 limit: ConcurrencyLimit::new(limits::CALL_TIME_TARGET),
                 calls: BTreeMap::new(),
-                slips: 0,
+                kinds: BTreeMap::new(),
                 origins: Holders::new(),
                 networks: Holders::new(),
                 queue: Queue::new(Class::share),
                 returns: BTreeMap::new(),
+                lines: BTreeMap::new(),
                 rejected_at: None,
                 next_connection_at: Duration::ZERO,
             }),
@@ -362,7 +385,6 @@ impl Admission {
         caller: Caller,
         time_left: Duration,
     ) -> Result<Permit, Status> {
-        let origin = caller.source.origin;
         let (waiting, turn) = {
             let now = self.env.monotonic();
             let mut state = self.state();
@@ -373,12 +395,12 @@ impl Admission {
             }
             if let Some(started) = state.start(caller, now) {
                 state.queue.pass(caller.source);
-                return Ok(Permit::new(self, caller.class, origin, started));
+                return Ok(Permit::new(self, caller, started));
             }
             let (sender, turn) = oneshot::channel();
             let room = state.room_to_wait(now);
             // The call that is removed for this one learns it when its sender is dropped.
-            let (number, _removed) = state.queue.push(caller, room, (origin, sender));
+            let (number, _removed) = state.queue.push(caller, room, sender);
             let admission = &**self;
             (Waiting { admission, number }, turn)
         };
@@ -389,12 +411,33 @@ impl Admission {
             _ => {
                 let now = self.env.monotonic();
                 let mut state = self.state();
-                state.rejected_at = Some(now);
+                state.note_full(caller, now);
                 let wait = state.send_back(caller, now);
                 drop(state);
                 Err(errors::overloaded(wait))
             }
         }
+    }
+
+    /// Returns when a rejected terminal may call again, at the latest at the deadline. Terminals of a type of site are called back in the
+    /// order in which they began to wait.
+    pub(crate) async fn wait_for_capacity(&self, session: &Session, deadline: Duration) {
+        let caller = Caller::new(session, Kind::Sale);
+        let line = {
+            let mut state = self.state();
+            let line = state.lines.entry(caller.class);
+            Arc::clone(line.or_insert_with(|| Arc::new(Semaphore::new(1))))
+        };
+        let call_back = || self.state().call_back(caller, self.env.monotonic());
+        let called_back = async {
+            let _first = line.acquire().await;
+            while let Err(pause) = call_back() {
+                self.env.sleep(pause).await;
+            }
+        };
+        let time_left = deadline.saturating_sub(self.env.monotonic());
+        // Either way, it is the terminal's turn.
+        let _ = self.env.timeout(time_left, called_back).await;
     }
 
     /// Returns a new connection when it is its turn.
@@ -414,9 +457,8 @@ impl Admission {
         loop {
             match self.admit(caller, Duration::MAX).await {
                 Ok(call) => {
-                    self.state().slips += 1;
                     return Ok(SlipPermit {
-                        call,
+                        _call: call,
                         _under_way: slip,
                     });
                 }
@@ -575,6 +617,43 @@ mod tests {
             sales.push(permit);
         }
         assert_eq!(sales.len(), slips.len());
+    }
+
+    #[tokio::test]
+    async fn checks_are_rejected_before_sales() {
+        let admission = admission();
+        let admit_all = |kind| -> Vec<Permit> {
+            let admit = || {
+                admission
+                    .admit(pharmacy(kind), Duration::MAX)
+                    .now_or_never()?
+                    .ok()
+            };
+            std::iter::from_fn(admit).collect()
+        };
+        let mut checks = admit_all(Kind::Check);
+        let sales = admit_all(Kind::Sale);
+        assert_eq!(sales.len(), checks.len() / 4);
+        checks.truncate(checks.len() - sales.len());
+        assert_eq!(admit_all(Kind::Check).len(), 0);
+        assert_eq!(admit_all(Kind::Sale).len(), sales.len());
+    }
+
+    #[test]
+    fn rejected_slips_delay_no_terminal() {
+        let admission = admission();
+        let (slip, sale) = (pharmacy(Kind::Slip), pharmacy(Kind::Sale));
+        let (mut state, now) = (admission.state(), Duration::ZERO);
+        let call = state.limit.start(now).unwrap();
+        state.limit.finish(call, Duration::from_millis(50));
+        for _ in 0..100_000 {
+            state.note_full(slip, now);
+            state.send_back(slip, now);
+        }
+        assert_eq!(state.call_back(sale, now), Ok(()));
+        assert!(state.send_back(sale, now) < Duration::from_secs(1));
+        state.note_full(sale, now);
+        assert!(state.call_back(sale, now).is_err());
     }
 
     #[tokio::test]

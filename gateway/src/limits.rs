@@ -77,8 +77,8 @@ pub(crate) const CALL_TIME_TARGET: Duration = Duration::from_millis(80);
 /// read the call and to write the answer.
 pub(crate) const WAIT_MAX: Duration = Duration::from_millis(4);
 
-/// One extra place is reserved for every so many places. Only sites and connections with few calls may take it, so that they need
-/// not compete with a few that send too many.
+/// One extra place is reserved for every so many places. Sites and connections with few calls may take it, so that they need
+/// not compete with a few that send too many. So may a sale while checks hold places.
 pub(crate) const PLACES_PER_RESERVED: u32 = 4;
 
 /// How many served calls count as recent, for each place. Beyond this, all counts are halved. Under overload these are the calls of
@@ -250,6 +250,9 @@ pub(crate) const PAGES_CORE_PART: u32 = 5;
 
 /// They may be this far ahead of that pace: 40 ms of work, as when a page is loaded with all its files.
 pub(crate) const PAGES_AHEAD_MAX: Duration = Duration::from_millis(200);
+
+/// No answer takes more processor time than this. If one seems to, the process was stopped meanwhile.
+pub(crate) const PAGE_TIME_MAX: Duration = Duration::from_millis(200);
 
 /// The processor time for reading a request and sending a short answer, which cannot be measured with the answer.
 pub(crate) const PAGE_TRANSFER_TIME: Duration = Duration::from_micros(30);

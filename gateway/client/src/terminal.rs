@@ -282,14 +282,17 @@ impl Terminal {
                 .await
                 .inspect_err(|error| self.turn.login_failed(error, env))
                 .map_err(CallError::Session)?;
+            let attempt = |channel, left| {
+                let mut request = timed(message.clone(), left);
+                session.authorize(&mut request);
+                attempt(channel, request).inspect_err(|status| {
+                    self.turn.attempt_failed(status, &self.connection, &session);
+                })
+            };
+            let sleep = |pause| self.turn.sleep(pause, env);
             let answer = self
                 .connection
-                .call(deadline, |channel, left| {
-                    let mut request = timed(message.clone(), left);
-                    session.authorize(&mut request);
-                    attempt(channel, request)
-                        .inspect_err(|status| self.turn.attempt_failed(status, env))
-                })
+                .call_with_sleep(deadline, attempt, sleep)
                 .await;
             let failed = match answer {
                 Ok(answer) => {

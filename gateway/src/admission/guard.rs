@@ -26,12 +26,16 @@ use crate::{
     lockout::Lockout,
 };
 
+const WAIT_FOR_CAPACITY: &str = "/quorate.v1.Ration/WaitForCapacity";
+
 /// What the guard needs to know a caller.
 #[derive(Clone)]
 pub(crate) struct Gate {
     pub(crate) auth: Arc<Auth>,
     pub(crate) admission: Arc<Admission>,
     pub(crate) open_calls: Arc<OpenCalls>,
+    /// Calls of [`WAIT_FOR_CAPACITY`]. There can be one for each terminal, and they must not take the places of sales.
+    pub(crate) waits: Arc<OpenCalls>,
     pub(crate) lockout: Arc<Lockout>,
     pub(crate) env: Env,
 }
@@ -148,7 +152,11 @@ impl Gate {
         let time_left = deadline::time_for_answer(timeout, deadline::TERMINAL);
         // Answers to operators may take minutes on a slow line. Strangers only get errors from this service.
         let in_time = !path.starts_with("/quorate.admin.v1.Admin/");
-        let call = self.open_calls.open(owner, peer.filter(|_| in_time))?;
+        let open_calls = match owner {
+            Owner::Device(..) if path == WAIT_FOR_CAPACITY => &self.waits,
+            _ => &self.open_calls,
+        };
+        let call = open_calls.open(owner, peer.filter(|_| in_time))?;
         let streams = takes_a_stream(path);
         let (head, body) = request.into_parts();
         let (body, permit) = match caller {
@@ -205,6 +213,7 @@ fn address_of(request: &Request<Body>) -> Option<SocketAddr> {
 fn kind_of(path: &str) -> Option<Kind> {
     let (service, method) = path.trim_start_matches('/').split_once('/')?;
     match (service, method) {
+        _ if path == WAIT_FOR_CAPACITY => None,
         ("quorate.v1.Ration", "Record" | "Void") => Some(Kind::Sale),
         ("quorate.v1.Ration" | "quorate.v1.Stock", _) => Some(Kind::Check),
         ("quorate.v1.Sessions", _) => Some(Kind::Login),

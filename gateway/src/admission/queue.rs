@@ -202,7 +202,7 @@ impl<T> Queue<T> {
     }
 
     /// Takes the call whose turn it is.
-    pub(crate) fn pop(&mut self) -> Option<(Class, T)> {
+    pub(crate) fn pop(&mut self) -> Option<(Caller, T)> {
         let turn = |call: &Call<T>| (self.used.get(&call.class), call.class, call.turn());
         let at = self.places().min_by_key(|(_, call)| turn(call))?.0;
         let call = self.waiting.swap_remove(at);
@@ -210,7 +210,21 @@ impl<T> Queue<T> {
         *used += CALL / u64::from((self.share)(call.class));
         self.calls += 1;
         self.note_served(call.source);
-        Some((call.class, call.value))
+        let Call {
+            class,
+            kind,
+            source,
+            value,
+            ..
+        } = call;
+        Some((
+            Caller {
+                class,
+                kind,
+                source,
+            },
+            value,
+        ))
     }
 
     /// Removes a call that is given up; `None` if it no longer waits.
@@ -370,7 +384,7 @@ mod tests {
         let served: Vec<_> = (0..200).filter_map(|_| queue.pop()).collect();
         let pharmacies = served
             .iter()
-            .filter(|(class, _)| *class == PHARMACIES)
+            .filter(|(caller, _)| caller.class == PHARMACIES)
             .count();
         assert!((149..=151).contains(&pharmacies), "{pharmacies} of 200");
     }
@@ -387,7 +401,10 @@ mod tests {
             queue.push(caller(POST, Kind::Sale), 1000, "post");
         }
         let served: Vec<_> = (0..8).filter_map(|_| queue.pop()).collect();
-        let post = served.iter().filter(|(class, _)| *class == POST).count();
+        let post = served
+            .iter()
+            .filter(|(caller, _)| caller.class == POST)
+            .count();
         assert!((2..=3).contains(&post), "{served:?}");
     }
 
@@ -428,7 +445,7 @@ mod tests {
                 let (number, _) = queue.push(caller, 12, (class, site));
                 waiting.push_back((tick, number));
             }
-            let (class, (_, site)) = queue.pop().expect("calls wait");
+            let (_, (class, site)) = queue.pop().expect("calls wait");
             served[usize::from(class == PHARMACIES)] += 1;
             *by_site.entry(site).or_insert(0) += 1;
         }

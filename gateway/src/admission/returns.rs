@@ -1,6 +1,9 @@
 //! When rejected callers return: one after the other, more slowly than calls are served, so that a crowd returns in
 //! order and finds room. Sites take turns, so a site with many terminals returns no more often than one with a single
 //! terminal. For logins, connections do.
+//!
+//! A large crowd gets long waits, so that rejections take only a small part of the gateway's time. When they stop, terminals are called back
+//! before their time.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -9,15 +12,25 @@ use super::queue::Origin;
 /// Shortest time to wait: less would only repeat the rejection.
 const WAIT_MIN: Duration = Duration::from_millis(250);
 
-/// Longest time to wait. Service must be normal within 5 s after a storm, and its last customers still wait for half of that time.
-const WAIT_MAX: Duration = Duration::from_millis(2250);
+/// A customer can wait for this long at the counter. A short stall should make nobody wait longer.
+const SHORT_WAIT_MAX: Duration = Duration::from_millis(2250);
+
+/// Longest time to wait. A terminal that does not ask to be called back stays away for this long after a storm.
+const WAIT_MAX: Duration = Duration::from_secs(10);
 /// The same for terminals that log in.
 const LOGIN_WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// Calls that are served between the returns of two terminals. Others keep calling meanwhile, and a terminal that has waited
-/// brings several customers. With 1, a gateway rejects as many calls as it serves, which takes a quarter of its time. Larger
-/// values keep terminals away for longer after a storm.
+/// brings several customers. With 1, a gateway rejects as many calls as it serves, which takes a quarter of its time.
 const CALLS_PER_RETURN: u32 = 2;
+/// The same beyond [`SHORT_WAIT_MAX`].
+const CALLS_PER_LATE_RETURN: u32 = 6;
+
+/// Terminals are called back when every call has found a place for this long: two rounds of calls.
+const CALM_TIME: Duration = Duration::from_millis(150);
+
+/// They may be this far ahead of their pace, so that one timer serves many of them.
+const CALL_BACKS_AHEAD_MAX: Duration = Duration::from_millis(10);
 
 /// 2^16 divided by the golden ratio. Its multiples are evenly spread, however many are taken.
 const GOLDEN_STEP: u16 = 40_503;
@@ -36,23 +49,25 @@ pub(crate) struct Returns {
     removed_at: Duration,
     /// Where in the last third of the longest wait the last caller without a turn was placed, in 2^16 parts.
     scattered: u16,
+    /// When the next terminal can be called back.
+    next_call_back: Duration,
 }
 
 impl Returns {
     /// How long one more rejected caller should wait. `interval`: between two served calls.
     pub(crate) fn next(&mut self, origin: Origin, now: Duration, interval: Duration) -> Duration {
-        let (wait_max, gap) = match origin {
-            Origin::Site(_) => (WAIT_MAX, interval * CALLS_PER_RETURN),
-            Origin::Connection(_) => (LOGIN_WAIT_MAX, interval),
+        let wait_max = match origin {
+            Origin::Site(_) => WAIT_MAX,
+            Origin::Connection(_) => LOGIN_WAIT_MAX,
         };
         self.remove_returned(now);
         let latest = now + wait_max;
-        let round = gap * u32::try_from(self.origins.len()).unwrap_or(u32::MAX);
+        let gap_after = |turn: Duration| gap(origin, turn.saturating_sub(now), interval);
         let turn = match self.origins.get(&origin).filter(|back| **back > now) {
             // However often it is rejected, it delays no other origin.
-            Some(back) => (*back + round).max(now + WAIT_MIN),
+            Some(back) => (*back + gap_after(*back) * self.count()).max(now + WAIT_MIN),
             None => {
-                let turn = (self.last + gap).max(now + WAIT_MIN);
+                let turn = (self.last + gap_after(self.last)).max(now + WAIT_MIN);
                 self.last = turn.min(latest);
                 turn
             }
@@ -62,6 +77,39 @@ impl Returns {
             true => turn - now,
             false => self.scatter(wait_max),
         }
+    }
+
+    /// Notes that a call found no place.
+    pub(crate) fn note_full(&mut self, now: Duration) {
+        self.next_call_back = now + CALM_TIME + CALL_BACKS_AHEAD_MAX;
+    }
+
+    /// Lets a terminal return before its time, and frees its turn. One does so in the time of each served call.
+    ///
+    /// # Errors
+    /// Not yet: ask again after this long.
+    pub(crate) fn call_back(
+        &mut self,
+        origin: Origin,
+        now: Duration,
+        interval: Duration,
+    ) -> Result<(), Duration> {
+        if self.next_call_back > now + CALL_BACKS_AHEAD_MAX {
+            return Err(self.next_call_back - now);
+        }
+        self.next_call_back = self.next_call_back.max(now) + interval;
+        let gap_before = |turn: Duration| gap(origin, turn.saturating_sub(now), interval);
+        let origins = self.count();
+        if let Some(back) = self.origins.get_mut(&origin) {
+            *back = back.saturating_sub(gap_before(*back) * origins);
+        }
+        self.last = self.last.saturating_sub(gap_before(self.last));
+        Ok(())
+    }
+
+    /// Origins that take turns.
+    fn count(&self) -> u32 {
+        u32::try_from(self.origins.len()).unwrap_or(u32::MAX)
     }
 
     /// The wait of a caller whose turn is too far away. If all of these waited equally long, a crowd that came at once would
@@ -76,6 +124,15 @@ impl Returns {
             self.origins.retain(|_, back| *back > now);
             self.removed_at = now;
         }
+    }
+}
+
+/// The time between two callers that return after this wait.
+fn gap(origin: Origin, wait: Duration, interval: Duration) -> Duration {
+    match origin {
+        Origin::Connection(_) => interval,
+        Origin::Site(_) if wait < SHORT_WAIT_MAX => interval * CALLS_PER_RETURN,
+        Origin::Site(_) => interval * CALLS_PER_LATE_RETURN,
     }
 }
 
@@ -126,9 +183,11 @@ mod tests {
         let mut returns = Returns::default();
         let now = Duration::from_secs(100);
         let mut ninths = [0; 9];
+        let mut next = |terminal| returns.next(site(terminal % 1000), now, MS) - MS;
+        // These get turns.
+        (0..5000).for_each(|terminal| _ = next(terminal));
         for terminal in 0..30_000 {
-            let wait = returns.next(site(terminal % 1000), now, MS) - MS;
-            ninths[(9 * wait.as_millis() / WAIT_MAX.as_millis()) as usize] += 1;
+            ninths[(9 * next(terminal).as_millis() / WAIT_MAX.as_millis()) as usize] += 1;
         }
         let thousands = ninths.map(|count| (count + 500) / 1000);
         assert_eq!(thousands, [0, 0, 0, 0, 0, 0, 10, 10, 10]);
@@ -140,6 +199,63 @@ mod tests {
         let now = Duration::from_secs(100);
         let waits = (0..=100).map(|number| returns.next(site(number), now, MS));
         assert_eq!(waits.max(), Some(WAIT_MIN + 200 * MS));
+    }
+
+    #[test]
+    fn late_returns_are_further_apart() {
+        let mut returns = Returns::default();
+        let now = Duration::from_secs(100);
+        let waits: Vec<_> = (0..=2000)
+            .map(|number| returns.next(site(number), now, MS))
+            .collect();
+        assert_eq!(waits[1000], SHORT_WAIT_MAX);
+        assert_eq!(waits[2000], SHORT_WAIT_MAX + 6000 * MS);
+    }
+
+    #[test]
+    fn terminals_are_called_back_one_by_one_when_calls_find_places() {
+        let mut returns = Returns::default();
+        let mut now = Duration::from_secs(100);
+        for number in 0..2000 {
+            returns.next(site(number), now, MS);
+        }
+        returns.note_full(now);
+        assert!(
+            returns
+                .call_back(site(0), now + CALM_TIME - MS, MS)
+                .is_err()
+        );
+
+        let calm = now + CALM_TIME;
+        for number in 0..2000 {
+            while let Err(pause) = returns.call_back(site(number), now, MS) {
+                now += pause;
+            }
+        }
+        assert!((2000 * MS).abs_diff(now - calm) <= 2 * CALL_BACKS_AHEAD_MAX);
+        assert_eq!(
+            returns.next(site(2000), now, MS),
+            WAIT_MIN,
+            "all turns are free"
+        );
+    }
+
+    #[test]
+    fn a_site_whose_terminals_were_called_back_has_its_turns_again() {
+        let mut returns = Returns::default();
+        let now = Duration::from_secs(100);
+        let interval = 100 * MS;
+        let waits = (0..15).map(|_| returns.next(site(0), now, interval));
+        assert!(waits.max() > Some(2 * SHORT_WAIT_MAX));
+        for number in 0..15 {
+            returns
+                .call_back(site(0), now + interval * number, interval)
+                .unwrap();
+        }
+        assert_eq!(
+            returns.next(site(0), now + interval * 15, interval),
+            WAIT_MIN
+        );
     }
 
     #[test]

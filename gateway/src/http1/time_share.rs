@@ -47,7 +47,8 @@ impl TimeShare {
         }
         let started = self.env.monotonic();
         let answer = answer();
-        let took = self.env.monotonic() - started + limits::PAGE_TRANSFER_TIME;
+        let took = (self.env.monotonic() - started).min(limits::PAGE_TIME_MAX)
+            + limits::PAGE_TRANSFER_TIME;
         *due = started.max(*due) + took * limits::PAGES_CORE_PART;
         answer
     }
@@ -99,13 +100,26 @@ mod tests {
         }
     }
 
-    #[tokio::test]
-    async fn a_flood_of_requests_gets_a_part_of_a_core_and_others_get_their_turn() {
+    fn stepped() -> (Arc<Stepped>, TimeShare) {
         let clock = Arc::new(Stepped::default());
         let share = TimeShare::new(Env {
             clock: clock.clone(),
             ..Env::system()
         });
+        (clock, share)
+    }
+
+    #[tokio::test]
+    async fn no_pause_follows_a_stop_of_the_process() {
+        let (clock, share) = stepped();
+        let (client, stop) = (IpAddr::from([192, 0, 2, 1]), Duration::from_secs(10));
+        share.run(client, || clock.pass(stop)).await;
+        assert_eq!(share.run(client, || clock.monotonic()).await, stop);
+    }
+
+    #[tokio::test]
+    async fn a_flood_of_requests_gets_a_part_of_a_core_and_others_get_their_turn() {
+        let (clock, share) = stepped();
         let flood = IpAddr::from([192, 0, 2, 1]);
         let mut others = (0..=255).map(|network| IpAddr::from([10, 0, network, 1]));
         let other = others.find(|other| share.line_of(*other) != share.line_of(flood));

@@ -1,4 +1,4 @@
-//! Check, record, void and list.
+//! Check, record, void and list, and the wait of a terminal that was rejected.
 
 use quorate_link::ClearId;
 use quorate_proto::{
@@ -10,7 +10,8 @@ use quorate_proto::{
     time::timestamp,
     v1::{
         self, CheckRequest, CheckResponse, ListSalesRequest, ListSalesResponse, RecordRequest,
-        RecordResponse, SealedCitizen, VoidRequest, VoidResponse, ration_server::Ration,
+        RecordResponse, SealedCitizen, VoidRequest, VoidResponse, WaitForCapacityRequest,
+        WaitForCapacityResponse, ration_server::Ration,
     },
 };
 use tonic::{Request, Response, Status};
@@ -183,6 +184,21 @@ impl Ration for Services {
             position: Some(sales.position),
             warnings: person.warnings.into_iter().map(i32::from).collect(),
         }))
+    }
+
+    async fn wait_for_capacity(
+        &self,
+        request: Request<WaitForCapacityRequest>,
+    ) -> Result<Response<WaitForCapacityResponse>, Status> {
+        let shared = &*self.shared;
+        let call = shared.terminal_call(&request).await?;
+        // Thousands of these calls wait at once, and headers take most of their memory.
+        drop(request);
+        let admission = &shared.admission;
+        admission
+            .wait_for_capacity(&call.session, call.deadline)
+            .await;
+        Ok(Response::new(WaitForCapacityResponse {}))
     }
 }
 

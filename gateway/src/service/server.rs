@@ -9,7 +9,7 @@ use futures_util::{
     FutureExt as _, TryStreamExt as _,
     future::{Either, select},
 };
-use quorate_link::{TlsServer, aging};
+use quorate_link::{TaskHandle, TlsServer, aging};
 use quorate_proto::{
     FILE_DESCRIPTOR_SET,
     admin::admin_server::{AdminServer, SERVICE_NAME as ADMIN},
@@ -62,12 +62,14 @@ pub(crate) async fn serve(
     let reflection_v1 = reflection().build_v1().expect(valid);
     // Most tools in use know only this version.
     let reflection_v1alpha = reflection().build_v1alpha().expect(valid);
-    let open_calls = OpenCalls::new(env.clone());
-    let stalled = env.spawn("stalled-calls", open_calls.clone().close_stalled());
+    let (open_calls, waits) = (OpenCalls::new(env.clone()), OpenCalls::new(env.clone()));
+    let stalled = [&open_calls, &waits]
+        .map(|calls| env.spawn("stalled-calls", calls.clone().close_stalled()));
     let gate = Gate {
         auth: shared.auth.clone(),
         admission: shared.admission.clone(),
         open_calls,
+        waits,
         lockout: shared.lockout.clone(),
         env: env.clone(),
     };
@@ -131,7 +133,7 @@ pub(crate) async fn serve(
         Either::Right((served, _)) => served,
     };
     healthy.abort();
-    stalled.abort();
+    stalled.iter().for_each(TaskHandle::abort);
     naming.abort();
     served
 }

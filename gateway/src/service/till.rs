@@ -84,6 +84,7 @@ pub(crate) async fn serve(
         auth: shared.auth.clone(),
         admission: shared.admission.clone(),
         open_calls: OpenCalls::new(env.clone()),
+        waits: OpenCalls::new(env.clone()),
         lockout: shared.lockout.clone(),
         env: env.clone(),
     };

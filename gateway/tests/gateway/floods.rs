@@ -1,31 +1,68 @@
-//! A caller sends calls as fast as it can.
+//! More calls than a gateway can serve.
 
-use std::{future::pending, mem, sync::Arc, time::Duration};
+use std::{
+    future::pending,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
-use futures_util::FutureExt as _;
+use futures_util::{FutureExt as _, StreamExt as _, stream::FuturesUnordered};
 use quorate_link::{BoxFuture, Clock, Env, Role};
-use tonic::transport::Channel;
+use quorate_proto::{
+    status::{ErrorReason, reason_of},
+    v1::{WaitForCapacityRequest, ration_client::RationClient},
+};
+use tonic::{Status, transport::Channel};
 use tonic_health::pb::{HealthCheckRequest, health_client::HealthClient};
 
-use crate::support::TestCluster;
+use crate::support::{TestCluster, check, node::Reply, with_authorization};
 
 /// Calls that are not served, and that a network may make at once.
 const CALLS_AT_ONCE: u32 = 10_000;
 
-/// No time passes for the gateway, however slow this machine is.
-struct StoppedClock(i64);
+/// More than a device may have open, on connections that take 256 each.
+const CONNECTIONS: usize = 16;
+const CALLS_PER_CONNECTION: usize = 200;
 
-impl Clock for StoppedClock {
+/// Once it is stopped, no time passes for the gateway, however slow this machine is.
+struct StoppableClock {
+    running: Env,
+    stopped_at: OnceLock<Duration>,
+}
+
+impl StoppableClock {
+    /// Moves new connections to a gateway that has such a clock.
+    async fn install(cluster: &mut TestCluster) -> Arc<Self> {
+        let clock = Arc::new(Self {
+            running: cluster.env.clone(),
+            stopped_at: OnceLock::new(),
+        });
+        cluster.env.clock = clock.clone();
+        cluster.change_gateway().await;
+        cluster.env = clock.running.clone();
+        clock
+    }
+
+    fn stop(&self) {
+        self.stopped_at.set(self.running.monotonic()).unwrap();
+    }
+}
+
+impl Clock for StoppableClock {
     fn unix_ms(&self) -> i64 {
-        self.0
+        self.running.unix_ms()
     }
 
     fn monotonic(&self) -> Duration {
-        Duration::ZERO
+        let stopped_at = self.stopped_at.get().copied();
+        stopped_at.unwrap_or_else(|| self.running.monotonic())
     }
 
-    fn sleep(&self, _: Duration) -> BoxFuture<'static, ()> {
-        pending().boxed()
+    fn sleep(&self, time: Duration) -> BoxFuture<'static, ()> {
+        match self.stopped_at.get() {
+            Some(_) => pending().boxed(),
+            None => self.running.sleep(time),
+        }
     }
 }
 
@@ -34,17 +71,58 @@ async fn call(channel: &Channel) {
     client.check(HealthCheckRequest::default()).await.unwrap();
 }
 
+/// Makes many calls at once, of which the first to end must be rejected. Returns the others.
+async fn until_one_is_rejected<F: Future<Output = Status>>(
+    cluster: &TestCluster,
+    connections: usize,
+    call: impl Fn(RationClient<Channel>) -> F,
+) -> FuturesUnordered<F> {
+    let mut calls = FuturesUnordered::new();
+    for _ in 0..connections {
+        let client = RationClient::new(cluster.channel().await);
+        calls.extend((0..CALLS_PER_CONNECTION).map(|_| call(client.clone())));
+    }
+    let status = calls.next().await.unwrap();
+    assert_eq!(reason_of(&status), Some(ErrorReason::Overloaded));
+    calls
+}
+
+#[tokio::test]
+async fn terminals_wait_for_capacity_without_taking_the_places_of_other_calls() {
+    let mut cluster = TestCluster::start().await;
+    let bearer = &format!("Bearer {}", cluster.token().await);
+    let clock = StoppableClock::install(&mut cluster).await;
+    let wait = async |mut client: RationClient<Channel>| {
+        let request = with_authorization(WaitForCapacityRequest {}, bearer);
+        client.wait_for_capacity(request).await
+    };
+    // Without an overload, it does not wait.
+    wait(RationClient::new(cluster.channel().await))
+        .await
+        .unwrap();
+
+    clock.stop();
+    cluster.script(1, |_| Reply::Silence);
+    let _checks = until_one_is_rejected(&cluster, 3, async |mut client| {
+        client
+            .check(with_authorization(check(), bearer))
+            .await
+            .unwrap_err()
+    })
+    .await;
+    let wait = async |client| wait(client).await.unwrap_err();
+    let _waits = until_one_is_rejected(&cluster, CONNECTIONS, wait).await;
+
+    let other_call = with_authorization(HealthCheckRequest::default(), bearer);
+    let mut health = HealthClient::new(cluster.channel().await);
+    health.check(other_call).await.unwrap();
+}
+
 #[tokio::test]
 async fn a_flood_is_not_read_any_further_and_operators_still_are() {
     let mut cluster = TestCluster::start().await;
-    let stopped = Env {
-        clock: Arc::new(StoppedClock(cluster.env.unix_ms())),
-        ..Env::system()
-    };
-    let env = mem::replace(&mut cluster.env, stopped);
-    cluster.change_gateway().await;
-    cluster.env = env.clone();
-
+    StoppableClock::install(&mut cluster).await.stop();
+    let env = &cluster.env;
     let flood = cluster.channel().await;
     for _ in 0..=CALLS_AT_ONCE {
         call(&flood).await;

@@ -21,8 +21,8 @@ use quorate_proto::{
         AdjustStockRequest, GetStockRequest, ListSalesRequest, ListSiteSalesRequest,
         OpenSessionRequest, ReceiveStockRequest, ResumeSalesRequest, SetHeldRequest,
         SetNoticeRequest, SlipOutcome, StopSalesRequest, UploadSlipsRequest, VoidRequest,
-        ration_client::RationClient, sessions_client::SessionsClient, slips_client::SlipsClient,
-        stock_client::StockClient,
+        WaitForCapacityRequest, ration_client::RationClient, sessions_client::SessionsClient,
+        slips_client::SlipsClient, stock_client::StockClient,
     },
 };
 use tokio::sync::mpsc;
@@ -148,6 +148,7 @@ async fn refusals(cluster: &TestCluster, token: &str) -> Vec<Option<ErrorReason>
             citizen: citizen(CITIZEN),
             program: "mask".into(),
         })),
+        call!(ration.wait_for_capacity(WaitForCapacityRequest {})),
         call!(stock.receive_stock(ReceiveStockRequest {
             request_id: id(),
             quantity: 1,

@@ -27,6 +27,7 @@ use gateway::{Act, Testbed};
 
 const TIME_LIMIT: Duration = Duration::from_secs(5);
 const SHORT: Duration = Duration::from_millis(700);
+const HOUR: Duration = Duration::from_secs(3600);
 
 fn sale() -> SaleRequest {
     let citizen = NationalId::new(NationalId::KR_RRN, "900101-1234568");
@@ -200,7 +201,7 @@ async fn a_gateway_that_hangs_leaves_a_sale_unknown_and_a_check_unanswered() {
 async fn a_terminal_whose_login_is_rejected_returns_when_it_is_asked_to() {
     let testbed = Testbed::new();
     let (gateway, address) = testbed.gateway(vec![], Act::Grant).await;
-    gateway.delay_logins(Duration::from_secs(3600));
+    gateway.delay_logins(HOUR);
     let terminal = testbed.terminal(&[address]);
     for _ in 0..3 {
         assert!(record(&testbed, &terminal, TIME_LIMIT).await.1.is_err());
@@ -249,8 +250,7 @@ async fn the_requested_delay_is_kept() {
     assert!(testbed.env.monotonic() - start >= asked);
 
     // A delay beyond the deadline is not waited for: the caller gets the error at once.
-    let hour = Duration::from_secs(3600);
-    let afterwards = Act::RefuseFor(ErrorReason::Overloaded, hour);
+    let afterwards = Act::RefuseFor(ErrorReason::Overloaded, HOUR);
     let (_, address) = testbed.gateway(vec![], afterwards).await;
     let terminal = testbed.terminal(&[address]);
     let start = testbed.env.monotonic();
@@ -258,8 +258,47 @@ async fn the_requested_delay_is_kept() {
     let Err(WriteError::Unavailable(outage)) = answer else {
         panic!("nothing was done: {answer:?}");
     };
-    assert_eq!(outage.retry_after, Some(hour));
+    assert_eq!(outage.retry_after, Some(HOUR));
     assert!(testbed.env.monotonic() - start < TIME_LIMIT / 2);
+}
+
+#[tokio::test]
+async fn a_long_wait_ends_when_the_gateway_has_capacity() {
+    let testbed = Testbed::new();
+    let script = vec![Act::RefuseFor(ErrorReason::Overloaded, HOUR)];
+    // The rejected call itself waits.
+    let (gateway, address) = testbed.gateway(script.clone(), Act::Grant).await;
+    gateway.call_terminals_back();
+    let terminal = testbed.terminal(&[address]);
+    let sale = testbed
+        .env
+        .timeout(HOUR / 60, record(&testbed, &terminal, 2 * HOUR));
+    sale.await.unwrap().1.unwrap();
+    assert_eq!(gateway.waits(), 1);
+
+    // It gives up, and the next one waits.
+    let (gateway, address) = testbed.gateway(script, Act::Grant).await;
+    gateway.call_terminals_back();
+    let terminal = testbed.terminal(&[address]);
+    record(&testbed, &terminal, TIME_LIMIT).await.1.unwrap_err();
+    let sale = testbed
+        .env
+        .timeout(HOUR / 60, record(&testbed, &terminal, 2 * HOUR));
+    sale.await.unwrap().1.unwrap();
+}
+
+#[tokio::test]
+async fn a_long_wait_is_kept_if_the_gateway_does_not_call_back() {
+    let testbed = Testbed::new();
+    let script = vec![Act::RefuseFor(ErrorReason::Overloaded, HOUR)];
+    let (gateway, address) = testbed.gateway(script, Act::Grant).await;
+    let terminal = testbed.terminal(&[address]);
+    record(&testbed, &terminal, TIME_LIMIT).await.1.unwrap_err();
+    let next = testbed
+        .env
+        .timeout(SHORT, record(&testbed, &terminal, 2 * HOUR));
+    assert!(next.await.is_err());
+    assert_eq!(gateway.seen().len(), 1);
 }
 
 #[tokio::test]

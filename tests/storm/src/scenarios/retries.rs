@@ -28,18 +28,33 @@ const STORM_TIMES: u32 = 3;
 const NORMAL_WITHIN_SECONDS: f64 = 10.0;
 /// A rejected call may cost this much of a served one, percent.
 const REJECTION_COST_MAX: f64 = 10.0;
+/// The load at which that is measured. Each further customer is rejected four times, and one core cannot send more.
+const REJECTION_LOAD: f64 = 2.0;
 /// Checks that prepare sessions, at once.
 const CHECKS: usize = 64;
 
 /// Plays all triggers, and finds out what a rejection costs.
 pub(crate) async fn retries(stage: &mut Stage, plan: Plan) -> anyhow::Result<Outcome> {
-    let mut outcome = triggers(stage, plan).await?;
-    outcome.bars.push(rejection_cost(&outcome.rows, plan));
+    let crowd = insisting(stage).await?;
+    let mut outcome = play_triggers(stage, plan, &crowd).await?;
+    let load = [(&crowd, REJECTION_LOAD * plan.capacity)];
+    let row = stage
+        .step("cost of a rejection", &load, plan.time)
+        .await?
+        .remove(0)
+        .row;
+    outcome.bars.push(rejection_cost(&row, plan));
+    outcome.rows.push(row);
     Ok(outcome)
 }
 
-/// Plays all triggers. The first row is that of the storm's additional customers.
+/// Plays all triggers.
 pub(crate) async fn triggers(stage: &mut Stage, plan: Plan) -> anyhow::Result<Outcome> {
+    let crowd = insisting(stage).await?;
+    play_triggers(stage, plan, &crowd).await
+}
+
+async fn insisting(stage: &mut Stage) -> anyhow::Result<Crowd> {
     let tills = stage
         .tills("insisting", SiteType::PHARMACY, SITES, TILLS)
         .await?;
@@ -48,15 +63,18 @@ pub(crate) async fn triggers(stage: &mut Stage, plan: Plan) -> anyhow::Result<Ou
         .buffer_unordered(CHECKS)
         .try_for_each(|()| async { Ok(()) })
         .await?;
-    let crowd = stage.crowd("clients that retry at once", tills, Manner::Insists);
+    Ok(stage.crowd("clients that retry at once", tills, Manner::Insists))
+}
+
+async fn play_triggers(stage: &mut Stage, plan: Plan, crowd: &Crowd) -> anyhow::Result<Outcome> {
     let mut outcome = Outcome {
         chart: Some(Chart::default()),
         ..Outcome::default()
     };
     let origin = stage.env.monotonic();
-    after_a_storm(stage, plan, &crowd, origin, &mut outcome).await?;
-    after_a_pause(stage, plan, &crowd, origin, &mut outcome).await?;
-    after_a_cold_start(stage, plan, &crowd, origin, &mut outcome).await?;
+    after_a_storm(stage, plan, crowd, origin, &mut outcome).await?;
+    after_a_pause(stage, plan, crowd, origin, &mut outcome).await?;
+    after_a_cold_start(stage, plan, crowd, origin, &mut outcome).await?;
     Ok(outcome)
 }
 
@@ -140,13 +158,10 @@ async fn after_a_cold_start(
     stage.cluster.await_whole().await.map(drop)
 }
 
-/// The gateway's time for a call in the storm, when nearly all are rejected. This is an upper bound, because the others take longer. At the
+/// The gateway's time for a call when most are rejected. This is an upper bound, because the others take longer. At the
 /// capacity, sales use the whole core.
-fn rejection_cost(rows: &[Row], plan: Plan) -> Bar {
-    let storm = &rows[0];
-    let crowds = rows.iter().filter(|row| row.phase == storm.phase);
-    let calls: f64 = crowds.map(|row| row.rejected + row.sold).sum();
-    let percent = storm.gateway_percent / calls * plan.capacity;
+fn rejection_cost(row: &Row, plan: Plan) -> Bar {
+    let percent = row.gateway_percent / (row.rejected + row.sold) * plan.capacity;
     let what = "processor time of a rejected call, compared with a sale";
     Bar::at_most(what, REJECTION_COST_MAX, "%", Some(percent), true)
 }

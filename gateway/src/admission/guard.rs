@@ -318,6 +318,7 @@ mod tests {
             auth: Arc::new(auth),
             admission: Admission::new(env.clone()),
             open_calls: OpenCalls::new(env.clone()),
+            waits: OpenCalls::new(env.clone()),
             lockout: Arc::new(Lockout::new(
                 directory,
                 Arc::new(Snapshot::new(env.clone(), None)),

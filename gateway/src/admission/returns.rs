@@ -183,7 +183,7 @@ mod tests {
         let mut returns = Returns::default();
         let now = Duration::from_secs(100);
         let mut ninths = [0; 9];
-        let mut next = |terminal| returns.next(site(terminal % 1000), now, MS) - MS;
+        let mut next = |terminal: u32| returns.next(site(terminal % 1000), now, MS) - MS;
         // These get turns.
         (0..5000).for_each(|terminal| _ = next(terminal));
         for terminal in 0..30_000 {

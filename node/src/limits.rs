@@ -172,6 +172,18 @@ pub(crate) const REPLY_FRAME_MAX: usize = 512;
 /// checkpoint.
 pub(crate) const STREAMS_PER_CONNECTION_MAX: u32 = 256;
 
+/// Streams of the cluster view and of the sites under the name in one certificate. Each gateway has one of both. Thousands of them
+/// take so much time that shards lose their leaders.
+pub(crate) const WATCHES_PER_CERTIFICATE_MAX: usize = 32;
+
+/// A connection that was idle for this long is pinged, so that the streams of a machine that has disappeared end.
+pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
+/// A connection that does not answer a ping within this time is closed. Callers give up much earlier.
+pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Largest request that only names a cluster, a shard or a log entry, bytes.
+pub(crate) const QUESTION_BYTES_MAX: usize = 1024;
+
 /// Size of a request's headers, as HTTP/2 counts it. Gateways and nodes send about 300 bytes.
 pub(crate) const HEADER_BYTES_MAX: u32 = 4096;
 

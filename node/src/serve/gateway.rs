@@ -1,8 +1,7 @@
 //! Serves the commands and queries of gateways.
 //!
-//! A node that has too much to do refuses them before it decodes them. The number of outstanding commands per gateway is
-//! limited as well. At that limit its stream is not read any further, so there is always room for a reply and a gateway
-//! cannot exhaust the node's memory.
+//! A node that has too much to do refuses them before it decodes them. The number of outstanding commands per stream is
+//! limited as well. At that limit the stream is not read any further, so there is always room for a reply.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -21,7 +21,7 @@ use quorate_proto::internal::{
 use quorate_proto::status::{ErrorReason, to_status};
 use tonic::{Request, Response, Status};
 
-use super::server::{GATEWAY, NODE, PUBLIC, Services};
+use super::server::Services;
 use crate::calls::SystemError;
 use crate::clock::{ClockState, shard_clock_fault};
 use crate::limits;
@@ -90,7 +90,6 @@ impl Cluster for Services {
         &self,
         request: Request<AuditStockRequest>,
     ) -> Result<Response<Self::AuditStockStream>, Status> {
-        self.require(&request, &[GATEWAY])?;
         let AuditStockRequest { shard, log_index } = request.into_inner();
         let (_, digest) = self.digest_at(ShardId::new(shard), log_index).await?;
         match &*digest {
@@ -112,7 +111,6 @@ impl Cluster for Services {
         &self,
         request: Request<CopyShardRequest>,
     ) -> Result<Response<Self::CopyShardStream>, Status> {
-        self.require(&request, &[GATEWAY])?;
         let CopyShardRequest { shard, log_index } = request.into_inner();
         let copied = self.node.copy_shard(ShardId::new(shard), log_index).await;
         let rows = copied.map_err(|refused| Status::failed_precondition(refused.to_string()))?;
@@ -125,7 +123,6 @@ impl Cluster for Services {
         &self,
         request: Request<WatchSitesRequest>,
     ) -> Result<Response<Self::WatchSitesStream>, Status> {
-        self.require(&request, &[GATEWAY, PUBLIC])?;
         self.check_cluster(&request.get_ref().cluster_id)?;
         Ok(Response::new(self.node.watch_sites().map(Ok).boxed()))
     }
@@ -147,7 +144,6 @@ impl Cluster for Services {
         &self,
         request: Request<WatchRequest>,
     ) -> Result<Response<Self::WatchStream>, Status> {
-        self.require(&request, &[GATEWAY, PUBLIC, NODE])?;
         self.check_cluster(&request.get_ref().cluster_id)?;
         Ok(Response::new(self.node.watch().map(Ok).boxed()))
     }
@@ -156,7 +152,6 @@ impl Cluster for Services {
         &self,
         request: Request<ProposeSystemRequest>,
     ) -> Result<Response<ProposeSystemResponse>, Status> {
-        self.require(&request, &[GATEWAY])?;
         let change = encoding::decode("setting change", &request.get_ref().change);
         let change = change.map_err(malformed)?;
         proposed(self.node.change_setting(change).await)
@@ -173,11 +168,7 @@ impl Cluster for Services {
         proposed(self.node.propose_system(from, command).await)
     }
 
-    async fn status(
-        &self,
-        request: Request<StatusRequest>,
-    ) -> Result<Response<StatusResponse>, Status> {
-        self.require(&request, &[GATEWAY])?;
+    async fn status(&self, _: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
         let usage = self.node.usage.read();
         let view_version = self
             .node
@@ -211,7 +202,6 @@ impl Cluster for Services {
         &self,
         request: Request<DigestRequest>,
     ) -> Result<Response<DigestResponse>, Status> {
-        self.require(&request, &[GATEWAY])?;
         let DigestRequest { shard, log_index } = request.into_inner();
         let (group, digest) = self.digest_at(ShardId::new(shard), log_index).await?;
         match &*digest {

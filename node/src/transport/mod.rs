@@ -3,6 +3,7 @@
 //! Checks the role of each caller, and passes requests on to `serve`.
 
 mod cluster_service;
+mod gate;
 mod metrics_server;
 mod node_calls;
 mod server;

@@ -9,15 +9,15 @@ use futures_util::stream::BoxStream;
 use quorate_link::identity::{Role, peer_role};
 use quorate_link::rotation::Certificates;
 use quorate_proto::ids::NodeId;
-use quorate_proto::internal::cluster_server::ClusterServer;
-use quorate_proto::internal::peer_server::{Peer, PeerServer};
-use quorate_proto::internal::shard_server::{Shard, ShardServer};
+use quorate_proto::internal::peer_server::Peer;
+use quorate_proto::internal::shard_server::Shard;
 use quorate_proto::internal::{CommandFrame, PeerFrame, ReplyFrame, SnapshotFrame, SnapshotReply};
 use quorate_proto::status::{ErrorReason, to_status};
 use tokio::net::TcpListener;
 use tonic::transport::Server;
 use tonic::{Code, Request, Response, Status, Streaming};
 
+use super::gate::Gate;
 use super::streams::until_lost;
 use crate::limits;
 use crate::raft::SnapshotRefused;
@@ -31,61 +31,28 @@ pub(crate) async fn serve(
     shutdown: impl Future<Output = ()>,
 ) -> Result<(), tonic::transport::Error> {
     let incoming = certificates.server().incoming(listener);
-    let services = Arc::new(Services { node, certificates });
+    let gate = Gate::new(Services { node, certificates });
     let server = Server::builder()
         .initial_stream_window_size(1 << 20)
         .initial_connection_window_size(4 << 20)
         .max_concurrent_streams(limits::STREAMS_PER_CONNECTION_MAX)
         .http2_max_header_list_size(limits::HEADER_BYTES_MAX)
-        .add_service(
-            PeerServer::from_arc(Arc::clone(&services))
-                .max_decoding_message_size(limits::PEER_MESSAGE_BYTES_MAX)
-                .max_encoding_message_size(limits::PEER_MESSAGE_BYTES_MAX),
-        )
-        .add_service(
-            ShardServer::from_arc(Arc::clone(&services))
-                .max_decoding_message_size(limits::GATEWAY_MESSAGE_BYTES_MAX)
-                .max_encoding_message_size(limits::GATEWAY_MESSAGE_BYTES_MAX),
-        )
-        .add_service(
-            ClusterServer::from_arc(services)
-                .max_decoding_message_size(limits::PEER_MESSAGE_BYTES_MAX),
-        )
-        .serve_with_incoming(incoming);
+        .http2_keepalive_interval(Some(limits::KEEPALIVE_INTERVAL))
+        .http2_keepalive_timeout(Some(limits::KEEPALIVE_TIMEOUT))
+        .serve_with_incoming(gate, incoming);
     match select(Box::pin(server), Box::pin(shutdown)).await {
         Either::Left((served, _)) => served,
         Either::Right(((), _)) => Ok(()),
     }
 }
 
-/// Implements all gRPC services of a node.
+/// Implements all gRPC services of a node. [`Gate`] has checked the role of each caller.
 pub(super) struct Services {
     pub(super) node: Arc<RunningNode>,
     pub(super) certificates: Arc<Certificates>,
 }
 
-/// Kinds of callers, as in the certificate's role.
-pub(super) const GATEWAY: &str = "gateway";
-pub(super) const PUBLIC: &str = "public";
-pub(super) const NODE: &str = "node";
-
 impl Services {
-    /// Checks that the caller is of one of these kinds.
-    pub(super) fn require<T>(&self, request: &Request<T>, kinds: &[&str]) -> Result<(), Status> {
-        let kind = match peer_role(request, &self.node.system.cluster_id)? {
-            Role::Gateway(_) => GATEWAY,
-            Role::PublicGateway(_) => PUBLIC,
-            Role::Node(_) => NODE,
-            Role::Operator(_) => "operator",
-        };
-        if kinds.contains(&kind) {
-            return Ok(());
-        }
-        let kinds = kinds.join(" or ");
-        let why = format!("this call needs a certificate with the role {kinds}");
-        Err(to_status(ErrorReason::RoleRequired, why, &[], None))
-    }
-
     /// The calling node, by its certificate.
     pub(super) fn calling_node<T>(&self, request: &Request<T>) -> Result<NodeId, Status> {
         match peer_role(request, &self.node.system.cluster_id)? {
@@ -156,7 +123,6 @@ impl Shard for Services {
         &self,
         request: Request<Streaming<CommandFrame>>,
     ) -> Result<Response<Self::ExchangeStream>, Status> {
-        self.require(&request, &[GATEWAY])?;
         let replies = self.node.serve_gateway(until_lost(request.into_inner()));
         Ok(Response::new(replies.map(Ok).boxed()))
     }

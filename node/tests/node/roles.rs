@@ -141,6 +141,55 @@ async fn each_role_may_only_make_its_own_calls() {
     cluster.stop().await;
 }
 
+/// Its holder faces the internet.
+#[tokio::test]
+async fn the_key_of_a_public_gateway_takes_little_of_a_node() {
+    let cluster = Cluster::start().await;
+    let client = async |name: &str| {
+        ClusterClient::new(
+            cluster
+                .channel_as(&Role::PublicGateway(name.to_owned()))
+                .await,
+        )
+    };
+    let watch = async |name: &str, cluster_id: &str| {
+        let cluster_id = cluster_id.to_owned();
+        client(name)
+            .await
+            .watch_sites(WatchSitesRequest { cluster_id })
+            .await
+    };
+    let large = "x".repeat(100_000);
+    assert_eq!(
+        watch("web", &large).await.unwrap_err().code(),
+        Code::OutOfRange
+    );
+    // Refused for its role and not for its size, so it was not read.
+    let change = vec![0; 17 << 20].into();
+    assert!(refused(
+        client("web")
+            .await
+            .propose_system(ProposeSystemRequest { change })
+            .await
+    ));
+
+    let mut feeds = Vec::new();
+    let refusal = loop {
+        match watch("web", CLUSTER_ID).await {
+            Ok(feed) => feeds.push(feed),
+            Err(status) => break status,
+        }
+        assert!(feeds.len() <= 32);
+    };
+    assert_eq!(reason_of(&refusal), Some(ErrorReason::Overloaded));
+    watch("other", CLUSTER_ID).await.unwrap();
+
+    feeds.pop().unwrap();
+    let freed = async { while watch("web", CLUSTER_ID).await.is_err() {} };
+    cluster.env.timeout(TIMEOUT, freed).await.unwrap();
+    cluster.stop().await;
+}
+
 #[tokio::test]
 async fn a_node_registers_only_itself() {
     let cluster = Cluster::start().await;

@@ -44,7 +44,7 @@ pub(crate) use open_calls::OpenCalls;
 pub(crate) use paper_sales::{DeviceDay, PaperSales, TooMany};
 pub(crate) use queue::{Caller, Kind};
 
-use crate::{auth::Session, errors, limits};
+use crate::{auth::Session, errors, fair_lock::FairLock, limits};
 use floods::Floods;
 use holders::Holders;
 use lists::{ListPlace, Lists};
@@ -80,8 +80,8 @@ struct State {
     networks: Holders<Network>,
     queue: Queue<oneshot::Sender<Permit>>,
     returns: BTreeMap<Class, Returns>,
-    /// Terminals that wait for capacity. The first one holds the only permit.
-    lines: BTreeMap<Class, Arc<Semaphore>>,
+    /// Of the terminals that wait for capacity, the one that is called back next holds the lock.
+    lines: BTreeMap<Class, Arc<FairLock<()>>>,
     /// When the last call was rejected for lack of a place.
     rejected_at: Option<Duration>,
     /// When it is the turn of the next new connection.
@@ -419,18 +419,13 @@ impl Admission {
         }
     }
 
-    /// Returns when a rejected terminal may call again, at the latest at the deadline. Terminals of a type of site are called back in the
-    /// order in which they began to wait.
+    /// Returns when a rejected terminal may call again, at the latest at the deadline. Sites of one type are called back in turn.
     pub(crate) async fn wait_for_capacity(&self, session: &Session, deadline: Duration) {
         let caller = Caller::new(session, Kind::Sale);
-        let line = {
-            let mut state = self.state();
-            let line = state.lines.entry(caller.class);
-            Arc::clone(line.or_insert_with(|| Arc::new(Semaphore::new(1))))
-        };
+        let line = Arc::clone(self.state().lines.entry(caller.class).or_default());
         let call_back = || self.state().call_back(caller, self.env.monotonic());
         let called_back = async {
-            let _first = line.acquire().await;
+            let _first = line.lock(caller.source.origin).await;
             while let Err(pause) = call_back() {
                 self.env.sleep(pause).await;
             }

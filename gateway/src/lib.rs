@@ -18,6 +18,7 @@ pub mod decoders;
 mod directory;
 mod dispatch;
 mod errors;
+mod fair_lock;
 mod http1;
 mod limits;
 mod lockout;

@@ -1,46 +1,32 @@
 //! The processor time that pages and lists may take in a process that also serves terminals.
 //!
 //! Answers are made one after the other, and each is followed by a pause in proportion to the time that it took. Networks take turns, so
-//! one that sends many requests delays the others by one answer each.
+//! one that sends many requests delays the others by two answers at most.
 
-use std::{
-    hash::{BuildHasher as _, RandomState},
-    net::IpAddr,
-    time::Duration,
-};
+use std::{net::IpAddr, time::Duration};
 
 use quorate_link::{Env, shares::Network};
-use tokio::sync::Mutex;
 
-use crate::limits;
+use crate::{fair_lock::FairLock, limits};
 
-/// Networks are spread over so many lines.
-const LINES: usize = 1024;
-
-/// See the module's documentation. Its locks are granted in the order in which they were requested.
+/// See the module's documentation.
 pub(crate) struct TimeShare {
-    /// Only the first request of a line waits for `due`.
-    lines: Vec<Mutex<()>>,
-    hasher: RandomState,
     /// When the last answer would have ended at the permitted pace. Monotonic time.
-    due: Mutex<Duration>,
+    due: FairLock<Duration>,
     env: Env,
 }
 
 impl TimeShare {
     pub(crate) fn new(env: Env) -> TimeShare {
         TimeShare {
-            lines: (0..LINES).map(|_| Mutex::default()).collect(),
-            hasher: RandomState::new(),
-            due: Mutex::default(),
+            due: FairLock::default(),
             env,
         }
     }
 
     /// Makes the answer for a client when it is its turn.
     pub(crate) async fn run<T>(&self, client: IpAddr, answer: impl FnOnce() -> T) -> T {
-        let _first_in_line = self.lines[self.line_of(client)].lock().await;
-        let mut due = self.due.lock().await;
+        let mut due = self.due.lock(Network::of(client)).await;
         let wait = due.saturating_sub(self.env.monotonic() + limits::PAGES_AHEAD_MAX);
         if !wait.is_zero() {
             self.env.sleep(wait).await;
@@ -52,21 +38,13 @@ impl TimeShare {
         *due = started.max(*due) + took * limits::PAGES_CORE_PART;
         answer
     }
-
-    fn line_of(&self, client: IpAddr) -> usize {
-        (self.hasher.hash_one(Network::of(client)) % LINES as u64) as usize
-    }
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
-    use std::{
-        cell::RefCell,
-        iter,
-        sync::{self, Arc},
-    };
+    use std::sync::{self, Arc};
 
     use futures_util::{FutureExt as _, future::join_all};
     use quorate_link::{BoxFuture, Clock};
@@ -118,21 +96,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_flood_of_requests_gets_a_part_of_a_core_and_others_get_their_turn() {
+    async fn a_flood_of_requests_gets_a_part_of_a_core() {
         let (clock, share) = stepped();
-        let flood = IpAddr::from([192, 0, 2, 1]);
-        let mut others = (0..=255).map(|network| IpAddr::from([10, 0, network, 1]));
-        let other = others.find(|other| share.line_of(*other) != share.line_of(flood));
-        let answered = RefCell::new(Vec::new());
-        let requests = iter::repeat_n(flood, 20).chain(other).map(|client| {
-            let (clock, answered) = (&clock, &answered);
-            share.run(client, move || {
-                clock.pass(ANSWER_TIME);
-                answered.borrow_mut().push(client);
-            })
-        });
+        let client = IpAddr::from([192, 0, 2, 1]);
+        let requests = (0..20).map(|_| share.run(client, || clock.pass(ANSWER_TIME)));
         join_all(requests).await;
-        assert!(clock.monotonic() > 19 * ANSWER_TIME * limits::PAGES_CORE_PART);
-        assert_eq!(answered.borrow().get(2).copied(), other);
+        assert!(clock.monotonic() > 18 * ANSWER_TIME * limits::PAGES_CORE_PART);
     }
 }

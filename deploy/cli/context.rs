@@ -37,7 +37,7 @@ pub(crate) struct CommonOptions {
     #[arg(long, global = true, help_heading = COMMON, value_name = "FILE", env = "QUORATE_CONTEXT")]
     context: Option<PathBuf>,
 
-    /// How long to wait for an answer, retries included, such as 500ms or 10s
+    /// How long to wait for an answer, retries included, such as 500ms or 10s; reports, audits and verify get at least 5m
     #[arg(long, global = true, help_heading = COMMON, value_name = "TIME", default_value = "10s", value_parser = time::parse_span)]
     pub(crate) timeout: Span,
 

@@ -245,6 +245,13 @@ fn a_load_frees_the_places_of_its_terminals_and_shows_in_the_admission() {
         );
         let logins_first = &admission["gateways"][0]["site_types"];
         ensure!(logins_first[1]["site_type"] == "01", "{admission}");
+
+        cluster.gateways[1].kill();
+        let admission = cluster.cli().run(0, &["admin", "admission"])?;
+        ensure!(
+            admission["unanswered"][0] == cluster.gateway_addresses()[1],
+            "{admission}"
+        );
         Ok(())
     });
 }

@@ -16,10 +16,15 @@ use crate::{
 /// Gateways count since they started, so they are asked twice.
 const MEASURED: Duration = Duration::from_secs(1);
 
+/// A gateway answers from its memory. One that is down must not delay the report about the others.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(3);
+
 #[derive(Debug, Serialize)]
 struct Report {
     /// Those that answered.
     gateways: Vec<Gateway>,
+    /// The addresses of the others.
+    unanswered: Vec<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -48,12 +53,12 @@ pub(crate) async fn run(context: &CliContext) -> Result<Exit, Failure> {
     let operators = context.operator_at_each()?;
     let each = addresses.iter().zip(&operators);
     let measured = join_all(each.map(|(address, operator)| measure(address, operator, context)));
-    let (mut gateways, mut last_failure) = (Vec::new(), None);
+    let (mut gateways, mut unanswered, mut last_failure) = (Vec::new(), Vec::new(), None);
     for (address, gateway) in addresses.iter().zip(measured.await) {
         match gateway {
             Ok(gateway) => gateways.push(gateway),
             Err(failure) => {
-                tracing::warn!("gateway {address} is left out: {failure}");
+                unanswered.push(address.clone());
                 last_failure = Some(failure);
             }
         }
@@ -61,7 +66,10 @@ pub(crate) async fn run(context: &CliContext) -> Result<Exit, Failure> {
     if let Some(failure) = last_failure.filter(|_| gateways.is_empty()) {
         return Err(failure);
     }
-    let report = Report { gateways };
+    let report = Report {
+        gateways,
+        unanswered,
+    };
     context.output.print(&report, |_| render(&report))?;
     Ok(Exit::Ok)
 }
@@ -72,7 +80,8 @@ async fn measure(
     context: &CliContext,
 ) -> Result<Gateway, Failure> {
     let (env, method) = (&context.env, AdminClient::get_admission);
-    let ask = || operator.call(GetAdmissionRequest {}, method, context.time_limit);
+    let time_limit = context.time_limit.min(ANSWER_TIME_MAX);
+    let ask = || operator.call(GetAdmissionRequest {}, method, time_limit);
     let before = ask().await?;
     let started = env.monotonic();
     env.sleep(MEASURED).await;
@@ -112,7 +121,9 @@ fn render(report: &Report) -> String {
         };
         format!("gateway {address} serves up to {places} calls at once\n\n{calls}")
     });
-    gateways.collect::<Vec<_>>().join("\n\n")
+    let unanswered = report.unanswered.iter();
+    let unanswered = unanswered.map(|address| format!("gateway {address} does not answer"));
+    gateways.chain(unanswered).collect::<Vec<_>>().join("\n\n")
 }
 
 fn calls_table(site_types: &[Calls]) -> String {

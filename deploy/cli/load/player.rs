@@ -8,7 +8,7 @@ use std::{
 };
 
 use indicatif::ProgressBar;
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::{Semaphore, oneshot, watch};
 
 use super::{
     args::{DURATION_DEFAULT, LoadArgs, Profile},
@@ -56,6 +56,8 @@ struct Worker {
     results: Results,
     feed: Arc<Feed>,
     closed: bool,
+    /// Set when the first client finds no further visit. It ends the pauses of the others.
+    is_over: watch::Sender<bool>,
     end: oneshot::Sender<(Tally, Vec<InDoubt>)>,
 }
 
@@ -100,6 +102,7 @@ pub(super) async fn play(
             results: Results::new(testbed.clone(), history.clone(), measured_from),
             feed: feed.clone(),
             closed: args.rate.is_none(),
+            is_over: watch::Sender::new(false),
             end,
         };
         let clients = (number..u64::from(args.clients)).step_by(usize::from(args.threads));
@@ -155,6 +158,9 @@ impl Worker {
             while let Some(arrival) = worker.next() {
                 worker.serve(arrival, client).await;
             }
+            worker
+                .is_over
+                .send_if_modified(|is_over| !std::mem::replace(is_over, true));
             worker.leave();
         });
     }
@@ -235,7 +241,9 @@ impl Worker {
                 self.results.testbed.answered.fetch_add(1, Relaxed);
             } else if self.closed {
                 let pause = buyer.retry_after.get().unwrap_or(&PAUSE_AFTER_FAILURE);
-                self.results.testbed.env.sleep(*pause).await;
+                let mut is_over = self.is_over.subscribe();
+                let over = is_over.wait_for(|is_over| *is_over);
+                let _ = self.results.testbed.env.timeout(*pause, over).await;
             }
         }
     }

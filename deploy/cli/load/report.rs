@@ -219,9 +219,14 @@ impl Report {
         );
         if self.generator_saturated {
             let late = millis(self.generator_late_us.unwrap_or_default());
+            // An idle generator is late if too many requests are unanswered, or if other programs take its cores.
+            let advice = match 2.0 * self.generator_cores > f64::from(self.threads) {
+                true => "more --threads or a lower --rate",
+                false => "a lower --rate",
+            };
             let warning = format!(
                 "SATURATED: this generator used {:.2} of {} threads, and started 1 % of the visits more than {late} late. \
-                 It cannot measure latencies: use more --threads or a lower --rate",
+                 It cannot measure latencies: use {advice}",
                 self.generator_cores, self.threads
             );
             text.push_str("\n\n");

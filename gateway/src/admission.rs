@@ -2,8 +2,8 @@
 //!
 //! [`guard`] asks here before a call's message is decoded. While calls are fast enough, everybody is served. When there are
 //! more than that, a call waits for at most [`WAIT_MAX`](limits::WAIT_MAX) for its turn (see [`queue`]). Then it is
-//! rejected with `OVERLOADED` and the time at which to return (see [`returns`]). Terminals that wait here for that time are
-//! called back earlier if the overload ends.
+//! rejected with `OVERLOADED` and the time at which to return (see [`returns`]). A terminal that calls `WaitForCapacity`
+//! may return earlier if the overload ends.
 //!
 //! New connections are taken more slowly while calls are slow, so that handshakes leave time for sales. Connections with too many calls
 //! that are not served are read more slowly (see [`floods`]).

@@ -33,7 +33,8 @@ const SILENCE_PAUSE_MAX: Duration = Duration::from_secs(8);
 
 /// Shorter waits are not worth a call of `WaitForCapacity`.
 const LONG_WAIT_MIN: Duration = Duration::from_millis(2500);
-/// That call is made after this time: calls that were sent together are rejected together, and a program that makes a single one ends.
+/// That call is made after this time. By then, calls that were sent together have all been rejected, and a terminal that is no longer
+/// needed has been dropped.
 const LONG_WAIT_CALL_DELAY: Duration = Duration::from_millis(250);
 
 /// See the module's documentation.
@@ -131,10 +132,8 @@ impl Turn {
                 wait,
             );
             let task = LongWait(env.spawn("wait-for-capacity", task));
-            *self
-                .long_wait
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner) = Some(task);
+            let long_wait = self.long_wait.lock();
+            *long_wait.unwrap_or_else(PoisonError::into_inner) = Some(task);
         }
     }
 

@@ -102,9 +102,7 @@ pub(crate) struct Queue<T> {
 }
 
 struct Call<T> {
-    class: Class,
-    kind: Kind,
-    source: Source,
+    caller: Caller,
     site_served: u64,
     device_served: u64,
     number: u64,
@@ -136,7 +134,10 @@ impl<T> Queue<T> {
 
     /// How many calls of a class wait.
     pub(crate) fn waiting(&self, class: Class) -> u32 {
-        let calls = self.waiting.iter().filter(|call| call.class == class);
+        let calls = self
+            .waiting
+            .iter()
+            .filter(|call| call.caller.class == class);
         calls.count() as u32
     }
 
@@ -160,16 +161,12 @@ impl<T> Queue<T> {
         per_class_max: usize,
         value: T,
     ) -> (u64, Option<T>) {
-        let Caller {
-            class,
-            kind,
-            source,
-        } = caller;
+        let Caller { class, source, .. } = caller;
         self.calls += 1;
         let others = self
             .waiting
             .iter()
-            .filter(|call| call.class == class)
+            .filter(|call| call.caller.class == class)
             .count();
         if others == 0 {
             self.join(class);
@@ -180,9 +177,7 @@ impl<T> Queue<T> {
         };
         let number = self.calls;
         self.waiting.push(Call {
-            class,
-            kind,
-            source,
+            caller,
             site_served: served(None).unwrap_or(0),
             device_served: source
                 .device
@@ -194,7 +189,7 @@ impl<T> Queue<T> {
         if others < per_class_max {
             return (number, None);
         }
-        let of_class = self.places().filter(|(_, call)| call.class == class);
+        let of_class = self.places().filter(|(_, call)| call.caller.class == class);
         let last = of_class
             .max_by_key(|(_, call)| call.turn())
             .map(|(at, _)| at);
@@ -203,28 +198,20 @@ impl<T> Queue<T> {
 
     /// Takes the call whose turn it is.
     pub(crate) fn pop(&mut self) -> Option<(Caller, T)> {
-        let turn = |call: &Call<T>| (self.used.get(&call.class), call.class, call.turn());
+        let turn = |call: &Call<T>| {
+            (
+                self.used.get(&call.caller.class),
+                call.caller.class,
+                call.turn(),
+            )
+        };
         let at = self.places().min_by_key(|(_, call)| turn(call))?.0;
         let call = self.waiting.swap_remove(at);
-        let used = self.used.entry(call.class).or_default();
-        *used += CALL / u64::from((self.share)(call.class));
+        let used = self.used.entry(call.caller.class).or_default();
+        *used += CALL / u64::from((self.share)(call.caller.class));
         self.calls += 1;
-        self.note_served(call.source);
-        let Call {
-            class,
-            kind,
-            source,
-            value,
-            ..
-        } = call;
-        Some((
-            Caller {
-                class,
-                kind,
-                source,
-            },
-            value,
-        ))
+        self.note_served(call.caller.source);
+        Some((call.caller, call.value))
     }
 
     /// Removes a call that is given up; `None` if it no longer waits.
@@ -242,7 +229,7 @@ impl<T> Queue<T> {
         let of_waiting = self
             .waiting
             .iter()
-            .filter_map(|call| self.used.get(&call.class));
+            .filter_map(|call| self.used.get(&call.caller.class));
         let least = of_waiting.min().or(self.used.values().max());
         let least = least.copied().unwrap_or(0);
         let used = self.used.entry(class).or_default();
@@ -266,10 +253,10 @@ impl<T> Queue<T> {
         for call in self
             .waiting
             .iter_mut()
-            .filter(|call| call.source.site() == Some(site))
+            .filter(|call| call.caller.source.site() == Some(site))
         {
             call.site_served = self.calls;
-            if call.source.device == source.device {
+            if call.caller.source.device == source.device {
                 call.device_served = self.calls;
             }
         }
@@ -279,7 +266,12 @@ impl<T> Queue<T> {
 impl<T> Call<T> {
     /// Calls of a class are served in this order.
     fn turn(&self) -> (Kind, u64, u64, u64) {
-        (self.kind, self.site_served, self.device_served, self.number)
+        (
+            self.caller.kind,
+            self.site_served,
+            self.device_served,
+            self.number,
+        )
     }
 }
 

@@ -2,8 +2,8 @@
 //! order and finds room. Sites take turns, so a site with many terminals returns no more often than one with a single
 //! terminal. For logins, connections do.
 //!
-//! A large crowd gets long waits, so that rejections take only a small part of the gateway's time. When they stop, terminals are called back
-//! before their time.
+//! A large crowd gets long waits. Its customers then buy on paper instead of overloading the cluster again after the storm. When no call is
+//! rejected any more, terminals are called back before their time.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -26,7 +26,7 @@ const CALLS_PER_RETURN: u32 = 2;
 /// The same beyond [`SHORT_WAIT_MAX`].
 const CALLS_PER_LATE_RETURN: u32 = 6;
 
-/// Terminals are called back when every call has found a place for this long: two rounds of calls.
+/// Terminals are called back when every call has found a place for this long: twice the usual time of a call.
 const CALM_TIME: Duration = Duration::from_millis(150);
 
 /// They may be this far ahead of their pace, so that one timer serves many of them.
@@ -84,7 +84,7 @@ impl Returns {
         self.next_call_back = now + CALM_TIME + CALL_BACKS_AHEAD_MAX;
     }
 
-    /// Lets a terminal return before its time, and frees its turn. One does so in the time of each served call.
+    /// Lets a terminal return before its time, and frees its turn. Terminals do so as often as calls can be served.
     ///
     /// # Errors
     /// Not yet: ask again after this long.

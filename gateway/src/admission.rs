@@ -73,7 +73,7 @@ pub(crate) struct Admission {
 struct State {
     limit: ConcurrencyLimit,
     calls: BTreeMap<Class, Calls>,
-    /// Calls in progress.
+    /// The number of calls in progress, by kind.
     kinds: BTreeMap<Kind, u32>,
     origins: Holders<Origin>,
     /// Logins are also counted by network, because one caller can open many connections.
@@ -235,7 +235,7 @@ impl State {
     /// Notes that a call found no place.
     fn note_full(&mut self, caller: Caller, now: Duration) {
         self.rejected_at = Some(now);
-        // Others may still find one: the places of slips count as free for them.
+        // A rejected slip does not delay call-backs: other calls count the places of slips as free.
         if caller.kind != Kind::Slip {
             self.returns.entry(caller.class).or_default().note_full(now);
         }

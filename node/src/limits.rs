@@ -172,7 +172,7 @@ pub(crate) const REPLY_FRAME_MAX: usize = 512;
 /// checkpoint.
 pub(crate) const STREAMS_PER_CONNECTION_MAX: u32 = 256;
 
-/// Streams of the cluster view and of the sites under the name in one certificate. Each gateway has one of both. Thousands of them
+/// Streams of the cluster view and of the sites under the name in one certificate. Each gateway has one of each. Thousands of them
 /// take so much time that shards lose their leaders.
 pub(crate) const WATCHES_PER_CERTIFICATE_MAX: usize = 32;
 

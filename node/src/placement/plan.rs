@@ -184,12 +184,12 @@ pub(super) fn successors(
     let among_ready = |nodes: BTreeSet<NodeId>| &nodes & &ready;
     let wanted = wanted_leader(view, info.shard).into_iter();
     let mut successors = vec![among_ready(wanted.collect())];
-    let must_leave = match info.replica_on(here) {
+    let (must_leave, is_replaced) = match info.replica_on(here) {
         // Another machine has become this node, and gateways call only that one.
-        Some(placed) if placed > leader => true,
-        Some(_) => view.drained.contains(&here),
-        // It was replaced. Its successor needs a vote first.
-        None => voters_of(info).is_subset(&voters),
+        Some(placed) if placed > leader => (true, true),
+        Some(_) => (view.drained.contains(&here), false),
+        // Its successor needs a vote first.
+        None => (voters_of(info).is_subset(&voters), true),
     };
     if !must_leave {
         return successors;
@@ -199,6 +199,10 @@ pub(super) fn successors(
     let newest = among_ready(newest.collect());
     let drained = view.drained.iter().copied().collect();
     successors.extend([&newest - &drained, &ready - &drained]);
+    if is_replaced {
+        // Only another leader can remove this replica, and the drained ones cannot move before that.
+        successors.push(&ready & &drained);
+    }
     successors
 }
 
@@ -651,6 +655,16 @@ mod tests {
         let both = members(&[(1, 1), (2, 2), (3, 3), (4, 4)], &[]);
         assert_eq!(handed_to(&view, &moved(), &both, 3), [4, 1, 2, 4]);
         assert_eq!(handed_to(&view, &moved(), &both, 4), none);
+    }
+
+    #[test]
+    fn a_leader_that_is_replaced_hands_over_to_drained_nodes_last() {
+        let view = ClusterView {
+            drained: vec![NodeId::new(1), NodeId::new(2)],
+            ..ClusterView::default()
+        };
+        let both = members(&[(1, 1), (2, 2), (3, 3), (4, 4)], &[]);
+        assert_eq!(handed_to(&view, &moved(), &both, 3), [4, 4, 1, 2]);
     }
 
     #[test]

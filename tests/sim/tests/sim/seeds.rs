@@ -6,7 +6,7 @@ use quorate_sim::run;
 const SEEDS: std::ops::Range<u64> = 0..50;
 
 /// They have found bugs; see `docs/bugs-found.md`.
-const REGRESSIONS: [u64; 8] = [161, 188, 213, 215, 1597, 2093, 2565, 3057];
+const REGRESSIONS: [u64; 9] = [161, 188, 213, 215, 1597, 2093, 2565, 3057, 20_008];
 
 const THREADS: u64 = 4;
 

@@ -71,8 +71,8 @@ pub(crate) enum Command {
 }
 
 /// The log filter of servers. A node reports an unreachable peer once itself; openraft would repeat it for every message.
-/// openraft also logs errors that it returns to us, such as those of calls during a shutdown.
-const SERVER_LOG: &str = "info,openraft=warn,openraft::core::heartbeat=error,openraft::replication=error,\
+/// openraft also logs errors that it returns to us, such as those of calls during a shutdown. Any client can make h2 warn.
+const SERVER_LOG: &str = "info,h2=error,openraft=warn,openraft::core::heartbeat=error,openraft::replication=error,\
     openraft::engine::handler::replication_handler=error,openraft::raft::api::management=off,openraft::raft::raft_inner=off";
 
 impl Command {

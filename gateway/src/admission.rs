@@ -489,7 +489,7 @@ impl Admission {
         let now = self.env.monotonic();
         let rejected_at = self.state().rejected_at;
         match rejected_at.is_some_and(|at| now < at + limits::BUSY_TIME) {
-            true => Err(errors::too_many(&self.env)),
+            true => Err(errors::busy_with_terminals(&self.env)),
             false => Ok(()),
         }
     }
@@ -734,7 +734,8 @@ mod tests {
             admission.ensure_not_busy().unwrap();
             served.push(permit);
         }
-        assert!(admission.ensure_not_busy().is_err());
+        let rejected = admission.ensure_not_busy().unwrap_err();
+        assert!(rejected.message().contains("before reports"), "{rejected}");
 
         let counts = admission.counts();
         let pharmacies = &counts.site_types[0];

@@ -105,6 +105,13 @@ pub(crate) fn too_many(env: &Env) -> Status {
     overloaded(spread(limits::RETRY_AFTER_OVERLOADED, env))
 }
 
+/// A report must wait, because the gateway rejects terminals.
+pub(crate) fn busy_with_terminals(env: &Env) -> Status {
+    let message = "terminals send more calls than the cluster can decide, and they come before reports; nothing was done";
+    let wait = spread(limits::RETRY_AFTER_OVERLOADED, env);
+    to_status(ErrorReason::Overloaded, message, &[], Some(wait))
+}
+
 pub(crate) fn unavailable(env: &Env) -> Status {
     let message = "the shard has no reachable leader; nothing was done";
     let wait = spread(limits::RETRY_AFTER_UNAVAILABLE, env);

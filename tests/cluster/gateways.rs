@@ -249,7 +249,7 @@ fn a_load_frees_the_places_of_its_terminals_and_shows_in_the_admission() {
         cluster.gateways[1].kill();
         let admission = cluster.cli().run(0, &["admin", "admission"])?;
         ensure!(
-            admission["unanswered"][0] == cluster.gateway_addresses()[1],
+            admission["unanswered"][0]["address"] == cluster.gateway_addresses()[1],
             "{admission}"
         );
         Ok(())

@@ -23,8 +23,13 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(3);
 struct Report {
     /// Those that answered.
     gateways: Vec<Gateway>,
-    /// The addresses of the others.
-    unanswered: Vec<String>,
+    unanswered: Vec<Unanswered>,
+}
+
+#[derive(Debug, Serialize)]
+struct Unanswered {
+    address: String,
+    error: String,
 }
 
 #[derive(Debug, Serialize)]
@@ -58,7 +63,10 @@ pub(crate) async fn run(context: &CliContext) -> Result<Exit, Failure> {
         match gateway {
             Ok(gateway) => gateways.push(gateway),
             Err(failure) => {
-                unanswered.push(address.clone());
+                unanswered.push(Unanswered {
+                    address: address.clone(),
+                    error: failure.what.clone(),
+                });
                 last_failure = Some(failure);
             }
         }
@@ -122,7 +130,7 @@ fn render(report: &Report) -> String {
         format!("gateway {address} serves up to {places} calls at once\n\n{calls}")
     });
     let unanswered = report.unanswered.iter();
-    let unanswered = unanswered.map(|address| format!("gateway {address} does not answer"));
+    let unanswered = unanswered.map(|it| format!("gateway {}: {}", it.address, it.error));
     gateways.chain(unanswered).collect::<Vec<_>>().join("\n\n")
 }
 

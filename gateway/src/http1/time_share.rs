@@ -96,6 +96,25 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn the_addresses_of_a_network_take_turns_as_one() {
+        let (clock, share) = stepped();
+        let flood = (1..=20).map(|host| IpAddr::from([192, 0, 2, host]));
+        // Two, because a network may share its line with the flood.
+        let others = [[198, 51, 100, 1], [203, 0, 113, 1]].map(IpAddr::from);
+        let answered = sync::Mutex::new(Vec::new());
+        let requests = flood.chain(others).map(|client| {
+            let (clock, answered) = (&clock, &answered);
+            share.run(client, move || {
+                clock.pass(ANSWER_TIME);
+                answered.lock().unwrap().push(client);
+            })
+        });
+        join_all(requests).await;
+        let first_half = &answered.lock().unwrap()[..10];
+        assert!(others.iter().any(|other| first_half.contains(other)));
+    }
+
+    #[tokio::test]
     async fn a_flood_of_requests_gets_a_part_of_a_core() {
         let (clock, share) = stepped();
         let client = IpAddr::from([192, 0, 2, 1]);

@@ -78,7 +78,7 @@ fn next_batch(
 
 async fn propose(
     group: &Arc<Group>,
-    batch: Vec<PendingCommand>,
+    mut batch: Vec<PendingCommand>,
     slot: OwnedSemaphorePermit,
     (env, clock): (&Env, &NodeClock),
 ) {
@@ -88,20 +88,18 @@ async fn propose(
         return refuse_all(replies, refusal::Kind::NotLeader, leadership.leader);
     }
     let now = env.monotonic();
-    let (live, expired): (Vec<_>, Vec<_>) = batch
-        .into_iter()
-        .partition(|pending| now < pending.deadline);
-    let expired = expired.into_iter().map(|pending| pending.reply);
+    let expired = batch.extract_if(.., |pending| pending.deadline <= now);
+    let expired = expired.map(|pending| pending.reply);
     refuse_all(expired, refusal::Kind::DeadlinePassed, None);
-    if live.is_empty() {
+    if batch.is_empty() {
         return;
     }
     let Ok(time_ms) = clock.unix_ms() else {
         // Another node takes over within moments; see `handover`.
-        let replies = live.into_iter().map(|pending| pending.reply);
+        let replies = batch.into_iter().map(|pending| pending.reply);
         return refuse_all(replies, refusal::Kind::NotLeader, None);
     };
-    let Some((proposal, replies)) = checked(live, group.cluster_version(), time_ms) else {
+    let Some((proposal, replies)) = checked(batch, group.cluster_version(), time_ms) else {
         return;
     };
     let pending = group.submit(proposal).await;

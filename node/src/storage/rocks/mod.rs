@@ -36,6 +36,9 @@ const COMPACTION_THREADS: &str = "rocksdb:low";
 /// the log.
 const BYTES_PER_SYNC: u64 = 1 << 20;
 
+/// What a write batch needs for a row besides its key and value, rounded up.
+const BATCH_BYTES_PER_ROW: usize = 8;
+
 /// Limit for writing tables, bytes per second. RocksDB adjusts the actual rate between a twentieth of this and this, to
 /// what is needed to keep up. Without a limit, compaction occupies a whole processor core in bursts, even at low
 /// priority, and delays requests.
@@ -293,7 +296,10 @@ impl Engine for RocksEngine {
 
     fn write_state(&self, writes: Writes) -> Result<(), StorageError> {
         let (state, family) = self.family(Family::State);
-        let mut batch = WriteBatch::default();
+        let rows = writes.iter();
+        let bytes = rows.map(|(key, value)| key.len() + value.as_ref().map_or(0, Vec::len));
+        let bytes = bytes.sum::<usize>() + writes.len() * BATCH_BYTES_PER_ROW;
+        let mut batch = WriteBatch::with_capacity_bytes(bytes);
         for (key, value) in writes {
             match value {
                 Some(value) => batch.put_cf(family, key, value),
@@ -440,7 +446,7 @@ mod tests {
 
     #[cfg(target_os = "linux")]
     #[test]
-    fn a_lookup_reads_a_few_blocks_although_the_filter_of_its_table_exceeds_the_cache() {
+    fn lookups_read_few_blocks_although_the_filter_of_their_table_exceeds_the_cache() {
         let dir = TempDir::new().unwrap();
         let tuning = StorageTuning {
             block_cache_bytes: 64 << 10,
@@ -456,6 +462,16 @@ mod tests {
         assert!(engine.get(Family::State, &key(123_456)).unwrap().is_some());
         let read = bytes_read() - before;
         assert!(read < 16 << 10, "{read} bytes");
+
+        // The filter lets about one of a hundred missing keys pass.
+        let before = bytes_read();
+        for number in (0..200_000).step_by(200) {
+            // Scattered, as citizens are.
+            let missing = [key(number * 7919 % 199_999), vec![0]].concat();
+            assert_eq!(engine.get(Family::State, &missing).unwrap(), None);
+        }
+        let read = bytes_read() - before;
+        assert!(read < 256 << 10, "{read} bytes for missing keys");
     }
 
     /// Installs a snapshot of 100 rows whose keys begin with `group`.

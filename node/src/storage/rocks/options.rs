@@ -50,13 +50,11 @@ pub(super) fn log_options(tuning: &StorageTuning, cache: &Cache) -> Options {
 pub(super) fn state_options(tuning: &StorageTuning, cache: &Cache) -> Options {
     let mut table = BlockBasedOptions::default();
     table.set_block_cache(cache);
+    // Every lookup asks the filters of several tables, so they stay in memory, outside of the cache: 1.25 bytes for each row.
     table.set_bloom_filter(10.0, false);
-    table.set_cache_index_and_filter_blocks(true);
-    table.set_pin_l0_filter_and_index_blocks_in_cache(true);
-    // The filter and the index of a full table take megabytes. In one piece, they push each other out of the cache, and a lookup
-    // reads them again.
+    table.set_cache_index_and_filter_blocks(false);
+    // An index is needed less often. Only its top level stays in memory, and its parts are cached.
     table.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
-    table.set_partition_filters(true);
     let mut options = with_insert_hints(STATE_PREFIX_BYTES);
     options.set_block_based_table_factory(&table);
     options.set_write_buffer_size(tuning.state_buffer_bytes);

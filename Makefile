@@ -9,6 +9,7 @@ SHELL := /bin/bash
 export CARGO_TARGET_DIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/quorate/target
 
 QUORATE := $(CARGO_TARGET_DIR)/release/quorate
+LAST_CLONE := $(CARGO_TARGET_DIR)/last-clone
 DEMO_DIR ?= quorate-demo
 
 SCREENSHOTS := $(CURDIR)/docs/screenshots
@@ -82,9 +83,12 @@ chaos-clean: ## remove the mounts and files of chaos runs that were killed
 build: deps ## build the program `quorate`
 	@cargo build --release --locked --workspace --bin quorate
 
+# Cargo compares only the times of files, so it would take what another clone has built for a build of this one.
 deps: ## install missing build dependencies and compile RocksDB
 	@deploy/install-build-deps.sh
 	@deploy/build-rocksdb.sh
+	@grep -qsxF '$(CURDIR)' $(LAST_CLONE) || { cargo clean --quiet --locked --release --workspace \
+		&& mkdir -p $(CARGO_TARGET_DIR) && echo '$(CURDIR)' > $(LAST_CLONE); }
 
 clean-demo: ## delete the data of the demo
 	@rm -rf -- $(DEMO_DIR)

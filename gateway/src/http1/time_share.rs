@@ -99,8 +99,8 @@ mod tests {
     async fn the_addresses_of_a_network_take_turns_as_one() {
         let (clock, share) = stepped();
         let flood = (1..=20).map(|host| IpAddr::from([192, 0, 2, host]));
-        // Two, because a network may share its line with the flood.
-        let others = [[198, 51, 100, 1], [203, 0, 113, 1]].map(IpAddr::from);
+        // Several, because one in a thousand networks shares its line with the flood.
+        let others = [1, 2, 3, 4, 5, 6].map(|network| IpAddr::from([10, network, 0, 1]));
         let answered = sync::Mutex::new(Vec::new());
         let requests = flood.chain(others).map(|client| {
             let (clock, answered) = (&clock, &answered);

@@ -83,7 +83,7 @@ chaos-clean: ## remove the mounts and files of chaos runs that were killed
 build: deps ## build the program `quorate`
 	@cargo build --release --locked --workspace --bin quorate
 
-# Cargo compares only the times of files, so it would take what another clone has built for a build of this one.
+# Also removes what another clone has built. Cargo compares only file times, and would consider it up to date.
 deps: ## install missing build dependencies and compile RocksDB
 	@deploy/install-build-deps.sh
 	@deploy/build-rocksdb.sh

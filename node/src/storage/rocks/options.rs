@@ -50,10 +50,10 @@ pub(super) fn log_options(tuning: &StorageTuning, cache: &Cache) -> Options {
 pub(super) fn state_options(tuning: &StorageTuning, cache: &Cache) -> Options {
     let mut table = BlockBasedOptions::default();
     table.set_block_cache(cache);
-    // Every lookup asks the filters of several tables, so they stay in memory, outside of the cache: 1.25 bytes for each row.
+    // Every lookup checks the filters of several tables, so they stay in memory, outside the cache: 1.25 bytes for each row.
     table.set_bloom_filter(10.0, false);
     table.set_cache_index_and_filter_blocks(false);
-    // An index is needed less often. Only its top level stays in memory, and its parts are cached.
+    // An index is needed less often. Only its top level stays in memory, and its partitions are cached.
     table.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
     let mut options = with_insert_hints(STATE_PREFIX_BYTES);
     options.set_block_based_table_factory(&table);

@@ -14,7 +14,7 @@ DEMO_DIR ?= quorate-demo
 
 SCREENSHOTS := $(CURDIR)/docs/screenshots
 
-.PHONY: help demo screenshots libraries test sim mutants fuzz bench bench-peers storm chaos chaos-mutants chaos-clean build deps clean-demo
+.PHONY: help demo screenshots libraries test lint sim mutants fuzz bench bench-peers storm chaos chaos-mutants chaos-clean build deps clean-demo
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 14
@@ -38,6 +38,9 @@ libraries: ## bundle the browser libraries of the till and the console again, af
 
 test: deps ## run everything that CI runs: formatting, clippy, all tests
 	@.ci/test
+
+lint: ## lint and type-check scripts, and check the licences of crates; FIX=1 also formats
+	@.ci/lint $(if $(FIX),--fix)
 
 sim: deps ## simulate a cluster: SEEDS=0..10000 runs many seeds, SEED=7 replays one (VERBOSE=1 prints its log)
 	@cargo build --release --locked --workspace --bin quorate-sim

@@ -12,8 +12,8 @@ use quorate_proto::{counts::ShardSummary, ids::ShardId};
 use crate::{
     config::keys,
     exit::{Exit, Failure},
-    output::Output,
-    process, progress,
+    process,
+    ui::{output::Output, progress},
 };
 use bucket::{Bucket, SCHEME};
 

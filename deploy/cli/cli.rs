@@ -3,20 +3,22 @@
 use clap::{Parser, Subcommand};
 
 use crate::{
-    admin::AdminCommand,
-    args::{PersonArgs, SaleArgs},
-    console::ConsoleArgs,
+    commands::{
+        admin::AdminCommand,
+        args::{PersonArgs, SaleArgs},
+        console::ConsoleArgs,
+        demo::DemoArgs,
+        gateway::GatewayArgs,
+        load::LoadArgs,
+        node::NodeArgs,
+        replay::ReplayArgs,
+        restore::RestoreArgs,
+        sale::{SellArgs, VoidArgs},
+        stock::StockCommand,
+        terminal::TerminalCommand,
+    },
     context::CommonOptions,
-    demo::DemoArgs,
     exit::EXIT_CODES_HELP,
-    gateway::GatewayArgs,
-    load::LoadArgs,
-    node::NodeArgs,
-    replay::ReplayArgs,
-    restore::RestoreArgs,
-    sale::{SellArgs, VoidArgs},
-    stock::StockCommand,
-    terminal::TerminalCommand,
 };
 
 /// A ration ledger: may this person take N more of this today, here?

@@ -17,8 +17,10 @@ use crate::{
         context::{ContextFile, DEMO_CONTEXT},
     },
     exit::Failure,
-    output::{Format, Output},
-    time::{self, Span},
+    ui::{
+        output::{Format, Output},
+        time::{self, Span},
+    },
 };
 
 /// Calls that read every record get at least this long.

@@ -1,51 +1,32 @@
 //! `quorate`: runs nodes and gateways, and is the command line of clerks, operators and testers.
 //!
 //! Arguments, environment, files, signals, clocks and randomness are read in this crate only. Data flows from `main` and
-//! [`cli`] to the modules of the subcommands, and from there to shared modules; no subcommand uses another.
+//! [`cli`] to [`commands`], and from there to [`ui`] and the other shared modules.
 
 #![forbid(unsafe_code)]
 
-mod admin;
 mod archive;
-mod args;
 mod audit_chain;
 mod cli;
+mod commands;
 mod config;
-mod console;
 mod context;
-mod demo;
 mod exit;
-mod gateway;
-mod hidden_input;
-mod json;
-mod load;
 mod local_cluster;
-mod node;
-mod output;
-mod people;
-mod prng;
 mod process;
-mod program_text;
-mod progress;
-mod replay;
-mod restore;
-mod rows;
-mod sale;
-mod show;
 mod sites_file;
-mod spreadsheet;
-mod stock;
-mod terminal;
-mod time;
+mod synthetic;
+mod ui;
 
 use clap::Parser as _;
 use futures_util::FutureExt as _;
 use quorate_link::Env;
 
 use cli::{Cli, Command};
+use commands::{admin, console, demo, gateway, load, node, replay, restore, sale, stock, terminal};
 use context::CliContext;
 use exit::{Exit, Failure};
-use output::Output;
+use ui::output::Output;
 
 /// Faster than the C library's allocator. RocksDB uses it too. Tests use another one, which counts allocations.
 #[cfg(not(test))]

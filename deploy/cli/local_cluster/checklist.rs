@@ -7,7 +7,7 @@ use std::{
 
 use indicatif::{ProgressBar, ProgressStyle};
 
-use crate::output::{Output, Style};
+use crate::ui::output::{Output, Style};
 
 /// Prints the steps; nothing with `-o json`.
 pub(crate) struct Checklist {

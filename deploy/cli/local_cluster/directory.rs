@@ -14,7 +14,7 @@ use super::{
 use crate::{
     config::{self, cluster::ClockEntry},
     exit::Failure,
-    output::bytes,
+    ui::output::bytes,
 };
 
 const LOCK_FILE: &str = ".lock";

@@ -8,7 +8,7 @@ use quorate_link::CLOCK_SPEED_MAX;
 use serde::{Deserialize, Serialize};
 
 use super::example::ProgramName;
-use crate::{config::cluster::ClockEntry, time};
+use crate::{config::cluster::ClockEntry, ui::time};
 
 /// Distance of the nodes' ports from the first gateway's.
 const NODE_PORTS_ABOVE: u16 = 100;

@@ -272,8 +272,8 @@ mod tests {
     use crate::{
         config,
         local_cluster::layout::Shape,
-        output::{Format, Output},
         sites_file,
+        ui::output::{Format, Output},
     };
 
     #[test]

@@ -20,8 +20,8 @@ use super::{
 use crate::{
     config::cluster::ClockEntry,
     exit::Failure,
-    output::{Format, Output},
     process,
+    ui::output::{Format, Output},
 };
 
 /// Candidates for the first gateway's port: every 200th of this range.

@@ -1,0 +1,14 @@
+//! The subcommands of `quorate`, one module each, and the arguments that they share. No subcommand uses another.
+
+pub(crate) mod admin;
+pub(crate) mod args;
+pub(crate) mod console;
+pub(crate) mod demo;
+pub(crate) mod gateway;
+pub(crate) mod load;
+pub(crate) mod node;
+pub(crate) mod replay;
+pub(crate) mod restore;
+pub(crate) mod sale;
+pub(crate) mod stock;
+pub(crate) mod terminal;

@@ -1,0 +1,140 @@
+//! `quorate admin`: the commands of an operator.
+
+mod admission;
+mod audit;
+mod backup;
+mod clock;
+mod device;
+mod join;
+mod majority;
+mod operations;
+mod pepper;
+mod program;
+mod report;
+mod sales;
+mod sessions;
+mod sites;
+mod status;
+mod upgrade;
+mod verify;
+mod voucher;
+
+use clap::Subcommand;
+use quorate_link::Env;
+
+use crate::{
+    commands::args::PersonArgs,
+    context::CliContext,
+    exit::{EXIT_CODES_HELP, Exit, Failure},
+    ui::output::Output,
+};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum AdminCommand {
+    /// Show nodes, shards, leaders, replicas and their lag
+    #[command(visible_aliases = ["nodes", "shards"])]
+    Status,
+    /// Show whose calls each gateway serves and rejects, by type of site
+    Admission,
+    /// Add, replace, drain, return or remove a node
+    #[command(subcommand)]
+    Node(operations::NodeCommand),
+    /// Split a shard, or move one of its replicas or its leadership
+    #[command(subcommand)]
+    Shard(operations::ShardCommand),
+    /// Give every node its share of the replicas; starts by itself when a new node joins
+    Balance(operations::StartArgs),
+    /// Changes of the cluster that take a while
+    #[command(subcommand, visible_alias = "ops")]
+    Operations(operations::OperationsCommand),
+    /// Upgrades: when the nodes use what only the new build can read
+    #[command(subcommand)]
+    Upgrade(upgrade::UpgradeCommand),
+    /// The secret with which national IDs become keys
+    #[command(subcommand)]
+    Pepper(pepper::PepperCommand),
+    /// Sales sites
+    #[command(subcommand)]
+    Sites(sites::SitesCommand),
+    /// Terminals that are logged in at the same time
+    #[command(subcommand)]
+    Sessions(sessions::SessionsCommand),
+    /// Devices at sites
+    #[command(subcommand)]
+    Device(device::DeviceCommand),
+    /// Ration programs and their rules
+    #[command(subcommand)]
+    Program(program::ProgramCommand),
+    /// Household vouchers, for programs that accept them
+    #[command(subcommand)]
+    Voucher(voucher::VoucherCommand),
+    /// List what a person bought in the last 35 days
+    History(PersonArgs),
+    /// Undo a sale of any site, with reason and case number; it stays on record
+    #[command(after_help = EXIT_CODES_HELP)]
+    Correct(sales::CorrectArgs),
+    /// Paper sales with more units than one sale may have
+    #[command(subcommand)]
+    LargeSale(sales::LargeSaleCommand),
+    /// Report sales and refusals, and paper sales over the ration
+    #[command(subcommand)]
+    Report(report::ReportCommand),
+    /// The log of what operators did
+    #[command(subcommand)]
+    Audit(audit::AuditCommand),
+    /// Clocks of shards
+    #[command(subcommand)]
+    Clock(clock::ClockCommand),
+    /// Backups: encrypted copies of all shards
+    #[command(subcommand)]
+    Backup(backup::BackupCommand),
+    /// Compare all replicas, and recount every sale
+    #[command(after_help = EXIT_CODES_HELP)]
+    Verify,
+}
+
+/// Calls `context` only if the command needs a cluster.
+pub(crate) async fn run(
+    command: AdminCommand,
+    output: Output,
+    env: &Env,
+    context: impl Fn() -> Result<CliContext, Failure>,
+) -> Result<Exit, Failure> {
+    match dispatch(command, output, env, &context).await {
+        Err(failure) if majority::may_explain(&failure) => {
+            Err(majority::explain(failure, &context()?).await)
+        }
+        ended => ended,
+    }
+}
+
+async fn dispatch(
+    command: AdminCommand,
+    output: Output,
+    env: &Env,
+    context: impl Fn() -> Result<CliContext, Failure>,
+) -> Result<Exit, Failure> {
+    match command {
+        AdminCommand::Status => status::run(&context()?).await,
+        AdminCommand::Admission => admission::run(&context()?).await,
+        AdminCommand::Node(command) => operations::node(command, &context()?).await,
+        AdminCommand::Shard(command) => operations::shard(command, &context()?).await,
+        AdminCommand::Balance(args) => operations::balance(args, &context()?).await,
+        AdminCommand::Operations(command) => operations::operations(command, &context()?).await,
+        AdminCommand::Upgrade(command) => upgrade::run(command, &context()?).await,
+        AdminCommand::Pepper(command) => pepper::run(command, &context()?).await,
+        AdminCommand::Sites(command) => sites::run(command, &context()?).await,
+        AdminCommand::Sessions(command) => sessions::run(command, &context()?).await,
+        AdminCommand::Device(command) => device::run(command, &context()?).await,
+        AdminCommand::Program(command) => program::run(command, output, context).await,
+        AdminCommand::Voucher(command) => voucher::run(command, &context()?).await,
+        AdminCommand::History(args) => sales::history(args, &context()?).await,
+        AdminCommand::Correct(args) => sales::correct(args, &context()?).await,
+        AdminCommand::LargeSale(command) => sales::large_sale(command, &context()?).await,
+        AdminCommand::Report(command) => report::run(command, &context()?).await,
+        AdminCommand::Audit(command) => audit::run(command, &context()?).await,
+        AdminCommand::Clock(command) => clock::run(command, &context()?).await,
+        AdminCommand::Backup(command) => backup::run(command, output, env, context).await,
+        AdminCommand::Verify => verify::run(&context()?).await,
+    }
+}

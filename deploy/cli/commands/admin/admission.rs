@@ -1,0 +1,186 @@
+//! `quorate admin admission`: whose calls each gateway serves and rejects at present.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_client::{AdminClient, Operator};
+use quorate_proto::admin::{GetAdmissionRequest, GetAdmissionResponse, SiteTypeAdmission};
+use serde::Serialize;
+
+use crate::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::output::{table, thousands},
+};
+
+/// Gateways count since they started, so they are asked twice.
+const MEASURED: Duration = Duration::from_secs(1);
+
+/// A gateway answers from its memory. One that is down must not delay the report about the others.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(3);
+
+#[derive(Debug, Serialize)]
+struct Report {
+    /// Those that answered.
+    gateways: Vec<Gateway>,
+    unanswered: Vec<Unanswered>,
+}
+
+#[derive(Debug, Serialize)]
+struct Unanswered {
+    address: String,
+    error: String,
+}
+
+#[derive(Debug, Serialize)]
+struct Gateway {
+    address: String,
+    /// Calls that it serves at once.
+    places: u32,
+    site_types: Vec<Calls>,
+}
+
+/// The calls of one type of site.
+#[derive(Debug, Serialize)]
+struct Calls {
+    /// Empty: terminals that log in.
+    site_type: String,
+    serving: u32,
+    guaranteed: u32,
+    served_per_second: u64,
+    rejected_per_second: u64,
+    rejected_total: u64,
+}
+
+/// Fails only if no gateway answers.
+pub(crate) async fn run(context: &CliContext) -> Result<Exit, Failure> {
+    let addresses = &context.file.value.gateways;
+    let operators = context.operator_at_each()?;
+    let each = addresses.iter().zip(&operators);
+    let measured = join_all(each.map(|(address, operator)| measure(address, operator, context)));
+    let (mut gateways, mut unanswered, mut last_failure) = (Vec::new(), Vec::new(), None);
+    for (address, gateway) in addresses.iter().zip(measured.await) {
+        match gateway {
+            Ok(gateway) => gateways.push(gateway),
+            Err(failure) => {
+                unanswered.push(Unanswered {
+                    address: address.clone(),
+                    error: failure.what.clone(),
+                });
+                last_failure = Some(failure);
+            }
+        }
+    }
+    if let Some(failure) = last_failure.filter(|_| gateways.is_empty()) {
+        return Err(failure);
+    }
+    let report = Report {
+        gateways,
+        unanswered,
+    };
+    context.output.print(&report, |_| render(&report))?;
+    Ok(Exit::Ok)
+}
+
+async fn measure(
+    address: &str,
+    operator: &Operator,
+    context: &CliContext,
+) -> Result<Gateway, Failure> {
+    let (env, method) = (&context.env, AdminClient::get_admission);
+    let time_limit = context.time_limit.min(ANSWER_TIME_MAX);
+    let ask = || operator.call(GetAdmissionRequest {}, method, time_limit);
+    let before = ask().await?;
+    let started = env.monotonic();
+    env.sleep(MEASURED).await;
+    let now = ask().await?;
+    let time = env.monotonic() - started;
+    let site_types = now.site_types.iter();
+    Ok(Gateway {
+        address: address.to_owned(),
+        places: now.places,
+        site_types: site_types.map(|it| since(&before, it, time)).collect(),
+    })
+}
+
+fn since(before: &GetAdmissionResponse, now: &SiteTypeAdmission, time: Duration) -> Calls {
+    let mut site_types = before.site_types.iter();
+    let before = site_types.find(|before| before.site_type == now.site_type);
+    let per_second = |total: fn(&SiteTypeAdmission) -> u64| {
+        let calls = total(now).saturating_sub(before.map_or(0, total));
+        (calls as f64 / time.as_secs_f64()).round() as u64
+    };
+    Calls {
+        site_type: now.site_type.clone(),
+        serving: now.serving,
+        guaranteed: now.guaranteed,
+        served_per_second: per_second(|calls| calls.served_total),
+        rejected_per_second: per_second(|calls| calls.rejected_total),
+        rejected_total: now.rejected_total,
+    }
+}
+
+fn render(report: &Report) -> String {
+    let gateways = report.gateways.iter().map(|gateway| {
+        let (address, places) = (&gateway.address, thousands(gateway.places.into()));
+        let calls = match gateway.site_types.is_empty() {
+            true => "no terminal has called yet".to_owned(),
+            false => calls_table(&gateway.site_types),
+        };
+        format!("gateway {address} serves up to {places} calls at once\n\n{calls}")
+    });
+    let unanswered = report.unanswered.iter();
+    let unanswered = unanswered.map(|it| format!("gateway {}: {}", it.address, it.error));
+    gateways.chain(unanswered).collect::<Vec<_>>().join("\n\n")
+}
+
+fn calls_table(site_types: &[Calls]) -> String {
+    let rows = site_types.iter().map(|calls| {
+        [
+            match calls.site_type.as_str() {
+                "" => "logins".to_owned(),
+                site_type => site_type.to_owned(),
+            },
+            thousands(calls.serving.into()),
+            thousands(calls.guaranteed.into()),
+            thousands(calls.served_per_second),
+            thousands(calls.rejected_per_second),
+            thousands(calls.rejected_total),
+        ]
+    });
+    let header = [
+        "site type",
+        "in progress",
+        "guaranteed",
+        "served/s",
+        "rejected/s",
+        "rejected since start",
+    ];
+    table(header, &[1, 2, 3, 4, 5], rows)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rates_are_those_since_the_first_answer() {
+        let calls = |site_type: &str, served_total, rejected_total| SiteTypeAdmission {
+            site_type: site_type.to_owned(),
+            served_total,
+            rejected_total,
+            ..SiteTypeAdmission::default()
+        };
+        let before = GetAdmissionResponse {
+            places: 128,
+            site_types: vec![calls("01", 1000, 50)],
+        };
+        let rates = |now| {
+            let calls = since(&before, &now, Duration::from_secs(2));
+            (calls.served_per_second, calls.rejected_per_second)
+        };
+        assert_eq!(rates(calls("01", 1600, 70)), (300, 10));
+        assert_eq!(rates(calls("02", 8, 0)), (4, 0), "its first calls");
+        assert_eq!(rates(calls("01", 5, 0)), (0, 0), "after a restart");
+    }
+}

@@ -1,0 +1,152 @@
+//! `quorate admin audit`: lists and verifies the log of what operators did.
+
+use clap::{Args, Subcommand};
+use data_encoding::HEXLOWER;
+use jiff::tz::TimeZone;
+use quorate_client::AdminClient;
+use quorate_proto::{
+    admin::{AuditEntry, ListAuditRequest},
+    time::timestamp,
+};
+use serde_json::json;
+
+use crate::{
+    audit_chain::{Chain, Known},
+    commands::args::CitizenArg,
+    context::CliContext,
+    exit::{EXIT_CODES_HELP, Exit, Failure},
+    ui::{
+        output::Style,
+        rows::{Column, Row, RowFormat, Rows, number, text},
+        time,
+    },
+};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum AuditCommand {
+    /// List what operators did, oldest first
+    List(ListArgs),
+    /// List what operators did about one person, and who has looked at their sales
+    Person {
+        #[command(flatten)]
+        citizen: CitizenArg,
+
+        #[command(flatten)]
+        list: ListArgs,
+    },
+    /// Check that no entry was changed, removed or inserted
+    #[command(after_help = EXIT_CODES_HELP)]
+    Verify {
+        /// The entry that an earlier check has printed: checks that the log still contains it
+        #[arg(long, value_name = "NUMBER:HASH", value_parser = Known::parse)]
+        known: Option<Known>,
+    },
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ListArgs {
+    /// Only entries after this one
+    #[arg(long, value_name = "NUMBER", default_value_t = 0)]
+    after: u64,
+
+    /// How entries are printed [default: as -o says]
+    #[arg(long, value_name = "FORMAT", value_enum)]
+    format: Option<RowFormat>,
+}
+
+pub(crate) async fn run(command: AuditCommand, context: &CliContext) -> Result<Exit, Failure> {
+    match command {
+        AuditCommand::List(args) => list(args, None, context).await,
+        AuditCommand::Person {
+            citizen,
+            list: args,
+        } => {
+            let citizen = citizen.read(context)?;
+            list(args, Some(citizen.to_message()), context).await
+        }
+        AuditCommand::Verify { known } => verify(known, context).await,
+    }
+}
+
+async fn list(
+    args: ListArgs,
+    citizen: Option<quorate_proto::v1::CitizenId>,
+    context: &CliContext,
+) -> Result<Exit, Failure> {
+    let after = args.after;
+    let request = ListAuditRequest { after, citizen };
+    let (method, time_limit) = (AdminClient::list_audit, context.full_read_time_limit());
+    let operator = context.operator()?;
+    let mut pages = operator.pages(request, method, time_limit).await?;
+    let mut out = Rows::to_stdout(context.output, args.format, &context.time_zone);
+    while let Some(page) = pages.next().await? {
+        for entry in &page.entries {
+            if !out.print(entry)? {
+                return Ok(Exit::Ok);
+            }
+        }
+        out.flush()?;
+    }
+    out.end::<AuditEntry>("there is no such entry")?;
+    Ok(Exit::Ok)
+}
+
+async fn verify(known: Option<Known>, context: &CliContext) -> Result<Exit, Failure> {
+    let (method, time_limit) = (AdminClient::list_audit, context.full_read_time_limit());
+    let operator = context.operator()?;
+    let request = ListAuditRequest::default();
+    let mut pages = operator.pages(request, method, time_limit).await?;
+    let mut chain = Chain::new(known);
+    while let Some(page) = pages.next().await? {
+        page.entries.iter().for_each(|entry| chain.add(entry));
+    }
+    let (number, last, fault) = (chain.number(), chain.last(), chain.fault());
+    let result = json!({ "entries": number, "last": last, "fault": fault });
+    context.output.print(&result, |painter| match &fault {
+        None => format!(
+            "{}\nnote the last entry outside the cluster, and pass it to the next check:\n--known {last}",
+            painter.paint(Style::Good, &format!("{number} entries, none changed or removed"))
+        ),
+        Some(fault) => painter.paint(Style::Bad, fault),
+    })?;
+    Ok(match fault {
+        None => Exit::Ok,
+        Some(_) => Exit::Difference,
+    })
+}
+
+impl Row for AuditEntry {
+    const COLUMNS: &'static [Column] = &[
+        number("number", 7),
+        text("time", 24),
+        text("operator", 12),
+        text("action", 18),
+        text("subject", 60),
+    ];
+
+    fn csv_header() -> String {
+        "number,at,at_ms,operator,action,subject,hash".to_owned()
+    }
+
+    fn cells(&self, zone: &TimeZone) -> Vec<String> {
+        vec![
+            self.number.to_string(),
+            time::short(Some(timestamp(self.at_ms)), zone),
+            self.operator.clone(),
+            self.action.clone(),
+            self.subject.clone(),
+        ]
+    }
+
+    fn csv(&self, zone: &TimeZone) -> Vec<String> {
+        vec![
+            self.number.to_string(),
+            time::rfc3339(Some(timestamp(self.at_ms)), zone),
+            self.at_ms.to_string(),
+            self.operator.clone(),
+            self.action.clone(),
+            self.subject.clone(),
+            HEXLOWER.encode(&self.hash),
+        ]
+    }
+}

@@ -1,0 +1,163 @@
+//! Makes a backup from the data of stopped nodes. Of each shard, the replica with the most recent log is copied.
+
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
+
+use quorate_backup::{Archive, BackupError, Manifest, ShardCopy};
+use quorate_core::{ReadError, codec, keys::StateKind};
+use quorate_link::Env;
+use quorate_node::{StoppedNode, StoppedReplica};
+use quorate_proto::{
+    backup::{ClusterSettings, StoredRow},
+    cluster::ClusterView,
+    ids::ShardId,
+};
+use tokio::sync::mpsc;
+
+use super::print_new;
+use crate::{
+    exit::{Exit, Failure},
+    ui::{output::Output, progress},
+};
+
+/// Rows that are read ahead of the archive.
+const ROWS_AHEAD: usize = 4096;
+
+/// The best replica of each shard.
+type Replicas = BTreeMap<ShardId, (StoppedReplica, Arc<StoppedNode>)>;
+
+pub(super) async fn run(
+    archive: &Archive,
+    data: &[PathBuf],
+    output: Output,
+    env: &Env,
+) -> Result<Exit, Failure> {
+    archive.check().await?;
+    let (cluster_id, mut replicas) = find(data)?;
+    let settings = match replicas.remove(&ShardId::SYSTEM) {
+        Some((replica, node)) => settings(&node, replica)?,
+        // The shards know their programs.
+        None => ClusterSettings::default(),
+    };
+    let bar = progress::ticker("rows", output);
+    let (mut shards, mut bytes_written) = (Vec::new(), 0);
+    for (replica, node) in replicas.values() {
+        let (copy, bytes) = copy(archive, node, *replica, env).await?;
+        bar.inc(copy.rows);
+        bytes_written += bytes;
+        shards.push(copy);
+    }
+    bar.finish_and_clear();
+    let manifest = Manifest {
+        cluster_id,
+        settings,
+        shards,
+    };
+    let backup = archive.complete(manifest).await.map_err(|error| {
+        let is_incomplete = matches!(error, BackupError::NotWhole(_));
+        let failure = Failure::from(error);
+        match is_incomplete {
+            true => failure.next("add the data directories of the other nodes with --data"),
+            false => failure,
+        }
+    })?;
+    print_new(&backup, bytes_written, output)?;
+    Ok(Exit::Ok)
+}
+
+/// The cluster of these nodes, and the replica of each shard with the most recent log.
+fn find(data: &[PathBuf]) -> Result<(String, Replicas), Failure> {
+    let mut replicas = Replicas::new();
+    let mut cluster_id: Option<String> = None;
+    for dir in data {
+        let node = StoppedNode::open(dir).map_err(|error| Failure::usage(error.to_string()))?;
+        let node = Arc::new(node);
+        let known = cluster_id.get_or_insert_with(|| node.cluster_id().to_owned());
+        if known != node.cluster_id() {
+            return Err(Failure::usage(format!(
+                "{} is of cluster {}, not of {known}",
+                dir.display(),
+                node.cluster_id()
+            )));
+        }
+        let found = node.replicas();
+        let found = found
+            .map_err(|error| Failure::unexpected(format!("{}: {error}", node.dir().display())))?;
+        for replica in found {
+            let best = replicas.get(&replica.shard).map(|(best, _)| best.last);
+            if best < Some(replica.last) {
+                replicas.insert(replica.shard, (replica, Arc::clone(&node)));
+            }
+        }
+    }
+    let cluster_id = cluster_id.ok_or_else(|| Failure::usage("no data directory is named"))?;
+    Ok((cluster_id, replicas))
+}
+
+/// The settings of the cluster, from a replica of the system shard.
+fn settings(node: &StoppedNode, replica: StoppedReplica) -> Result<ClusterSettings, Failure> {
+    let mut view: Option<ClusterView> = None;
+    let read = node.read(replica, &mut |key, value| {
+        if StateKind::of(key) == Some(StateKind::ClusterView) {
+            view = Some(codec::decode(value).map_err(ReadError::new)?);
+        }
+        Ok(())
+    });
+    warn(node, ShardId::SYSTEM, read.map_err(unreadable(node))?);
+    if view.as_ref().is_some_and(ClusterView::is_being_restored) {
+        let failure = Failure::usage(
+            "this cluster has only a part of the backup that was being restored into it",
+        );
+        return Err(failure.next("restore that backup into a new cluster"));
+    }
+    Ok(view.as_ref().map(Into::into).unwrap_or_default())
+}
+
+/// Copies one shard. The database is read on a thread of its own.
+async fn copy(
+    archive: &Archive,
+    node: &Arc<StoppedNode>,
+    replica: StoppedReplica,
+    env: &Env,
+) -> Result<(ShardCopy, u64), Failure> {
+    let (rows, mut arrived) = mpsc::channel(ROWS_AHEAD);
+    let source = Arc::clone(node);
+    let read = async move {
+        let read = source.read(replica, &mut |key, value| {
+            let (key, value) = (key.to_vec(), value.to_vec());
+            let sent = rows.blocking_send(Ok(StoredRow { key, value }));
+            sent.map_err(|_| ReadError::new("the copy was aborted"))
+        });
+        // Nobody waits after an error.
+        let _aborted = rows.blocking_send(Err(read));
+    };
+    env.spawn_blocking("extract", read)
+        .map_err(|error| Failure::unexpected(format!("cannot start a thread: {error}")))?;
+    let mut writer = archive.copy_shard(replica.shard);
+    let mut rows_total = 0;
+    while let Some(next) = arrived.recv().await {
+        match next {
+            Ok(row) => {
+                writer.add(row).await?;
+                rows_total += 1;
+            }
+            Err(end) => {
+                warn(node, replica.shard, end.map_err(unreadable(node))?);
+                return Ok(writer.finish(rows_total).await?);
+            }
+        }
+    }
+    Err(Failure::unexpected("the reading thread has ended"))
+}
+
+/// Reports entries that could not be applied. The copy ends before them.
+fn warn(node: &StoppedNode, shard: ShardId, not_applied: Option<String>) {
+    if let Some(why) = not_applied {
+        let dir = node.dir().display();
+        tracing::warn!(%shard, %dir, why, "the end of the log cannot be used; the copy ends before it");
+    }
+}
+
+fn unreadable(node: &StoppedNode) -> impl Fn(ReadError) -> Failure {
+    let dir = node.dir().display().to_string();
+    move |error| Failure::unexpected(format!("{dir}: {error}"))
+}

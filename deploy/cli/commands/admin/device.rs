@@ -1,0 +1,312 @@
+//! `quorate admin device`: registers the keys of devices, and revokes them.
+
+use std::{
+    io,
+    path::{Path, PathBuf},
+};
+
+use clap::Subcommand;
+use jiff::Timestamp;
+use quorate_client::{AdminClient, DeviceKey, TerminalIdentity};
+use quorate_proto::{
+    admin::{
+        AcceptDeviceSlipsRequest, EnrollDeviceRequest, IssueEnrollmentCodeRequest,
+        ListDevicesRequest, Revocation, RevokeDeviceRequest,
+    },
+    ids::{DeviceId, SiteCode},
+    limits::ENROLLED_WITH_CODE_MAX,
+    time::timestamp,
+};
+
+use crate::{
+    config::keys,
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{
+        output::{Style, table},
+        time,
+    },
+};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum DeviceCommand {
+    /// Register a device's key at a site; generates the key if there is none
+    #[command(alias = "enrol")]
+    Enroll {
+        /// The site's code
+        #[arg(long, value_name = "CODE")]
+        site: SiteCode,
+
+        /// The device's name at that site
+        #[arg(long, value_name = "NAME")]
+        device: DeviceId,
+
+        /// The device's private key, 64 hexadecimal digits; a new one is written here if there is no such file
+        #[arg(long, value_name = "FILE")]
+        key: PathBuf,
+
+        /// Revoke the key that the device has, and register this one instead
+        #[arg(long)]
+        replace: bool,
+
+        /// Why the key is replaced; stays on record
+        #[arg(
+            long,
+            value_name = "TEXT",
+            requires = "replace",
+            default_value = "the device was replaced"
+        )]
+        reason: String,
+    },
+
+    /// Issue a code with which a new till of a site registers itself, once, within a week
+    Code {
+        /// The site's code
+        #[arg(long, value_name = "CODE")]
+        site: SiteCode,
+
+        /// The number of the till, from 1 [default: the first that the site never had]
+        #[arg(
+            long,
+            value_name = "N",
+            value_parser = clap::value_parser!(u32).range(1..=i64::from(ENROLLED_WITH_CODE_MAX))
+        )]
+        till: Option<u32>,
+    },
+
+    /// List the devices of a site, revoked ones included
+    List {
+        /// The site's code
+        #[arg(long, value_name = "CODE")]
+        site: SiteCode,
+    },
+
+    /// Lock out a device that was lost or stolen; this cannot be undone
+    Revoke {
+        /// The site's code
+        #[arg(long, value_name = "CODE")]
+        site: SiteCode,
+
+        /// The device's name at that site
+        #[arg(long, value_name = "NAME")]
+        device: DeviceId,
+
+        /// Why; stays on record
+        #[arg(long, value_name = "TEXT")]
+        reason: String,
+    },
+
+    /// Accept the paper sales that a device made before it was revoked, or beyond its limit for a day; upload them
+    /// afterwards, those of a revoked device from another one of the site
+    AcceptSlips {
+        /// The site's code
+        #[arg(long, value_name = "CODE")]
+        site: SiteCode,
+
+        /// The device's name at that site
+        #[arg(long, value_name = "NAME")]
+        device: DeviceId,
+
+        /// Accept sales made before this time, such as 2020-03-09T10:00+09:00 [default: when it was revoked, or now]
+        #[arg(long, value_name = "TIME", value_parser = time::parse_instant)]
+        sold_until: Option<Timestamp>,
+    },
+}
+
+pub(crate) async fn run(command: DeviceCommand, context: &CliContext) -> Result<Exit, Failure> {
+    match command {
+        DeviceCommand::Enroll {
+            site,
+            device,
+            key,
+            replace,
+            reason,
+        } => enroll(site, device, key, replace.then_some(reason), context).await,
+        DeviceCommand::Code { site, till } => code(site, till, context).await,
+        DeviceCommand::List { site } => list(site, context).await,
+        DeviceCommand::Revoke {
+            site,
+            device,
+            reason,
+        } => revoke(site, device, reason, context).await,
+        DeviceCommand::AcceptSlips {
+            site,
+            device,
+            sold_until,
+        } => accept_slips(site, device, sold_until, context).await,
+    }
+}
+
+/// `replace`: why the device's present key is revoked; `None`: it is not.
+async fn enroll(
+    site: SiteCode,
+    device: DeviceId,
+    key: PathBuf,
+    replace: Option<String>,
+    context: &CliContext,
+) -> Result<Exit, Failure> {
+    let replaces = replace.is_some();
+    let identity = TerminalIdentity {
+        site,
+        device,
+        key: read_or_generate(&key, context)?,
+    };
+    let method = AdminClient::enroll_device;
+    let request = EnrollDeviceRequest {
+        replace_reason: replace.unwrap_or_default(),
+        ..identity.enrollment()
+    };
+    let answer = context.change(request, method).await?;
+    // In a context, a relative path would start at the context's own directory.
+    let key = std::path::absolute(&key).unwrap_or(key);
+    context.output.print_message(&answer, |painter| {
+        let (style, headline) = match answer.already_enrolled {
+            true if replaces => (
+                Style::Warning,
+                "had this key already; to replace it, name a new file with --key",
+            ),
+            true => (Style::Good, "was enrolled already"),
+            false => (Style::Good, "enrolled"),
+        };
+        format!(
+            "{}\n\nfor the context of that device:\n\n[terminal]\nsite = \"{site}\"\ndevice = \"{device}\"\nkey = {key:?}",
+            painter.paint(style, headline)
+        )
+    })?;
+    Ok(Exit::Ok)
+}
+
+async fn code(site: SiteCode, till: Option<u32>, context: &CliContext) -> Result<Exit, Failure> {
+    let request = IssueEnrollmentCodeRequest {
+        site_code: site.to_string(),
+        number: till.unwrap_or(0),
+    };
+    let method = AdminClient::issue_enrollment_code;
+    let answer = context.admin(request, method).await?;
+    context.output.print_message(&answer, |painter| {
+        let until = time::short(answer.expires_at, &context.time_zone);
+        let code = painter.paint(Style::Strong, &answer.code);
+        format!(
+            "{code}\nfor {}, once, until {until}; name another till with --till",
+            answer.device_id
+        )
+    })?;
+    Ok(Exit::Ok)
+}
+
+async fn list(site: SiteCode, context: &CliContext) -> Result<Exit, Failure> {
+    let request = ListDevicesRequest {
+        site_code: site.to_string(),
+    };
+    let answer = context.admin(request, AdminClient::list_devices).await?;
+    context.output.print_message(&answer, |_| {
+        if answer.devices.is_empty() {
+            return format!("site {site} has no device");
+        }
+        let rows = answer.devices.iter().map(|device| {
+            let enrolled = time::short(device.enrolled_at, &context.time_zone);
+            let revoked = revoked_by(device.revocation.as_ref(), context);
+            [device.device_id.clone(), enrolled, revoked]
+        });
+        table(["device", "enrolled", "revoked"], &[], rows)
+    })?;
+    Ok(Exit::Ok)
+}
+
+async fn revoke(
+    site: SiteCode,
+    device: DeviceId,
+    reason: String,
+    context: &CliContext,
+) -> Result<Exit, Failure> {
+    let request = RevokeDeviceRequest {
+        site_code: site.to_string(),
+        device_id: device.to_string(),
+        reason,
+    };
+    let answer = context.change(request, AdminClient::revoke_device).await?;
+    context.output.print_message(&answer, |painter| {
+        let headline = match answer.already_revoked {
+            true => format!("{device} was revoked already"),
+            false => format!("{device} is revoked: every gateway refuses it within 5 seconds"),
+        };
+        let details = revoked_by(answer.revocation.as_ref(), context);
+        format!("{}\n{details}", painter.paint(Style::Good, &headline))
+    })?;
+    Ok(Exit::Ok)
+}
+
+async fn accept_slips(
+    site: SiteCode,
+    device: DeviceId,
+    sold_until: Option<Timestamp>,
+    context: &CliContext,
+) -> Result<Exit, Failure> {
+    let request = AcceptDeviceSlipsRequest {
+        site_code: site.to_string(),
+        device_id: device.to_string(),
+        sold_until: sold_until.map(|until| timestamp(until.as_millisecond())),
+    };
+    let answer = context
+        .change(request, AdminClient::accept_device_slips)
+        .await?;
+    context.output.print_message(&answer, |painter| {
+        let until = time::short(answer.sold_until, &context.time_zone);
+        let text =
+            format!("slips that {device} sold before {until} are recorded when they are uploaded");
+        painter.paint(Style::Good, &text)
+    })?;
+    Ok(Exit::Ok)
+}
+
+/// When, by whom and why; empty if the device is not revoked.
+fn revoked_by(revocation: Option<&Revocation>, context: &CliContext) -> String {
+    revocation.map_or_else(String::new, |revocation| {
+        let at = time::short(revocation.revoked_at, &context.time_zone);
+        format!("{at} by {}: {}", revocation.operator, revocation.reason)
+    })
+}
+
+fn read_or_generate(path: &Path, context: &CliContext) -> Result<DeviceKey, Failure> {
+    let key = DeviceKey::generate(&context.env);
+    match keys::write_key(path, &key.seed()) {
+        Ok(()) => Ok(key),
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+            Ok(DeviceKey::from_seed(&*keys::read_key(path)?))
+        }
+        Err(error) => Err(Failure::usage(format!(
+            "cannot write {}: {error}",
+            path.display()
+        ))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser as _;
+
+    use crate::cli::Cli;
+
+    #[test]
+    fn a_reason_is_needed_to_revoke_and_optional_to_replace() {
+        let device = |command: &str, rest: &[&str]| {
+            let named = ["--site", "P-1", "--device", "till-1"];
+            let start = ["quorate", "admin", "device", command];
+            let arguments = [&start[..], &named, rest];
+            Cli::try_parse_from(arguments.concat()).is_ok()
+        };
+        assert!(device("revoke", &["--reason", "stolen"]));
+        assert!(!device("revoke", &[]));
+        for enroll in ["enroll", "enrol"] {
+            assert!(device(enroll, &["--key", "k"]));
+            assert!(device(enroll, &["--key", "k", "--replace"]));
+            let reason = ["--key", "k", "--replace", "--reason", "stolen"];
+            assert!(device(enroll, &reason));
+            assert!(!device(enroll, &["--key", "k", "--reason", "stolen"]));
+        }
+        assert!(device("accept-slips", &[]));
+        let until = ["--sold-until", "2020-03-09T10:00+09:00"];
+        assert!(device("accept-slips", &until));
+        assert!(!device("accept-slips", &["--sold-until", "10:00"]));
+    }
+}

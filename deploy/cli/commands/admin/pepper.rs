@@ -1,0 +1,67 @@
+//! `quorate admin pepper`: replaces the secret with which national IDs become keys.
+
+use clap::Subcommand;
+use jiff::tz::TimeZone;
+use quorate_client::AdminClient;
+use quorate_proto::admin::{GetPeppersRequest, Peppers, ReplacePepperRequest, RetirePepperRequest};
+
+use crate::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{output::facts, time},
+};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum PepperCommand {
+    /// Show the names of the cluster's peppers, and of those that the gateway has
+    Status,
+    /// Use another pepper from now on. Add it to the file of every gateway first: one that lacks it stops serving
+    Replace {
+        /// Its name, as `status` shows it; not the pepper itself
+        name: String,
+    },
+    /// Give up the previous pepper and delete its records, once they have expired
+    Retire,
+}
+
+pub(crate) async fn run(command: PepperCommand, context: &CliContext) -> Result<Exit, Failure> {
+    let peppers = match command {
+        PepperCommand::Status => {
+            let method = AdminClient::get_peppers;
+            context.admin(GetPeppersRequest {}, method).await?.peppers
+        }
+        PepperCommand::Replace { name } => {
+            let (request, method) = (ReplacePepperRequest { name }, AdminClient::replace_pepper);
+            context.admin(request, method).await?.peppers
+        }
+        PepperCommand::Retire => {
+            let method = AdminClient::retire_pepper;
+            context.admin(RetirePepperRequest {}, method).await?.peppers
+        }
+    };
+    let peppers = peppers.unwrap_or_default();
+    context
+        .output
+        .print_message(&peppers, |_| describe(&peppers))?;
+    Ok(Exit::Ok)
+}
+
+fn describe(peppers: &Peppers) -> String {
+    let current = match peppers.epoch {
+        0 => "none before the first program".to_owned(),
+        epoch => format!("{}, epoch {epoch}", peppers.current),
+    };
+    let previous = match peppers.previous_needed_until {
+        None => "none".to_owned(),
+        Some(until) => format!(
+            "{}, can be retired from {}",
+            peppers.previous,
+            time::rfc3339(until, &TimeZone::UTC)
+        ),
+    };
+    facts([
+        ("current", current),
+        ("previous", previous),
+        ("this gateway has", peppers.at_gateway.join(", ")),
+    ])
+}

@@ -1,0 +1,90 @@
+//! `quorate admin report`: sales and refusals, printed as the shards answer.
+
+mod daily;
+mod over_quota;
+
+use clap::{Args, Subcommand};
+use jiff::civil::Date;
+use quorate_client::{AdminError, Pages};
+
+use crate::{
+    context::CliContext,
+    exit::{EXIT_CODES_HELP, Exit, Failure},
+    ui::{
+        rows::{Row, RowFormat, Rows},
+        time::parse_date,
+    },
+};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ReportCommand {
+    /// Paper sales that exceeded the ration: where, when, by how much
+    #[command(after_help = EXIT_CODES_HELP)]
+    OverQuota(ReportArgs),
+    /// Sales and refusals by day, region and kind of site
+    #[command(after_help = EXIT_CODES_HELP)]
+    Daily(daily::DailyArgs),
+}
+
+/// The options of all reports.
+#[derive(Args, Debug)]
+pub(crate) struct ReportArgs {
+    /// First day, such as 2020-03-09, in the context's time zone
+    #[arg(long, value_name = "DATE", value_parser = parse_date)]
+    from: Option<Date>,
+
+    /// Last day, inclusive
+    #[arg(long, value_name = "DATE", value_parser = parse_date)]
+    to: Option<Date>,
+
+    /// How rows are printed [default: as -o says]
+    #[arg(long, value_name = "FORMAT", value_enum)]
+    format: Option<RowFormat>,
+}
+
+impl ReportArgs {
+    fn check(&self) -> Result<(), Failure> {
+        match (self.from, self.to) {
+            (Some(from), Some(to)) if from > to => Err(Failure::usage(format!(
+                "the first day, {from}, is after the last, {to}"
+            ))
+            .next("exchange --from and --to")),
+            _ => Ok(()),
+        }
+    }
+}
+
+pub(crate) async fn run(command: ReportCommand, context: &CliContext) -> Result<Exit, Failure> {
+    match command {
+        ReportCommand::OverQuota(args) => over_quota::run(args, context).await,
+        ReportCommand::Daily(args) => daily::run(args, context).await,
+    }
+}
+
+/// Prints each page as it arrives. `nothing` replaces a table without rows.
+async fn print<Page, R: Row>(
+    mut pages: Pages<Page, AdminError>,
+    rows: fn(Page) -> Vec<R>,
+    args: &ReportArgs,
+    context: &CliContext,
+    nothing: &str,
+) -> Result<Exit, Failure> {
+    let mut out = Rows::to_stdout(context.output, args.format, &context.time_zone);
+    while let Some(page) = pages.next().await.map_err(incomplete)? {
+        for row in rows(page) {
+            if !out.print(&row)? {
+                return Ok(Exit::Ok);
+            }
+        }
+        out.flush()?;
+    }
+    out.end::<R>(nothing)?;
+    Ok(Exit::Ok)
+}
+
+fn incomplete(error: AdminError) -> Failure {
+    let cause = Failure::from(error);
+    let what = format!("the report is incomplete: {}", cause.what);
+    Failure { what, ..cause }
+        .next("run it again once the shard has recovered: `quorate admin status`")
+}

@@ -1,0 +1,180 @@
+//! `quorate admin report daily`.
+
+use clap::Args;
+use jiff::{civil::Date, tz::TimeZone};
+use quorate_client::AdminClient;
+use quorate_proto::{
+    admin::{DailyCounts, ReportDailyRequest},
+    ids::ProgramId,
+    v1::DenialReason,
+};
+
+use super::{ReportArgs, print};
+use crate::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{
+        rows::{Column, Row, number, text},
+        show,
+    },
+};
+
+#[derive(Args, Debug)]
+pub(crate) struct DailyArgs {
+    #[command(flatten)]
+    report: ReportArgs,
+
+    /// The program, which defines the days [default: the context's]
+    #[arg(long, value_name = "ID")]
+    program: Option<ProgramId>,
+}
+
+pub(super) async fn run(args: DailyArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let program = context.program(args.program)?;
+    let args = args.report;
+    args.check()?;
+    let date = |date: Option<Date>| date.map_or_else(String::new, |date| date.to_string());
+    let request = ReportDailyRequest {
+        program: program.to_string(),
+        first_date: date(args.from),
+        last_date: date(args.to),
+    };
+    let (method, time_limit) = (AdminClient::report_daily, context.full_read_time_limit());
+    let operator = context.operator()?;
+    let pages = operator.pages(request, method, time_limit).await?;
+    let nothing = "nothing was sold or refused";
+    print(pages, |page| page.days, &args, context, nothing).await
+}
+
+fn denied(day: &DailyCounts) -> u64 {
+    day.denials.iter().map(|denials| denials.count).sum()
+}
+
+impl Row for DailyCounts {
+    const COLUMNS: &'static [Column] = &[
+        text("date", 10),
+        text("region", 14),
+        text("type", 4),
+        number("online", 9),
+        number("units", 9),
+        number("paper", 7),
+        number("units", 7),
+        number("paper %", 7),
+        number("over", 5),
+        number("wrong ID", 8),
+        number("undone", 6),
+        number("denied", 8),
+        text("why", 0),
+    ];
+
+    /// One column for each reason, so that every day has the same columns.
+    fn csv_header() -> String {
+        let mut header = "date,region,site_type,online_sales,online_units,paper_sales,paper_units,\
+                          over_quota_sales,id_mismatches,voids,voided_units,denied"
+            .to_owned();
+        for reason in DenialReason::all() {
+            header.push_str(&format!(",denied_{}", reason.short_name().to_lowercase()));
+        }
+        header
+    }
+
+    fn cells(&self, _: &TimeZone) -> Vec<String> {
+        let sales = self.online_sales + self.paper_sales;
+        vec![
+            self.date.clone(),
+            match self.region.is_empty() {
+                true => "-".to_owned(),
+                false => self.region.clone(),
+            },
+            self.site_type.clone(),
+            self.online_sales.to_string(),
+            self.online_units.to_string(),
+            self.paper_sales.to_string(),
+            self.paper_units.to_string(),
+            match sales {
+                0 => "-".to_owned(),
+                sales => format!("{:.1}", self.paper_sales as f64 * 100.0 / sales as f64),
+            },
+            self.over_quota_sales.to_string(),
+            self.id_mismatches.to_string(),
+            self.voids.to_string(),
+            denied(self).to_string(),
+            show::denials(&self.denials),
+        ]
+    }
+
+    fn csv(&self, _: &TimeZone) -> Vec<String> {
+        let mut cells = vec![
+            self.date.clone(),
+            self.region.clone(),
+            self.site_type.clone(),
+        ];
+        let counts = [
+            self.online_sales,
+            self.online_units,
+            self.paper_sales,
+            self.paper_units,
+            self.over_quota_sales,
+            self.id_mismatches,
+            self.voids,
+            self.voided_units,
+            denied(self),
+        ];
+        let by_reason = DenialReason::all().map(|reason| {
+            let name = reason.as_str_name();
+            let found = self.denials.iter().find(|denials| denials.reason == name);
+            found.map_or(0, |denials| denials.count)
+        });
+        let counts = counts.into_iter().chain(by_reason);
+        cells.extend(counts.map(|count| count.to_string()));
+        cells
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_proto::admin::DenialCount;
+
+    use super::*;
+
+    #[test]
+    fn every_reason_has_its_column() {
+        let denials = DenialReason::all()
+            .zip(1..)
+            .map(|(reason, count)| DenialCount {
+                reason: reason.as_str_name().to_owned(),
+                count,
+            });
+        let day = DailyCounts {
+            date: "2020-03-11".to_owned(),
+            online_sales: 3,
+            paper_sales: 1,
+            paper_units: 2,
+            id_mismatches: 7,
+            denials: denials.collect(),
+            ..DailyCounts::default()
+        };
+        let cells = day.csv(&TimeZone::UTC);
+        let header = DailyCounts::csv_header();
+        let header: Vec<_> = header.split(',').collect();
+        let of = |name: &str| {
+            let at = header.iter().position(|column| *column == name);
+            &*cells[at.expect("a column")]
+        };
+        assert_eq!(cells.len(), header.len());
+        for (reason, count) in DenialReason::all().zip(1..) {
+            let column = format!("denied_{}", reason.short_name().to_lowercase());
+            assert_eq!(of(&column), count.to_string(), "{column}");
+        }
+        let denied: usize = (1..=DenialReason::all().count()).sum();
+        assert_eq!(
+            (of("denied"), of("paper_units"), of("id_mismatches")),
+            (&*denied.to_string(), "2", "7")
+        );
+        let shown = day.cells(&TimeZone::UTC);
+        assert_eq!(
+            (shown.len(), &*shown[7]),
+            (DailyCounts::COLUMNS.len(), "25.0")
+        );
+    }
+}

@@ -1,0 +1,140 @@
+//! `quorate admin report over-quota`: lists paper sales over the ration.
+
+use std::time::Duration;
+
+use jiff::{civil::Date, tz::TimeZone};
+use prost_types::Timestamp;
+use quorate_client::{AdminClient, Operator};
+use quorate_proto::{
+    admin::{GetStatusRequest, OverQuotaSale, ReportOverQuotaRequest, ShardStatus},
+    time::timestamp,
+};
+
+use super::{ReportArgs, print};
+use crate::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{
+        rows::{Column, Row, number, text},
+        time,
+    },
+};
+
+/// The report waits no longer for sales that have not reached their sites.
+const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(5);
+/// Between two checks of the outboxes.
+const CATCH_UP_PAUSE: Duration = Duration::from_millis(50);
+
+pub(super) async fn run(args: ReportArgs, context: &CliContext) -> Result<Exit, Failure> {
+    args.check()?;
+    let from = args.from.map(|from| midnight(from, &context.time_zone));
+    let to = args
+        .to
+        .map(|to| midnight(day_after(to)?, &context.time_zone));
+    let operator = context.operator()?;
+    catch_up(&operator, context).await?;
+    let request = ReportOverQuotaRequest {
+        from: from.transpose()?,
+        to: to.transpose()?,
+    };
+    let method = AdminClient::report_over_quota;
+    let pages = operator.pages(request, method, context.full_read_time_limit());
+    let nothing = "no paper sale exceeded the ration";
+    print(pages.await?, |page| page.sales, &args, context, nothing).await
+}
+
+/// Waits until the slips that were uploaded before now have reached their sites, which list them.
+async fn catch_up(operator: &Operator, context: &CliContext) -> Result<(), Failure> {
+    let begun = context.env.monotonic();
+    loop {
+        let waited = context.env.monotonic() - begun;
+        let method = AdminClient::get_status;
+        let status = operator.call(GetStatusRequest {}, method, context.time_limit);
+        let status = status.await?;
+        let behind = |shard: &&ShardStatus| {
+            let pending = shard.outbox_pending > 0;
+            let lag = Duration::from_millis(shard.outbox_lag_ms);
+            shard.leader().is_none() || (pending && lag >= waited)
+        };
+        let data_shards = status.shards.iter().filter(|shard| shard.shard != 0);
+        let behind: Vec<_> = data_shards
+            .filter(behind)
+            .map(|shard| shard.shard)
+            .collect();
+        if behind.is_empty() {
+            return Ok(());
+        }
+        if waited >= CATCH_UP_TIME_MAX {
+            tracing::warn!(shards = ?behind, "the newest paper sales of these shards may be missing");
+            return Ok(());
+        }
+        context.env.sleep(CATCH_UP_PAUSE).await;
+    }
+}
+
+fn midnight(date: Date, zone: &TimeZone) -> Result<Timestamp, Failure> {
+    let start = date
+        .to_zoned(zone.clone())
+        .map_err(|_| out_of_range(date))?;
+    Ok(timestamp(start.timestamp().as_millisecond()))
+}
+
+fn day_after(date: Date) -> Result<Date, Failure> {
+    date.tomorrow().map_err(|_| out_of_range(date))
+}
+
+fn out_of_range(date: Date) -> Failure {
+    Failure::usage(format!("{date} is outside the calendar"))
+}
+
+impl Row for OverQuotaSale {
+    const COLUMNS: &'static [Column] = &[
+        text("sold", 24),
+        text("site", 10),
+        text("name", 24),
+        text("region", 14),
+        text("product", 10),
+        number("units", 5),
+        number("over by", 7),
+        text("undone", 24),
+        text("request", 36),
+    ];
+
+    fn csv_header() -> String {
+        "sold_at,site_code,site_name,site_type,region,product,quantity,over_by,voided_at,request_id,awaits_confirmation"
+            .to_owned()
+    }
+
+    fn cells(&self, zone: &TimeZone) -> Vec<String> {
+        vec![
+            time::short(self.sold_at, zone),
+            self.site_code.clone(),
+            self.site_name.clone(),
+            self.region.clone(),
+            self.product.clone(),
+            self.quantity.to_string(),
+            self.over_by.to_string(),
+            match self.awaits_confirmation {
+                true => "to be confirmed".to_owned(),
+                false => time::short(self.voided_at, zone),
+            },
+            self.request_id.clone(),
+        ]
+    }
+
+    fn csv(&self, zone: &TimeZone) -> Vec<String> {
+        vec![
+            time::rfc3339(self.sold_at, zone),
+            self.site_code.clone(),
+            self.site_name.clone(),
+            self.site_type.clone(),
+            self.region.clone(),
+            self.product.clone(),
+            self.quantity.to_string(),
+            self.over_by.to_string(),
+            time::rfc3339(self.voided_at, zone),
+            self.request_id.clone(),
+            self.awaits_confirmation.to_string(),
+        ]
+    }
+}

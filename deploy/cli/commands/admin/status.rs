@@ -1,0 +1,249 @@
+//! `quorate admin status`: shows nodes, shards, replicas and programs.
+
+use quorate_client::AdminClient;
+use quorate_proto::admin::{
+    GetStatusRequest, GetStatusResponse, Health, ReplicaStatus, ShardStatus,
+};
+
+use super::majority;
+use crate::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::output::{Painter, Style, bytes, enum_word, table},
+};
+
+pub(crate) async fn run(context: &CliContext) -> Result<Exit, Failure> {
+    let method = AdminClient::get_status;
+    let status = context.admin(GetStatusRequest {}, method).await?;
+    context
+        .output
+        .print_message(&status, |painter| render(&status, painter))?;
+    Ok(Exit::Ok)
+}
+
+fn render(status: &GetStatusResponse, painter: Painter) -> String {
+    let style = match status.health() {
+        Health::Ok => Style::Good,
+        Health::Bad => Style::Bad,
+        Health::Unknown | Health::Unspecified => Style::Warning,
+    };
+    let headline = format!(
+        "{} {}",
+        painter.paint(Style::Strong, &status.cluster_id),
+        painter.paint(style, &health(status.health()))
+    );
+    let headline = match &*status.detail {
+        "" => headline,
+        detail => format!("{headline}: {detail}"),
+    };
+    let headline = match majority::advice(status) {
+        Some(advice) => format!("{headline}\n{}", painter.paint(Style::Bad, &advice)),
+        None => headline,
+    };
+    [headline, nodes(status), shards(status), programs(status)].join("\n\n")
+}
+
+/// "ok", "bad" or "unknown".
+fn health(health: Health) -> String {
+    enum_word(health.as_str_name(), "HEALTH_")
+}
+
+fn nodes(status: &GetStatusResponse) -> String {
+    let head = [
+        "node", "health", "release", "address", "zone", "leads", "replicas", "memory", "written",
+        "",
+    ];
+    let rows = status.nodes.iter().map(|node| {
+        [
+            node.node_id.to_string(),
+            health(node.health()),
+            node.release.clone(),
+            node.address.clone(),
+            node.zone.clone(),
+            node.leaders.to_string(),
+            node.replicas.to_string(),
+            bytes(node.memory_bytes),
+            bytes(node.written_bytes),
+            match (node.drained, has_replicas(status, node.node_id)) {
+                (true, true) => format!("draining {}", node.detail),
+                (true, false) => format!("drained {}", node.detail),
+                (false, _) => node.detail.clone(),
+            },
+        ]
+    });
+    table(head, &[0, 5, 6, 7, 8], rows)
+}
+
+/// Whether the shard map places replicas on a node. Its own count is missing if it does not answer.
+fn has_replicas(status: &GetStatusResponse, node: u64) -> bool {
+    let mut replicas = status.shards.iter().flat_map(|shard| &shard.replicas);
+    replicas.any(|replica| replica.node_id == node)
+}
+
+fn shards(status: &GetStatusResponse) -> String {
+    let head = [
+        "shard",
+        "health",
+        "ring from",
+        "epoch",
+        "leader",
+        "term",
+        "replicas",
+        "lag",
+        "to sites",
+        "",
+    ];
+    let rows = status.shards.iter().map(|shard| {
+        let system = shard.shard == 0;
+        [
+            shard.shard.to_string(),
+            health(shard.health()),
+            if system {
+                "system".to_owned()
+            } else {
+                format!("{:016x}", shard.range_first)
+            },
+            shard.epoch.to_string(),
+            shard
+                .leader()
+                .map_or("unknown".to_owned(), |node| format!("node {node}")),
+            shard.term.to_string(),
+            replicas(shard),
+            lag(shard),
+            to_sites(shard),
+            detail(shard),
+        ]
+    });
+    table(head, &[0, 3, 5, 7, 8], rows)
+}
+
+/// The nodes with a replica, each with a mark if it is not healthy.
+fn replicas(shard: &ShardStatus) -> String {
+    let one = |replica: &ReplicaStatus| {
+        let mark = match (replica.health(), replica.voter) {
+            (Health::Bad, _) => "!",
+            (Health::Unknown | Health::Unspecified, _) => "?",
+            (Health::Ok, false) => "+",
+            (Health::Ok, true) => "",
+        };
+        format!("{}{mark}", replica.node_id)
+    };
+    let all: Vec<_> = shard.replicas.iter().map(one).collect();
+    all.join(" ")
+}
+
+/// The largest lag of a replica that answered.
+fn lag(shard: &ShardStatus) -> String {
+    let answered = shard
+        .replicas
+        .iter()
+        .filter(|replica| replica.health() != Health::Unknown);
+    answered
+        .map(|replica| replica.lag)
+        .max()
+        .map_or("-".to_owned(), |lag| lag.to_string())
+}
+
+/// Sales that have not reached their sites' stock, and the age of the oldest.
+fn to_sites(shard: &ShardStatus) -> String {
+    match (shard.leader(), shard.outbox_pending) {
+        (None, _) => "-".to_owned(),
+        (Some(_), 0) => "0".to_owned(),
+        (Some(_), pending) => format!("{pending} · {} ms", shard.outbox_lag_ms),
+    }
+}
+
+fn detail(shard: &ShardStatus) -> String {
+    let of_replicas = shard
+        .replicas
+        .iter()
+        .filter(|replica| replica.health() == Health::Bad && !replica.detail.is_empty())
+        .map(|replica| format!("node {}: {}", replica.node_id, replica.detail));
+    let mut all: Vec<_> = of_replicas.collect();
+    if !shard.detail.is_empty() {
+        all.insert(0, shard.detail.clone());
+    }
+    all.join("; ")
+}
+
+fn programs(status: &GetStatusResponse) -> String {
+    let rows = status.programs.iter().map(|program| {
+        [
+            program.program.clone(),
+            program.version.to_string(),
+            format!("{} of {}", program.shards_current, program.shards_total),
+        ]
+    });
+    let programs = table(["program", "version", "in force at shards"], &[1], rows);
+    let marks = "replicas: ! bad, ? no answer, + does not vote yet";
+    format!("{programs}\n\n{marks}")
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_proto::admin::NodeStatus;
+
+    use super::*;
+    use crate::ui::output::{Format, Output};
+
+    fn replica(node_id: u64, health: Health, lag: u64) -> ReplicaStatus {
+        ReplicaStatus {
+            node_id,
+            health: health.into(),
+            lag,
+            voter: true,
+            ..ReplicaStatus::default()
+        }
+    }
+
+    #[test]
+    fn a_node_is_drained_only_when_it_has_no_replica() {
+        let drained = |node_id| NodeStatus {
+            node_id,
+            drained: true,
+            ..NodeStatus::default()
+        };
+        let status = GetStatusResponse {
+            nodes: vec![drained(1), drained(2)],
+            shards: vec![ShardStatus {
+                replicas: vec![replica(1, Health::Unknown, 0)],
+                ..ShardStatus::default()
+            }],
+            ..GetStatusResponse::default()
+        };
+        let table = nodes(&status);
+        let last_words = table
+            .lines()
+            .filter_map(|line| line.split_whitespace().last());
+        assert_eq!(
+            last_words.skip(1).collect::<Vec<_>>(),
+            ["draining", "drained"]
+        );
+    }
+
+    #[test]
+    fn a_replica_without_an_answer_is_unknown() {
+        let shard = ShardStatus {
+            shard: 1,
+            health: Health::Unknown.into(),
+            detail: "no leader has answered".to_owned(),
+            replicas: vec![
+                replica(1, Health::Ok, 0),
+                replica(2, Health::Unknown, 99),
+                replica(3, Health::Bad, 7),
+            ],
+            ..ShardStatus::default()
+        };
+        assert_eq!(replicas(&shard), "1 2? 3!");
+        assert_eq!(lag(&shard), "7");
+        let status = GetStatusResponse {
+            cluster_id: "demo".to_owned(),
+            health: Health::Unknown.into(),
+            shards: vec![shard],
+            ..GetStatusResponse::default()
+        };
+        let text = render(&status, Output::new(Format::Table, true).painter());
+        assert!(text.starts_with("demo unknown\n"), "{text}");
+        assert!(text.contains("no leader has answered"), "{text}");
+    }
+}

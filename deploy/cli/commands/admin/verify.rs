@@ -1,0 +1,234 @@
+//! `quorate admin verify`: compares all replicas, and the counts with the records.
+
+use data_encoding::HEXLOWER;
+use quorate_client::AdminClient;
+use quorate_proto::admin::{Health, StockVerification, VerifyRequest, VerifyResponse};
+
+use super::majority;
+use crate::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{
+        output::{Painter, Style, enum_word, facts, table, thousands},
+        progress, show,
+    },
+};
+
+pub(crate) async fn run(context: &CliContext) -> Result<Exit, Failure> {
+    let (method, time_limit) = (AdminClient::verify, context.full_read_time_limit());
+    let operator = context.operator()?;
+    let notice = async {
+        context.env.sleep(progress::STALL_TIME).await;
+        let text = "still comparing: every replica reads all its rows, and those that are behind are waited for";
+        context.output.print_progress(text);
+        std::future::pending().await
+    };
+    let verification = tokio::select! {
+        biased;
+        verification = operator.call(VerifyRequest {}, method, time_limit) => verification?,
+        never = notice => never,
+    };
+    context
+        .output
+        .print_message(&verification, |painter| render(&verification, painter))?;
+    if verification.health() == Health::Unknown
+        && let Some(advice) = majority::current_advice(context).await
+    {
+        context.output.print_progress(&advice);
+    }
+    Ok(exit(verification.health()))
+}
+
+/// An incomplete comparison is neither a difference nor a success.
+const fn exit(health: Health) -> Exit {
+    match health {
+        Health::Ok => Exit::Ok,
+        Health::Bad => Exit::Difference,
+        Health::Unknown | Health::Unspecified => Exit::Unavailable,
+    }
+}
+
+fn render(verification: &VerifyResponse, painter: Painter) -> String {
+    let headline = match verification.health() {
+        Health::Ok => painter.paint(
+            Style::Good,
+            "SAME: all replicas agree, and all sums, and the stock of every site",
+        ),
+        Health::Bad if !verification.detail.is_empty() => {
+            painter.paint(Style::Bad, &format!("DIFFERENT: {}", verification.detail))
+        }
+        Health::Bad => painter.paint(Style::Bad, "DIFFERENT: see below"),
+        Health::Unknown | Health::Unspecified => {
+            painter.paint(Style::Warning, "UNKNOWN: the comparison is incomplete")
+        }
+    };
+    let rows = verification.shards.iter().map(|shard| {
+        let mut details = vec![shard.detail.clone()];
+        details.extend(
+            shard
+                .replicas
+                .iter()
+                .filter(|replica| replica.health() != Health::Ok)
+                .map(|replica| format!("node {}: {}", replica.node_id, replica.detail)),
+        );
+        details.retain(|detail| !detail.is_empty());
+        let digest = shard
+            .replicas
+            .iter()
+            .find(|replica| replica.health() == Health::Ok)
+            .map_or_else(|| "-".to_owned(), |replica| short_digest(&replica.digest));
+        let answered = shard
+            .replicas
+            .iter()
+            .filter(|replica| replica.health() != Health::Unknown)
+            .count();
+        [
+            shard.shard.to_string(),
+            enum_word(shard.health().as_str_name(), "HEALTH_"),
+            shard.log_index.to_string(),
+            format!("{answered} of {}", shard.replicas.len()),
+            digest,
+            thousands(shard.totals.as_ref().map_or(0, |totals| totals.grants)),
+            thousands(shard.totals.as_ref().map_or(0, |totals| totals.citizens)),
+            details.join("; "),
+        ]
+    });
+    let head = [
+        "shard", "health", "at entry", "replicas", "digest", "grants", "citizens", "",
+    ];
+    let shards = table(head, &[0, 2, 5, 6], rows);
+    let mut text = format!("{headline}\n{}", totals(verification));
+    text.push_str(&format!("\n\n{shards}"));
+    if let Some(stock) = &verification.stock
+        && !stock.differences.is_empty()
+    {
+        text.push_str(&format!("\n\n{}", differences(stock)));
+    }
+    text
+}
+
+/// The first six bytes in hexadecimal.
+fn short_digest(digest: &[u8]) -> String {
+    HEXLOWER.encode(&digest[..digest.len().min(6)])
+}
+
+/// Sites whose stock differs from the records.
+fn differences(stock: &StockVerification) -> String {
+    let rows = stock.differences.iter().map(|difference| {
+        [
+            difference.site_code.clone(),
+            difference.product.clone(),
+            difference.on_hand.to_string(),
+            difference.expected.to_string(),
+        ]
+    });
+    table(["site", "product", "on hand", "expected"], &[2, 3], rows)
+}
+
+/// The result of comparing the stock.
+fn stock_text(stock: &StockVerification) -> String {
+    match stock.health() {
+        Health::Ok => format!(
+            "{} sites and products agree with the records",
+            thousands(stock.compared)
+        ),
+        health => {
+            let health = enum_word(health.as_str_name(), "HEALTH_");
+            format!("{health}: {}", stock.detail)
+        }
+    }
+}
+
+fn totals(verification: &VerifyResponse) -> String {
+    let totals = verification.totals.clone().unwrap_or_default();
+    let stock = verification.stock.clone().unwrap_or_default();
+    let denials = match show::denials(&totals.denials) {
+        none if none.is_empty() => "0".to_owned(),
+        denials => denials,
+    };
+    facts([
+        ("stock", stock_text(&stock)),
+        (
+            "sales",
+            counted_twice(totals.grants + totals.slips, totals.grants_in_records),
+        ),
+        (
+            "units",
+            counted_twice(
+                totals.units_granted + totals.units_on_slips,
+                totals.units_in_records,
+            ),
+        ),
+        (
+            "slips",
+            format!(
+                "{} ({} units), {} beyond the ration",
+                thousands(totals.slips),
+                thousands(totals.units_on_slips),
+                thousands(totals.slips_over_quota)
+            ),
+        ),
+        (
+            "undone",
+            format!(
+                "{} ({} units)",
+                thousands(totals.voids),
+                thousands(totals.units_voided)
+            ),
+        ),
+        ("denials", denials),
+        ("citizens", thousands(totals.citizens)),
+        ("sites", thousands(totals.sites)),
+        ("outbox rows", thousands(totals.outbox_rows)),
+        ("over limit", thousands(totals.records_over_limit)),
+    ])
+}
+
+/// The count of decisions, and the count of records.
+fn counted_twice(decided: u64, in_records: u64) -> String {
+    format!(
+        "{} granted or on slips, and {} in the records",
+        thousands(decided),
+        thousands(in_records)
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_proto::admin::StockDifference;
+
+    use super::*;
+
+    #[test]
+    fn only_a_known_difference_is_a_difference() {
+        assert_eq!(exit(Health::Ok), Exit::Ok);
+        assert_eq!(exit(Health::Bad), Exit::Difference);
+        assert_eq!(exit(Health::Unknown), Exit::Unavailable);
+    }
+
+    #[test]
+    fn stock_that_differs_is_shown_site_by_site() {
+        let mut stock = StockVerification {
+            health: Health::Ok.into(),
+            compared: 25_439,
+            ..StockVerification::default()
+        };
+        assert_eq!(
+            stock_text(&stock),
+            "25,439 sites and products agree with the records"
+        );
+        stock.health = Health::Bad.into();
+        stock.detail = "1 of 25439 sites and products differ".to_owned();
+        stock.differences.push(StockDifference {
+            site_code: "P-1".to_owned(),
+            product: "mask".to_owned(),
+            on_hand: -7,
+            expected: 245,
+        });
+        assert!(stock_text(&stock).contains("1 of 25439"));
+        let shown = differences(&stock);
+        for word in ["P-1", "mask", "-7", "245"] {
+            assert!(shown.contains(word), "{word} is missing:\n{shown}");
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! Arguments that several commands share: a person, a sale, a recorded sale, a request id.
+
+use std::io::{self, IsTerminal as _};
+
+use clap::Args;
+use quorate_client::{NationalId, Proxy, RecordedSale, SaleRequest, new_request_id};
+use quorate_link::Env;
+use quorate_proto::ids::{GroundId, ProductId, ProgramId, RequestId};
+use zeroize::Zeroizing;
+
+use crate::{config::cluster::PurposeName, context::CliContext, exit::Failure, ui::hidden_input};
+
+/// Longest line that is read as a national ID, characters.
+const ID_LINE_MAX: usize = 256;
+
+#[derive(Args)]
+pub(crate) struct CitizenArg {
+    /// The national ID as on the card. Without it, the program asks for it and does not show it; `-` reads it from
+    /// standard input. Only a trial accepts it here, because it stays in the shell's history
+    #[arg(value_name = "ID", allow_hyphen_values = true)]
+    id: Option<Zeroizing<String>>,
+}
+
+/// Never prints the ID.
+impl std::fmt::Debug for CitizenArg {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("CitizenArg").finish_non_exhaustive()
+    }
+}
+
+impl CitizenArg {
+    pub(crate) fn read(self, context: &CliContext) -> Result<NationalId, Failure> {
+        let given = self.id.as_deref().map(String::as_str);
+        if given.is_none() && !io::stdin().is_terminal() {
+            return Err(Failure::usage("whose ID?").next("write `-` to pass it on standard input"));
+        }
+        read_id(given.unwrap_or("-"), "ID", context)
+    }
+}
+
+/// The ID of an argument; `-` asks for it, or reads the next line of standard input if that is no terminal.
+fn read_id(given: &str, question: &str, context: &CliContext) -> Result<NationalId, Failure> {
+    let file = &context.file.value;
+    let scheme = &file.id_scheme;
+    if given != "-" {
+        accept_argument(file.purpose)?;
+        return Ok(NationalId::new(scheme, given));
+    }
+    let failed = |error| Failure::usage(format!("cannot read the ID: {error}"));
+    let mut line = Zeroizing::new(String::new());
+    if io::stdin().is_terminal() {
+        let asked = hidden_input::ask(question).map_err(failed)?;
+        line = asked.ok_or_else(|| Failure::usage("cancelled"))?;
+    } else {
+        io::stdin().read_line(&mut line).map_err(failed)?;
+    }
+    let id = line.trim();
+    if id.is_empty() || id.chars().count() > ID_LINE_MAX {
+        return Err(Failure::usage("standard input holds no ID").next("write one ID per line"));
+    }
+    Ok(NationalId::new(scheme, id))
+}
+
+/// The ID of a real person must not be an argument: the shell keeps it, and every user can list it.
+fn accept_argument(purpose: PurposeName) -> Result<(), Failure> {
+    match purpose {
+        PurposeName::Trial => Ok(()),
+        PurposeName::Production => Err(Failure::usage(
+            "an ID on the command line stays in the shell's history and in the list of processes",
+        )
+        .next("leave it out to be asked for it, or write `-` and pass it on standard input")),
+    }
+}
+
+/// Whole units. The cluster checks the limits.
+pub(crate) fn parse_quantity(text: &str) -> Result<u32, &'static str> {
+    text.parse()
+        .map_err(|_| "a quantity is a whole number, 1 or more")
+}
+
+/// A person and a program.
+#[derive(Args, Debug)]
+pub(crate) struct PersonArgs {
+    #[command(flatten)]
+    citizen: CitizenArg,
+
+    /// The program [default: the context's]
+    #[arg(long, value_name = "ID")]
+    program: Option<ProgramId>,
+}
+
+impl PersonArgs {
+    pub(crate) fn read(self, context: &CliContext) -> Result<(NationalId, ProgramId), Failure> {
+        let citizen = self.citizen.read(context)?;
+        Ok((citizen, context.program(self.program)?))
+    }
+}
+
+/// A sale, for `check`, `sell` and `terminal sell`.
+#[derive(Args)]
+pub(crate) struct SaleArgs {
+    #[command(flatten)]
+    citizen: CitizenArg,
+
+    /// Units
+    #[arg(
+        long,
+        value_name = "N",
+        default_value_t = 1,
+        allow_negative_numbers = true, value_parser = parse_quantity)]
+    qty: u32,
+
+    /// The program [default: the context's]
+    #[arg(long, value_name = "ID")]
+    program: Option<ProgramId>,
+
+    /// The product [default: the program's first]
+    #[arg(long, value_name = "ID")]
+    product: Option<ProductId>,
+
+    /// Another person buys, on this ground of the rule in force, such as `family`
+    #[arg(long, value_name = "GROUND")]
+    proxy: Option<GroundId>,
+
+    /// The buyer's national ID, or `-` for the next line of standard input; needed where the rule accepts
+    /// the buyer's day, and never recorded
+    #[arg(
+        long,
+        value_name = "ID",
+        requires = "proxy",
+        allow_hyphen_values = true
+    )]
+    buyer: Option<Zeroizing<String>>,
+}
+
+/// Never prints the IDs.
+impl std::fmt::Debug for SaleArgs {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("SaleArgs")
+            .field("qty", &self.qty)
+            .finish_non_exhaustive()
+    }
+}
+
+impl SaleArgs {
+    pub(crate) fn read(self, context: &CliContext) -> Result<SaleRequest, Failure> {
+        let citizen = self.citizen.read(context)?;
+        let buyer = self.buyer.map(|id| read_id(&id, "buyer's ID", context));
+        let buyer = buyer.transpose()?;
+        Ok(SaleRequest {
+            citizen,
+            program: context.program(self.program)?,
+            product: self.product,
+            quantity: self.qty,
+            proxy: self.proxy.map(|ground| Proxy { ground, buyer }),
+        })
+    }
+}
+
+/// A recorded sale.
+#[derive(Args, Debug)]
+pub(crate) struct RecordedSaleArgs {
+    #[command(flatten)]
+    person: PersonArgs,
+
+    /// The request id of the sale, as the history lists it
+    #[arg(long, value_name = "UUID")]
+    sale: RequestId,
+}
+
+impl RecordedSaleArgs {
+    pub(crate) fn read(self, context: &CliContext) -> Result<RecordedSale, Failure> {
+        let (citizen, program) = self.person.read(context)?;
+        Ok(RecordedSale {
+            citizen,
+            program,
+            request_id: self.sale,
+        })
+    }
+}
+
+/// The id of a request that writes.
+#[derive(Args, Clone, Copy, Debug)]
+pub(crate) struct NewRequest {
+    /// A UUID that names this request; the same one repeats the same answer [default: a new one]
+    #[arg(long, value_name = "UUID")]
+    request_id: Option<RequestId>,
+}
+
+impl NewRequest {
+    /// The given id, or a new one.
+    pub(crate) fn id(self, env: &Env) -> RequestId {
+        self.request_id.unwrap_or_else(|| new_request_id(env))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_trial_accepts_an_id_as_an_argument() {
+        assert!(accept_argument(PurposeName::Trial).is_ok());
+        let refused = accept_argument(PurposeName::Production).map_err(|error| error.to_string());
+        assert!(refused.is_err_and(|error| error.contains("standard input")));
+    }
+}

@@ -1,0 +1,176 @@
+//! `quorate console`: a page on this machine in which an operator sees the cluster, and can change it.
+//!
+//! The page calls the methods of the operators' contract, in JSON; this program adds the operator's certificate. Without
+//! `--allow-changes`, it calls only methods that change nothing.
+
+mod audit_log;
+mod overview;
+mod sites;
+
+use std::{io, sync::Arc};
+
+use clap::Args;
+use futures_util::FutureExt as _;
+use prost::Name;
+use quorate_client::{AdminClient, Operator, Rpc};
+use quorate_gateway::console::{Calls, Console};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::sync::Mutex;
+
+use crate::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    process,
+    ui::{json, output::Style},
+};
+use audit_log::AuditLog;
+
+#[derive(Args, Debug)]
+pub(crate) struct ConsoleArgs {
+    /// Let the page change the cluster; it shows the plan of each change first, and asks
+    #[arg(long)]
+    allow_changes: bool,
+
+    /// Where the page is served on this machine [default: any free port]
+    #[arg(
+        long,
+        value_name = "PORT",
+        default_value_t = 0,
+        hide_default_value = true
+    )]
+    port: u16,
+
+    /// End when this process, which must be the parent, ends
+    #[arg(long, value_name = "PID", hide = true)]
+    parent: Option<u32>,
+}
+
+pub(crate) async fn run(args: ConsoleArgs, context: CliContext) -> Result<Exit, Failure> {
+    process::end_with_parent(args.parent)?;
+    let shutdown = process::shutdown_signal()?;
+    let (output, env) = (context.output, context.env.clone());
+    let desk = Arc::new(Desk {
+        operator: context.operator()?,
+        at_each_gateway: context.operator_at_each()?,
+        allows_changes: args.allow_changes,
+        audit: Mutex::new(AuditLog::default()),
+        context,
+    });
+    let opened = Console::open(args.port, env).await;
+    let console = opened.map_err(|error| cannot_listen(args.port, &error))?;
+    let address = console.address();
+    let line =
+        json!({ "ready": "console", "address": address, "allows_changes": args.allow_changes });
+    output.print(&line, |painter| {
+        let address = painter.paint(Style::Strong, &address);
+        format!("open this address; it works once, in one browser:\n{address}")
+    })?;
+    let calls: Calls = Arc::new(move |body| {
+        let desk = desk.clone();
+        async move { desk.answer(&body).await.to_string() }.boxed()
+    });
+    console.serve(calls, shutdown).await;
+    Ok(Exit::Ok)
+}
+
+fn cannot_listen(port: u16, error: &io::Error) -> Failure {
+    Failure::usage(format!("cannot listen on port {port}: {error}"))
+        .next("choose another --port, or none for any that is free")
+}
+
+/// A call of the page.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Call {
+    /// Of `quorate.admin.v1.Admin`, or one of this program.
+    method: String,
+    /// The message of the contract.
+    request: Value,
+}
+
+/// What answers the page.
+struct Desk {
+    operator: Operator,
+    at_each_gateway: Vec<Operator>,
+    allows_changes: bool,
+    audit: Mutex<AuditLog>,
+    context: CliContext,
+}
+
+impl Desk {
+    /// `{"answer": …}` or `{"error": …}`.
+    async fn answer(&self, body: &[u8]) -> Value {
+        let answered = match serde_json::from_slice(body) {
+            Ok(call) => self.dispatch(call).await,
+            Err(error) => Err(Failure::usage(format!("the call cannot be read: {error}"))),
+        };
+        match answered {
+            Ok(answer) => json!({ "answer": answer }),
+            Err(failure) => failure.to_json(),
+        }
+    }
+
+    async fn dispatch(&self, call: Call) -> Result<Value, Failure> {
+        let Call { method, request } = call;
+        match &*method {
+            "overview" => return self.overview().await,
+            "sites" => return self.sites(&request).await,
+            "audit" => return self.audit().await,
+            "ListDevices" => return self.call(request, AdminClient::list_devices).await,
+            "plan" => {
+                let request = json!({ "kind": request["kind"], "dry_run": true });
+                return self.call(request, AdminClient::start_operation).await;
+            }
+            _ if !self.allows_changes => {
+                return Err(Failure::usage("this console changes nothing")
+                    .next("start `quorate console --allow-changes`"));
+            }
+            _ => {}
+        }
+        match &*method {
+            "StartOperation" => self.change(request, AdminClient::start_operation).await,
+            "CancelOperation" => self.change(request, AdminClient::cancel_operation).await,
+            "ApproveChange" => self.change(request, AdminClient::approve_change).await,
+            "DiscardChange" => self.change(request, AdminClient::discard_change).await,
+            "SuspendSite" => self.change(request, AdminClient::suspend_site).await,
+            "RevokeDevice" => self.change(request, AdminClient::revoke_device).await,
+            "IssueEnrollmentCode" => {
+                let method = AdminClient::issue_enrollment_code;
+                self.call(request, method).await
+            }
+            _ => Err(Failure::usage(format!("there is no method {method:?}"))),
+        }
+    }
+
+    /// Calls a method of the contract that changes nothing.
+    async fn call<Message, Answer>(
+        &self,
+        request: Value,
+        method: impl for<'a> Rpc<'a, AdminClient, Message, Answer>,
+    ) -> Result<Value, Failure>
+    where
+        Message: Name + Default + Clone,
+        Answer: Name,
+    {
+        let (request, time_limit) = (message(request)?, self.context.time_limit);
+        let answer = self.operator.call(request, method, time_limit).await?;
+        Ok(json::value(&answer))
+    }
+
+    /// Calls one that changes something.
+    async fn change<Message: Name + Default + Clone, Answer: Name>(
+        &self,
+        request: Value,
+        method: impl for<'a> Rpc<'a, AdminClient, Message, Answer>,
+    ) -> Result<Value, Failure> {
+        let (request, time_limit) = (message(request)?, self.context.time_limit);
+        let answer = self.operator.change(request, method, time_limit).await?;
+        Ok(json::value(&answer))
+    }
+}
+
+fn message<Message: Name + Default>(request: Value) -> Result<Message, Failure> {
+    json::message(request)
+        .map_err(|error| Failure::usage(format!("the request cannot be read: {error}")))
+}

@@ -1,0 +1,131 @@
+//! What the page shows of the whole cluster. It asks for it every two seconds, so it is made of calls that show no sales and
+//! leave no entry in the audit log.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_client::AdminClient;
+use quorate_proto::{
+    admin::{
+        self, GetAdmissionRequest, GetStatusRequest, ListChangesRequest, ListOperationsRequest,
+        ListProgramsRequest, PendingChange,
+    },
+    program::Program,
+};
+use serde_json::{Value, json};
+
+use super::Desk;
+use crate::{
+    exit::Failure,
+    ui::{json, program_text},
+};
+
+/// A gateway that does not answer in this time is left out.
+const GATEWAY_TIME_MAX: Duration = Duration::from_secs(2);
+
+impl Desk {
+    pub(super) async fn overview(&self) -> Result<Value, Failure> {
+        let (operator, time_limit) = (&self.operator, self.context.time_limit);
+        let admission = self.at_each_gateway.iter().map(|gateway| {
+            let method = AdminClient::get_admission;
+            gateway.call(GetAdmissionRequest {}, method, GATEWAY_TIME_MAX)
+        });
+        let (status, operations, changes, programs, admission) = tokio::join!(
+            operator.call(GetStatusRequest {}, AdminClient::get_status, time_limit),
+            operator.call(
+                ListOperationsRequest {},
+                AdminClient::list_operations,
+                time_limit
+            ),
+            operator.call(ListChangesRequest {}, AdminClient::list_changes, time_limit),
+            operator.call(
+                ListProgramsRequest {},
+                AdminClient::list_programs,
+                time_limit
+            ),
+            join_all(admission),
+        );
+        let programs = programs?.programs;
+        let changes = changes?;
+        let pending = changes.changes.iter();
+        let pending = pending.map(|change| with_differences(change, &programs));
+        let admission = admission.iter().flatten().map(json::value);
+        Ok(json!({
+            "status": json::value(&status?),
+            "operations": json::value(&operations?)["operations"],
+            "rules": programs.iter().flat_map(rules).collect::<Vec<_>>(),
+            "changes": pending.collect::<Vec<_>>(),
+            "approval_required": changes.approval_required,
+            "admission": admission.collect::<Vec<_>>(),
+            "gateways": self.at_each_gateway.len(),
+            "allows_changes": self.allows_changes,
+            "time_zone": self.context.file.value.time_zone,
+        }))
+    }
+}
+
+/// A program and each of its rules, as `quorate admin program` shows them.
+fn rules(program: &admin::Program) -> Vec<Value> {
+    let parsed = Program::try_from(program.clone());
+    let sections = parsed.iter().flat_map(program_text::sections);
+    sections
+        .map(|section| json!({ "name": section.name, "facts": section.facts }))
+        .collect()
+}
+
+/// A change that awaits approval, as lines that say what it would change.
+fn with_differences(change: &PendingChange, programs: &[admin::Program]) -> Value {
+    let wanted = change.program.as_ref();
+    let wanted = wanted.and_then(|program| Program::try_from(program.clone()).ok());
+    let differences = wanted.as_ref().map(|wanted| {
+        let current = programs
+            .iter()
+            .find(|program| program.id == wanted.id().as_str());
+        let current = current.and_then(|program| Program::try_from(program.clone()).ok());
+        program_text::differences(current.as_ref(), wanted)
+    });
+    json!({
+        "number": change.number,
+        "operator": change.operator,
+        "immediate": change.immediate,
+        // Null: approval would no longer be required.
+        "program": change.program.as_ref().map(|program| &program.id),
+        "differences": differences,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use std::path::Path;
+
+    use super::*;
+    use crate::config;
+
+    #[test]
+    fn a_pending_change_says_what_it_would_change() {
+        let text = "id: mask\ntime_zone: Asia/Seoul\nid_schemes: [KR-RRN]\nrules:\n  \
+                    - {id: a, from: 2020-03-09T00:00, limit: 2, largest_sale: 2, window: calendar-week}\n";
+        let read = |text: &str| {
+            let program = config::program::parse(Path::new("p.yaml"), text).unwrap();
+            admin::Program::from(&program)
+        };
+        let change = PendingChange {
+            number: 7,
+            operator: "kim".to_owned(),
+            program: Some(read(&text.replace("limit: 2", "limit: 3"))),
+            immediate: false,
+        };
+        let shown = with_differences(&change, &[read(text)]);
+        assert_eq!(shown["program"], "mask");
+        assert_eq!(
+            shown["differences"],
+            json!(["~ rule a: limit \"2\" → \"3\""])
+        );
+        let lift = PendingChange {
+            program: None,
+            ..change
+        };
+        assert!(with_differences(&lift, &[])["program"].is_null());
+    }
+}

@@ -1,0 +1,118 @@
+//! `quorate demo`: runs a whole cluster on this machine and prints a tour of commands.
+//!
+//! The cluster is set up like one in production, except for its development certificate authority. Its keys and data are
+//! in one directory, and a second start continues with them.
+
+mod tour;
+
+use std::path::PathBuf;
+
+use clap::Args;
+use quorate_link::Env;
+
+use crate::{
+    exit::{Exit, Failure},
+    local_cluster::{
+        checklist::Checklist,
+        children::{Children, Ended},
+        directory,
+        layout::{Layout, ProcessId, ShapeArgs},
+        populate::{self, OpeningStock},
+        ports, prepare,
+    },
+    process,
+    ui::output::Output,
+};
+
+#[derive(Args, Debug)]
+pub(crate) struct DemoArgs {
+    /// The directory of its data
+    #[arg(long, value_name = "DIR", default_value = "quorate-demo")]
+    dir: PathBuf,
+
+    /// Empty the directory first
+    #[arg(long)]
+    fresh: bool,
+
+    #[command(flatten)]
+    shape: ShapeArgs,
+}
+
+pub(crate) async fn run(args: DemoArgs, output: Output, env: Env) -> Result<Exit, Failure> {
+    let stop = process::shutdown_signal()?;
+    let checklist = Checklist::new(output);
+    let _lock = directory::take(&args.dir, args.fresh)?;
+    let (shape, is_new) = directory::shape(&args.dir, &args.shape, env.unix_ms())?;
+    let layout = Layout::new(&args.dir, shape);
+    ports::all_free(&layout)?;
+    prepare::prepare(&layout, is_new, &checklist, &env)?;
+    let mut children = Children::new(&layout, &env)?;
+    tokio::pin!(stop);
+    let ended = tokio::select! {
+        biased;
+        () = &mut stop => Ok(()),
+        ended = live(&layout, &mut children, &checklist, output, &env) => ended,
+    };
+    // A second signal kills the children at once.
+    children.stop(process::shutdown_signal()?, &checklist).await;
+    let by_hand = running(&layout, layout.nodes().chain(layout.gateways()));
+    if !by_hand.is_empty() {
+        let names = by_hand.join(", ");
+        checklist.note(&format!("still running, because you started them: {names}"));
+    }
+    ended.map(|()| Exit::Ok)
+}
+
+/// Starts the cluster, prints the tour, and reports processes that end by themselves. Returns when no node is running, or
+/// a step fails. Any process may be stopped and started again by hand.
+async fn live(
+    layout: &Layout,
+    children: &mut Children,
+    checklist: &Checklist,
+    output: Output,
+    env: &Env,
+) -> Result<(), Failure> {
+    children.start_nodes(checklist).await?;
+    children.start_gateways(checklist).await?;
+    let cluster = populate::populate(layout, OpeningStock::AtSomeSites, checklist, env).await?;
+    let console = children.start_console().await?;
+    let tour = tour::Tour::new(layout, children, console, &cluster, env)?;
+    output.print(&tour, |painter| tour.render(painter))?;
+    loop {
+        let ended = children.next_end().await;
+        report(&ended, layout, checklist);
+        // The shards of a removed node are on others, which need not be among those of the demo.
+        if !ended.was_removed() && running(layout, layout.nodes()).is_empty() {
+            return Err(Failure::unexpected("no node is running any more"));
+        }
+    }
+}
+
+/// The names of those that run, as children or started by hand.
+fn running(layout: &Layout, processes: impl Iterator<Item = ProcessId>) -> Vec<String> {
+    processes
+        .filter(|who| ports::is_running(layout, *who))
+        .map(ProcessId::name)
+        .collect()
+}
+
+fn report(ended: &Ended, layout: &Layout, checklist: &Checklist) {
+    let others = match running(layout, layout.gateways()).is_empty() {
+        true => "no gateway is running: terminals sell on paper".to_owned(),
+        false => {
+            let others = running(layout, layout.nodes().chain(layout.gateways()));
+            format!("still running: {}", others.join(", "))
+        }
+    };
+    if ended.was_removed() {
+        let name = ended.who.name();
+        return checklist.note(&format!("{name} was removed from the cluster; {others}"));
+    }
+    checklist.failed(&format!("{} {}; {others}", ended.who.name(), ended.how));
+    checklist.quote(&ended.log);
+    checklist.note(&format!(
+        "start it again in another terminal: quorate {} --config {}",
+        ended.who.kind(),
+        layout.config_file(ended.who).display()
+    ));
+}

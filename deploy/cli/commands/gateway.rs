@@ -1,0 +1,112 @@
+//! `quorate gateway`: runs one gateway until SIGTERM or SIGINT.
+
+use std::{
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use clap::Args;
+use quorate_gateway::{GatewayError, Listening};
+use quorate_link::Env;
+use serde_json::json;
+use tokio::sync::oneshot;
+
+use crate::{
+    config::{
+        self,
+        gateway::{GatewayFile, RoleName},
+        reload::follow_files,
+    },
+    exit::{Exit, Failure},
+    process,
+    ui::output::{Output, Style},
+};
+
+#[derive(Args, Debug)]
+pub(crate) struct GatewayArgs {
+    /// The gateway's configuration
+    #[arg(long, value_name = "FILE")]
+    config: PathBuf,
+
+    /// Its clients; overrides the configuration
+    #[arg(long, value_enum)]
+    role: Option<RoleName>,
+
+    /// End when this process, which must be the parent, ends
+    #[arg(long, value_name = "PID", hide = true)]
+    parent: Option<u32>,
+}
+
+pub(crate) async fn run(args: GatewayArgs, output: Output, env: Env) -> Result<Exit, Failure> {
+    process::end_with_parent(args.parent)?;
+    process::forbid_core_dumps()?;
+    process::hide_memory(args.parent)?;
+    process::avoid_huge_pages();
+    let file = Arc::new(config::load::<GatewayFile>(&args.config)?);
+    let mut config = file.to_config(args.role)?;
+    let certificates = {
+        let file = file.clone();
+        move || file.value.tls.read(&file)
+    };
+    follow_files(&mut config.tls, certificates, &env)?;
+    if let Some(terminals) = &mut config.terminals {
+        follow_files(&mut terminals.keys, move || file.keys(), &env)?;
+    }
+    if let Err(few) = process::raise_open_files(config.open_files()) {
+        config.fit_open_files(few.limit);
+        let (terminals, public) = (
+            config.connections_max,
+            config.public.as_ref().map_or(0, |it| it.connections_max),
+        );
+        tracing::warn!(
+            "{few}; until then it accepts only {terminals} connections of terminals and {public} of the public"
+        );
+    }
+    let name = config.name.clone();
+    let shutdown = process::shutdown_signal()?;
+    let (ready, is_ready) = oneshot::channel::<Listening>();
+    let announcement = async {
+        // The gateway failed before it was ready: `run` returns the error.
+        let Ok(listening) = is_ready.await else {
+            return Ok(());
+        };
+        let address = |address: Option<SocketAddr>| address.map(|address| address.to_string());
+        let (listen, public) = (address(listening.terminals), address(listening.public));
+        let line = json!({
+            "ready": "gateway",
+            "name": name,
+            "listen": listen,
+            "public": public,
+            "pid": std::process::id(),
+        });
+        output.print(&line, |painter| {
+            let places = [listen.as_deref(), public.as_deref()];
+            let places: Vec<_> = places.into_iter().flatten().collect();
+            let text = format!("gateway {name} is ready on {}", places.join(" and "));
+            painter.paint(Style::Good, &text)
+        })
+    };
+    let (ended, announced) = tokio::join!(
+        quorate_gateway::run(config, env, ready, Box::pin(shutdown)),
+        announcement
+    );
+    ended.map_err(|error| explain(error, &args.config))?;
+    announced?;
+    Ok(Exit::Ok)
+}
+
+fn explain(error: GatewayError, config: &Path) -> Failure {
+    let text = error.to_string();
+    match error {
+        GatewayError::Config { .. } => Failure::usage(format!("{}: {text}", config.display())),
+        GatewayError::Role { .. } => Failure::usage(text)
+            .next("configure the certificate that was issued for this gateway, or correct `role`"),
+        GatewayError::Tls(source) => {
+            Failure::usage(format!("{text}: {source}")).next("check the files under [tls]")
+        }
+        GatewayError::Listen { source, .. } => Failure::usage(format!("{text}: {source}"))
+            .next("choose another address, or stop what uses it"),
+        GatewayError::Serve(source) => Failure::unexpected(format!("{text}: {source}")),
+    }
+}

@@ -1,0 +1,107 @@
+//! `quorate node`: runs one node until SIGTERM or SIGINT.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use quorate_link::Env;
+use quorate_node::{NodeError, OPEN_FILES};
+use serde_json::json;
+use tokio::sync::oneshot;
+
+use crate::{
+    config::{self, join_token::JoinToken, node::NodeFile, reload::follow_files},
+    exit::{Exit, Failure},
+    process,
+    ui::output::{Output, Style},
+};
+
+#[derive(Args, Debug)]
+pub(crate) struct NodeArgs {
+    /// The node's configuration
+    #[arg(long, value_name = "FILE")]
+    config: PathBuf,
+
+    /// Form a new cluster with the other initial nodes; they wait for each other. If the cluster exists,
+    /// a node with an empty disk joins it as a replacement, as it does without this option
+    #[arg(long)]
+    bootstrap: bool,
+
+    /// The token of `quorate admin node add` or `replace`. At the first start, the configuration and the certificate are written from it
+    #[arg(long, value_name = "TOKEN", conflicts_with = "bootstrap")]
+    join: Option<PathBuf>,
+
+    /// Run with a low priority, so that a gateway on the same machine can still reject calls when there are too many
+    #[arg(long)]
+    pub(crate) low_priority: bool,
+
+    /// End when this process, which must be the parent, ends
+    #[arg(long, value_name = "PID", hide = true)]
+    parent: Option<u32>,
+}
+
+pub(crate) async fn run(args: NodeArgs, output: Output, env: Env) -> Result<Exit, Failure> {
+    process::end_with_parent(args.parent)?;
+    process::forbid_core_dumps()?;
+    if let Some(token) = &args.join {
+        JoinToken::unpack(token, &args.config)?;
+    }
+    let file = config::load::<NodeFile>(&args.config)?;
+    let mut config = file.to_config(args.bootstrap)?;
+    let certificates = move || file.value.tls.read(&file);
+    follow_files(&mut config.tls, certificates, &env)?;
+    if let Err(few) = process::raise_open_files(OPEN_FILES) {
+        tracing::warn!("{few}; it stops if the database cannot open a table");
+    }
+    let (node_id, listen) = (config.node_id, config.listen);
+    let shutdown = process::shutdown_signal()?;
+    let (ready, is_ready) = oneshot::channel();
+    let announcement = async {
+        // The node failed before it was ready: `run` returns the error.
+        let Ok(()) = is_ready.await else {
+            return Ok(());
+        };
+        // Not earlier: the node has to open its own statistics first.
+        process::hide_memory(args.parent)?;
+        let line = json!({
+            "ready": "node",
+            "node_id": node_id.get(),
+            "listen": listen.to_string(),
+            "pid": std::process::id(),
+        });
+        output.print(&line, |painter| {
+            let text = format!("node {node_id} is ready on {listen}");
+            painter.paint(Style::Good, &text)
+        })
+    };
+    let (ended, announced) = tokio::join!(
+        quorate_node::run(config, env, ready, Box::pin(shutdown)),
+        announcement
+    );
+    ended?;
+    announced?;
+    Ok(Exit::Ok)
+}
+
+impl From<NodeError> for Failure {
+    fn from(error: NodeError) -> Self {
+        let text = error.to_string();
+        match error {
+            NodeError::Config(_) => Self::usage(text).next("correct the cluster's configuration"),
+            NodeError::Tls(_) => Self::usage(text).next("check the files under [tls]"),
+            NodeError::Listen { .. } => {
+                Self::usage(text).next("choose another address, or stop what uses it")
+            }
+            NodeError::Disk(_) => Self::usage(text).next("check data_dir"),
+            NodeError::AlreadyRunning { .. } => {
+                Self::usage(text).next("stop that process first, or correct data_dir")
+            }
+            NodeError::Storage { .. } => Self::unexpected(text).next(format!(
+                "the other nodes are not affected; {}",
+                quorate_node::REPLACE_DISK
+            )),
+            NodeError::Version(_) | NodeError::Serve(_) | NodeError::Failed(_) => {
+                Self::unexpected(text)
+            }
+        }
+    }
+}

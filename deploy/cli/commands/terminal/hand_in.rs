@@ -1,0 +1,234 @@
+//! `quorate terminal hand-in`: uploads the waiting slips and prints their outcomes.
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::{Path, PathBuf},
+};
+
+use clap::Args;
+use prost::Message as _;
+use quorate_client::SignedSlip;
+use quorate_proto::v1::{HandInSlipsRequest, SlipOutcome, UploadSlipsResponse};
+use quorate_terminal::HandInReport;
+use serde_json::json;
+
+use super::{
+    open, sell,
+    slips::{self, WrittenIn},
+    upload,
+};
+use crate::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{
+        json,
+        output::{Painter, Style, table},
+        progress,
+    },
+};
+
+#[derive(Args, Debug)]
+pub(crate) struct HandInArgs {
+    /// Upload the slips that a till of this site has saved, instead of this terminal's own
+    #[arg(long, value_name = "FILE")]
+    file: Option<PathBuf>,
+}
+
+pub(super) async fn run(args: HandInArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let report = match args.file {
+        Some(path) => saved(&path, context).await?,
+        None => own(context).await?,
+    };
+    let value = json!({
+        "slips": report.answers.iter().map(json::value).collect::<Vec<_>>(),
+        "waiting": report.waiting,
+        "stopped_by": report.stopped_by.as_ref().map(ToString::to_string),
+    });
+    context
+        .output
+        .print(&value, |painter| in_words(&report, painter))?;
+    if let Some(error) = report.not_stored {
+        return Err(Failure::unexpected(error.to_string())
+            .next("the slips are recorded; uploading them again changes nothing"));
+    }
+    if let Some(error) = report.stopped_by {
+        let failure = Failure::from(error);
+        let waiting = sell::slips(report.waiting);
+        let what = format!("{waiting} not uploaded yet: {}", failure.what);
+        let first = failure
+            .next
+            .as_ref()
+            .map_or(String::new(), |advice| format!("{advice}; then "));
+        let next = format!("{first}hand in again; no slip is lost");
+        return Err(Failure { what, ..failure }.next(next));
+    }
+    Ok(exit(report.answers.iter()))
+}
+
+/// Uploads the slips in this terminal's journal.
+async fn own(context: &CliContext) -> Result<HandInReport, Failure> {
+    let terminal = open::point_of_sale(context)?;
+    let waiting = terminal.journal().lock().slips().waiting();
+    let bar = progress::counter("slips", waiting as u64, context.output);
+    let report = quorate_terminal::hand_in(
+        terminal.online(),
+        terminal.journal(),
+        &open::env(context),
+        || bar.inc(1),
+    )
+    .await;
+    bar.finish_and_clear();
+    Ok(report)
+}
+
+/// Uploads the slips in a file. The till that has saved them can still upload them, too: each counts once.
+async fn saved(path: &Path, context: &CliContext) -> Result<HandInReport, Failure> {
+    let slips = read(path).map_err(|why| {
+        Failure::usage(format!("{}: {why}", path.display()))
+            .next("name a file that a till has saved")
+    })?;
+    let open = slips.into_iter().map(|slip| (slip.request_id(), slip));
+    let open: BTreeMap<_, _> = open.collect();
+    let all = open.len();
+    let (answers, stopped_by) = upload::upload(&context.terminal()?, open, context).await;
+    let decided = answers.values().filter(|answer| answer.is_final()).count();
+    Ok(HandInReport {
+        answers: answers.into_values().collect(),
+        waiting: all - decided,
+        stopped_by,
+        not_stored: None,
+    })
+}
+
+/// The file is a `HandInSlipsRequest` in JSON, with any number of slips.
+fn read(path: &Path) -> Result<Vec<SignedSlip>, String> {
+    let text = fs::read(path).map_err(|error| error.to_string())?;
+    let value = serde_json::from_slice(&text).map_err(|error| error.to_string())?;
+    let file: HandInSlipsRequest = json::message(value)?;
+    let slips = file.slips.iter();
+    let slips = slips.map(|slip| SignedSlip::from_bytes(&slip.encode_to_vec()));
+    slips
+        .collect::<Result<_, _>>()
+        .map_err(|error| error.to_string())
+}
+
+/// A rejected slip is an answer, like a denial; an undecided one must be uploaded again at once.
+pub(super) fn exit<'a>(mut answers: impl Iterator<Item = &'a UploadSlipsResponse> + Clone) -> Exit {
+    let rejected = |answer: &UploadSlipsResponse| answer.outcome() == SlipOutcome::Rejected;
+    if answers.clone().any(is_undecided) {
+        Exit::Unavailable
+    } else if answers.any(rejected) {
+        Exit::Denied
+    } else {
+        Exit::Ok
+    }
+}
+
+/// Whether the gateway could not decide now. Trying again within seconds may help.
+pub(super) fn is_undecided(answer: &UploadSlipsResponse) -> bool {
+    !answer.is_final() && answer.outcome() != SlipOutcome::Rejected
+}
+
+fn in_words(report: &HandInReport, painter: Painter) -> String {
+    if report.answers.is_empty() && report.waiting == 0 {
+        return "no slips are waiting".to_owned();
+    }
+    let mut answers: Vec<_> = report.answers.iter().collect();
+    answers.sort_by_key(|answer| answer.sequence);
+    let rows = answers.iter().map(|answer| {
+        [
+            answer.sequence.to_string(),
+            answer.request_id.clone(),
+            slips::outcome(answer, WrittenIn::Journal),
+        ]
+    });
+    let text = table(["slip", "request", "outcome"], &[0], rows);
+    format!(
+        "{}\n\n{text}",
+        summary(answers.into_iter(), report.waiting, painter)
+    )
+}
+
+/// Counts the outcomes in one line. `waiting` includes the rejected slips that can still be recorded.
+pub(super) fn summary<'a>(
+    answers: impl Iterator<Item = &'a UploadSlipsResponse>,
+    waiting: usize,
+    painter: Painter,
+) -> String {
+    let (mut accepted, mut duplicate, mut over, mut rejected) = (0, 0, 0, 0);
+    let mut unconfirmed = 0;
+    for answer in answers {
+        match answer.outcome() {
+            SlipOutcome::Accepted => accepted += 1,
+            SlipOutcome::Duplicate => duplicate += 1,
+            SlipOutcome::OverQuotaRecorded => over += 1,
+            SlipOutcome::Rejected if answer.is_final() => rejected += 1,
+            SlipOutcome::AwaitsConfirmation => unconfirmed += 1,
+            SlipOutcome::Rejected | SlipOutcome::NotDecided | SlipOutcome::Unspecified => {}
+        }
+    }
+    let mut line = format!(
+        "{accepted} accepted, {over} over quota (recorded), {duplicate} duplicate, {rejected} rejected, {waiting} waiting"
+    );
+    if unconfirmed > 0 {
+        line.push_str(&format!(", {unconfirmed} to be confirmed by an operator"));
+    }
+    let style = match (rejected + over + unconfirmed, waiting) {
+        (0, 0) => Style::Good,
+        (_, 0) => Style::Warning,
+        _ => Style::Bad,
+    };
+    painter.paint(style, &line)
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use quorate_proto::v1::SlipRejection;
+
+    use super::*;
+    use crate::ui::output::{Format, Output};
+
+    #[test]
+    fn a_rejected_slip_is_counted_once() {
+        let rejected = |rejection: SlipRejection| UploadSlipsResponse {
+            outcome: SlipOutcome::Rejected.into(),
+            rejection: rejection.into(),
+            ..UploadSlipsResponse::default()
+        };
+        let report = HandInReport {
+            answers: vec![
+                rejected(SlipRejection::InTheFuture),
+                rejected(SlipRejection::Malformed),
+            ],
+            waiting: 1,
+            stopped_by: None,
+            not_stored: None,
+        };
+        let text = in_words(&report, Output::new(Format::Json, true).painter());
+        assert!(text.contains(" 1 rejected, 1 waiting"), "{text}");
+    }
+
+    #[test]
+    fn the_file_of_a_till_is_read() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("slips.json");
+        // As `gateway/web/till/saved.js` writes it.
+        let text = r#"{"slips":[{"siteCode":"P-1","deviceId":"till-1","sequence":1,
+            "requestId":"9d192b0e-78fb-44c7-ae31-19ea28e78d33","program":"mask","product":"","quantity":2,
+            "soldAt":"2026-12-22T13:51:51.743Z","proxyGround":"age","sealingKeyId":"k","sealedCitizen":"+5im",
+            "signature":"rCmi"}]}"#;
+        fs::write(&path, text).unwrap();
+        let slips = read(&path).unwrap();
+        let slip = slips[0].message();
+        assert_eq!((slip.sequence, slip.quantity), (1, 2));
+        assert_eq!(slip.sold_at.unwrap().nanos, 743_000_000);
+        assert_eq!(slip.sealed_citizen[..], [0xfb, 0x98, 0xa6]);
+
+        for wrong in ["", "{}x", r#"{"slips":[{}]}"#, r#"{"sales":[]}"#] {
+            fs::write(&path, wrong).unwrap();
+            assert!(read(&path).is_err(), "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,182 @@
+//! `quorate terminal slips`: lists the slips of this terminal with their outcomes, or why they wait.
+
+use jiff::tz::TimeZone;
+use quorate_proto::v1::{DenialReason, SlipOutcome, SlipRejection, UploadSlipsResponse};
+use quorate_terminal::Entry;
+use serde_json::{Value, json};
+
+use super::{open, sell};
+use crate::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{
+        json,
+        output::{Painter, Style, table},
+        show, time,
+    },
+};
+
+pub(super) fn run(context: &CliContext) -> Result<Exit, Failure> {
+    let journal = open::journal(context)?;
+    let journal = journal.lock();
+    let slips = journal.slips();
+    let value = json!({
+        "waiting": slips.waiting(),
+        "slips": slips.entries().iter().map(to_json).collect::<Vec<_>>(),
+    });
+    context.output.print(&value, |painter| {
+        in_words(
+            slips.entries(),
+            slips.waiting(),
+            &context.time_zone,
+            painter,
+        )
+    })?;
+    Ok(Exit::Ok)
+}
+
+fn to_json(entry: &Entry) -> Value {
+    let settled = entry.settled.as_ref();
+    json!({
+        "slip": json::value(entry.slip.message()),
+        "answer": settled.map(|settled| json::value(&settled.answer)),
+        "refused": entry.refused.as_ref().map(|refused| json::value(&refused.answer)),
+        "last_error": entry.last_error,
+    })
+}
+
+fn in_words(entries: &[Entry], waiting: usize, zone: &TimeZone, painter: Painter) -> String {
+    if entries.is_empty() {
+        return "no slips".to_owned();
+    }
+    let rows = entries.iter().map(|entry| {
+        let outcome = match (&entry.settled, &entry.refused) {
+            (Some(known), _) | (None, Some(known)) => outcome(&known.answer, WrittenIn::Journal),
+            (None, None) => "not uploaded yet".to_owned(),
+        };
+        let slip = entry.slip.message();
+        [
+            slip.sequence.to_string(),
+            time::short(slip.sold_at, zone),
+            slip.program.clone(),
+            slip.quantity.to_string(),
+            outcome,
+        ]
+    });
+    let head = ["slip", "sold", "program", "units", "outcome"];
+    let text = table(head, &[0, 3], rows);
+    match waiting {
+        0 => text,
+        waiting => {
+            let line = format!("{} not recorded yet", sell::slips(waiting));
+            format!("{text}\n\n{}", painter.paint(Style::Warning, &line))
+        }
+    }
+}
+
+/// Where a sale on paper was written down, and can be corrected.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum WrittenIn {
+    /// A terminal's journal.
+    Journal,
+    /// A list that was typed in.
+    List,
+}
+
+/// What makes it possible to record a slip that was rejected for this reason.
+const fn advice(rejection: SlipRejection, written_in: WrittenIn) -> &'static str {
+    match rejection {
+        SlipRejection::TooOld | SlipRejection::InTheFuture | SlipRejection::ClockBehind => {
+            match written_in {
+                WrittenIn::Journal => {
+                    "if the clock was wrong, `quorate terminal correct-time` corrects the slip"
+                }
+                WrittenIn::List => {
+                    "if the date is wrong, correct it in the file and upload the file again"
+                }
+            }
+        }
+        SlipRejection::ForeignDevice | SlipRejection::BadSignature => {
+            "an operator enrols this device with `quorate admin device enroll`"
+        }
+        SlipRejection::UnreadableId => "an operator adds the older sealing key to the gateways",
+        SlipRejection::UnknownProgram | SlipRejection::UnknownProduct => {
+            "an operator adds it to the programs"
+        }
+        SlipRejection::InvalidId
+        | SlipRejection::NotConfirmed
+        | SlipRejection::InvalidQuantity
+        | SlipRejection::RequestIdConflict
+        | SlipRejection::Malformed
+        | SlipRejection::Unspecified => "ask an operator",
+    }
+}
+
+/// The outcome of a slip as text.
+pub(crate) fn outcome(answer: &UploadSlipsResponse, written_in: WrittenIn) -> String {
+    let mut text = match answer.outcome() {
+        SlipOutcome::Accepted => "accepted".to_owned(),
+        SlipOutcome::Duplicate => "duplicate: counted once".to_owned(),
+        SlipOutcome::OverQuotaRecorded => "OVER QUOTA, recorded".to_owned(),
+        SlipOutcome::AwaitsConfirmation => {
+            "KEPT: counts once an operator has confirmed it".to_owned()
+        }
+        SlipOutcome::Rejected => {
+            let rejection = answer.rejection().text();
+            match answer.is_final() {
+                true => format!("REJECTED: {rejection}"),
+                false => format!(
+                    "NOT RECORDED YET: {rejection}; {}",
+                    advice(answer.rejection(), written_in)
+                ),
+            }
+        }
+        SlipOutcome::NotDecided | SlipOutcome::Unspecified => {
+            format!("not decided: {}", answer.detail)
+        }
+    };
+    if answer.irregularity() != DenialReason::Unspecified {
+        let reason = answer.irregularity().text();
+        text.push_str(&format!(" (irregular: {reason})"));
+    }
+    for warning in answer.warnings.iter().copied().filter_map(show::warning) {
+        text.push_str(&format!(" (note: {warning})"));
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn rejected(rejection: SlipRejection, written_in: WrittenIn) -> String {
+        let answer = UploadSlipsResponse {
+            outcome: SlipOutcome::Rejected.into(),
+            rejection: rejection.into(),
+            ..UploadSlipsResponse::default()
+        };
+        outcome(&answer, written_in)
+    }
+
+    #[test]
+    fn a_wrong_time_is_corrected_where_it_was_written() {
+        use SlipRejection::{ClockBehind, InTheFuture, TooOld};
+        for rejection in [TooOld, InTheFuture, ClockBehind] {
+            let slip = rejected(rejection, WrittenIn::Journal);
+            assert!(slip.contains("terminal correct-time"), "{slip}");
+            let line = rejected(rejection, WrittenIn::List);
+            assert!(line.contains("correct it in the file"), "{line}");
+            assert!(!line.contains("correct-time"), "{line}");
+        }
+    }
+
+    #[test]
+    fn a_slip_that_can_still_be_recorded_says_what_to_do() {
+        let rejected = |rejection| rejected(rejection, WrittenIn::Journal);
+        let unreadable = rejected(SlipRejection::UnreadableId);
+        assert!(unreadable.starts_with("NOT RECORDED YET: "), "{unreadable}");
+        assert!(unreadable.contains("older sealing key"), "{unreadable}");
+        let conflict = rejected(SlipRejection::RequestIdConflict);
+        assert!(conflict.starts_with("REJECTED: "), "{conflict}");
+    }
+}

@@ -45,6 +45,15 @@ fn foreign_crates_are_used_in_their_own_modules() {
 }
 
 #[test]
+fn a_sale_does_not_depend_on_the_public_web_site() {
+    check(
+        rules::web_site,
+        &["rs"],
+        "Move what both need out of gateway/src/public: data about sites to `sites`, HTTP to `http`, settings to `config`.",
+    );
+}
+
+#[test]
 fn time_randomness_and_spawning_are_injected() {
     check(
         rules::ambient,

@@ -18,10 +18,8 @@ mod floods;
 mod guard;
 mod holders;
 mod lists;
-mod lookups;
 mod message;
 mod open_calls;
-mod paper_sales;
 mod queue;
 mod returns;
 
@@ -39,9 +37,7 @@ use tonic::{Request, Status, transport::server::Connected as _};
 
 pub(crate) use deadline::{OPERATOR, TERMINAL, TimeLimits, has_passed, time_for_answer};
 pub(crate) use guard::{Gate, TillAddress, with_reason};
-pub(crate) use lookups::{LookupKind, Lookups, Refused};
 pub(crate) use open_calls::OpenCalls;
-pub(crate) use paper_sales::{DeviceDay, PaperSales, TooMany};
 pub(crate) use queue::{Caller, Kind};
 
 use crate::{auth::Session, errors, fair_lock::FairLock, limits};

@@ -24,10 +24,13 @@ use sha2::{Digest as _, Sha256};
 use tokio::net::TcpListener;
 
 use crate::{
-    http1::{self, Handler, Incoming},
+    http::{
+        answer::Answer,
+        gzip,
+        http1::{self, Handler, Incoming},
+        web::{self, File, file},
+    },
     limits,
-    public::{answer::Answer, gzip},
-    web::{self, File, file},
 };
 
 const FILES: [File; 8] = [

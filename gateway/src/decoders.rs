@@ -17,7 +17,7 @@ use crate::{
     directory::ClusterUpdate,
     dispatch,
     nodes::calls,
-    parse, public,
+    parse, public, sites,
 };
 
 pub mod valid;
@@ -181,7 +181,7 @@ fn cluster_event(bytes: &[u8]) {
 
 fn site_frame(bytes: &[u8]) {
     if let Ok(frame) = internal::SiteFrame::decode(bytes) {
-        drop(public::read_sites(&frame.sites));
+        drop(sites::read_sites(&frame.sites));
     }
 }
 

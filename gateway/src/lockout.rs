@@ -32,7 +32,7 @@ use crate::{
     directory::Directory,
     dispatch::{Answered, Dispatcher},
     errors, limits,
-    public::Snapshot,
+    sites::Snapshot,
 };
 
 /// What a device may do.

@@ -25,7 +25,7 @@ pub(crate) use calls::ReplicaSummary;
 pub(crate) use dial::{NodeCallError, SystemError};
 pub(crate) use grpc::GrpcDial;
 
-use crate::{directory::Directory, public::Snapshot};
+use crate::{directory::Directory, sites::Snapshot};
 use connection::Connected;
 use dial::{Dial, NodeConnection};
 use pipeline::Pipeline;

@@ -4,21 +4,17 @@
 //! All of them answer from a [`Snapshot`] in memory, which the site feeds of the nodes fill; no request reaches a
 //! shard. Requests change nothing and need no key. TLS can be added by a proxy.
 
-pub(crate) mod answer;
 mod app;
 mod background;
 mod deltas;
-mod etag;
 mod freshness;
-pub(crate) mod gzip;
 pub(crate) mod legacy;
 mod openapi;
 pub(crate) mod page;
-pub(crate) mod region;
-mod romanize;
+mod response;
 mod routes;
 mod search;
-mod snapshot;
+mod today;
 pub(crate) mod v1;
 
 #[cfg(test)]
@@ -26,58 +22,21 @@ mod tests;
 
 use std::{
     future::{Future, ready},
-    net::SocketAddr,
     sync::Arc,
 };
 
 use futures_util::FutureExt as _;
 use quorate_link::Env;
-use quorate_proto::ids::ProductId;
 use tokio::net::TcpListener;
 
-pub use page::MapTiles;
-pub use search::Landmark;
-pub(crate) use snapshot::{Snapshot, read_sites};
-
 use crate::{
+    config::PublicConfig,
     directory::Directory,
-    http1::{self, Handler, TimeShare},
-    limits,
+    http::http1::{self, Handler, TimeShare},
+    sites::Snapshot,
 };
-use answer::Body;
 use app::App;
-
-/// The public API of a gateway.
-#[derive(Clone, Debug)]
-pub struct PublicConfig {
-    /// Where it listens, with plain HTTP.
-    pub listen: SocketAddr,
-    /// The product that is shown if a request names none; `None`: the first program's first one.
-    pub product: Option<ProductId>,
-    /// Largest number of open connections, 1 to 65,536.
-    pub connections_max: usize,
-    /// Places that visitors search for and no address names, such as stations.
-    pub landmarks: Vec<Landmark>,
-    /// The tiles of the large map; `None`: a sketch of the streets that the sites' addresses name.
-    pub tiles: Option<MapTiles>,
-    /// Whether the public sees only levels of stock, and no numbers.
-    pub levels_only: bool,
-}
-
-impl PublicConfig {
-    /// The default configuration with this address.
-    #[must_use]
-    pub fn new(listen: SocketAddr) -> PublicConfig {
-        PublicConfig {
-            listen,
-            product: None,
-            connections_max: limits::PUBLIC_CONNECTIONS_DEFAULT,
-            landmarks: Vec::new(),
-            tiles: None,
-            levels_only: false,
-        }
-    }
-}
+use response::Body;
 
 /// Serves until `shutdown`, then finishes the requests in progress. `share`: `None` if this process serves nobody else.
 pub(crate) async fn serve(

@@ -23,8 +23,8 @@ use crate::{
     directory::{Directory, Target},
     dispatch::{Answered, CallError, Dispatcher},
     nodes::{self, Nodes},
-    public::Snapshot,
     retry::Failure,
+    sites::Snapshot,
 };
 
 /// Why there is no answer.

@@ -34,7 +34,7 @@ use tonic::{Request, Status};
 pub(crate) use server::serve;
 
 use crate::{
-    admission::{self, Admission, LookupKind, Lookups, PaperSales, Refused},
+    admission::{self, Admission},
     answers::Reader,
     auth::{Auth, Person, Session},
     directory::Target,
@@ -43,7 +43,8 @@ use crate::{
     lockout::{Lockout, Purpose},
     metrics::Metrics,
     parse::harmless_id,
-    public::Snapshot,
+    quota::{LookupKind, Lookups, PaperSales, Refused},
+    sites::Snapshot,
 };
 
 /// What all services use.

@@ -94,7 +94,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
         places: &[
             "gateway/client/src/public",
             "gateway/src/admission/",
-            "gateway/src/http1",
+            "gateway/src/http/http1",
             "gateway/src/metrics.rs",
             "gateway/src/public/",
             "node/src/transport/",
@@ -102,7 +102,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "rstar",
-        places: &["gateway/src/public/snapshot/"],
+        places: &["gateway/src/sites/"],
     },
     ForeignCrate {
         name: "askama",
@@ -185,6 +185,24 @@ pub(crate) fn ambient(file: &SourceFile) -> Vec<Finding> {
         // The call after `use std::time::Instant`.
         let calls_it = path == "Instant::now" || path == "SystemTime::now";
         (names_it || calls_it).then_some(AMBIENT_PLACES)
+    })
+}
+
+/// Finds uses of the gateway's public web site, except where it is started and fuzzed.
+pub(crate) fn web_site(file: &SourceFile) -> Vec<Finding> {
+    const PLACES: &[&str] = &[
+        "gateway/src/public.rs",
+        "gateway/src/public/",
+        "gateway/src/run.rs",
+        "gateway/src/decoders.rs",
+    ];
+    if !file.path.starts_with("gateway/src/") {
+        return Vec::new();
+    }
+    paths_outside(file, |path| {
+        let mut names = path.split("::");
+        let first = names.find(|name| !matches!(*name, "crate" | "super" | "self"));
+        (first == Some("public")).then_some(PLACES)
     })
 }
 
@@ -313,7 +331,13 @@ fn lines_with(text: &str, words: &[&str], file: &SourceFile) -> Vec<Finding> {
 #[test]
 fn every_rule_finds_its_violations_and_nothing_else() {
     type Rule = fn(&SourceFile) -> Vec<Finding>;
-    let cases: [(Rule, &str, &str); 12] = [
+    let cases: [(Rule, &str, &str); 14] = [
+        (
+            web_site,
+            "gateway/src/lockout.rs",
+            "use crate::{limits, public::App};",
+        ),
+        (web_site, "gateway/src/lib.rs", "pub use public::App;"),
         (foreign_crates, "node/src/shard/a.rs", "use openraft::Raft;"),
         (
             foreign_crates,

@@ -262,7 +262,7 @@ mod tests {
     use quorate_proto::status::{ErrorReason, reason_of};
 
     use super::*;
-    use crate::{RotatingKeys, TerminalsConfig, directory::Directory, public::Snapshot};
+    use crate::{RotatingKeys, TerminalsConfig, directory::Directory, sites::Snapshot};
 
     /// Answers every call with this code and counts them.
     #[derive(Clone)]

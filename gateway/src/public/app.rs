@@ -8,17 +8,12 @@ use quorate_proto::{
     program::{Product, Program},
 };
 
-use super::{
-    PublicConfig,
-    answer::UnreadAnswers,
-    deltas::Deltas,
-    freshness::Freshness,
-    page::MapTiles,
-    search::Landmark,
-    snapshot::{Shown, Snapshot},
-    v1::today::Today,
+use super::{deltas::Deltas, freshness::Freshness, response::UnreadAnswers, today::Today};
+use crate::{
+    config::{Landmark, MapTiles, PublicConfig},
+    directory::Directory,
+    sites::{Shown, Snapshot},
 };
-use crate::directory::Directory;
 
 /// See the module's documentation.
 pub(super) struct App {

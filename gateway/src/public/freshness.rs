@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use quorate_proto::ids::ShardId;
 
-use super::snapshot::FeedStatus;
+use crate::sites::FeedStatus;
 
 /// The age of the data of all shards together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,10 +11,10 @@ mod rows;
 
 use http::StatusCode;
 
-use super::{
-    answer::{Answer, JSON},
-    app::App,
-    snapshot::SiteIndex,
+use super::app::App;
+use crate::{
+    http::answer::{Answer, JSON},
+    sites::SiteIndex,
 };
 use query::Query;
 

@@ -4,10 +4,8 @@ use std::sync::LazyLock;
 
 use utoipa::OpenApi;
 
-use super::{
-    answer::{Answer, JSON},
-    v1,
-};
+use super::v1;
+use crate::http::answer::{Answer, JSON};
 
 pub(super) const PATH: &str = "/v1/openapi.json";
 

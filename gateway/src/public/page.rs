@@ -20,40 +20,21 @@ use http::{
 };
 
 use super::{
-    answer::Answer,
     app::App,
-    etag::Tag,
-    region,
     search::{self, Found, Place},
-    snapshot::{Shown, SiteIndex},
 };
-use crate::limits;
+use crate::{
+    config::MapTiles,
+    http::{answer::Answer, etag::Tag},
+    limits,
+    sites::{Shown, SiteIndex, region},
+};
 use map::Map;
 use params::{Near, Params, degrees};
 use sites::{Context, Nearby, Row};
 use words::{Phrase, Words};
 
 const HTML: &str = "text/html; charset=utf-8";
-
-/// The tiles of the large map.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MapTiles {
-    /// With `{z}`, `{x}` and `{y}`, such as `https://tiles.example.org/{z}/{x}/{y}.png`.
-    pub url: String,
-    /// Whom to name as the source.
-    pub source: String,
-}
-
-impl MapTiles {
-    /// What a browser must be allowed to load: the scheme and host of other tiles than our own.
-    fn origin(&self) -> &str {
-        let host = self.url.find("://").map_or(0, |at| at + 3);
-        let end = self.url[host..]
-            .find('/')
-            .map_or(self.url.len(), |at| host + at);
-        &self.url[..end]
-    }
-}
 
 /// Reads the parameters of the page and the names of tiles, for [`crate::decoders`].
 pub(crate) fn read(target: &str) {

@@ -5,22 +5,24 @@ use std::{net::IpAddr, sync::Arc};
 use http::{HeaderValue, Method, Request, Response, StatusCode, header::ALLOW};
 
 use super::{
-    answer::{self, Answer, Body},
     app::App,
-    gzip, legacy, openapi, page, v1,
+    legacy, openapi, page,
+    response::{self, Body},
+    v1,
 };
+use crate::http::{answer::Answer, gzip};
 
 pub(super) fn respond<B>(app: &Arc<App>, client: IpAddr, request: &Request<B>) -> Response<Body> {
     let (path, query) = (request.uri().path(), request.uri().query());
     let is_legacy = path.starts_with(legacy::BASE);
     if !matches!(*request.method(), Method::GET | Method::HEAD) {
-        return answer::uncounted(other_method(request.method(), is_legacy));
+        return response::uncounted(other_method(request.method(), is_legacy));
     }
     let headers = request.headers();
     if is_legacy {
         let answer = gzip::compress(legacy::answer(app, path, query), headers);
         let response = app.unread.response(client, answer);
-        return response.unwrap_or_else(|_| answer::uncounted(legacy::throttled()));
+        return response.unwrap_or_else(|_| response::uncounted(legacy::throttled()));
     }
     let answer = match path {
         v1::deltas::PATH => return v1::deltas::respond(app, client, query, headers),
@@ -34,12 +36,12 @@ pub(super) fn respond<B>(app: &Arc<App>, client: IpAddr, request: &Request<B>) -
         },
     };
     let response = app.unread.response(client, gzip::compress(answer, headers));
-    response.unwrap_or_else(|_| answer::uncounted(v1::throttled()))
+    response.unwrap_or_else(|_| response::uncounted(v1::throttled()))
 }
 
 fn other_method(method: &Method, is_legacy: bool) -> Answer {
     if *method == Method::OPTIONS {
-        return answer::preflight();
+        return response::preflight();
     }
     let answer = if is_legacy {
         legacy::method_not_allowed()

@@ -6,23 +6,15 @@ use std::collections::BTreeMap;
 
 use quorate_proto::site::{Coordinates, SiteProfile};
 
-use super::{
-    region,
-    snapshot::{
+use crate::{
+    config::Landmark,
+    limits,
+    sites::{
         SiteIndex,
         plane::{distance_m, median},
+        region,
     },
 };
-use crate::limits;
-
-/// A place that is no site: a station, a school, a market.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Landmark {
-    /// As visitors call it.
-    pub name: String,
-    /// Where it is.
-    pub coordinates: Coordinates,
-}
 
 /// What a search has found.
 #[derive(Debug, PartialEq)]

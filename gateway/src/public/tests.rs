@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use http::HeaderMap;
 use jiff::Timestamp;
 use quorate_link::Env;
 use quorate_proto::{
@@ -14,8 +13,13 @@ use quorate_proto::{
     stock::StockRecord,
 };
 
-use super::{PublicConfig, answer::Answer, app::App, snapshot::Snapshot};
-use crate::directory::{self, ClusterUpdate, Directory};
+use super::app::App;
+use crate::{
+    config::PublicConfig,
+    directory::{self, ClusterUpdate, Directory},
+    http::answer::Answer,
+    sites::Snapshot,
+};
 
 /// Unix milliseconds of a time in Seoul.
 pub(super) fn at(time: &str) -> i64 {
@@ -51,7 +55,7 @@ pub(super) fn site(
             name: format!("약국 {code}"),
             address: address.to_owned(),
             site_type: SiteType::PHARMACY,
-            region: Region::new(super::region::region_of(address)).unwrap(),
+            region: Region::new(crate::sites::region::region_of(address)).unwrap(),
             coordinates: place
                 .and_then(|(latitude, longitude)| Coordinates::new(latitude, longitude)),
         },
@@ -112,14 +116,6 @@ pub(super) fn app_showing(sites: Vec<SiteState>, levels_only: bool) -> Arc<App> 
 
 pub(super) fn text(answer: Answer) -> String {
     String::from_utf8(answer.body).unwrap()
-}
-
-pub(super) fn headers(list: &[(&'static str, &str)]) -> HeaderMap {
-    let pair = |(name, value): &(&'static str, &str)| {
-        let name = http::HeaderName::from_static(name);
-        (name, value.parse().unwrap())
-    };
-    list.iter().map(pair).collect()
 }
 
 #[test]

@@ -15,7 +15,7 @@ pub(super) mod today;
 use http::StatusCode;
 use serde::Serialize;
 
-use super::answer::{Answer, PROBLEM};
+use crate::http::answer::{Answer, PROBLEM};
 use query::ParameterError;
 
 /// An error (RFC 9457).

@@ -17,7 +17,7 @@ use quorate_proto::{
 use tonic::{Request, Response, Status};
 
 use super::Services;
-use crate::{admission::LookupKind, answers, auth::take_id, dispatch::Answered, errors, parse};
+use crate::{answers, auth::take_id, dispatch::Answered, errors, parse, quota::LookupKind};
 
 #[tonic::async_trait]
 impl Ration for Services {

@@ -5,7 +5,6 @@
 
 use std::{
     hash::{DefaultHasher, Hash as _, Hasher as _},
-    net::SocketAddr,
     sync::Arc,
 };
 
@@ -28,27 +27,14 @@ use tower::{Layer as _, Service as _};
 use super::{Services, Shared};
 use crate::{
     admission::{Gate, OpenCalls, TillAddress},
-    http1::{self, Handler, Incoming, TimeShare},
+    http::{
+        answer::Answer,
+        gzip,
+        http1::{self, Handler, Incoming, TimeShare},
+        web::{self, File, file},
+    },
     limits,
-    public::{answer::Answer, gzip},
-    web::{self, File, file},
 };
-
-/// Tills in browsers.
-#[derive(Clone, Debug)]
-pub struct TillsConfig {
-    /// Where their page is served, with plain HTTP: a loopback address, unless a proxy in front adds TLS.
-    pub listen: SocketAddr,
-    /// Whether such a proxy is there.
-    pub behind_tls_proxy: bool,
-}
-
-impl TillsConfig {
-    /// Whether no ID travels over a network in readable form.
-    pub(crate) fn is_safe(&self) -> bool {
-        self.behind_tls_proxy || self.listen.ip().is_loopback()
-    }
-}
 
 const FILES: [File; 14] = [
     file!("/", "till/index.html"),
@@ -171,19 +157,6 @@ mod tests {
     use quorate_proto::id_scheme::IdScheme;
 
     use super::*;
-
-    #[test]
-    fn ids_do_not_leave_the_machine_in_readable_form() {
-        let config = |listen: &str, behind_tls_proxy| TillsConfig {
-            listen: listen.parse().expect("an address"),
-            behind_tls_proxy,
-        };
-        assert!(config("127.0.0.1:7451", false).is_safe());
-        assert!(config("[::1]:7451", false).is_safe());
-        assert!(config("0.0.0.0:7451", true).is_safe());
-        assert!(!config("0.0.0.0:7451", false).is_safe());
-        assert!(!config("192.168.0.2:7451", false).is_safe());
-    }
 
     #[test]
     fn the_worker_keeps_every_file() {

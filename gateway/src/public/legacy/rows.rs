@@ -6,7 +6,7 @@ use quorate_proto::site::Coordinates;
 use serde::Serialize;
 
 use super::query::Query;
-use crate::public::snapshot::{Shown, Site, SiteIndex, StockReport};
+use crate::sites::{Shown, Site, SiteIndex, StockReport};
 
 /// Approximate size of an answer with this number of rows, bytes.
 pub(super) fn bytes(rows: usize) -> usize {

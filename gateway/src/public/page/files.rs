@@ -10,8 +10,8 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use http::{HeaderValue, header::CACHE_CONTROL};
 use sha2::{Digest as _, Sha256};
 
-use crate::{
-    public::answer::Answer,
+use crate::http::{
+    answer::Answer,
     web::{File, file},
 };
 

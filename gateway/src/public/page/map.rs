@@ -8,10 +8,8 @@ use super::{
 };
 use crate::{
     limits,
-    public::{
-        search::Place,
-        snapshot::{Level, SiteIndex, plane::Plane},
-    },
+    public::search::Place,
+    sites::{Level, SiteIndex, plane::Plane},
 };
 
 /// See the module's documentation. Its fields are what the template `map.html` needs.

@@ -8,12 +8,8 @@ use super::{
 };
 use crate::{
     limits,
-    public::{
-        region,
-        romanize::romanize,
-        search::Place,
-        snapshot::{Level, Near, Shown, Site, SiteIndex, Stock},
-    },
+    public::search::Place,
+    sites::{Level, Near, Shown, Site, SiteIndex, Stock, region, romanize::romanize},
 };
 
 /// A site and how much it has.

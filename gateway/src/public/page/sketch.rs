@@ -2,7 +2,7 @@
 
 use quorate_proto::site::Coordinates;
 
-use crate::public::snapshot::Gazetteer;
+use crate::sites::Gazetteer;
 
 /// A part of the ground as a picture.
 pub(super) struct Window<'a> {

@@ -6,7 +6,10 @@ use http::StatusCode;
 use quorate_proto::internal::SiteFrame;
 
 use super::*;
-use crate::public::tests::{app, at, frame, headers, site, stock, text};
+use crate::{
+    http::headers,
+    public::tests::{app, at, frame, site, stock, text},
+};
 
 const NEAR: &str = "near=37.513,126.942";
 

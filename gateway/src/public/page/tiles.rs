@@ -7,7 +7,7 @@ use http::{HeaderValue, header::CONTENT_SECURITY_POLICY};
 use quorate_proto::site::Coordinates;
 
 use super::sketch::{self, Sketch, Window};
-use crate::public::{answer::Answer, app::App};
+use crate::{http::answer::Answer, public::app::App};
 
 pub(super) const PREFIX: &str = "/map/";
 

@@ -6,11 +6,9 @@ use std::fmt;
 
 use jiff::civil::{Date, Weekday};
 
-use crate::public::{
-    region,
-    romanize::romanize,
-    snapshot::Level,
-    v1::today::{DayOf, Digit, Period, Ration, Today},
+use crate::{
+    public::today::{DayOf, Digit, Period, Ration, Today},
+    sites::{Level, region, romanize::romanize},
 };
 
 /// The language of a page.

@@ -21,9 +21,9 @@ use super::{
 use crate::{
     limits,
     public::{
-        answer::{self, Body},
         app::App,
         deltas::{Cursor, Unread},
+        response::{self, Body},
     },
 };
 
@@ -66,12 +66,12 @@ pub(in crate::public) fn respond(
 ) -> Response<Body> {
     let start = match start(query, headers.get("last-event-id")) {
         Ok(start) => start,
-        Err(error) => return answer::uncounted(error.into()),
+        Err(error) => return response::uncounted(error.into()),
     };
     let Some(share) = app.deltas.subscribe(client) else {
         let detail = "there are too many subscribers; poll /v1/sites, or try again later";
         let problem = problem(StatusCode::SERVICE_UNAVAILABLE, detail, None);
-        return answer::uncounted(problem.retry_later());
+        return response::uncounted(problem.retry_later());
     };
     let subscriber = Subscriber {
         app: app.clone(),
@@ -87,7 +87,7 @@ pub(in crate::public) fn respond(
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/event-stream"));
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    answer::allow_every_origin(headers);
+    response::allow_every_origin(headers);
     response
 }
 

@@ -5,9 +5,9 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::{query::Format, rows};
-use crate::public::{
-    answer::{Answer, JSON},
-    snapshot::{Shown, Site},
+use crate::{
+    http::answer::{Answer, JSON},
+    sites::{Shown, Site},
 };
 
 /// The members of a list beside its rows.

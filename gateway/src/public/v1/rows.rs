@@ -8,7 +8,7 @@ use quorate_proto::{
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::public::snapshot::{Level, Shown, Site, Stock};
+use crate::sites::{Level, Shown, Site, Stock};
 
 const MINUTE_MS: i64 = 60_000;
 

@@ -6,10 +6,12 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::{query::Pairs, rows, sites};
-use crate::public::{
-    answer::{Answer, JSON},
-    app::App,
-    etag::Tag,
+use crate::{
+    http::{
+        answer::{Answer, JSON},
+        etag::Tag,
+    },
+    public::app::App,
 };
 
 pub(in crate::public) const PREFIX: &str = "/v1/sites/";

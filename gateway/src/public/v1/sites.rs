@@ -8,12 +8,10 @@ use super::{
     query::{ParameterError, SitesQuery},
     rows,
 };
-use crate::public::{
-    answer::Answer,
-    app::App,
-    etag::Tag,
-    search,
-    snapshot::{Level, Near, Shown, Site, SiteIndex},
+use crate::{
+    http::{answer::Answer, etag::Tag},
+    public::{app::App, search},
+    sites::{Level, Near, Shown, Site, SiteIndex},
 };
 
 pub(in crate::public) const PATH: &str = "/v1/sites";

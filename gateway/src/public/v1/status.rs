@@ -5,10 +5,9 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::{query::Pairs, rows};
-use crate::public::{
-    answer::{Answer, JSON},
-    app::App,
-    freshness,
+use crate::{
+    http::answer::{Answer, JSON},
+    public::{app::App, freshness},
 };
 
 pub(in crate::public) const PATH: &str = "/v1/status";

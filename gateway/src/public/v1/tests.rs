@@ -5,7 +5,10 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::{super::app::App, *};
-use crate::public::tests::{app, app_showing, frame, headers, site, stock, text};
+use crate::{
+    http::headers,
+    public::tests::{app, app_showing, frame, site, stock, text},
+};
 
 fn sites_with_stock() -> Arc<App> {
     let near = site(

@@ -21,12 +21,13 @@ use quorate_proto::{
 use tonic::Status;
 
 use crate::{
-    admission::{Caller, DeviceDay, Kind, TooMany},
+    admission::{Caller, Kind},
     auth::{Person, Session, signed_by},
     dispatch::{Answered, CallError},
     errors, limits,
     lockout::Purpose,
     parse::slip::{ParsedSlip, parse},
+    quota::{DeviceDay, TooMany},
     service::Shared,
 };
 

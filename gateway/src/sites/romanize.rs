@@ -27,7 +27,7 @@ const FINALS_BEFORE_VOWEL: [&str; 28] = [
 ];
 
 /// The text with each Korean word in Latin letters. Everything else stays.
-pub(super) fn romanize(text: &str) -> String {
+pub(crate) fn romanize(text: &str) -> String {
     let words: Vec<String> = text.split(' ').map(word).collect();
     words.join(" ")
 }

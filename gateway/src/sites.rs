@@ -10,6 +10,8 @@ mod gazetteer;
 mod index;
 mod legacy_row;
 pub(crate) mod plane;
+pub(crate) mod region;
+pub(crate) mod romanize;
 mod site;
 mod spatial;
 
@@ -39,7 +41,7 @@ pub(crate) use legacy_row::StockReport;
 pub(crate) use site::{Level, Shown, Site, Stock};
 pub(crate) use spatial::Near;
 
-use super::PublicConfig;
+use crate::config::PublicConfig;
 use feed::{Feeds, RangeEnd};
 
 /// The state of a shard's site feed.

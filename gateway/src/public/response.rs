@@ -1,85 +1,23 @@
-//! Answers over HTTP: the headers that all of them have, and a bound on the bytes that clients have not read yet. While
-//! that is nearly reached, the rest is kept for networks that have little unread.
+//! Responses to the public: the headers that all of them have, and a bound on the bytes that clients have not read yet.
+//! While that is nearly reached, the rest is kept for networks that have little unread.
 
 use std::{convert::Infallible, net::IpAddr, sync::Arc};
 
 use bytes::Bytes;
 use http::{
-    HeaderMap, HeaderName, HeaderValue, Response, StatusCode,
+    HeaderMap, HeaderValue, Response, StatusCode,
     header::{
         ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
-        ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE, CACHE_CONTROL, CONTENT_TYPE,
-        RETRY_AFTER, X_CONTENT_TYPE_OPTIONS,
+        ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE, X_CONTENT_TYPE_OPTIONS,
     },
 };
 use http_body_util::{BodyExt as _, Full, combinators::UnsyncBoxBody};
 use quorate_link::{Share, Shares};
 
-use crate::limits;
+use crate::{http::answer::Answer, limits};
 
 /// The body of every response.
 pub(super) type Body = UnsyncBoxBody<Bytes, Infallible>;
-
-pub(super) const JSON: &str = "application/json";
-pub(super) const PROBLEM: &str = "application/problem+json";
-
-/// An answer before it becomes a response.
-#[derive(Debug)]
-pub(crate) struct Answer {
-    pub(crate) status: StatusCode,
-    pub(crate) headers: HeaderMap,
-    pub(crate) body: Vec<u8>,
-}
-
-impl Answer {
-    pub(super) fn new(status: StatusCode, content_type: &'static str, body: Vec<u8>) -> Answer {
-        let headers =
-            HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_static(content_type))]);
-        Answer {
-            status,
-            headers,
-            body,
-        }
-    }
-
-    pub(crate) fn ok(content_type: &'static str, body: Vec<u8>) -> Answer {
-        Answer::new(StatusCode::OK, content_type, body)
-    }
-
-    /// Without a body.
-    pub(crate) fn empty(status: StatusCode) -> Answer {
-        Answer {
-            status,
-            headers: HeaderMap::new(),
-            body: Vec::new(),
-        }
-    }
-
-    pub(crate) fn with(mut self, name: HeaderName, value: HeaderValue) -> Answer {
-        self.headers.insert(name, value);
-        self
-    }
-
-    /// For data that can change with the next sale: caches may keep it for a second.
-    pub(super) fn briefly_cached(self) -> Answer {
-        self.with(CACHE_CONTROL, HeaderValue::from_static("public, max-age=1"))
-    }
-
-    /// For data that does not change while this process runs.
-    pub(super) fn long_cached(self) -> Answer {
-        self.with(
-            CACHE_CONTROL,
-            HeaderValue::from_static("public, max-age=3600"),
-        )
-    }
-
-    pub(super) fn retry_later(self) -> Answer {
-        self.with(
-            RETRY_AFTER,
-            HeaderValue::from(limits::PUBLIC_RETRY_AFTER_SECONDS),
-        )
-    }
-}
 
 /// The answer to a CORS preflight request.
 pub(super) fn preflight() -> Answer {
@@ -173,6 +111,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use super::*;
+    use crate::http::answer::JSON;
 
     /// In different networks.
     const CLIENTS: [IpAddr; 2] = [

@@ -11,18 +11,18 @@ use super::answer::Answer;
 
 /// A weak tag: answers with the same tag have the same rows, but may report a different age.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Tag(String);
+pub(crate) struct Tag(String);
 
 impl Tag {
     /// The tag of this content in the process of this epoch.
-    pub(super) fn of(epoch: u32, content: impl Hash) -> Tag {
+    pub(crate) fn of(epoch: u32, content: impl Hash) -> Tag {
         let mut hasher = DefaultHasher::new();
         content.hash(&mut hasher);
         Tag(format!("W/\"{epoch:08x}-{:016x}\"", hasher.finish()))
     }
 
     /// Whether the client has an answer with this tag.
-    pub(super) fn is_known(&self, headers: &HeaderMap) -> bool {
+    pub(crate) fn is_known(&self, headers: &HeaderMap) -> bool {
         let bare = |tag: &str| tag.trim().trim_start_matches("W/").to_owned();
         let own = bare(&self.0);
         headers
@@ -38,7 +38,7 @@ impl Tag {
     }
 
     /// `answer` with this tag, or `304 Not Modified` if the client has it.
-    pub(super) fn answer(&self, headers: &HeaderMap, answer: impl FnOnce() -> Answer) -> Answer {
+    pub(crate) fn answer(&self, headers: &HeaderMap, answer: impl FnOnce() -> Answer) -> Answer {
         let answer = if self.is_known(headers) {
             Answer::empty(StatusCode::NOT_MODIFIED)
         } else {

@@ -12,7 +12,7 @@ use super::{
     address::{Addresses, Words},
     plane::{distance_m, median},
 };
-use crate::public::romanize::romanize;
+use crate::sites::romanize::romanize;
 
 /// See the module's documentation.
 #[derive(Debug, Default)]
@@ -251,7 +251,7 @@ mod tests {
     use quorate_proto::site::Region;
 
     use super::*;
-    use crate::public::snapshot::spatial::SpatialIndex;
+    use crate::sites::spatial::SpatialIndex;
 
     fn gazetteer(sites: &[(&str, f64, f64)]) -> Gazetteer {
         let profile =

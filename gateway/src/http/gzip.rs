@@ -52,7 +52,7 @@ mod tests {
     use flate2::read::GzDecoder;
 
     use super::*;
-    use crate::public::{answer::JSON, tests::headers};
+    use crate::http::{answer::JSON, headers};
 
     fn list() -> Answer {
         Answer::ok(JSON, br#"{"name":"a pharmacy"},"#.repeat(1000))

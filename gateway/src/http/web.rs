@@ -7,7 +7,7 @@ use http::{
 };
 use http_body_util::Full;
 
-use crate::public::answer::Answer;
+use crate::http::answer::Answer;
 
 /// A file at its path.
 pub(crate) struct File {
@@ -18,7 +18,7 @@ pub(crate) struct File {
 /// The [`File`] at a path: one of `gateway/web`, or several, one after the other.
 macro_rules! file {
     ($path:literal, $($source:literal),+) => {
-        $crate::web::File {
+        $crate::http::web::File {
             path: $path,
             text: concat!($(include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/web/", $source))),+),
         }

@@ -13,7 +13,7 @@ use std::{
 use quorate_proto::site::SiteProfile;
 
 use super::spatial::SpatialIndex;
-use crate::public::region;
+use crate::sites::region;
 
 /// See the module's documentation.
 #[derive(Debug, Default)]

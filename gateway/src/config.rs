@@ -1,0 +1,233 @@
+//! The configuration of a gateway process, and its validation.
+
+mod public_api;
+
+use std::{fmt, mem::discriminant, net::SocketAddr, time::Duration};
+
+use quorate_link::{
+    Reloadable, Role, TlsMaterial,
+    identity::{is_cluster_id, is_peer_name},
+};
+use zeroize::Zeroizing;
+
+pub use public_api::{Landmark, MapTiles, PublicConfig};
+
+use crate::{GatewayError, limits};
+
+/// One gateway process.
+pub struct GatewayConfig {
+    /// The cluster it belongs to.
+    pub cluster_id: String,
+    /// Its name in its own certificate and in the log.
+    pub name: String,
+    /// The service for terminals and operators; `None`: not served, and no secret is needed.
+    pub terminals: Option<TerminalsConfig>,
+    /// The public API; `None`: not served.
+    pub public: Option<PublicConfig>,
+    /// Where metrics are served over plain HTTP; `None`: nowhere.
+    pub metrics_listen: Option<SocketAddr>,
+    /// Largest number of open connections of terminals and operators, 1 to 262,144.
+    pub connections_max: usize,
+    /// Addresses (`host:port`) of nodes from which the cluster view is read; one that answers is enough.
+    pub seeds: Vec<String>,
+    /// Its certificate and the cluster's authorities. The certificate's role is `gateway`, or `public` if `terminals` is
+    /// `None`.
+    pub tls: Reloadable<TlsMaterial>,
+}
+
+/// What a gateway needs to serve terminals and operators.
+pub struct TerminalsConfig {
+    /// Where they connect.
+    pub listen: SocketAddr,
+    /// Tills in browsers; `None`: not served.
+    pub tills: Option<TillsConfig>,
+    /// The secrets.
+    pub keys: Reloadable<RotatingKeys>,
+    /// How long a session lasts: one minute to seven days.
+    pub session_lifetime: Duration,
+    /// People that a device may look up without selling to them, on average: 1 to 60,000,000.
+    pub lookups_per_minute: u32,
+    /// Paper sales that a device may record for one day, 1 to 1,000,000,000. More wait until an operator accepts them.
+    pub paper_sales_per_day: u32,
+    /// Whether terminals see all of other sites' sales: request ids, times, regions; and what people have left when a slip is
+    /// recorded. Clerks could find out where a person shops, so only trials whose histories are checked set it.
+    pub purchases_in_full: bool,
+}
+
+/// Tills in browsers.
+#[derive(Clone, Debug)]
+pub struct TillsConfig {
+    /// Where their page is served, with plain HTTP: a loopback address, unless a proxy in front adds TLS.
+    pub listen: SocketAddr,
+    /// Whether such a proxy is there.
+    pub behind_tls_proxy: bool,
+}
+
+impl TillsConfig {
+    /// Whether no ID travels over a network in readable form.
+    fn is_safe(&self) -> bool {
+        self.behind_tls_proxy || self.listen.ip().is_loopback()
+    }
+}
+
+/// Keys that are the same in all gateways of a cluster, except while they are replaced. There are one to eight of each
+/// kind. Except for peppers, the first is used for everything new, and all are accepted.
+#[derive(Clone, PartialEq, Eq)]
+pub struct RotatingKeys {
+    /// Turn national IDs into keys. The cluster view says which are used; a new cluster takes the first.
+    pub peppers: Vec<Zeroizing<[u8; 32]>>,
+    /// Make the numbers of vouchers.
+    pub voucher_keys: Vec<Zeroizing<[u8; 32]>>,
+    /// Seal session tokens.
+    pub token_keys: Vec<Zeroizing<[u8; 32]>>,
+    /// Open national IDs that are sealed on slips.
+    pub sealing_keys: Vec<Zeroizing<[u8; 32]>>,
+}
+
+impl GatewayConfig {
+    /// The files that this gateway may have open at the same time: each connection is one.
+    #[must_use]
+    pub fn open_files(&self) -> usize {
+        self.connections() + limits::OTHER_OPEN_FILES
+    }
+
+    /// Lowers the numbers of connections if this process may open fewer files. Without it, a gateway with too many
+    /// clients could not connect to nodes any more.
+    pub fn fit_open_files(&mut self, open_files_max: usize) {
+        let (wanted, possible) = (
+            self.connections(),
+            open_files_max.saturating_sub(limits::OTHER_OPEN_FILES),
+        );
+        if possible < wanted {
+            let fit = |connections: &mut usize| {
+                *connections = (*connections * possible / wanted).max(1);
+            };
+            fit(&mut self.connections_max);
+            self.public
+                .iter_mut()
+                .for_each(|public| fit(&mut public.connections_max));
+        }
+    }
+
+    fn connections(&self) -> usize {
+        let terminals = self.terminals.as_ref().map_or(0, |_| self.connections_max);
+        let public = self.public.as_ref().map_or(0, |it| it.connections_max);
+        terminals + public
+    }
+}
+
+/// Prints no secret.
+impl fmt::Debug for GatewayConfig {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("GatewayConfig")
+            .field("cluster_id", &self.cluster_id)
+            .field("name", &self.name)
+            .field(
+                "terminals",
+                &self.terminals.as_ref().map(|terminals| terminals.listen),
+            )
+            .field("public", &self.public)
+            .field("seeds", &self.seeds)
+            .finish_non_exhaustive()
+    }
+}
+
+/// The role of the gateway's certificate. A public gateway must not hold a key that may do more than it needs, and
+/// terminals only connect to the others.
+pub(crate) fn check_role(config: &GatewayConfig) -> Result<Role, GatewayError> {
+    let name = config.name.clone();
+    let (clients, needed) = match config.terminals {
+        Some(_) => ("terminals and operators", Role::Gateway(name)),
+        None => ("only the public", Role::PublicGateway(name)),
+    };
+    let found = match config.tls.first.role(&config.cluster_id) {
+        Ok(found) if discriminant(&found) == discriminant(&needed) => return Ok(found),
+        Ok(found) => format!("its certificate has {}", found.uri(&config.cluster_id)),
+        Err(error) => error.to_string(),
+    };
+    Err(GatewayError::Role {
+        clients,
+        needed: needed.uri(&config.cluster_id),
+        found,
+    })
+}
+
+pub(crate) fn check(config: &GatewayConfig) -> Result<(), GatewayError> {
+    let require = |holds: bool, field, why| match holds {
+        true => Ok(()),
+        false => Err(GatewayError::Config { field, why }),
+    };
+    require(
+        is_cluster_id(&config.cluster_id),
+        "cluster_id",
+        "must be 1 to 64 ASCII letters, digits and '-'",
+    )?;
+    require(
+        is_peer_name(&config.name),
+        "name",
+        "must be 1 to 64 ASCII letters, digits and '-'",
+    )?;
+    require(
+        !config.seeds.is_empty(),
+        "seeds",
+        "must name at least one node",
+    )?;
+    require(
+        config.terminals.is_some() || config.public.is_some(),
+        "public",
+        "must say where to listen when terminals are not served",
+    )?;
+    require(
+        (1..=limits::CONNECTIONS_MAX).contains(&config.connections_max),
+        "connections_max",
+        "must be 1 to 262144",
+    )?;
+    let connections = config.public.as_ref().map(|public| public.connections_max);
+    require(
+        connections.is_none_or(|count| (1..=limits::PUBLIC_CONNECTIONS_MAX).contains(&count)),
+        "public.connections_max",
+        "must be 1 to 65536",
+    )?;
+    let terminals = config.terminals.as_ref();
+    let lifetimes = limits::SESSION_LIFETIME_MIN..=limits::SESSION_LIFETIME_MAX;
+    require(
+        terminals.is_none_or(|terminals| lifetimes.contains(&terminals.session_lifetime)),
+        "session_lifetime",
+        "must be one minute to seven days",
+    )?;
+    require(
+        terminals.is_none_or(|it| it.tills.as_ref().is_none_or(TillsConfig::is_safe)),
+        "tills.listen",
+        "must be a loopback address, unless tills.behind_tls_proxy says that a proxy adds TLS: IDs travel there",
+    )?;
+    let lookups = 1..=limits::LOOKUPS_PER_MINUTE_MAX;
+    require(
+        terminals.is_none_or(|terminals| lookups.contains(&terminals.lookups_per_minute)),
+        "lookups_per_minute",
+        "must be 1 to 60000000",
+    )?;
+    let paper_sales = 1..=limits::PAPER_SALES_PER_DAY_MAX;
+    require(
+        terminals.is_none_or(|terminals| paper_sales.contains(&terminals.paper_sales_per_day)),
+        "paper_sales_per_day",
+        "must be 1 to 1000000000",
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ids_do_not_leave_the_machine_in_readable_form() {
+        let config = |listen: &str, behind_tls_proxy| TillsConfig {
+            listen: listen.parse().expect("an address"),
+            behind_tls_proxy,
+        };
+        assert!(config("127.0.0.1:7451", false).is_safe());
+        assert!(config("[::1]:7451", false).is_safe());
+        assert!(config("0.0.0.0:7451", true).is_safe());
+        assert!(!config("0.0.0.0:7451", false).is_safe());
+        assert!(!config("192.168.0.2:7451", false).is_safe());
+    }
+}

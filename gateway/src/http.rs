@@ -1,0 +1,17 @@
+//! Plain HTTP for browsers, as the public API, the tills and the console share it.
+
+pub(crate) mod answer;
+pub(crate) mod etag;
+pub(crate) mod gzip;
+pub(crate) mod http1;
+pub(crate) mod web;
+
+/// The headers of a test's request.
+#[cfg(test)]
+pub(crate) fn headers(list: &[(&'static str, &str)]) -> http::HeaderMap {
+    let pair = |(name, value): &(&'static str, &str)| {
+        let name = http::HeaderName::from_static(name);
+        (name, value.parse().expect("a valid value"))
+    };
+    list.iter().map(pair).collect()
+}

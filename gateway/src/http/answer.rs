@@ -1,0 +1,69 @@
+//! An answer over HTTP, before it becomes a response.
+
+use http::{
+    HeaderMap, HeaderName, HeaderValue, StatusCode,
+    header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER},
+};
+
+use crate::limits;
+
+pub(crate) const JSON: &str = "application/json";
+pub(crate) const PROBLEM: &str = "application/problem+json";
+
+/// An answer before it becomes a response.
+#[derive(Debug)]
+pub(crate) struct Answer {
+    pub(crate) status: StatusCode,
+    pub(crate) headers: HeaderMap,
+    pub(crate) body: Vec<u8>,
+}
+
+impl Answer {
+    pub(crate) fn new(status: StatusCode, content_type: &'static str, body: Vec<u8>) -> Answer {
+        let headers =
+            HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_static(content_type))]);
+        Answer {
+            status,
+            headers,
+            body,
+        }
+    }
+
+    pub(crate) fn ok(content_type: &'static str, body: Vec<u8>) -> Answer {
+        Answer::new(StatusCode::OK, content_type, body)
+    }
+
+    /// Without a body.
+    pub(crate) fn empty(status: StatusCode) -> Answer {
+        Answer {
+            status,
+            headers: HeaderMap::new(),
+            body: Vec::new(),
+        }
+    }
+
+    pub(crate) fn with(mut self, name: HeaderName, value: HeaderValue) -> Answer {
+        self.headers.insert(name, value);
+        self
+    }
+
+    /// For data that can change with the next sale: caches may keep it for a second.
+    pub(crate) fn briefly_cached(self) -> Answer {
+        self.with(CACHE_CONTROL, HeaderValue::from_static("public, max-age=1"))
+    }
+
+    /// For data that does not change while this process runs.
+    pub(crate) fn long_cached(self) -> Answer {
+        self.with(
+            CACHE_CONTROL,
+            HeaderValue::from_static("public, max-age=3600"),
+        )
+    }
+
+    pub(crate) fn retry_later(self) -> Answer {
+        self.with(
+            RETRY_AFTER,
+            HeaderValue::from(limits::PUBLIC_RETRY_AFTER_SECONDS),
+        )
+    }
+}

@@ -1,0 +1,180 @@
+//! Who may buy today, and how many, by the rule in force. `/v1/today` and the page both show it.
+
+use jiff::{Timestamp, civil::Date};
+use quorate_proto::program::{Program, RotationDigit, Rule, WindowKind};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+/// Who may buy a product today, and how many.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+pub(super) struct Today {
+    /// In the program's time zone.
+    #[schema(value_type = String, format = Date)]
+    pub(super) date: Date,
+    /// What may be bought today; null: nothing is sold.
+    pub(super) ration: Option<Ration>,
+}
+
+/// What a person may buy.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+pub(super) struct Ration {
+    /// Whose day it is; null: everybody's.
+    pub(super) day_of: Option<DayOf>,
+    /// Units in one `period`.
+    pub(super) limit: u32,
+    /// Other limits, by year of birth; the first that fits.
+    pub(super) birth_year_limits: Vec<BirthYearLimit>,
+    pub(super) period: Period,
+}
+
+/// People whose day it is.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+pub(super) struct DayOf {
+    pub(super) digit: Digit,
+    /// Ascending.
+    pub(super) digits: Vec<u8>,
+}
+
+/// The digit that decides a person's day.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Digit {
+    /// The last digit of the year of birth.
+    BirthYear,
+    /// The last digit of the ID.
+    Id,
+}
+
+/// A limit for some years of birth.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+pub(super) struct BirthYearLimit {
+    /// First year; null: open.
+    pub(super) first: Option<u16>,
+    /// Last year; null: open.
+    pub(super) last: Option<u16>,
+    pub(super) limit: u32,
+}
+
+/// The time for which a limit holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Period {
+    /// Monday to Sunday.
+    Week,
+    /// This many days, today included.
+    Days(u8),
+    /// Until the end of a day.
+    Until {
+        /// The last day.
+        #[schema(value_type = String, format = Date)]
+        last: Date,
+    },
+}
+
+impl Today {
+    /// `now_ms`: Unix milliseconds. `None`: beyond the calendar.
+    pub(super) fn of(program: &Program, now_ms: i64) -> Option<Today> {
+        let now = Timestamp::from_millisecond(now_ms).ok()?;
+        let date = program.zone().to_datetime(now).date();
+        let rule = program.rule_at(now_ms).filter(|rule| !rule.closed);
+        Some(Today {
+            date,
+            ration: rule.and_then(|rule| Ration::of(program, rule, date)),
+        })
+    }
+}
+
+impl Ration {
+    /// `None`: the date is outside the rule's window.
+    fn of(program: &Program, rule: &Rule, date: Date) -> Option<Ration> {
+        let period = match rule.window {
+            WindowKind::CalendarWeek => Period::Week,
+            WindowKind::RollingDays(days) => Period::Days(days),
+            WindowKind::FixedDates { first, last } => (first..=last)
+                .contains(&date)
+                .then_some(Period::Until { last })?,
+        };
+        let day_of = rule.rotation.as_ref().map(|rotation| DayOf {
+            digit: match rotation.digit {
+                RotationDigit::BirthYear => Digit::BirthYear,
+                RotationDigit::Id => Digit::Id,
+            },
+            digits: rotation
+                .digits_on(date, program.is_holiday(date))
+                .iter()
+                .collect(),
+        });
+        let limits = rule.birth_year_limits.iter().map(|other| BirthYearLimit {
+            first: other.born.first,
+            last: other.born.last,
+            limit: other.limit,
+        });
+        Some(Ration {
+            day_of: day_of.filter(|day| day.digits.len() < 10),
+            limit: rule.limit,
+            birth_year_limits: limits.collect(),
+            period,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use quorate_proto::program::{Digits, ProgramDraft, Rotation, sample};
+
+    use super::*;
+    use crate::public::tests::at;
+
+    /// Two a week. Birth years ending in 1 and 6 buy on Mondays, and so on; weekends and 5 May 2020 are open.
+    fn program(window: WindowKind) -> Program {
+        let digits = |list: &[u32]| Digits::new(list.iter().copied()).unwrap();
+        let pairs = [[1, 6], [2, 7], [3, 8], [4, 9], [5, 0]];
+        let mut days = [Digits::ALL; 7];
+        for (day, pair) in days.iter_mut().zip(&pairs) {
+            *day = digits(pair);
+        }
+        let rule = Rule {
+            window,
+            rotation: Some(Rotation {
+                digit: RotationDigit::BirthYear,
+                days,
+                holidays_open: true,
+            }),
+            ..sample::rule("r1", at("2020-03-09T00:00:00"), 2)
+        };
+        let draft = ProgramDraft {
+            holidays: vec![Date::constant(2020, 5, 5)],
+            ..sample::draft(vec![rule])
+        };
+        Program::new(draft).unwrap()
+    }
+
+    fn digits(time: &str) -> Option<Vec<u8>> {
+        let today = Today::of(&program(WindowKind::CalendarWeek), at(time)).unwrap();
+        today.ration.unwrap().day_of.map(|day| day.digits)
+    }
+
+    #[test]
+    fn the_day_is_that_of_the_program() {
+        assert_eq!(digits("2020-03-10T00:00:01"), Some(vec![2, 7]));
+        assert_eq!(digits("2020-03-13T23:59:59"), Some(vec![0, 5]));
+        assert_eq!(digits("2020-03-14T10:00:00"), None, "a Saturday");
+        assert_eq!(digits("2020-05-05T10:00:00"), None, "a holiday");
+    }
+
+    #[test]
+    fn nothing_is_sold_outside_the_window_or_before_the_first_rule() {
+        let (first, last) = (Date::constant(2020, 3, 10), Date::constant(2020, 3, 12));
+        let program = program(WindowKind::FixedDates { first, last });
+        let ration = |time| Today::of(&program, at(time)).unwrap().ration;
+        assert_eq!(ration("2020-03-08T12:00:00"), None);
+        assert_eq!(ration("2020-03-09T12:00:00"), None);
+        assert_eq!(
+            ration("2020-03-12T12:00:00").unwrap().period,
+            Period::Until { last }
+        );
+        assert_eq!(ration("2020-03-13T12:00:00"), None);
+    }
+}

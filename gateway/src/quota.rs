@@ -1,0 +1,7 @@
+//! Quotas against the abuse of a device. Unlike `admission`, they apply however little load there is.
+
+mod lookups;
+mod paper_sales;
+
+pub(crate) use lookups::{LookupKind, Lookups, Refused};
+pub(crate) use paper_sales::{DeviceDay, PaperSales, TooMany};

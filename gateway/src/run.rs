@@ -1,0 +1,206 @@
+//! Starts a gateway: binds its listeners, connects its parts, and serves until it is shut down.
+
+use std::{net::SocketAddr, sync::Arc};
+
+use futures_util::{
+    FutureExt as _,
+    future::{BoxFuture, try_join3},
+};
+use quorate_link::{Certificates, ClientAuth, Env, ServerLimits, TaskHandle};
+use tokio::{net::TcpListener, sync::oneshot};
+
+use crate::{
+    GatewayError,
+    admission::Admission,
+    auth::Auth,
+    config::{GatewayConfig, TerminalsConfig, check, check_role},
+    directory::Directory,
+    dispatch::Dispatcher,
+    http::http1,
+    lockout::Lockout,
+    metrics::{self, Metrics},
+    nodes::{self, GrpcDial, Nodes},
+    public,
+    quota::{Lookups, PaperSales},
+    service::{self, Shared},
+    sites::Snapshot,
+};
+
+/// Where a gateway accepts connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Listening {
+    /// Of terminals and operators.
+    pub terminals: Option<SocketAddr>,
+    /// Of tills in browsers.
+    pub tills: Option<SocketAddr>,
+    /// Of the public.
+    pub public: Option<SocketAddr>,
+    /// Of collectors of metrics.
+    pub metrics: Option<SocketAddr>,
+}
+
+/// Runs a gateway until `shutdown` completes; then refuses new calls and finishes those in progress.
+///
+/// `ready` receives the addresses as soon as connections are accepted. The cluster may not be known yet: calls wait for
+/// it within their deadlines, and the health service reports `SERVING` only afterwards.
+///
+/// # Errors
+/// It cannot start, or a listener failed.
+pub fn run(
+    config: GatewayConfig,
+    env: Env,
+    ready: oneshot::Sender<Listening>,
+    shutdown: BoxFuture<'static, ()>,
+) -> BoxFuture<'static, Result<(), GatewayError>> {
+    // The code of an unboxed future is compiled again in every crate that awaits it.
+    run_until(config, env, ready, shutdown).boxed()
+}
+
+async fn run_until(
+    config: GatewayConfig,
+    env: Env,
+    ready: oneshot::Sender<Listening>,
+    shutdown: BoxFuture<'static, ()>,
+) -> Result<(), GatewayError> {
+    check(&config)?;
+    let certificates = Certificates::new(
+        &config.tls.first,
+        check_role(&config)?,
+        &config.cluster_id,
+        ClientAuth::Optional,
+        &env,
+    )?;
+    let public = config.public;
+    let limits = ServerLimits {
+        connections_max: config.connections_max,
+        ..ServerLimits::default()
+    };
+    let (terminal_listener, terminals) =
+        listen(config.terminals.as_ref().map(|terminals| terminals.listen)).await?;
+    let tills = config.terminals.as_ref().and_then(|it| it.tills.as_ref());
+    let (tills_listener, tills_address) = listen(tills.map(|tills| tills.listen)).await?;
+    let (public_listener, public_address) =
+        listen(public.as_ref().map(|public| public.listen)).await?;
+    let (metrics_listener, metrics_address) = listen(config.metrics_listen).await?;
+
+    let directory = Arc::new(Directory::new(&config.cluster_id));
+    let snapshot = Arc::new(Snapshot::new(env.clone(), public.as_ref()));
+    let nodes = Nodes::new(nodes::Context {
+        cluster_id: config.cluster_id.clone(),
+        directory: directory.clone(),
+        snapshot: snapshot.clone(),
+        dial: Arc::new(GrpcDial {
+            tls: certificates.client(),
+        }),
+        sends_commands: config.terminals.is_some(),
+        env: env.clone(),
+    });
+    let dispatcher = Dispatcher {
+        directory: directory.clone(),
+        nodes: nodes.clone(),
+        env: env.clone(),
+    };
+    let metrics = Arc::new(Metrics::new());
+    let mut tasks = Vec::new();
+    let shared = match config.terminals {
+        Some(terminals) => {
+            let (snapshot, metrics) = (snapshot.clone(), metrics.clone());
+            let shared = shared(&terminals, config.cluster_id, dispatcher, snapshot, metrics)?;
+            let (auth, metrics) = (shared.auth.clone(), shared.metrics.clone());
+            let rotation = auth.follow_keys(terminals.keys.changes, metrics);
+            tasks.push(env.spawn("keys", rotation));
+            Some(shared)
+        }
+        None => None,
+    };
+    tasks.push(env.spawn("nodes", nodes.clone().run(config.seeds)));
+    let rotation = certificates.clone().follow(config.tls.changes);
+    tasks.push(env.spawn("certificates", rotation));
+    if let Some(listener) = metrics_listener {
+        let (certificates, directory) = (certificates.clone(), directory.clone());
+        let serve = metrics::serve(metrics, certificates, directory, listener, env.clone());
+        tasks.push(env.spawn("metrics", serve));
+    }
+
+    let listening = Listening {
+        terminals,
+        tills: tills_address,
+        public: public_address,
+        metrics: metrics_address,
+    };
+    tracing::info!(name = config.name, ?listening, "gateway listening");
+    // The receiver may be gone.
+    let _ = ready.send(listening);
+    let shutdown = shutdown.shared();
+    let shared = shared.map(Arc::new);
+    let serve_tills = async {
+        if let Some((shared, listener)) = shared.clone().zip(tills_listener) {
+            service::till::serve(shared, listener, shutdown.clone()).await;
+        }
+        Ok(())
+    };
+    let serve_terminals = async {
+        let Some((shared, listener)) = shared.clone().zip(terminal_listener) else {
+            return Ok(());
+        };
+        let server = certificates.server().with_limits(limits);
+        let served = service::serve(shared, server, listener, shutdown.clone()).await;
+        served.map_err(|error| GatewayError::Serve(Box::new(error)))
+    };
+    let serve_public = async {
+        if let Some((config, listener)) = public.zip(public_listener) {
+            let share = shared.is_some().then(|| http1::TimeShare::new(env.clone()));
+            let shutdown = shutdown.clone();
+            public::serve(config, directory, snapshot, share, env, listener, shutdown).await;
+        }
+        Ok(())
+    };
+    let served = try_join3(serve_terminals, serve_tills, serve_public).await;
+    tasks.iter().for_each(TaskHandle::abort);
+    nodes.close();
+    served.map(|((), (), ())| ())
+}
+
+/// What the services for terminals and operators need.
+fn shared(
+    config: &TerminalsConfig,
+    cluster_id: String,
+    shards: Dispatcher,
+    snapshot: Arc<Snapshot>,
+    metrics: Arc<Metrics>,
+) -> Result<Shared, GatewayError> {
+    let env = shards.env.clone();
+    Ok(Shared {
+        auth: Arc::new(Auth::new(
+            config,
+            cluster_id,
+            shards.directory.clone(),
+            env.clone(),
+        )?),
+        admission: Admission::new(env.clone()),
+        lockout: Arc::new(Lockout::new(
+            shards.directory.clone(),
+            snapshot.clone(),
+            env,
+        )),
+        lookups: Lookups::new(config.lookups_per_minute),
+        paper_sales: PaperSales::new(config.paper_sales_per_day),
+        metrics,
+        purchases_in_full: config.purchases_in_full,
+        shards,
+        snapshot,
+    })
+}
+
+/// Binds an address, if there is one.
+async fn listen(
+    address: Option<SocketAddr>,
+) -> Result<(Option<TcpListener>, Option<SocketAddr>), GatewayError> {
+    let Some(address) = address else {
+        return Ok((None, None));
+    };
+    let error = |source| GatewayError::Listen { address, source };
+    let listener = TcpListener::bind(address).await.map_err(error)?;
+    let bound = listener.local_addr().map_err(error)?;
+    Ok((Some(listener), Some(bound)))
+}

@@ -12,11 +12,10 @@ use quorate_proto::{
 use super::{
     calendar::Calendar,
     judge::{self, Bought},
-    older,
     record::{CitizenRecord, Denial},
-    rows::KnownProgram,
+    rows::{self, KnownProgram},
 };
-use crate::{error::CoreError, limits};
+use crate::{error::CoreError, limits, state::StateReader};
 
 /// A citizen's record, and which of it is inside the retention time.
 #[derive(Debug)]
@@ -30,7 +29,7 @@ pub(super) struct Account {
     now_ms: i64,
     /// Entries of this instant or earlier are expired.
     expired_ms: i64,
-    /// Sales in `record` that still have a row of their own; see [`older`].
+    /// Sales in `record` that still have a row of their own; see [`super::older`].
     pub(super) taken_back: Vec<RequestId>,
 }
 
@@ -77,6 +76,16 @@ impl Account {
             expired_ms,
             taken_back: Vec::new(),
         }
+    }
+
+    /// The citizen record at this key, as of now; empty if there is none.
+    pub(super) fn load(
+        state: &dyn StateReader,
+        key: &[u8],
+        now_ms: i64,
+    ) -> Result<Self, CoreError> {
+        let record = rows::load(state, key)?;
+        Ok(Self::new(record.unwrap_or_default(), now_ms))
     }
 
     /// Adds a sale that was recorded before all others.
@@ -207,8 +216,18 @@ impl Account {
                 sold_at_ms: sale.sold_at_ms,
                 quantity: sale.quantity(),
             })
-            .chain(older::bought(self))
+            .chain(self.older_bought())
             .collect()
+    }
+
+    /// Older sales that count towards a window, summed up by day.
+    fn older_bought(&self) -> impl Iterator<Item = Bought> + '_ {
+        let days = self.record.older.iter().flat_map(|older| &older.days);
+        let days = days.filter(|day| self.is_recent(day.last_ms));
+        days.map(|day| Bought {
+            sold_at_ms: day.last_ms,
+            quantity: u32::try_from(day.units).unwrap_or(u32::MAX),
+        })
     }
 
     /// Sales that this site has undone on the local day of the instant.

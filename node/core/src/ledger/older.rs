@@ -11,7 +11,6 @@ use quorate_proto::{ids::RequestId, sale::Sale};
 
 use super::{
     account::{Account, Retired},
-    judge::Bought,
     record::{DayUnits, OlderSales},
     rows::{self, KnownProgram},
 };
@@ -44,16 +43,6 @@ pub(super) fn take_back(
         account.insert_oldest(sale);
     }
     Ok(())
-}
-
-/// What of the older sales counts towards a window.
-pub(super) fn bought(account: &Account) -> impl Iterator<Item = Bought> + '_ {
-    let days = account.record.older.iter().flat_map(|older| &older.days);
-    let days = days.filter(|day| account.is_recent(day.last_ms));
-    days.map(|day| Bought {
-        sold_at_ms: day.last_ms,
-        quantity: u32::try_from(day.units).unwrap_or(u32::MAX),
-    })
 }
 
 /// Moves the oldest sales out of a record that holds too many, and deletes some rows that expired long ago. Called before

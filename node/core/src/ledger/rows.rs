@@ -12,7 +12,6 @@ use quorate_proto::{
 };
 
 use super::{
-    account::Account,
     calendar::Calendar,
     record::{ShardFacts, Watermark},
 };
@@ -118,16 +117,6 @@ pub(super) fn load_program(
 ) -> Result<Option<KnownProgram>, CoreError> {
     let program = load(state, &keys::program(shard, id))?;
     Ok(program.map(KnownProgram::new))
-}
-
-/// The citizen record at this key, as of now; empty if there is none.
-pub(super) fn load_account(
-    state: &dyn StateReader,
-    key: &[u8],
-    now_ms: i64,
-) -> Result<Account, CoreError> {
-    let record = load(state, key)?;
-    Ok(Account::new(record.unwrap_or_default(), now_ms))
 }
 
 /// Every product at one site, by product.

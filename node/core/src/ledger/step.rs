@@ -90,7 +90,7 @@ impl<'s, 'v> Step<'s, 'v> {
         known: &KnownProgram,
         requests: &[RequestId],
     ) -> Result<Account, CoreError> {
-        let mut account = rows::load_account(&*self.overlay, key, self.now_ms)?;
+        let mut account = Account::load(&*self.overlay, key, self.now_ms)?;
         for id in requests {
             older::take_back(&*self.overlay, key, &mut account, *id, known)?;
         }

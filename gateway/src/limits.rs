@@ -22,10 +22,9 @@ pub(crate) const TOKEN_BYTES_MAX: usize = 1024;
 /// twice as many terminals as can be connected.
 pub(crate) const OPENED_TOKENS_MAX: usize = 65_536;
 
-/// Longest and shortest session that a configuration may ask for. A token cannot be revoked; if it lived for less than
-/// a minute, terminals would log in all day.
+/// Longest session that a configuration may ask for. A token cannot be revoked.
 pub(crate) const SESSION_LIFETIME_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
-/// See [`SESSION_LIFETIME_MAX`].
+/// Shortest such session. With less, terminals would log in all day.
 pub(crate) const SESSION_LIFETIME_MIN: Duration = Duration::from_secs(60);
 
 /// Longest session where a site may have only so many terminals logged in. A terminal that was replaced keeps its place
@@ -144,7 +143,7 @@ pub const PAPER_SALES_PER_DAY_MAX: u32 = 1_000_000_000;
 /// Counts of them that a gateway keeps, 100 bytes each: four days of 65,536 devices.
 pub(crate) const PAPER_SALE_DAYS_MAX: usize = 262_144;
 
-// The public listener.
+// Connections and calls of terminals and operators.
 
 /// Largest message of a terminal, bytes. Usual ones are below 1 KiB.
 pub(crate) const TERMINAL_MESSAGE_BYTES_MAX: usize = 64 << 10;
@@ -232,10 +231,10 @@ pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 /// longest, which would delay an upgrade.
 pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// Flow-control window of a public connection and of one call on it, bytes: calls are small, so memory for many
-/// connections matters more than throughput.
+/// Flow-control window of a terminal's or operator's connection, bytes: calls are small, so memory for many connections
+/// matters more than throughput.
 pub(crate) const PUBLIC_CONNECTION_WINDOW_BYTES: u32 = 1 << 20;
-/// See [`PUBLIC_CONNECTION_WINDOW_BYTES`].
+/// The same for one call on it.
 pub(crate) const PUBLIC_STREAM_WINDOW_BYTES: u32 = 64 << 10;
 
 // The public API.
@@ -304,10 +303,9 @@ pub(crate) const PUBLIC_ADDRESS_BYTES_MAX: usize = 256;
 
 // The public page.
 
-/// Shortest and longest distance from a place at which sites are listed as nearby, metres: a quarter of an hour on foot,
-/// and across a large district.
+/// Shortest radius around a place in which sites are listed as nearby, metres: a quarter of an hour on foot.
 pub(crate) const PAGE_RADIUS_M_MIN: f64 = 1000.0;
-/// See [`PAGE_RADIUS_M_MIN`].
+/// Longest such radius, metres: across a large district.
 pub(crate) const PAGE_RADIUS_M_MAX: f64 = 10_000.0;
 
 /// Places of one name that are closer than this are one place, metres: the parts of a street in neighbouring districts.
@@ -321,9 +319,9 @@ pub(crate) const PAGE_SITES_MAX: usize = 50;
 /// Sites in a list for another website.
 pub(crate) const PAGE_EMBEDDED_SITES_MAX: usize = 5;
 
-/// Sites with a number and sites with a dot on the small map.
+/// Sites with a number on the small map.
 pub(crate) const PAGE_PINS_MAX: usize = 60;
-/// See [`PAGE_PINS_MAX`].
+/// Sites with a dot on the small map.
 pub(crate) const PAGE_DOTS_MAX: usize = 200;
 /// Sites with stock that the map shows on a phone.
 pub(crate) const PAGE_PINS_ON_PHONE: usize = 6;
@@ -371,9 +369,9 @@ pub(crate) const SITE_FEED_SILENCE_MAX: Duration = Duration::from_secs(10);
 
 // Metrics.
 
-/// Number and longest duration of connections for metrics. A few collectors poll every few seconds.
+/// Open connections for metrics. A few collectors poll every few seconds.
 pub(crate) const METRICS_CONNECTIONS_MAX: usize = 8;
-/// See [`METRICS_CONNECTIONS_MAX`].
+/// Longest duration of such a connection. Collectors reconnect.
 pub(crate) const METRICS_CONNECTION_TIME_MAX: Duration = Duration::from_secs(60);
 
 // The streams to nodes.
@@ -413,9 +411,9 @@ pub(crate) const NODE_KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
 /// machine stalls. If another leader is elected earlier, commands go there.
 pub(crate) const NODE_KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Shortest and longest pause before a node is dialled again. It doubles each time.
+/// Shortest pause before a node is dialled again. It doubles each time.
 pub(crate) const RECONNECT_PAUSE_MIN: Duration = Duration::from_millis(50);
-/// See [`RECONNECT_PAUSE_MIN`].
+/// Longest such pause.
 pub(crate) const RECONNECT_PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// Time for a seed to send the cluster view before the next one is tried.
@@ -432,10 +430,10 @@ pub(crate) const TIME_LEFT_MIN: Duration = Duration::from_millis(1);
 /// While waiting for a reply: how often to check whether the shard has another leader.
 pub(crate) const RECONSIDER_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Shortest and longest pause between attempts while a shard has no leader. It doubles each time and ends early when a
-/// leader is known.
+/// Shortest pause between attempts while a shard has no leader. It doubles each time and ends early when a leader is
+/// known.
 pub(crate) const NO_LEADER_PAUSE_MIN: Duration = Duration::from_millis(20);
-/// See [`NO_LEADER_PAUSE_MIN`].
+/// Longest such pause.
 pub(crate) const NO_LEADER_PAUSE_MAX: Duration = Duration::from_millis(400);
 
 /// Hints followed without a pause during one call. After an election one or two are enough; more come from nodes that

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+// Clocks.
+
 /// Difference between this node's clock and the others' from which on it is reported, milliseconds. Machines that
 /// synchronise their clocks differ by a few milliseconds.
 pub(crate) const CLOCK_SUSPECT_MS: u64 = 1_000;
@@ -27,6 +29,8 @@ pub(crate) const CLOCK_SEND_INTERVAL: Duration = Duration::from_secs(1);
 /// How often a node checks whether it may lead. A wrong clock stamps nothing in the meantime.
 pub(crate) const CLOCK_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
+// Starting and stopping.
+
 /// Replicas that are opened at the same time when a node starts. Each reads its log, and some wait for the disk.
 pub(crate) const OPENINGS_AT_ONCE: usize = 8;
 
@@ -42,6 +46,8 @@ pub(crate) const HANDOVER_WAIT_MAX: Duration = Duration::from_millis(500);
 
 /// The same for all groups. Service managers kill a process that does not stop.
 pub(crate) const HANDOVER_TIME_MAX: Duration = Duration::from_secs(3);
+
+// The log.
 
 /// Log operations of all groups that wait for the committer. The queue is full when the disk is too slow; the groups
 /// then wait, and gateways are refused.
@@ -66,6 +72,8 @@ pub(crate) const LOG_READ_BYTES: usize = 1 << 20;
 /// Entries applied in one write batch.
 pub(crate) const APPLY_CHUNK_ENTRIES: usize = 64;
 
+// Verification.
+
 /// Digests kept per replica. A verification uses two. Each includes the shard's stock audit: about 100 bytes for each
 /// site where its citizens bought.
 pub(crate) const DIGESTS_KEPT: usize = 2;
@@ -75,6 +83,8 @@ pub(crate) const DIGESTS_AT_ONCE: usize = 2;
 
 /// Rows in one part of a stock audit: about 200 KiB.
 pub(crate) const AUDIT_ROWS_PER_PART: usize = 2048;
+
+// Replication, snapshots and backups.
 
 /// Appends in flight to one follower: enough to cover a round trip and a sync.
 pub(crate) const APPENDS_IN_FLIGHT_MAX: usize = 16;
@@ -118,6 +128,8 @@ pub(crate) const SNAPSHOT_INSTALL_MAX: Duration = Duration::from_secs(600);
 /// Enough for a hundred gigabytes at the default rate.
 pub(crate) const SNAPSHOT_PURGE_HOLD: Duration = Duration::from_secs(3600);
 
+// Messages between nodes.
+
 /// Envelopes queued for one peer. When the queue is full, the groups wait.
 pub(crate) const PEER_QUEUE: usize = 1024;
 
@@ -137,6 +149,8 @@ pub(crate) const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(50);
 
 /// Replies queued for one session.
 pub(crate) const SESSION_REPLIES: usize = APPENDS_IN_FLIGHT_MAX + 2;
+
+// Commands and queries.
 
 /// While most commands and queries take longer than this, fewer are accepted. More than a gateway's own target, so that
 /// usually the gateways decide whom to reject.
@@ -168,6 +182,8 @@ pub(crate) const GATEWAY_REPLIES_QUEUED: usize = 16_384;
 /// Replies in one frame.
 pub(crate) const REPLY_FRAME_MAX: usize = 512;
 
+// Connections.
+
 /// Concurrent calls on one connection of a gateway or node. Each has a few streams, and a call for each snapshot, status and
 /// checkpoint.
 pub(crate) const STREAMS_PER_CONNECTION_MAX: u32 = 256;
@@ -189,6 +205,8 @@ pub(crate) const HEADER_BYTES_MAX: u32 = 4096;
 
 /// Largest message of a gateway, bytes.
 pub(crate) const GATEWAY_MESSAGE_BYTES_MAX: usize = 8 << 20;
+
+// Flushing the state and purging the log.
 
 /// Default time between two flushes of the state. Limits how much a restart has to apply again.
 pub(crate) const FLUSH_INTERVAL: Duration = Duration::from_secs(30);
@@ -218,6 +236,8 @@ pub(crate) const FOLLOWER_LAG_BYTES_MAX: u64 = 512 << 20;
 
 /// Precision with which the size of a log is known, bytes. Takes a few kilobytes of memory at the limit above.
 pub(crate) const LOG_SIZE_STEP: u64 = 1 << 20;
+
+// Placement of replicas and leaders.
 
 /// How often a shard's leader compares its group with the cluster view, while something has to change.
 pub(crate) const RECONCILE_INTERVAL: Duration = Duration::from_millis(500);
@@ -254,7 +274,8 @@ pub(crate) const HANDOVER_PAUSE: Duration = Duration::from_secs(10);
 /// Longest time over which a drained node spreads its handovers. A shard gets no new programs while it waits.
 pub(crate) const DRAIN_SPREAD_MAX: Duration = Duration::from_secs(1);
 
-/// See `Upkeep::balance_patience`. Longer than a burst of sales, and than the life of a node that crashes again and again.
+/// How long a shard must be too busy before it is split, and its preferred leader healthy before it takes over. Longer
+/// than a burst of sales, and than the life of a node that crashes again and again.
 pub(crate) const BALANCE_PATIENCE: Duration = Duration::from_secs(30);
 
 /// Time between two shards that a node returns to their preferred leaders. Each handover delays the sales of one shard.
@@ -264,8 +285,11 @@ pub(crate) const LEADER_BALANCE_PAUSE: Duration = Duration::from_secs(1);
 /// sends the snapshot again.
 pub(crate) const LOGGED_SPLIT_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// Shortest and longest pause between attempts to connect to a node.
+// Calls to other nodes.
+
+/// Shortest pause between attempts to connect to a node.
 pub(crate) const RECONNECT_PAUSE_MIN: Duration = Duration::from_millis(50);
+/// Longest such pause: a node that has returned is used again within this time.
 pub(crate) const RECONNECT_PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// How long one attempt to connect to a node may take.
@@ -293,6 +317,8 @@ pub(crate) const DIGEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a proposal to the system shard is repeated.
 pub(crate) const SYSTEM_PROPOSAL_TIMEOUT: Duration = Duration::from_secs(5);
 
+// Elections.
+
 /// After this time without a leader, a node whose clock is wrong may lead, too. The others have held two elections by then.
 pub(crate) const LEADERLESS_MAX: Duration = Duration::from_secs(3);
 
@@ -312,7 +338,10 @@ pub(crate) const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// election: 1.05 to 1.3 s, or five heartbeats at least. This is short enough for every shard to serve again within
 /// 2 s, and long enough for a busy machine with two cores to cause no elections.
 pub(crate) const ELECTION_MIN: Duration = Duration::from_millis(400);
+/// The end of that range, and the time for which a follower always waits.
 pub(crate) const ELECTION_MAX: Duration = Duration::from_millis(650);
+
+// The outbox.
 
 /// Times kept per outbox to determine the age of unacknowledged rows. Beyond this, every two are merged, so an outbox
 /// that is stuck for days needs no more memory.
@@ -342,8 +371,9 @@ pub(crate) const DELIVERED_ROW_BYTES: usize = 192;
 /// How long a shard may take to apply a delivery.
 pub(crate) const DELIVERY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Shortest and longest pause after a failed delivery. A failed leader is replaced within two seconds.
+/// Shortest pause after a failed delivery.
 pub(crate) const DELIVERY_PAUSE_MIN: Duration = Duration::from_millis(50);
+/// Longest such pause. A failed leader is replaced within two seconds.
 pub(crate) const DELIVERY_PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// Deliveries of all shards that are queued for one node.
@@ -363,8 +393,11 @@ pub(crate) const OUTBOX_LAG_BUCKETS: [f64; 12] = [
     0.05, 0.1, 0.2, 0.25, 0.3, 0.5, 0.75, 1.0, 2.0, 5.0, 15.0, 60.0,
 ];
 
-/// Number and longest duration of connections for metrics. A few collectors poll every few seconds.
+// Metrics and open files.
+
+/// Open connections for metrics. A few collectors poll every few seconds.
 pub(crate) const METRICS_CONNECTIONS_MAX: usize = 8;
+/// Longest duration of such a connection. Collectors reconnect.
 pub(crate) const METRICS_CONNECTION_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// Files that a node may have open at the same time: the tables of both databases, connections, and tables that are being
@@ -375,12 +408,15 @@ pub const OPEN_FILES: usize = 8192;
 /// ones that were not used for the longest time, instead of failing.
 pub(crate) const OPEN_TABLES: usize = 3072;
 
+// The site feed.
+
 /// How long changes of sites are gathered before they are sent to a gateway. A busy site changes with every sale.
 pub(crate) const SITE_FEED_PAUSE: Duration = Duration::from_millis(100);
 
 /// The pause grows by this much with each site that was sent, up to [`SITE_FEED_PAUSE_MAX`]. Reading a site costs as much as deciding
 /// a sale, and under load most sites change in every pause.
 pub(crate) const SITE_FEED_PAUSE_PER_SITE: Duration = Duration::from_millis(10);
+/// Longest such pause: shorter than [`SITE_FEED_HEARTBEAT`].
 pub(crate) const SITE_FEED_PAUSE_MAX: Duration = Duration::from_millis(500);
 
 /// Longest time between two frames of a shard, so that a gateway can tell outdated data from idle sites.

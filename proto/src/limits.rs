@@ -1,5 +1,7 @@
 //! Bounds of the types defined in this crate, each with its reason.
 
+// Times.
+
 /// When to repeat a call that failed for a reason that has passed, such as its own deadline: soon, and after others had a
 /// chance.
 pub const RETRY_AFTER_DEFAULT: std::time::Duration = std::time::Duration::from_millis(50);
@@ -10,6 +12,8 @@ pub const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 /// Latest time that is accepted anywhere, Unix milliseconds: the year 9000, well inside the calendar's range, so
 /// that the end of a window is always inside too.
 pub const TIME_MS_MAX: i64 = 221_845_392_000_000;
+
+// Sites, stock and operators' calls.
 
 /// Longest region name, bytes. It is stored with every sale.
 pub const REGION_BYTES_MAX: usize = 64;
@@ -48,6 +52,8 @@ pub const VOUCHERS_MAX: u32 = 10_000;
 /// Devices of a site that registered with a code: "till-1" and so on. A code has five bits for the number.
 pub const ENROLLED_WITH_CODE_MAX: u8 = 32;
 
+// Commands.
+
 /// Commands in one log entry: bounds how long it delays the next entries.
 pub const BATCH_COMMANDS_MAX: usize = 4096;
 
@@ -63,6 +69,8 @@ pub const RESTORED_ROWS_MAX: usize = 4096;
 /// Rows of a backup are sent together up to this size, bytes: well below the size of a log entry.
 pub const RESTORED_BYTES: usize = 192 << 10;
 
+// Replacing the pepper.
+
 /// Rows of one person that are copied in one step after the pepper was replaced: a few tens of KiB. Nearly everybody has one.
 pub const COPIED_ROWS_MAX: usize = 64;
 
@@ -73,6 +81,8 @@ pub const PEPPER_CHANGE_MS: i64 = DAY_MS;
 /// How long a pepper is needed after it was replaced, milliseconds: [`PEPPER_CHANGE_MS`], the retention time, and a day for
 /// differences of clocks.
 pub const PEPPER_KEPT_MS: i64 = 37 * DAY_MS;
+
+// Programs.
 
 /// Longest window of any rule, local days: a month. It must end before a sale in it is forgotten.
 pub const WINDOW_DAYS_MAX: u8 = 31;

@@ -11,28 +11,30 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ClusterFile {
-    /// At most 64 ASCII letters, digits and '-'; part of every certificate.
+    /// The name of the cluster: at most 64 ASCII letters, digits and '-'. Every certificate contains it.
     pub(crate) cluster_id: String,
-    /// Initial data shards.
+    /// Data shards with which the cluster starts, 1 to `SHARDS_MAX`. It grows by splitting them.
     pub(crate) shards: u32,
-    /// Only a trial may have a clock of its own.
+    /// What the cluster is for.
     #[serde(default)]
     pub(crate) purpose: PurposeName,
-    /// The nodes that form the cluster.
+    /// The nodes that form the cluster, at least `REPLICAS`.
     pub(crate) initial_nodes: Vec<NodeEntry>,
-    /// After how long a node that does not answer is replaced: its replicas are copied to others. 0: never; 30 if absent.
+    /// After how long a node that does not answer is replaced: its replicas are copied to others. 0: never. Default:
+    /// [`REPLACE_SILENT_NODES_MINUTES`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) replace_silent_nodes_minutes: Option<u32>,
-    /// Time between two splits or moves of an operation; 1000 if absent.
+    /// Time between two splits or moves of an operation. With less, operations end sooner and delay more sales.
+    /// Default: [`STEP_PAUSE_MS`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) step_pause_ms: Option<u16>,
-    /// The size of its records above which a shard is split. 0: never; 1024 if absent.
+    /// The size of its records above which a shard is split. 0: never. Default: [`SPLIT_ABOVE_MIB`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) split_above_mib: Option<u32>,
-    /// The rate of sales above which a shard is split. 0: never; 5000 if absent.
+    /// The rate of sales above which a shard is split. 0: never. Default: [`SPLIT_ABOVE_SALES_PER_SECOND`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) split_above_sales_per_second: Option<u32>,
-    /// The clock of decisions; `None`: real time.
+    /// A simulated clock for decisions, in a trial only. Sessions and timeouts still use real time. Default: real time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) clock: Option<ClockEntry>,
 }
@@ -92,8 +94,10 @@ impl ClusterFile {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum PurposeName {
+    /// Real sales, in real time.
     #[default]
     Production,
+    /// A demo or a test: it may have a simulated clock.
     Trial,
 }
 
@@ -101,11 +105,11 @@ pub(crate) enum PurposeName {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ClockEntry {
-    /// The time that it shows first.
+    /// The time that it shows first, such as "2020-03-09T10:00:00+09:00".
     pub(crate) starts_at: Timestamp,
     /// The real time at which it starts, Unix milliseconds.
     pub(crate) started_real_ms: i64,
-    /// Its speed relative to real time.
+    /// Its speed relative to real time, 1 to `CLOCK_SPEED_MAX`.
     pub(crate) speed: u32,
 }
 
@@ -131,9 +135,10 @@ impl From<ClockEntry> for SetClock {
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct NodeEntry {
+    /// The node's id, as in its certificate.
     pub(crate) node_id: u64,
     /// `host:port` at which the others reach it.
     pub(crate) address: String,
-    /// The failure domain: a rack, a room, a data centre.
+    /// Its failure domain: a rack, a room, a data centre.
     pub(crate) zone: String,
 }

@@ -27,13 +27,13 @@ pub(crate) struct ContextFile {
     /// `host:port` of public listeners, which `quorate replay` reads.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) public: Vec<String>,
-    /// PEM: the authority of the gateways' certificates.
+    /// The authority of the gateways' certificates, as PEM.
     pub(crate) ca: PathBuf,
-    /// The default program.
+    /// The program of commands that name none.
     pub(crate) program: String,
     /// The time zone of the program, in which times are shown.
     pub(crate) time_zone: String,
-    /// The scheme of the national IDs.
+    /// The scheme of the national IDs that commands read.
     #[serde(default = "kr_rrn")]
     pub(crate) id_scheme: String,
     /// The purpose of the cluster, as in `cluster.toml`. Only a trial accepts national IDs as arguments.
@@ -42,32 +42,34 @@ pub(crate) struct ContextFile {
     /// The clock of the cluster, as in `cluster.toml`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) clock: Option<ClockEntry>,
-    /// Needed to check, sell, void and list.
+    /// The device as which `check`, `sell`, `void`, `history`, `stock` and `terminal` log in.
     pub(crate) terminal: Option<TerminalEntry>,
-    /// Needed for `quorate admin`.
+    /// The identity for `quorate admin` and `quorate console`.
     pub(crate) operator: Option<OperatorEntry>,
 }
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TerminalEntry {
+    /// The code of its site.
     pub(crate) site: String,
+    /// The name under which it was enrolled.
     pub(crate) device: String,
     /// The device's private key: 64 hexadecimal digits.
     pub(crate) key: PathBuf,
     /// The gateways' public sealing key, 64 hexadecimal digits. A terminal that was never online needs it to sell on
     /// paper.
     pub(crate) sealing_key: Option<PathBuf>,
-    /// The journal of slips; if absent, `slips.journal` beside the key.
+    /// The journal of slips. Default: `slips.journal` beside the key.
     pub(crate) journal: Option<PathBuf>,
 }
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct OperatorEntry {
-    /// PEM, with the role `operator`.
+    /// An operator's certificate, as PEM.
     pub(crate) cert: PathBuf,
-    /// PEM.
+    /// Its private key, as PEM.
     pub(crate) key: PathBuf,
 }
 

@@ -26,42 +26,49 @@ use super::{
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct GatewayFile {
+    /// The name of the cluster, as in `cluster.toml`.
     pub(crate) cluster_id: String,
-    /// As in its certificate.
+    /// The gateway's name, as in its certificate.
     pub(crate) name: String,
     /// Its clients. Without a default, so that nobody gives the secrets to a gateway that faces the internet by omission.
     pub(crate) role: RoleName,
     /// Where terminals and operators connect; not needed in the role `public`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) listen: Option<SocketAddr>,
-    /// Largest number of open connections of terminals and operators; the gateway's default if absent.
+    /// Largest number of open connections of terminals and operators, 1 to `CONNECTIONS_MAX`. Each is an open file.
+    /// Default: [`CONNECTIONS_DEFAULT`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) connections_max: Option<usize>,
-    /// Where metrics are served; not served if absent.
+    /// Where `/metrics` and `/ready` are served, over plain HTTP. Choose an internal address. Default: not served.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) metrics_listen: Option<SocketAddr>,
-    /// `host:port` of some nodes, which return the others.
+    /// `host:port` of some nodes. The gateway learns the others from them.
     pub(crate) seeds: Vec<String>,
-    /// The lifetime of a terminal's session.
+    /// How long a terminal's session lasts, `SESSION_LIFETIME_MIN` to `SESSION_LIFETIME_MAX`.
     #[serde(default = "twelve_hours")]
     pub(crate) session_lifetime_seconds: u64,
-    /// People that a device may look up without selling to them; the gateway's default if absent.
+    /// People that a device may look up without selling to them, on average. Further look-ups are rejected for a while.
+    /// Default: [`LOOKUPS_PER_MINUTE_DEFAULT`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) lookups_per_minute: Option<u32>,
-    /// Paper sales that a device may record for one day; the gateway's default if absent.
+    /// Paper sales that a device may record for one day. Further slips stay in its journal until an operator accepts
+    /// them. Default: [`PAPER_SALES_PER_DAY_DEFAULT`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) paper_sales_per_day: Option<u32>,
-    /// Whether terminals see request ids, times and regions of other sites' sales.
+    /// Whether terminals see request ids, times and regions of other sites' sales. For trials only: a clerk could find
+    /// out where a person shops.
     #[serde(default)]
     pub(crate) purchases_in_full: bool,
+    /// Its certificate. The files can be replaced while it runs.
     pub(crate) tls: TlsFiles,
-    /// Not used in the role `public`.
+    /// Files with keys of 64 hexadecimal digits, the same at every gateway and readable by their owner only. Required,
+    /// except in the role `public`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) secrets: Option<SecretFiles>,
-    /// Tills in browsers; not served if absent.
+    /// Tills in browsers: their page, and the services of terminals for it. Default: not served.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) tills: Option<TillsFile>,
-    /// The public API; not served if absent.
+    /// The public API and its page. Default: not served.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) public: Option<PublicFile>,
 }
@@ -82,9 +89,10 @@ pub(crate) enum RoleName {
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TillsFile {
-    /// Plain HTTP: a loopback address, unless a proxy in front adds TLS.
+    /// Where they are served, over plain HTTP. National IDs travel there, so it must be a loopback address, unless a
+    /// proxy in front adds TLS.
     pub(crate) listen: SocketAddr,
-    /// Whether such a proxy is there.
+    /// Whether a proxy in front adds TLS.
     #[serde(default)]
     pub(crate) behind_tls_proxy: bool,
 }
@@ -93,21 +101,21 @@ pub(crate) struct TillsFile {
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct PublicFile {
-    /// Plain HTTP: all data here is public.
+    /// Where it is served, over plain HTTP: all data here is public.
     pub(crate) listen: SocketAddr,
-    /// The product of requests that name none; if absent, the first product of the first program by id.
+    /// The product of requests that name none. Default: the first product of the first program by id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) product: Option<String>,
-    /// Largest number of open connections; the gateway's default if absent.
+    /// Largest number of open connections, 1 to `PUBLIC_CONNECTIONS_MAX`. Default: `PUBLIC_CONNECTIONS_DEFAULT`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) connections_max: Option<usize>,
     /// Whether the public sees only levels of stock, and no numbers.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) levels_only: bool,
-    /// A file of places that visitors search for, such as stations.
+    /// Places that visitors search for, such as stations: a CSV file with the columns name, latitude and longitude.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) landmarks: Option<PathBuf>,
-    /// The tiles of the large map; a sketch of the streets if absent.
+    /// The tiles of the large map. Default: a sketch of the streets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) map: Option<MapFile>,
 }
@@ -116,7 +124,7 @@ pub(crate) struct PublicFile {
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct MapFile {
-    /// With `{z}`, `{x}` and `{y}`.
+    /// An https address with `{z}`, `{x}` and `{y}`.
     pub(crate) tiles: String,
     /// Whom to name as the source.
     pub(crate) source: String,

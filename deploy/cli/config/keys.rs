@@ -21,11 +21,11 @@ use super::{error::ConfigError, file::Loaded};
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TlsFiles {
-    /// PEM: the trusted authorities.
+    /// The trusted authorities, one or more, as PEM.
     pub(crate) ca: PathBuf,
-    /// PEM: the process's own certificate.
+    /// The process's own certificate, as PEM.
     pub(crate) cert: PathBuf,
-    /// PEM: its private key.
+    /// Its private key, as PEM. Only its owner may be able to read the file.
     pub(crate) key: PathBuf,
 }
 

@@ -24,29 +24,33 @@ const MIB: NonZeroU64 = NonZeroU64::new(1 << 20).expect("not zero");
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct NodeFile {
-    /// The cluster's file.
+    /// The cluster's file, `cluster.toml`.
     pub(crate) cluster: PathBuf,
-    /// As in its certificate.
+    /// The node's id, as in its certificate.
     pub(crate) node_id: u64,
+    /// Where it accepts connections of other nodes and of gateways.
     pub(crate) listen: SocketAddr,
-    /// `host:port` at which the others reach it.
+    /// `host:port` at which other nodes and gateways reach it.
     pub(crate) advertise: String,
-    /// The failure domain: a rack, a room, a data centre.
+    /// Its failure domain: a rack, a room, a data centre. The replicas of a shard are placed in different zones.
     pub(crate) zone: String,
-    /// The address of the metrics endpoint; none if absent. Choose an address that only operators reach.
+    /// Where metrics are served, over plain HTTP. Choose an address that only operators reach. Default: not served.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) metrics_listen: Option<SocketAddr>,
-    /// The node's data. One process at a time uses it.
+    /// The node's data. One process at a time uses it. Every sale waits for this disk to sync.
     pub(crate) data_dir: PathBuf,
-    /// The rate at which the node sends snapshots to others; 32 if absent.
+    /// The rate at which the node sends snapshots. A higher one restores a lost replica sooner, and leaves less for
+    /// sales. Default: `SNAPSHOT_BYTES_PER_SECOND`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) snapshot_mib_per_second: Option<NonZeroU16>,
-    /// How long durable entries stay in the logs, for nodes that were down meanwhile; 60 if absent.
+    /// How long durable entries stay in the logs. A node that was down for less than this needs no snapshot. Default:
+    /// `LOG_KEEP_TIME`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) log_keep_seconds: Option<u32>,
     /// Nodes through which this one finds the cluster, besides the initial ones.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) seeds: Vec<NodeEntry>,
+    /// Its certificate. The files can be replaced while it runs.
     pub(crate) tls: TlsFiles,
 }
 

@@ -2,6 +2,8 @@
 
 pub use quorate_proto::limits::*;
 
+// Time and retention.
+
 /// How long a sale, denial or void is remembered after it was recorded, milliseconds. A repeated request gets its first
 /// answer again for this long. 35 days are five calendar weeks: longer than any window, and longer than a terminal may
 /// stay offline.
@@ -41,6 +43,8 @@ pub const PROGRAM_LEAD_MS: i64 = 30 * 1000;
 /// the same month of the year before.
 pub const DAY_COUNTS_KEPT_DAYS: i64 = 400;
 
+// A citizen's record.
+
 /// Denials kept in one record; then the oldest is dropped, and a repeat of its request is decided again. A person is
 /// rarely denied this often in five weeks, and the record is read and written with every sale.
 pub const DENIALS_KEPT_MAX: usize = 64;
@@ -61,6 +65,8 @@ pub const VOIDS_PER_DAY_MAX: usize = 8;
 /// Attempts to void one sale that are kept; then the oldest refused one is dropped. A repeat of it is decided again,
 /// with the same result, because a refusal never changes. Only the reuse of its request id is no longer detected.
 pub const VOID_ATTEMPTS_KEPT_MAX: usize = 8;
+
+// The cluster.
 
 /// Programs in one cluster view, which is always sent whole.
 pub const PROGRAMS_MAX: usize = 256;
@@ -103,6 +109,8 @@ pub const OPERATIONS_KEPT_MAX: usize = 32;
 /// Longest address or zone of a node, bytes: a full DNS name and a port.
 pub const NODE_TEXT_BYTES_MAX: usize = 264;
 
+// Sites.
+
 /// Devices at one site, revoked ones included: more than the largest store has. The record is read with every login.
 pub const SITE_DEVICES_MAX: usize = 1000;
 
@@ -121,6 +129,8 @@ pub const LISTED_DROPPED_MAX: usize = 1024;
 
 /// Listed sales, or older sales of a citizen, read for one query: takes the shard a few milliseconds.
 pub const LISTED_SCANNED_MAX: usize = 4096;
+
+// Background work.
 
 /// How long an outbox row stays after it was acknowledged, milliseconds: a verification reads the sites first and the
 /// outboxes later.

@@ -45,5 +45,7 @@ pub use limits::{
     CONNECTIONS_DEFAULT, LOOKUPS_PER_MINUTE_DEFAULT, LOOKUPS_PER_MINUTE_MAX,
     PAPER_SALES_PER_DAY_DEFAULT, PAPER_SALES_PER_DAY_MAX,
 };
+#[doc(hidden)]
+pub use metrics::metric_registry;
 pub use run::{Listening, run};
 pub use sites::region::region_of;

@@ -23,6 +23,12 @@ use tokio::{
 
 use crate::{directory::Directory, limits};
 
+/// The metrics of a gateway that has just started, from which `docs/reference/metrics.md` is generated.
+#[must_use]
+pub fn metric_registry() -> Registry {
+    Metrics::new().registry
+}
+
 /// The metrics of one gateway.
 pub(crate) struct Metrics {
     registry: Registry,

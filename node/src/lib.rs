@@ -38,6 +38,8 @@ pub use config::{
 pub use failure::REMOVED;
 pub use limits::OPEN_FILES;
 #[doc(hidden)]
+pub use metrics::metric_registry;
+#[doc(hidden)]
 pub use raft::decoders;
 pub use run::{NodeError, run};
 pub use stopped::{StoppedNode, StoppedReplica};

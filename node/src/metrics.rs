@@ -18,6 +18,12 @@ pub(crate) fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
+/// The metrics of a node that has just started, from which `docs/reference/metrics.md` is generated.
+#[must_use]
+pub fn metric_registry() -> Registry {
+    Metrics::new().registry
+}
+
 /// The metrics of one node.
 pub(crate) struct Metrics {
     registry: Registry,

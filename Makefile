@@ -53,7 +53,7 @@ mutants: deps ## show that the simulation finds deliberate bugs; BUG=stale-read 
 fuzz: deps ## fuzz every decoder with coverage guidance, FUZZ_TIME seconds each (20)
 	@tests/fuzz/run.sh
 
-bench: build ## run the benchmarks; writes docs/bench/
+bench: build ## run the benchmarks; writes docs/internals/results/
 	@cargo bench --locked --profile release --bench cluster -- $(BENCH_FLAGS)
 	@cargo bench --locked --profile release --bench population
 	@cargo bench --locked --profile release --bench replicas
@@ -65,7 +65,7 @@ bench-peers: build ## compare with PostgreSQL, Redis and etcd; PEERS_FLAGS='--ro
 	@cargo build --quiet --locked --release --manifest-path tests/peers/Cargo.toml --target-dir $(CARGO_TARGET_DIR)/peers
 	@exec $(CARGO_TARGET_DIR)/peers/release/quorate-peers --program $(QUORATE) $(PEERS_FLAGS)
 
-storm: deps ## send a cluster more customers than it can serve; CONTROL=1 also runs it without admission; writes docs/bench/
+storm: deps ## send a cluster more customers than it can serve; CONTROL=1 also runs it without admission; writes docs/internals/results/
 	@cargo build --release --locked --workspace --bin quorate --bin quorate-storm
 	@control=$(if $(CONTROL),$$(tests/mutants/build.sh quorate)) && exec $(CARGO_TARGET_DIR)/release/quorate-storm \
 		$${control:+--control $$control} $(STORM_FLAGS)

@@ -191,7 +191,7 @@ fn the_public_contract_only_grows() {
 
 #[test]
 fn the_tests_that_prove_security_exist() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/security.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/operating/security.md");
     let text = fs::read_to_string(path).expect("the page exists");
     let tables = text.lines().filter(|line| line.starts_with("| "));
     let quoted = tables.flat_map(|line| line.split('`').skip(1).step_by(2));
@@ -209,13 +209,14 @@ fn the_tests_that_prove_security_exist() {
 
 #[test]
 fn the_documentation_lists_every_error() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/terminals.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/terminals/protocol.md");
     let text = fs::read_to_string(path).expect("the page exists");
     for reason in ErrorReason::ALL {
         let row = text
             .lines()
             .find(|line| line.starts_with(&format!("| `{}` | ", reason.name())));
-        let row = row.unwrap_or_else(|| panic!("docs/terminals.md has no row for {reason:?}"));
+        let row =
+            row.unwrap_or_else(|| panic!("docs/terminals/protocol.md has no row for {reason:?}"));
         let code = format!("{:?}", reason.code()).to_lowercase();
         let listed = row.replace('_', "").to_lowercase();
         assert!(listed.contains(&format!("`{code}`")), "{row}: {code}");

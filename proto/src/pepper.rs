@@ -1,4 +1,5 @@
-//! What the cluster knows of the pepper, the gateways' secret with which national IDs become keys (`docs/adr/0012`).
+//! What the cluster knows of the pepper, the gateways' secret with which national IDs become keys
+//! (`docs/internals/adr/0012`).
 
 use std::{fmt, num::ParseIntError, str::FromStr};
 

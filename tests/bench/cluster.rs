@@ -2,7 +2,7 @@
 //!
 //! The history of each load is checked, because the figures of an incorrect cluster are worthless. Nodes, gateway and load
 //! share the machine's cores. Each figure is the median of several rounds, because single runs vary. The report is printed
-//! and written to `docs/bench/` as Markdown and JSON.
+//! and written to `docs/internals/results/` as Markdown and JSON.
 
 #[path = "cluster/failover.rs"]
 mod failover;
@@ -66,6 +66,6 @@ fn main() {
         };
         options
             .output
-            .write("latest", &report.to_markdown(), &report)
+            .write("cluster", &report.to_markdown(), &report)
     });
 }

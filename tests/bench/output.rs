@@ -8,7 +8,7 @@ use serde::Serialize;
 #[derive(Args, Debug)]
 pub(crate) struct Output {
     /// Where the report is written
-    #[arg(long, default_value = "docs/bench")]
+    #[arg(long, default_value = "docs/internals/results")]
     report_dir: PathBuf,
 
     /// Passed by `cargo bench`; ignored

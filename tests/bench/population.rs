@@ -4,7 +4,7 @@
 //! added under new keys. When RocksDB has compacted them, the customers buy again, each with a record that must be read from a
 //! table: with the tables in the operating system's cache, and without. The clusters take turns.
 //!
-//! The report is printed and written to `docs/bench/` as Markdown and JSON.
+//! The report is printed and written to `docs/internals/results/` as Markdown and JSON.
 
 mod output;
 

@@ -3,7 +3,7 @@
 //! The gateway, its nodes and the clients share this machine. Scripted nodes feed the gateway with a real list of
 //! sites, filled up with synthetic ones. Measured are the memory that the sites take, the rate of `storesByGeo?m=1000`
 //! answers, and how many sites are found by the first parts of their own address. The report is printed and written to
-//! `docs/bench/` as Markdown and JSON.
+//! `docs/internals/results/` as Markdown and JSON.
 
 #[path = "public/load.rs"]
 mod load;
@@ -87,7 +87,10 @@ fn main() {
     let report = runtime.expect("a runtime").block_on(measure(&path));
     let text = report.to_markdown();
     println!("{text}");
-    let directory = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/bench"));
+    let directory = Path::new(concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../docs/internals/results"
+    ));
     let json = serde_json::to_string_pretty(&report).expect("numbers can be written as JSON");
     fs::write(directory.join("public.md"), text).expect("write the report");
     fs::write(directory.join("public.json"), json + "\n").expect("write the report");

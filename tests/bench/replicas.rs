@@ -2,7 +2,7 @@
 //!
 //! Starts clusters of three nodes and a gateway with different numbers of shards. Every node has a replica of every shard.
 //! Once the cluster is idle, the CPU time and the memory of the nodes are read. The report is printed and written to
-//! `docs/bench/` as Markdown and JSON.
+//! `docs/internals/results/` as Markdown and JSON.
 
 mod output;
 

@@ -3,7 +3,7 @@
 //! Clients call at a steady rate through all changes, and their history is checked at the end. Another cluster is loaded fully
 //! with more and more shards, and a last one loses a disk.
 //!
-//! The report is printed and written to `docs/bench/` as Markdown and JSON.
+//! The report is printed and written to `docs/internals/results/` as Markdown and JSON.
 
 mod output;
 

@@ -3,7 +3,7 @@
 //! Each terminal has a TLS connection of its own, over which it asks for one check. Then it is idle for longer than the
 //! time after which the gateway pings it. Afterwards all connections are closed and opened again, this time by resuming
 //! their TLS sessions. Measured are the memory of an idle connection, and the CPU time of the gateway for each
-//! connection with its check. The report is printed and written to `docs/bench/` as Markdown and JSON.
+//! connection with its check. The report is printed and written to `docs/internals/results/` as Markdown and JSON.
 
 mod output;
 

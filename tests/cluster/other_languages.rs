@@ -1,4 +1,4 @@
-//! A terminal in Python, which has only `proto/` and `docs/terminals.md` in common with this project.
+//! A terminal in Python, which has only `proto/` and `docs/terminals/` in common with this project.
 
 use std::{
     fs,

@@ -1,4 +1,4 @@
-"""A terminal in another language: it needs `proto/` and `docs/terminals.md`, and none of our code.
+"""A terminal in another language: it needs `proto/` and `docs/terminals/`, and none of our code.
 
     terminal.py CONTEXT.toml ID    sells one unit to this person, and another one on paper
 

@@ -214,7 +214,7 @@ pub(crate) fn project_files(read: impl Fn(&str) -> Option<String>) -> Vec<Findin
         ("CHANGELOG.md", "## Unreleased"),
         ("README.md", "make demo"),
         ("README.md", "make test"),
-        ("docs/ARCHITECTURE.md", "## Invariants"),
+        ("docs/internals/architecture.md", "## Invariants"),
         ("Makefile", "test:"),
         (".ci/run", "make"),
     ];

@@ -1,4 +1,4 @@
-//! A join token: one secret file with everything that a new node needs (`docs/adr/0017`).
+//! A join token: one secret file with everything that a new node needs (`docs/internals/adr/0017`).
 //!
 //! Invariants: unpacking overwrites no file; the node's configuration is written last, so an interrupted attempt can be repeated.
 

@@ -1,4 +1,5 @@
-//! Sends a command or query about a person under the current pepper, which may change meanwhile (`docs/adr/0012`).
+//! Sends a command or query about a person under the current pepper, which may change meanwhile
+//! (`docs/internals/adr/0012`).
 //!
 //! If the shard lacks the person's record under the previous pepper, it is copied there first. The shards decide what is safe:
 //! any number of gateways may copy at the same time, and any of them may stop at any point.

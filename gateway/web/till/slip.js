@@ -1,4 +1,4 @@
-// Slips: sales without a connection, encrypted and signed as docs/terminals.md describes.
+// Slips: sales without a connection, encrypted and signed as docs/terminals/offline-sales.md describes.
 
 import { Chacha20Poly1305, CipherSuite, DhkemX25519HkdfSha256, HkdfSha256 } from "./libraries.js";
 

@@ -5,8 +5,8 @@
 //!
 //! The copies may be from different moments, so what a sale changes at its site is not taken over. It is counted again
 //! from the citizens' records: units sold and voided, and the site's list of sales. No sale is therefore lost or counted
-//! twice because the copy of one shard is older than that of the other (`docs/adr/0013`). Outboxes and watermarks start
-//! empty, because nothing is left to be delivered.
+//! twice because the copy of one shard is older than that of the other (`docs/internals/adr/0013`). Outboxes and
+//! watermarks start empty, because nothing is left to be delivered.
 
 use std::collections::BTreeMap;
 

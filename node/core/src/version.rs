@@ -1,4 +1,5 @@
-//! The cluster version in the log. "Changing the log or the rules" in `docs/ARCHITECTURE.md` says how to add one.
+//! The cluster version in the log. "Changing the log or the rules" in `docs/internals/architecture.md` says how to add
+//! one.
 //!
 //! Invariant: an entry has the version by which every replica applies it, and every node supports that version. The
 //! log never has a command that a node cannot decode.

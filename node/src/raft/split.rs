@@ -1,4 +1,4 @@
-//! The Raft side of a split (`docs/adr/0014`).
+//! The Raft side of a split (`docs/internals/adr/0014`).
 //!
 //! The new group starts as if it had installed a snapshot: at the index of the split, in term 0, with the voters of the old group
 //! and an empty log.

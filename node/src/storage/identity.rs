@@ -18,7 +18,7 @@ const HEADING: &str = "quorate node disk, format 1";
 /// How an operator replaces a disk that cannot be used any more. It may hold the last copy of a shard.
 pub const REPLACE_DISK: &str = "keep the data directory, and run `quorate admin status` and `quorate admin verify`: only if \
      they show two complete replicas of every shard on other nodes, start the node with a new data_dir, and the cluster \
-     copies the data there; if they do not, see docs/recovery.md";
+     copies the data there; if they do not, see docs/operating/recovery.md";
 
 /// The contents of the file.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -265,7 +265,7 @@ fn report(group: &Group, now: Duration, now_ms: Option<i64>) -> ReplicaReport {
     let unreadable = || {
         let error = group.state().unreadable()?;
         Some(format!(
-            "{error}; see \"A damaged disk\" in docs/recovery.md"
+            "{error}; see \"A damaged disk\" in docs/operating/recovery.md"
         ))
     };
     ReplicaReport {

@@ -32,7 +32,7 @@ pub enum CertificateError {
     ForeignKey,
     /// `rcgen` would drop a part of the authority's name.
     #[error(
-        "the authority's name has a part such as DC or OU twice: issue the certificate with OpenSSL (docs/scaling.md)"
+        "the authority's name has a part such as DC or OU twice: issue the certificate with OpenSSL (docs/operating/scaling.md)"
     )]
     RepeatedName,
     /// Generating the key or signing the certificate failed.

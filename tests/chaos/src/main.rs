@@ -98,7 +98,7 @@ struct Options {
     allow_slow: bool,
 
     /// The report to which the run is added
-    #[arg(long, default_value = "docs/chaos/report.json")]
+    #[arg(long, default_value = "docs/internals/results/chaos.json")]
     report: PathBuf,
 
     /// The program under test [default: the one built together with this]

@@ -1,8 +1,8 @@
 //! Measures Quorate and other systems with the same operation: `make bench-peers`.
 //!
-//! May this citizen buy one more this week? If so, record it, durable before the answer. `docs/bench/README.md` describes how
-//! each system is set up. Only one system runs at a time. It starts empty for each load, and all systems take turns within a
-//! load, so that a slow minute affects all of them.
+//! May this citizen buy one more this week? If so, record it, durable before the answer. `docs/internals/benchmarks.md`
+//! describes how each system is set up. Only one system runs at a time. It starts empty for each load, and all systems
+//! take turns within a load, so that a slow minute affects all of them.
 
 mod chart;
 mod echo;
@@ -55,7 +55,7 @@ struct Options {
     peers: Vec<System>,
 
     /// Where the report is written
-    #[arg(long, value_name = "DIR", default_value = "docs/bench")]
+    #[arg(long, value_name = "DIR", default_value = "docs/internals/results")]
     report_dir: PathBuf,
 
     /// The program `quorate`

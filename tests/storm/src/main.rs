@@ -55,7 +55,7 @@ struct Options {
     capacity: Option<f64>,
 
     /// Where the report is written
-    #[arg(long, default_value = "docs/bench")]
+    #[arg(long, default_value = "docs/internals/results")]
     report_dir: PathBuf,
 
     /// The program under test [default: the one built together with this]

@@ -65,7 +65,7 @@ pub(super) fn advice(status: &GetStatusResponse) -> Option<String> {
     let nodes: Vec<_> = nodes.iter().map(|node| format!("node {node}")).collect();
     let nodes = nodes.join(", ");
     Some(format!(
-        "{shards} no majority: start {nodes} (if the disks are lost, see docs/recovery.md)"
+        "{shards} no majority: start {nodes} (if the disks are lost, see docs/operating/recovery.md)"
     ))
 }
 

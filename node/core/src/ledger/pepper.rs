@@ -1,4 +1,4 @@
-//! A person's record when the pepper is replaced (`docs/adr/0012`).
+//! A person's record when the pepper is replaced (`docs/internals/adr/0012`).
 //!
 //! Invariants: a shard decides only under the newest pepper that it knows, so its records under the previous one are frozen;
 //! only frozen records are copied; until the previous pepper is retired, nothing is decided about a person before the copy is

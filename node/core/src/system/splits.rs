@@ -1,4 +1,4 @@
-//! Which shards an operation splits, and whether it may (`docs/adr/0014`).
+//! Which shards an operation splits, and whether it may (`docs/internals/adr/0014`).
 
 use std::{cmp::Reverse, collections::BinaryHeap};
 

@@ -424,7 +424,8 @@ pub(crate) const SEED_INTERVAL: Duration = Duration::from_secs(1);
 
 // Attempts.
 
-/// Nodes get the remaining time in whole milliseconds, so with less than one a call has ended.
+/// Nodes get the remaining time in whole milliseconds, so with less than one a call has ended. Without this bound,
+/// pauses that are a share of the remaining time would let attempts follow each other ever faster.
 pub(crate) const TIME_LEFT_MIN: Duration = Duration::from_millis(1);
 
 /// While waiting for a reply: how often to check whether the shard has another leader.

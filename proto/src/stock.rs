@@ -46,6 +46,7 @@ impl StockRecord {
     /// Received + adjusted - sold + voided. Below 0 where goods were sold before they were entered.
     #[must_use]
     pub fn on_hand(&self) -> i64 {
+        // With 128 bits, so that the counts of a damaged record cannot overflow.
         let into = i128::from(self.received) + i128::from(self.voided);
         let sum = into - i128::from(self.sold) + i128::from(self.adjusted);
         // No site has 2^63 units: each change moves at most a million.

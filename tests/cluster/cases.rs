@@ -1,9 +1,7 @@
 //! Files and situations that once had a wrong outcome, with the right one: lists as people and spreadsheet programs leave
 //! them, clocks that are wrong, a node that is started twice, a suspended site.
 //!
-//! Two more are tested elsewhere: undoing a sale at the counter while the next customer is on the screen
-//! (`the_last_sale_can_be_undone_once_and_a_slip_cannot` in `deploy/cli/terminal/screen/tests.rs`), and one crowd that is
-//! more than the cluster can serve (`storm.rs`).
+//! One more is in `storm.rs`: one crowd that is more than the cluster can serve.
 
 use std::{fs, path::Path, process::Output, time::Duration};
 

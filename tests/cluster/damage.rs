@@ -39,6 +39,8 @@ async fn damage_a_record(cluster: &Cluster) -> anyhow::Result<()> {
     Ok(engine.flush_state().await?)
 }
 
+/// A failed digest must reach the node's status, not only the caller of `admin verify`. The cause of the later stop is in
+/// openraft's error.
 #[test]
 fn damage_is_reported_after_a_verification_and_named_when_it_stops_the_node() {
     let options = ClusterOptions {

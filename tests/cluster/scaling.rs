@@ -115,6 +115,7 @@ fn refuses_wrong_files(cluster: &Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Connections to the old address must end, and the old leader must not take the new replica of its node for its own.
 #[test]
 fn a_machine_is_replaced_although_it_has_come_back() {
     let options = ClusterOptions {

@@ -159,6 +159,8 @@ fn subtract(older: &mut OlderSales, sale: &Sale, known: &KnownProgram) -> Result
     let day = &mut older.days[index];
     day.sales -= 1;
     day.units -= u64::from(sale.quantity());
+    // A sum stays as long as any of its sales. Otherwise a later slip of that day would start a smaller sum, and
+    // subtracting an earlier sale from it would overflow.
     if day.sales == 0 {
         older.days.remove(index);
     }

@@ -55,6 +55,8 @@ fn a_cluster_is_founded_whichever_founder_starts_late() {
     }
 }
 
+/// With `--bootstrap`, it must not create its first replica again: that one would vote without the entries that it had
+/// acknowledged. Founders wait for each other, so one that finds a cluster view knows that its disk is new.
 #[test]
 fn a_founder_that_lost_its_disk_elects_no_leader_that_lacks_a_setting() {
     for [lost, current, behind] in ROLES {

@@ -91,6 +91,7 @@ fn rows() -> Vec<RowOp> {
     records.into_iter().chain(entries).collect()
 }
 
+/// The outbox relay must wait until the leader has applied its log, or it stops at rows that are deleted meanwhile.
 #[test]
 fn a_new_leader_delivers_sales_although_earlier_ones_are_deleted_from_its_outbox() {
     let mut executor = Executor::new(1, START_UNIX_MS);

@@ -16,6 +16,8 @@ use crate::support::{Peers, Proposals, start};
 
 const NODE: u64 = 1;
 
+/// The power can fail after the disk is claimed but before the replica exists, or between the replica and its Raft group.
+/// The next start must create what is missing.
 #[test]
 fn the_system_shard_is_formed_whenever_the_power_fails() {
     for seed in 0..300 {

@@ -231,6 +231,7 @@ fn leaders_are_spread_after_a_split_and_return_after_a_restart() {
     assert_eq!(led(&nodes)[0], 2, "the operator's choice stays");
 }
 
+/// Nodes that share a shard stay connected. If they connected at the first message, its requests for votes would be lost.
 #[test]
 fn a_node_that_has_never_led_takes_over_without_an_election_timeout() {
     let (mut cluster, nodes) = with_sales();

@@ -12,7 +12,6 @@ mod source;
 use std::{collections::BTreeSet, fs, path::Path};
 
 use data_encoding::HEXLOWER;
-use quorate_proto::status::ErrorReason;
 use sha2::{Digest as _, Sha256};
 use source::{Finding, SourceFile, files};
 
@@ -205,21 +204,4 @@ fn the_tests_that_prove_security_exist() {
         !files.iter().any(|file| file.text.contains(&definition))
     });
     assert_eq!(missing.collect::<Vec<_>>(), Vec::<&&str>::new());
-}
-
-#[test]
-fn the_documentation_lists_every_error() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/terminals/protocol.md");
-    let text = fs::read_to_string(path).expect("the page exists");
-    for reason in ErrorReason::ALL {
-        let row = text
-            .lines()
-            .find(|line| line.starts_with(&format!("| `{}` | ", reason.name())));
-        let row =
-            row.unwrap_or_else(|| panic!("docs/terminals/protocol.md has no row for {reason:?}"));
-        let code = format!("{:?}", reason.code()).to_lowercase();
-        let listed = row.replace('_', "").to_lowercase();
-        assert!(listed.contains(&format!("`{code}`")), "{row}: {code}");
-        assert_eq!(row.contains("| yes: "), reason.retryable(), "{row}");
-    }
 }

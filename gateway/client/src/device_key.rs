@@ -47,6 +47,20 @@ impl DeviceKey {
     /// A request id derived from `parts`: the first 16 bytes of their HMAC-SHA256 under the private key, each part
     /// preceded by its length, as a UUID of version 8. The same parts give the same id; without the key the id reveals
     /// nothing of them.
+    ///
+    /// A terminal that numbers its receipts can find a sale's id again after a crash, without having stored it:
+    ///
+    /// ```
+    /// use quorate_client::DeviceKey;
+    /// use quorate_link::Env;
+    ///
+    /// let key = DeviceKey::generate(&Env::system());
+    /// let request_id = key.request_id(&[b"receipt", b"1041"]);
+    ///
+    /// let after_restart = DeviceKey::from_seed(&key.seed());
+    /// assert_eq!(after_restart.request_id(&[b"receipt", b"1041"]), request_id);
+    /// assert_ne!(after_restart.request_id(&[b"receipt", b"1042"]), request_id);
+    /// ```
     #[must_use]
     pub fn request_id(&self, parts: &[&[u8]]) -> RequestId {
         derived_request_id(&self.seed(), parts)

@@ -85,6 +85,17 @@ impl NationalId {
     /// Checks the shape at this instant (Unix milliseconds). A scheme that is not known here passes with any number
     /// that is not empty.
     ///
+    /// ```
+    /// use quorate_client::{IdShapeError, NationalId};
+    /// use quorate_link::Env;
+    ///
+    /// let now_ms = Env::system().unix_ms();
+    /// let shape = |number| NationalId::new(NationalId::KR_RRN, number).check_shape(now_ms);
+    /// assert_eq!(shape("850504-1200000"), Ok(()));
+    /// assert_eq!(shape("850504-120000"), Err(IdShapeError::Length { digits: 13 }));
+    /// assert_eq!(shape("850230-1200000"), Err(IdShapeError::ImpossibleDate));
+    /// ```
+    ///
     /// # Errors
     /// See [`IdShapeError`].
     pub fn check_shape(&self, now_ms: i64) -> Result<(), IdShapeError> {

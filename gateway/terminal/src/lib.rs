@@ -9,6 +9,35 @@
 //! final outcome; a slip has the ledger's time, as far as it is known; a national ID is on disk in sealed form only. While no
 //! gateway can be reached, the clerk decides whether to sell: this crate makes no decision about the ration. Only
 //! [`file::DiskFile`] uses the file system.
+//!
+//! # Selling through an outage
+//!
+//! The documentation of `quorate-client` shows how to make the `Terminal`.
+//!
+//! ```no_run
+//! use std::{path::Path, time::Duration};
+//!
+//! use quorate_client::{SaleRequest, Terminal, new_request_id};
+//! use quorate_link::Env;
+//! use quorate_terminal::{Journal, PointOfSale, SharedJournal, Sold, file::DiskFile, hand_in};
+//!
+//! # async fn sell(terminal: Terminal, sale: SaleRequest) -> Result<(), Box<dyn std::error::Error>> {
+//! let env = Env::system();
+//! let file = DiskFile::open(Path::new("till-1.journal"))?;
+//! let (journal, _recovery) = Journal::open(Box::new(file))?;
+//! let till = PointOfSale::new(terminal, SharedJournal::new(journal), None, env.clone());
+//!
+//! match till.sell(new_request_id(&env), &sale, Duration::from_secs(3)).await? {
+//!     Sold::Online(answer) => println!("granted: {}", answer.is_granted()),
+//!     Sold::OnPaper(receipt) => println!("slip {}, because {}", receipt.sequence, receipt.cause),
+//! }
+//!
+//! // Repeat this until no slip waits. A slip that is uploaded twice is recorded once.
+//! let report = hand_in(till.online(), till.journal(), &env, || {}).await;
+//! println!("{} slips wait", report.waiting);
+//! # Ok(())
+//! # }
+//! ```
 
 #![forbid(unsafe_code)]
 

@@ -155,7 +155,42 @@ impl<O: Online> PointOfSale<O> {
         Ok(Sold::OnPaper(receipt))
     }
 
-    /// Writes a slip without asking a gateway.
+    /// Writes a slip without asking a gateway. It is on disk when this returns:
+    ///
+    /// ```
+    /// use quorate_client::{NationalId, SaleRequest, new_request_id};
+    /// use quorate_proto::ids::ProgramId;
+    /// use quorate_terminal::{Journal, PointOfSale, SharedJournal, file::DiskFile};
+    /// # use quorate_client::{Connection, DeviceKey, Terminal, TerminalIdentity};
+    /// # use quorate_link::{CertificateAuthority, Env, SealingSecret, TlsClient};
+    /// # use quorate_proto::ids::{DeviceId, SiteCode};
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let env = Env::system();
+    /// # let tls = TlsClient::anonymous(CertificateAuthority::new("example")?.cert_pem().as_bytes(), &env)?;
+    /// # // It is never dialled.
+    /// # let gateways = ["gateway.invalid:7400".to_owned()];
+    /// # let connection = Connection::open(&gateways, &tls, Default::default(), env.clone())?;
+    /// # let (site, device) = (SiteCode::parse("11000001")?, DeviceId::parse("till-1")?);
+    /// # let terminal = Terminal::new(connection, TerminalIdentity { site, device, key: DeviceKey::generate(&env) });
+    /// # let sealing_key = SealingSecret::from_bytes(&[7; 32]).public().clone();
+    /// # let directory = tempfile::tempdir()?;
+    /// # let path = directory.path().join("till-1.journal");
+    /// let (journal, _) = Journal::open(Box::new(DiskFile::open(&path)?))?;
+    /// let till = PointOfSale::new(terminal, SharedJournal::new(journal), Some(sealing_key), env.clone());
+    /// let citizen = NationalId::new(NationalId::KR_RRN, "850504-1200000");
+    /// let sale = SaleRequest::new(citizen, ProgramId::parse("mask")?, 2);
+    /// let receipt = till.sell_on_paper(new_request_id(&env), &sale, "no network".to_owned(), false)?;
+    ///
+    /// // After a restart, the slip still waits for its upload.
+    /// drop(till);
+    /// let (journal, _) = Journal::open(Box::new(DiskFile::open(&path)?))?;
+    /// assert_eq!(journal.slips().waiting(), 1);
+    /// assert!(journal.slips().find(receipt.request_id).is_some());
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// See [`SellError`]: nothing was sold.

@@ -1,9 +1,11 @@
-//! A short form of `make storm`: post offices send more than can be served while pharmacies sell. Only what does not depend
-//! on the speed of the machine is checked.
+//! A short form of `make storm`: post offices send more than can be served while pharmacies sell.
+//!
+//! The nodes are frozen while the customers arrive, so that the gateway is overloaded however fast the machine is. `make
+//! storm-mutant` shows that this test fails without admission control.
 
 use std::{sync::Arc, time::Duration};
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 use futures_util::future::join;
 use quorate_harness::{
     cluster::{Cluster, ClusterOptions},
@@ -11,10 +13,11 @@ use quorate_harness::{
     recorder::Recorder,
     with_cluster,
 };
+use quorate_link::Env;
 use quorate_proto::ids::SiteType;
 use quorate_storm::{
     crowd::{Crowd, Manner, People},
-    seen::VisitEnd,
+    seen::{CallEnd, Seen, VisitEnd},
     tills::{Till, add_sites},
 };
 
@@ -22,16 +25,23 @@ use crate::PROGRAM;
 
 const SITES: usize = 20;
 const TILLS: usize = 100;
-/// Customers a second. Two thousand post office customers in half a second are more than the gateway admits at first.
-const POST_OFFICES: f64 = 4000.0;
-const PHARMACIES: f64 = 100.0;
-const TIME: Duration = Duration::from_millis(500);
+/// Customers a second: 1,000 in all. That is four times as many as the gateway admits at first, and too few for its fixed
+/// limits on open calls, which also reject.
+const POST_OFFICES: f64 = 10_000.0;
+/// 50 in all, which is less than their share.
+const PHARMACIES: f64 = 500.0;
+const TIME: Duration = Duration::from_millis(100);
 /// Nobody gives up on a slow machine.
-const PATIENCE: Duration = Duration::from_secs(25);
+const PATIENCE: Duration = Duration::from_secs(120);
+/// Shorter than the longest deadline of a call, so that no call ends while the nodes are frozen.
+const FROZEN_MAX: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 #[test]
 fn pharmacies_sell_while_post_offices_send_too_much() {
-    with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
+    #[expect(clippy::disallowed_methods, reason = "`make storm-mutant` sets it")]
+    let program = std::env::var("QUORATE_STORM_PROGRAM").unwrap_or_else(|_| PROGRAM.to_owned());
+    with_cluster(ClusterOptions::new(&program), async |cluster| {
         let recorder = Arc::new(Recorder::new(cluster, PATIENCE));
         let people = Arc::new(People::default());
         let crowd = async |name, site_type| {
@@ -43,28 +53,37 @@ fn pharmacies_sell_while_post_offices_send_too_much() {
         };
         let pharmacies = crowd("pharmacies", SiteType::PHARMACY).await?;
         let post_offices = crowd("post-offices", SiteType::POST_OFFICE).await?;
+        for node in &cluster.nodes {
+            node.freeze()?;
+            node.frozen(&cluster.env, FROZEN_MAX).await?;
+        }
         join(
             post_offices.arrive(POST_OFFICES, Duration::ZERO, TIME),
             pharmacies.arrive(PHARMACIES, Duration::ZERO, TIME),
         )
         .await;
+        let mut at_post_offices = until_rejected(&post_offices, &cluster.env).await?;
+        for node in &cluster.nodes {
+            node.thaw()?;
+        }
         pharmacies.gone().await?;
         post_offices.gone().await?;
+        at_post_offices.extend(post_offices.take());
+        let at_pharmacies = pharmacies.take();
 
-        let visits = pharmacies.take().visits;
-        ensure!(!visits.is_empty(), "nobody came");
-        for visit in &visits {
-            ensure!(
-                visit.end == VisitEnd::Sold,
-                "a pharmacy was not served: {visit:?}"
-            );
-        }
-        let visits = post_offices.take().visits;
-        let unknown = visits.iter().filter(|visit| visit.end == VisitEnd::Unknown);
+        println!("{} calls were rejected", rejections(&at_post_offices));
+        let rejected = rejections(&at_pharmacies);
         ensure!(
-            unknown.count() == 0,
-            "load alone must leave no outcome unknown"
+            rejected == 0,
+            "{rejected} calls of pharmacies were rejected"
         );
+        // A customer whose call was rejected is served later.
+        for seen in [at_pharmacies, at_post_offices] {
+            ensure!(!seen.visits.is_empty(), "nobody came");
+            for visit in seen.visits {
+                ensure!(visit.end == VisitEnd::Sold, "not served: {visit:?}");
+            }
+        }
 
         recorder.list_everybody(&cluster.terminal(0)?).await?;
         let report = judge(cluster, &recorder.take(), true).await?;
@@ -72,6 +91,25 @@ fn pharmacies_sell_while_post_offices_send_too_much() {
         ensure!(report.grants as u64 == people.granted(), "{report}");
         Ok(())
     });
+}
+
+/// Waits until a call of this crowd is rejected, and returns what it has seen so far.
+async fn until_rejected(crowd: &Crowd, env: &Env) -> anyhow::Result<Seen> {
+    let rejected = async {
+        let mut seen = Seen::default();
+        while rejections(&seen) == 0 {
+            env.sleep(POLL_INTERVAL).await;
+            seen.extend(crowd.take());
+        }
+        seen
+    };
+    let rejected = env.timeout(FROZEN_MAX, rejected).await;
+    rejected.context("no call was rejected, although none can be served")
+}
+
+fn rejections(seen: &Seen) -> usize {
+    let calls = seen.calls.iter();
+    calls.filter(|call| call.end == CallEnd::Rejected).count()
 }
 
 async fn tills(cluster: &Cluster, name: &str, site_type: SiteType) -> anyhow::Result<Vec<Till>> {

@@ -1,4 +1,4 @@
-//! A stolen terminal is locked out of every call at every gateway within 5 seconds, and no other terminal is affected.
+//! A stolen terminal is locked out of every call at every gateway, and no other terminal is affected.
 
 use std::time::Duration;
 
@@ -28,8 +28,9 @@ use crate::{
     wire::{Raw, channel_to, citizen},
 };
 
-/// By guarantee.
-const LOCKED_OUT_WITHIN: Duration = Duration::from_secs(5);
+/// Generous, because the machine may be busy; `make bench` measures the guaranteed five seconds. Shorter than the minute for
+/// which a gateway that is cut off relies on what it knew last.
+const LOCKED_OUT_WITHIN: Duration = Duration::from_secs(30);
 const CALL_TIME_MAX: Duration = Duration::from_secs(20);
 const CITIZEN: u64 = 8_101;
 

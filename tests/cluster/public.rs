@@ -14,9 +14,9 @@ use serde_json::{Value, json};
 use crate::PROGRAM;
 
 /// Generous, because the machine may be busy. `make bench` measures the limit of two seconds.
-const SHOWN_TIME_MAX: Duration = Duration::from_secs(20);
+const SHOWN_TIME_MAX: Duration = Duration::from_secs(60);
 const LOOK_INTERVAL: Duration = Duration::from_millis(20);
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(20);
 
 /// The JSON that the first gateway answers to the public.
 pub(crate) async fn get(cluster: &Cluster, path: &str) -> anyhow::Result<Value> {

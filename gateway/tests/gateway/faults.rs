@@ -64,7 +64,7 @@ async fn a_new_leader_gets_the_sale_while_the_old_one_is_silent() {
     let request = terminal.request(record(REQUEST_ID));
     let mut client = terminal.client.clone();
     let (response, ()) = tokio::join!(client.record(request), async {
-        cluster.env.sleep(Duration::from_millis(300)).await;
+        cluster.node(1).await_command().await;
         cluster.elect(3, 2);
     });
     response.unwrap();
@@ -138,7 +138,7 @@ async fn a_sale_waits_for_an_election() {
     let request = terminal.request(record(REQUEST_ID));
     let mut client = terminal.client.clone();
     let (response, ()) = tokio::join!(client.record(request), async {
-        cluster.env.sleep(Duration::from_millis(200)).await;
+        cluster.node(1).await_command().await;
         cluster.elect(2, 2);
     });
     response.unwrap();

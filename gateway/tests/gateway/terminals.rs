@@ -446,9 +446,8 @@ async fn calls_in_progress_finish_when_the_gateway_stops() {
     cluster.node(1).delay_replies(Duration::from_millis(200));
     let request = terminal.request(record(REQUEST_ID));
     let mut client = terminal.client.clone();
-    let env = cluster.env.clone();
     let stop = async {
-        env.sleep(Duration::from_millis(50)).await;
+        cluster.node(1).await_command().await;
         cluster.stop().await
     };
     let (response, stopped) = tokio::join!(client.record(request), stop);

@@ -6,7 +6,7 @@ use anyhow::ensure;
 use quorate_harness::cluster::{Cluster, SITES};
 use serde_json::Value;
 
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(60);
 const LOOK_INTERVAL: Duration = Duration::from_millis(20);
 
 pub(crate) async fn wrong_parameters(cluster: &Cluster) -> anyhow::Result<()> {

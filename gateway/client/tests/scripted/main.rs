@@ -253,13 +253,12 @@ async fn the_requested_delay_is_kept() {
     let afterwards = Act::RefuseFor(ErrorReason::Overloaded, HOUR);
     let (_, address) = testbed.gateway(vec![], afterwards).await;
     let terminal = testbed.terminal(&[address]);
-    let start = testbed.env.monotonic();
-    let (_, answer) = record(&testbed, &terminal, TIME_LIMIT).await;
+    let recorded = record(&testbed, &terminal, HOUR / 2);
+    let (_, answer) = testbed.env.timeout(HOUR / 60, recorded).await.unwrap();
     let Err(WriteError::Unavailable(outage)) = answer else {
         panic!("nothing was done: {answer:?}");
     };
     assert_eq!(outage.retry_after, Some(HOUR));
-    assert!(testbed.env.monotonic() - start < TIME_LIMIT / 2);
 }
 
 #[tokio::test]

@@ -487,6 +487,18 @@ impl ScriptedNode {
             .collect()
     }
 
+    /// Waits until a command has arrived.
+    pub(crate) async fn await_command(&self) {
+        let env = &self.state.env;
+        let arrived = async {
+            while self.commands().is_empty() {
+                env.sleep(Duration::from_millis(5)).await;
+            }
+        };
+        let arrived = env.timeout(Duration::from_secs(30), arrived).await;
+        arrived.expect("a command arrives");
+    }
+
     /// Every entry for the audit log that arrived. It does not count as a command.
     pub(crate) fn audited(&self) -> Vec<OperatorAction> {
         self.state.audited.lock().unwrap().clone()

@@ -5,6 +5,7 @@ import { accessSync, constants, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { delimiter, join } from "node:path";
 import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
 import { chromium } from "playwright-core";
 
 /** Such as http://localhost:7450. */
@@ -27,11 +28,10 @@ export function executable() {
   return found;
 }
 
-export function launch() {
-  // No connections to anywhere else.
-  const args = ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"];
-  return chromium.launch({ executablePath: executable(), args });
-}
+/** No connections to anywhere else. */
+export const quietFlags = ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"];
+
+export const launch = () => chromium.launch({ executablePath: executable(), args: quietFlags });
 
 /** What a command prints. */
 export const quorate = (...options) =>
@@ -45,17 +45,11 @@ export async function startConsole() {
   throw new Error("the console has not started");
 }
 
-/** The longest time of the best round of 40: the machine also runs the cluster, and other tests. */
-export function longest(times) {
-  const rounds = Array.from({ length: Math.floor(times.length / 40) }, (_, at) => times.slice(at * 40, (at + 1) * 40));
-  return Math.min(...rounds.map((round) => Math.max(...round)));
-}
-
-/** The shortest of up to ten measurements, until one is within the budget: a busy machine only ever adds time. */
-export async function shortest(measure, budget) {
-  const times = [];
-  while (times.length < 10 && Math.min(...times) > budget) times.push(await measure());
-  return Math.min(...times);
+/** Waits until a condition holds, for long enough on a busy machine. `failure` is the error if it never does. */
+export async function until(condition, failure, pauseMs = 100) {
+  for (const deadline = performance.now() + 60_000; !(await condition()); await sleep(pauseMs)) {
+    if (performance.now() > deadline) throw new Error(failure);
+  }
 }
 
 /** Every text of a page, after its name. Texts with a gap get "이름". */

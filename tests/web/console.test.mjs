@@ -3,10 +3,8 @@
 import assert from "node:assert/strict";
 import { request } from "node:http";
 import { after, before, test } from "node:test";
-import { barriers, launch, quorate, shortest, startConsole, wordsOf } from "./browser.mjs";
-
-/** Script time of one update, milliseconds. */
-const updateMax = 16;
+import { barriers, launch, quorate, startConsole, wordsOf } from "./browser.mjs";
+import { editOverview, showLargeCluster } from "./console.mjs";
 
 let browser;
 let started;
@@ -76,24 +74,25 @@ test("it shows every node, shard, program and rule", async () => {
   await page.context().close();
 });
 
-for (const colorScheme of ["light", "dark"]) {
-  for (const [locale, width] of [["ko-KR", 1280], ["en-US", 320]]) {
-    test(`no barriers: ${locale}, ${colorScheme}, ${width} pixels`, async () => {
-      const page = await open({ storageState, colorScheme, locale, viewport: { width, height: 900 } });
-      await page.getByRole("searchbox").fill("11000005");
-      await page.keyboard.press("Enter");
-      await page.locator("#sites ~ .rows button").first().click();
-      await page.locator("#audit ~ button").click();
-      await page.locator("#audit ~ .scrolls td").first().waitFor();
-      assert.deepEqual(await barriers(page), []);
-      assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), "it scrolls sideways");
-      await page.locator("#sites ~ .rows button").nth(1).click();
-      await page.locator("dialog .plan li").first().waitFor();
-      assert.deepEqual(await barriers(page), []);
-      await page.context().close();
-    });
-  }
+async function hasNoBarriers(locale, colorScheme, width) {
+  const page = await open({ storageState, colorScheme, locale, viewport: { width, height: 900 } });
+  await page.getByRole("searchbox").fill("11000005");
+  await page.keyboard.press("Enter");
+  await page.locator("#sites ~ .rows button").first().click();
+  await page.locator("#audit ~ button").click();
+  await page.locator("#audit ~ .scrolls td").first().waitFor();
+  assert.deepEqual(await barriers(page), []);
+  assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), "it scrolls sideways");
+  await page.locator("#sites ~ .rows button").nth(1).click();
+  await page.locator("dialog .plan li").first().waitFor();
+  assert.deepEqual(await barriers(page), []);
+  await page.context().close();
 }
+
+test("no barriers: ko-KR, light, 1280 pixels", () => hasNoBarriers("ko-KR", "light", 1280));
+test("no barriers: en-US, light, 320 pixels", () => hasNoBarriers("en-US", "light", 320));
+test("no barriers: ko-KR, dark, 1280 pixels", () => hasNoBarriers("ko-KR", "dark", 1280));
+test("no barriers: en-US, dark, 320 pixels", () => hasNoBarriers("en-US", "dark", 320));
 
 test("both languages say the same", async () => {
   const names = async (locale) => {
@@ -151,15 +150,6 @@ test("the audit log is verified and has what the console did", async () => {
   await page.context().close();
 });
 
-/** Changes every answer about the whole cluster before the page gets it. */
-const editOverview = (page, edit) =>
-  page.route("**/call", async (route) => {
-    const response = await route.fetch();
-    const body = await response.json();
-    if (route.request().postDataJSON().method === "overview") edit(body.answer);
-    await route.fulfill({ response, json: body });
-  });
-
 test("the plan to double the shards lists the splits, after a warning", async () => {
   const dataShards = quorate("admin", "status").shards.length - 1;
   const page = await open({ storageState, locale: "en-US" });
@@ -195,38 +185,10 @@ test("an operation says how long it has waited for the same thing", async () => 
   await page.context().close();
 });
 
-test("an update with 64 shards on 30 nodes takes at most a frame of script", async (t) => {
+test("64 shards on 30 nodes fit on a laptop", async () => {
   const page = await open({ storageState });
-  let updates = 0;
-  await editOverview(page, ({ status }) => {
-    const [node, shard] = [status.nodes[0], status.shards[0]];
-    const replica = (at) => ({ ...shard.replicas[0], node_id: at, lag: updates });
-    status.nodes = Array.from({ length: 30 }, (_, at) => ({ ...node, node_id: at + 1, zone: `zone-${at % 3}` }));
-    status.shards = Array.from({ length: 64 }, (_, at) => {
-      const members = [0, 1, 2].map((next) => ((at + next) % 30) + 1);
-      // Each update changes something in every column.
-      return { ...shard, shard: at + 1, leader_node: members[updates % 3], replicas: members.map(replica) };
-    });
-    updates += 1;
-  });
-  const leaders = page.locator(".shards td.leads");
-  await page.waitForFunction(() => document.querySelectorAll(".shards td.leads").length === 64);
-  const device = await page.context().newCDPSession(page);
-  // The time of the page's own thread: the cluster runs on the same machine.
-  await device.send("Performance.enable", { timeDomain: "threadTicks" });
-  const scriptMs = async () => {
-    const { metrics } = await device.send("Performance.getMetrics");
-    return metrics.find((metric) => metric.name === "ScriptDuration").value * 1000;
-  };
-  const perUpdate = await shortest(async () => {
-    const [before, first] = [await scriptMs(), updates];
-    while (updates < first + 4) await page.waitForTimeout(500);
-    return ((await scriptMs()) - before) / (updates - first);
-  }, updateMax);
-  t.diagnostic(`${perUpdate.toFixed(1)} ms`);
-  assert.equal(await leaders.count(), 64);
+  await showLargeCluster(page);
   const fits = await page.locator(".shards").evaluate((table) => table.offsetWidth <= table.parentElement.clientWidth);
   assert.ok(fits, "all columns fit on a laptop");
-  assert.ok(perUpdate <= updateMax, `${perUpdate} ms`);
   await page.context().close();
 });

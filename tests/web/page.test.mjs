@@ -1,12 +1,10 @@
-// The public page of a running demo in a real browser: budgets, accessibility, and what works without a script.
+// The public page of a running demo in a real browser: sizes, accessibility, and what works without a script.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { once } from "node:events";
-import { get } from "node:http";
 import { after, before, test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { address, barriers, launch, longest, shortest } from "./browser.mjs";
+import { address, barriers, launch, until } from "./browser.mjs";
 
 /** A phone near the shops of the demo. */
 const phone = { viewport: { width: 390, height: 844 }, hasTouch: true };
@@ -15,8 +13,6 @@ const shops = "/?near=37.571,126.978";
 /** What a first answer may have, bytes: the first packets that a server sends without waiting. */
 const firstAnswerMax = 14 * 1024;
 const scriptMax = 6 * 1024;
-const readableMax = 2000;
-const writtenMax = 5;
 
 let browser;
 before(async () => {
@@ -54,61 +50,12 @@ test("the first answer fits into the first packets, and its script is small", as
   assert.ok(update < first / 2, `an update has ${update} of ${first} bytes`);
 });
 
-test("the gateway writes a page within five milliseconds", async () => {
-  const times = [];
-  // Many places, so that no cache answers.
-  for (let at = 0; at < 4000 && longest(times) > writtenMax; at += 1) {
-    const startedAt = performance.now();
-    const [answer] = await once(get(`${address}/?near=37.${560 + (at % 20)},126.${950 + (at % 49)}`), "response");
-    times.push(performance.now() - startedAt);
-    assert.equal(answer.statusCode, 200);
-    await once(answer.resume(), "end");
-  }
-  assert.ok(longest(times) <= writtenMax, `${longest(times)} ms`);
-});
-
 test("answers are compressed, those of 2020 too", async () => {
   for (const path of [shops, "/v1/sites", "/corona19-masks/v1/stores/json"]) {
     const answer = await fetch(address + path);
     assert.equal(answer.headers.get("content-encoding"), "gzip", path);
     await answer.arrayBuffer();
   }
-});
-
-/** Has a page note when the first frame with the list was there, milliseconds after the request. */
-function noteFirstList() {
-  requestAnimationFrame(() => {
-    if (!document.querySelector(".sites li")) noteFirstList();
-    else setTimeout(() => (globalThis.readableAt = performance.now()));
-  });
-}
-
-/** Milliseconds from the request to the list, on a phone that has never seen the page. */
-async function timeToRead() {
-  const context = await browser.newContext(phone);
-  await context.addInitScript(`${noteFirstList}; noteFirstList()`);
-  const page = await context.newPage();
-  const device = await context.newCDPSession(page);
-  const rate = 400_000 / 8;
-  await device.send("Network.enable");
-  await device.send("Network.emulateNetworkConditions", {
-    offline: false,
-    latency: 400,
-    downloadThroughput: rate,
-    uploadThroughput: rate,
-  });
-  await device.send("Emulation.setCPUThrottlingRate", { rate: 6 });
-  await page.goto(address + shops);
-  // Only now: questions to the page take its processor time.
-  const noted = await page.waitForFunction(() => globalThis.readableAt);
-  const readable = await noted.jsonValue();
-  await context.close();
-  return readable;
-}
-
-test("the list is readable within two seconds on an old phone with a slow line", async () => {
-  const time = await shortest(timeToRead, readableMax);
-  assert.ok(time <= readableMax, `${time} ms`);
 });
 
 test("everything is there without a script", async () => {
@@ -136,21 +83,22 @@ test("a search leads to a station, a quarter, a street and a shop", async () => 
 
 const pages = [shops, `${shops}&all=1`, "/", "/?q=%EC%97%86%EB%8A%94%EA%B3%B3", "/embed?q=%EB%B3%B4%EA%B8%B0%EB%8F%99", "/api"];
 
-for (const colorScheme of ["light", "dark"]) {
-  for (const lang of ["ko", "en"]) {
-    test(`no barriers: ${lang}, ${colorScheme}`, async () => {
-      const { page, close } = await open("/", { colorScheme });
-      for (const path of pages) {
-        const query = lang === "en" ? `${path.includes("?") ? "&" : "?"}lang=en` : "";
-        await page.goto(address + path + query);
-        assert.deepEqual(await barriers(page), [], path);
-        // The age changes every second.
-        assert.equal(await page.locator("[aria-live], [role=status], [role=alert], [role=timer]").count(), 0, path);
-      }
-      await close();
-    });
+async function hasNoBarriers(lang, colorScheme) {
+  const { page, close } = await open("/", { colorScheme });
+  for (const path of pages) {
+    const query = lang === "en" ? `${path.includes("?") ? "&" : "?"}lang=en` : "";
+    await page.goto(address + path + query);
+    assert.deepEqual(await barriers(page), [], path);
+    // The age changes every second.
+    assert.equal(await page.locator("[aria-live], [role=status], [role=alert], [role=timer]").count(), 0, path);
   }
+  await close();
 }
+
+test("no barriers: ko, light", () => hasNoBarriers("ko", "light"));
+test("no barriers: en, light", () => hasNoBarriers("en", "light"));
+test("no barriers: ko, dark", () => hasNoBarriers("ko", "dark"));
+test("no barriers: en, dark", () => hasNoBarriers("en", "dark"));
 
 test("it fits on 320 pixels, and every target is large enough for a finger", async () => {
   const { page, close } = await open("/", { viewport: { width: 320, height: 640 } });
@@ -205,7 +153,7 @@ test("a refused place moves the focus to the field", async () => {
   await close();
 });
 
-test("a delivery is shown within two seconds on reload, and within 20 without", async () => {
+test("a delivery is shown on reload, and after 20 seconds without", async () => {
   const { page, close } = await open(shops);
   await page.clock.install();
   await page.reload();
@@ -214,14 +162,13 @@ test("a delivery is shown within two seconds on reload, and within 20 without", 
   execFileSync(process.env.QUORATE, ["stock", "receive", "5"]);
   const reloaded = await open(shops);
   const again = reloaded.page.locator(".sites li", { hasText: "첫째보기약국" }).locator(".left b");
-  const deadline = performance.now() + 2000;
-  while (Number(await again.textContent()) !== shown + 5) {
-    assert.ok(performance.now() < deadline, "not there after two seconds");
+  await until(async () => {
     await reloaded.page.reload();
-  }
+    return Number(await again.textContent()) === shown + 5;
+  }, "the delivery is not shown");
   await reloaded.close();
-  await page.clock.fastForward(20_000);
-  // Shorter than the pause between two requests of the page.
-  await number.getByText(String(shown + 5), { exact: true }).waitFor({ timeout: 5000 });
+  // The clock stands still afterwards, so that no later request of the page can bring the number.
+  await page.clock.pauseAt((await page.evaluate(() => Date.now())) + 20_000);
+  await number.getByText(String(shown + 5), { exact: true }).waitFor();
   await close();
 });

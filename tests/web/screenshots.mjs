@@ -1,12 +1,8 @@
 // Takes the pictures of the README, from a demo that it starts and fills itself: make screenshots
 
-import { spawn } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { launch } from "./browser.mjs";
+import { startDemo } from "./demo.mjs";
 import { enrol, sell, show } from "./till.mjs";
 
 const [folder] = process.argv.slice(2);
@@ -28,20 +24,10 @@ function person(at) {
   return `${digits}${(11 - (sum % 11)) % 10}`;
 }
 
-const data = mkdtempSync(join(tmpdir(), "quorate-screenshots-"));
 const clock = ["--program=kr-mask-2020", `--clock=${new Date(opening).toISOString()}`, `--speed=${speed}`];
-const options = ["--output=json", "demo", "--dir", data, "--port-base=27400", ...clock];
 const startedAt = Date.now();
-const demo = spawn(process.env.QUORATE, options, { stdio: ["ignore", "pipe", "inherit"] });
+const demo = startDemo(clock);
 const browser = await launch();
-
-async function ready() {
-  for await (const line of createInterface(demo.stdout)) {
-    const event = JSON.parse(line);
-    if (event.ready === "demo") return event;
-  }
-  throw new Error("the demo has not started");
-}
 
 async function open(options) {
   const context = await browser.newContext(options);
@@ -54,8 +40,7 @@ async function picture(page, name) {
 }
 
 try {
-  const { context: contextFile, pages } = await ready();
-  process.env.QUORATE_CONTEXT = contextFile;
+  const pages = await demo.ready();
 
   const desktop = { viewport: { width: 1280, height: 800 } };
   // Open from the beginning, so that its lines show the sales.
@@ -104,7 +89,5 @@ try {
   }
 } finally {
   await browser.close();
-  demo.kill("SIGINT");
-  await new Promise((resolve) => demo.once("exit", resolve));
-  rmSync(data, { recursive: true, force: true });
+  await demo.end();
 }

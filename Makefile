@@ -14,7 +14,7 @@ DEMO_DIR ?= quorate-demo
 
 SCREENSHOTS := $(CURDIR)/docs/screenshots
 
-.PHONY: help demo screenshots libraries test lint sim mutants fuzz bench bench-peers storm chaos chaos-mutants chaos-clean build deps clean-demo
+.PHONY: help demo screenshots libraries test lint sim mutants fuzz bench bench-peers storm storm-mutant chaos chaos-mutants chaos-clean build deps clean-demo
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 14
@@ -24,9 +24,8 @@ demo: build ## build, and start a cluster on this machine
 
 screenshots: build ## take the pictures of the README from a demo of its own, with Node 20 and Chromium
 	@deploy/install-build-deps.sh --browser
-	@mkdir -p $(CARGO_TARGET_DIR)/web $(SCREENSHOTS) && cp tests/web/* $(CARGO_TARGET_DIR)/web
-	@cd $(CARGO_TARGET_DIR)/web && npm ci --silent --ignore-scripts \
-		&& QUORATE=$(QUORATE) node screenshots.mjs $(SCREENSHOTS)
+	@mkdir -p $(SCREENSHOTS)
+	@web=$$(.ci/need browser) && QUORATE=$(QUORATE) node $$web/screenshots.mjs $(SCREENSHOTS)
 
 libraries: ## bundle the browser libraries of the till and the console again, after a change in gateway/web/libraries
 	@rm -rf $(CARGO_TARGET_DIR)/libraries/source && mkdir -p $(CARGO_TARGET_DIR)/libraries/vendor
@@ -36,7 +35,7 @@ libraries: ## bundle the browser libraries of the till and the console again, af
 	@cp $(CARGO_TARGET_DIR)/libraries/vendor/libraries.js gateway/web/vendor/
 	@sha256sum gateway/web/vendor/libraries.js
 
-test: deps ## run everything that CI runs: formatting, clippy, all tests
+test: deps ## run everything that CI runs: formatting, linters, all tests
 	@.ci/test
 
 lint: ## lint and type-check scripts, and check the licences of crates; FIX=1 also formats
@@ -55,11 +54,14 @@ fuzz: deps ## fuzz every decoder with coverage guidance, FUZZ_TIME seconds each 
 
 bench: build ## run the benchmarks; writes docs/internals/results/
 	@cargo bench --locked --profile release --bench cluster -- $(BENCH_FLAGS)
+	@cargo bench --locked --profile release --bench lockout
 	@cargo bench --locked --profile release --bench population
 	@cargo bench --locked --profile release --bench replicas
 	@cargo bench --locked --profile release --bench scaling
 	@cargo bench --locked --profile release --bench terminals
 	@cargo bench --locked --profile release --package quorate-gateway --bench public
+	@deploy/install-build-deps.sh --browser
+	@web=$$(.ci/need browser) && QUORATE=$(QUORATE) node $$web/bench.mjs docs/internals/results
 
 bench-peers: build ## compare with PostgreSQL, Redis and etcd; PEERS_FLAGS='--rounds 1 --seconds 3' is quick
 	@cargo build --quiet --locked --release --manifest-path tests/peers/Cargo.toml --target-dir $(CARGO_TARGET_DIR)/peers
@@ -69,6 +71,9 @@ storm: deps ## send a cluster more customers than it can serve; CONTROL=1 also r
 	@cargo build --release --locked --workspace --bin quorate --bin quorate-storm
 	@control=$(if $(CONTROL),$$(tests/mutants/build.sh quorate)) && exec $(CARGO_TARGET_DIR)/release/quorate-storm \
 		$${control:+--control $$control} $(STORM_FLAGS)
+
+storm-mutant: deps ## show that the short storm of `make test` fails without admission control
+	@tests/mutants/storm.sh
 
 chaos: deps ## inject faults into a cluster of real processes: make chaos CHAOS_FLAGS='--duration 20m'
 	@cargo build --release --locked --workspace --bin quorate --bin quorate-chaos

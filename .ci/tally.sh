@@ -3,18 +3,18 @@
 #
 # The first script that sources it owns the tally, and the scripts that it starts add to it. When the owner exits, it lists
 # what failed or was skipped, and prints "N passed, N failed, N skipped". Its exit code is 0 only if something passed and
-# nothing failed.
+# nothing failed. It also removes the directory $scratch, which is for temporary files.
 
 step() { printf '\n== %s\n' "$*"; }
 
 # record passed|failed|skipped COUNT NAME
 record() {
-  [ "$2" -eq 0 ] || printf '%s\t%s\t%s\n' "$1" "$2" "$3" >>"$QUORATE_TALLY"
+  [ "$2" -eq 0 ] || printf '%s\t%s\t%s\n' "$1" "$2" "$3" >>"$tally"
 }
 
 # total passed|failed|skipped
 total() {
-  awk -F '\t' -v outcome="$1" '$1 == outcome { sum += $2 } END { print sum + 0 }' "$QUORATE_TALLY"
+  awk -F '\t' -v outcome="$1" '$1 == outcome { sum += $2 } END { print sum + 0 }' "$tally"
 }
 
 # check NAME COMMAND...: runs the command and counts it as one check.
@@ -26,12 +26,10 @@ check() {
 
 # provide NEED: sets `provided` to the path that .ci/need prints. Fails and sets `reason` if there is none.
 provide() {
-  local errors status=0
-  errors=$(mktemp)
+  local errors=$scratch/errors status=0
   # shellcheck disable=SC2034 # for the caller
   { provided=$({ .ci/need "$1" 2>&1 >&3 | tee "$errors" >&2; } 3>&1); } || status=$?
   reason=$(tail -n 1 "$errors")
-  rm "$errors"
   return "$status"
 }
 
@@ -54,16 +52,19 @@ close_tally() {
     fi
   fi
   echo
-  awk -F '\t' '$1 != "passed" { print toupper($1), $3 ($2 > 1 ? " (" $2 ")" : "") }' "$QUORATE_TALLY"
+  awk -F '\t' '$1 != "passed" { print toupper($1), $3 ($2 > 1 ? " (" $2 ")" : "") }' "$tally"
   echo "$(total passed) passed, $(total failed) failed, $(total skipped) skipped"
   status=$(($(total failed) > 0))
-  rm "$QUORATE_TALLY"
+  rm -rf "$scratch"
   exit "$status"
 }
 
 set -o pipefail
 if [ -z "${QUORATE_TALLY:-}" ]; then
-  QUORATE_TALLY=$(mktemp)
+  QUORATE_TALLY=$(mktemp -d)
   export QUORATE_TALLY
   trap close_tally EXIT
 fi
+scratch=$QUORATE_TALLY
+tally=$scratch/tally
+touch "$tally"

@@ -2,18 +2,21 @@
 # Checks that everything the build needs is installed: Rust, make, a C compiler, and clang with its library for RocksDB.
 # Installs only what is missing, and says so first.
 #
-# Usage: deploy/install-build-deps.sh [--plan] [--browser]
+# Usage: deploy/install-build-deps.sh [--plan] [--browser] [--tests]
 #   --plan      only prints the missing packages
 #   --browser   also installs Chromium and a Korean font, for the tests of the web pages and for screenshots
+#   --tests     also installs all that `make test` needs from Debian: those, git, ShellCheck and Python's venv
 set -euo pipefail
 
 plan_only=false
 browser=false
+tests=false
 for option in "$@"; do
   case "$option" in
     --plan) plan_only=true ;;
     --browser) browser=true ;;
-    *) echo "usage: $0 [--plan] [--browser]" >&2; exit 2 ;;
+    --tests) browser=true tests=true ;;
+    *) echo "usage: $0 [--plan] [--browser] [--tests]" >&2; exit 2 ;;
   esac
 done
 
@@ -41,12 +44,17 @@ command -v clang++ >/dev/null || missing+=(clang)
 command -v make >/dev/null || missing+=(make)
 have_libclang || missing+=(libclang-dev)
 if $browser; then
-  command -v chromium >/dev/null || missing+=(chromium fonts-noto-cjk)
+  command -v "${CHROMIUM:-chromium}" >/dev/null || missing+=(chromium fonts-noto-cjk)
+fi
+if $tests; then
+  command -v git >/dev/null || missing+=(git)
+  command -v shellcheck >/dev/null || missing+=(shellcheck)
+  python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
 fi
 
 if [ ${#missing[@]} -gt 0 ]; then
   if ! command -v apt-get >/dev/null; then
-    echo "quorate: apt-get was not found. Install make, a C++ compiler, and libclang with its headers, then run this again." >&2
+    echo "quorate: apt-get was not found. Install your system's packages for these of Debian, then run this again: ${missing[*]}" >&2
     exit 1
   fi
   echo "quorate: missing Debian packages: ${missing[*]}"

@@ -1,58 +1,27 @@
 //! A terminal in Python, which has only `proto/` and `docs/terminals/` in common with this project.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    process::{Command, Output},
-};
+use std::{path::Path, process::Command};
 
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use quorate_harness::{
     citizens,
     cluster::{Cluster, ClusterOptions},
-    with_cluster,
+    need, with_cluster,
 };
 use serde_json::Value;
 
 use crate::PROGRAM;
 
-const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/python");
-/// Modules that the packages of `requirements.txt` do not contain.
-const NEEDED: &str = "import sys, tomllib, venv, ensurepip; sys.exit(sys.version_info < (3, 11))";
-
-fn run(program: &Path, arguments: &[&str]) -> anyhow::Result<Output> {
-    let output = Command::new(program).args(arguments).output()?;
-    let error = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{}: {error}", program.display());
-    Ok(output)
-}
-
-/// Python with the packages of `requirements.txt`, which are installed once.
-fn python() -> anyhow::Result<PathBuf> {
-    run(Path::new("python3"), &["-c", NEEDED]).context("Python 3.11 with `venv` is needed")?;
-    let requirements = format!("{DIRECTORY}/requirements.txt");
-    let wanted = fs::read_to_string(&requirements)?;
-    let environment = Path::new(env!("CARGO_TARGET_TMPDIR")).join("python");
-    let (python, installed) = (
-        environment.join("bin/python"),
-        environment.join("installed.txt"),
-    );
-    if fs::read_to_string(&installed).is_ok_and(|packages| packages == wanted) {
-        return Ok(python);
-    }
-    let directory = environment.to_string_lossy();
-    run(Path::new("python3"), &["-m", "venv", "--clear", &directory])?;
-    let install = ["-m", "pip", "install", "--quiet", "-r", &requirements];
-    run(&python, &install).context("the packages cannot be installed")?;
-    fs::write(&installed, wanted)?;
-    Ok(python)
-}
+const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/python/terminal.py");
 
 fn sells(python: &Path, cluster: &Cluster) -> anyhow::Result<()> {
-    let context = cluster.context();
-    let citizen = citizens::number(1);
-    let script = format!("{DIRECTORY}/terminal.py");
-    let output = run(python, &[&script, &context.to_string_lossy(), &citizen])?;
+    let output = Command::new(python)
+        .arg(SCRIPT)
+        .arg(cluster.context())
+        .arg(citizens::number(1))
+        .output()?;
+    let error = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "{SCRIPT}: {error}");
     let lines = String::from_utf8(output.stdout)?;
     let answers: Vec<Value> = lines
         .lines()
@@ -74,14 +43,8 @@ fn sells(python: &Path, cluster: &Cluster) -> anyhow::Result<()> {
 }
 
 #[test]
-fn a_terminal_in_python_sells_online_and_on_paper() {
-    let python = match python() {
-        Ok(python) => python,
-        Err(error) => {
-            eprintln!("skipped, because {error:#}");
-            return;
-        }
-    };
+fn a_terminal_in_python_sells_online_and_on_paper() -> anyhow::Result<()> {
+    let python = need("python")?;
     let two_a_week = ClusterOptions {
         limit: 2,
         ..ClusterOptions::new(PROGRAM)
@@ -90,4 +53,5 @@ fn a_terminal_in_python_sells_online_and_on_paper() {
         sells(&python, cluster)?;
         cluster.verify().await.map(|_| ())
     });
+    Ok(())
 }

@@ -8,6 +8,7 @@
 //! * [`shelves`]: stocks the sites before a run and checks their stock after it.
 //! * [`judge`]: compares a history with the cluster's own counts.
 //! * [`machine`]: the machine, and the kernel's counters for a process.
+//! * [`need()`] and [`browser_script`]: Python or a browser, for the tests that use them.
 //!
 //! The harness starts the program as a child process and calls it as a terminal does; it never links nodes or gateways.
 
@@ -18,11 +19,13 @@ pub mod cli;
 pub mod cluster;
 pub mod judge;
 pub mod machine;
+mod need;
 pub mod probe;
 pub mod recorder;
 mod scene;
 pub mod shelves;
 pub mod workload;
 
+pub use need::{browser_script, need};
 pub use quorate_check::{self as checker, history};
 pub use scene::with_cluster;

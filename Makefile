@@ -49,6 +49,16 @@ mutants: deps ## show that the simulation finds deliberate bugs; BUG=stale-read 
 	@program=$$(tests/mutants/build.sh quorate-sim) && exec $$program \
 		$(or $(SEED),$(SEEDS)) --bugs $(or $(BUG),all) $(if $(VERBOSE),--verbose) $(SIM_FLAGS)
 
+.PHONY: planted-breaks record-release
+planted-breaks: deps ## show that each gate of the releases fails on deliberate breaks
+	@tests/released/gates/plant.sh
+
+record-release: deps ## record what this build offers to other programs, for the gates: make record-release RELEASE=c
+	@facts=$(CARGO_TARGET_DIR)/facts release=tests/released/gates/releases/$(or $(RELEASE),$(error name it with RELEASE=c)) \
+		&& { test ! -e $$release || { echo "$$release is recorded already" >&2; false; }; } \
+		&& rm -rf $$facts && mkdir -p $$facts \
+		&& GATES_RECORD_INTO=$$facts cargo test --release --locked --workspace --test gates && mv $$facts $$release
+
 fuzz: deps ## fuzz every decoder with coverage guidance, FUZZ_TIME seconds each (20)
 	@tests/fuzz/run.sh
 

@@ -1,7 +1,5 @@
 //! The project's conventions as tests. Each failure lists the violations and says how to fix them.
 
-#[path = "tidy/contract.rs"]
-mod contract;
 #[path = "tidy/layers.rs"]
 mod layers;
 #[path = "tidy/rules.rs"]
@@ -158,33 +156,6 @@ fn project_files_are_complete() {
     report(
         layers::project_files(|path| fs::read_to_string(root.join(path)).ok()),
         "Restore the file or the section.",
-    );
-}
-
-#[test]
-fn the_public_contract_only_grows() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/public_api.txt");
-    let current = contract::lines();
-    let golden = fs::read_to_string(&path).unwrap_or_default();
-    let golden: BTreeSet<String> = golden.lines().map(str::to_owned).collect();
-    let gone: Vec<_> = golden.difference(&current).collect();
-    assert!(
-        gone.is_empty(),
-        "\n{gone:#?}\n\nThese are missing from the public contract. Restore them: names, numbers and types never \
-         change. For a new meaning, add a new field.\n"
-    );
-    let new: Vec<_> = current.difference(&golden).cloned().collect();
-    #[expect(clippy::disallowed_methods, reason = "new lines are accepted by hand")]
-    let accepted = std::env::var_os("BLESS").is_some();
-    if !new.is_empty() && accepted {
-        let all: Vec<_> = current.iter().map(String::as_str).collect();
-        fs::write(&path, all.join("\n") + "\n").expect("the list can be written");
-        return;
-    }
-    assert!(
-        new.is_empty(),
-        "\n{new:#?}\n\nThese are new in the public contract and can never be removed. To accept them: \
-         BLESS=1 cargo test --release --test tidy\n"
     );
 }
 

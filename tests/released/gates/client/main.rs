@@ -1,0 +1,34 @@
+//! The gate of the Rust libraries: programs that were written against a release must compile, and still sell.
+//!
+//! It is a test program of its own, so that the other gates run even if it does not compile. If it does not, an item of
+//! `quorate-client` or `quorate-terminal` was removed or changed: restore that item, and leave the released programs as
+//! they are. See `docs/internals/compatibility.md`.
+
+// The programs never change, whatever later compilers and releases advise.
+#[allow(warnings, clippy::all, reason = "frozen")]
+mod release_b;
+
+use quorate_harness::{
+    citizens,
+    cluster::{self, ClusterOptions},
+    with_cluster,
+};
+
+#[test]
+fn a_program_for_release_b_sells() {
+    let options = ClusterOptions {
+        shards: 1,
+        limit: 2,
+        ..ClusterOptions::new(env!("CARGO_BIN_EXE_quorate"))
+    };
+    with_cluster(options, async |cluster| {
+        release_b::run(release_b::Setup {
+            directory: cluster.path(""),
+            gateways: cluster.gateway_addresses(),
+            public: cluster.public_address(1),
+            program: cluster::PROGRAM.to_owned(),
+            people: [1, 2, 3].map(citizens::number),
+        })
+        .await
+    });
+}

@@ -6,9 +6,9 @@ use std::{fs, thread, time::Duration};
 use anyhow::{Context as _, ensure};
 use quorate_core::version::SUPPORTED;
 use quorate_harness::{
-    cluster::{Cluster, ClusterOptions, Process},
-    history::{Call, History, Reply},
+    cluster::{Cluster, ClusterOptions},
     judge::judge,
+    rolling::{Which, check_calls, restart, stop},
     with_cluster,
     workload::{Workload, WorkloadOptions},
 };
@@ -31,46 +31,6 @@ const STOP_TIME_MAX: Duration = Duration::from_secs(30);
 
 const NEXT_VERSION: ClusterVersion = ClusterVersion::new(SUPPORTED.last.get() + 1);
 
-/// As `systemctl stop` does it.
-async fn stop(cluster: &mut Cluster, process: Which) -> anyhow::Result<()> {
-    let env = cluster.env.clone();
-    let process = process.of(cluster);
-    process.ask_to_end()?;
-    let ended = process.ended(&env, STOP_TIME_MAX).await?;
-    ensure!(ended.success(), "{} ended with {ended}", process.name);
-    Ok(())
-}
-
-/// A process of the cluster.
-#[derive(Clone, Copy, Debug)]
-enum Which {
-    /// From 1.
-    Node(u64),
-    /// From 0.
-    Gateway(usize),
-}
-
-impl Which {
-    fn of(self, cluster: &mut Cluster) -> &mut Process {
-        match self {
-            Self::Node(node) => cluster.node(node),
-            Self::Gateway(gateway) => &mut cluster.gateways[gateway],
-        }
-    }
-}
-
-/// Terminals keep a slip that was not answered, and upload it again later.
-fn check_calls(history: &History) -> anyhow::Result<()> {
-    let online = history.records.iter();
-    let mut online = online.filter(|record| !matches!(record.call, Call::Slip { .. }));
-    let failed = online.find(|record| {
-        let reply = &record.reply;
-        matches!(reply, Reply::NotDone { .. } | Reply::Unknown { .. })
-    });
-    ensure!(failed.is_none(), "a call failed: {failed:?}");
-    Ok(())
-}
-
 #[test]
 fn every_process_is_restarted_in_turn_without_a_failed_call() {
     with_cluster(ClusterOptions::new(PROGRAM).gateways(2), async |cluster| {
@@ -78,9 +38,7 @@ fn every_process_is_restarted_in_turn_without_a_failed_call() {
         workload.await_grants(SALES, SALES_TIME_MAX).await?;
         let nodes = (1..=3).map(Which::Node);
         for process in nodes.chain((0..2).map(Which::Gateway)) {
-            stop(cluster, process).await?;
-            process.of(cluster).start(&[])?;
-            cluster.await_whole().await?;
+            restart(cluster, process, PROGRAM.as_ref()).await?;
             workload.await_grants(SALES, SALES_TIME_MAX).await?;
         }
         let history = workload.finish().await?;

@@ -114,13 +114,25 @@ impl Shim {
     /// The control file cannot be written.
     pub fn preload(library: &Path, process: &mut Process, path: &Path) -> anyhow::Result<Self> {
         let shim = Self::new(path)?;
-        process.environment("LD_PRELOAD", &library.to_string_lossy());
-        process.environment(CONTROL_VARIABLE, &shim.path.to_string_lossy());
+        for (name, value) in shim.variables(library) {
+            process.environment(&name, &value);
+        }
         Ok(shim)
     }
 
+    /// The environment of a process that this file controls.
+    #[must_use]
+    pub fn variables(&self, library: &Path) -> Vec<(String, String)> {
+        let variables = [("LD_PRELOAD", library), (CONTROL_VARIABLE, &self.path)];
+        let variables = variables.map(|(name, path)| (name.to_owned(), path.display().to_string()));
+        variables.into()
+    }
+
     /// A control file that changes nothing.
-    fn new(path: &Path) -> anyhow::Result<Self> {
+    ///
+    /// # Errors
+    /// It cannot be written.
+    pub fn new(path: &Path) -> anyhow::Result<Self> {
         let file = File::options()
             .create(true)
             .truncate(true)

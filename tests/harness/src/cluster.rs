@@ -63,12 +63,16 @@ pub struct ClusterOptions {
     pub program: PathBuf,
     /// The parent of its directory; the system's temporary directory if `None`.
     pub directory: Option<PathBuf>,
+    /// In every certificate and on every disk.
+    pub cluster_id: String,
     /// Nodes of the first start.
     pub nodes: u16,
     /// Further nodes. They join the cluster when the test starts them.
     pub joining: u16,
     /// Gateways.
     pub gateways: u16,
+    /// Whether the gateways serve tills in browsers.
+    pub serves_tills: bool,
     /// Data shards.
     pub shards: u32,
     /// Units a week that [`PROGRAM`] allows.
@@ -96,9 +100,11 @@ impl ClusterOptions {
         Self {
             program: program.into(),
             directory: None,
+            cluster_id: CLUSTER_ID.to_owned(),
             nodes: 3,
             joining: 0,
             gateways: 1,
+            serves_tills: false,
             shards: 8,
             limit: 100,
             step_pause_ms: Some(0),
@@ -174,7 +180,8 @@ impl Cluster {
                 .tempdir()?,
         };
         let root = directory.path().to_owned();
-        let mut cluster = Self::write(options, &root, CLUSTER_ID, secrets, env, lock)?;
+        let cluster_id = options.cluster_id.clone();
+        let mut cluster = Self::write(options, &root, &cluster_id, secrets, env, lock)?;
         cluster.directory = Some(directory);
         Ok(cluster)
     }
@@ -192,6 +199,7 @@ impl Cluster {
             founders: options.nodes,
             nodes: options.nodes + options.joining,
             gateways: options.gateways,
+            serves_tills: options.serves_tills,
             shards: options.shards,
             step_pause_ms: options.step_pause_ms,
             log_keep_seconds: options.log_keep_seconds,
@@ -415,6 +423,12 @@ impl Cluster {
         self.files.public_address(number)
     }
 
+    /// `host:port` at which a gateway, from 1, serves tills; `None` without [`ClusterOptions::serves_tills`].
+    #[must_use]
+    pub fn tills_address(&self, number: u16) -> Option<String> {
+        self.files.tills_address(number)
+    }
+
     /// Reads the public API of a gateway, from 1.
     #[must_use]
     pub fn public(&self, number: u16) -> PublicReader {
@@ -461,13 +475,12 @@ impl Cluster {
         let mut addresses = self.gateway_addresses();
         let count = addresses.len();
         addresses.rotate_left(first % count);
+        self.connect_to(tls, &addresses)
+    }
+
+    fn connect_to(&self, tls: &TlsClient, addresses: &[String]) -> anyhow::Result<Connection> {
         let options = ConnectionOptions::default();
-        Ok(Connection::open(
-            &addresses,
-            tls,
-            options,
-            self.env.clone(),
-        )?)
+        Ok(Connection::open(addresses, tls, options, self.env.clone())?)
     }
 
     /// A new terminal with a connection of its own, at one of [`SITES`]. With two gateways, terminals 0 and 1 are at the
@@ -507,10 +520,13 @@ impl Cluster {
     /// # Errors
     /// The certificate cannot be used.
     pub fn operator(&self) -> anyhow::Result<Operator> {
+        self.operator_at(&self.gateway_addresses())
+    }
+
+    fn operator_at(&self, gateways: &[String]) -> anyhow::Result<Operator> {
         let material = self.files.material(&Role::operator("harness"))?;
-        Ok(Operator::new(
-            self.connect(&TlsClient::new(&material, &self.env)?, 0)?,
-        ))
+        let tls = TlsClient::new(&material, &self.env)?;
+        Ok(Operator::new(self.connect_to(&tls, gateways)?))
     }
 
     /// The node with this id, from 1.

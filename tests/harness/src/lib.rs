@@ -5,6 +5,7 @@
 //! * [`workload`]: test clients whose calls are recorded; [`citizens`]: the people they sell to.
 //! * [`history`]: one record per call, as JSON lines, and [`checker`], which checks them: the crate `quorate-check`.
 //! * [`probe`]: how long a shard grants nothing after a fault.
+//! * [`rolling`]: restarts one process after the other, as in an upgrade.
 //! * [`shelves`]: stocks the sites before a run and checks their stock after it.
 //! * [`judge`]: compares a history with the cluster's own counts.
 //! * [`machine`]: the machine, and the kernel's counters for a process.
@@ -22,6 +23,7 @@ pub mod machine;
 mod need;
 pub mod probe;
 pub mod recorder;
+pub mod rolling;
 mod scene;
 pub mod shelves;
 pub mod workload;

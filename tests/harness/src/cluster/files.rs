@@ -71,6 +71,8 @@ pub(super) struct Files {
     founders: u16,
     /// Of the public listeners, by gateway, from 1.
     pub(super) public_ports: Vec<u16>,
+    /// Of the listeners for tills, by gateway, from 1; empty if there are none.
+    till_ports: Vec<u16>,
     clock: Option<ClockOptions>,
     step_pause_ms: Option<u16>,
     log_keep_seconds: Option<u32>,
@@ -86,6 +88,7 @@ pub(super) struct Shape {
     pub(super) founders: u16,
     pub(super) nodes: u16,
     pub(super) gateways: u16,
+    pub(super) serves_tills: bool,
     pub(super) shards: u32,
     pub(super) step_pause_ms: Option<u16>,
     pub(super) log_keep_seconds: Option<u32>,
@@ -103,8 +106,10 @@ impl Files {
         shape: &Shape,
         env: &Env,
     ) -> anyhow::Result<Self> {
-        let mut ports =
-            super::slot::free_ports(usize::from(2 * (shape.nodes + shape.gateways)), env)?;
+        let always = usize::from(2 * (shape.nodes + shape.gateways));
+        let tills = usize::from(shape.gateways) * usize::from(shape.serves_tills);
+        let mut ports = super::slot::free_ports(always + tills, env)?;
+        let till_ports = ports.split_off(always);
         let own_ports = ports.split_off(usize::from(shape.nodes + 2 * shape.gateways));
         let public_ports = ports.split_off(usize::from(shape.nodes + shape.gateways));
         let gateway_ports = ports.split_off(usize::from(shape.nodes));
@@ -125,6 +130,7 @@ impl Files {
             listen_ports,
             founders: shape.founders,
             public_ports,
+            till_ports,
             clock: shape.clock,
             step_pause_ms: shape.step_pause_ms,
             log_keep_seconds: shape.log_keep_seconds,
@@ -198,6 +204,11 @@ impl Files {
         format!("127.0.0.1:{}", self.public_ports[usize::from(number) - 1])
     }
 
+    pub(super) fn tills_address(&self, number: u16) -> Option<String> {
+        let port = self.till_ports.get(usize::from(number) - 1)?;
+        Some(format!("127.0.0.1:{port}"))
+    }
+
     pub(super) fn gateway_addresses(&self) -> Vec<String> {
         let count = u16::try_from(self.gateway_ports.len()).expect("few gateways");
         (1..=count)
@@ -262,7 +273,7 @@ impl Files {
             .map(|port| format!("\"127.0.0.1:{port}\""))
             .collect();
         let cluster_id = &self.cluster_id;
-        let text = format!(
+        let mut text = format!(
             "cluster_id = \"{cluster_id}\"\nname = \"{name}\"\nrole = \"all\"\nlisten = \"{address}\"\nseeds = [{}]\n\
              session_lifetime_seconds = 3600\nlookups_per_minute = 60000000\n\
              paper_sales_per_day = 1000000000\npurchases_in_full = true\n\
@@ -270,6 +281,9 @@ impl Files {
              token_keys = \"../secrets/token-keys\"\nsealing_keys = \"../secrets/sealing-keys\"\n\n[public]\nlisten = \"{public}\"\n",
             seeds.join(", ")
         );
+        if let Some(tills) = self.tills_address(number) {
+            text += &format!("\n[tills]\nlisten = \"{tills}\"\n");
+        }
         Ok(fs::write(directory.join("gateway.toml"), text)?)
     }
 

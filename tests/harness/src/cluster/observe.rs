@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::{Context as _, bail};
-use quorate_client::AdminClient;
+use quorate_client::{AdminClient, Operator};
 use quorate_proto::admin::{
     GetStatusRequest, GetStatusResponse, Health, ListOperationsRequest, Operation, OperationState,
     ShardStatus, Totals, VerifyRequest, VerifyResponse,
@@ -100,7 +100,26 @@ impl Cluster {
         what: &str,
         holds: impl AsyncFn(&GetStatusResponse) -> bool,
     ) -> anyhow::Result<GetStatusResponse> {
-        let operator = self.operator()?;
+        self.poll_status(&self.operator()?, what, holds).await
+    }
+
+    /// Waits until this gateway, from 0, reports a healthy cluster.
+    ///
+    /// # Errors
+    /// As of [`Cluster::await_status`].
+    pub async fn await_gateway(&self, gateway: usize) -> anyhow::Result<GetStatusResponse> {
+        let operator = self.operator_at(&self.gateway_addresses()[gateway..=gateway])?;
+        let is_healthy = async |status: &GetStatusResponse| status.health() == Health::Ok;
+        self.poll_status(&operator, "the gateway serves", is_healthy)
+            .await
+    }
+
+    async fn poll_status(
+        &self,
+        operator: &Operator,
+        what: &str,
+        holds: impl AsyncFn(&GetStatusResponse) -> bool,
+    ) -> anyhow::Result<GetStatusResponse> {
         let method = AdminClient::get_status;
         let settles_in = self.options.settles_in;
         let deadline = self.env.monotonic() + settles_in;

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use quorate_link::Env;
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -17,6 +17,8 @@ use rustix::process::{Pid, Signal, kill_process};
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// How often the state of its threads is polled.
 const FREEZE_POLL_INTERVAL: Duration = Duration::from_millis(1);
+/// How long a process may take to hand over its work and end.
+const STOP_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// One process, running or not. Its output goes to one log, over all its starts.
 #[derive(Debug)]
@@ -45,6 +47,11 @@ impl Process {
     /// Sets an environment variable, from the next start on.
     pub fn environment(&mut self, name: &str, value: &str) {
         self.environment.push((name.to_owned(), value.to_owned()));
+    }
+
+    /// Runs another build of the program, from the next start on.
+    pub fn install(&mut self, program: &Path) {
+        program.clone_into(&mut self.program);
     }
 
     /// Starts it, with extra arguments for this start only.
@@ -90,6 +97,17 @@ impl Process {
     /// It does not run.
     pub fn ask_to_end(&self) -> anyhow::Result<()> {
         self.signal(Signal::TERM)
+    }
+
+    /// Sends SIGTERM and waits, as `systemctl stop` does.
+    ///
+    /// # Errors
+    /// It does not run, does not end, or ends with a failure.
+    pub async fn stop(&mut self, env: &Env) -> anyhow::Result<()> {
+        self.ask_to_end()?;
+        let ended = self.ended(env, STOP_TIME_MAX).await?;
+        ensure!(ended.success(), "{} ended with {ended}", self.name);
+        Ok(())
     }
 
     /// Has it read its certificates and keys again, by SIGHUP.

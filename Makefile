@@ -11,6 +11,8 @@ export CARGO_TARGET_DIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/quorate/target
 QUORATE := $(CARGO_TARGET_DIR)/release/quorate
 LAST_CLONE := $(CARGO_TARGET_DIR)/last-clone
 DEMO_DIR ?= quorate-demo
+# The commit of the last release.
+RELEASED := 990f90e0
 
 SCREENSHOTS := $(CURDIR)/docs/screenshots
 
@@ -40,6 +42,18 @@ test: deps ## run everything that CI runs: formatting, linters, all tests
 
 lint: ## lint and type-check scripts, and check the licences of crates; FIX=1 also formats
 	@.ci/lint $(if $(FIX),--fix)
+
+.PHONY: test-upgrade fixture
+test-upgrade: deps ## upgrade clusters of the last release under load, and return to it; OLD=PATH names its program
+	@cargo build --release --locked --workspace --bin quorate --bin quorate-upgrade
+	@old=$(or $(OLD),$$(tests/released/build.sh $(RELEASED))) && exec $(CARGO_TARGET_DIR)/release/quorate-upgrade \
+		--old "$$old" --new $(QUORATE) $(UPGRADE_FLAGS)
+
+fixture: deps ## record what a release stores and answers: make fixture COMMIT=990f90e0 FIXTURE=b
+	$(if $(and $(COMMIT),$(FIXTURE)),,$(error name the release and its fixture: COMMIT=990f90e0 FIXTURE=b))
+	@cargo build --release --locked --workspace --bin quorate-record
+	@program=$$(tests/released/build.sh $(COMMIT)) && exec $(CARGO_TARGET_DIR)/release/quorate-record \
+		--program "$$program" tests/released/$(FIXTURE)
 
 sim: deps ## simulate a cluster: SEEDS=0..10000 runs many seeds, SEED=7 replays one (VERBOSE=1 prints its log)
 	@cargo build --release --locked --workspace --bin quorate-sim

@@ -135,6 +135,18 @@ const LAYERS: &[Layer] = &[
         never: &["openraft", "rocksdb"],
     },
     Layer {
+        name: "quorate-released",
+        may_use: &[
+            "quorate-proto",
+            "quorate-link",
+            "quorate-client",
+            "quorate-check",
+            "quorate-harness",
+            "quorate-chaos",
+        ],
+        never: &["openraft", "rocksdb"],
+    },
+    Layer {
         name: "quorate-storm",
         may_use: &[
             "quorate-proto",
@@ -187,6 +199,7 @@ pub(crate) fn dependencies(manifest: &SourceFile) -> Vec<Finding> {
             let test_crates = [
                 "quorate-harness",
                 "quorate-chaos",
+                "quorate-released",
                 "quorate-storm",
                 "quorate-battery",
             ];

@@ -1,0 +1,180 @@
+//! The times, places, people and requests that the history of a fixture and its questions share.
+
+use std::fmt;
+
+use jiff::Timestamp;
+use quorate_harness::citizens;
+
+pub(crate) const CLUSTER_ID: &str = "released";
+pub(crate) const SHARDS: u32 = 2;
+pub(crate) const PROGRAM: &str = "mask";
+
+/// The day of most sales and of all questions, a Wednesday.
+pub(crate) const DAY: &str = "2020-06-03";
+
+pub(crate) const PHARMACY_SITE: &str = "11000001";
+pub(crate) const CLOSED_SITE: &str = "11000002";
+pub(crate) const POST_SITE: &str = "12000001";
+pub(crate) const MART_SITE: &str = "13000001";
+
+// Terminals.
+pub(crate) const PHARMACY: &str = quorate_released::browser::TERMINAL;
+/// At the pharmacy; revoked.
+pub(crate) const STOLEN: &str = "stolen";
+/// Has the only session that a post office may have.
+pub(crate) const POST: &str = "post";
+pub(crate) const SECOND_POST: &str = "second-post";
+/// At a suspended site.
+pub(crate) const MART: &str = "mart";
+
+pub(crate) const BACKUPS: &str = "$DIR/backups --key $DIR/secrets/backup-key";
+
+/// Uploads more sales to [`Person::Frequent`] than a citizen's record holds.
+pub(crate) const UPLOAD_LIST: &str = "terminal upload $DIR/terminals/list.csv --program water";
+
+/// Exit codes.
+pub(crate) const OK: i32 = 0;
+pub(crate) const REFUSED: i32 = 2;
+pub(crate) const DENIED: i32 = 3;
+
+/// A time of [`DAY`] in Seoul, such as "10:30".
+pub(crate) fn at(time: &str) -> Timestamp {
+    on(DAY, time)
+}
+
+/// A time in Seoul.
+pub(crate) fn on(date: &str, time: &str) -> Timestamp {
+    let text = format!("{date}T{time}+09:00");
+    text.parse().expect("a date and a time")
+}
+
+/// A customer, named by what happens to them. Displays as a synthetic ID.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Person {
+    /// Bought in March and again in June, when the first sale was dropped.
+    Returning,
+    /// Bought under the previous pepper, and has not been seen since.
+    Unseen,
+    /// Bought under both peppers.
+    Copied,
+    /// Has used the ration, and was denied.
+    Served,
+    Voided,
+    Corrected,
+    Represented,
+    Frequent,
+    OnPaper,
+    OverQuota,
+    /// Has a large slip that an operator has not reviewed yet.
+    Unconfirmed,
+    Confirmed,
+    Rejected,
+    /// Has a slip that waits in the journal.
+    Waiting,
+    /// Has a waiting slip for a sale that was recorded online.
+    Unanswered,
+    /// Has a waiting slip whose time was corrected.
+    Misdated,
+    /// Has a slip that the ledger has refused for now.
+    Refused,
+    /// Bought just before the crash.
+    Late,
+    /// Their sale was voided just before the crash.
+    LateVoided,
+    New,
+}
+
+impl Person {
+    pub(crate) const ALL: [Self; 20] = [
+        Self::Returning,
+        Self::Unseen,
+        Self::Copied,
+        Self::Served,
+        Self::Voided,
+        Self::Corrected,
+        Self::Represented,
+        Self::Frequent,
+        Self::OnPaper,
+        Self::OverQuota,
+        Self::Unconfirmed,
+        Self::Confirmed,
+        Self::Rejected,
+        Self::Waiting,
+        Self::Unanswered,
+        Self::Misdated,
+        Self::Refused,
+        Self::Late,
+        Self::LateVoided,
+        Self::New,
+    ];
+
+    /// The id of this person's request with this number.
+    pub(crate) fn request(self, number: u8) -> String {
+        request(self as u8 + 1, number)
+    }
+
+    /// `sell`, as the request with this number.
+    pub(crate) fn buys(self, units: u32, number: u8) -> String {
+        let request = self.request(number);
+        format!("sell {self} --qty {units} --request-id {request}")
+    }
+
+    /// The same on a slip.
+    pub(crate) fn buys_on_paper(self, units: u32, number: u8) -> String {
+        format!("terminal {} --on-paper", self.buys(units, number))
+    }
+
+    /// Names the sale of the first request, for the commands that undo or review it.
+    pub(crate) fn first_sale(self) -> String {
+        format!("{self} --sale {}", self.request(1))
+    }
+
+    /// Voids that sale, as the second request.
+    pub(crate) fn voids(self) -> String {
+        let (sale, request) = (self.first_sale(), self.request(2));
+        format!("void {sale} --request-id {request}")
+    }
+
+    /// The same by an operator.
+    pub(crate) fn is_corrected(self) -> String {
+        let (sale, request) = (self.first_sale(), self.request(2));
+        format!("admin correct {sale} --reason mistake --case 17 --request-id {request}")
+    }
+
+    /// `confirm` or `reject` of that sale.
+    pub(crate) fn is_reviewed(self, decision: &str) -> String {
+        let sale = self.first_sale();
+        format!("admin large-sale {decision} {sale} --reason asked --case 18")
+    }
+}
+
+impl fmt::Display for Person {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&citizens::number(*self as u64))
+    }
+}
+
+/// A command that changes stock, as the request with this number.
+pub(crate) fn stock(change: &str, number: u8) -> String {
+    format!("stock {change} --request-id {}", request(0, number))
+}
+
+/// Numbers that the release has issued.
+#[derive(Debug)]
+pub(crate) struct Vouchers {
+    pub(crate) used: String,
+    pub(crate) unused: String,
+}
+
+/// The terminal at the pharmacy that reads vouchers.
+pub(crate) const VOUCHER_DESK: &str = "voucher-desk";
+
+/// Sells the ration of a voucher, as the request with this number.
+pub(crate) fn redeem(voucher: &str, number: u8) -> String {
+    let request = request(u8::MAX, number);
+    format!("sell {voucher} --program relief --request-id {request}")
+}
+
+fn request(subject: u8, number: u8) -> String {
+    format!("5e1ea5ed-0000-4000-8000-00000000{subject:02x}{number:02x}")
+}

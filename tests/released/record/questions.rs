@@ -1,0 +1,246 @@
+//! What the release is asked about its fixture, and the exit code that each answer must have.
+
+use quorate_released::scene::{OPERATOR, PUBLIC, Setup};
+
+use crate::cast::{Person::*, *};
+
+/// The customers of `tests/web/released/scene.mjs`, but for the one who buys during the test.
+const TILL_CUSTOMERS: std::ops::RangeInclusive<u32> = 1..=8;
+
+const HTTP_OK: i32 = 200;
+const HTTP_NOT_FOUND: i32 = 404;
+
+/// A way to open the fixture.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Case {
+    /// The disks after a clean stop.
+    Stopped,
+    /// The disks after all processes were killed.
+    Crashed,
+    /// A new cluster, filled from the backup.
+    Restored,
+    /// The disks after a clean stop, once a browser has used the storage of the till.
+    Till,
+}
+
+/// A command, and what its answer shows.
+pub(crate) struct Question {
+    pub(crate) shows: &'static str,
+    pub(crate) by: &'static str,
+    pub(crate) code: i32,
+    pub(crate) command: String,
+}
+
+impl Case {
+    pub(crate) const ALL: [Self; 4] = [Self::Stopped, Self::Crashed, Self::Restored, Self::Till];
+
+    /// Of its transcript.
+    pub(crate) fn file(self) -> String {
+        format!("{self:?}.jsonl").to_lowercase()
+    }
+
+    pub(crate) fn setup(self) -> Setup {
+        let (cluster_id, shards, archives): (_, _, &[&str]) = match self {
+            Self::Stopped => (CLUSTER_ID, SHARDS, &["terminals", "stopped"]),
+            Self::Crashed => (CLUSTER_ID, SHARDS, &["terminals", "crashed"]),
+            Self::Restored => ("restored", 5, &["terminals", "backup"]),
+            Self::Till => (CLUSTER_ID, SHARDS, &["terminals", "stopped", "till"]),
+        };
+        Setup {
+            cluster_id: cluster_id.to_owned(),
+            shards,
+            program: PROGRAM.to_owned(),
+            archives: archives.iter().map(|it| format!("{it}.tar.gz")).collect(),
+            is_new: self == Self::Restored,
+            opens_at: at("10:30"),
+        }
+    }
+
+    pub(crate) fn questions(self, vouchers: &Vouchers) -> Vec<Question> {
+        let mut list = List::default();
+        match self {
+            Self::Stopped => list.cluster(),
+            Self::Crashed => {
+                list.cluster();
+                list.last_sales();
+            }
+            Self::Restored => list.restore(),
+            Self::Till => {
+                list.till();
+                return list.questions;
+            }
+        }
+        list.settings();
+        list.ledger();
+        list.repeats(vouchers);
+        list.decisions(vouchers);
+        list.slips();
+        list.sums("everything adds up afterwards");
+        list.questions
+    }
+}
+
+#[derive(Default)]
+struct List {
+    questions: Vec<Question>,
+    /// Of the next questions.
+    shows: &'static str,
+}
+
+impl List {
+    fn ask(&mut self, by: &'static str, code: i32, command: impl Into<String>) {
+        self.questions.push(Question {
+            shows: self.shows,
+            by,
+            code,
+            command: command.into(),
+        });
+    }
+
+    /// What is on disks, and not in a backup.
+    fn cluster(&mut self) {
+        self.shows = "the audit log is whole";
+        self.ask(OPERATOR, OK, "admin audit verify");
+        self.ask(OPERATOR, OK, "admin audit list");
+        self.shows = "operations and proposed changes are kept";
+        self.ask(OPERATOR, OK, "admin operations list");
+        self.ask(OPERATOR, OK, "admin program changes");
+        self.shows = "a session keeps its place";
+        self.ask(SECOND_POST, REFUSED, "stock show");
+    }
+
+    fn last_sales(&mut self) {
+        self.shows = "what was only in the logs is there";
+        self.ask(PHARMACY, DENIED, Late.buys(1, 3));
+        self.ask(POST, OK, Late.buys(1, 1));
+        self.ask(PHARMACY, OK, Late.buys(1, 2));
+        self.ask(PHARMACY, OK, LateVoided.voids());
+        self.ask(POST, OK, stock("receive 7", 8));
+    }
+
+    fn restore(&mut self) {
+        self.shows = "the backup is read and restored";
+        self.ask(OPERATOR, OK, format!("admin backup list {BACKUPS}"));
+        self.ask(OPERATOR, OK, format!("admin backup verify {BACKUPS}"));
+        let restore = format!("restore {BACKUPS} --config $DIR/{OPERATOR}.toml");
+        self.ask(OPERATOR, OK, restore);
+        self.shows = "the audit log is whole";
+        self.ask(OPERATOR, OK, "admin audit verify");
+        self.ask(OPERATOR, OK, "admin audit list");
+    }
+
+    fn settings(&mut self) {
+        self.shows = "programs, peppers and limits are kept";
+        for program in [PROGRAM, "relief", "water"] {
+            self.ask(OPERATOR, OK, format!("admin program show {program}"));
+        }
+        self.ask(OPERATOR, OK, "admin pepper status");
+        self.ask(OPERATOR, OK, "admin sessions limits");
+        self.shows = "sites and devices are kept";
+        for site in [PHARMACY_SITE, POST_SITE, MART_SITE] {
+            self.ask(OPERATOR, OK, format!("admin device list --site {site}"));
+            self.ask(PUBLIC, HTTP_OK, format!("/v1/sites/{site}"));
+        }
+        self.ask(PUBLIC, HTTP_NOT_FOUND, format!("/v1/sites/{CLOSED_SITE}"));
+    }
+
+    fn ledger(&mut self) {
+        self.sums("stock, reports and counts are kept");
+        self.shows = "every purchase is kept";
+        for person in Person::ALL {
+            self.ask(OPERATOR, OK, format!("admin history {person}"));
+        }
+        self.ask(PHARMACY, OK, format!("history {Frequent} --program water"));
+        self.ask(PHARMACY, OK, "stock sales");
+        self.ask(POST, OK, "stock sales");
+    }
+
+    fn repeats(&mut self, vouchers: &Vouchers) {
+        self.shows = "a repeated request gets its first answer";
+        self.ask(PHARMACY, OK, Served.buys(2, 1));
+        self.ask(POST, DENIED, Served.buys(1, 2));
+        self.ask(PHARMACY, OK, Unseen.buys(2, 1));
+        self.ask(PHARMACY, OK, Copied.buys(1, 1));
+        self.ask(PHARMACY, OK, Frequent.buys(1, 1) + " --program water");
+        self.ask(PHARMACY, OK, Voided.voids());
+        self.ask(OPERATOR, OK, Corrected.is_corrected());
+        self.ask(VOUCHER_DESK, OK, redeem(&vouchers.used, 1));
+        self.ask(PHARMACY, OK, stock("receive 80 --product child", 2));
+        self.shows = "a request id with other content is a conflict";
+        self.ask(PHARMACY, REFUSED, Served.buys(1, 1));
+        self.ask(PHARMACY, REFUSED, stock("receive 81 --product child", 2));
+    }
+
+    fn decisions(&mut self, vouchers: &Vouchers) {
+        self.shows = "a used ration is still denied";
+        for person in [
+            Returning,
+            Unseen,
+            Copied,
+            Served,
+            Represented,
+            OnPaper,
+            Confirmed,
+        ] {
+            self.ask(PHARMACY, DENIED, person.buys(1, 9));
+        }
+        self.ask(PHARMACY, DENIED, Frequent.buys(9, 8) + " --program water");
+        self.ask(VOUCHER_DESK, DENIED, redeem(&vouchers.used, 2));
+        self.shows = "a ration that is left is granted";
+        for person in [New, Voided, Corrected, Rejected] {
+            self.ask(PHARMACY, OK, person.buys(2, 9));
+        }
+        self.ask(VOUCHER_DESK, OK, redeem(&vouchers.unused, 3));
+        self.shows = "a stored sale can be voided or confirmed";
+        self.ask(PHARMACY, OK, Represented.voids());
+        self.ask(OPERATOR, OK, Unconfirmed.is_reviewed("confirm"));
+        self.shows = "a revoked key and a suspended site stay locked out";
+        self.ask(STOLEN, REFUSED, New.buys(1, 8));
+        self.ask(MART, REFUSED, New.buys(1, 7));
+        let key = format!("--key $DIR/terminals/{STOLEN}/device.key");
+        let enroll = format!("admin device enroll --site {POST_SITE} --device found {key}");
+        self.ask(OPERATOR, REFUSED, enroll);
+    }
+
+    fn slips(&mut self) {
+        let hand_in_file = "terminal hand-in --file $DIR/terminals/slips.json";
+        self.shows = "the journal has its settled and its waiting slips";
+        self.ask(PHARMACY, OK, "terminal slips");
+        self.shows = "waiting slips are recorded once";
+        for _ in 0..2 {
+            // The slip of an unknown program goes on waiting.
+            self.ask(PHARMACY, DENIED, "terminal hand-in");
+            self.ask(PHARMACY, OK, hand_in_file);
+        }
+        for person in [Waiting, Served, Unanswered, Misdated] {
+            self.ask(PHARMACY, OK, format!("history {person}"));
+        }
+        self.ask(PHARMACY, OK, UPLOAD_LIST);
+        self.shows = "the journal goes on with its numbers and its sealing key";
+        self.ask(PHARMACY, OK, New.buys_on_paper(1, 1));
+        self.ask(PHARMACY, DENIED, "terminal hand-in");
+    }
+
+    fn till(&mut self) {
+        self.shows = "every sale of the tills is recorded once";
+        for number in TILL_CUSTOMERS {
+            self.ask(PHARMACY, OK, format!("history 8505041{}", 200_000 + number));
+        }
+        self.sums("everything adds up afterwards");
+    }
+
+    fn sums(&mut self, shows: &'static str) {
+        self.shows = shows;
+        self.ask(PHARMACY, OK, "stock show");
+        self.ask(POST, OK, "stock show");
+        let days = format!("--from 2020-03-09 --to {DAY}");
+        self.ask(OPERATOR, OK, format!("admin report daily {days}"));
+        self.ask(OPERATOR, OK, "admin report over-quota");
+        self.ask(
+            OPERATOR,
+            OK,
+            format!("admin program shadow-counts {PROGRAM}"),
+        );
+        self.ask(OPERATOR, OK, "admin verify");
+    }
+}

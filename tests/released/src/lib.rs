@@ -1,0 +1,18 @@
+//! Runs a program on the data that a release has stored, and compares its answers with those of the release.
+//!
+//! * [`archive`]: the packed files of a fixture.
+//! * [`browser`]: runs a script of `tests/web` on a scene.
+//! * [`clock`]: the date that the processes see.
+//! * [`scene`]: a cluster and its terminals on those files, with new certificates and ports.
+//! * [`transcript`]: questions, and what the release has answered; [`compare`]: when two answers are the same.
+//!
+//! `README.md` beside this crate describes the fixtures.
+
+#![forbid(unsafe_code)]
+
+pub mod archive;
+pub mod browser;
+pub mod clock;
+pub mod compare;
+pub mod scene;
+pub mod transcript;

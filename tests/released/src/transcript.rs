@@ -1,0 +1,124 @@
+//! Questions to a cluster on a fixture, and the answers of the release that wrote the fixture.
+//!
+//! The file has one JSON document a line: the [`Setup`], then each [`Exchange`] in order. It does not depend on the recipe
+//! that recorded it, so the recipe can grow with later releases.
+
+use std::{fs, path::Path, time::Duration};
+
+use anyhow::{Context as _, bail, ensure};
+use quorate_harness::shelves::drained;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::{
+    compare::{differences, stabilise},
+    scene::{PUBLIC, Scene, Setup},
+};
+
+/// The public API follows the ledger within two seconds, and later on a busy machine.
+const PUBLIC_DELAY_MAX: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// A fixture's cluster, and all that it was asked.
+#[derive(Clone, Debug)]
+pub struct Transcript {
+    /// What was opened.
+    pub setup: Setup,
+    /// In order: many questions change the ledger.
+    pub exchanges: Vec<Exchange>,
+}
+
+/// One question with its answer.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct Exchange {
+    /// What the answer shows.
+    pub shows: String,
+    /// The caller, as for [`Scene::ask`].
+    pub by: String,
+    /// As for [`Scene::ask`].
+    pub command: String,
+    /// Without what differs from run to run.
+    pub answer: Value,
+}
+
+impl Exchange {
+    /// Asks once every earlier sale has reached its site.
+    ///
+    /// # Errors
+    /// An outbox does not drain, or as of [`Scene::ask`].
+    pub async fn ask(scene: &Scene, shows: &str, by: &str, command: &str) -> anyhow::Result<Self> {
+        drained(&scene.cluster).await?;
+        let mut answer = scene.ask(by, command).await?;
+        stabilise(&mut answer, scene.setup.opens_at);
+        Ok(Self {
+            shows: shows.to_owned(),
+            by: by.to_owned(),
+            command: command.to_owned(),
+            answer,
+        })
+    }
+
+    /// Asks again, and returns how the answer differs.
+    async fn repeat(&self, scene: &Scene) -> anyhow::Result<Vec<String>> {
+        let env = &scene.cluster.env;
+        let deadline = env.monotonic() + PUBLIC_DELAY_MAX;
+        loop {
+            let again = Self::ask(scene, &self.shows, &self.by, &self.command).await?;
+            let found = differences(&self.answer, &again.answer);
+            if found.is_empty() || self.by != PUBLIC || env.monotonic() > deadline {
+                return Ok(found);
+            }
+            env.sleep(POLL_INTERVAL).await;
+        }
+    }
+}
+
+impl Transcript {
+    /// Reads a file.
+    ///
+    /// # Errors
+    /// It cannot be read, has an invalid line, or has no question.
+    pub fn load(path: &Path) -> anyhow::Result<Self> {
+        let read = || {
+            let text = fs::read_to_string(path)?;
+            let mut lines = text.lines();
+            let setup = serde_json::from_str(lines.next().unwrap_or_default())?;
+            let exchanges: Vec<_> = lines.map(serde_json::from_str).collect::<Result<_, _>>()?;
+            ensure!(!exchanges.is_empty(), "it has no question");
+            Ok(Self { setup, exchanges })
+        };
+        read().with_context(|| path.display().to_string())
+    }
+
+    /// Writes a file.
+    ///
+    /// # Errors
+    /// It cannot be written.
+    pub fn save(&self, path: &Path) -> anyhow::Result<()> {
+        let mut text = serde_json::to_string(&self.setup)? + "\n";
+        for exchange in &self.exchanges {
+            text += &(serde_json::to_string(exchange)? + "\n");
+        }
+        fs::write(path, text).with_context(|| path.display().to_string())
+    }
+
+    /// Asks every question again, of a scene that was opened with [`Transcript::setup`].
+    ///
+    /// # Errors
+    /// An answer differs; the message lists all that do.
+    pub async fn check(&self, scene: &Scene) -> anyhow::Result<()> {
+        let mut report = String::new();
+        for exchange in &self.exchanges {
+            let found = exchange.repeat(scene).await?;
+            if !found.is_empty() {
+                let (shows, by, command) = (&exchange.shows, &exchange.by, &exchange.command);
+                report += &format!("\n{shows}\n  {by}: {command}\n    {}", found.join("\n    "));
+            }
+        }
+        if !report.is_empty() {
+            bail!("answers differ from those of the release:{report}");
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,67 @@
+//! Opens each fixture with today's build, and asks all that the release was asked.
+
+use std::{fs, path::Path};
+
+use anyhow::ensure;
+use quorate_released::{browser, scene::Scene, transcript::Transcript};
+
+use crate::{PROGRAM, fixture};
+
+#[tokio::test]
+async fn b_disks_after_a_clean_stop() -> anyhow::Result<()> {
+    check("b", "stopped.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn b_disks_after_a_crash() -> anyhow::Result<()> {
+    check("b", "crashed.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn b_backup_in_a_new_cluster() -> anyhow::Result<()> {
+    check("b", "restored.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn b_till_in_a_browser() -> anyhow::Result<()> {
+    let use_till = |scene: &Scene| browser::run(scene, browser::STORAGE_TEST);
+    check("b", "till.jsonl", use_till).await
+}
+
+#[tokio::test]
+async fn lost_slips_are_noticed() -> anyhow::Result<()> {
+    let (mut transcript, scene) = open("b", "stopped.jsonl").await?;
+    let exchanges = &mut transcript.exchanges;
+    exchanges.retain(|exchange| exchange.command == "terminal slips");
+    transcript.check(&scene).await?;
+
+    let journal = scene.cluster.path("terminals/pharmacy/slips.journal");
+    let bytes = fs::read(&journal)?;
+    fs::write(&journal, &bytes[..bytes.len() / 2])?;
+    let checked = transcript.check(&scene).await;
+    let report = checked.expect_err("slips are missing").to_string();
+    ensure!(report.contains(".output.waiting was 5"), "{report}");
+    Ok(())
+}
+
+/// `first` runs before the questions.
+async fn check(
+    release: &str,
+    file: &str,
+    first: impl FnOnce(&Scene) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let (transcript, mut scene) = open(release, file).await?;
+    let checked = async {
+        first(&scene)?;
+        transcript.check(&scene).await
+    };
+    let checked = checked.await;
+    scene.kept_on_failure(checked)
+}
+
+async fn open(release: &str, file: &str) -> anyhow::Result<(Transcript, Scene)> {
+    let directory = fixture(release);
+    let transcript = Transcript::load(&directory.join(file))?;
+    let scene = Scene::open(Path::new(PROGRAM), &directory, transcript.setup.clone()).await?;
+    Ok((transcript, scene))
+}

@@ -1,0 +1,84 @@
+// A till that a release has left with waiting slips, after the gateway was upgraded. `tests/released/stored` runs this on a
+// fixture, and then compares the ledger with that of the release.
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { after, test } from "node:test";
+import { launch, quorate } from "../browser.mjs";
+import { sell, show, tills } from "../till.mjs";
+import { customers, openPage, receive, reconnect, shown, slipsFile, startLine, tillFile, unansweredDelivery } from "./scene.mjs";
+import { writeStorage } from "./storage.mjs";
+
+const released = JSON.parse(readFileSync(tillFile, "utf8"));
+const browser = await launch();
+after(() => browser.close());
+
+/** The till as the release has left it: with its storage, its page, and no connection. */
+async function openReleased() {
+  const [line, page] = await Promise.all([startLine(), openPage(browser)]);
+  // The browser installs a worker only if it differs, and today's may be the same as the release's.
+  const worker = released.files["/worker.js"];
+  const base64 = btoa(`${atob(worker.base64)}// Released.\n`);
+  Object.assign(line, { isUp: false, files: { ...released.files, "/worker.js": { ...worker, base64 } } });
+  await page.goto(`${line.address}/empty`);
+  await page.evaluate(writeStorage, released.storage);
+  await page.goto(line.address);
+  await page.waitForFunction(() => navigator.serviceWorker.controller);
+  assert.deepEqual(await shown(page), released.shown);
+  return { line, page };
+}
+
+async function upgrade(page, line) {
+  line.files = null;
+  await page.evaluate(async () => {
+    const replaced = new Promise((resolve) => navigator.serviceWorker.addEventListener("controllerchange", resolve));
+    await (await navigator.serviceWorker.ready).update();
+    await replaced;
+  });
+  await page.reload();
+  const today = await (await fetch(`${tills}/app.js`)).text();
+  assert.equal(await page.evaluate(async () => (await fetch("/app.js")).text()), today);
+}
+
+async function isDenied(page, number) {
+  // A busy machine may answer too late, and then the till offers a slip.
+  const answer = page.locator(".answer:is(.good, .bad, .paper)");
+  for (let tries = 0; tries === 0 || (tries < 20 && (await page.locator(".answer.paper").isVisible())); tries += 1) {
+    await page.keyboard.press("Escape");
+    await answer.waitFor({ state: "detached" });
+    await show(page, number);
+    await answer.waitFor();
+  }
+  assert.ok(await page.locator(".answer.bad .purchases li").first().isVisible(), await answer.innerText());
+}
+
+test("today's page goes on with the storage of the release", { timeout: 400_000 }, async () => {
+  const { line, page } = await openReleased();
+  await upgrade(page, line);
+  assert.deepEqual(await shown(page), released.shown);
+
+  await show(page, customers.waiting);
+  const offer = await page.locator(".answer.paper .sell").innerText();
+  assert.doesNotMatch(offer, /Enter/, "it knows a customer of today again");
+  await page.keyboard.press("Escape");
+  await sell(page, customers.new, "paper");
+
+  await reconnect(page, line);
+  const units = quorate("history", customers.new).purchases.map(({ quantity }) => quantity);
+  assert.deepEqual(units, [2], "the stored keys have encrypted and signed a new slip");
+  for (const number of [customers.served, customers.settled, customers.waiting]) await isDenied(page, number);
+  await receive(page, unansweredDelivery);
+  await Promise.all([page.waitForEvent("dialog"), page.locator(".files input").setInputFiles(slipsFile)]);
+  for (const number of customers.inFile) await isDenied(page, number);
+  await page.context().close();
+});
+
+test("the page of the release sends the same again, and nothing counts twice", { timeout: 400_000 }, async () => {
+  const { line, page } = await openReleased();
+  await reconnect(page, line);
+  await isDenied(page, customers.waiting);
+  // It says that the delivery was recorded before.
+  await Promise.all([page.waitForEvent("dialog"), receive(page, unansweredDelivery)]);
+  assert.equal(quorate("history", customers.waiting).purchases.length, 1);
+  await page.context().close();
+});

@@ -17,7 +17,7 @@ pub(crate) struct Output {
 }
 
 impl Output {
-    /// Prints a report, and writes it to `<name>.md` and `<name>.json`.
+    /// Prints a report, and writes its page to `<name>.md` and its raw data, which git ignores, to `<name>.json`.
     pub(crate) fn write(
         &self,
         name: &str,
@@ -27,7 +27,9 @@ impl Output {
         println!("\n{markdown}");
         fs::create_dir_all(&self.report_dir)?;
         let path = self.report_dir.join(name);
-        fs::write(path.with_extension("md"), markdown)?;
+        let page =
+            format!("{markdown}\nWritten by `make bench`; see [the method](../benchmarks.md).\n");
+        fs::write(path.with_extension("md"), page)?;
         let json = serde_json::to_string_pretty(report)?;
         fs::write(path.with_extension("json"), json + "\n")?;
         println!("written to {}", self.report_dir.display());

@@ -22,6 +22,7 @@ use quorate_core::keys;
 use quorate_harness::{
     cluster::{Cluster, ClusterOptions, program_id},
     machine,
+    targets::Targets,
 };
 use quorate_node::{
     StorageTuning,
@@ -37,6 +38,8 @@ use serde::Serialize;
 const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
 
 const ROUNDS: u32 = 5;
+/// Target: the rate with any population, divided by that with the smallest.
+const RATIO_MIN: f64 = 0.85;
 /// Each measurement has customers of its own.
 const CUSTOMERS: u32 = 20_000;
 
@@ -233,23 +236,29 @@ impl Report {
     fn to_markdown(&self) -> String {
         let mut text = format!(
             "# Sales by the number of citizens\n\n{}. 256 clients, medians of {ROUNDS} rounds. Before each round, the tables are read \
-             into the operating system's cache, or removed from it.\n\nTarget: within 15% of the first row.\n\n\
+             into the operating system's cache, or removed from it.\n\n\
              | citizens, millions | sales a second, cached | of the first row | not cached | of the first row |\n\
              |---:|---:|---:|---:|---:|\n",
             self.machine
         );
         let medians = |it: &Population| [&it.cached, &it.uncached].map(|rates| median(rates));
+        let mut lowest = [f64::INFINITY; 2];
         for population in &self.populations {
             let _ = write!(text, "| {} |", population.millions);
-            for (rate, first) in medians(population)
-                .into_iter()
-                .zip(medians(&self.populations[0]))
+            let rates = medians(population).into_iter();
+            for ((rate, first), lowest) in rates.zip(medians(&self.populations[0])).zip(&mut lowest)
             {
                 let _ = write!(text, " {rate:.0} | {:.2} |", rate / first);
+                *lowest = lowest.min(rate / first);
             }
             text.push('\n');
         }
-        text
+        let mut targets = Targets::default();
+        for (tables, lowest) in ["cached", "not cached"].into_iter().zip(lowest) {
+            let target = format!("{tables}: at least {RATIO_MIN} of the first row");
+            targets.add(&target, &format!("{lowest:.2}"), lowest >= RATIO_MIN);
+        }
+        format!("{text}\n{targets}")
     }
 }
 

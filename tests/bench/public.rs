@@ -216,7 +216,8 @@ impl Report {
              | the public page, one after the other | p50 {} µs, p99 {} µs for {} bytes | p99 at most {PAGE_US_MAX} µs | {} |\n\
              | time to load and index all sites | {} ms | | |\n\
              | sites found by province and district | {:.2} % | | |\n\
-             | sites found by province, district and quarter | {:.2} % | | |\n",
+             | sites found by province, district and quarter | {:.2} % | | |\n\n\
+             Written by `make bench`; see [the method](../benchmarks.md).\n",
             std::thread::available_parallelism().map_or(1, usize::from),
             self.sites,
             self.memory_mib,

@@ -23,6 +23,7 @@ use quorate_harness::{
     judge::judge,
     machine,
     recorder::Recorder,
+    targets::Targets,
     with_cluster,
     workload::{Workload, WorkloadOptions},
 };
@@ -31,6 +32,14 @@ use quorate_storm::seen::Times;
 use serde::Serialize;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
+
+// Targets.
+const P99_RATIO_MAX: f64 = 2.0;
+const PAUSE_MS_MAX: f64 = 100.0;
+
+// The phases to which `PAUSE_MS_MAX` applies.
+const LEADER_CHANGES: &str = "changes of the leader";
+const SPLITS: &str = "split 1 → 64 shards";
 
 const WARM_UP: Duration = Duration::from_secs(3);
 /// Undisturbed time of a phase without a change.
@@ -179,9 +188,9 @@ async fn change_under_load(cluster: &mut Cluster, clients: u32) -> anyhow::Resul
             operate(cluster, &command)?;
         }
     }
-    timeline.end("changes of the leader");
+    timeline.end(LEADER_CHANGES);
     operate(cluster, "shard split --until 64")?;
-    timeline.end("split 1 → 64 shards");
+    timeline.end(SPLITS);
     timeline.rest("no change, 64 shards", &env).await;
     while timeline.lacks(REPEATED_TIME) {
         for node in 1..=3 {
@@ -359,8 +368,6 @@ impl Report {
     fn to_markdown(&self) -> String {
         let mut text = format!(
             "# Changing a cluster under load\n\n{}. All nodes, the gateways and the clients share this machine.\n\n\
-             Targets: no errors; p99 at most twice that without a change; no call waits more than 100 ms for a split or a new \
-             leader.\n\n\
              The last four columns leave out each second in which the cores of a virtual machine waited for their host for more than \
              10 ms. Loops of the lowest priority keep the cores busy, so that they need not be woken.\n\n\
              | clients | during | seconds | calls | errors | p50 ms | p99 ms | longest ms \
@@ -399,6 +406,30 @@ impl Report {
             text,
             "\nAn empty disk was refilled with {mib:.0} MiB of tables in {seconds:.1} s: {per_gib:.0} s for a GiB at that rate."
         );
-        text
+        format!("{text}\n{}", self.targets())
+    }
+
+    fn targets(&self) -> Targets {
+        let phases = || self.phases.iter().flat_map(|(_, phases)| phases);
+        let mut targets = Targets::default();
+        let errors: usize = phases().map(|phase| phase.errors).sum();
+        targets.add("no errors", &errors.to_string(), errors == 0);
+        let ratios = phases().map(|phase| phase.undisturbed.p99_ratio);
+        let ratio = ratios.fold(0.0, f64::max);
+        targets.add(
+            &format!("p99 of undisturbed calls: at most {P99_RATIO_MAX} × that without a change"),
+            &format!("{ratio:.2}"),
+            ratio <= P99_RATIO_MAX,
+        );
+        let pauses = phases().filter(|phase| [LEADER_CHANGES, SPLITS].contains(&phase.name));
+        let longest = pauses.map(|phase| phase.longest_ms).fold(0.0, f64::max);
+        targets.add(
+            &format!(
+                "longest call during splits and changes of the leader: at most {PAUSE_MS_MAX} ms"
+            ),
+            &format!("{longest:.0} ms"),
+            longest <= PAUSE_MS_MAX,
+        );
+        targets
     }
 }

@@ -2,12 +2,20 @@
 
 use std::fmt::Write as _;
 
-use quorate_harness::machine::Machine;
+use quorate_harness::{machine::Machine, targets::Targets};
 use serde::Serialize;
 
 use crate::failover::Failover;
 use crate::freshness::Freshness;
-use crate::throughput::{Filled, Measured, median};
+use crate::throughput::{Filled, Measured, TARGET_LOAD, median};
+
+// Targets.
+const SALES_PER_SECOND_MIN: f64 = 10_000.0;
+const SALE_P99_MS_MAX: f64 = 100.0;
+const FAILOVER_SECONDS_MAX: f64 = 2.0;
+const BYTES_PER_SALE_MAX: f64 = 1024.0;
+const PUBLIC_P99_MS_MAX: f64 = 2000.0;
+const STOCK_P99_MS_MAX: f64 = 1000.0;
 
 /// All measurements.
 #[derive(Debug, Serialize)]
@@ -25,7 +33,7 @@ pub(crate) struct Report {
 
 impl Report {
     pub(crate) fn to_markdown(&self) -> String {
-        let mut text = String::from("# Measured\n\n");
+        let mut text = String::from("# Throughput and latency\n\n");
         let (rounds, seconds) = (self.rounds, self.seconds);
         let _ = writeln!(
             text,
@@ -48,7 +56,7 @@ impl Report {
             );
         }
         let last = self.failovers.iter().map(|f| f.last_seconds);
-        let longest = last.clone().fold(0.0, f64::max);
+        let longest = self.longest_failover_seconds();
         let _ = writeln!(
             text,
             "\nLeader killed (SIGKILL) until every one of its shards grants again: median {:.2} s, longest \
@@ -88,6 +96,52 @@ impl Report {
             "\nThe histories of all other loads were checked: {} calls, no violation.",
             self.judged_calls
         );
-        text
+        format!("{text}\n{}", self.targets())
+    }
+
+    fn longest_failover_seconds(&self) -> f64 {
+        let seconds = self.failovers.iter().map(|f| f.last_seconds);
+        seconds.fold(0.0, f64::max)
+    }
+
+    fn targets(&self) -> Targets {
+        let mut targets = Targets::default();
+        let load = self.loads.iter().find(|load| load.load == TARGET_LOAD);
+        let load = load.expect("every load is measured");
+        targets.add(
+            &format!("{TARGET_LOAD}: at least {SALES_PER_SECOND_MIN} a second"),
+            &format!("{:.0}", load.per_second),
+            load.per_second >= SALES_PER_SECOND_MIN,
+        );
+        let mut at_most = |what: &str, limit: f64, unit: &str, measured: f64| {
+            let target = format!("{what}: at most {limit} {unit}");
+            targets.add(&target, &format!("{measured:.1} {unit}"), measured <= limit);
+        };
+        at_most("p99 of these sales", SALE_P99_MS_MAX, "ms", load.p99_ms);
+        let failover = self.longest_failover_seconds();
+        at_most("longest failover", FAILOVER_SECONDS_MAX, "s", failover);
+        let bytes = self.loads.iter().filter_map(|load| load.bytes_per_sale);
+        let bytes = bytes.fold(0.0, f64::max);
+        at_most(
+            "written per sale and node",
+            BYTES_PER_SALE_MAX,
+            "bytes",
+            bytes,
+        );
+        let public = self.freshness.seen_p99_ms;
+        at_most(
+            "p99 until the public sees a sale",
+            PUBLIC_P99_MS_MAX,
+            "ms",
+            public,
+        );
+        let stock = self.freshness.outbox_lag_p99_ms;
+        at_most(
+            "p99 until a sale is in its site's stock",
+            STOCK_P99_MS_MAX,
+            "ms",
+            stock,
+        );
+        targets
     }
 }

@@ -17,6 +17,9 @@ struct Load {
     checks: bool,
 }
 
+/// The load to which the targets for throughput and latency apply.
+pub(crate) const TARGET_LOAD: &str = "sales, 512 clients over 8 connections";
+
 const LOADS: [Load; 4] = [
     Load {
         name: "sales, 64 clients over 8 connections",
@@ -25,7 +28,7 @@ const LOADS: [Load; 4] = [
         checks: false,
     },
     Load {
-        name: "sales, 512 clients over 8 connections",
+        name: TARGET_LOAD,
         clients: 512,
         connections: 8,
         checks: false,

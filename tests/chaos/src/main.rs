@@ -6,7 +6,7 @@ use std::{
     collections::BTreeMap,
     env, fs,
     io::{IsTerminal as _, Write as _},
-    path::{Path, PathBuf},
+    path::PathBuf,
     process::{self, Command, ExitCode},
     sync::{
         Arc,
@@ -205,7 +205,7 @@ fn chaos(options: &Options) -> anyhow::Result<()> {
         seed,
         started_ms: env.unix_ms(),
         commit: commit(),
-        machine: machine(),
+        machine: quorate_harness::machine::describe().to_string(),
         clients: options.clients,
         interval_ms: options.interval,
         fill: options.fill,
@@ -432,23 +432,6 @@ fn commit() -> String {
         }
         _ => String::new(),
     }
-}
-
-/// The number of processors and the memory.
-fn machine() -> String {
-    let cores = std::thread::available_parallelism().map_or(0, usize::from);
-    let memory = fs::read_to_string(Path::new("/proc/meminfo")).unwrap_or_default();
-    let kib = memory
-        .lines()
-        .find_map(|line| {
-            line.strip_prefix("MemTotal:")?
-                .split_whitespace()
-                .next()?
-                .parse()
-                .ok()
-        })
-        .unwrap_or(0_u64);
-    format!("{cores} cores, {} GiB of memory", kib >> 20)
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! The results of all runs: a file that grows by one entry a run.
+//! The results of all runs: a JSON file that grows by one entry a run, and a page with their sums. Git ignores the JSON
+//! file, which has the commit, the options, the steps and the failure of each run.
 //!
 //! * [`run`]: one run, its steps, and the limits that it exceeded; [`spread`]: percentiles.
 //!
@@ -7,10 +8,14 @@
 mod run;
 mod spread;
 
-use std::{collections::BTreeMap, fs, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::Path,
+};
 
 use anyhow::Context as _;
-use jiff::Timestamp;
+use quorate_harness::targets::Targets;
 use serde::{Deserialize, Serialize};
 
 pub use self::{
@@ -126,32 +131,6 @@ impl KindReport {
     }
 }
 
-impl RunReport {
-    fn row(&self) -> String {
-        let started = Timestamp::from_millisecond(self.started_ms);
-        let started = started.map_or(String::new(), |at| {
-            at.strftime("%Y-%m-%d %H:%M").to_string()
-        });
-        let or_none = |words: String| match words.is_empty() {
-            true => "none".to_owned(),
-            // Keep it on one row.
-            false => words.replace('\n', " ").replace('|', "/"),
-        };
-        let failure = self.failure.lines().next().unwrap_or_default().to_owned();
-        let missed: Vec<String> = self.missed.iter().chain(&self.lacked).cloned().collect();
-        format!(
-            "| {started} | {} | {} | {} | {} | {} | {} | {} |\n",
-            self.commit,
-            self.seconds / 60,
-            self.steps.len(),
-            self.calls,
-            self.operations,
-            or_none(failure),
-            or_none(missed.join("; "))
-        )
-    }
-}
-
 impl Report {
     /// Reads the report; an empty one if the file does not exist.
     ///
@@ -196,30 +175,68 @@ impl Report {
     #[must_use]
     pub fn to_markdown(&self) -> String {
         let totals = &self.totals;
+        let machines: BTreeSet<&str> = self.runs.iter().map(|run| &*run.machine).collect();
         let mut text = format!(
             "# Chaos on real processes\n\n\
-             {} runs, {} minutes, {} faults, {} calls checked, {} power cuts of one node and {} of all at once,\n\
-             {} attempts with unknown outcome, all resolved. Runs that broke a guarantee or did not end: {}.\n\n\
-             A call is one attempt. An operation is an answered read, or a request with all its attempts; there were {}.\n\n\
-             | begun (UTC) | commit | minutes | steps | calls | operations | failure | limits exceeded |\n\
-             |---|---|---:|---:|---:|---:|---|---|\n",
+             Written by `make chaos`; see [the method](../testing.md#chaos-on-real-processes). {}.\n\n\
+             {} runs, {} minutes, {} faults, {} calls checked ({} operations), {} power cuts of one node and {} of all at once,\n\
+             {} attempts with unknown outcome, all resolved.\n\n\
+             {}\n\
+             ## By kind of fault\n\n\
+             Milliseconds; p50 / p99 / max.\n\n\
+             | kind | alone | mixed | goodput recovered, alone | goodput recovered, mixed | relapse | shards grant again, alone | shards not measured | other shards kept at least |\n\
+             |---|---:|---:|---:|---:|---:|---:|---:|---:|\n",
+            Vec::from_iter(machines).join("; "),
             totals.runs,
             totals.seconds / 60,
             totals.faults,
             totals.calls,
+            totals.operations,
             totals.power_cuts,
             totals.power_cuts_of_all,
             totals.unknown_attempts,
-            totals.failed,
-            totals.operations
+            self.targets(),
         );
-        text.extend(self.runs.iter().map(RunReport::row));
-        text += "\nMilliseconds; p50 / p99 / max. How these times are measured is described in\n\
-                 [reliability](../reliability.md#chaos-on-real-processes).\n\n\
-                 | kind | alone | mixed | goodput recovered, alone | goodput recovered, mixed | relapse | shards grant again, alone | shards not measured | other shards kept at least |\n\
-                 |---|---:|---:|---:|---:|---:|---:|---:|---:|\n";
         text.extend(self.kinds.iter().map(|(name, kind)| kind.row(name)));
         text
+    }
+
+    /// The targets over all runs. One that no step has measured is left out.
+    fn targets(&self) -> Targets {
+        let steps = || self.runs.iter().flat_map(|run| &run.steps);
+        let mut targets = Targets::default();
+        let Totals { runs, failed, .. } = self.totals;
+        targets.add(
+            "every run ends, and breaks no guarantee",
+            &format!("{failed} of {runs} runs failed"),
+            failed == 0,
+        );
+        let deaths = steps().filter(|step| step.kills_a_leader_alone());
+        let silence = Spread::of(deaths.flat_map(StepReport::known_silences).collect());
+        if silence.count > 0 {
+            targets.add(
+                &format!("a shard grants again within {SILENCE_MS_P99_MAX} ms of its leader's death (p99)"),
+                &format!("{} ms, of {} shards", silence.p99, silence.count),
+                silence.p99 <= SILENCE_MS_P99_MAX,
+            );
+        }
+        if let Some(longest) = steps().map(|step| step.recovery_ms).max() {
+            let slow = steps().filter(|step| step.recovery_ms > RECOVERY_MS_MAX);
+            let (slow, all) = (slow.count(), steps().count());
+            targets.add(
+                &format!("goodput recovers within {RECOVERY_MS_MAX} ms"),
+                &format!("later in {slow} of {all} steps, at most {longest} ms"),
+                slow == 0,
+            );
+        }
+        if let Some(kept) = steps().filter_map(|step| step.others_kept_percent).min() {
+            targets.add(
+                &format!("other shards keep {OTHERS_KEPT_PERCENT_MIN} % of their rate"),
+                &format!("at least {kept} %"),
+                kept >= OTHERS_KEPT_PERCENT_MIN,
+            );
+        }
+        targets
     }
 
     /// JSON with one line for each kind and each step.
@@ -320,28 +337,38 @@ mod tests {
     }
 
     #[test]
-    fn a_step_is_a_line_and_so_is_a_run() {
+    fn a_step_is_a_line() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("report.json");
-        let report = saved(&path);
+        saved(&path);
         let json = fs::read_to_string(&path).unwrap();
         let steps = json.lines().filter(|line| line.starts_with("{\"kinds\":"));
         assert_eq!(steps.count(), 4);
         assert!(json.lines().count() < 20, "{json}");
         let empty = Report::default().to_json().unwrap();
         assert!(serde_json::from_str::<Report>(&empty).is_ok(), "{empty}");
+    }
 
-        let mut failed = report;
-        failed.add(RunReport {
-            failure: "round 1\nmuch | more".to_owned(),
-            missed: Vec::new(),
+    #[test]
+    fn the_page_marks_missed_targets_and_has_no_details_of_runs() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut report = saved(&directory.path().join("report.json"));
+        assert!(!report.to_markdown().contains("missed"));
+        let slow = StepReport {
+            recovery_ms: 5_001,
+            others_kept_percent: Some(79),
+            ..killed(&[2_001])
+        };
+        report.add(RunReport {
+            commit: "1234567-dirty".to_owned(),
+            failure: "all files are kept in /tmp/run".to_owned(),
+            steps: vec![slow],
             ..RunReport::default()
         });
-        let text = failed.to_markdown();
-        let rows = text.lines().filter(|line| line.starts_with("| 1970"));
-        assert_eq!(rows.count(), 3, "{text}");
-        assert!(text.contains("| round 1 | none |"), "{text}");
-        assert!(text.contains("attempts with unknown outcome"), "{text}");
+        let text = report.to_markdown();
+        assert_eq!(text.matches("**missed**").count(), 4, "{text}");
+        assert!(text.contains("later in 1 of 5 steps"), "{text}");
+        assert!(!text.contains("dirty") && !text.contains("/tmp"), "{text}");
     }
 
     #[test]

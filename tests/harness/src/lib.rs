@@ -10,6 +10,7 @@
 //! * [`judge`]: compares a history with the cluster's own counts.
 //! * [`machine`]: the machine, and the kernel's counters for a process.
 //! * [`need()`] and [`browser_script`]: Python or a browser, for the tests that use them.
+//! * [`targets`]: marks met and missed targets on a page of results.
 //!
 //! The harness starts the program as a child process and calls it as a terminal does; it never links nodes or gateways.
 
@@ -26,6 +27,7 @@ pub mod recorder;
 pub mod rolling;
 mod scene;
 pub mod shelves;
+pub mod targets;
 pub mod workload;
 
 pub use need::{browser_script, need};

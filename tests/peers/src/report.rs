@@ -95,7 +95,7 @@ impl Report {
         let mut text = format!(
             "# Comparison with other systems\n\n\
              May this citizen buy one more this week? If so, record it, synced in two copies before the answer. \
-             [How each system is set up](README.md#comparison-with-other-systems).\n\n\
+             Written by `make bench-peers`; see [how each system is set up](../benchmarks.md#comparison-with-other-systems).\n\n\
              {}, {}. Servers and load generator share the cores. {}. Medians of {} × {} s.\n\n",
             self.date,
             self.machine.text(),
@@ -151,7 +151,7 @@ impl Report {
         let mut add = |target: String, measured: Option<f64>, met: &dyn Fn(f64) -> bool| {
             let (measured, verdict) = match measured {
                 Some(measured) if met(measured) => (format!("{measured:.2}"), "met"),
-                Some(measured) => (format!("{measured:.2}"), "missed"),
+                Some(measured) => (format!("{measured:.2}"), "**missed**"),
                 None => (String::new(), "not measured"),
             };
             let _ = writeln!(text, "| {target} | {measured} | {verdict} |");

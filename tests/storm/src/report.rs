@@ -1,4 +1,5 @@
-//! The results, for people and for programs. A run replaces the results of its own scenarios and keeps the others.
+//! The results: a page with medians, and a JSON file with every round, which git ignores. A run replaces the results of
+//! its own scenarios in that file and keeps the others.
 
 use std::{
     collections::BTreeMap,
@@ -9,6 +10,7 @@ use std::{
 };
 
 use anyhow::Context as _;
+use clap::ValueEnum as _;
 use quorate_check::saturation::is_saturated;
 use quorate_harness::machine::Machine;
 use quorate_storm::seen::{CallEnd, Seen, Times, VisitEnd};
@@ -54,7 +56,7 @@ pub(crate) struct Bar {
 }
 
 /// One crowd in one phase. Times are milliseconds.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Row {
     pub(crate) phase: String,
     crowd: String,
@@ -283,14 +285,18 @@ impl Report {
 
     fn to_markdown(&self) -> String {
         let mut text = String::from(
-            "# Storm\n\nWritten by `make storm`; [README.md](README.md) describes the scenarios.\n\n\
+            "# Storm\n\nWritten by `make storm`; see [the scenarios](../benchmarks.md#storm).\n\n\
              | target | limit | measured | |\n|---|---|---:|---|\n",
         );
         for bar in self.scenarios.values().flat_map(|outcome| &outcome.bars) {
             let _ = writeln!(text, "{bar}");
         }
-        for (scenario, outcome) in &self.scenarios {
-            let _ = write!(text, "\n{}", outcome.to_markdown(*scenario));
+        for &scenario in Scenario::value_variants() {
+            let results = match self.scenarios.get(&scenario) {
+                Some(outcome) => outcome.to_markdown(scenario),
+                None => "Not measured.\n".to_owned(),
+            };
+            let _ = write!(text, "\n## {}\n\n{results}", scenario.title());
         }
         text
     }
@@ -300,46 +306,24 @@ impl Outcome {
     fn to_markdown(&self, scenario: Scenario) -> String {
         let machine = self.machine.as_ref().map(Machine::to_string);
         let mut text = format!(
-            "## {}\n\n{}. {}; capacity {:.0} sales a second.\n",
-            scenario.title(),
-            self.measured_at,
+            "{}; capacity {:.0} sales a second.\n",
             machine.unwrap_or_default(),
             self.capacity
         );
         for note in &self.notes {
             let _ = write!(text, "\n{note}\n");
         }
-        if !self.rows.is_empty() {
+        // The rows of the capacity are the steps of a search, not results.
+        if scenario != Scenario::Capacity && !self.rows.is_empty() {
             text.push_str(
-                "\n| phase | customers | offered/s | sold/s | served % | on paper % | unknown | sale p50 ms | sale p99 ms \
-                 | call p99 ms | rejected/s | rejection p99 ms | gateway busy % | generator busy % | late ms | stolen ms/s \
-                 | core speed % |\n\
-                 |---|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n",
+                "\n| phase | customers | offered/s | sold/s | served % | unknown | sale p50 ms | sale p99 ms \
+                 | call p99 ms | rejected/s | rejection p99 ms | core speed % |\n\
+                 |---|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n",
             );
-        }
-        for row in &self.rows {
-            let mark = if row.is_valid() { "" } else { " (saturated)" };
-            let _ = writeln!(
-                text,
-                "| {} | {} | {:.0} | {:.0} | {:.1} | {:.1} | {} | {:.0} | {:.0} | {:.0} | {:.0} | {:.1} | {:.0} | {:.0}{mark} | {:.1} | {:.0} | {:.0} |",
-                row.phase,
-                row.crowd,
-                row.offered,
-                row.sold,
-                row.served_percent,
-                row.on_paper_percent,
-                row.unknown,
-                row.sale_p50,
-                row.sale_p99,
-                row.call_p99,
-                row.rejected,
-                row.rejection_p99,
-                row.gateway_percent,
-                row.generator_percent,
-                row.generator_late_p99,
-                row.stolen,
-                row.core_speed
-            );
+            let phases = self
+                .rows
+                .chunk_by(|one, next| one.phase == next.phase && one.crowd == next.crowd);
+            text.extend(phases.map(table_row));
         }
         if self.chart.is_some() {
             let _ = write!(
@@ -351,6 +335,35 @@ impl Outcome {
         }
         text
     }
+}
+
+/// One crowd in one phase: the median of each column over the rounds, and the sum of unknown outcomes.
+fn table_row(rounds: &[Row]) -> String {
+    let Row { phase, crowd, .. } = &rounds[0];
+    let of = |column: fn(&Row) -> f64| median(rounds.iter().map(column));
+    let mark = if are_valid(rounds) {
+        ""
+    } else {
+        " (generator saturated)"
+    };
+    format!(
+        "| {phase}{mark} | {crowd} | {:.0} | {:.0} | {:.1} | {} | {:.0} | {:.0} | {:.0} | {:.0} | {:.1} | {:.0} |\n",
+        of(|row| row.offered),
+        of(|row| row.sold),
+        of(|row| row.served_percent),
+        rounds.iter().map(|row| row.unknown).sum::<u64>(),
+        of(|row| row.sale_p50),
+        of(|row| row.sale_p99),
+        of(|row| row.call_p99),
+        of(|row| row.rejected),
+        of(|row| row.rejection_p99),
+        of(|row| row.core_speed),
+    )
+}
+
+/// Whether the generator kept up in most rounds.
+pub(crate) fn are_valid(rounds: &[Row]) -> bool {
+    2 * rounds.iter().filter(|row| row.is_valid()).count() > rounds.len()
 }
 
 pub(crate) fn ms(time: Duration) -> f64 {
@@ -382,6 +395,29 @@ mod tests {
         assert!(result(99.0, false)[0].starts_with("invalid"));
         let never = Bar::at_most("normal again", 5.0, "s", None, true);
         assert!(!never.is_met());
+    }
+
+    #[test]
+    fn the_page_has_medians_and_names_what_was_not_measured() {
+        let round = |sold, unknown| Row {
+            phase: "2 x".to_owned(),
+            crowd: "pharmacies".to_owned(),
+            sold,
+            unknown,
+            ..Row::default()
+        };
+        let outcome = Outcome {
+            rows: vec![round(900.0, 1), round(100.0, 0), round(300.0, 2)],
+            ..Outcome::default()
+        };
+        let scenarios = BTreeMap::from([(Scenario::Overload, outcome)]);
+        let page = Report { scenarios }.to_markdown();
+        assert_eq!(page.matches("| 2 x |").count(), 1, "{page}");
+        assert!(
+            page.contains("| pharmacies | 0 | 300 | 0.0 | 3 |"),
+            "{page}"
+        );
+        assert!(page.contains("## Login storm\n\nNot measured."), "{page}");
     }
 
     #[test]

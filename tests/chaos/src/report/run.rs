@@ -148,6 +148,11 @@ impl StepReport {
         names.join(" + ")
     }
 
+    /// Whether its only fault ends a leader.
+    pub(super) fn kills_a_leader_alone(&self) -> bool {
+        matches!(self.kinds[..], [kind] if kind.leader_dies())
+    }
+
     /// The times that count for the limit. One that was cut short counts only if it already exceeds the limit.
     pub(super) fn known_silences(&self) -> Vec<u64> {
         let cut_short = self.cut_short_ms.iter().copied();
@@ -201,7 +206,7 @@ impl RunReport {
         let deaths: Vec<&StepReport> = self
             .steps
             .iter()
-            .filter(|step| matches!(step.kinds[..], [kind] if kind.leader_dies()))
+            .filter(|step| step.kills_a_leader_alone())
             .collect();
         let known = deaths.iter().flat_map(|step| step.known_silences());
         let silence = Spread::of(known.collect());

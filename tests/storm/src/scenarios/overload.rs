@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::Plan;
 use crate::{
     plot::Chart,
-    report::{Bar, Outcome, Row, median},
+    report::{Bar, Outcome, Row, are_valid, median},
     stage::Stage,
 };
 
@@ -74,9 +74,4 @@ fn bars(rounds: &[Vec<Row>]) -> Vec<Bar> {
     let what = "sales with an unknown outcome, in all rounds";
     bars.push(Bar::at_most(what, 0.0, "", Some(unknown as f64), valid));
     bars
-}
-
-/// Whether the generator kept up in most rounds.
-fn are_valid(rows: &[Row]) -> bool {
-    2 * rows.iter().filter(|row| row.is_valid()).count() > rows.len()
 }

@@ -104,12 +104,16 @@ fn report(ended: &Ended, layout: &Layout, checklist: &Checklist) {
             format!("still running: {}", others.join(", "))
         }
     };
+    let name = ended.who.name();
     if ended.was_removed() {
-        let name = ended.who.name();
         return checklist.note(&format!("{name} was removed from the cluster; {others}"));
     }
-    checklist.failed(&format!("{} {}; {others}", ended.who.name(), ended.how));
-    checklist.quote(&ended.log);
+    if ended.was_stopped {
+        checklist.note(&format!("{name} was stopped; {others}"));
+    } else {
+        checklist.failed(&format!("{name} {}; {others}", ended.how));
+        checklist.quote(&ended.log);
+    }
     checklist.note(&format!(
         "start it again in another terminal: quorate {} --config {}",
         ended.who.kind(),

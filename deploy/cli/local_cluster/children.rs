@@ -58,17 +58,25 @@ struct Running {
 pub(crate) struct Ended {
     pub(crate) who: ProcessId,
     pub(crate) how: String,
-    /// The last lines of its log; none if it was killed, because they do not say why.
+    /// Whether it ended without an error, as it does after SIGTERM.
+    pub(crate) was_stopped: bool,
+    /// The last lines of its log; none if it was stopped or killed, because they do not say why.
     pub(crate) log: Vec<String>,
 }
 
 impl Ended {
     fn new(who: ProcessId, status: Option<ExitStatus>, log: Vec<String>) -> Self {
         let was_killed = status.and_then(|status| status.signal()) == Some(Signal::KILL.as_raw());
+        let was_stopped = status.is_some_and(|status| status.success());
         Self {
             who,
             how: describe(status),
-            log: if was_killed { Vec::new() } else { log },
+            was_stopped,
+            log: if was_killed || was_stopped {
+                Vec::new()
+            } else {
+                log
+            },
         }
     }
 
@@ -353,13 +361,16 @@ mod tests {
     }
 
     #[test]
-    fn the_log_explains_an_end_unless_the_process_was_killed() {
+    fn the_log_explains_an_end_unless_the_process_was_stopped_or_killed() {
         let ended = |raw, line: &str| {
             let status = Some(ExitStatus::from_raw(raw));
             Ended::new(ProcessId::Node(1), status, vec![format!("error: {line}")])
         };
         assert!(ended(1 << 8, quorate_node::REMOVED).was_removed());
         assert!(!ended(1 << 8, "the disk is full").was_removed());
+        assert!(!ended(1 << 8, "the disk is full").was_stopped);
         assert!(ended(9, "cannot connect to a node").log.is_empty());
+        let stopped = ended(0, "cannot connect to a node");
+        assert!(stopped.was_stopped && stopped.log.is_empty());
     }
 }

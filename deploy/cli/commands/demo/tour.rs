@@ -148,7 +148,7 @@ fn quoted(path: &Path) -> String {
 }
 
 fn steps(layout: &Layout, children: &Children, status: &GetStatusResponse, env: &Env) -> Vec<Step> {
-    let (one, another) = (example_person(env), example_person(env));
+    let [one, at_the_till, another] = std::array::from_fn(|_| example_person(env));
     let request_id = new_request_id(env);
     let sell = format!("quorate sell {one} --qty 2 --request-id {request_id}");
     let step = |about: &str, commands: Vec<String>| Step {
@@ -180,7 +180,7 @@ fn steps(layout: &Layout, children: &Children, status: &GetStatusResponse, env: 
             ],
         ),
         step(
-            "a code that turns a browser into a till",
+            &format!("a code that turns a browser into a till; there, sell to {at_the_till}"),
             vec!["quorate admin device code --site 11000003".to_owned()],
         ),
     ];
@@ -203,8 +203,12 @@ fn steps(layout: &Layout, children: &Children, status: &GetStatusResponse, env: 
             ],
         ));
         steps.push(step(
-            "bring it back (this one runs until Ctrl-C)",
-            vec![format!("quorate node --config {}", quoted(&config))],
+            "bring it back, in the background: `kill %1` stops it",
+            vec![format!(
+                "quorate node --config {} &>> {} &",
+                quoted(&config),
+                quoted(&layout.log_file(who))
+            )],
         ));
     }
     steps.push(step(

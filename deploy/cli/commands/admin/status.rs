@@ -40,7 +40,32 @@ fn render(status: &GetStatusResponse, painter: Painter) -> String {
         Some(advice) => format!("{headline}\n{}", painter.paint(Style::Bad, &advice)),
         None => headline,
     };
+    let headline = match tolerated_silence(status) {
+        Some(summary) => format!("{headline}\n{summary}"),
+        None => headline,
+    };
     [headline, nodes(status), shards(status), programs(status)].join("\n\n")
+}
+
+/// Explains an `unknown` cluster whose only fault is silent nodes, each of which makes all its shards `unknown` too.
+fn tolerated_silence(status: &GetStatusResponse) -> Option<String> {
+    let is_led = |shard: &ShardStatus| {
+        let replicas = shard.replicas.iter();
+        let healthy = replicas.filter(|replica| replica.voter && replica.health() == Health::Ok);
+        shard.leader().is_some() && 2 * healthy.count() > shard.replicas.len()
+    };
+    let nodes = status.nodes.iter();
+    let silent = nodes.filter(|node| node.health() == Health::Unknown);
+    let silent: Vec<_> = silent
+        .map(|node| format!("node {}", node.node_id))
+        .collect();
+    let is_tolerated = status.health() == Health::Unknown
+        && !silent.is_empty()
+        && status.shards.iter().all(is_led);
+    is_tolerated.then(|| {
+        let silent = silent.join(", ");
+        format!("no answer from {silent}; every shard still has a leader and a majority")
+    })
 }
 
 /// "ok", "bad" or "unknown".
@@ -219,6 +244,37 @@ mod tests {
             last_words.skip(1).collect::<Vec<_>>(),
             ["draining", "drained"]
         );
+    }
+
+    #[test]
+    fn silent_nodes_are_called_harmless_only_while_every_shard_has_a_leader_and_a_majority() {
+        let summary = |leader_node, silent: &[u64]| {
+            let health = |node| {
+                if silent.contains(&node) {
+                    Health::Unknown
+                } else {
+                    Health::Ok
+                }
+            };
+            let node = |node_id| NodeStatus {
+                node_id,
+                health: health(node_id).into(),
+                ..NodeStatus::default()
+            };
+            tolerated_silence(&GetStatusResponse {
+                health: Health::Unknown.into(),
+                nodes: (1..=3).map(node).collect(),
+                shards: vec![ShardStatus {
+                    leader_node,
+                    replicas: (1..=3).map(|id| replica(id, health(id), 0)).collect(),
+                    ..ShardStatus::default()
+                }],
+                ..GetStatusResponse::default()
+            })
+        };
+        assert!(summary(1, &[2]).is_some_and(|it| it.starts_with("no answer from node 2;")));
+        assert_eq!(summary(0, &[2]), None, "no leader");
+        assert_eq!(summary(1, &[2, 3]), None, "a leader without a majority");
     }
 
     #[test]

@@ -269,6 +269,26 @@ test("a slip gets the right time if the clock is a day ahead", async () => {
   await page.context().close();
 });
 
+test("a till is not asked to set its clock if only the ledger's differs, as in a trial", async () => {
+  const page = await open({ serviceWorkers: "block" });
+  const aheadMs = 24 * 60 * 60 * 1000;
+  await page.clock.setSystemTime(Date.now() + aheadMs);
+  await page.route("**/quorate.v1.*/*", async (route) => {
+    const response = await route.fetch();
+    const date = new Date(Date.now() + aheadMs).toUTCString();
+    await route.fulfill({ response, headers: { ...response.headers(), date } });
+  });
+  await enrol(page, site);
+  await sell(page, customer(77));
+  const warning = page.getByText("시계가 5분 넘게 틀립니다");
+  assert.equal(await warning.count(), 0);
+  // Now it differs from the gateway's, too.
+  await page.unrouteAll({ behavior: "wait" });
+  await show(page, customer(78));
+  await warning.waitFor();
+  await page.context().close();
+});
+
 test("a clock that falls back while the browser is closed gives no second ration", async () => {
   const page = await open({ serviceWorkers: "block" });
   await enrol(page, site);

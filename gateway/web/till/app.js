@@ -2,7 +2,7 @@
 
 import { html, render, signal } from "./libraries.js";
 import { Enrol } from "./enrol.js";
-import { call, handIn, ownKeys, refusal } from "./gateway.js";
+import { aheadOfGatewayMs, call, handIn, ownKeys, refusal } from "./gateway.js";
 import { clean, hasLetters, hidden, idAtEnd, isBeginning, nameOf, printed, whole } from "./id.js";
 import * as journal from "./journal.js";
 import * as saved from "./saved.js";
@@ -71,8 +71,9 @@ let usual = 1;
 /**
  * What answers have shown of this machine's clock: how far it is ahead of the ledger's, milliseconds, and the ledger's time in
  * an answer of the last hour of sales. It is kept, because the clock can change while the browser is closed.
+ * `isAsGateway`: it agrees with the gateway's clock, so a difference from the ledger's comes from the clock of a trial.
  */
-let clock = { aheadMs: 0, answeredAtMs: null };
+let clock = { aheadMs: 0, answeredAtMs: null, isAsGateway: false };
 /** Whether there was an answer since the page was opened. */
 let isClockKnown = false;
 
@@ -83,9 +84,11 @@ function compareClocks(answeredAt) {
   isClockKnown = true;
   const answeredAtMs = Number(answeredAt.seconds) * 1000;
   const aheadMs = Date.now() - answeredAtMs;
-  const newer = { aheadMs: Math.abs(aheadMs) > CLOCK_TOLERANCE ? aheadMs : 0, answeredAtMs };
+  const isAsGateway = Math.abs(aheadOfGatewayMs) <= CLOCK_WARNING;
+  const newer = { aheadMs: Math.abs(aheadMs) > CLOCK_TOLERANCE ? aheadMs : 0, answeredAtMs, isAsGateway };
   const ageMs = answeredAtMs - (clock.answeredAtMs ?? 0);
-  if (Math.abs(newer.aheadMs - clock.aheadMs) <= CLOCK_TOLERANCE && ageMs >= 0 && ageMs < CLOCK_KEPT) return;
+  const isUnchanged = Math.abs(newer.aheadMs - clock.aheadMs) <= CLOCK_TOLERANCE && isAsGateway === clock.isAsGateway;
+  if (isUnchanged && ageMs >= 0 && ageMs < CLOCK_KEPT) return;
   clock = newer;
   journal.setFact("clock", clock);
   // The list of the day and the times of waiting slips may need a correction.
@@ -752,7 +755,7 @@ function Entry() {
       ${ground.value && html`<label>${words.buyerId}
         <input inputmode=${keyboard} autocomplete="off" value=${buyer.value} onInput=${typeBuyer} /></label>`}
     </div>
-    ${Math.abs(clock.aheadMs) > CLOCK_WARNING && html`<p class="warning">${words.wrongClock}</p>`}
+    ${Math.abs(clock.aheadMs) > CLOCK_WARNING && !clock.isAsGateway && html`<p class="warning">${words.wrongClock}</p>`}
   </div>`;
 }
 

@@ -100,10 +100,17 @@ async function withSession(use) {
   }
 }
 
+/** How far this machine's clock is ahead of the gateway's, by the last answer, milliseconds. NaN: not known. */
+export let aheadOfGatewayMs = Number.NaN;
+
+function onHeader(header) {
+  aheadOfGatewayMs = Date.now() - Date.parse(header.get("date"));
+}
+
 /** Calls a method of a service. */
 export async function call(name, method, request, timeoutMs = 5000) {
   const client = await service(name);
-  return withSession((headers) => client[method](request, { headers, timeoutMs }));
+  return withSession((headers) => client[method](request, { headers, timeoutMs, onHeader }));
 }
 
 /** Hands slips in, and calls `answered` for each answer. */

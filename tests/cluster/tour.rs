@@ -1,309 +1,183 @@
-//! The README's tour: `quorate demo`, then its commands.
+//! Follows pages of the manual as a reader does: runs their commands, and compares the output with what they show.
+//!
+//! [`page`] describes how a page is written. To test another page, add a test that calls [`follow`].
 #![expect(
     clippy::disallowed_methods,
     reason = "waits for processes, in real time"
 )]
 
+mod json;
+mod page;
+mod rust_client;
+mod shell;
+
 use std::{
     fs,
+    os::unix::fs::symlink,
     path::Path,
-    process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
 
 use anyhow::{Context as _, ensure};
-use quorate_client::new_request_id;
-use quorate_harness::{citizens, cli::Cli, cluster, judge::judge_file};
+use quorate_harness::{citizens, cluster};
 use quorate_link::Env;
-use rustix::process::{Signal, kill_process, test_kill_process};
-use serde_json::Value;
 
 use crate::{
     PROGRAM,
     demo::{Demo, READY_TIME_MAX, free_port_base},
 };
+use page::{Step, Values};
+use shell::Shell;
 
-fn await_health(cli: &Cli, health: &str) -> anyhow::Result<Value> {
-    let deadline = Instant::now() + READY_TIME_MAX;
-    loop {
-        let status = cli.run(0, &["admin", "status"])?;
-        if status["health"] == health {
-            return Ok(status);
-        }
-        ensure!(Instant::now() < deadline, "not {health}: {status}");
-        std::thread::sleep(Duration::from_millis(100));
-    }
-}
+const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
-fn sell_repeat_deny(cli: &Cli, citizen: &str, request: &str) -> anyhow::Result<()> {
-    let check = cli.run(0, &["check", citizen, "--qty", "2"])?;
-    ensure!(
-        check["decision"] == "DECISION_GRANTED" && check["remaining"] == 2,
-        "{check}"
-    );
-    let sell = ["sell", citizen, "--qty", "2", "--request-id", request];
-    let mut first = cli.run(0, &sell)?;
-    ensure!(
-        first["verdict"]["decision"] == "DECISION_GRANTED" && first["repeated_answer"] == false,
-        "{first}"
-    );
-    let mut again = cli.run(0, &sell)?;
-    ensure!(again["repeated_answer"] == true, "{again}");
-    for answer in [&mut first, &mut again] {
-        answer["repeated_answer"] = Value::Null;
-        answer["verdict"]["position"] = Value::Null;
-    }
-    ensure!(first == again, "{first} is not {again}");
-    let third = cli.run(3, &["sell", citizen, "--qty", "1"])?;
-    ensure!(
-        third["verdict"]["reason"] == "DENIAL_REASON_OVER_LIMIT",
-        "{third}"
-    );
-    ensure!(
-        third["verdict"]["next_eligible_time"].is_string(),
-        "no date of the next: {third}"
-    );
-    let history = cli.run(0, &["history", citizen])?;
-    let purchases = history["purchases"].as_array().context("purchases")?;
-    ensure!(
-        purchases.len() == 1 && purchases[0]["request_id"] == request,
-        "{history}"
-    );
-    Ok(())
-}
+/// The ports that pages name: those of a demo with the default port base, which is the first.
+const PORTS: [u16; 4] = [7400, 7450, 7501, 7551];
 
-/// A process that the reader of the tour restarts.
-struct Restarted(Child);
+/// Commands that change nothing, and whose output follows an earlier step with a delay. They are repeated until it fits.
+const POLLED: [&str; 3] = ["curl ", "quorate admin status", "quorate admin report "];
 
-impl Drop for Restarted {
-    fn drop(&mut self) {
-        // Fails if it has ended.
-        let _ended = self.0.kill();
-        let _status = self.0.wait();
-    }
-}
-
-impl Restarted {
-    fn start(what: &str, config: &Path) -> anyhow::Result<Self> {
-        let child = Command::new(PROGRAM)
-            .args([what, "--config"])
-            .arg(config)
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()?;
-        Ok(Self(child))
-    }
-}
-
-fn kill_a_leader_and_sell_on(
-    cli: &Cli,
-    demo: &Demo,
-    directory: &Path,
-) -> anyhow::Result<Restarted> {
-    let status = await_health(cli, "HEALTH_OK")?;
-    let nodes = status["nodes"].as_array().context("nodes")?;
-    let busiest = nodes.iter().max_by_key(|node| node["leaders"].as_u64());
-    let node = busiest
-        .and_then(|node| node["node_id"].as_u64())
-        .context("a leader")?;
-    kill_process(demo.pid_of(&format!("node-{node}"))?, Signal::KILL)?;
-    for citizen in 200..216 {
-        cli.run(0, &["sell", &citizens::number(citizen), "--qty", "2"])?;
-    }
-    let config = directory.join(format!("node-{node}/node.toml"));
-    let restarted = Restarted::start("node", &config)?;
-    await_health(cli, "HEALTH_OK")?;
-    let verified = cli.run(0, &["admin", "verify"])?;
-    ensure!(verified["health"] == "HEALTH_OK" && verified["totals"]["records_over_limit"] == 0);
-    Ok(restarted)
-}
-
-/// Kills one node after the other and starts it again by hand.
-fn restart_every_node(cli: &Cli, demo: &Demo, directory: &Path) -> anyhow::Result<Vec<Restarted>> {
-    let mut restarted = Vec::new();
-    for node in ["node-1", "node-2", "node-3"] {
-        let pid = demo.pid_of(node)?;
-        kill_process(pid, Signal::KILL)?;
-        // The next one needs its port and its files.
-        while test_kill_process(pid).is_ok() {
-            std::thread::sleep(Duration::from_millis(10));
-        }
-        let config = directory.join(node).join("node.toml");
-        restarted.push(Restarted::start("node", &config)?);
-        await_health(cli, "HEALTH_OK")?;
-    }
-    Ok(restarted)
-}
-
-fn stop_the_gateway_and_sell_on_paper(
-    cli: &Cli,
-    demo: &Demo,
-    directory: &Path,
-    citizen: &str,
-) -> anyhow::Result<()> {
-    kill_process(demo.pid_of("gateway-1")?, Signal::KILL)?;
-    let on_paper = cli.run(0, &["terminal", "sell", citizen, "--qty", "2"])?;
-    ensure!(on_paper["paper"] == true, "{on_paper}");
-    let _gateway = Restarted::start("gateway", &directory.join("gateway-1/gateway.toml"))?;
-    await_health(cli, "HEALTH_OK")?;
-    let handed_in = cli.run(0, &["terminal", "hand-in"])?;
-    let reported = cli.run(0, &["admin", "report", "over-quota"])?;
-    let slips = handed_in["slips"].as_array().context("slips")?;
-    ensure!(
-        slips.len() == 1 && slips[0]["outcome"] == "SLIP_OUTCOME_OVER_QUOTA_RECORDED",
-        "{handed_in}"
-    );
-    ensure!(reported.is_array(), "{reported}");
-    Ok(())
-}
-
-fn explain(cli: &Cli) -> anyhow::Result<()> {
-    let file = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/deploy/programs/kr-mask-2020.yaml"
-    );
-    let explained = cli.run(
-        3,
-        &[
-            "admin",
-            "program",
-            "explain",
-            "--file",
-            file,
-            "--birth-year",
-            "1987",
-            "--at",
-            "2020-03-09T10:00",
-            "--site-type",
-            "01",
-        ],
-    )?;
-    ensure!(!explained.is_null(), "nothing was explained");
-    Ok(())
-}
-
-fn wrong_usage(cli: &Cli, directory: &Path) -> anyhow::Result<()> {
-    let citizen = citizens::number(300);
-    cli.run(2, &["sell", &citizen, "--qty=-1"])?;
-    cli.run(2, &["sell", &citizen, "--qty", "0"])?;
-    cli.run(2, &["sell", &citizen, "--program", "unknown"])?;
-    cli.run(2, &["sell", &citizen, "--request-id", "17"])?;
-    let secret = "9913011234567";
-    let output = cli.output(&["check", secret])?;
-    ensure!(output.status.code() == Some(2), "{output:?}");
-    let said = [output.stdout, output.stderr].concat();
-    ensure!(
-        !String::from_utf8_lossy(&said).contains(secret),
-        "the ID is echoed"
-    );
-
-    let sites = directory.join("more-sites.csv");
-    fs::write(
-        &sites,
-        "addr,code,latitude,longitude,name,type\n\
-         1 Test Road,T-1,37.5,127.0,First,01\n\
-         2 Test Road,T-2,not a number,127.0,Second,01\n\
-         3 Test Road,T-3,,,Third,03\n",
-    )?;
-    let imported = cli.run(2, &["admin", "sites", "import", &sites.to_string_lossy()])?;
-    let left_out = imported["left_out"].as_array().context("rows left out")?;
-    ensure!(imported["added"] == 2 && left_out.len() == 1, "{imported}");
-    ensure!(left_out[0]["line"] == 3, "{imported}");
-    Ok(())
-}
-
-/// The README's load with a history: the counts must agree, every check must pass, and the sold goods are replaced.
-fn play_a_load(cli: &Cli, history: &Path) -> anyhow::Result<()> {
-    let path = history.to_string_lossy();
-    let load = [
-        "load",
-        "--clients=8",
-        "--count=2000",
-        "--citizens=500",
-        "--checks=0.2",
-        "--verify",
-        "--history",
-        &path,
-    ];
-    let received =
-        || anyhow::Ok(cli.run(0, &["stock", "show"])?["products"][0]["received"].clone());
-    let before = received()?;
-    let load = cli.run(0, &load)?;
-    ensure!(load["verify"]["agrees"] == true, "{load}");
-    let report = judge_file(history)?;
-    println!("{report}");
-    // Few people, who buy until they are denied.
-    ensure!(report.grants > 0 && report.denials > 0, "{report}");
-    ensure!(load["sales"]["granted"] == report.grants, "{load}");
-    let goods = received()?.as_u64().zip(before.as_u64());
-    let goods = goods.map(|(after, before)| after - before);
-    ensure!(
-        load["sales"]["units"].as_u64() == goods,
-        "{goods:?}: {load}"
-    );
-    Ok(())
-}
-
-/// A second demo in the same directory, or on the same ports, fails with one sentence.
-fn second_demo_fails(directory: &Path, elsewhere: &Path, port_base: u16) -> anyhow::Result<()> {
-    for (directory, port_base) in [(directory, port_base), (elsewhere, port_base)] {
-        let output = Demo::command(directory, port_base).output()?;
-        let said = String::from_utf8_lossy(&output.stderr);
-        ensure!(output.status.code() == Some(2), "{}: {said}", output.status);
-        ensure!(said.trim_end().lines().count() == 1, "one sentence: {said}");
-    }
-    Ok(())
+#[test]
+fn the_tour() -> anyhow::Result<()> {
+    follow("docs/start.md")
 }
 
 #[test]
-fn the_tour_of_the_readme() -> anyhow::Result<()> {
+fn a_program_is_written() -> anyhow::Result<()> {
+    follow("docs/policy/write-a-program.md")
+}
+
+#[test]
+fn a_rule_is_changed() -> anyhow::Result<()> {
+    follow("docs/policy/change-a-rule.md")
+}
+
+#[test]
+fn reports_are_read() -> anyhow::Result<()> {
+    follow("docs/policy/reports.md")
+}
+
+#[tokio::test]
+async fn the_example_of_the_rust_client_sells_one_ration() -> anyhow::Result<()> {
+    let source = include_str!("tour/rust_client.rs");
+    let (_module_docs, example) = source.split_once("\n\n").context("an example")?;
+    let page = include_str!("../../docs/terminals/rust-client.md");
+    ensure!(page.contains(example), "copy the example into the page");
+
+    let env = Env::system();
+    let _turn = cluster::take_turn(&env).await?;
+    let place = tempfile::tempdir()?;
+    let port_base = free_port_base(&env)?;
+    let demo = Demo::start(place.path(), port_base)?;
+    let (gateway, id) = (format!("127.0.0.1:{port_base}"), citizens::number(1));
+    ensure!(rust_client::sell(place.path(), &gateway, &id).await?);
+    ensure!(!rust_client::sell(place.path(), &gateway, &id).await?);
+    demo.end()
+}
+
+/// Runs the steps of a page in a new directory, on free ports.
+fn follow(path: &str) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
     let env = Env::system();
     let _turn = runtime.block_on(cluster::take_turn(&env))?;
     let place = tempfile::tempdir()?;
-    let directory = place.path().join("demo");
+    symlink(Path::new(ROOT).join("deploy"), place.path().join("deploy"))?;
     let port_base = free_port_base(&env)?;
-    let demo = Demo::start(&directory, port_base)?;
-    let context = directory.join("context.toml");
-    let cli = Cli::new(Path::new(PROGRAM), &context);
 
-    let (citizen, request) = (citizens::number(100), new_request_id(&env).to_string());
-    sell_repeat_deny(&cli, &citizen, &request)?;
-    second_demo_fails(&directory, &place.path().join("other"), port_base)?;
-    wrong_usage(&cli, place.path())?;
-    let history = place.path().join("history.jsonl");
-    if let Err(error) = play_a_load(&cli, &history) {
-        let kept = place.keep();
-        return Err(error.context(format!("the files are kept in {}", kept.display())));
+    let programs = Path::new(PROGRAM).parent().context("a directory")?;
+    let mut text = fs::read_to_string(Path::new(ROOT).join(path))?;
+    text = text.replace(
+        "~/.cache/quorate/target/release",
+        &programs.to_string_lossy(),
+    );
+    for port in PORTS {
+        let free = port_base + (port - PORTS[0]);
+        text = text.replace(&format!(":{port}"), &format!(":{free}"));
     }
-    let restarted = kill_a_leader_and_sell_on(&cli, &demo, &directory)?;
-    stop_the_gateway_and_sell_on_paper(&cli, &demo, &directory, &citizen)?;
-    explain(&cli)?;
-    // The next demo needs its port.
-    drop(restarted);
-    demo.end()?;
+    let steps = page::steps(&text);
+    ensure!(!steps.is_empty(), "{path} has no steps");
 
-    // A second start continues with the same data.
-    let demo = Demo::start(&directory, port_base)?;
-    let history = cli.run(0, &["history", &citizen])?;
-    ensure!(
-        history["purchases"]
-            .as_array()
-            .is_some_and(|sales| sales.len() == 2),
-        "the sale and the slip: {history}"
-    );
-    let void = cli.run(0, &["void", &citizen, "--sale", &request])?;
-    ensure!(void["voided"] == true && void["quantity"] == 2, "{void}");
-    // The paper sale still counts.
-    let denied = cli.run(3, &["sell", &citizen, "--qty", "1"])?;
-    ensure!(
-        denied["verdict"]["reason"] == "DENIAL_REASON_OVER_LIMIT",
-        "{denied}"
-    );
-    cli.run(0, &["admin", "verify"])?;
-    // The demo goes on with nodes that it has not started.
-    let _restarted = restart_every_node(&cli, &demo, &directory)?;
-    demo.end()
+    let mut reader = Reader {
+        directory: place.path(),
+        programs,
+        port_base,
+        demo: None,
+        shell: Shell::open(place.path(), programs)?,
+        values: Values::default(),
+    };
+    for step in &steps {
+        let done = reader.take(step);
+        done.with_context(|| format!("{path}: {step:#?}"))?;
+    }
+    reader.end_demo()
+}
+
+/// A reader with two terminals.
+struct Reader<'a> {
+    directory: &'a Path,
+    /// The directory of `quorate`.
+    programs: &'a Path,
+    port_base: u16,
+    /// The first terminal.
+    demo: Option<Shell>,
+    /// The second terminal.
+    shell: Shell,
+    values: Values,
+}
+
+impl Reader<'_> {
+    fn take(&mut self, step: &Step) -> anyhow::Result<()> {
+        match step {
+            Step::Save { name, content } => Ok(fs::write(self.directory.join(name), content)?),
+            Step::Run { command, shown } if command.starts_with("make demo") => {
+                self.start_demo(command)?;
+                self.watch_demo(shown)
+            }
+            Step::Run { command, shown } => self.run(&self.values.fill(command), shown),
+            Step::Watch { shown } => self.watch_demo(shown),
+        }
+    }
+
+    fn run(&mut self, command: &str, shown: &[String]) -> anyhow::Result<()> {
+        let is_polled = POLLED.iter().any(|start| command.starts_with(start));
+        let deadline = Instant::now() + READY_TIME_MAX;
+        loop {
+            let (code, printed) = self.shell.run(command)?;
+            if self.values.fit(shown, &printed) && (code == 0 || !shown.is_empty()) {
+                return Ok(());
+            }
+            let printed = printed.join("\n");
+            ensure!(
+                is_polled && Instant::now() < deadline,
+                "it exited with {code}, and printed:\n{printed}"
+            );
+            std::thread::sleep(Duration::from_millis(100));
+        }
+    }
+
+    /// Does what the Makefile does after the build.
+    fn start_demo(&mut self, command: &str) -> anyhow::Result<()> {
+        self.end_demo()?;
+        let variables = command.trim_start_matches("make demo");
+        let mut terminal = Shell::open(self.directory, self.programs)?;
+        terminal.enter(&format!("DEMO_DIR=quorate-demo DEMO_FLAGS= {variables}"))?;
+        terminal.enter(&format!(
+            "exec quorate demo --dir $DEMO_DIR $DEMO_FLAGS --port-base {}",
+            self.port_base
+        ))?;
+        self.demo = Some(terminal);
+        Ok(())
+    }
+
+    fn watch_demo(&mut self, shown: &[String]) -> anyhow::Result<()> {
+        let demo = self.demo.as_ref().context("no demo is running")?;
+        let printed = demo.read_until(|printed| self.values.fit(shown, printed));
+        printed.map(drop)
+    }
+
+    fn end_demo(&mut self) -> anyhow::Result<()> {
+        self.demo.take().map_or(Ok(()), Shell::interrupt)
+    }
 }

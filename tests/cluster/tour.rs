@@ -19,7 +19,7 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use quorate_harness::{citizens, cluster};
+use quorate_harness::{citizens, cluster, need};
 use quorate_link::Env;
 
 use crate::{
@@ -39,6 +39,7 @@ const POLLED: [&str; 3] = ["curl ", "quorate admin status", "quorate admin repor
 
 #[test]
 fn the_tour() -> anyhow::Result<()> {
+    need("curl")?;
     follow("docs/start.md")
 }
 
@@ -49,6 +50,7 @@ fn a_program_is_written() -> anyhow::Result<()> {
 
 #[test]
 fn a_rule_is_changed() -> anyhow::Result<()> {
+    need("openssl")?;
     follow("docs/policy/change-a-rule.md")
 }
 

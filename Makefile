@@ -16,7 +16,7 @@ RELEASED := 990f90e0
 
 SCREENSHOTS := $(CURDIR)/docs/screenshots
 
-.PHONY: help demo screenshots libraries test lint sim mutants fuzz bench bench-peers storm storm-mutant chaos chaos-mutants chaos-clean build deps clean-demo
+.PHONY: help demo screenshots reference libraries test lint sim mutants fuzz bench bench-peers storm storm-mutant chaos chaos-mutants chaos-clean build deps clean-demo
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 14
@@ -28,6 +28,9 @@ screenshots: build ## take the pictures of the README from a demo of its own, wi
 	@deploy/install-build-deps.sh --browser
 	@mkdir -p $(SCREENSHOTS)
 	@web=$$(.ci/need browser) && QUORATE=$(QUORATE) node $$web/screenshots.mjs $(SCREENSHOTS)
+
+reference: deps ## write docs/reference again, after a change of commands, keys, reasons, limits or metrics
+	@WRITE_REFERENCE=1 RUSTC_WRAPPER=$(CURDIR)/.ci/rustc cargo test --locked --release --workspace --bin quorate reference::
 
 libraries: ## bundle the browser libraries of the till and the console again, after a change in gateway/web/libraries
 	@rm -rf $(CARGO_TARGET_DIR)/libraries/source && mkdir -p $(CARGO_TARGET_DIR)/libraries/vendor

@@ -14,6 +14,9 @@ mod context;
 mod exit;
 mod local_cluster;
 mod process;
+#[cfg(test)]
+#[path = "../../tests/reference/mod.rs"]
+mod reference;
 mod sites_file;
 mod synthetic;
 mod ui;

@@ -110,7 +110,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "utoipa",
-        places: &["gateway/src/public/"],
+        places: &["gateway/src/public/", "gateway/src/sites/site.rs"],
     },
     ForeignCrate {
         name: "pasetors",

@@ -92,7 +92,7 @@ impl NationalId {
     /// let now_ms = Env::system().unix_ms();
     /// let shape = |number| NationalId::new(NationalId::KR_RRN, number).check_shape(now_ms);
     /// assert_eq!(shape("850504-1200000"), Ok(()));
-    /// assert_eq!(shape("850504-120000"), Err(IdShapeError::Length { digits: 13 }));
+    /// assert_eq!(shape("850504120000"), Err(IdShapeError::Length { digits: 13 }));
     /// assert_eq!(shape("850230-1200000"), Err(IdShapeError::ImpossibleDate));
     /// ```
     ///

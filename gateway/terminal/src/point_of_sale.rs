@@ -162,7 +162,7 @@ impl<O: Online> PointOfSale<O> {
     /// use quorate_proto::ids::ProgramId;
     /// use quorate_terminal::{Journal, PointOfSale, SharedJournal, file::DiskFile};
     /// # use quorate_client::{Connection, DeviceKey, Terminal, TerminalIdentity};
-    /// # use quorate_link::{CertificateAuthority, Env, SealingSecret, TlsClient};
+    /// # use quorate_link::{Env, SealingSecret, TlsClient, certs::CertificateAuthority};
     /// # use quorate_proto::ids::{DeviceId, SiteCode};
     ///
     /// # #[tokio::main(flavor = "current_thread")]

@@ -1,6 +1,7 @@
 //! Uses a real cluster as a script says, and collects the facts of all that it answers.
 //!
-//! A step that fails does not end the tour: its facts are missing, and the gates say which. The transcript says why.
+//! A command or request that fails does not end the tour: its facts are missing, and the gates say which. The transcript
+//! says why. A server that does not start, or an `until` that is never met, ends it with an error.
 
 mod actions;
 mod script;

@@ -136,13 +136,13 @@ impl Person {
     }
 
     /// The same by an operator.
-    pub(crate) fn is_corrected(self) -> String {
+    pub(crate) fn correction(self) -> String {
         let (sale, request) = (self.first_sale(), self.request(2));
         format!("admin correct {sale} --reason mistake --case 17 --request-id {request}")
     }
 
     /// `confirm` or `reject` of that sale.
-    pub(crate) fn is_reviewed(self, decision: &str) -> String {
+    pub(crate) fn review(self, decision: &str) -> String {
         let sale = self.first_sale();
         format!("admin large-sale {decision} {sale} --reason asked --case 18")
     }

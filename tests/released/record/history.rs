@@ -145,8 +145,8 @@ impl History {
     async fn in_march(&mut self) -> anyhow::Result<()> {
         self.restart_at(on("2020-03-09", "10:00")).await?;
         let have_leaders = async |status: &GetStatusResponse| {
-            let mut shards = status.shards.iter();
-            shards.len() > 0 && shards.all(|shard| shard.leader().is_some())
+            let shards = &status.shards;
+            !shards.is_empty() && shards.iter().all(|shard| shard.leader().is_some())
         };
         let cluster = &self.scene.cluster;
         cluster
@@ -218,7 +218,7 @@ impl History {
             (PHARMACY, OK, Voided.buys(2, 1)),
             (PHARMACY, OK, Voided.voids()),
             (MART, OK, Corrected.buys(2, 1)),
-            (OPERATOR, OK, Corrected.is_corrected()),
+            (OPERATOR, OK, Corrected.correction()),
             (PHARMACY, OK, by_proxy),
             (POST, OK, OverQuota.buys(2, 1)),
             (PHARMACY, OK, LateVoided.buys(2, 1)),
@@ -257,8 +257,8 @@ impl History {
             (PHARMACY, OK, Confirmed.buys_on_paper(6, 1)),
             (PHARMACY, OK, Rejected.buys_on_paper(22, 1)),
             (PHARMACY, OK, "terminal hand-in".to_owned()),
-            (OPERATOR, OK, Confirmed.is_reviewed("confirm")),
-            (OPERATOR, OK, Rejected.is_reviewed("reject")),
+            (OPERATOR, OK, Confirmed.review("confirm")),
+            (OPERATOR, OK, Rejected.review("reject")),
         ])
         .await
     }

@@ -163,7 +163,7 @@ impl List {
         self.ask(PHARMACY, OK, Copied.buys(1, 1));
         self.ask(PHARMACY, OK, Frequent.buys(1, 1) + " --program water");
         self.ask(PHARMACY, OK, Voided.voids());
-        self.ask(OPERATOR, OK, Corrected.is_corrected());
+        self.ask(OPERATOR, OK, Corrected.correction());
         self.ask(VOUCHER_DESK, OK, redeem(&vouchers.used, 1));
         self.ask(PHARMACY, OK, stock("receive 80 --product child", 2));
         self.shows = "a request id with other content is a conflict";
@@ -193,7 +193,7 @@ impl List {
         self.ask(VOUCHER_DESK, OK, redeem(&vouchers.unused, 3));
         self.shows = "a stored sale can be voided or confirmed";
         self.ask(PHARMACY, OK, Represented.voids());
-        self.ask(OPERATOR, OK, Unconfirmed.is_reviewed("confirm"));
+        self.ask(OPERATOR, OK, Unconfirmed.review("confirm"));
         self.shows = "a revoked key and a suspended site stay locked out";
         self.ask(STOLEN, REFUSED, New.buys(1, 8));
         self.ask(MART, REFUSED, New.buys(1, 7));

@@ -3,7 +3,10 @@
 use std::{fs, os::unix::fs::PermissionsExt as _};
 
 use anyhow::ensure;
-use quorate_harness::rolling::Which::{self, Gateway, Node};
+use quorate_harness::rolling::{
+    Which::{self, Gateway, Node},
+    stop,
+};
 use quorate_proto::admin::GetStatusResponse;
 
 use crate::trial::{
@@ -101,7 +104,7 @@ async fn finish(trial: &Trial) -> anyhow::Result<()> {
 
 /// Gives a node an empty disk. The other two run the other build.
 async fn refill(trial: &mut Trial, node: u64, build: Build) -> anyhow::Result<()> {
-    quorate_harness::rolling::stop(&mut trial.cluster, Node(node)).await?;
+    stop(&mut trial.cluster, Node(node)).await?;
     trial.cluster.wipe(node)?;
     start_empty(trial, node, build).await
 }
@@ -116,13 +119,8 @@ async fn start_empty(trial: &mut Trial, node: u64, build: Build) -> anyhow::Resu
     process.start(&[])?;
 
     let cluster = &trial.cluster;
-    let process = cluster
-        .nodes
-        .iter()
-        .find(|it| it.name == format!("node-{node}"));
-    let has_snapshot = async |_: &GetStatusResponse| {
-        process.is_some_and(|process| process.log_since(logged).contains(SNAPSHOT))
-    };
+    let process = &cluster.nodes[usize::try_from(node)? - 1];
+    let has_snapshot = async |_: &GetStatusResponse| process.log_since(logged).contains(SNAPSHOT);
     cluster
         .await_status("it has a snapshot", has_snapshot)
         .await?;

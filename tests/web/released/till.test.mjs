@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, test } from "node:test";
-import { launch, quorate } from "../browser.mjs";
+import { launch, quorate, until } from "../browser.mjs";
 import { sell, show, tills } from "../till.mjs";
 import { customers, openPage, receive, reconnect, shown, slipsFile, startLine, tillFile, unansweredDelivery } from "./scene.mjs";
 import { writeStorage } from "./storage.mjs";
@@ -30,11 +30,17 @@ async function openReleased() {
 
 async function upgrade(page, line) {
   line.files = null;
-  await page.evaluate(async () => {
-    const replaced = new Promise((resolve) => navigator.serviceWorker.addEventListener("controllerchange", resolve));
-    await (await navigator.serviceWorker.ready).update();
-    await replaced;
-  });
+  const devTools = await page.context().newCDPSession(page);
+  await devTools.send("ServiceWorker.enable");
+  const registration = await page.evaluateHandle(() => navigator.serviceWorker.ready);
+  const old = await registration.evaluateHandle(({ active }) => active);
+  await registration.evaluate((it) => it.update().then(() => {}));
+  const isReplaced = async () => {
+    // Chromium may let the old worker run for five more minutes.
+    if (await registration.evaluate(({ waiting }) => waiting !== null)) await devTools.send("ServiceWorker.stopAllWorkers");
+    return registration.evaluate(({ active }, old) => active !== old && active.state === "activated", old);
+  };
+  await until(isReplaced, "the worker of the release was not replaced", 500);
   await page.reload();
   const today = await (await fetch(`${tills}/app.js`)).text();
   assert.equal(await page.evaluate(async () => (await fetch("/app.js")).text()), today);

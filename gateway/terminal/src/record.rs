@@ -3,6 +3,8 @@
 //! A body is its kind (1 byte) and its content. Kinds and layouts are durable: a journal may wait for 35 days and be
 //! read by a later version. A record of an unknown kind is skipped.
 
+mod format1;
+
 use prost::Message as _;
 use quorate_client::SignedSlip;
 use quorate_link::SealingKey;
@@ -71,6 +73,14 @@ impl Record {
         let (kind, rest) = body.split_first()?;
         Some(match *kind {
             SLIP => Self::Slip(SignedSlip::from_bytes(rest).ok()?),
+            // Every rejection was final then. Those that no longer are let the slip wait again.
+            SETTLED if let Some((request_id, settled)) = format1::outcome(rest) => {
+                if settled.answer.is_final() {
+                    Self::Settled(request_id, settled)
+                } else {
+                    Self::Refused(request_id, settled)
+                }
+            }
             SETTLED | REFUSED => {
                 let (request_id, settled) = Settled::from_bytes(rest)?;
                 match (*kind == SETTLED, settled.answer.is_final()) {

@@ -153,14 +153,18 @@ impl SealingSecret {
         let (encapsulated, sealed) = sealed.split_at(ENCAPSULATED_BYTES);
         let encapsulated = <X25519HkdfSha256 as hpke::Kem>::EncappedKey::from_bytes(encapsulated)
             .map_err(|_| UnsealError)?;
-        let text = single_shot_open::<ChaCha20Poly1305, HkdfSha256, X25519HkdfSha256>(
-            &OpModeR::Base,
-            &self.secret,
-            &encapsulated,
-            &info(request_id),
-            sealed,
-            &[],
-        );
+        let open = |info: &[u8], aad: &[u8]| {
+            single_shot_open::<ChaCha20Poly1305, HkdfSha256, X25519HkdfSha256>(
+                &OpModeR::Base,
+                &self.secret,
+                &encapsulated,
+                info,
+                sealed,
+                aad,
+            )
+        };
+        // Terminals of release 2891c27 bind the request id through `aad`. A slip does not say which way it was sealed.
+        let text = open(&info(request_id), &[]).or_else(|_| open(CONTEXT, request_id.as_bytes()));
         let text = Zeroizing::new(text.map_err(|_| UnsealError)?);
         unpack(&text).ok_or(UnsealError)
     }
@@ -255,6 +259,24 @@ mod tests {
         assert_eq!(secret.open(&bytes, request(2)).err(), Some(UnsealError));
         let other = SealingSecret::from_bytes(&[8; 32]);
         assert_eq!(other.open(&bytes, request(1)).err(), Some(UnsealError));
+    }
+
+    #[test]
+    fn an_id_with_the_request_id_as_aad_opens_only_with_its_slip() {
+        let secret = SealingSecret::from_bytes(&[7; 32]);
+        let (encapsulated, text) =
+            single_shot_seal_with_rng::<ChaCha20Poly1305, HkdfSha256, X25519HkdfSha256>(
+                &OpModeS::Base,
+                &X25519HkdfSha256::sk_to_pk(&secret.secret),
+                CONTEXT,
+                &pack("KR-RRN", NUMBER).unwrap()[..],
+                request(1).as_bytes(),
+                &mut EnvRng(Env::system().random),
+            )
+            .unwrap();
+        let bytes = [&encapsulated.to_bytes()[..], &text].concat();
+        assert_eq!(*secret.open(&bytes, request(1)).unwrap().number, NUMBER);
+        assert_eq!(secret.open(&bytes, request(2)).err(), Some(UnsealError));
     }
 
     #[test]

@@ -76,7 +76,7 @@ impl TillsConfig {
 pub struct RotatingKeys {
     /// Turn national IDs into keys. The cluster view says which are used; a new cluster takes the first.
     pub peppers: Vec<Zeroizing<[u8; 32]>>,
-    /// Make the numbers of vouchers.
+    /// Make the numbers of vouchers. With none, every voucher of 6 to 32 letters and digits is valid, and none is issued.
     pub voucher_keys: Vec<Zeroizing<[u8; 32]>>,
     /// Seal session tokens.
     pub token_keys: Vec<Zeroizing<[u8; 32]>>,

@@ -33,6 +33,10 @@ impl IdScheme {
     /// Every scheme.
     pub const ALL: [Self; 3] = [Self::KrRrn, Self::TwNid, Self::Voucher];
 
+    /// What a new program accepts if it names no schemes: those of release 2891c27, whose programs could not name any. A
+    /// scheme that is added later does not belong here.
+    pub const IMPLIED: [Self; 3] = [Self::KrRrn, Self::TwNid, Self::Voucher];
+
     /// The name in the contract. No name is the beginning of another, so name and ID can be concatenated for hashing.
     #[must_use]
     pub const fn name(self) -> &'static str {

@@ -62,13 +62,20 @@ fn read_id(given: &str, question: &str, context: &CliContext) -> Result<National
 }
 
 /// The ID of a real person must not be an argument: the shell keeps it, and every user can list it.
-fn accept_argument(purpose: PurposeName) -> Result<(), Failure> {
+fn accept_argument(purpose: Option<PurposeName>) -> Result<(), Failure> {
+    const RISK: &str =
+        "an ID on the command line stays in the shell's history and in the list of processes";
     match purpose {
-        PurposeName::Trial => Ok(()),
-        PurposeName::Production => Err(Failure::usage(
-            "an ID on the command line stays in the shell's history and in the list of processes",
-        )
-        .next("leave it out to be asked for it, or write `-` and pass it on standard input")),
+        Some(PurposeName::Trial) => Ok(()),
+        // Scripts for release 2891c27 pass IDs as arguments, and its contexts have no purpose.
+        None => {
+            tracing::warn!(
+                "{RISK}: write `-` and pass it on standard input, or set `purpose` in the context"
+            );
+            Ok(())
+        }
+        Some(PurposeName::Production) => Err(Failure::usage(RISK)
+            .next("leave it out to be asked for it, or write `-` and pass it on standard input")),
     }
 }
 
@@ -200,8 +207,10 @@ mod tests {
 
     #[test]
     fn only_a_trial_accepts_an_id_as_an_argument() {
-        assert!(accept_argument(PurposeName::Trial).is_ok());
-        let refused = accept_argument(PurposeName::Production).map_err(|error| error.to_string());
+        assert!(accept_argument(Some(PurposeName::Trial)).is_ok());
+        assert!(accept_argument(None).is_ok());
+        let refused =
+            accept_argument(Some(PurposeName::Production)).map_err(|error| error.to_string());
         assert!(refused.is_err_and(|error| error.contains("standard input")));
     }
 }

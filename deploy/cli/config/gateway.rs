@@ -30,8 +30,9 @@ pub(crate) struct GatewayFile {
     pub(crate) cluster_id: String,
     /// The gateway's name, as in its certificate.
     pub(crate) name: String,
-    /// Its clients. Without a default, so that nobody gives the secrets to a gateway that faces the internet by omission.
-    pub(crate) role: RoleName,
+    /// Its clients; `all` if absent, with a warning if it then has the secrets and serves the public.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) role: Option<RoleName>,
     /// Where terminals and operators connect; not needed in the role `public`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) listen: Option<SocketAddr>,
@@ -137,11 +138,21 @@ pub(crate) struct SecretFiles {
     /// Turns a national ID into a key. If it is lost, all purchases are lost. Two lines while it is being replaced.
     pub(crate) pepper: PathBuf,
     /// Seal session tokens, one key in each line. The first is used, all are accepted.
-    pub(crate) token_keys: PathBuf,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) token_keys: Option<PathBuf>,
     /// Open the national IDs on slips, in the same way.
+    #[serde(alias = "sealing_key")]
     pub(crate) sealing_keys: PathBuf,
-    /// Make the numbers of vouchers, in the same way.
-    pub(crate) voucher_keys: PathBuf,
+    /// Make the numbers of vouchers, in the same way. Required, except with `token_key`. Without them, every voucher of 6 to 32
+    /// letters and digits is valid.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) voucher_keys: Option<PathBuf>,
+    /// The name of `token_keys` in release 2891c27.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) token_key: Option<PathBuf>,
+    /// More files of sealing keys, which only open slips. Release 2891c27 had one key in each file.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) older_sealing_keys: Vec<PathBuf>,
 }
 
 const fn twelve_hours() -> u64 {
@@ -152,7 +163,13 @@ impl Loaded<GatewayFile> {
     /// The gateway validates the values. `role` overrides the file's.
     pub(crate) fn to_config(&self, role: Option<RoleName>) -> Result<GatewayConfig, ConfigError> {
         let file = &self.value;
-        let role = role.unwrap_or(file.role);
+        let role = role.or(file.role).unwrap_or_else(|| {
+            if file.public.is_some() {
+                let path = self.path.display();
+                tracing::warn!(%path, "no `role`: this gateway has the secrets and serves the public, so keep it off the internet");
+            }
+            RoleName::All
+        });
         let terminals = (role != RoleName::Public).then(|| self.terminals());
         let public = file.public.as_ref().filter(|_| role != RoleName::Terminals);
         let public = public.map(|public| self.public(public));
@@ -171,11 +188,33 @@ impl Loaded<GatewayFile> {
     /// The keys that may change.
     pub(crate) fn keys(&self) -> Result<RotatingKeys, ConfigError> {
         let secrets = self.secrets()?;
+        let read = |path: &PathBuf| keys::read_keys(&self.resolve(path));
+        let (token_keys, voucher_keys) = match (
+            &secrets.token_keys,
+            &secrets.token_key,
+            &secrets.voucher_keys,
+        ) {
+            (Some(_), Some(_), _) => {
+                return Err(
+                    self.invalid("[secrets] has both token_keys and token_key: remove token_key")
+                );
+            }
+            (None, None, _) => return Err(self.missing("secrets.token_keys")),
+            // Only a file of release 2891c27 may lack them. In any other, an oversight would make invented vouchers valid.
+            (Some(_), None, None) => return Err(self.missing("secrets.voucher_keys")),
+            (Some(tokens), None, vouchers) | (None, Some(tokens), vouchers) => (tokens, vouchers),
+        };
+        let mut sealing_keys = read(&secrets.sealing_keys)?;
+        for path in &secrets.older_sealing_keys {
+            let mut older = read(path)?;
+            older.retain(|key| !sealing_keys.contains(key));
+            sealing_keys.append(&mut older);
+        }
         Ok(RotatingKeys {
-            peppers: keys::read_keys(&self.resolve(&secrets.pepper))?,
-            voucher_keys: keys::read_keys(&self.resolve(&secrets.voucher_keys))?,
-            token_keys: keys::read_keys(&self.resolve(&secrets.token_keys))?,
-            sealing_keys: keys::read_keys(&self.resolve(&secrets.sealing_keys))?,
+            peppers: read(&secrets.pepper)?,
+            voucher_keys: voucher_keys.as_ref().map_or(Ok(Vec::new()), read)?,
+            token_keys: read(token_keys)?,
+            sealing_keys,
         })
     }
 

@@ -10,7 +10,7 @@ use jiff::{
     tz::TimeZoneDatabase,
 };
 use quorate_proto::{
-    id_scheme::UnknownIdScheme,
+    id_scheme::{IdScheme, UnknownIdScheme},
     ids::{GroundId, ProductId, ProgramId, RuleId, SiteType},
     program::{
         BirthYearLimit, BirthYears, Digits, Product, Program, ProgramDraft, ProxyGround, Rotation,
@@ -29,8 +29,9 @@ struct ProgramFile {
     /// IANA name of the time zone that defines its days, such as "Asia/Seoul". It cannot be changed later.
     time_zone: String,
     /// The IDs that give a right to the ration: "KR-RRN", "TW-NID" or "VOUCHER". Each ID has a ration of its own, so
-    /// list two schemes only if nobody has an ID of both.
-    id_schemes: Vec<String>,
+    /// list two schemes only if nobody has an ID of both. Default: those of the version in the cluster, or all three for a
+    /// new program, with a warning.
+    id_schemes: Option<Vec<String>>,
     /// What is rationed, at most `PRODUCTS_MAX` products. They share one ration, and sites keep stock of each. Sales
     /// that name none are of the first. Later, the first cannot change and none can be removed. Default: one product
     /// with the id of the program.
@@ -214,29 +215,78 @@ struct ProxyEntry {
     note: String,
 }
 
-/// Reads and validates a program.
+/// A valid program from a file, which may leave its schemes of IDs to the cluster.
+pub(crate) struct ProgramInFile {
+    program: Program,
+    names_id_schemes: bool,
+}
+
+impl ProgramInFile {
+    /// Reads and validates a file.
+    ///
+    /// # Errors
+    /// Names the file, and the line or the rule.
+    pub(crate) fn load(path: &Path) -> Result<Self, ConfigError> {
+        let text = fs::read_to_string(path).map_err(|source| ConfigError::Read {
+            path: path.to_owned(),
+            source,
+        })?;
+        Self::parse(path, &text)
+    }
+
+    fn parse(path: &Path, text: &str) -> Result<Self, ConfigError> {
+        let file: ProgramFile =
+            serde_saphyr::from_str(text).map_err(|error| syntax_error(path, &error))?;
+        Ok(Self {
+            names_id_schemes: file.id_schemes.is_some(),
+            program: to_program(file).map_err(|message| ConfigError::Invalid {
+                path: path.to_owned(),
+                message,
+            })?,
+        })
+    }
+
+    pub(crate) fn id(&self) -> ProgramId {
+        self.program.id()
+    }
+
+    /// Whether the result of [`Self::replacing`] depends on its argument.
+    pub(crate) const fn needs_stored_version(&self) -> bool {
+        !self.names_id_schemes
+    }
+
+    /// The program as the successor of the `stored` version; `None`: it is new.
+    pub(crate) fn replacing(self, stored: Option<&Program>) -> Program {
+        if self.names_id_schemes {
+            return self.program;
+        }
+        let mut draft = self.program.to_draft();
+        draft.id_schemes = Program::implied_id_schemes(stored).to_vec();
+        if draft.id_schemes.len() > 1 {
+            tracing::warn!(
+                "program {} has no `id_schemes`, so a person has one ration for each kind of ID: add a line such as `id_schemes: [KR-RRN]`",
+                draft.id
+            );
+        }
+        Program::new(draft).expect("the schemes are those of a valid program")
+    }
+}
+
+/// Reads and validates a program that does not replace another.
 ///
 /// # Errors
 /// Names the file, and the line or the rule.
 pub(crate) fn load(path: &Path) -> Result<Program, ConfigError> {
-    let text = fs::read_to_string(path).map_err(|source| ConfigError::Read {
-        path: path.to_owned(),
-        source,
-    })?;
-    parse(path, &text)
+    Ok(ProgramInFile::load(path)?.replacing(None))
 }
 
 /// Reads the text of a program file.
 ///
 /// # Errors
 /// Names the file, and the line or the rule.
+#[cfg(test)]
 pub(crate) fn parse(path: &Path, text: &str) -> Result<Program, ConfigError> {
-    let file: ProgramFile =
-        serde_saphyr::from_str(text).map_err(|error| syntax_error(path, &error))?;
-    to_program(file).map_err(|message| ConfigError::Invalid {
-        path: path.to_owned(),
-        message,
-    })
+    Ok(ProgramInFile::parse(path, text)?.replacing(None))
 }
 
 fn syntax_error(path: &Path, error: &serde_saphyr::Error) -> ConfigError {
@@ -268,7 +318,10 @@ fn to_program(file: ProgramFile) -> Result<Program, String> {
                 file.time_zone
             )
         })?;
-    let schemes = file.id_schemes.iter();
+    let schemes: Result<Vec<IdScheme>, UnknownIdScheme> = match &file.id_schemes {
+        Some(names) => names.iter().map(|name| name.parse()).collect(),
+        None => Ok(IdScheme::IMPLIED.to_vec()),
+    };
     let products = file.products.into_iter().map(|product| {
         Ok(Product {
             id: ProductId::parse(&product.id)
@@ -289,10 +342,7 @@ fn to_program(file: ProgramFile) -> Result<Program, String> {
             .map(|text| date("holidays", text))
             .collect::<Result<_, _>>()?,
         rules: rules.collect::<Result<_, String>>()?,
-        id_schemes: schemes
-            .map(|text| text.parse())
-            .collect::<Result<_, UnknownIdScheme>>()
-            .map_err(|error| format!("`id_schemes`: {error}"))?,
+        id_schemes: schemes.map_err(|error| format!("`id_schemes`: {error}"))?,
         time_zone: file.time_zone,
         version: 0,
     };

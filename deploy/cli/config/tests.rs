@@ -10,6 +10,7 @@ use super::{
     context::ContextFile,
     file::{Loaded, parse_toml},
     gateway::{GatewayFile, RoleName},
+    keys,
     node::NodeFile,
     program,
 };
@@ -59,11 +60,51 @@ fn missing_and_mistyped_values_are_named_with_their_line() {
     assert!(text_of_error.contains("`cluster_id`"), "{text_of_error}");
 }
 
+/// The keys of the sample gateway with other lines in `[secrets]`. Each of the files `1` to `4` holds a key of such bytes.
+fn keys_with(secrets: &str) -> Result<[Vec<u8>; 3], String> {
+    let dir = tempfile::tempdir().unwrap();
+    for byte in 1..=4 {
+        keys::write_key(&dir.path().join(byte.to_string()), &[byte; 32]).unwrap();
+    }
+    let (start, _) = include_str!("../../config/gateway.toml")
+        .split_once("\n[secrets]")
+        .unwrap();
+    let path = dir.path().join("gateway.toml");
+    std::fs::write(
+        &path,
+        format!("{start}\n[secrets]\npepper = '1'\n{secrets}"),
+    )
+    .unwrap();
+    let keys = super::load::<GatewayFile>(&path).and_then(|file| file.keys());
+    let keys = keys.map_err(|error| error.to_string())?;
+    Ok([keys.token_keys, keys.sealing_keys, keys.voucher_keys]
+        .map(|keys| keys.iter().map(|key| key[0]).collect()))
+}
+
 #[test]
-fn a_gateway_must_say_whom_it_serves() {
-    let text = include_str!("../../config/gateway.toml").replace("role = ", "# role = ");
-    let error = error_of::<GatewayFile>("gateway.toml", &text);
-    assert!(error.contains("`role`"), "{error}");
+fn the_secrets_of_the_first_release_are_read() {
+    let keys = keys_with("token_key = '2'\nsealing_key = '3'\nolder_sealing_keys = ['4', '3']");
+    assert_eq!(keys, Ok([vec![2], vec![3, 4], vec![]]));
+    let keys = keys_with("token_key = '2'\nsealing_key = '3'\nvoucher_keys = '4'");
+    assert_eq!(keys, Ok([vec![2], vec![3], vec![4]]));
+}
+
+#[test]
+fn secrets_that_are_missing_or_named_twice_are_refused() {
+    for (secrets, words) in [
+        (
+            "token_keys = '2'\nsealing_keys = '3'",
+            "voucher_keys is missing",
+        ),
+        ("sealing_keys = '3'", "token_keys is missing"),
+        (
+            "token_key = '2'\ntoken_keys = '2'\nsealing_key = '3'",
+            "both",
+        ),
+    ] {
+        let error = keys_with(secrets).unwrap_err();
+        assert!(error.contains(words), "{error}");
+    }
 }
 
 #[test]
@@ -93,7 +134,7 @@ fn the_sample_files_are_valid() {
         "public-gateway.toml",
         include_str!("../../config/public-gateway.toml"),
     );
-    assert_eq!(public.value.role, RoleName::Public);
+    assert_eq!(public.value.role, Some(RoleName::Public));
     assert!(public.value.secrets.is_none());
     let text = include_str!("../../config/program.yaml");
     let program = program::parse(Path::new("program.yaml"), text).unwrap();

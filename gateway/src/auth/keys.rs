@@ -42,7 +42,13 @@ impl Keys {
     pub(crate) fn new(keys: &RotatingKeys, cluster_id: &str) -> Result<Keys, GatewayError> {
         check("token_keys", &keys.token_keys)?;
         check("sealing_keys", &keys.sealing_keys)?;
-        check("voucher_keys", &keys.voucher_keys)?;
+        if keys.voucher_keys.is_empty() {
+            tracing::warn!(
+                "there are no voucher_keys: a program that accepts vouchers gives a ration to any invented number"
+            );
+        } else {
+            check("voucher_keys", &keys.voucher_keys)?;
+        }
         check("pepper", &keys.peppers)?;
         let peppers = keys.peppers.iter().map(|pepper| Pepper {
             name: pepper_name(pepper),

@@ -58,6 +58,9 @@ pub(crate) enum NationalIdError {
     /// Another shape.
     #[error("a voucher has 20 letters and digits, with or without hyphens")]
     VoucherShape,
+    /// Another shape, at a gateway without voucher keys.
+    #[error("a voucher has 6 to 32 letters and digits")]
+    UnsignedVoucherShape,
     /// Invented, mistyped, or issued by another cluster.
     #[error("there is no such voucher; compare the number with the voucher and enter it again")]
     VoucherUnknown,

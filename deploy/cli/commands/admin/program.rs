@@ -19,7 +19,7 @@ use quorate_proto::{
 use serde_json::json;
 
 use crate::{
-    config,
+    config::{self, program::ProgramInFile},
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
     ui::{
@@ -102,8 +102,13 @@ pub(crate) async fn run(
         ProgramCommand::Validate(args) => validate(&args.file, output),
         ProgramCommand::Apply { file, now } => {
             let context = context()?;
-            let program = config::program::load(&file)?;
-            apply::apply(&program, 0, now, &context).await
+            let file = ProgramInFile::load(&file)?;
+            let current = if file.needs_stored_version() {
+                find(file.id(), &context).await?
+            } else {
+                None
+            };
+            apply::apply(&file.replacing(current.as_ref()), 0, now, &context).await
         }
         ProgramCommand::List => list(&context()?).await,
         ProgramCommand::Show(args) => show(&stored(args.program, &context()?).await?, output),
@@ -117,8 +122,9 @@ pub(crate) async fn run(
         }
         ProgramCommand::Shadow(args) => {
             let context = context()?;
-            let wanted = config::program::load(&args.file)?;
-            let current = stored(wanted.id(), &context).await?;
+            let file = ProgramInFile::load(&args.file)?;
+            let current = stored(file.id(), &context).await?;
+            let wanted = file.replacing(Some(&current));
             let changed = change::with_shadows(&current, &wanted)?;
             apply::apply(&changed, current.version(), false, &context).await
         }
@@ -218,8 +224,9 @@ fn show(program: &Program, output: Output) -> Result<Exit, Failure> {
 }
 
 async fn diff(file: &Path, context: &CliContext) -> Result<Exit, Failure> {
-    let wanted = config::program::load(file)?;
-    let current = find(wanted.id(), context).await?;
+    let file = ProgramInFile::load(file)?;
+    let current = find(file.id(), context).await?;
+    let wanted = file.replacing(current.as_ref());
     let lines = program_text::differences(current.as_ref(), &wanted);
     let result = json!({ "program": wanted.id().to_string(), "changes": lines });
     context.output.print(&result, |painter| {

@@ -31,6 +31,10 @@ pub(crate) enum SitesCommand {
     Import {
         /// CSV with the columns addr, code, latitude, longitude, name, type
         file: PathBuf,
+
+        /// Has no effect: a row that was left out always gives exit code 2
+        #[arg(long)]
+        strict: bool,
     },
     /// Deny every sale of a site
     Suspend(SiteArgs),
@@ -49,7 +53,7 @@ pub(crate) struct SiteArgs {
 
 pub(crate) async fn run(command: SitesCommand, context: &CliContext) -> Result<Exit, Failure> {
     match command {
-        SitesCommand::Import { file } => import(&file, context).await,
+        SitesCommand::Import { file, strict: _ } => import(&file, context).await,
         SitesCommand::Suspend(args) => set(args.site, Status::Suspended, context).await,
         SitesCommand::Close(args) => set(args.site, Status::Closed, context).await,
         SitesCommand::Resume(args) => set(args.site, Status::Open, context).await,

@@ -52,6 +52,17 @@ fn errors_name_the_file_the_line_and_the_nearest_key() {
 }
 
 #[test]
+fn a_file_without_id_schemes_never_widens_the_stored_ones() {
+    let path = Path::new("p.yaml");
+    let named = include_str!("../../../config/program.yaml");
+    let stored = parse(path, named).unwrap();
+    let unnamed = named.replace("id_schemes:", "# id_schemes:");
+    let file = || ProgramInFile::parse(path, &unnamed).unwrap();
+    assert_eq!(file().replacing(Some(&stored)), stored);
+    assert_eq!(file().replacing(None).id_schemes(), IdScheme::IMPLIED);
+}
+
+#[test]
 fn ranges_of_years_are_parsed() {
     let born = |first, last| BirthYears { first, last };
     for (text, expected) in [

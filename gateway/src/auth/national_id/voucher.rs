@@ -7,6 +7,11 @@
 //! - Two of 50 million vouchers are the same with a probability of 3 % (11 characters are 55 bits).
 //! - Of 2^45 invented numbers one is valid for each key. With checks, of which a device may make one a second, it takes a million
 //!   years to find it; with slips, at 5,000 a second, two hundred.
+//!
+//! A gateway without voucher keys treats vouchers as release 2891c27 did: somebody else issues them, and every number of 6 to 32
+//! letters and digits is valid.
+
+use std::ops::RangeInclusive;
 
 use hmac::Mac as _;
 use quorate_link::Random;
@@ -31,6 +36,9 @@ const LENGTH: usize = VOUCHER_CHARACTERS;
 /// Numbers are printed in groups of this length.
 const GROUP: usize = 5;
 
+/// Characters of a number that has no MAC.
+const UNSIGNED_LENGTH: RangeInclusive<usize> = 6..=32;
+
 const PURPOSE: &str = "quorate-voucher-v1";
 
 /// Issues and recognises vouchers.
@@ -49,21 +57,37 @@ impl Vouchers {
         }
     }
 
-    /// A new number, in groups with hyphens.
-    pub(crate) fn issue(&self, random: &dyn Random) -> String {
+    /// A new number, in groups with hyphens; `None` without a key.
+    pub(crate) fn issue(&self, random: &dyn Random) -> Option<String> {
+        let key = self.keys.first()?;
         let mut number = Zeroizing::new([0; LENGTH]);
         random.fill(&mut number[..SERIAL]);
         for byte in &mut number[..SERIAL] {
             *byte = character(*byte);
         }
-        let check = Self::check(&self.keys[0], &number[..SERIAL]);
+        let check = Self::check(key, &number[..SERIAL]);
         number[SERIAL..].copy_from_slice(&check);
         let groups = number.chunks(GROUP).map(String::from_utf8_lossy);
-        groups.collect::<Vec<_>>().join("-")
+        Some(groups.collect::<Vec<_>>().join("-"))
     }
 
     /// Reads a number, with or without hyphens.
     pub(super) fn parse(&self, text: &[u8]) -> Result<NationalId, NationalIdError> {
+        let canonical = if self.keys.is_empty() {
+            unsigned(text)?
+        } else {
+            self.signed(text)?
+        };
+        Ok(NationalId {
+            scheme: IdScheme::Voucher,
+            canonical,
+            claims: Claims::default(),
+            checksum_matches: true,
+        })
+    }
+
+    /// A number that one of the keys has issued, as it is hashed.
+    fn signed(&self, text: &[u8]) -> Result<Zeroizing<Vec<u8>>, NationalIdError> {
         let mut number = Zeroizing::new([0; LENGTH]);
         let mut characters = text.iter().filter(|byte| **byte != b'-');
         for slot in number.iter_mut() {
@@ -82,12 +106,7 @@ impl Vouchers {
         if !self.keys.iter().any(has_issued) {
             return Err(NationalIdError::VoucherUnknown);
         }
-        Ok(NationalId {
-            scheme: IdScheme::Voucher,
-            canonical: Zeroizing::new(number.to_vec()),
-            claims: Claims::default(),
-            checksum_matches: true,
-        })
+        Ok(Zeroizing::new(number.to_vec()))
     }
 
     /// The last characters of the number that begins with `serial`.
@@ -96,6 +115,15 @@ impl Vouchers {
         mac.update(serial);
         let tag = mac.finalize().into_bytes();
         std::array::from_fn(|index| character(tag[index]))
+    }
+}
+
+/// A number without a MAC, as it is hashed.
+fn unsigned(text: &[u8]) -> Result<Zeroizing<Vec<u8>>, NationalIdError> {
+    if UNSIGNED_LENGTH.contains(&text.len()) && text.iter().all(u8::is_ascii_alphanumeric) {
+        Ok(Zeroizing::new(text.to_ascii_uppercase()))
+    } else {
+        Err(NationalIdError::UnsignedVoucherShape)
     }
 }
 
@@ -132,7 +160,7 @@ mod tests {
     #[test]
     fn an_issued_voucher_is_accepted_however_it_is_typed() {
         let random = Counting::default();
-        let number = vouchers().issue(&random);
+        let number = vouchers().issue(&random).unwrap();
         assert_eq!(&number[..12], "01234-56789-");
         assert_eq!(number.len(), 23);
         let expected = canonical(&number);
@@ -144,13 +172,16 @@ mod tests {
         ] {
             assert_eq!(canonical(&typed), expected, "{typed}");
         }
-        let other = vouchers().issue(&random);
+        let other = vouchers().issue(&random).unwrap();
         assert!(canonical(&other).is_some_and(|other| Some(other) != expected));
     }
 
     #[test]
     fn a_voucher_with_any_wrong_character_is_unknown() {
-        let number = vouchers().issue(&Counting::default()).replace('-', "");
+        let number = vouchers()
+            .issue(&Counting::default())
+            .unwrap()
+            .replace('-', "");
         for at in 0..LENGTH {
             let mut wrong = number.clone().into_bytes();
             wrong[at] = if wrong[at] == b'7' { b'8' } else { b'7' };
@@ -164,9 +195,20 @@ mod tests {
     #[test]
     fn the_first_key_issues_and_all_are_accepted() {
         let both = Vouchers::new(&[[8; 32].into(), [7; 32].into()]);
-        let old = vouchers().issue(&Counting::default());
+        let old = vouchers().issue(&Counting::default()).unwrap();
         assert!(both.parse(old.as_bytes()).is_ok());
-        assert_eq!(canonical(&both.issue(&Counting::default())), None);
+        assert_eq!(canonical(&both.issue(&Counting::default()).unwrap()), None);
+    }
+
+    #[test]
+    fn without_keys_any_number_is_valid_and_none_is_issued() {
+        let keyless = Vouchers::new(&[]);
+        assert_eq!(*keyless.parse(b"home01").unwrap().canonical, b"HOME01");
+        for text in ["HOME1", "HOME-01", &"1".repeat(33)] {
+            let error = keyless.parse(text.as_bytes()).err();
+            assert_eq!(error, Some(NationalIdError::UnsignedVoucherShape), "{text}");
+        }
+        assert_eq!(keyless.issue(&Counting::default()), None);
     }
 
     #[test]

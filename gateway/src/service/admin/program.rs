@@ -26,9 +26,15 @@ pub(super) async fn put(
     request: PutProgramRequest,
     admitted: &Admitted,
 ) -> Result<PutProgramResponse, Status> {
-    let program = request
+    let mut program = request
         .program
         .ok_or_else(|| errors::invalid("program", "a program is required"))?;
+    if program.id_schemes.is_empty() {
+        let map = shared.shard_map(admitted.deadline).await?;
+        let stored = program.id.parse().ok().and_then(|id| map.program(&id));
+        let schemes = Program::implied_id_schemes(stored).iter();
+        program.id_schemes = schemes.map(ToString::to_string).collect();
+    }
     let program = Program::try_from(program)
         .map_err(|error| errors::invalid(&error.field, error.to_string()))?;
     let id = program.id();

@@ -3,6 +3,7 @@
 use quorate_proto::{
     admin::{IssueVouchersRequest, IssueVouchersResponse, Voucher},
     limits,
+    status::ErrorReason,
 };
 use tonic::Status;
 
@@ -21,10 +22,12 @@ pub(super) fn issue(
     }
     let keys = shared.auth.keys();
     let random = &*shared.env().random;
-    let vouchers = (0..request.count).map(|_| Voucher {
-        number: keys.vouchers.issue(random),
-    });
+    let numbers = (0..request.count).map(|_| keys.vouchers.issue(random));
+    let vouchers: Option<_> = numbers
+        .map(|number| Some(Voucher { number: number? }))
+        .collect();
+    let no_key = "this gateway has no voucher_keys: add them to [secrets] of every gateway";
     Ok(IssueVouchersResponse {
-        vouchers: vouchers.collect(),
+        vouchers: vouchers.ok_or_else(|| errors::plain(ErrorReason::InvalidField, no_key))?,
     })
 }

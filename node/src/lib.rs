@@ -3,7 +3,7 @@
 //! A request passes through these modules: `transport` receives it, `serve` decodes it, `shard` queues it, `raft`
 //! replicates it, `quorate_core` decides it, and `storage` writes the result. Modules depend on each other only in this
 //! order. `links` sends messages to other nodes, `clock` compares the nodes' clocks, `system` follows the cluster view
-//! and its `version`, and `placement` creates and moves replicas.
+//! and its `version`, and `placement` creates and moves replicas. [`migrate`] converts the disks of an earlier format.
 //!
 //! The node reads no files outside its data directory and no environment variables, and has no global state. Clock,
 //! random generator, task spawner and certificates are passed in; [`seams`] lists what a simulator replaces.
@@ -18,6 +18,7 @@ mod failure;
 mod limits;
 mod links;
 mod metrics;
+pub mod migrate;
 mod placement;
 mod raft;
 mod run;
@@ -43,4 +44,4 @@ pub use metrics::metric_registry;
 pub use raft::decoders;
 pub use run::{NodeError, run};
 pub use stopped::{StoppedNode, StoppedReplica};
-pub use storage::{REPLACE_DISK, StorageTuning};
+pub use storage::{DISK_FORMAT, REPLACE_DISK, StorageTuning};

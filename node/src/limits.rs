@@ -428,6 +428,9 @@ pub(crate) const SITES_PER_FRAME: usize = 256;
 /// Frames of all shards that are queued for one gateway. At the limit, changes are sent less often.
 pub(crate) const SITE_FRAMES_QUEUED: usize = 16;
 
+/// Rows that a migration converts before it writes them: some hundred kilobytes.
+pub(crate) const MIGRATED_ROWS_PER_WRITE: usize = 1024;
+
 const _: () = assert!(
     3 * HEARTBEAT.as_millis() < ELECTION_MAX.as_millis(),
     "two lost heartbeats must neither stop writes nor start an election"

@@ -18,7 +18,8 @@ use crate::failure::StartError;
 use crate::running::{NodeParts, RunningNode};
 use crate::shard::Upkeep;
 use crate::storage::{
-    DirectoryLock, DiskIdentity, DiskSecret, IdentityError, LockError, RocksEngine, StorageError,
+    DirectoryLock, DiskIdentity, DiskSecret, FormatError, IdentityError, LockError, RocksEngine,
+    StorageError, format,
 };
 use crate::transport::{self, MetricsServer, NodeCalls};
 
@@ -47,7 +48,7 @@ pub enum NodeError {
         /// The data directory.
         dir: PathBuf,
     },
-    /// The disk belongs to another node, or its identity is damaged.
+    /// The disk belongs to another node, has another format, or its identity is damaged.
     #[error("{0}")]
     Disk(String),
     /// Storage failed during startup.
@@ -71,6 +72,12 @@ pub enum NodeError {
 
 impl From<IdentityError> for NodeError {
     fn from(error: IdentityError) -> Self {
+        Self::Disk(error.to_string())
+    }
+}
+
+impl From<FormatError> for NodeError {
+    fn from(error: FormatError) -> Self {
         Self::Disk(error.to_string())
     }
 }
@@ -104,6 +111,8 @@ async fn run_until(
         ClientAuth::Required,
         &env,
     )?;
+    // Before the lock, which writes to the directory.
+    format::check(&config.data_dir)?;
     // Before the ports: they would be in use as well.
     let _lock = lock_directory(&config.data_dir)?;
     let listener = TcpListener::bind(config.listen)
@@ -121,6 +130,7 @@ async fn run_until(
         None => None,
     };
     let identity = open_identity(&config, &env)?;
+    format::mark_current(&config.data_dir)?;
     let storage_failed = |error: StorageError| NodeError::Storage {
         dir: config.data_dir.clone(),
         detail: error.to_string(),

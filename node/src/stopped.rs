@@ -10,7 +10,7 @@ use quorate_proto::ids::{NodeId, ShardId};
 use crate::raft::{LogPosition, last_entry, pending_splits, read_to_last_entry};
 use crate::run::{NodeError, lock_failed};
 use crate::shard::stored_shards;
-use crate::storage::{DirectoryLock, DiskIdentity, RocksEngine, StorageError};
+use crate::storage::{DirectoryLock, DiskIdentity, RocksEngine, StorageError, format};
 
 /// See the module. While it exists, no node can start on this data.
 pub struct StoppedNode {
@@ -37,6 +37,7 @@ impl StoppedNode {
     /// # Errors
     /// The node runs, or its data cannot be read.
     pub fn open(dir: &Path) -> Result<Self, NodeError> {
+        format::check(dir)?;
         let lock = DirectoryLock::share(dir).map_err(|error| lock_failed(dir, &error))?;
         let identity = DiskIdentity::read(dir)?;
         let identity = identity.ok_or_else(|| {

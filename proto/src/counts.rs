@@ -48,6 +48,12 @@ impl ReasonCounts {
     }
 }
 
+impl FromIterator<(DenialReason, u64)> for ReasonCounts {
+    fn from_iter<I: IntoIterator<Item = (DenialReason, u64)>>(counts: I) -> Self {
+        Self(counts.into_iter().collect())
+    }
+}
+
 /// Sales and denials of one local day, site type, region and program. A void counts on the day of its sale, so the
 /// sales of a day less its voids are what was kept of that day.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]

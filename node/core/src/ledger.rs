@@ -18,6 +18,7 @@ mod devices;
 mod errors;
 mod explain;
 mod history;
+mod import;
 mod judge;
 mod older;
 mod pepper;
@@ -41,6 +42,7 @@ pub use answer::Answerer;
 pub use batch::apply_batch;
 pub use deliver::outbox_rows;
 pub use explain::{Explanation, Situation, explain};
+pub use import::citizen_rows;
 pub use record::{
     CitizenRecord, ClockCorrection, CountedSession, DayUnits, Denial, OlderSales, RestoredBackup,
     RevokedKey, ShardFacts, SiteSessions, StockJournal, UnconfirmedSlip, Watermark,

@@ -4,15 +4,18 @@
 //! under new ids.
 
 use std::fmt;
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use data_encoding::HEXLOWER;
 use quorate_proto::ids::NodeId;
 
-const FILE: &str = "NODE";
+use super::files;
+
+pub(super) const FILE: &str = "NODE";
+
+/// Its number is not the format of the directory; see [`super::format`].
 const HEADING: &str = "quorate node disk, format 1";
 
 /// How an operator replaces a disk that cannot be used any more. It may hold the last copy of a shard.
@@ -88,18 +91,8 @@ impl DiskIdentity {
     /// Writes the identity of a disk that has none. Durable on return.
     pub(crate) fn create(&self, dir: &Path) -> Result<(), IdentityError> {
         let path = dir.join(FILE);
-        let write = || -> io::Result<()> {
-            fs::create_dir_all(dir)?;
-            let draft = dir.join(format!("{FILE}.new"));
-            let mut options = OpenOptions::new();
-            options.write(true).create(true).truncate(true).mode(0o600);
-            let mut file = options.open(&draft)?;
-            file.write_all(self.render().as_bytes())?;
-            file.sync_all()?;
-            fs::rename(&draft, &path)?;
-            File::open(dir)?.sync_all()
-        };
-        write().map_err(|source| IdentityError::Io { path, source })
+        files::replace(dir, FILE, &self.render())
+            .map_err(|source| IdentityError::Io { path, source })
     }
 
     /// Checks that the disk belongs to this node.

@@ -2,6 +2,7 @@
 
 mod damage;
 mod options;
+mod single;
 
 use std::fs::{self, File};
 use std::io;
@@ -19,6 +20,7 @@ use rocksdb::{
 };
 
 pub use options::StorageTuning;
+pub(crate) use single::SingleDatabase;
 
 use crate::limits;
 
@@ -132,6 +134,14 @@ impl RocksEngine {
             tables: dir.join("snapshots"),
             table_options: state_options,
         })
+    }
+
+    /// Deletes the databases below `dir`, if there are any.
+    pub(crate) fn destroy(dir: &Path) -> io::Result<()> {
+        match fs::remove_dir_all(dir.join("db")) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed,
+        }
     }
 
     /// A family and its database.

@@ -10,6 +10,7 @@ use crate::{
         demo::DemoArgs,
         gateway::GatewayArgs,
         load::LoadArgs,
+        migrate::MigrateCommand,
         node::NodeArgs,
         replay::ReplayArgs,
         restore::RestoreArgs,
@@ -64,6 +65,9 @@ pub(crate) enum Command {
     /// Fill a new, empty cluster from a backup
     #[command(after_help = EXIT_CODES_HELP)]
     Restore(RestoreArgs),
+    /// Convert the disks and operators' certificates of release 2891c27, while the cluster is stopped
+    #[command(subcommand)]
+    Migrate(MigrateCommand),
     /// Generate load and measure; afterwards, the sites receive the goods that they sold
     #[command(after_help = EXIT_CODES_HELP)]
     Load(Box<LoadArgs>),
@@ -105,7 +109,12 @@ impl Command {
     pub(crate) fn writes_private_files(&self) -> bool {
         matches!(
             self,
-            Self::Demo(_) | Self::Node(_) | Self::Gateway(_) | Self::Replay(_) | Self::Terminal(_)
+            Self::Demo(_)
+                | Self::Node(_)
+                | Self::Gateway(_)
+                | Self::Migrate(MigrateCommand::Disks(_))
+                | Self::Replay(_)
+                | Self::Terminal(_)
         )
     }
 }

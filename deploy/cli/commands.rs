@@ -6,6 +6,7 @@ pub(crate) mod console;
 pub(crate) mod demo;
 pub(crate) mod gateway;
 pub(crate) mod load;
+pub(crate) mod migrate;
 pub(crate) mod node;
 pub(crate) mod replay;
 pub(crate) mod restore;

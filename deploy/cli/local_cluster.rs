@@ -7,6 +7,7 @@ pub(crate) mod children;
 pub(crate) mod directory;
 pub(crate) mod example;
 pub(crate) mod layout;
+pub(crate) mod migrate;
 pub(crate) mod populate;
 pub(crate) mod ports;
 pub(crate) mod prepare;

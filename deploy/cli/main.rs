@@ -13,6 +13,7 @@ mod config;
 mod context;
 mod exit;
 mod local_cluster;
+mod migration;
 mod process;
 #[cfg(test)]
 #[path = "../../tests/reference/mod.rs"]
@@ -26,7 +27,9 @@ use futures_util::FutureExt as _;
 use quorate_link::Env;
 
 use cli::{Cli, Command};
-use commands::{admin, console, demo, gateway, load, node, replay, restore, sale, stock, terminal};
+use commands::{
+    admin, console, demo, gateway, load, migrate, node, replay, restore, sale, stock, terminal,
+};
 use context::CliContext;
 use exit::{Exit, Failure};
 use ui::output::Output;
@@ -75,6 +78,7 @@ async fn run(cli: Cli, output: Output) -> Result<Exit, Failure> {
         Command::Console(args) => console::run(args, context()?).await,
         Command::Admin(command) => admin::run(command, output, &env, context).await,
         Command::Restore(args) => restore::run(args, &common, output, env.clone()).await,
+        Command::Migrate(command) => migrate::run(command, output).await,
         Command::Load(args) => load::run(*args, &context()?).await,
         Command::Replay(args) => replay::run(args, &common, output, env.clone()).await,
     }

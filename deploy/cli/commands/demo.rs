@@ -17,6 +17,7 @@ use crate::{
         children::{Children, Ended},
         directory,
         layout::{Layout, ProcessId, ShapeArgs},
+        migrate,
         populate::{self, OpeningStock},
         ports, prepare,
     },
@@ -46,6 +47,7 @@ pub(crate) async fn run(args: DemoArgs, output: Output, env: Env) -> Result<Exit
     let layout = Layout::new(&args.dir, shape);
     ports::all_free(&layout)?;
     prepare::prepare(&layout, is_new, &checklist, &env)?;
+    migrate::migrate(&layout, &checklist).await?;
     let mut children = Children::new(&layout, &env)?;
     tokio::pin!(stop);
     let ended = tokio::select! {

@@ -51,6 +51,14 @@ addr,code,latitude,longitude,name,type
 전라남도 보성군 보기면 보기로 66,5100000001,,,보기농협하나로마트,03
 ";
 
+/// The codes of [`SITES`], in their order.
+pub(crate) fn site_codes() -> impl Iterator<Item = &'static str> {
+    SITES
+        .lines()
+        .skip(1)
+        .filter_map(|line| line.split(',').nth(1))
+}
+
 /// The first stock of the first sites of [`SITES`]: each public level several times.
 pub(crate) const OPENING_STOCK: [u32; 12] = [101, 250, 60, 12, 1, 86, 31, 150, 44, 9, 120, 1];
 

@@ -106,6 +106,11 @@ impl ProcessId {
     pub(crate) fn name(self) -> String {
         format!("{}-{}", self.kind(), self.number())
     }
+
+    /// Relative to the cluster's directory.
+    pub(crate) fn config_file(self) -> PathBuf {
+        Path::new(&self.name()).join(format!("{}.toml", self.kind()))
+    }
 }
 
 /// The paths and addresses of a local cluster.
@@ -160,7 +165,7 @@ impl Layout {
     }
 
     pub(crate) fn config_file(&self, who: ProcessId) -> PathBuf {
-        self.directory(who).join(format!("{}.toml", who.kind()))
+        self.path(who.config_file())
     }
 
     pub(crate) fn log_file(&self, who: ProcessId) -> PathBuf {

@@ -4,7 +4,10 @@
 
 use std::{fs, time::Duration};
 
-use quorate_client::{AdminClient, AdminError, Operator, StockClient, Terminal, TerminalIdentity};
+use quorate_client::{
+    AdminClient, AdminError, Operator, ReadError, SessionError, StockClient, Terminal,
+    TerminalIdentity,
+};
 use quorate_link::Env;
 use quorate_proto::{
     admin::{
@@ -12,7 +15,7 @@ use quorate_proto::{
     },
     ids::SiteCode,
     status::ErrorReason,
-    v1::{ReceiveStockRequest, SetHeldRequest, SetNoticeRequest},
+    v1::{GetStockRequest, ReceiveStockRequest, SetHeldRequest, SetNoticeRequest},
 };
 
 use super::{
@@ -59,8 +62,13 @@ pub(crate) async fn populate(
     step.done(&format!("{} sites, of all three kinds", sites.len()));
     let step = checklist.begin("terminal");
     let terminal = context.terminal()?;
+    // The directory's list may be that of an earlier release, which has only the first few of the example's sites.
+    let stocked = sites.iter().zip(example::site_codes());
+    let stocked = stocked
+        .take_while(|(site, code)| site.code == *code)
+        .count();
     let at_sites = match stock {
-        OpeningStock::AtSomeSites => &sites[..example::OPENING_STOCK.len()],
+        OpeningStock::AtSomeSites => &sites[..stocked.min(example::OPENING_STOCK.len())],
         OpeningStock::None => &sites[..1],
     };
     let identities = at_sites.iter().map(|site| TerminalIdentity {
@@ -97,6 +105,9 @@ pub(crate) async fn populate(
         let key = identity.key.clone();
         let request_id = |what: &[u8]| key.request_id(&[what, site.as_bytes()]);
         let terminal = Terminal::new(connection.clone(), identity);
+        if !awaits_goods(&terminal).await? {
+            continue;
+        }
         let id = request_id(b"opening stock");
         let request = ReceiveStockRequest {
             request_id: id.to_string(),
@@ -131,6 +142,21 @@ pub(crate) async fn populate(
         layout.public_address(ProcessId::Gateway(1))
     ));
     Ok(status_of(&operator).await?)
+}
+
+/// Whether the terminal's site is open and has never received goods. A request id alone would not prevent a second delivery
+/// once it has expired.
+async fn awaits_goods(terminal: &Terminal) -> Result<bool, ReadError> {
+    let method = StockClient::get_stock;
+    match terminal
+        .read(GetStockRequest {}, method, CALL_TIME_MAX)
+        .await
+    {
+        Ok(stock) => Ok(stock.products.iter().all(|product| product.received == 0)),
+        // An operator has suspended the site, or limited its terminals.
+        Err(ReadError::Rejected(_) | ReadError::Session(SessionError::Rejected(_))) => Ok(false),
+        Err(error) => Err(error),
+    }
 }
 
 async fn status_of(operator: &Operator) -> Result<GetStatusResponse, AdminError> {

@@ -29,6 +29,12 @@ use crate::{
     exit::Failure,
 };
 
+/// A node's data, relative to its configuration.
+pub(super) const DATA_DIR: &str = "data";
+
+/// The places that the public page finds, relative to the cluster's directory.
+pub(super) const LANDMARKS_FILE: &str = "landmarks.csv";
+
 /// All nodes and their clients share one machine.
 const SNAPSHOT_MIB_PER_SECOND: NonZeroU16 = NonZeroU16::new(4).expect("not zero");
 
@@ -69,7 +75,7 @@ pub(crate) fn prepare(
     issue(&operator, "operator", &Role::operator("demo"), &authority)?;
     write(&layout.program_file(), layout.shape.program.text())?;
     write(&layout.sites_file(), example::SITES)?;
-    write(&layout.path("landmarks.csv"), example::LANDMARKS)?;
+    write_landmarks(&layout.root)?;
     write_toml(
         &layout.context_file(),
         "The cluster and the identities of the commands.",
@@ -138,7 +144,7 @@ fn node(layout: &Layout, who: ProcessId, ca: &CertificateAuthority) -> Result<()
         listen: loopback(layout.port(who)),
         advertise: layout.address(who),
         zone: zone(who),
-        data_dir: "data".into(),
+        data_dir: DATA_DIR.into(),
         snapshot_mib_per_second: Some(SNAPSHOT_MIB_PER_SECOND),
         log_keep_seconds: None,
         seeds: Vec::new(),
@@ -150,10 +156,14 @@ fn node(layout: &Layout, who: ProcessId, ca: &CertificateAuthority) -> Result<()
 fn gateway(layout: &Layout, who: ProcessId, ca: &CertificateAuthority) -> Result<(), Failure> {
     let role = Role::Gateway(who.name());
     let tls = issue(&layout.directory(who), who.kind(), &role, ca)?;
-    let file = GatewayFile {
+    write_gateway(&layout.config_file(who), &gateway_file(layout, who, tls))
+}
+
+pub(super) fn gateway_file(layout: &Layout, who: ProcessId, tls: TlsFiles) -> GatewayFile {
+    GatewayFile {
         cluster_id: CLUSTER_ID.to_owned(),
         name: who.name(),
-        role: RoleName::All,
+        role: Some(RoleName::All),
         listen: Some(loopback(layout.port(who))),
         connections_max: Some(TERMINALS_MAX),
         metrics_listen: None,
@@ -167,9 +177,11 @@ fn gateway(layout: &Layout, who: ProcessId, ca: &CertificateAuthority) -> Result
         tls,
         secrets: Some(SecretFiles {
             pepper: "../secrets/pepper".into(),
-            token_keys: "../secrets/token-keys".into(),
+            token_keys: Some("../secrets/token-keys".into()),
             sealing_keys: "../secrets/sealing-keys".into(),
-            voucher_keys: "../secrets/voucher-keys".into(),
+            voucher_keys: Some("../secrets/voucher-keys".into()),
+            token_key: None,
+            older_sealing_keys: Vec::new(),
         }),
         tills: Some(TillsFile {
             listen: loopback(layout.tills_port(who)),
@@ -180,11 +192,18 @@ fn gateway(layout: &Layout, who: ProcessId, ca: &CertificateAuthority) -> Result
             product: None,
             connections_max: Some(PUBLIC_CONNECTIONS_MAX),
             levels_only: false,
-            landmarks: Some("../landmarks.csv".into()),
+            landmarks: Some(Path::new("..").join(LANDMARKS_FILE)),
             map: None,
         }),
-    };
-    write_toml(&layout.config_file(who), "One gateway.", &file)
+    }
+}
+
+pub(super) fn write_gateway(path: &Path, file: &GatewayFile) -> Result<(), Failure> {
+    write_toml(path, "One gateway.", file)
+}
+
+pub(super) fn write_landmarks(root: &Path) -> Result<(), Failure> {
+    write(&root.join(LANDMARKS_FILE), example::LANDMARKS)
 }
 
 fn context(layout: &Layout) -> ContextFile {
@@ -197,7 +216,7 @@ fn context(layout: &Layout) -> ContextFile {
         program: layout.shape.program.id().to_owned(),
         time_zone: example::TIME_ZONE.to_owned(),
         id_scheme: quorate_client::NationalId::KR_RRN.to_owned(),
-        purpose: PurposeName::Trial,
+        purpose: Some(PurposeName::Trial),
         clock: layout.shape.clock,
         terminal: Some(TerminalEntry {
             site: example::SITE.to_owned(),

@@ -1,5 +1,7 @@
 //! Issues certificates: with a new authority for `quorate demo` and tests, or with a cluster's own for a node that joins.
 
+mod reissue;
+
 use std::{collections::BTreeSet, net::IpAddr};
 
 use rcgen::{
@@ -8,6 +10,8 @@ use rcgen::{
 };
 use rustls::pki_types::{CertificateDer, pem::PemObject as _};
 use zeroize::Zeroizing;
+
+pub use reissue::{ReissueError, Reissued, with_roles};
 
 pub use crate::identity::{GATEWAY_SERVER_NAME, NODE_SERVER_NAME, node_server_name};
 use crate::{
@@ -136,6 +140,20 @@ impl CertificateAuthority {
         names: &[&str],
         validity: Validity,
     ) -> Result<Issued, CertificateError> {
+        let key = KeyPair::generate()?;
+        let params = self.params_for(role, names, validity)?;
+        Ok(Issued {
+            cert_pem: params.signed_by(&key, &self.issuer)?.pem(),
+            key_pem: Zeroizing::new(key.serialize_pem()),
+        })
+    }
+
+    fn params_for(
+        &self,
+        role: &Role,
+        names: &[&str],
+        validity: Validity,
+    ) -> Result<CertificateParams, CertificateError> {
         let mut params = params(&role.to_string(), validity);
         params.subject_alt_names = vec![SanType::URI(role.uri(&self.cluster_id).try_into()?)];
         let mut serves = true;
@@ -162,12 +180,7 @@ impl CertificateAuthority {
         if serves {
             params.insert_extended_key_usage(ExtendedKeyUsagePurpose::ServerAuth);
         }
-        let key = KeyPair::generate()?;
-        let certificate = params.signed_by(&key, &self.issuer)?;
-        Ok(Issued {
-            cert_pem: certificate.pem(),
-            key_pem: Zeroizing::new(key.serialize_pem()),
-        })
+        Ok(params)
     }
 
     /// The TLS material of a process that uses this certificate and trusts this authority.

@@ -91,7 +91,9 @@ pub enum IdentityError {
     ForeignCluster,
     /// The part after the cluster is not `node/<id>`, `gateway/<name>`, `public/<name>` or
     /// `operator/<name>/<roles>`.
-    #[error("the certificate's identity names no known role")]
+    #[error(
+        "the certificate's identity names no known role; `quorate migrate operator` adds roles to an operator's that has none"
+    )]
     UnknownRole,
 }
 
@@ -145,6 +147,14 @@ pub(crate) fn identity_of(certificate_der: &[u8]) -> Result<String, IdentityErro
         None => Ok(identity.to_owned()),
         Some(_) => Err(IdentityError::Ambiguous),
     }
+}
+
+/// The cluster and the name in the certificate (DER) of an operator without roles.
+pub(crate) fn operator_without_roles(certificate_der: &[u8]) -> Option<(String, String)> {
+    let identity = identity_of(certificate_der).ok()?;
+    let (cluster_id, name) = identity.split_once("/operator/")?;
+    (is_cluster_id(cluster_id) && is_peer_name(name))
+        .then(|| (cluster_id.to_owned(), name.to_owned()))
 }
 
 /// The role that a certificate (DER) gives its holder in `cluster_id`.

@@ -38,7 +38,8 @@ impl OperatorRole {
         }
     }
 
-    fn parse(name: &str) -> Option<Self> {
+    /// The role with this name.
+    pub fn parse(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|role| role.name() == name)
     }
 }

@@ -42,10 +42,12 @@ impl Demo {
     }
 
     pub(crate) fn start(directory: &Path, port_base: u16) -> anyhow::Result<Self> {
-        let mut child = Self::command(directory, port_base)
-            .stdout(Stdio::piped())
-            .spawn()
-            .context("spawn")?;
+        Self::run(&mut Self::command(directory, port_base))
+    }
+
+    /// Starts a [`Self::command`], and waits until it is ready.
+    pub(crate) fn run(command: &mut Command) -> anyhow::Result<Self> {
+        let mut child = command.stdout(Stdio::piped()).spawn().context("spawn")?;
         let output = child.stdout.take().context("its output is piped")?;
         let (sender, lines) = mpsc::channel();
         std::thread::spawn(move || {

@@ -1,0 +1,172 @@
+//! `quorate demo` and `quorate migrate operator` on the files of a demo of release 2891c27.
+
+use std::{fs, os::unix::fs::PermissionsExt as _, path::Path};
+
+use anyhow::ensure;
+use quorate_harness::cli::Cli;
+use quorate_link::{Env, Role, certs::CertificateAuthority};
+use quorate_proto::ids::NodeId;
+use quorate_released::{archive, clock::WallClock};
+use rcgen::{CertificateParams, ExtendedKeyUsagePurpose, Issuer, KeyPair, SanType};
+
+use crate::{
+    PROGRAM,
+    demo::{Demo, free_port_base},
+};
+
+const FIXTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/a");
+
+/// Has used the ration.
+const SERVED: &str = "5001021000007";
+
+#[test]
+fn the_demo_converts_its_directory_and_denies_a_used_ration() -> anyhow::Result<()> {
+    let scratch = tempfile::tempdir()?;
+    let root = scratch.path().join("demo");
+    let port_base = free_port_base(&Env::system())?;
+    lay_out(&root, port_base)?;
+    let context = fs::read(root.join("context.toml"))?;
+    let mut clock = WallClock::new(scratch.path())?;
+    clock.set("2020-06-03T01:30:00Z".parse()?)?;
+    let start = || Demo::run(Demo::command(&root, port_base).envs(clock.variables()));
+    let cli =
+        Cli::new(Path::new(PROGRAM), &root.join("context.toml")).with_variables(clock.variables());
+
+    // What an interrupted conversion leaves.
+    fs::create_dir_all(root.join("migrating/node-1/data/db"))?;
+    let demo = start()?;
+    let denied = cli.run(3, &["sell", SERVED])?;
+    ensure!(
+        denied["verdict"]["reason"] == "DENIAL_REASON_OVER_LIMIT",
+        "{denied}"
+    );
+    let stock = cli.run(0, &["stock", "show"])?;
+    ensure!(
+        stock["products"][1]["on_hand"] == 240,
+        "no goods are added: {stock}"
+    );
+    cli.run(0, &["admin", "verify"])?;
+    let sites = root.join("sites.csv").display().to_string();
+    cli.run(0, &["admin", "sites", "import", "--strict", &sites])?;
+    demo.end()?;
+    ensure!(
+        root.join("format-1/node-1/data/NODE").exists(),
+        "the old disks are kept"
+    );
+    ensure!(
+        fs::read(root.join("context.toml"))? == context,
+        "the old program can read the context"
+    );
+
+    // As if the conversion had been interrupted while the new files took the place of the old ones.
+    fs::create_dir_all(root.join("migrated/node-2"))?;
+    fs::rename(root.join("node-2/data"), root.join("migrated/node-2/data"))?;
+    let demo = start()?;
+    ensure!(root.join("node-2/data/FORMAT").exists() && !root.join("migrated").exists());
+    cli.run(3, &["sell", SERVED])?;
+
+    an_operator_gets_only_the_roles_that_are_named(&root, &cli)?;
+    demo.end()
+}
+
+fn an_operator_gets_only_the_roles_that_are_named(root: &Path, cli: &Cli) -> anyhow::Result<()> {
+    let path = |name: &str| root.join(name).display().to_string();
+    let (old, used) = (
+        path("format-1/operator/operator.pem"),
+        path("operator/operator.pem"),
+    );
+    fs::copy(&old, &used)?;
+    let refused = cli.error(2, &["admin", "status"])?;
+    ensure!(refused.contains("quorate migrate operator"), "{refused}");
+
+    let (ca, key) = (path("ca/ca.pem"), path("ca/ca.key"));
+    let files = [
+        "--from",
+        &old,
+        "--to",
+        &used,
+        "--ca",
+        &ca,
+        "--authority-key",
+        &key,
+    ];
+    let migrate = [&["migrate", "operator", "--roles", "auditor"][..], &files].concat();
+    let refused = cli.error(2, &migrate)?;
+    ensure!(refused.contains("File exists"), "{refused}");
+    fs::remove_file(&used)?;
+    let issued = cli.run(0, &migrate)?;
+    ensure!(
+        issued["operator"] == "demo" && issued["roles"][0] == "auditor",
+        "{issued}"
+    );
+    cli.run(0, &["admin", "report", "daily"])?;
+    cli.error(2, &["admin", "history", SERVED]).map(drop)
+}
+
+/// Unpacks the demo, and gives it these ports and new certificates.
+fn lay_out(root: &Path, port_base: u16) -> anyhow::Result<()> {
+    fs::create_dir(root)?;
+    for name in ["demo", "terminals", "stopped"] {
+        archive::unpack(Path::new(&format!("{FIXTURE}/{name}.tar.gz")), root)?;
+    }
+    let nodes = [1, 2, 3].map(|id| format!("node-{id}/node.toml"));
+    let others = [
+        "demo.toml",
+        "cluster.toml",
+        "context.toml",
+        "gateway-1/gateway.toml",
+    ];
+    for file in nodes.iter().map(String::as_str).chain(others) {
+        let mut text = fs::read_to_string(root.join(file))?.replace("127.0.77.1", "127.0.0.1");
+        for (before, offset) in [
+            ("= ", 0),
+            (":", 0),
+            (":", 50),
+            (":", 101),
+            (":", 102),
+            (":", 103),
+        ] {
+            text = text.replace(
+                &format!("{before}{}", 9400 + offset),
+                &format!("{before}{}", port_base + offset),
+            );
+        }
+        fs::write(root.join(file), text)?;
+    }
+
+    let authority = CertificateAuthority::new("demo")?;
+    let write = |name: &str, cert: &str, key: &str| -> anyhow::Result<()> {
+        let path = root.join(name);
+        fs::create_dir_all(path.with_file_name(""))?;
+        fs::write(path.with_extension("pem"), cert)?;
+        fs::write(path.with_extension("key"), key)?;
+        Ok(fs::set_permissions(
+            path.with_extension("key"),
+            fs::Permissions::from_mode(0o600),
+        )?)
+    };
+    write("ca/ca", authority.cert_pem(), &authority.key_pem())?;
+    let nodes = [1, 2, 3].map(|id| (format!("node-{id}/node"), Role::Node(NodeId(id))));
+    let gateway = (
+        "gateway-1/gateway".to_owned(),
+        Role::Gateway("gateway-1".to_owned()),
+    );
+    for (name, role) in nodes.into_iter().chain([gateway]) {
+        let issued = authority.issue(&role, &[])?;
+        write(&name, &issued.cert_pem, &issued.key_pem)?;
+    }
+    // Today's authority issues no certificate without roles.
+    let mut operator = CertificateParams::default();
+    operator.subject_alt_names = vec![SanType::URI("quorate://demo/operator/demo".try_into()?)];
+    operator.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+    let issuer = Issuer::from_ca_cert_pem(
+        authority.cert_pem(),
+        KeyPair::from_pem(&authority.key_pem())?,
+    )?;
+    let key = KeyPair::generate()?;
+    write(
+        "operator/operator",
+        &operator.signed_by(&key, &issuer)?.pem(),
+        &key.serialize_pem(),
+    )
+}

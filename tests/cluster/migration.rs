@@ -6,8 +6,7 @@ use anyhow::ensure;
 use quorate_harness::cli::Cli;
 use quorate_link::{Env, Role, certs::CertificateAuthority};
 use quorate_proto::ids::NodeId;
-use quorate_released::{archive, clock::WallClock};
-use rcgen::{CertificateParams, ExtendedKeyUsagePurpose, Issuer, KeyPair, SanType};
+use quorate_released::{archive, certificate::operator_without_roles, clock::WallClock};
 
 use crate::{
     PROGRAM,
@@ -155,18 +154,6 @@ fn lay_out(root: &Path, port_base: u16) -> anyhow::Result<()> {
         let issued = authority.issue(&role, &[])?;
         write(&name, &issued.cert_pem, &issued.key_pem)?;
     }
-    // Today's authority issues no certificate without roles.
-    let mut operator = CertificateParams::default();
-    operator.subject_alt_names = vec![SanType::URI("quorate://demo/operator/demo".try_into()?)];
-    operator.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-    let issuer = Issuer::from_ca_cert_pem(
-        authority.cert_pem(),
-        KeyPair::from_pem(&authority.key_pem())?,
-    )?;
-    let key = KeyPair::generate()?;
-    write(
-        "operator/operator",
-        &operator.signed_by(&key, &issuer)?.pem(),
-        &key.serialize_pem(),
-    )
+    let (cert, key) = operator_without_roles(authority.cert_pem(), &authority.key_pem())?;
+    write("operator/operator", &cert, &key)
 }

@@ -2,6 +2,7 @@
 //!
 //! * [`archive`]: the packed files of a fixture.
 //! * [`browser`]: runs a script of `tests/web` on a scene.
+//! * [`certificate`]: an operator without roles.
 //! * [`clock`]: the date that the processes see.
 //! * [`scene`]: a cluster and its terminals on those files, with new certificates and ports.
 //! * [`transcript`]: questions, and what the release has answered; [`compare`]: when two answers are the same.
@@ -12,6 +13,7 @@
 
 pub mod archive;
 pub mod browser;
+pub mod certificate;
 pub mod clock;
 pub mod compare;
 pub mod scene;

@@ -2,6 +2,7 @@
 
 use std::{
     fmt::Write as _,
+    fs,
     sync::atomic::{AtomicBool, Ordering},
     thread,
     time::Duration,
@@ -10,6 +11,7 @@ use std::{
 use anyhow::{Result, bail};
 use jiff::{Timestamp, tz::TimeZone};
 use quorate_link::Env;
+use quorate_released::{archive, certificate::operator_without_roles};
 use rustix::process::Signal;
 use serde_json::Value;
 
@@ -49,6 +51,7 @@ impl Tour {
             ["freeze", "the", "nodes"] => self.signal_nodes(Signal::STOP)?,
             ["thaw", "the", "nodes"] => self.signal_nodes(Signal::CONT)?,
             ["write", count, "sites", "to", file] => self.write_sites(count.parse()?, file)?,
+            ["lay", "out", "files", "of", "2891c27"] => self.lay_out_first_release()?,
             ["replay", "with", "a", "surplus"] => {
                 let ended = self.replay()?;
                 self.note_ended(step, "replay", &ended);
@@ -61,6 +64,23 @@ impl Tour {
     fn signal_nodes(&mut self, signal: Signal) -> Result<()> {
         let mut nodes = NODES.iter();
         nodes.try_for_each(|node| self.cluster.signal(node, signal))
+    }
+
+    /// Its disks and an operator's certificate, in `first`.
+    fn lay_out_first_release(&self) -> Result<()> {
+        let path = |name| self.cluster.directory.join(name);
+        let disks = concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/tests/released/a/stopped.tar.gz"
+        );
+        fs::create_dir(path("first"))?;
+        archive::unpack(disks.as_ref(), &path("first"))?;
+        let (ca, key) = (
+            fs::read_to_string(path("ca.pem"))?,
+            fs::read_to_string(path("ca.key"))?,
+        );
+        self.cluster
+            .write("first/operator.pem", &operator_without_roles(&ca, &key)?.0)
     }
 
     /// Sites without coordinates, which no search finds.

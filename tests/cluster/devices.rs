@@ -167,7 +167,7 @@ async fn upload(terminal: &Terminal, slip: &SignedSlip) -> anyhow::Result<v1::Sl
 }
 
 #[test]
-fn a_stolen_terminal_is_locked_out_everywhere_within_five_seconds() {
+fn a_stolen_terminal_is_locked_out_everywhere() {
     let options = ClusterOptions::new(PROGRAM).gateways(2);
     with_cluster(options, async |cluster| {
         let stolen = cluster.identity(0);

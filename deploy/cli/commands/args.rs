@@ -16,7 +16,7 @@ const ID_LINE_MAX: usize = 256;
 #[derive(Args)]
 pub(crate) struct CitizenArg {
     /// The national ID as on the card. Without it, the program asks for it and does not show it; `-` reads it from
-    /// standard input. Only a trial accepts it here, because it stays in the shell's history
+    /// standard input. A context for production refuses it here, because it stays in the shell's history
     #[arg(value_name = "ID", allow_hyphen_values = true)]
     id: Option<Zeroizing<String>>,
 }

@@ -36,8 +36,8 @@ pub(crate) struct ContextFile {
     /// The scheme of the national IDs that commands read.
     #[serde(default = "kr_rrn")]
     pub(crate) id_scheme: String,
-    /// The purpose of the cluster, as in `cluster.toml`. With `production`, commands refuse national IDs as arguments. If absent,
-    /// they accept them with a warning.
+    /// The purpose of the cluster, as in `cluster.toml`. With `production`, commands refuse national IDs as arguments.
+    /// Default: none, and they accept them with a warning.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) purpose: Option<PurposeName>,
     /// The clock of the cluster, as in `cluster.toml`.

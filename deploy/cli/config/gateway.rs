@@ -30,7 +30,7 @@ pub(crate) struct GatewayFile {
     pub(crate) cluster_id: String,
     /// The gateway's name, as in its certificate.
     pub(crate) name: String,
-    /// Its clients; `all` if absent, with a warning if it then has the secrets and serves the public.
+    /// Its clients. Default: `all`, with a warning if the gateway then has the secrets and serves the public.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) role: Option<RoleName>,
     /// Where terminals and operators connect; not needed in the role `public`.
@@ -137,10 +137,10 @@ pub(crate) struct MapFile {
 pub(crate) struct SecretFiles {
     /// Turns a national ID into a key. If it is lost, all purchases are lost. Two lines while it is being replaced.
     pub(crate) pepper: PathBuf,
-    /// Seal session tokens, one key in each line. The first is used, all are accepted.
+    /// Seal session tokens, one key in each line. The first is used, all are accepted. Required, except with `token_key`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) token_keys: Option<PathBuf>,
-    /// Open the national IDs on slips, in the same way.
+    /// Open the national IDs on slips, in the same way. Also accepted as `sealing_key`.
     #[serde(alias = "sealing_key")]
     pub(crate) sealing_keys: PathBuf,
     /// Make the numbers of vouchers, in the same way. Required, except with `token_key`. Without them, every voucher of 6 to 32

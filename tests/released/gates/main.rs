@@ -62,9 +62,6 @@ const METRICS: Surface = Surface {
     advice: "Dashboards and alerts depend on the old metric: keep it, with its type and labels, beside any new one.",
 };
 
-/// Commands that no release has, and that have no step in the tour yet. No release can be recorded until they have one.
-const AWAIT_A_STEP: [&str; 1] = ["migrate"];
-
 #[test]
 fn the_protos_only_grow() -> Result<()> {
     check([(PROTOS, protos::facts())])
@@ -88,10 +85,7 @@ fn commands_keep_their_json_and_exit_codes() -> Result<()> {
     names::add(&mut seen.json);
     let compared = check([(JSON, seen.json), (EXIT_CODES, seen.exit_codes)]);
 
-    let mut unseen = seen.commands_without_json;
-    if !releases::is_recording() {
-        unseen.retain(|command| !AWAIT_A_STEP.iter().any(|name| command.starts_with(name)));
-    }
+    let unseen = seen.commands_without_json;
     if unseen.is_empty() {
         return compared;
     }

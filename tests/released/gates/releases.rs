@@ -43,10 +43,6 @@ pub(crate) fn check<const N: usize>(surfaces: [(Surface, Facts); N]) -> Result<(
     Ok(())
 }
 
-pub(crate) fn is_recording() -> bool {
-    env::var_os(RECORD_INTO).is_some()
-}
-
 /// The lines of all releases together.
 pub(crate) fn all_lines(surface: &Surface) -> Result<String> {
     let texts = recorded(surface)?.into_iter().map(|(_, text)| text);

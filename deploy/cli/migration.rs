@@ -1,6 +1,10 @@
 //! The steps of a migration from release 2891c27, which `quorate migrate` and `quorate demo` share.
 
-use std::{fs::File, io::Write as _, path::Path};
+use std::{
+    fs::File,
+    io::{ErrorKind, Write as _},
+    path::Path,
+};
 
 use quorate_link::{
     Operator, OperatorRole,
@@ -67,9 +71,15 @@ pub(crate) fn operator(
         file.write_all(issued.cert_pem.as_bytes())?;
         file.sync_all()
     };
-    File::create_new(to)
-        .and_then(write)
-        .map_err(|error| Failure::usage(format!("cannot write {}: {error}", to.display())))?;
+    File::create_new(to).and_then(write).map_err(|error| {
+        let to = to.display();
+        match error.kind() {
+            ErrorKind::AlreadyExists => {
+                Failure::usage(format!("{to} exists, and is not replaced")).next("name a new file")
+            }
+            _ => Failure::usage(format!("cannot write {to}: {error}")),
+        }
+    })?;
     Ok(issued.operator)
 }
 

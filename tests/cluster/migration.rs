@@ -91,7 +91,7 @@ fn an_operator_gets_only_the_roles_that_are_named(root: &Path, cli: &Cli) -> any
     ];
     let migrate = [&["migrate", "operator", "--roles", "auditor"][..], &files].concat();
     let refused = cli.error(2, &migrate)?;
-    ensure!(refused.contains("File exists"), "{refused}");
+    ensure!(refused.contains("is not replaced"), "{refused}");
     fs::remove_file(&used)?;
     let issued = cli.run(0, &migrate)?;
     ensure!(

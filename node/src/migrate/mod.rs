@@ -119,7 +119,7 @@ pub async fn migrate(
         }
     }
     for (new, old) in new.into_iter().zip(&old) {
-        new.finish(&old.identity)?;
+        new.finish(&old.identity, &resolve(&old.dir))?;
     }
     Ok(migrated)
 }

@@ -13,7 +13,7 @@ use super::plan::NewReplica;
 use super::recount::{self, Counts};
 use crate::storage::{
     Contents, DirectoryLock, DiskIdentity, Engine as _, RocksEngine, Row, RowOp, StateView,
-    StorageTuning, format,
+    StorageTuning, format, origin,
 };
 
 /// A data directory of today's format that is being filled.
@@ -101,10 +101,11 @@ impl NewDisk {
         })
     }
 
-    /// Lets the node with this identity start on the directory.
-    pub(super) fn finish(self, identity: &DiskIdentity) -> Result<(), MigrateError> {
+    /// Lets the node with this identity start on the directory, which replaces `old`, an absolute path.
+    pub(super) fn finish(self, identity: &DiskIdentity, old: &Path) -> Result<(), MigrateError> {
         drop(self.engine);
         let dir = &self.dir;
+        origin::record(dir, old).map_err(|error| unwritable(dir, error))?;
         identity
             .create(dir)
             .map_err(|error| unwritable(dir, error))?;

@@ -14,7 +14,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::{files, identity};
+use super::{files, identity, origin};
 
 /// The format that this build reads and writes.
 pub const DISK_FORMAT: u32 = 2;
@@ -57,6 +57,8 @@ pub(crate) enum FormatError {
     Newer { dir: PathBuf, found: u32 },
     #[error("the migration into {dir} has not finished: run `quorate migrate disks` again")]
     Incomplete { dir: PathBuf },
+    #[error(transparent)]
+    Outdated(#[from] origin::Outdated),
 }
 
 impl Contents {
@@ -80,7 +82,8 @@ pub(crate) fn check(dir: &Path) -> Result<(), FormatError> {
     let contents = Contents::of(dir)?;
     let dir = dir.to_owned();
     match contents {
-        Contents::Unused | Contents::Format(DISK_FORMAT) => Ok(()),
+        Contents::Unused => Ok(()),
+        Contents::Format(DISK_FORMAT) => Ok(origin::check(&dir)?),
         Contents::Format(found @ ..DISK_FORMAT) => Err(FormatError::Older { dir, found }),
         Contents::Format(found) => Err(FormatError::Newer { dir, found }),
         Contents::Incomplete => Err(FormatError::Incomplete { dir }),

@@ -15,6 +15,7 @@ mod engine;
 mod files;
 pub(crate) mod format;
 pub(crate) mod identity;
+pub(crate) mod origin;
 mod rocks;
 mod rollback;
 mod thread;

@@ -38,6 +38,19 @@ async fn a_node_names_the_command_and_changes_nothing() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+async fn a_conversion_is_refused_once_the_old_release_has_run_again() -> anyhow::Result<()> {
+    let (_, scene) = lay_out().await?;
+    convert(&scene, &[1]).await?;
+    let data_dir = ("data_dir = \"data\"", "data_dir = \"new\"");
+    edit(&scene, "node-1/node.toml", &[data_dir])?;
+    // As RocksDB does when it opens the database.
+    let current = scene.cluster.path("node-1/data/db/CURRENT");
+    fs::write(current, "MANIFEST-999999\n")?;
+    let start = "node --config $DIR/node-1/node.toml";
+    ensure_refused(&scene.ask(OPERATOR, start).await?, "may lack sales")
+}
+
+#[tokio::test]
 async fn a_wrong_directory_is_refused() -> anyhow::Result<()> {
     let (_, scene) = lay_out().await?;
     convert(&scene, &[1]).await?;

@@ -37,7 +37,7 @@ pub(crate) struct ContextFile {
     #[serde(default = "kr_rrn")]
     pub(crate) id_scheme: String,
     /// The purpose of the cluster, as in `cluster.toml`. With `production`, commands refuse national IDs as arguments.
-    /// Default: none, and they accept them with a warning.
+    /// Default: they are accepted with a warning.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) purpose: Option<PurposeName>,
     /// The clock of the cluster, as in `cluster.toml`.

@@ -140,7 +140,7 @@ pub(crate) struct SecretFiles {
     /// Seal session tokens, one key in each line. The first is used, all are accepted. Required, except with `token_key`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) token_keys: Option<PathBuf>,
-    /// Open the national IDs on slips, in the same way. Also accepted as `sealing_key`.
+    /// Open the national IDs on slips, in the same way.
     #[serde(alias = "sealing_key")]
     pub(crate) sealing_keys: PathBuf,
     /// Make the numbers of vouchers, in the same way. Required, except with `token_key`. Without them, every voucher of 6 to 32

@@ -21,6 +21,8 @@ use serde::Deserialize;
 
 use super::error::ConfigError;
 
+mod syntax;
+
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ProgramFile {
@@ -236,7 +238,7 @@ impl ProgramInFile {
 
     fn parse(path: &Path, text: &str) -> Result<Self, ConfigError> {
         let file: ProgramFile =
-            serde_saphyr::from_str(text).map_err(|error| syntax_error(path, &error))?;
+            serde_saphyr::from_str(text).map_err(|error| syntax::error(path, &error))?;
         Ok(Self {
             names_id_schemes: file.id_schemes.is_some(),
             program: to_program(file).map_err(|message| ConfigError::Invalid {
@@ -289,25 +291,7 @@ pub(crate) fn parse(path: &Path, text: &str) -> Result<Program, ConfigError> {
     Ok(ProgramInFile::parse(path, text)?.replacing(None))
 }
 
-fn syntax_error(path: &Path, error: &serde_saphyr::Error) -> ConfigError {
-    let line = error.location();
-    let line = line.and_then(|location| usize::try_from(location.line()).ok());
-    match error.without_snippet() {
-        serde_saphyr::Error::SerdeUnknownField {
-            field, expected, ..
-        } => {
-            let valid = expected.iter().map(|key| (*key).to_owned()).collect();
-            ConfigError::unknown_key(path, line, field.clone(), valid)
-        }
-        other => {
-            let message = other.to_string();
-            // The position is a field of its own.
-            let message = message.lines().next().unwrap_or_default();
-            let message = message.split(" at line ").next().unwrap_or_default();
-            ConfigError::syntax(path, line, message)
-        }
-    }
-}
+const LOWER_CASE_ID: &str = "use lower-case letters, digits and '-'";
 
 fn to_program(file: ProgramFile) -> Result<Program, String> {
     let zone = TimeZoneDatabase::bundled()
@@ -324,8 +308,9 @@ fn to_program(file: ProgramFile) -> Result<Program, String> {
     };
     let products = file.products.into_iter().map(|product| {
         Ok(Product {
-            id: ProductId::parse(&product.id)
-                .map_err(|error| format!("product {:?}: the id {error}", product.id))?,
+            id: ProductId::parse(&product.id).map_err(|error| {
+                format!("product {:?}: the id {error}; {LOWER_CASE_ID}", product.id)
+            })?,
             name: product.name,
         })
     });
@@ -334,7 +319,8 @@ fn to_program(file: ProgramFile) -> Result<Program, String> {
         rule(entry, &zone).map_err(|why| format!("rule {id}: {why}"))
     });
     let draft = ProgramDraft {
-        id: ProgramId::parse(&file.id).map_err(|error| format!("`id`: {error}"))?,
+        id: ProgramId::parse(&file.id)
+            .map_err(|error| format!("`id`: {error}; {LOWER_CASE_ID}"))?,
         products: products.collect::<Result<_, String>>()?,
         holidays: file
             .holidays
@@ -350,10 +336,12 @@ fn to_program(file: ProgramFile) -> Result<Program, String> {
 }
 
 fn rule(entry: RuleEntry, zone: &jiff::tz::TimeZone) -> Result<Rule, String> {
-    let from: DateTime = entry
-        .from
-        .parse()
-        .map_err(|_| "`from` is written as 2020-03-09T00:00".to_owned())?;
+    let from: DateTime = entry.from.parse().map_err(|_| {
+        format!(
+            "`from`: {:?} is no local time such as 2020-03-09T00:00",
+            entry.from
+        )
+    })?;
     let from = zone
         .to_timestamp(from)
         .map_err(|_| "`from` is outside the calendar".to_owned())?;
@@ -370,12 +358,13 @@ fn rule(entry: RuleEntry, zone: &jiff::tz::TimeZone) -> Result<Rule, String> {
         })
     });
     let site_types = entry.site_types.iter().map(|text| {
-        SiteType::parse(text).map_err(|error| format!("`site_types`: {error}, such as \"01\""))
+        SiteType::parse(text).map_err(|error| format!("`site_types`: {error}, not {text:?}"))
     });
     let proxies = entry.proxies.into_iter().map(|proxy| {
         Ok(ProxyGround {
-            id: GroundId::parse(&proxy.ground)
-                .map_err(|error| format!("proxy ground {:?} {error}", proxy.ground))?,
+            id: GroundId::parse(&proxy.ground).map_err(|error| {
+                format!("proxy ground {:?} {error}; {LOWER_CASE_ID}", proxy.ground)
+            })?,
             born: proxy
                 .born
                 .as_deref()
@@ -384,7 +373,8 @@ fn rule(entry: RuleEntry, zone: &jiff::tz::TimeZone) -> Result<Rule, String> {
         })
     });
     Ok(Rule {
-        id: RuleId::parse(&entry.id).map_err(|error| format!("the id {error}"))?,
+        id: RuleId::parse(&entry.id)
+            .map_err(|error| format!("the id {error}; use letters, digits, '-' and '.'"))?,
         effective_from_ms: from.as_millisecond(),
         limit: number(entry.limit, "limit")?,
         sale_quantity_max: number(entry.largest_sale, "largest_sale")?,

@@ -33,11 +33,26 @@ fn errors_name_the_file_the_line_and_the_nearest_key() {
     );
     for (from, to, words) in [
         ("limit: 2", "limit: two", "p.yaml:"),
+        (
+            "limit: 2",
+            "limit: 20 litres",
+            "a whole number without a unit",
+        ),
+        ("limit: 2", "limit: [2]", "a single value"),
+        (
+            "limit: 2",
+            "limit: 2\n    limit: 3",
+            "key `limit` is not allowed",
+        ),
+        ("limit: 2", "limit: 2\n    closed: soon", "true or false"),
+        ("limit: 2", "limit: 2\n    limits: [2]", "keys with values"),
+        ("calendar-week", "{rolling_days: 300}", "below 256"),
+        ("[KR-RRN]", "KR-RRN", "a list in brackets"),
+        ("id: mask", "id: Mask", "use lower-case letters"),
         ("    limit: 2\n", "", "rule 2020-03-09: `limit` is missing"),
         ("Asia/Seoul", "Asia/Nowhere", "`time_zone`"),
-        ("id_schemes: [KR-RRN]\n", "", "id_schemes"),
         ("[KR-RRN]", "[KR-SSN]", "`id_schemes`"),
-        ("2020-03-09T00:00", "9 March", "`from`"),
+        ("2020-03-09T00:00", "9 March", "`from`: \"9 March\" is no"),
         ("limit: 2", "limit: 0", "rule 2020-03-09: the limit"),
         ("visit: split", "visit: [", "p.yaml:"),
         (

@@ -42,8 +42,8 @@ pub(super) async fn run(args: DailyArgs, context: &CliContext) -> Result<Exit, F
     let (method, time_limit) = (AdminClient::report_daily, context.full_read_time_limit());
     let operator = context.operator()?;
     let pages = operator.pages(request, method, time_limit).await?;
-    let nothing = "nothing was sold or refused";
-    print(pages, |page| page.days, &args, context, nothing).await
+    let nothing = format!("nothing was sold or refused in the program {program}");
+    print(pages, |page| page.days, &args, context, &nothing).await
 }
 
 fn denied(day: &DailyCounts) -> u64 {

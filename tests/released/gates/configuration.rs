@@ -84,6 +84,8 @@ enum Verdict {
     Parsed,
     /// What is there has the right types, but this key is not there.
     Missing(String),
+    /// Two keys are names of one setting.
+    Duplicate,
     /// With the valid keys.
     UnknownKey(Vec<String>),
     /// With the valid values.
@@ -149,9 +151,30 @@ impl Survey<'_> {
             required.insert(key, value);
         }
         for key in keys {
-            self.value(&below(path, Step::Key(key, required.clone())))?;
+            let beside = self.required_beside(path, &key, &required)?;
+            self.value(&below(path, Step::Key(key, beside)))?;
         }
         Ok(required.into())
+    }
+
+    /// The required keys of a table, without the one that `key` may be an alias of.
+    fn required_beside(
+        &self,
+        path: &[Step],
+        key: &str,
+        required: &Map<String, Value>,
+    ) -> Result<Map<String, Value>> {
+        let mut beside = Map::new();
+        for (name, value) in required {
+            let pair = Map::from_iter([
+                (name.clone(), value.clone()),
+                (key.to_owned(), value.clone()),
+            ]);
+            if !matches!(self.offer(path, pair.into())?, Verdict::Duplicate) {
+                beside.insert(name.clone(), value.clone());
+            }
+        }
+        Ok(beside)
     }
 
     fn enumeration(&mut self, path: &[Step], names: Vec<String>) -> Result<Value> {
@@ -205,6 +228,8 @@ impl Survey<'_> {
         let after_name = message.split(&format!("{}:", self.file)).nth(1);
         if message.contains("missing field") {
             Verdict::Missing(quoted.next().unwrap_or_default())
+        } else if message.contains("duplicate field") {
+            Verdict::Duplicate
         } else if message.contains("unknown key") {
             Verdict::UnknownKey(quoted.skip(1).collect())
         } else if message.contains("unknown variant") {

@@ -118,9 +118,7 @@ impl RocksEngine {
     pub(crate) fn open_read_only(dir: &Path) -> Result<Self, StorageError> {
         let tuning = StorageTuning::default();
         let cache = Cache::new_lru_cache(tuning.block_cache_bytes);
-        let mut options = Options::default();
-        options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
-        options.set_max_open_files(limits::OPEN_TABLES as i32);
+        let options = options::read_only();
         let open = |name: &str, family_options: Options| {
             let path = dir.join("db").join(name);
             let family = ColumnFamilyDescriptor::new(name, family_options);

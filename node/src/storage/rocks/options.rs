@@ -1,6 +1,10 @@
 //! RocksDB options of the two families.
 
-use rocksdb::{BlockBasedIndexType, BlockBasedOptions, Cache, DBCompressionType, Options};
+use rocksdb::{
+    BlockBasedIndexType, BlockBasedOptions, Cache, DBCompressionType, DBRecoveryMode, Options,
+};
+
+use crate::limits;
 
 /// Sizes of the engine's buffers. All in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,6 +37,16 @@ const LOG_PREFIX_BYTES: usize = 5;
 
 /// The kind of a row and, for citizens, one of 256 parts of the ring.
 const STATE_PREFIX_BYTES: usize = 2;
+
+/// For a database of a stopped node, which may have crashed.
+pub(super) fn read_only() -> Options {
+    let mut options = Options::default();
+    options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
+    options.set_max_open_files(limits::OPEN_TABLES as i32);
+    // As the node has it. Otherwise RocksDB 11 tries to remove the tracked logs from the manifest, and follows a null pointer.
+    options.set_track_and_verify_wals_in_manifest(true);
+    options
+}
 
 pub(super) fn log_options(tuning: &StorageTuning, cache: &Cache) -> Options {
     let mut table = BlockBasedOptions::default();

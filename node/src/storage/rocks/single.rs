@@ -2,13 +2,9 @@
 
 use std::path::Path;
 
-use rocksdb::{
-    ColumnFamily, DB, DBRecoveryMode, IteratorMode, Options,
-    properties::NUM_ENTRIES_ACTIVE_MEM_TABLE,
-};
+use rocksdb::{ColumnFamily, DB, IteratorMode, properties::NUM_ENTRIES_ACTIVE_MEM_TABLE};
 
-use super::{LOG_FAMILY, STATE_FAMILY, bounded_by, opening_failed};
-use crate::limits;
+use super::{LOG_FAMILY, STATE_FAMILY, bounded_by, opening_failed, options};
 use crate::storage::{Family, Row, StorageError};
 
 /// The database of a stopped node of format 1. Nothing is written to it.
@@ -17,9 +13,7 @@ pub(crate) struct SingleDatabase(DB);
 impl SingleDatabase {
     /// Opens the database at `path`. What its write-ahead log adds is kept in memory.
     pub(crate) fn open(path: &Path) -> Result<Self, StorageError> {
-        let mut options = Options::default();
-        options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
-        options.set_max_open_files(limits::OPEN_TABLES as i32);
+        let options = options::read_only();
         let opened = DB::open_cf_for_read_only(&options, path, [LOG_FAMILY, STATE_FAMILY], false);
         opened
             .map(Self)

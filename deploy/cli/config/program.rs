@@ -338,7 +338,7 @@ fn to_program(file: ProgramFile) -> Result<Program, String> {
 fn rule(entry: RuleEntry, zone: &jiff::tz::TimeZone) -> Result<Rule, String> {
     let from: DateTime = entry.from.parse().map_err(|_| {
         format!(
-            "`from`: {:?} is no local time such as 2020-03-09T00:00",
+            "`from`: {:?} is no existing day and time, written as 2020-03-09T00:00",
             entry.from
         )
     })?;

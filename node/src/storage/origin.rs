@@ -15,8 +15,8 @@ const FILE: &str = "ORIGIN";
 /// The old directory was used after the conversion.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "{dir} may lack sales, because release 2891c27 has run on {old} after it was converted: convert the disks of all nodes again, \
-     into new directories. If that release has sold nothing since, move {old} away instead"
+    "{dir} may lack sales, because release 2891c27 has run on {old} after it was converted: every node needs a conversion \
+     from after that run, as docs/operating/upgrading.md describes"
 )]
 pub(crate) struct Outdated {
     dir: PathBuf,

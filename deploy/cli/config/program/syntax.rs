@@ -9,24 +9,33 @@ use crate::config::error::ConfigError;
 pub(super) fn error(path: &Path, error: &Error) -> ConfigError {
     let line = error.location();
     let line = line.and_then(|location| usize::try_from(location.line()).ok());
-    match error.without_snippet() {
+    let message = match error.without_snippet() {
         Error::SerdeUnknownField {
             field, expected, ..
         } => {
             let valid = expected.iter().map(|key| (*key).to_owned()).collect();
-            ConfigError::unknown_key(path, line, field.clone(), valid)
+            return ConfigError::unknown_key(path, line, field.clone(), valid);
         }
-        other => match expectation(other) {
-            Some(what) => ConfigError::syntax(path, line, &format!("expected {what}")),
-            None => {
-                let message = other.render_with_formatter(&UserMessageFormatter);
-                // The position is a field of its own.
-                let message = message.lines().next().unwrap_or_default();
-                let message = message.split(" at line ").next().unwrap_or_default();
-                ConfigError::syntax(path, line, message)
-            }
-        },
-    }
+        no_yaml @ Error::ExternalMessage { .. } => format!(
+            "{}; look for a missing space, comma, bracket or brace in this line or the one before",
+            wording(no_yaml)
+        ),
+        other => {
+            expectation(other).map_or_else(|| wording(other), |what| format!("expected {what}"))
+        }
+    };
+    ConfigError::syntax(path, line, &message)
+}
+
+/// The reader's own words, without the position.
+fn wording(error: &Error) -> String {
+    let message = error.render_with_formatter(&UserMessageFormatter);
+    let message = message.lines().next().unwrap_or_default();
+    message
+        .split(" at line ")
+        .next()
+        .unwrap_or_default()
+        .to_owned()
 }
 
 /// What the file should have, where the reader would name a Rust type or a YAML event.
@@ -36,8 +45,8 @@ fn expectation(error: &Error) -> Option<&'static str> {
         return None;
     };
     Some(match *kind {
-        "u8" => "a whole number below 256, without a unit",
-        "u32" => "a whole number without a unit; in a list, put commas between numbers",
+        "u8" => "a number of days, as in {rolling_days: 7}",
+        "u32" => "a whole number without a unit, as in `limit: 1000` or `mon: [1, 6]`",
         "boolean" => "true or false",
         "string scalar" => "a single value",
         "sequence start" => "a list in brackets, such as [a] or [a, b]",

@@ -64,6 +64,8 @@ flags=(
   -DROCKSDB_FALLOCATE_PRESENT -DROCKSDB_RANGESYNC_PRESENT
   -DNPERF_CONTEXT -DNIOSTATS_CONTEXT
 )
+# Without it, RocksDB computes the CRC-32C of every log record in software. x86 processors have had SSE4.2 since 2011.
+[ "$machine" != "Linux x86_64" ] || flags+=(-msse4.2)
 key=$({ basename "$rocksdb"; "$cxx" --version; echo "$machine ${flags[*]} $files_per_group $unused"; } | cksum | cut -d' ' -f1)
 library=$dir/$(basename "$rocksdb")-$key
 [ ! -f "$library/librocksdb.a" ] || use "$library"

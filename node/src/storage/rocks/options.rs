@@ -32,6 +32,9 @@ impl Default for StorageTuning {
 /// has.
 const LEVEL_0_SLOWDOWN_TABLES: i32 = 256;
 
+/// Of tables. A newer RocksDB may default to one that the release before cannot read.
+const TABLE_FORMAT_VERSION: i32 = 7;
+
 /// The group and the kind of a row. Each group appends its entries.
 const LOG_PREFIX_BYTES: usize = 5;
 
@@ -50,6 +53,7 @@ pub(super) fn read_only() -> Options {
 
 pub(super) fn log_options(tuning: &StorageTuning, cache: &Cache) -> Options {
     let mut table = BlockBasedOptions::default();
+    table.set_format_version(TABLE_FORMAT_VERSION);
     table.set_block_cache(cache);
     let mut options = with_insert_hints(LOG_PREFIX_BYTES);
     options.set_block_based_table_factory(&table);
@@ -63,6 +67,7 @@ pub(super) fn log_options(tuning: &StorageTuning, cache: &Cache) -> Options {
 
 pub(super) fn state_options(tuning: &StorageTuning, cache: &Cache) -> Options {
     let mut table = BlockBasedOptions::default();
+    table.set_format_version(TABLE_FORMAT_VERSION);
     table.set_block_cache(cache);
     // Every lookup checks the filters of several tables, so they stay in memory, outside the cache: 1.25 bytes for each row.
     table.set_bloom_filter(10.0, false);

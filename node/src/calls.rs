@@ -7,8 +7,8 @@ use futures_util::stream::BoxStream;
 use quorate_proto::cluster::{SystemCommand, SystemOutcome};
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::{
-    ClusterEvent, DeliverStockRequest, DeliverStockResponse, PeerFrame, SnapshotFrame,
-    SnapshotReply,
+    CallBackResponse, ClusterEvent, DeliverStockRequest, DeliverStockResponse, NodeProcess,
+    PeerFrame, SnapshotFrame, SnapshotReply,
 };
 
 use crate::raft::PeerUnreachable;
@@ -30,10 +30,25 @@ pub trait Calls: Send + Sync + 'static {
         frames: BoxStream<'static, SnapshotFrame>,
     ) -> BoxFuture<'static, Result<SnapshotReply, PeerUnreachable>>;
 
-    /// Proposes to the system shard. The node must lead it.
+    /// Dials a node at this address instead of its known ones, and asks which process it is.
+    fn identify(
+        &self,
+        node: NodeId,
+        address: String,
+    ) -> BoxFuture<'static, Result<NodeProcess, PeerUnreachable>>;
+
+    /// Asks a node to dial the caller at this address.
+    fn call_back(
+        &self,
+        node: NodeId,
+        address: String,
+    ) -> BoxFuture<'static, Result<CallBackResponse, PeerUnreachable>>;
+
+    /// Proposes to the system shard. The node must lead it. `founding`: the caller's; 0 if it has none.
     fn propose_system(
         &self,
         node: NodeId,
+        founding: u64,
         command: SystemCommand,
     ) -> BoxFuture<'static, Result<SystemOutcome, SystemError>>;
 

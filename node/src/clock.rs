@@ -210,14 +210,6 @@ impl ClockMonitor {
         reliable.map(|(node, _)| *node).collect()
     }
 
-    /// When the last message of each node was received, monotonic time.
-    pub(crate) fn heard_at(&self) -> BTreeMap<NodeId, Duration> {
-        let heard = self.others.iter();
-        heard
-            .map(|(node, sample)| (*node, sample.heard_at))
-            .collect()
-    }
-
     /// Origins of the other nodes' clocks that were received recently, ascending.
     fn origins(&self, now: Duration) -> Vec<i64> {
         let recent = self
@@ -294,11 +286,6 @@ impl NodeClock {
     /// See [`ClockMonitor::reliable_nodes`].
     pub(crate) fn reliable_nodes(&self) -> BTreeSet<NodeId> {
         self.monitor().reliable_nodes(self.env.monotonic())
-    }
-
-    /// See [`ClockMonitor::heard_at`].
-    pub(crate) fn heard_at(&self) -> BTreeMap<NodeId, Duration> {
-        self.monitor().heard_at()
     }
 
     fn monitor(&self) -> MutexGuard<'_, ClockMonitor> {

@@ -2,8 +2,9 @@
 //!
 //! A request passes through these modules: `transport` receives it, `serve` decodes it, `shard` queues it, `raft`
 //! replicates it, `quorate_core` decides it, and `storage` writes the result. Modules depend on each other only in this
-//! order. `links` sends messages to other nodes, `clock` compares the nodes' clocks, `system` follows the cluster view
-//! and its `version`, and `placement` creates and moves replicas. [`migrate`] converts the disks of an earlier format.
+//! order. `links` sends messages to other nodes, `clock` compares the nodes' clocks, `health` judges this node and
+//! `contacts` the others, `system` follows the cluster view and its `version`, and `placement` creates and moves replicas.
+//! [`migrate`] converts the disks of an earlier format.
 //!
 //! The node reads no files outside its data directory and no environment variables, and has no global state. Clock,
 //! random generator, task spawner and certificates are passed in; [`seams`] lists what a simulator replaces.
@@ -14,7 +15,9 @@ mod admission;
 mod calls;
 mod clock;
 mod config;
+mod contacts;
 mod failure;
+mod health;
 mod limits;
 mod links;
 mod metrics;

@@ -29,6 +29,43 @@ pub(crate) const CLOCK_SEND_INTERVAL: Duration = Duration::from_secs(1);
 /// How often a node checks whether it may lead. A wrong clock stamps nothing in the meantime.
 pub(crate) const CLOCK_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
+// Health.
+
+/// A write of the log that takes longer than this means that the disk hangs. A loaded disk needs a fraction of a second.
+pub(crate) const DISK_HANG_AFTER: Duration = Duration::from_secs(3);
+
+/// How often a node looks at its free space.
+pub(crate) const DISK_SPACE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Free space that a node keeps for its log, bytes: several hours of the busiest node. If a tenth of its data is more, it keeps that,
+/// because compaction needs it.
+pub(crate) const DISK_RESERVE_BYTES: u64 = 1 << 30;
+
+/// The reserve is at most this part of the file system, so that small disks can be used.
+pub(crate) const DISK_RESERVE_PART_MAX: u64 = 20;
+
+/// How long a node counts as full after a snapshot did not fit: until the replica that needed it has gone to another node.
+pub(crate) const DISK_FULL_KEPT: Duration = Duration::from_secs(90);
+
+/// A gateway that has sent nothing for this long does not reach the node: three of its pauses between frames.
+pub(crate) const GATEWAY_SILENCE_MAX: Duration = Duration::from_millis(1_500);
+
+/// How long more gateways must reach another node before it gets this one's shards. A gateway reconnects within a second.
+pub(crate) const GATEWAY_LOSS_PATIENCE: Duration = Duration::from_millis(1_500);
+
+/// Nodes of another founding that make a starting node stop, if none of its own has answered. One may be the stray one itself.
+pub(crate) const FOREIGN_NODES_MAX: usize = 2;
+
+/// How long a starting node keeps its cluster view to itself while no node of its founding has answered. A disk of another founding
+/// has stopped the node by then.
+pub(crate) const INTRODUCTION_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// Nodes that are asked at the same time to dial this one. Some may be down.
+pub(crate) const WITNESSES: usize = 3;
+
+/// How long a node is silent before the cluster view calls it unresponsive: longer than a restart takes.
+pub(crate) const UNRESPONSIVE_AFTER: Duration = Duration::from_secs(10);
+
 // Starting and stopping.
 
 /// Replicas that are opened at the same time when a node starts. Each reads its log, and some wait for the disk.
@@ -259,6 +296,9 @@ pub(crate) const PROMOTION_LAG_MAX: u64 = 64;
 /// one follows.
 pub(crate) const ANSWER_AGE_MAX: Duration = Duration::from_secs(4);
 
+/// How long replicas may take to answer the heartbeat that precedes a change of the voters.
+pub(crate) const ROLL_CALL_TIME_MAX: Duration = Duration::from_millis(400);
+
 /// How long a joining replica may be silent before it is given up, and another node gets one. A node that is restarted
 /// answers again earlier.
 pub(crate) const JOINING_SILENCE_MAX: Duration = Duration::from_secs(60);
@@ -295,12 +335,20 @@ pub(crate) const RECONNECT_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// How long one attempt to connect to a node may take.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long a node watches the view of one with a replica of the system shard, before it tries the next: a node that is
-/// cut off looks like one without news.
-pub(crate) const VIEW_WATCH_MAX: Duration = Duration::from_secs(30);
+/// How long a node waits for a view that a peer already has before it fetches it. Usually it is on its way.
+pub(crate) const VIEW_FETCH_DELAY: Duration = Duration::from_millis(100);
 
-/// The same for a node without a replica: long enough to receive its view.
+/// How long a node may take to send its view.
 pub(crate) const VIEW_PROBE_MAX: Duration = Duration::from_secs(2);
+
+/// Nodes that are asked for their views at the same time, while no replica of the system shard answers.
+pub(crate) const VIEW_PROBES_AT_ONCE: usize = 8;
+
+/// How long a command waits for the programs and peppers that its gateway already knows. They arrive within a second.
+pub(crate) const POLICY_WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// Deferred writes that a shard takes over with one log entry: at most 40 KiB.
+pub(crate) const DEFERRED_PER_BATCH: usize = 64;
 
 /// Pause between two attempts at a step of founding a cluster. Short, because nobody is served until the last one is done.
 pub(crate) const FOUNDING_PAUSE: Duration = Duration::from_millis(50);
@@ -371,10 +419,16 @@ pub(crate) const DELIVERED_ROW_BYTES: usize = 192;
 /// How long a shard may take to apply a delivery.
 pub(crate) const DELIVERY_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// How long its node may take to say so.
+pub(crate) const DELIVERY_CALL_TIMEOUT: Duration = Duration::from_secs(3);
+
 /// Shortest pause after a failed delivery.
 pub(crate) const DELIVERY_PAUSE_MIN: Duration = Duration::from_millis(50);
 /// Longest such pause. A failed leader is replaced within two seconds.
 pub(crate) const DELIVERY_PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// Pause between two calls to a node that has not answered a delivery. It gets no others meanwhile.
+pub(crate) const DELIVERY_PROBE_PAUSE: Duration = Duration::from_millis(250);
 
 /// Deliveries of all shards that are queued for one node.
 pub(crate) const DELIVERIES_QUEUED: usize = 1024;
@@ -465,3 +519,4 @@ const _: () = assert!(
     FOLLOWER_LAG_ENTRIES_MAX > LOG_KEEP_ENTRIES_MAX,
     "a follower that is this far behind must need purged entries"
 );
+const _: () = assert!(JOINING_SILENCE_MAX.as_millis() < DISK_FULL_KEPT.as_millis());

@@ -68,6 +68,7 @@ impl Metrics {
             clock_ahead.clone(),
         );
         let certificate = CertificateMetrics::register(&mut registry);
+        quorate_link::log::register(&mut registry);
         Self {
             registry,
             outbox_lag,

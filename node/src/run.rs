@@ -19,7 +19,7 @@ use crate::running::{NodeParts, RunningNode};
 use crate::shard::Upkeep;
 use crate::storage::{
     DirectoryLock, DiskIdentity, DiskSecret, FormatError, IdentityError, LockError, RocksEngine,
-    StorageError, format,
+    StorageError, format, owner,
 };
 use crate::transport::{self, MetricsServer, NodeCalls};
 
@@ -51,6 +51,16 @@ pub enum NodeError {
     /// The disk belongs to another node, has another format, or its identity is damaged.
     #[error("{0}")]
     Disk(String),
+    /// Files of the data directory belong to another user.
+    #[error("{detail}")]
+    Owner {
+        /// The data directory.
+        dir: PathBuf,
+        /// The id of the user that the node runs as.
+        user: u32,
+        /// Which file, and whose it is.
+        detail: String,
+    },
     /// Storage failed during startup.
     #[error("{dir}: {detail}", dir = dir.display())]
     Storage {
@@ -111,6 +121,7 @@ async fn run_until(
         ClientAuth::Required,
         &env,
     )?;
+    check_owner(&config.data_dir)?;
     // Before the lock, which writes to the directory.
     format::check(&config.data_dir)?;
     // Before the ports: they would be in use as well.
@@ -202,6 +213,14 @@ fn upkeep(config: &NodeConfig) -> Upkeep {
         log_keep_time: config.log_keep_time.unwrap_or(defaults.log_keep_time),
         ..defaults
     }
+}
+
+fn check_owner(dir: &Path) -> Result<(), NodeError> {
+    owner::check(dir).map_err(|foreign| NodeError::Owner {
+        dir: dir.to_owned(),
+        user: foreign.user,
+        detail: foreign.to_string(),
+    })
 }
 
 fn lock_directory(dir: &Path) -> Result<DirectoryLock, NodeError> {

@@ -10,6 +10,7 @@ use futures_util::future::BoxFuture;
 use quorate_link::env::{Env, TaskHandle};
 use quorate_proto::cluster::NodeInfo;
 use quorate_proto::ids::NodeId;
+use quorate_proto::internal::NodeProcess;
 use quorate_proto::version::SupportedVersions;
 use tokio::sync::{Mutex, Semaphore, watch};
 
@@ -17,17 +18,19 @@ use crate::admission::Admission;
 use crate::calls::Calls;
 use crate::clock::NodeClock;
 use crate::config::ClusterConfig;
+use crate::contacts::Contacts;
 use crate::failure::{Failure, StartError};
+use crate::health::Health;
 use crate::limits;
-use crate::links::{PeerLinkParts, PeerLinks};
+use crate::links::{Headers, PeerLinks};
 use crate::metrics::Metrics;
 use crate::placement::{
-    propose_missing, run_founding, run_growth_watch, run_leader_balance, run_registration,
-    run_replica_placement, run_silence_watch, start_reconciler,
+    catch_up, run_founding, run_growth_watch, run_leader_balance, run_registration,
+    run_replica_placement, run_silence_watch, run_view_completion, start_reconciler,
 };
 use crate::raft::{GroupParts, SnapshotThrottle};
 use crate::shard::{
-    ReplicaSet, Upkeep, run_clock_guard, run_flusher, run_heartbeats, run_outbox_relays,
+    ReplicaSet, Upkeep, run_flusher, run_heartbeats, run_leadership_guard, run_outbox_relays,
     run_reconnections,
 };
 use crate::storage::{Engine, LogCommitter, LogQueue, RollbackDetector, StorageError};
@@ -75,7 +78,7 @@ pub struct RunningNode {
     pub(crate) links: Arc<PeerLinks>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) failure: Failure,
-    pub(crate) rollback: Arc<RollbackDetector>,
+    pub(crate) headers: Headers,
     /// Limits the snapshots that are received at the same time.
     pub(crate) incoming_snapshots: Semaphore,
     /// Limits the shards that are copied for backups at the same time.
@@ -111,26 +114,30 @@ impl RunningNode {
         let system = Arc::new(System {
             cluster_id: cluster_id.clone(),
             this: parts.node,
+            process: NodeProcess {
+                incarnation: parts.incarnation,
+                run: env.random_u64(),
+            },
+            started_at: env.monotonic(),
+            founders: parts.cluster.founders(),
             step_pause: parts.cluster.step_pause,
             replica: watch::Sender::new(None),
             views: watch::Sender::new(None),
             addresses: Arc::clone(&parts.addresses),
             calls: Arc::clone(&parts.calls),
             env: env.clone(),
-            clock: Arc::clone(&clock),
+            clock,
             version: Arc::clone(&version),
+            health: Health::new(env.clone()),
+            contacts: Contacts::default(),
             failure: failure.clone(),
         });
         system.recall_view(&*parts.engine)?;
-        let links = Arc::new(PeerLinks::new(PeerLinkParts {
-            cluster_id: cluster_id.clone(),
-            this: parts.node,
-            calls: Arc::clone(&parts.calls),
-            env: env.clone(),
-            clock,
-            rollback: Arc::clone(&rollback),
-            failure: failure.clone(),
-        }));
+        let headers = Headers {
+            system: Arc::clone(&system),
+            rollback,
+        };
+        let links = Arc::new(PeerLinks::new(headers.clone()));
         let shared = GroupParts {
             cluster_id: cluster_id.clone(),
             engine: Arc::clone(&parts.engine),
@@ -152,7 +159,7 @@ impl RunningNode {
             shared,
             Arc::clone(&system),
             start_reconciler,
-            |group, system| propose_missing(group, system).boxed(),
+            |group, system| catch_up(group, system).boxed(),
         );
         replicas.open_recorded().await?;
         let node = Arc::new(Self {
@@ -164,7 +171,7 @@ impl RunningNode {
             links,
             metrics: Arc::new(Metrics::new()),
             failure,
-            rollback,
+            headers,
             incoming_snapshots: Semaphore::new(limits::INCOMING_SNAPSHOTS_MAX),
             backups: Arc::new(Semaphore::new(limits::COPIES_MAX)),
             usage: ProcessUsage::open(),
@@ -186,10 +193,14 @@ impl RunningNode {
         env.spawn("remote view", system().run_remote_view());
         let record = run_view_record(self.system.views.subscribe(), self.queue.clone());
         env.spawn("view record", record);
-        if let Some(longest) = parts.cluster.node_silence_max {
-            let watch = run_silence_watch(longest, links(), system());
-            env.spawn("silence watch", watch);
-        }
+        env.spawn("view completion", run_view_completion(system()));
+        let watch = run_silence_watch(parts.cluster.node_silence_max, links(), system());
+        env.spawn("silence watch", watch);
+        let (watched, log, engine) = (system(), self.queue.clone(), Arc::downgrade(&self.engine));
+        env.spawn(
+            "health",
+            async move { watched.health.watch(log, engine).await },
+        );
         let patience = parts.upkeep.balance_patience;
         env.spawn("leader balance", run_leader_balance(replicas(), patience));
         let growth = run_growth_watch(replicas(), parts.cluster.shard_limits, patience);
@@ -210,7 +221,7 @@ impl RunningNode {
         env.spawn("placement", placement);
         env.spawn("heartbeats", run_heartbeats(replicas()));
         env.spawn("reconnections", run_reconnections(replicas(), links()));
-        env.spawn("clock guard", run_clock_guard(replicas()));
+        env.spawn("leadership guard", run_leadership_guard(replicas()));
         env.spawn("flusher", run_flusher(replicas(), parts.upkeep));
         let relays = run_outbox_relays(replicas(), Arc::clone(&self.metrics));
         env.spawn("outbox relays", relays);

@@ -26,7 +26,7 @@ pub use crate::running::{NodeParts, RunningNode};
 pub use crate::serve::{CopyRefused, ForeignCluster};
 pub use crate::shard::Upkeep;
 pub use crate::storage::{
-    Engine, Family, KeyRange, ReadView, RocksEngine, Row, RowOp, StorageError, VisitRow,
+    DiskSpace, Engine, Family, KeyRange, ReadView, RocksEngine, Row, RowOp, StorageError, VisitRow,
 };
 pub use crate::system::AddressBook;
 

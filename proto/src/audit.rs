@@ -46,6 +46,14 @@ impl OperatorAction {
             subject,
         }
     }
+
+    /// Appends a note to the subject, which is cut if both do not fit.
+    pub(crate) fn add_note(&mut self, note: &str) {
+        let room = limits::AUDIT_SUBJECT_BYTES_MAX.saturating_sub(note.len());
+        self.subject
+            .truncate(self.subject.floor_char_boundary(room));
+        self.subject.push_str(note);
+    }
 }
 
 /// An entry of the log.

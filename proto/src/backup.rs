@@ -7,6 +7,8 @@ use minicbor::{Decode, Encode};
 use crate::{
     cluster::{ClusterView, SessionLimit},
     counts::ShardTotals,
+    deferred::Deferred,
+    encoding::added_list,
     pepper::Peppers,
     program::Program,
 };
@@ -88,7 +90,7 @@ pub enum RestoreStep {
 /// What a backup holds of the system shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct ClusterSettings {
-    /// By id.
+    /// By id, without the rules of their time zones: the new cluster takes those of its build.
     #[n(0)]
     pub programs: Vec<Program>,
     /// See [`ClusterView::session_limits`].
@@ -100,15 +102,20 @@ pub struct ClusterSettings {
     /// See [`ClusterView::peppers`].
     #[n(3)]
     pub peppers: Option<Peppers>,
+    /// See [`ClusterView::deferred`].
+    #[cbor(n(4), with = "added_list", has_nil)]
+    pub deferred: Vec<Deferred>,
 }
 
 impl From<&ClusterView> for ClusterSettings {
     fn from(view: &ClusterView) -> Self {
+        let programs = view.programs.iter();
         Self {
-            programs: view.programs.clone(),
+            programs: programs.map(Program::without_zone_rules).collect(),
             session_limits: view.session_limits.clone().unwrap_or_default(),
             approval_required: view.approval_required,
             peppers: view.peppers,
+            deferred: view.deferred.clone(),
         }
     }
 }

@@ -1,19 +1,25 @@
 //! The cluster view: nodes, shards, placement, programs and settings, kept by the system shard.
 
+mod commands;
+
 use std::num::NonZeroU32;
 
 use minicbor::{Decode, Encode};
 
 use crate::{
-    backup::{BackupId, ClusterSettings},
+    backup::BackupId,
     command::Split,
-    ids::{ClusterVersion, Epoch, NodeId, ReplicaId, ShardId, SiteType},
-    operation::{Operation, OperationKind, Plan},
-    pepper::{PepperName, Peppers},
+    deferred::Deferred,
+    encoding::added_list,
+    ids::{ClusterVersion, Epoch, FoundingId, NodeId, ReplicaId, ShardId, SiteType},
+    operation::Operation,
+    pepper::Peppers,
     program::Program,
     ring::RingRange,
     version::SupportedVersions,
 };
+
+pub use commands::{PendingChange, ProtectedChange, SettingChange, SystemCommand, SystemOutcome};
 
 /// The state of the cluster that nodes and gateways need. It is small and always sent whole.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -69,6 +75,35 @@ pub struct ClusterView {
     /// The peppers that every gateway must have. `None` until the cluster has its first program.
     #[n(16)]
     pub peppers: Option<Peppers>,
+    /// `None` until the cluster has reached [`ClusterVersion::SECOND`]; then it never changes.
+    #[n(17)]
+    pub founding: Option<FoundingId>,
+    /// Replicas on disks that their nodes have started without, as long as their groups may count on them. Oldest first.
+    #[cbor(n(18), with = "added_list", has_nil)]
+    pub absent: Vec<AbsentReplica>,
+    /// Nodes that have not answered the leader of the system shard for some seconds, or whose disks hang. By id.
+    #[cbor(n(19), with = "added_list", has_nil)]
+    pub unresponsive: Vec<NodeId>,
+    /// Writes that wait for their shards, oldest first. Gateways are sent only the revocations.
+    #[cbor(n(20), with = "added_list", has_nil)]
+    pub deferred: Vec<Deferred>,
+}
+
+/// A replica on a disk that its node has started without. If the disk returns, the replica has its place again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct AbsentReplica {
+    /// Its shard.
+    #[n(0)]
+    pub shard: ShardId,
+    /// The replica. It stays among [`ShardInfo::replicas`] until the shard can refill another one.
+    #[n(1)]
+    pub replica: ReplicaId,
+    /// Its node.
+    #[n(2)]
+    pub node: NodeId,
+    /// The [`NodeInfo::incarnation`] of its disk.
+    #[n(3)]
+    pub disk: u64,
 }
 
 /// The restore of a backup into a new cluster.
@@ -101,6 +136,50 @@ impl ClusterView {
         self.shards.iter().any(is_refilling)
     }
 
+    /// Whether a disk that is no longer that of its node may hold a replica that a shard still needs.
+    #[must_use]
+    pub fn may_need_disk(&self, node: NodeId, disk: u64) -> bool {
+        self.is_refilling(node) || self.is_absent_disk(node, disk)
+    }
+
+    /// Whether a disk has [`Self::absent`] replicas.
+    #[must_use]
+    pub fn is_absent_disk(&self, node: NodeId, disk: u64) -> bool {
+        let mut absent = self.absent.iter();
+        absent.any(|absent| (absent.node, absent.disk) == (node, disk))
+    }
+
+    /// Whether half of a shard's replicas or more are on unresponsive nodes or absent disks, so that it can change nothing.
+    #[must_use]
+    pub fn lacks_majority(&self, info: &ShardInfo) -> bool {
+        let is_lost = |node: NodeId| {
+            let mut absent = self.absent.iter();
+            self.unresponsive.contains(&node)
+                || absent.any(|absent| (absent.shard, absent.node) == (info.shard, node))
+                    && info.replica_on(node).is_some_and(|replica| {
+                        info.refilling.contains(&replica) || self.is_absent(info.shard, replica)
+                    })
+        };
+        !info.has_majority(|node| !is_lost(node))
+    }
+
+    /// Whether a replica is among [`Self::absent`].
+    #[must_use]
+    pub fn is_absent(&self, shard: ShardId, replica: ReplicaId) -> bool {
+        let mut absent = self.absent.iter();
+        absent.any(|absent| (absent.shard, absent.replica) == (shard, replica))
+    }
+
+    /// Rises with every change of what decides a sale: a program, or the peppers.
+    #[must_use]
+    pub fn policy_version(&self) -> u64 {
+        let epochs = |peppers: Peppers| {
+            u64::from(peppers.epoch.get()) + u64::from(peppers.oldest_epoch().get())
+        };
+        let programs = self.programs.iter().map(Program::version);
+        programs.fold(self.peppers.map_or(0, epochs), u64::saturating_add)
+    }
+
     /// How many terminals of a site of this type may be logged in at the same time; `None`: any number.
     #[must_use]
     pub fn terminals_max(&self, site_type: SiteType) -> Option<NonZeroU32> {
@@ -120,6 +199,13 @@ impl ClusterView {
         let Some((at, parts)) = found else {
             return false;
         };
+        let of_old = self.absent.iter().filter(|it| it.shard == parts[0].shard);
+        let of_new = of_old.map(|absent| AbsentReplica {
+            shard: new_shard,
+            ..*absent
+        });
+        let of_new: Vec<AbsentReplica> = of_new.collect();
+        self.absent.extend(of_new);
         self.shards.splice(at..=at, parts);
         true
     }
@@ -237,6 +323,12 @@ impl ShardInfo {
             .map(|(_, node)| *node)
     }
 
+    /// Whether more than half of the replicas are on such nodes.
+    pub fn has_majority(&self, on: impl Fn(NodeId) -> bool) -> bool {
+        let replicas = self.replicas.iter();
+        2 * replicas.filter(|(_, node)| on(*node)).count() > self.replicas.len()
+    }
+
     /// Another node whose replica may lack data. Until it has them, the replica on `node` must not be given up.
     #[must_use]
     pub fn refilling_elsewhere(&self, node: NodeId) -> Option<NodeId> {
@@ -274,340 +366,4 @@ impl ShardInfo {
         let joining = joining.map(|joining| (joining.replica, joining.node));
         self.replicas.iter().copied().chain(joining)
     }
-}
-
-/// A change of the cluster view: the payload of a log entry of the system shard.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub enum SystemCommand {
-    /// Creates the first view. Ignored if there is one.
-    #[n(0)]
-    Bootstrap {
-        /// Identity of the cluster.
-        #[n(0)]
-        cluster_id: String,
-        /// Hash of the cluster's configuration.
-        #[n(1)]
-        fingerprint: String,
-        /// Number of data shards.
-        #[n(2)]
-        shards: u32,
-        /// The founding nodes.
-        #[n(3)]
-        nodes: Vec<NodeInfo>,
-    },
-    /// Adds a node, changes its address, or, if its disk is another one, replaces every replica it hosted.
-    #[n(1)]
-    RegisterNode {
-        /// The node.
-        #[n(0)]
-        node: NodeInfo,
-        /// Hash of its cluster configuration.
-        #[n(1)]
-        fingerprint: String,
-        /// Whether its disk has a replica of the system shard: the only one that can be older than a node's registration.
-        #[n(2)]
-        has_system_replica: bool,
-    },
-    /// Notes that the Raft group of a shard exists.
-    #[n(2)]
-    ShardFormed {
-        /// The shard.
-        #[n(0)]
-        shard: ShardId,
-        /// The replica that formed it.
-        #[n(1)]
-        replica: ReplicaId,
-    },
-    /// Changes a setting, for an operator.
-    #[n(3)]
-    ChangeSetting(#[n(0)] SettingChange),
-    /// Notes that a replica has its vote, and that the group has exactly the replicas of the cluster view.
-    #[n(4)]
-    ReplicaFilled {
-        /// The shard.
-        #[n(0)]
-        shard: ShardId,
-        /// The replica.
-        #[n(1)]
-        replica: ReplicaId,
-    },
-    /// Notes that a joining replica has the shard's data.
-    #[n(5)]
-    ReplicaReady {
-        /// The shard.
-        #[n(0)]
-        shard: ShardId,
-        /// The replica.
-        #[n(1)]
-        replica: ReplicaId,
-    },
-    /// Notes that a joining replica, or one that an operation wants to lead, does not answer.
-    #[n(6)]
-    ReplicaSilent {
-        /// The shard.
-        #[n(0)]
-        shard: ShardId,
-        /// The replica.
-        #[n(1)]
-        replica: ReplicaId,
-    },
-    /// Notes that a node leads a shard, as an operation wants it to.
-    #[n(7)]
-    LeaderTransferred {
-        /// The shard.
-        #[n(0)]
-        shard: ShardId,
-        /// Its leader.
-        #[n(1)]
-        node: NodeId,
-    },
-    /// Notes that a node has not answered for so long that it is replaced.
-    #[n(8)]
-    NodeSilent {
-        /// The node.
-        #[n(0)]
-        node: NodeId,
-    },
-    /// Notes that a node answers again that did not.
-    #[n(9)]
-    NodeAnswers {
-        /// The node.
-        #[n(0)]
-        node: NodeId,
-    },
-    /// Notes that a shard that was split off has committed an entry, so a majority of its replicas has its data.
-    #[n(10)]
-    SplitFinished {
-        /// The new shard.
-        #[n(0)]
-        new_shard: ShardId,
-    },
-    /// Notes that a shard has so much data, or so many sales, that it should be split.
-    #[n(11)]
-    ShardOutgrown {
-        /// The shard.
-        #[n(0)]
-        shard: ShardId,
-        /// Of the range that was measured.
-        #[n(1)]
-        epoch: Epoch,
-    },
-}
-
-/// A change for which a cluster can require a second operator.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub enum ProtectedChange {
-    /// Adds a program or its next version.
-    #[n(0)]
-    Program {
-        /// Its version is ignored.
-        #[n(0)]
-        program: Program,
-        /// Refused if the stored version is another one; 0: any.
-        #[n(1)]
-        expected_version: u64,
-        /// Change decisions at once, shard by shard. Otherwise the change must not affect decisions before it has
-        /// certainly reached every shard.
-        #[n(2)]
-        immediate: bool,
-    },
-    /// Requires a second operator from now on, or no longer.
-    #[n(1)]
-    RequireApproval {
-        /// Whether one is required.
-        #[n(0)]
-        required: bool,
-    },
-}
-
-/// A change that awaits approval.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct PendingChange {
-    /// Names it.
-    #[n(0)]
-    pub number: u64,
-    /// Who has proposed it.
-    #[n(1)]
-    pub operator: String,
-    /// What would be changed.
-    #[n(2)]
-    pub change: ProtectedChange,
-}
-
-/// What gateways may propose to the system shard.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub enum SettingChange {
-    /// Makes a change, or keeps it until a second operator has approved it.
-    #[n(0)]
-    Protected {
-        /// The change.
-        #[n(0)]
-        change: ProtectedChange,
-        /// Name of the operator.
-        #[n(1)]
-        operator: String,
-        /// Set by the node that proposes it, Unix milliseconds.
-        #[n(2)]
-        proposed_at_ms: i64,
-    },
-    /// Limits how many terminals of each site of one type may be logged in at the same time.
-    #[n(1)]
-    LimitSessions {
-        /// The type.
-        #[n(0)]
-        site_type: SiteType,
-        /// Terminals of one site; `None`: any number.
-        #[n(1)]
-        terminals_max: Option<NonZeroU32>,
-    },
-    /// Makes a change that another operator has proposed.
-    #[n(2)]
-    Approve {
-        /// Of the [`PendingChange`].
-        #[n(0)]
-        number: u64,
-        /// Name of the operator who approves it.
-        #[n(1)]
-        operator: String,
-        /// Set by the node that proposes it, Unix milliseconds.
-        #[n(2)]
-        proposed_at_ms: i64,
-    },
-    /// Drops a change that was not approved.
-    #[n(3)]
-    Discard {
-        /// Of the [`PendingChange`].
-        #[n(0)]
-        number: u64,
-    },
-    /// Starts an operation, unless the same one is under way.
-    #[n(4)]
-    StartOperation {
-        /// What it changes.
-        #[n(0)]
-        kind: OperationKind,
-        /// Name of the operator.
-        #[n(1)]
-        operator: String,
-        /// Change nothing: the outcome has the plan.
-        #[n(2)]
-        dry_run: bool,
-    },
-    /// Ends an operation. What it has changed stays so.
-    #[n(5)]
-    CancelOperation {
-        /// Of the [`Operation`].
-        #[n(0)]
-        number: u64,
-    },
-    /// Holds the cluster version, or lets it rise by itself.
-    #[n(6)]
-    HoldVersion {
-        /// Whether it rises only with [`Self::FinishUpgrade`].
-        #[n(0)]
-        held: bool,
-    },
-    /// Raises the cluster version to the latest one that the nodes support.
-    #[n(7)]
-    FinishUpgrade,
-    /// Notes that a new cluster is being filled from a backup.
-    #[n(8)]
-    BeginRestore {
-        /// The backup.
-        #[n(0)]
-        backup: BackupId,
-    },
-    /// Gives the cluster the programs and settings of the backup, once every shard has its rows.
-    #[n(9)]
-    FinishRestore {
-        /// The backup.
-        #[n(0)]
-        backup: BackupId,
-        /// What it has of the system shard.
-        #[n(1)]
-        settings: ClusterSettings,
-    },
-    /// Changes nothing. Every replica computes the digest of its state at this entry.
-    #[n(10)]
-    Checkpoint,
-    /// Names the pepper of a new cluster. Ignored if it has one.
-    #[n(11)]
-    NamePepper {
-        /// That of the gateway.
-        #[n(0)]
-        name: PepperName,
-    },
-    /// Begins the epoch of another pepper.
-    #[n(12)]
-    ReplacePepper {
-        /// The new one.
-        #[n(0)]
-        name: PepperName,
-        /// Set by the node that proposes it, Unix milliseconds.
-        #[n(1)]
-        proposed_at_ms: i64,
-    },
-    /// Gives up the previous pepper and its records, once they have expired.
-    #[n(13)]
-    RetirePepper {
-        /// Set by the node that proposes it, Unix milliseconds.
-        #[n(0)]
-        proposed_at_ms: i64,
-    },
-}
-
-impl SettingChange {
-    /// A change of a program, as an operator proposes it.
-    #[must_use]
-    pub fn program(program: Program, immediate: bool, operator: &str) -> Self {
-        Self::Protected {
-            change: ProtectedChange::Program {
-                program,
-                expected_version: 0,
-                immediate,
-            },
-            operator: operator.to_owned(),
-            proposed_at_ms: 0,
-        }
-    }
-
-    /// The time of the proposal, which the proposing node sets.
-    pub const fn proposed_at_ms(&mut self) -> Option<&mut i64> {
-        match self {
-            Self::Protected { proposed_at_ms, .. }
-            | Self::Approve { proposed_at_ms, .. }
-            | Self::ReplacePepper { proposed_at_ms, .. }
-            | Self::RetirePepper { proposed_at_ms } => Some(proposed_at_ms),
-            Self::LimitSessions { .. }
-            | Self::Discard { .. }
-            | Self::StartOperation { .. }
-            | Self::CancelOperation { .. }
-            | Self::HoldVersion { .. }
-            | Self::FinishUpgrade
-            | Self::NamePepper { .. }
-            | Self::BeginRestore { .. }
-            | Self::FinishRestore { .. }
-            | Self::Checkpoint => None,
-        }
-    }
-}
-
-/// The result of a [`SystemCommand`].
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
-pub struct SystemOutcome {
-    /// Why nothing was changed, as a sentence; `None`: done.
-    #[n(0)]
-    pub refused: Option<String>,
-    /// Version of the view that contains the change.
-    #[n(1)]
-    pub view_version: u64,
-    /// Whether the same command may be accepted later.
-    #[n(2)]
-    pub refused_for_now: bool,
-    /// What an operation will do, or would do.
-    #[n(3)]
-    pub plan: Plan,
-    /// Index of its log entry. Set by the node that has proposed it.
-    #[n(4)]
-    pub log_index: u64,
 }

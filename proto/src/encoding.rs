@@ -80,6 +80,35 @@ pub fn sized_list<'b, Ctx, T: Decode<'b, Ctx>>(
     Ok(list)
 }
 
+/// For a list that was added to a stored type, as `#[cbor(with = "…", has_nil)]`. An empty list at the end is left out, so that
+/// earlier builds can decode the value.
+pub(crate) mod added_list {
+    use minicbor::{Decode, Decoder, Encode, Encoder, encode::Write};
+
+    pub(crate) fn encode<Ctx, T: Encode<Ctx>, W: Write>(
+        list: &[T],
+        e: &mut Encoder<W>,
+        ctx: &mut Ctx,
+    ) -> Result<(), minicbor::encode::Error<W::Error>> {
+        list.encode(e, ctx)
+    }
+
+    pub(crate) fn decode<'b, Ctx, T: Decode<'b, Ctx>>(
+        d: &mut Decoder<'b>,
+        ctx: &mut Ctx,
+    ) -> Result<Vec<T>, minicbor::decode::Error> {
+        Vec::decode(d, ctx)
+    }
+
+    pub(crate) const fn is_nil<T>(list: &[T]) -> bool {
+        list.is_empty()
+    }
+
+    pub(crate) const fn nil<T>() -> Option<Vec<T>> {
+        Some(Vec::new())
+    }
+}
+
 // Encoding writes few bytes at a time, so inlining these writers makes it much faster.
 
 /// A writer that appends to a vector. That of `minicbor` cannot be inlined.

@@ -13,7 +13,7 @@ pub(crate) mod text;
 
 pub use keys::{CitizenKey, RequestId, RequestIdError, SiteKey};
 pub use numbers::{
-    ClusterVersion, Epoch, NodeId, PepperEpoch, ReplicaId, RingPosition, ShardId, SiteType,
-    SiteTypeError,
+    ClusterVersion, Epoch, FoundingId, NodeId, PepperEpoch, ReplicaId, RingPosition, ShardId,
+    SiteType, SiteTypeError,
 };
 pub use text::*;

@@ -3,7 +3,8 @@
 //! - Generated from `proto/quorate`: [`v1`] (terminals), [`admin`] (operators), [`internal`] (streams between
 //!   processes) and [`storage`] (Raft's own records).
 //! - Vocabulary, each defined once with its encoding: [`sale`], [`site`], [`stock`], [`program`], [`command`],
-//!   [`outcome`], [`query`], [`counts`], [`cluster`], [`operation`]; [`encoding`] says how it is stored and sent.
+//!   [`outcome`], [`query`], [`counts`], [`cluster`], [`operation`], [`deferred`]; [`encoding`] says how it is stored and
+//!   sent.
 //! - [`id_scheme`], the schemes of national IDs; [`audit`], the log of what operators did; [`backup`]; [`version`], the
 //!   cluster versions that a build supports.
 //! - [`ids`], the hash [`ring`] and the [`shard_map`]; the signed bytes of a [`slip`]; the error table in [`status`];
@@ -20,6 +21,7 @@ mod closed_enum;
 pub mod cluster;
 pub mod command;
 pub mod counts;
+pub mod deferred;
 pub mod encoding;
 pub mod id_scheme;
 pub mod ids;

@@ -49,8 +49,12 @@ pub const LIST_RESERVED_MAX: u64 = 8;
 /// Vouchers that one call issues, by contract: 250 KiB, and about 20 ms of work.
 pub const VOUCHERS_MAX: u32 = 10_000;
 
-/// Devices of a site that registered with a code: "till-1" and so on. A code has five bits for the number.
+/// Numbers of tills that an enrolment code tells apart by its first character. Higher numbers share it with a lower one.
 pub const ENROLLED_WITH_CODE_MAX: u8 = 32;
+
+/// Highest number of a device that registers with a code: "till-1" and so on. More than a site's record holds, so that one is
+/// always free.
+pub const TILL_NUMBER_MAX: u16 = 1024;
 
 // Commands.
 
@@ -90,6 +94,9 @@ pub const WINDOW_DAYS_MAX: u8 = 31;
 /// Rule versions of one program: a change every working day for three months. All of them are read with each log
 /// entry.
 pub const RULES_MAX: usize = 64;
+
+/// How long a rule stays in its program after it has ended, milliseconds: as long as records keep the sales that name it.
+pub const ENDED_RULE_KEPT_MS: i64 = 70 * DAY_MS;
 
 /// Products of one program: sizes and kinds; every site keeps stock of each.
 pub const PRODUCTS_MAX: usize = 32;

@@ -9,11 +9,9 @@ mod error;
 mod rule;
 #[doc(hidden)]
 pub mod sample;
+mod zone;
 
-use jiff::{
-    civil::Date,
-    tz::{TimeZone, TimeZoneDatabase},
-};
+use jiff::{civil::Date, tz::TimeZone};
 use minicbor::{Decode, Decoder, Encode, Encoder, encode::Write};
 
 use crate::{
@@ -28,6 +26,7 @@ pub use rule::{
     BirthYearLimit, BirthYears, Digits, ProxyGround, Rotation, RotationDigit, Rule, RuleState,
     WindowKind,
 };
+pub use zone::ZoneRules;
 
 /// A valid program. See [`Program::new`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,6 +60,10 @@ pub struct ProgramDraft {
     /// The accepted schemes of IDs, one or more.
     #[n(6)]
     pub id_schemes: Vec<IdScheme>,
+    /// The offsets of the time zone; `None`: those of this build. The cluster sets them, so that replicas of different builds
+    /// agree on when a day begins.
+    #[n(7)]
+    pub zone_rules: Option<ZoneRules>,
 }
 
 /// A rationed product.
@@ -75,7 +78,8 @@ pub struct Product {
 }
 
 impl Program {
-    /// Checks a program. Its time zone must be in the database compiled into this crate; the machine's is never used.
+    /// Checks a program. Without rules of its own, its time zone must be in the database compiled into this crate; the
+    /// machine's is never used.
     /// Rules ascend by effective instant, and no two active ones share theirs; ids are distinct; a rule that is not
     /// closed has a limit and a largest sale of 1 or more; a window spans at most 31 days. The largest sale may be
     /// above the limit: a quantity between them is denied instead of being an error.
@@ -86,9 +90,8 @@ impl Program {
         if draft.time_zone.len() > limits::TIME_ZONE_BYTES_MAX {
             return Err(ProgramError::TimeZone);
         }
-        let zone = TimeZoneDatabase::bundled()
-            .get(&draft.time_zone)
-            .map_err(|_| ProgramError::TimeZone)?;
+        let zone = zone::load(&draft.time_zone, draft.zone_rules.as_ref());
+        let zone = zone.ok_or(ProgramError::TimeZone)?;
         draft.time_zone = zone.iana_name().ok_or(ProgramError::TimeZone)?.to_owned();
         checks::products(&draft.products)?;
         checks::id_schemes(&draft.id_schemes)?;
@@ -117,6 +120,60 @@ impl Program {
     pub fn with_version(mut self, version: u64) -> Self {
         self.parts.version = version;
         self
+    }
+
+    /// The rules of its time zone, once the cluster has set them.
+    #[must_use]
+    pub fn zone_rules(&self) -> Option<&ZoneRules> {
+        self.parts.zone_rules.as_ref()
+    }
+
+    /// The same program with these rules of its time zone; `None` if it has the same or later ones, or they cannot be read.
+    #[must_use]
+    pub fn with_zone_rules(&self, rules: &ZoneRules) -> Option<Self> {
+        if !rules.supersede(self.zone_rules()) {
+            return None;
+        }
+        Some(Self {
+            zone: zone::load(self.time_zone(), Some(rules))?,
+            parts: ProgramDraft {
+                zone_rules: Some(rules.clone()),
+                ..self.to_draft()
+            },
+        })
+    }
+
+    /// The program as an operator has written it. It stays as it is if this build does not know its time zone.
+    #[must_use]
+    pub fn without_zone_rules(&self) -> Self {
+        let written = Self::new(ProgramDraft {
+            zone_rules: None,
+            ..self.to_draft()
+        });
+        written.unwrap_or_else(|_| self.clone())
+    }
+
+    /// Whether this is a later version than `stored`, or the same one with later rules of its time zone.
+    #[must_use]
+    pub fn supersedes(&self, stored: &Self) -> bool {
+        let has_later_zone = |rules: &ZoneRules| rules.supersede(stored.zone_rules());
+        self.version() > stored.version()
+            || self.version() == stored.version() && self.zone_rules().is_some_and(has_later_zone)
+    }
+
+    /// The same program without the rules that `newer` omits and that had ended by this instant, Unix milliseconds. A rule ends
+    /// when a later one comes into force.
+    #[must_use]
+    pub fn without_ended_rules(&self, newer: &Self, ended_by_ms: i64) -> Self {
+        let rules = self.rules();
+        let is_in_force =
+            |rule: &Rule| rule.state == RuleState::Active && rule.effective_from_ms <= ended_by_ms;
+        let ended = &rules[..rules.iter().rposition(is_in_force).unwrap_or(0)];
+        let mut kept = self.clone();
+        kept.parts
+            .rules
+            .retain(|rule| !ended.contains(rule) || newer.rule(rule.id).is_some());
+        kept
     }
 
     /// Identifies the program.

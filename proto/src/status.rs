@@ -19,6 +19,9 @@ pub const METADATA_FIELD: &str = "field";
 /// Metadata key for the id of the request whose outcome is unknown.
 pub const METADATA_REQUEST_ID: &str = "request_id";
 
+/// Metadata key that is present if the gateway itself cannot sell, so that the caller should try another one.
+pub const METADATA_GATEWAY_NOT_READY: &str = "gateway_not_ready";
+
 /// The trailer from which the retries of other gRPC clients take their delay, milliseconds.
 const PUSHBACK: &str = "grpc-retry-pushback-ms";
 
@@ -109,7 +112,8 @@ reasons! {
     /// The request may or may not have been recorded. The metadata `request_id` contains its id. Repeating the request
     /// with the same id is safe and returns the outcome.
     OutcomeUnknown = "OUTCOME_UNKNOWN", DeadlineExceeded, true;
-    /// The shard has no reachable leader. Nothing was recorded.
+    /// The shard has no reachable leader. Nothing was recorded. With the metadata `gateway_not_ready`, this gateway cannot sell
+    /// at all: try another one.
     ShardUnavailable = "SHARD_UNAVAILABLE", Unavailable, true;
     /// The service is overloaded. Nothing was recorded. `RetryInfo` contains the time to wait before a retry.
     Overloaded = "OVERLOADED", ResourceExhausted, true;

@@ -92,6 +92,9 @@ impl From<NodeError> for Failure {
                 Self::usage(text).next("choose another address, or stop what uses it")
             }
             NodeError::Disk(_) => Self::usage(text).next("check data_dir"),
+            NodeError::Owner { dir, user, .. } => {
+                Self::usage(text).next(format!("as root: chown -R {user} {}", dir.display()))
+            }
             NodeError::AlreadyRunning { .. } => {
                 Self::usage(text).next("stop that process first, or correct data_dir")
             }

@@ -141,7 +141,7 @@ async fn fill(
         }
     }
     let mut settings = backup.manifest.settings.clone();
-    for program in settings.programs.drain(..) {
+    for program in &settings.programs {
         redistribution.add_program(program);
     }
     let rest = redistribution.finish();

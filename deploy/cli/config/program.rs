@@ -319,6 +319,7 @@ fn to_program(file: ProgramFile) -> Result<Program, String> {
         rule(entry, &zone).map_err(|why| format!("rule {id}: {why}"))
     });
     let draft = ProgramDraft {
+        zone_rules: None,
         id: ProgramId::parse(&file.id)
             .map_err(|error| format!("`id`: {error}; {LOWER_CASE_ID}"))?,
         products: products.collect::<Result<_, String>>()?,

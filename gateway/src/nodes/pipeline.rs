@@ -233,6 +233,7 @@ impl Pipeline {
         CommandFrame {
             cluster_id: self.cluster_id.clone(),
             commands,
+            keeps_alive: false,
         }
     }
 
@@ -316,6 +317,8 @@ impl State {
                 epoch: command.epoch.get(),
                 time_left_ms: u32::try_from(time_left.as_millis()).unwrap_or(u32::MAX),
                 body: Some(command.body),
+                policy_version: 0,
+                any_replica: false,
             });
             let in_flight = InFlight {
                 shard: command.shard,

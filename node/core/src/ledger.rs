@@ -47,7 +47,7 @@ pub use record::{
     CitizenRecord, ClockCorrection, CountedSession, DayUnits, Denial, OlderSales, RestoredBackup,
     RevokedKey, ShardFacts, SiteSessions, StockJournal, UnconfirmedSlip, Watermark,
 };
-pub use rows::{facts, program_versions};
+pub use rows::{facts, program_versions, programs};
 pub use sites::{site_keys, site_state};
 pub use split::estimated_bytes;
 

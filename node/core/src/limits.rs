@@ -106,12 +106,23 @@ pub const OPERATIONS_AT_ONCE: usize = 16;
 /// Ended operations that are kept, for the same reason.
 pub const OPERATIONS_KEPT_MAX: usize = 32;
 
+/// Writes that wait for their shards, for the same reason: the work of operators during an outage of several days.
+pub const DEFERRED_MAX: usize = 1024;
+
+/// Of these, the places that entries of the audit log leave to revocations.
+pub const DEFERRED_FOR_REVOCATIONS: usize = 128;
+
+/// Absent disks of one node whose replicas are remembered. A node without its volume may get another empty directory at every
+/// start; the oldest disk, which has the data, is never forgotten.
+pub const ABSENT_DISKS_MAX: usize = 4;
+
 /// Longest address or zone of a node, bytes: a full DNS name and a port.
 pub const NODE_TEXT_BYTES_MAX: usize = 264;
 
 // Sites.
 
-/// Devices at one site, revoked ones included: more than the largest store has. The record is read with every login.
+/// Devices at one site, including those that were revoked within [`DELETION_MS`]: more than the largest store has. The
+/// record is read with every login.
 pub const SITE_DEVICES_MAX: usize = 1000;
 
 /// Products of one site: all products of all programs that run at the same time.
@@ -154,3 +165,8 @@ const _: () = assert!(
     VOID_ATTEMPTS_KEPT_MAX >= 2,
     "the attempt that voided the sale is kept beside at least one refused attempt"
 );
+const _: () = assert!(
+    ENDED_RULE_KEPT_MS >= DELETION_MS,
+    "a rule outlives the sales that name it"
+);
+const _: () = assert!(TILL_NUMBER_MAX as usize > SITE_DEVICES_MAX);

@@ -125,7 +125,7 @@ impl Redistribution {
                 let newer = facts.peppers.filter(|it| it.is_newer_than(self.peppers));
                 self.peppers = newer.or(self.peppers);
             }
-            Some(StateKind::Program) => self.add_program(decode(key, value)?),
+            Some(StateKind::Program) => self.add_program(&decode(key, value)?),
             Some(StateKind::Citizen) => {
                 let record: CitizenRecord = decode(key, value)?;
                 for sale in &record.sales {
@@ -193,10 +193,11 @@ impl Redistribution {
     }
 
     /// Takes a program, unless a newer version of it is known.
-    pub fn add_program(&mut self, program: Program) {
+    pub fn add_program(&mut self, program: &Program) {
         let known = self.programs.get(&program.id());
         if known.is_none_or(|known| known.version() < program.version()) {
-            self.programs.insert(program.id(), program);
+            self.programs
+                .insert(program.id(), program.without_zone_rules());
         }
     }
 

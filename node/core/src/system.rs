@@ -1,11 +1,13 @@
 //! The system shard: nodes, placement, operations, programs and settings.
 //!
 //! Its state is one row, the cluster view. Invariants: the version of the view increases by one with every actual
-//! change and never otherwise; a replica id is never used twice in a shard; at most one replica of a shard is being
+//! change and never otherwise; a replica id is never used on two disks; at most one replica of a shard is being
 //! refilled; a refused command changes nothing and gives the reason as a sentence.
 
 mod approval;
 mod bootstrap;
+mod deferred;
+mod disks;
 mod nodes;
 mod operations;
 mod pepper;
@@ -19,7 +21,7 @@ use std::num::NonZeroU32;
 
 use quorate_proto::{
     cluster::{ClusterView, SessionLimit, SettingChange, SystemCommand, SystemOutcome},
-    ids::{ClusterVersion, ReplicaId, ShardId, SiteType},
+    ids::{ClusterVersion, FoundingId, ReplicaId, ShardId, SiteType},
 };
 
 use crate::{
@@ -69,6 +71,7 @@ pub fn apply(
     let (refused, view_version) = match decide(current, version, command) {
         Ok(None) => (None, view_version),
         Ok(Some(mut changed)) => {
+            disks::advance(&mut changed);
             operations::advance(&mut changed);
             upgrade::advance(&mut changed);
             changed.version = view_version + 1;
@@ -125,6 +128,14 @@ fn decide(
         SystemCommand::ShardOutgrown { shard, epoch } => {
             operations::shard_outgrown(view, *shard, *epoch)
         }
+        SystemCommand::NameFounding { founding } => Ok(name_founding(view, *founding)),
+        SystemCommand::UpdateZoneRules { time_zone, rules } => {
+            Ok(programs::update_zone_rules(view, time_zone, rules))
+        }
+        SystemCommand::NodesUnresponsive { nodes } => Ok(nodes::unresponsive(view, nodes)),
+        SystemCommand::DeferredWritten { shard, through } => {
+            Ok(deferred::written(view, *shard, *through))
+        }
         SystemCommand::ChangeSetting(change) => change_setting(view, change),
     }
 }
@@ -167,11 +178,23 @@ fn change_setting(view: ClusterView, change: &SettingChange) -> Decided {
             proposed_at_ms,
         } => pepper::replace(view, *name, *proposed_at_ms),
         SettingChange::RetirePepper { proposed_at_ms } => pepper::retire(view, *proposed_at_ms),
+        SettingChange::Defer {
+            write,
+            proposed_at_ms,
+        } => deferred::add(view, write, *proposed_at_ms),
         SettingChange::BeginRestore { backup } => restore::begin(view, *backup),
         SettingChange::FinishRestore { backup, settings } => {
             restore::finish(view, *backup, settings)
         }
     }
+}
+
+/// `None` if the cluster has its id.
+fn name_founding(mut view: ClusterView, founding: FoundingId) -> Option<ClusterView> {
+    view.founding.is_none().then(|| {
+        view.founding = Some(founding);
+        view
+    })
 }
 
 /// `None` if the limit is as it was.
@@ -215,6 +238,7 @@ fn replica_filled(mut view: ClusterView, shard: ShardId, replica: ReplicaId) -> 
         return Ok(None);
     }
     info.refilling.retain(|other| *other != replica);
+    disks::forget_replaced(&mut view, shard);
     Ok(Some(view))
 }
 

@@ -5,14 +5,20 @@
 //! log never has a command that a node cannot decode.
 
 use quorate_proto::{
-    cluster::SystemCommand, command::Batch, encoding::DecodeError, ids::ClusterVersion,
+    cluster::{ProtectedChange, SettingChange, SystemCommand},
+    command::{Batch, CommandBody},
+    encoding::DecodeError,
+    ids::ClusterVersion,
     version::SupportedVersions,
 };
 
 use crate::codec::{self, Stored};
 
 /// The cluster versions that this build supports.
-pub const SUPPORTED: SupportedVersions = SupportedVersions::only(ClusterVersion::FIRST);
+pub const SUPPORTED: SupportedVersions = SupportedVersions {
+    first: ClusterVersion::FIRST,
+    last: ClusterVersion::SECOND,
+};
 
 /// What a log entry contains.
 pub trait Logged: Stored {
@@ -22,9 +28,42 @@ pub trait Logged: Stored {
     }
 }
 
-impl Logged for Batch {}
+impl Logged for Batch {
+    fn since(&self) -> ClusterVersion {
+        second_if(self.commands.iter().any(|command| {
+            matches!(&command.body, CommandBody::PutProgram(program) if program.zone_rules().is_some())
+        }))
+    }
+}
 
-impl Logged for SystemCommand {}
+impl Logged for SystemCommand {
+    fn since(&self) -> ClusterVersion {
+        second_if(match self {
+            Self::NameFounding { .. }
+            | Self::UpdateZoneRules { .. }
+            | Self::NodesUnresponsive { .. }
+            | Self::DeferredWritten { .. }
+            | Self::ChangeSetting(SettingChange::Defer { .. }) => true,
+            Self::ChangeSetting(SettingChange::Protected {
+                change: ProtectedChange::Program { program, .. },
+                ..
+            }) => program.zone_rules().is_some(),
+            Self::ChangeSetting(SettingChange::FinishRestore { settings, .. }) => {
+                let mut programs = settings.programs.iter();
+                !settings.deferred.is_empty() || programs.any(|it| it.zone_rules().is_some())
+            }
+            _ => false,
+        })
+    }
+}
+
+const fn second_if(is_new: bool) -> ClusterVersion {
+    if is_new {
+        ClusterVersion::SECOND
+    } else {
+        ClusterVersion::FIRST
+    }
+}
 
 /// Encodes a command for the log of a cluster with this version.
 ///

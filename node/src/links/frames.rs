@@ -1,17 +1,14 @@
 //! Combines queued messages into frames.
 
-use std::sync::Arc;
-
 use futures_util::{Stream, StreamExt as _, stream};
 use prost::Message as _;
-use quorate_link::env::{Elapsed, Env};
+use quorate_link::env::Elapsed;
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::{Envelope, PeerFrame};
 use tokio::sync::mpsc;
 
-use crate::clock::NodeClock;
+use super::headers::Headers;
 use crate::limits;
-use crate::storage::RollbackDetector;
 
 /// A stream of frames. Each contains everything that is queued when the frame is requested; no timer is involved.
 ///
@@ -46,14 +43,11 @@ where
     })
 }
 
-/// The frames for one direction of a connection between nodes. Each carries the counts for rollback detection and the
-/// time of this node's clock. Without messages, an empty frame is sent every [`limits::CLOCK_SEND_INTERVAL`].
+/// The frames for one direction of a connection between nodes. An empty one comes first, and another after every
+/// [`limits::CLOCK_SEND_INTERVAL`] without messages.
 pub(crate) fn peer_frames(
     queue: mpsc::Receiver<Envelope>,
-    cluster_id: String,
-    this: NodeId,
-    (rollback, clock): (Arc<RollbackDetector>, Arc<NodeClock>),
-    env: Env,
+    headers: Headers,
     to: NodeId,
 ) -> impl Stream<Item = PeerFrame> + Send + 'static {
     let batches = coalesce(
@@ -63,6 +57,7 @@ pub(crate) fn peer_frames(
         Envelope::encoded_len,
         |envelopes| envelopes,
     );
+    let env = headers.system.env.clone();
     let batches = stream::unfold((Box::pin(batches), env), |(mut batches, env)| async move {
         let next = env.timeout(limits::CLOCK_SEND_INTERVAL, batches.next());
         let envelopes = match next.await {
@@ -71,13 +66,8 @@ pub(crate) fn peer_frames(
         };
         Some((envelopes, (batches, env)))
     });
-    batches.map(move |envelopes| PeerFrame {
-        cluster_id: cluster_id.clone(),
-        from_node: this.get(),
-        envelopes,
-        disk: Some(rollback.statement(to)),
-        sent_at_ms: clock.sent_at_ms(),
-    })
+    let batches = stream::iter([Vec::new()]).chain(batches);
+    batches.map(move |envelopes| headers.frame(to, envelopes))
 }
 
 #[cfg(test)]

@@ -5,7 +5,9 @@
 //! `transport`.
 
 mod frames;
+mod headers;
 mod peers;
 
 pub(crate) use frames::{coalesce, peer_frames};
-pub(crate) use peers::{PeerLinkParts, PeerLinks};
+pub(crate) use headers::{Direction, Headers};
+pub(crate) use peers::PeerLinks;

@@ -18,29 +18,15 @@ use quorate_proto::shard_map::ShardMap;
 use tokio::sync::{Notify, mpsc, watch};
 
 use super::frames::peer_frames;
-use crate::calls::Calls;
-use crate::clock::NodeClock;
-use crate::failure::{Cause, Failure};
+use super::headers::{Direction, Headers};
 use crate::limits;
 use crate::raft::{PeerNetwork, PeerSession, PeerUnreachable, Route, SessionSender, SessionUse};
-use crate::storage::RollbackDetector;
 
 /// Links to every other node.
 pub(crate) struct PeerLinks {
-    parts: Arc<PeerLinkParts>,
+    headers: Headers,
     links: Mutex<BTreeMap<NodeId, Arc<Link>>>,
     connected: Arc<Notify>,
-}
-
-/// What each link's task needs.
-pub(crate) struct PeerLinkParts {
-    pub(crate) cluster_id: String,
-    pub(crate) this: NodeId,
-    pub(crate) calls: Arc<dyn Calls>,
-    pub(crate) env: Env,
-    pub(crate) clock: Arc<NodeClock>,
-    pub(crate) rollback: Arc<RollbackDetector>,
-    pub(crate) failure: Failure,
 }
 
 /// The link to one node; `connection` is `None` while it is not connected.
@@ -64,9 +50,9 @@ struct Connection {
 }
 
 impl PeerLinks {
-    pub(crate) fn new(parts: PeerLinkParts) -> Self {
+    pub(crate) fn new(headers: Headers) -> Self {
         Self {
-            parts: Arc::new(parts),
+            headers,
             links: Mutex::default(),
             connected: Arc::default(),
         }
@@ -101,7 +87,7 @@ impl PeerLinks {
     /// Connects to all nodes that share a shard with this one. A follower needs them only when it asks for votes, and would lose
     /// that election if it had to connect first.
     fn connect_neighbours(&self, map: &ShardMap) {
-        let this = self.parts.this;
+        let this = self.headers.system.this;
         for info in &map.view().shards {
             let hosts = || info.placed().map(|(_, node)| node);
             if hosts().any(|node| node == this) {
@@ -124,11 +110,9 @@ impl PeerLinks {
         }
     }
 
-    /// Notes that a node has connected to this one. If the link to it is broken, it is tried again at once.
+    /// Notes that a node has connected to this one. It is dialled in return, at once: it leads nothing before that.
     pub(crate) fn heard_from(&self, node: NodeId) {
-        if let Some(link) = self.links().get(&node) {
-            link.is_back.notify_waiters();
-        }
+        self.link(node).is_back.notify_waiters();
     }
 
     /// Completes when a connection was opened since the last call. Only one task may wait for it.
@@ -138,7 +122,7 @@ impl PeerLinks {
 
     /// Waits until the newest connection has been open for [`limits::NEWCOMER_TIME`].
     pub(crate) async fn await_newcomers(&self) {
-        let env = &self.parts.env;
+        let env = &self.headers.system.env;
         let opened_at = |link: &Arc<Link>| Some(link.lock().as_ref()?.opened_at);
         let newest = self.links().values().filter_map(opened_at).max();
         let until = newest.map_or(Duration::ZERO, |at| at + limits::NEWCOMER_TIME);
@@ -159,9 +143,9 @@ impl PeerLinks {
                 connected: Arc::clone(&self.connected),
                 ..Link::default()
             });
-            self.parts.env.spawn(
+            self.headers.system.env.spawn(
                 "peer link",
-                keep_connected(Arc::clone(&self.parts), node, Arc::clone(&link)),
+                keep_connected(self.headers.clone(), node, Arc::clone(&link)),
             );
             link
         });
@@ -196,7 +180,7 @@ impl PeerNetwork for PeerLinks {
                 use_of,
                 session,
                 outgoing,
-                env: self.parts.env.clone(),
+                env: self.headers.system.env.clone(),
             }),
         })
     }
@@ -206,7 +190,15 @@ impl PeerNetwork for PeerLinks {
         node: NodeId,
         frames: BoxStream<'static, SnapshotFrame>,
     ) -> BoxFuture<'static, Result<SnapshotReply, PeerUnreachable>> {
-        self.parts.calls.install_snapshot(node, frames)
+        let system = &self.headers.system;
+        let founding = system.founding();
+        let frames = frames.map(move |mut frame| {
+            if let Some(header) = &mut frame.header {
+                header.founding = founding;
+            }
+            frame
+        });
+        system.calls.install_snapshot(node, frames.boxed())
     }
 }
 
@@ -270,14 +262,15 @@ impl Link {
     }
 }
 
-async fn keep_connected(parts: Arc<PeerLinkParts>, node: NodeId, link: Arc<Link>) {
+async fn keep_connected(headers: Headers, node: NodeId, link: Arc<Link>) {
+    let system = &*headers.system;
     let mut pause = limits::RECONNECT_PAUSE_MIN;
     let mut reachable = true;
     loop {
         let ended = tokio::select! {
             biased;
             () = link.has_moved.notified() => Ok(()),
-            ended = run_connection(&parts, node, &link) => ended,
+            ended = run_connection(&headers, node, &link) => ended,
         };
         match ended {
             Ok(()) => {
@@ -294,10 +287,11 @@ async fn keep_connected(parts: Arc<PeerLinkParts>, node: NodeId, link: Arc<Link>
         }
         // Dropping the connection closes the reply queues, which ends its sessions.
         *link.lock() = None;
+        system.contacts.set_dialled_run(node, None);
         // The shortest pause is always kept, so that two nodes cannot keep each other busy.
         let is_back = link.is_back.notified();
-        parts.env.sleep(limits::RECONNECT_PAUSE_MIN).await;
-        let _ = parts
+        system.env.sleep(limits::RECONNECT_PAUSE_MIN).await;
+        let _ = system
             .env
             .timeout(pause - limits::RECONNECT_PAUSE_MIN, is_back)
             .await;
@@ -306,35 +300,25 @@ async fn keep_connected(parts: Arc<PeerLinkParts>, node: NodeId, link: Arc<Link>
 
 /// Connects and serves one connection to its end.
 async fn run_connection(
-    parts: &PeerLinkParts,
+    headers: &Headers,
     node: NodeId,
     link: &Link,
 ) -> Result<(), PeerUnreachable> {
     let (outgoing, queue) = mpsc::channel(limits::PEER_QUEUE);
-    let frames = peer_frames(
-        queue,
-        parts.cluster_id.clone(),
-        parts.this,
-        (Arc::clone(&parts.rollback), Arc::clone(&parts.clock)),
-        parts.env.clone(),
-        node,
-    );
-    let mut replies = parts.calls.exchange(node, frames.boxed()).await?;
-    tracing::info!(%node, "connected to a node");
+    let frames = peer_frames(queue, headers.clone(), node);
+    let mut replies = headers.system.calls.exchange(node, frames.boxed()).await?;
     *link.lock() = Some(Connection {
-        opened_at: parts.env.monotonic(),
+        opened_at: headers.system.env.monotonic(),
         outgoing,
         replies: BTreeMap::new(),
     });
     link.connected.notify_one();
+    let mut is_first = true;
     while let Some(frame) = replies.next().await {
-        if let Err(rolled_back) = parts.rollback.receive(node, frame.disk.as_ref()) {
-            parts
-                .failure
-                .raise(Cause::new("checking the disk for a rollback", rolled_back));
-            break;
+        headers.accept(node, &frame, Direction::Dialled)?;
+        if std::mem::take(&mut is_first) {
+            tracing::info!(%node, "connected to a node");
         }
-        parts.clock.receive(node, frame.sent_at_ms);
         for reply in frame.envelopes {
             link.deliver(reply);
         }

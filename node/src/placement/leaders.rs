@@ -49,6 +49,6 @@ fn fit_successor(group: &Group, system: &System) -> Option<NodeId> {
         && members.answering.contains(&replica)
         && members.has_caught_up(replica)
         && !map.view().drained.contains(&node)
-        && system.clock.reliable_nodes().contains(&node);
+        && system.reachable_nodes().contains(&node);
     is_fit.then_some(node)
 }

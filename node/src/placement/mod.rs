@@ -5,18 +5,21 @@
 //!
 //! * `plan` decides. It is pure: view and local facts in, steps out.
 //! * `founding` creates the system shard of a new cluster and its first view.
-//! * `node` carries out the steps that a node takes on its own. It registers this node and its
-//!   disk at every start, creates the replicas that the view places here, and deletes those that were replaced. If the
+//! * `registration` registers this node and its disk at every start, once others have found it at its `address`. If the
 //!   disk was replaced, the system shard assigns new replicas, which arrive here with the next view.
+//! * `node` creates the replicas that the view places here, and deletes those that were replaced.
 //! * `reconciler` carries out the steps that a shard's leader takes for its group: members, leadership, range and
 //!   programs. It reports what the system shard waits for.
-//! * `silence` reports nodes that do not answer for a long time, so that they are replaced.
+//! * `silence` reports nodes that do not answer, so that they are avoided and in the end replaced.
+//! * `completion` adds to the view what a new cluster version or a new build brings.
 //! * `growth` reports shards that should be split, and `leaders` returns shards to their preferred leaders.
 //!
 //! Invariants: every step can be repeated, so an interrupted one is taken again by the same node or the next leader;
 //! no replica is created from a view that does not know this node's current disk; none is deleted before its group has
 //! committed members without it.
 
+mod address;
+mod completion;
 mod founding;
 mod growth;
 mod leaders;
@@ -26,11 +29,14 @@ mod node;
 mod pace;
 mod plan;
 mod reconciler;
+mod registration;
 mod silence;
 
+pub(crate) use completion::run_view_completion;
 pub(crate) use founding::run_founding;
 pub(crate) use growth::run_growth_watch;
 pub(crate) use leaders::run_leader_balance;
-pub(crate) use node::{run_registration, run_replica_placement};
-pub(crate) use reconciler::{propose_missing, start_reconciler};
+pub(crate) use node::run_replica_placement;
+pub(crate) use reconciler::{catch_up, start_reconciler};
+pub(crate) use registration::run_registration;
 pub(crate) use silence::run_silence_watch;

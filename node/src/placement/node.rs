@@ -1,55 +1,14 @@
-//! What a node does on its own: it registers itself at every start, creates the replicas that the cluster view places
-//! here, and deletes those that were moved away.
+//! Creates the replicas that the cluster view places on this node, and deletes those that were moved away.
 
 use std::sync::Arc;
 
-use quorate_proto::cluster::{NodeInfo, SystemCommand, SystemOutcome};
 use quorate_proto::shard_map::{ShardInfo, ShardMap};
 
 use super::plan::{self, LocalNode};
 use crate::failure::{Cause, REMOVED};
-use crate::limits;
 use crate::shard::ReplicaSet;
 use crate::storage::StorageError;
 use crate::system::System;
-
-/// Registers this node and its disk with the system shard.
-///
-/// If the cluster refuses it, for example because its configuration differs, the node stops. If the cluster cannot spare
-/// the node's lost replicas yet, the node waits.
-pub(crate) async fn run_registration(node: NodeInfo, fingerprint: String, system: Arc<System>) {
-    let mut view = system.views.subscribe();
-    if view.wait_for(Option::is_some).await.is_err() {
-        return;
-    }
-    let command = SystemCommand::RegisterNode {
-        node,
-        fingerprint,
-        has_system_replica: system.replica.borrow().is_some(),
-    };
-    let mut waits = false;
-    loop {
-        match system.propose(command.clone()).await {
-            Ok(SystemOutcome {
-                refused: Some(why),
-                refused_for_now: true,
-                ..
-            }) => {
-                if !std::mem::replace(&mut waits, true) {
-                    tracing::warn!("this node cannot join the cluster yet: {why}");
-                }
-            }
-            Ok(outcome) => {
-                if let Some(why) = outcome.refused {
-                    system.failure.raise(Cause::new("joining the cluster", why));
-                }
-                return;
-            }
-            Err(error) => tracing::debug!(%error, "not registered yet"),
-        }
-        system.env.sleep(limits::RECONNECT_PAUSE_MAX).await;
-    }
-}
 
 /// Opens the replicas that splits have prepared, creates those that each new view places on this node, and deletes those that it
 /// has replaced, until the node stops. Stops the node if it was removed from the cluster. If another disk has replaced this one,
@@ -68,7 +27,7 @@ pub(crate) async fn run_replica_placement(
         let known = view.borrow_and_update().clone();
         if let Some(known) = known {
             if known.view().removed.contains(&(system.this, incarnation)) {
-                if !known.view().is_refilling(system.this) {
+                if !known.view().may_need_disk(system.this, incarnation) {
                     return system
                         .failure
                         .raise(Cause::new("following the cluster view", REMOVED));
@@ -103,9 +62,17 @@ async fn place_replicas(
             replicas: here.collect(),
         }
     };
-    for (shard, replica) in plan::surplus_replicas(shards(), &local()) {
+    let mut surplus = plan::surplus_replicas(shards(), &local());
+    surplus.extend(plan::outdated_replicas(view.view(), &local()));
+    for (shard, replica) in surplus {
         replicas.remove(shard, replica).await?;
     }
+    // A replica that is on another disk of this node must not be created here.
+    let is_absent = |info: &ShardInfo| {
+        let replica = info.replica_on(node);
+        replica.is_some_and(|replica| view.view().is_absent(info.shard, replica))
+    };
+    let shards = || shards().filter(|info| !is_absent(info));
     let known_incarnation = view.node(node).map(|node| node.incarnation);
     // A node that has skipped a split with a snapshot needs an empty replica of the new shard, which may have no majority
     // otherwise. On the other nodes, that range is claimed.

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use quorate_proto::cluster::{ClusterView, SystemCommand};
 use quorate_proto::command::{Command, CommandBody};
-use quorate_proto::ids::{Epoch, NodeId, ProgramId, ReplicaId, ShardId};
+use quorate_proto::deferred::Deferred;
+use quorate_proto::ids::{Epoch, NodeId, ReplicaId, ShardId};
 use quorate_proto::operation::OperationKind;
 use quorate_proto::pepper::Peppers;
 use quorate_proto::program::Program;
@@ -87,6 +88,26 @@ pub(super) fn surplus_replicas<'v>(
     surplus.collect()
 }
 
+/// The replicas on a disk that has returned which were replaced in its absence. They have to make room for new ones.
+///
+/// The view gives a returning disk every replica back that a group may still have, so no group has these.
+pub(super) fn outdated_replicas(
+    view: &ClusterView,
+    local: &LocalNode,
+) -> Vec<(ShardId, ReplicaId)> {
+    let mut nodes = view.nodes.iter();
+    let is_current = nodes.any(|it| (it.id, it.incarnation) == (local.node, local.incarnation));
+    let outdated = view
+        .shards
+        .iter()
+        .filter(|_| is_current)
+        .filter_map(|info| {
+            let here = *local.replicas.get(&info.shard)?;
+            (here < info.replica_on(local.node)?).then_some((info.shard, here))
+        });
+    outdated.collect()
+}
+
 /// This node's replica of the system shard in a new cluster; `None` if the node is not one of the `founders`.
 ///
 /// Replicas are numbered in the order of the founders, and the first one forms the group.
@@ -118,6 +139,9 @@ pub(super) struct ViewOutdated;
 /// Learners that are not in the view are removed first. Then missing replicas are added as learners. Once those that are
 /// to vote have caught up, the replicas in the view become the voters in one step. A leader that is not among them keeps
 /// its vote until another one leads.
+///
+/// That step needs a majority of the old voters and one of the new voters, and cannot be taken back. So it is taken only while both
+/// answer: a replica that has caught up may be gone by now.
 ///
 /// # Errors
 /// The group is newer than the view. Nothing is changed; a newer view will arrive.
@@ -154,7 +178,8 @@ pub(super) fn next_member_change(
         return Ok(None);
     }
     let mut gaining = current.learners.intersection(&wanted);
-    if !gaining.all(|replica| current.has_caught_up(*replica)) {
+    let answers = |replica: &u64| *replica == leader.get() || current.answering.contains(replica);
+    if !gaining.all(|replica| current.has_caught_up(*replica) && answers(replica)) {
         return Ok(None);
     }
     if !wanted.contains(&leader.get()) {
@@ -163,7 +188,10 @@ pub(super) fn next_member_change(
         }
         wanted.insert(leader.get());
     }
-    Ok(Some(MemberChange::SetVoters(wanted)))
+    let has_majority =
+        |set: &BTreeSet<u64>| 2 * set.iter().filter(|it| answers(it)).count() > set.len();
+    let is_safe = has_majority(&wanted) && (current.is_joint || has_majority(&voters));
+    Ok(is_safe.then_some(MemberChange::SetVoters(wanted)))
 }
 
 /// To which nodes the replica `leader` on node `here` hands its shard over, the preferred ones first. None if it stays.
@@ -255,6 +283,7 @@ pub(super) fn reports(
     let ready = info.joining.filter(|joining| {
         current.learners.contains(&joining.replica.get())
             && current.has_caught_up(joining.replica.get())
+            && current.answering.contains(&joining.replica.get())
             && info.refilling_elsewhere(joining.replaces).is_none()
     });
     let ready = ready.map(|joining| SystemCommand::ReplicaReady {
@@ -291,6 +320,7 @@ pub(super) fn has_changed_for(shard: ShardId, old: &ShardMap, new: &ShardMap) ->
         || before.drained != now.drained
         || before.silent != now.silent
         || before.peppers != now.peppers
+        || before.deferred != now.deferred
         || old.programs() != new.programs()
 }
 
@@ -299,8 +329,7 @@ pub(super) fn has_changed_for(shard: ShardId, old: &ShardMap, new: &ShardMap) ->
 pub(super) struct ShardContents {
     /// 0 until the shard has a range.
     pub(super) epoch: Epoch,
-    /// Version of each program.
-    pub(super) programs: BTreeMap<ProgramId, u64>,
+    pub(super) programs: Vec<Program>,
     /// `None`: the first pepper has not been replaced.
     pub(super) peppers: Option<Peppers>,
     /// Whether records of retired peppers are left to be deleted.
@@ -308,14 +337,16 @@ pub(super) struct ShardContents {
 }
 
 /// The commands that give a shard what its state lacks: its range, the newest programs and peppers, and the split that is under way.
+/// `info` is `None` for a shard that was split off and is not in the view yet.
 pub(super) fn missing_commands(
-    info: &ShardInfo,
+    info: Option<&ShardInfo>,
     programs: &[Program],
     peppers: Option<Peppers>,
     contents: &ShardContents,
 ) -> Vec<Command> {
     let mut commands = Vec::new();
     if contents.epoch == Epoch::new(0)
+        && let Some(info) = info
         && let Some(range) = info.range
     {
         commands.push(CommandBody::AdoptRange {
@@ -324,16 +355,15 @@ pub(super) fn missing_commands(
         });
     }
     for program in programs {
-        let version = contents.programs.get(&program.id());
-        if version.is_none_or(|version| *version < program.version()) {
+        let stored = contents.programs.iter().find(|it| it.id() == program.id());
+        if stored.is_none_or(|stored| program.supersedes(stored)) {
             commands.push(CommandBody::PutProgram(program.clone()));
         }
     }
     let peppers = peppers.filter(|it| contents.is_deleting || it.is_newer_than(contents.peppers));
     commands.extend(peppers.map(CommandBody::FollowPeppers));
-    if contents.epoch <= info.epoch {
-        commands.extend(info.splitting.map(CommandBody::Split));
-    }
+    let unsplit = info.filter(|info| contents.epoch <= info.epoch);
+    commands.extend(unsplit.and_then(|it| it.splitting).map(CommandBody::Split));
     commands
         .into_iter()
         .map(|body| Command {
@@ -341,6 +371,21 @@ pub(super) fn missing_commands(
             body,
         })
         .collect()
+}
+
+/// The first deferred writes for a shard that come after a number.
+pub(super) fn deferred_for<'v>(
+    view: &'v ClusterView,
+    info: &ShardInfo,
+    after: u64,
+) -> Vec<&'v Deferred> {
+    let is_own = |kept: &&Deferred| {
+        info.range
+            .is_some_and(|it| it.contains(kept.write.position()))
+    };
+    let own = view.deferred.iter().filter(is_own);
+    let new = own.filter(|kept| kept.number > after);
+    new.take(limits::DEFERRED_PER_BATCH).collect()
 }
 
 fn members_of(replicas: impl Iterator<Item = (ReplicaId, NodeId)>) -> BTreeMap<u64, MemberAddress> {
@@ -810,14 +855,14 @@ mod tests {
     fn a_shard_gets_its_range_once_and_every_newer_program() {
         let info = shard(1, &[(1, 1)]);
         let missing = |epoch, held: Option<u64>| -> Vec<&'static str> {
-            let programs = held.map(|version| (program(2).id(), version));
+            let programs = held.map(program);
             let contents = ShardContents {
                 epoch: Epoch::new(epoch),
                 programs: programs.into_iter().collect(),
                 peppers: None,
                 is_deleting: false,
             };
-            let commands = missing_commands(&info, &[program(2)], None, &contents);
+            let commands = missing_commands(Some(&info), &[program(2)], None, &contents);
             let names = commands.iter().map(|command| match command.body {
                 CommandBody::AdoptRange { .. } => "range",
                 CommandBody::PutProgram(_) => "program",

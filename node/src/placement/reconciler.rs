@@ -1,4 +1,5 @@
-//! Brings one group in line with the cluster view: its members, its leader, its range, its programs and its peppers.
+//! Brings one group in line with the cluster view: its members, its leader, its range, its programs, its peppers, and the
+//! writes that were deferred for it.
 //!
 //! A reconciler runs beside every replica, but only the one beside the leader acts. It takes one step at a time; the
 //! next leader continues where it stopped.
@@ -10,14 +11,15 @@ use std::time::Duration;
 use quorate_core::CoreError;
 use quorate_core::ledger;
 use quorate_proto::cluster::SystemCommand;
-use quorate_proto::command::{Batch, Split};
+use quorate_proto::command::{Batch, Command, Split};
 use quorate_proto::ids::{NodeId, ReplicaId, ShardId};
+use quorate_proto::outcome::Outcome;
 use quorate_proto::shard_map::{ShardInfo, ShardMap};
 
 use super::pace::Pace;
 use super::plan::{self, ShardContents};
 use crate::limits;
-use crate::raft::{CheckedProposal, Group, MemberChange, Members, Proposed};
+use crate::raft::{Applied, CheckedProposal, Group, MemberChange, Members, Proposed};
 use crate::system::System;
 
 /// Starts the reconciler of one group. It runs until the replica or the node stops.
@@ -29,6 +31,7 @@ pub(crate) fn start_reconciler(group: Arc<Group>, system: Arc<System>) {
         heard: BTreeMap::new(),
         handover: None,
         prepared: None,
+        deferred_through: 0,
         pace: Pace::default(),
     };
     env.spawn("reconciler", reconciler.run());
@@ -43,6 +46,8 @@ struct Reconciler {
     handover: Option<(Duration, BTreeSet<NodeId>)>,
     /// The last split for which the state was flushed.
     prepared: Option<Split>,
+    /// The number of the last deferred write that this replica has made.
+    deferred_through: u64,
     pace: Pace,
 }
 
@@ -131,14 +136,16 @@ impl Reconciler {
         if let Err(error) = self.change_members(info, is_due).await {
             tracing::debug!(%shard, error, "the members were not changed");
         }
-        let members = self.group.members();
+        let members = self.usable_members();
         let mut reports = plan::reports(view.view(), info, &members, self.system.this);
         if is_due {
             reports.extend(self.silent_replicas(view, info, &members));
         }
+        reports.extend(self.write_deferred(view, info).await);
         for report in reports {
             if let Err(error) = self.system.propose(report).await {
                 tracing::debug!(%shard, %error, "could not report the state of the group");
+                break;
             }
         }
         self.hand_over(view, info).await;
@@ -155,7 +162,7 @@ impl Reconciler {
             ..info.clone()
         };
         // Read only now: the steps above may have taken a while.
-        let Some(proposal) = missing(&self.group, info, view, &self.system) else {
+        let Ok(Some(proposal)) = missing(&self.group, Some(info), view, &self.system) else {
             return pause;
         };
         let pending = self.group.submit(proposal).await;
@@ -175,8 +182,13 @@ impl Reconciler {
     }
 
     async fn change_members(&self, info: &ShardInfo, is_due: bool) -> Result<(), String> {
-        let members = self.group.members();
-        let next = plan::next_member_change(info, &members, self.group.replica());
+        let mut members = self.group.members();
+        let mut next = plan::next_member_change(info, &members, self.group.replica());
+        if let Ok(Some(MemberChange::SetVoters(_))) = next {
+            // An answer from a few seconds ago may be that of a disk which has gone since.
+            members = self.group.roll_call().await;
+            next = plan::next_member_change(info, &members, self.group.replica());
+        }
         let Some(change) = next.map_err(|outdated| outdated.to_string())? else {
             return Ok(());
         };
@@ -186,6 +198,44 @@ impl Reconciler {
         }
         tracing::info!(shard = %info.shard, ?change, "changing the members");
         self.group.change_members(change, &members).await
+    }
+
+    /// The members, of which those whose disks hang, and learners whose disks are full, do not count as answering.
+    fn usable_members(&self) -> Members {
+        let mut members = self.group.members();
+        for (replica, address) in &members.nodes {
+            let is_learner = members.learners.contains(replica);
+            let condition = self.system.contacts.condition(address.node());
+            if condition.is_some_and(|it| it.disk_hangs || it.disk_full && is_learner) {
+                members.answering.remove(replica);
+            }
+        }
+        members
+    }
+
+    /// Makes the writes that the system shard has kept for this one. Returns the report that lets it drop them.
+    async fn write_deferred(&mut self, view: &ShardMap, info: &ShardInfo) -> Option<SystemCommand> {
+        let new = plan::deferred_for(view.view(), info, self.deferred_through);
+        if let Some(last) = new.last() {
+            let commands = new.iter().map(|kept| Command {
+                epoch: info.epoch,
+                body: kept.command(),
+            });
+            let proposal = proposal(commands.collect(), &self.group, &self.system).ok()?;
+            if let Proposed::Applied {
+                outcome: Applied::Ledger(outcomes),
+                ..
+            } = self.group.submit(proposal).await.outcome().await
+                && !outcomes.iter().any(|it| matches!(it, Outcome::Error(_)))
+            {
+                self.deferred_through = last.number;
+            }
+        }
+        let first = plan::deferred_for(view.view(), info, 0).first()?.number;
+        (first <= self.deferred_through).then_some(SystemCommand::DeferredWritten {
+            shard: info.shard,
+            through: self.deferred_through,
+        })
     }
 
     /// The reports that a replica does not answer for which an operation waits.
@@ -227,7 +277,8 @@ impl Reconciler {
                 .await;
         }
         let members = self.group.members();
-        let reliable = self.system.clock.reliable_nodes();
+        // A node that fewer gateways reach would hand the shard back.
+        let reliable = self.system.reachable_nodes();
         let (leader, here) = (self.group.replica(), self.system.this);
         for nodes in plan::successors(view.view(), info, &members, leader, here) {
             if self.group.hand_over(&(&nodes & &reliable)).await {
@@ -238,64 +289,71 @@ impl Reconciler {
     }
 }
 
-/// Proposes the range and programs that a shard lacks, without waiting for the outcome.
-///
-/// A new leader does this before its first batch. Rules may have come into force while the shard had no leader.
-pub(crate) async fn propose_missing(group: Arc<Group>, system: Arc<System>) {
-    let view = system.views.borrow().clone();
-    let proposal = view.and_then(|view| {
-        // The reconciler begins a split, when it is due.
-        let info = ShardInfo {
-            splitting: None,
-            ..view.shard(group.shard())?.clone()
-        };
-        missing(&group, &info, &view, &system)
+/// Gives a shard that this node leads the range, programs and peppers that it lacks. Returns whether it has them now.
+pub(crate) async fn catch_up(group: Arc<Group>, system: Arc<System>) -> bool {
+    let Some(view) = system.views.borrow().clone() else {
+        return true;
+    };
+    // The reconciler begins a split, when it is due.
+    let info = view.shard(group.shard()).map(|info| ShardInfo {
+        splitting: None,
+        ..info.clone()
     });
-    if let Some(proposal) = proposal {
-        // The reconciler repeats it if necessary.
-        drop(group.submit(proposal).await);
+    match missing(&group, info.as_ref(), &view, &system) {
+        Ok(None) => true,
+        Ok(Some(proposal)) => {
+            let proposed = async { group.submit(proposal).await.outcome().await };
+            let proposed = system.env.timeout(limits::LINEARIZE_TIMEOUT, proposed);
+            matches!(proposed.await, Ok(Proposed::Applied { .. }))
+        }
+        Err(CannotPropose) => false,
     }
 }
+
+/// This replica's state or this node's clock cannot be used now.
+struct CannotPropose;
 
 /// The proposal with the range and programs that a data shard lacks; `None` if it has them.
 fn missing(
     group: &Group,
-    info: &ShardInfo,
+    info: Option<&ShardInfo>,
     view: &ShardMap,
     system: &System,
-) -> Option<CheckedProposal> {
-    let shard = group.shard();
-    let commands = match read_contents(group)? {
-        Ok(contents) => {
-            plan::missing_commands(info, view.programs(), view.view().peppers, &contents)
-        }
-        Err(error) => {
-            system.failure.read_failed(shard, &error);
-            return None;
-        }
-    };
-    if commands.is_empty() {
-        return None;
-    }
+) -> Result<Option<CheckedProposal>, CannotPropose> {
+    let contents = read_contents(group).ok_or(CannotPropose)?;
+    let contents = contents.map_err(|error| {
+        system.failure.read_failed(group.shard(), &error);
+        CannotPropose
+    })?;
+    let commands = plan::missing_commands(info, view.programs(), view.view().peppers, &contents);
+    let is_missing = !commands.is_empty();
+    is_missing
+        .then(|| proposal(commands, group, system))
+        .transpose()
+}
+
+fn proposal(
+    commands: Vec<Command>,
+    group: &Group,
+    system: &System,
+) -> Result<CheckedProposal, CannotPropose> {
     // Without the time, this node hands its leadership over, and the next leader proposes them.
-    let time_ms = system.clock.unix_ms().ok()?;
+    let time_ms = system.clock.unix_ms().map_err(|_| CannotPropose)?;
     let proposal = CheckedProposal::new(group.cluster_version(), &Batch { time_ms, commands });
-    proposal
-        .inspect_err(|error| {
-            tracing::error!(%shard, %error, "cannot propose the shard's range and programs");
-        })
-        .ok()
+    proposal.map_err(|error| {
+        tracing::error!(shard = %group.shard(), %error, "cannot propose what the cluster view has for the shard");
+        CannotPropose
+    })
 }
 
 fn read_contents(group: &Group) -> Option<Result<ShardContents, CoreError>> {
     group.state().read(|state, _| {
         let facts = ledger::facts(state, group.shard())?;
-        let programs = ledger::program_versions(state, group.shard())?;
         Ok(ShardContents {
             epoch: facts.epoch,
             peppers: facts.peppers,
             is_deleting: facts.deleting_after.is_some(),
-            programs: programs.into_iter().collect(),
+            programs: ledger::programs(state, group.shard())?,
         })
     })
 }

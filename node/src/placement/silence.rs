@@ -1,38 +1,44 @@
-//! Reports nodes that do not answer for a long time, so that they are replaced.
+//! Reports nodes that do not answer: after seconds, so that no work waits for them, and after minutes, so that they are replaced.
 //!
-//! The node that leads the system shard keeps a connection to every other node, over which each sends its time every
-//! second. It reports who is silent, and who answers again. The system shard decides what follows.
+//! The node that leads the system shard keeps a connection to every other node, over which each sends a frame every
+//! second. It reports who is silent, and who answers again. A node whose disk hangs counts as silent. The system shard decides
+//! what follows.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_proto::cluster::{ClusterView, SystemCommand};
-use quorate_proto::ids::NodeId;
+use quorate_proto::ids::{ClusterVersion, NodeId};
 
 use crate::limits;
 use crate::links::PeerLinks;
 use crate::system::System;
 
-/// Runs until the node stops. `longest`: how long a node may be silent.
+/// Runs until the node stops. `longest`: how long a node may be silent before it is replaced; `None`: it never is.
 pub(crate) async fn run_silence_watch(
-    longest: Duration,
+    longest: Option<Duration>,
     links: Arc<PeerLinks>,
     system: Arc<System>,
 ) {
-    let mut watch = Watch::new(system.this, longest);
+    let mut watch = Watch::new(system.this, longest.unwrap_or(Duration::MAX));
+    let mut leads_since = None;
     loop {
         system.env.sleep(limits::CLOCK_SEND_INTERVAL).await;
         let view = system.views.borrow().clone();
         let Some(view) = view.filter(|_| system.leads()) else {
             watch.silent_since.clear();
+            leads_since = None;
             continue;
         };
         for node in view.nodes().filter(|node| node.id != system.this) {
             links.connect(node.id);
         }
-        let (heard_at, now) = (system.clock.heard_at(), system.env.monotonic());
-        for report in watch.reports(view.view(), &heard_at, now) {
+        let (heard_at, now) = (system.contacts.responsive_at(), system.env.monotonic());
+        let leads_since = *leads_since.get_or_insert(now);
+        let unresponsive = unresponsive(view.view(), system.this, &heard_at, leads_since, now);
+        let reports = watch.reports(view.view(), &heard_at, now);
+        for report in unresponsive.into_iter().chain(reports) {
             match system.propose_locally(&report).await {
                 Ok(outcome) => match outcome.refused {
                     Some(why) => tracing::warn!(?report, "nothing was changed: {why}"),
@@ -42,6 +48,26 @@ pub(crate) async fn run_silence_watch(
             }
         }
     }
+}
+
+/// The report of the unresponsive nodes, if the view has other ones. Times are monotonic.
+fn unresponsive(
+    view: &ClusterView,
+    this: NodeId,
+    heard_at: &BTreeMap<NodeId, Duration>,
+    leads_since: Duration,
+    now: Duration,
+) -> Option<SystemCommand> {
+    let is_long_ago = |at: &Duration| now.saturating_sub(*at) > limits::UNRESPONSIVE_AFTER;
+    // A new leader may not have been connected to a node before.
+    let is_unresponsive = |node: &NodeId| {
+        heard_at.get(node).is_none_or(is_long_ago)
+            && (is_long_ago(&leads_since) || view.unresponsive.contains(node))
+    };
+    let others = view.nodes.iter().map(|it| it.id).filter(|it| *it != this);
+    let nodes: Vec<NodeId> = others.filter(is_unresponsive).collect();
+    let is_news = view.cluster_version >= ClusterVersion::SECOND && nodes != view.unresponsive;
+    is_news.then_some(SystemCommand::NodesUnresponsive { nodes })
 }
 
 /// What the leader of the system shard knows about the silence of other nodes.
@@ -147,6 +173,27 @@ mod tests {
         let answers = [SystemCommand::NodeAnswers { node }];
         assert_eq!(reports(&mut watch, &[5], &[2, 3, 4, 5], 9_001), answers);
         assert_eq!(reports(&mut watch, &[], &[2, 3, 4, 5], 9_002), []);
+    }
+
+    #[test]
+    fn a_new_leader_keeps_the_unresponsive_nodes_and_adds_others_after_a_while() {
+        let view = ClusterView {
+            cluster_version: ClusterVersion::SECOND,
+            unresponsive: vec![NodeId::new(5)],
+            ..view(&[])
+        };
+        let report = |answering: &[u64], now_s| {
+            let (since, now) = (Duration::from_secs(1_000), Duration::from_secs(now_s));
+            let heard = answering.iter().map(|node| (NodeId::new(*node), now));
+            unresponsive(&view, NodeId::new(1), &heard.collect(), since, now)
+        };
+        let listing = |nodes: &[u64]| {
+            let nodes = nodes.iter().copied().map(NodeId::new).collect();
+            Some(SystemCommand::NodesUnresponsive { nodes })
+        };
+        assert_eq!(report(&[2, 3], 1_005), None);
+        assert_eq!(report(&[2, 3], 1_011), listing(&[4, 5]));
+        assert_eq!(report(&[2, 3, 5], 1_005), listing(&[]));
     }
 
     #[test]

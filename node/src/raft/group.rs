@@ -363,7 +363,7 @@ impl Group {
         last_log_id: Option<LogId>,
     ) -> Result<(), String> {
         if !self.may_lead.load(Ordering::Relaxed) {
-            return Err("this node is stopping, or its clock is wrong".to_owned());
+            return Err("this node is stopping, or its clock or disk has a fault".to_owned());
         }
         let request = TransferLeaderRequest::new(from_leader, to_replica, last_log_id);
         match self.raft.handle_transfer_leader(request).await {

@@ -36,6 +36,7 @@ impl Group {
             **replica != self.replica().get()
                 && !members.learners.contains(*replica)
                 && nodes.contains(&address.node())
+                && members.answering.contains(*replica)
                 && members.has_caught_up(**replica)
         });
         let successor = voters

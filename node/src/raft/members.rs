@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use openraft::ChangeMembers;
 use openraft::async_runtime::{Instant as _, WatchReceiver as _};
 use openraft::raft::Precondition;
+use openraft::type_config::TypeConfigExt;
+use openraft::{ChangeMembers, RaftMetrics};
 
 use super::group::Group;
 use super::observe::{LogPosition, position};
-use super::types::{LeaderId, LogId, MemberAddress};
+use super::types::{LeaderId, LogId, MemberAddress, TypeConfig};
 use crate::limits;
 
 /// The members of a group, as its leader knows them.
@@ -87,6 +88,36 @@ impl Group {
             is_joint: membership.get_joint_config().len() > 1,
             last_index,
             matched,
+        }
+    }
+
+    /// The current members, of which only those count as answering that answer a heartbeat now. Returns early once all have.
+    pub(crate) async fn roll_call(&self) -> Members {
+        let called_at = <TypeConfig as TypeConfigExt>::now();
+        let answering = |metrics: &RaftMetrics<TypeConfig>| -> BTreeSet<u64> {
+            let answers = metrics.heartbeat.iter().flatten();
+            let fresh = answers.filter(|(_, at)| at.is_some_and(|at| *at >= called_at));
+            fresh.map(|(replica, _)| *replica).collect()
+        };
+        let others = self.members().nodes.into_keys();
+        let others: BTreeSet<u64> = others.filter(|id| *id != self.replica().get()).collect();
+        let mut metrics = self.raft().metrics();
+        let all_answer = async {
+            self.send_heartbeats().await;
+            while !others.is_subset(&answering(&metrics.borrow_watched())) {
+                metrics.changed().await.ok()?;
+            }
+            Some(())
+        };
+        // Those that have answered by then may be enough.
+        let _ = self
+            .env
+            .timeout(limits::ROLL_CALL_TIME_MAX, all_answer)
+            .await;
+        let answering = answering(&self.raft().metrics().borrow_watched());
+        Members {
+            answering,
+            ..self.members()
         }
     }
 

@@ -159,7 +159,7 @@ impl RaftStateMachine<TypeConfig> for FlushingMachine {
         for (key, value) in rows_of(&*snapshot.engine).map_err(io::Error::other)? {
             spool.push(key, value).await.map_err(io::Error::other)?;
         }
-        let received = SnapshotData::Received(spool.finish().await?);
+        let received = SnapshotData::Received(spool.finish().await.map_err(io::Error::other)?);
         self.inner.install_snapshot(meta, received).await
     }
 

@@ -1,11 +1,15 @@
 //! Sends the cluster view and the leaders of the shards to a subscriber, as this node knows them.
 
 use std::collections::BTreeMap;
+use std::future::ready;
 use std::sync::Arc;
 
 use futures_util::StreamExt as _;
-use futures_util::stream::{BoxStream, unfold};
+use futures_util::stream::{BoxStream, once, unfold};
+use quorate_proto::cluster::ClusterView;
+use quorate_proto::deferred::DeferredWrite;
 use quorate_proto::encoding;
+use quorate_proto::ids::FoundingId;
 use quorate_proto::internal::{ClusterEvent, Leadership};
 use quorate_proto::shard_map::ShardMap;
 use tokio::sync::watch;
@@ -16,7 +20,45 @@ use crate::shard::Leaders;
 impl RunningNode {
     /// The cluster view and the shards' leaders, as known to this node, then every change until the node stops.
     pub fn watch(&self) -> BoxStream<'static, ClusterEvent> {
+        self.events(encoding::encode)
+    }
+
+    /// As [`RunningNode::watch`], once this node is known to be of the cluster's founding. A subscriber that has no view yet takes
+    /// the first one that it gets.
+    pub fn watch_for_node(&self) -> BoxStream<'static, ClusterEvent> {
+        self.once_introduced(self.watch())
+    }
+
+    /// As [`RunningNode::watch_for_node`], without what operators did during an outage: a public gateway must not see that.
+    pub fn watch_for_gateway(&self) -> BoxStream<'static, ClusterEvent> {
+        self.once_introduced(self.events(|view| {
+            let mut view = view.clone();
+            view.deferred.retain_mut(|kept| match &mut kept.write {
+                DeferredWrite::Revocation(revocation) => {
+                    "deferred".clone_into(&mut revocation.order.reason);
+                    true
+                }
+                DeferredWrite::Action(_) | DeferredWrite::BlockedKey(_) => false,
+            });
+            encoding::encode(&view)
+        }))
+    }
+
+    fn once_introduced(
+        &self,
+        events: BoxStream<'static, ClusterEvent>,
+    ) -> BoxStream<'static, ClusterEvent> {
+        let system = Arc::clone(&self.system);
+        let introduced = async move {
+            system.await_introduction().await;
+            system.failure.cause().is_none().then_some(events)
+        };
+        once(introduced).filter_map(ready).flatten().boxed()
+    }
+
+    fn events(&self, encode: fn(&ClusterView) -> Vec<u8>) -> BoxStream<'static, ClusterEvent> {
         let watcher = Watcher {
+            encode,
             view: self.system.views.subscribe(),
             version_sent: 0,
             leaders: self.replicas.leaders(),
@@ -33,6 +75,7 @@ impl RunningNode {
 
 /// One subscriber, and what was last sent to it.
 struct Watcher {
+    encode: fn(&ClusterView) -> Vec<u8>,
     view: watch::Receiver<Option<Arc<ShardMap>>>,
     version_sent: u64,
     leaders: watch::Receiver<Leaders>,
@@ -79,8 +122,14 @@ impl Watcher {
             })
             .collect();
         self.leaders_sent = leaders;
+        let founding = self
+            .view
+            .borrow()
+            .as_ref()
+            .and_then(|it| it.view().founding);
         ClusterEvent {
-            view: view.map(|view| encoding::encode(view.view()).into()),
+            view: view.map(|view| (self.encode)(view.view()).into()),
+            founding: founding.map_or(0, FoundingId::get),
             leaderships,
         }
     }

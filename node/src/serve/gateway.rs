@@ -2,23 +2,27 @@
 //!
 //! A node that has too much to do refuses them before it decodes them. The number of outstanding commands per stream is
 //! limited as well. At that limit the stream is not read any further, so there is always room for a reply.
+//!
+//! Each command says which programs and peppers its gateway knows. A node that lacks them waits for them, or refuses the command.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
 use futures_util::stream::BoxStream;
+use futures_util::{FutureExt as _, StreamExt as _};
 use prost::Message as _;
 use quorate_proto::command::{Command, GatewayCommand};
 use quorate_proto::encoding::{self, DecodeError};
 use quorate_proto::ids::{Epoch, ShardId};
 use quorate_proto::internal::{CommandFrame, ReplyFrame, ShardCommand, refusal, shard_command};
+use quorate_proto::shard_map::ShardMap;
 use tokio::sync::{Semaphore, mpsc};
 
 use crate::limits;
 use crate::links::coalesce;
 use crate::running::RunningNode;
-use crate::shard::{PendingCommand, PendingQuery, ReplicaSet, ReplyTo};
+use crate::shard::{PendingCommand, PendingQuery, ReplicaSet, ReplyTo, answer_unconfirmed};
+use crate::system::System;
 
 impl RunningNode {
     /// Serves a gateway's stream of commands and queries. Ends it if the gateway belongs to another cluster.
@@ -30,14 +34,23 @@ impl RunningNode {
         let outstanding = Arc::new(Semaphore::new(limits::GATEWAY_REPLIES_QUEUED));
         let replicas = Arc::clone(&self.replicas);
         let admission = Arc::clone(&self.admission);
-        let env = self.env.clone();
-        let cluster_id = self.system.cluster_id.clone();
+        let system = Arc::clone(&self.system);
         self.env.spawn("gateway stream", async move {
+            let stream = system.health.add_gateway();
+            let mut awaited = 0;
             while let Some(frame) = frames.next().await {
-                if frame.cluster_id != cluster_id {
+                if frame.cluster_id != system.cluster_id {
                     return;
                 }
-                let received_at = env.monotonic();
+                stream.received_frame();
+                let received_at = system.env.monotonic();
+                let needed = frame.commands.iter().map(|it| it.policy_version).max();
+                if let Some(needed) = needed.filter(|needed| *needed > awaited) {
+                    // Once for each version: later commands must not queue up behind one that does not arrive.
+                    awaited = needed;
+                    await_policy(&system, needed).await;
+                }
+                let policy_version = system.policy_version();
                 for command in frame.commands {
                     let Ok(permit) = Arc::clone(&outstanding).acquire_owned().await else {
                         return;
@@ -53,10 +66,14 @@ impl RunningNode {
                         permit,
                         place,
                     };
-                    match refused {
+                    let is_stale = command.policy_version > policy_version && !command.any_replica;
+                    match refused.or(is_stale.then_some(refusal::Kind::NotLeader)) {
                         None => dispatch(&replicas, command, reply, received_at + time_left),
                         Some(kind) => reply.refuse(kind, None),
                     }
+                }
+                if frame.keeps_alive {
+                    stream.expect_frame(system.env.monotonic());
                 }
             }
         });
@@ -70,6 +87,22 @@ impl RunningNode {
             },
         )
         .boxed()
+    }
+}
+
+/// Waits a moment for a view with this policy version.
+async fn await_policy(system: &System, version: u64) {
+    let mut views = system.views.subscribe();
+    let is_current = |known: &Option<Arc<ShardMap>>| {
+        let known = known.as_ref();
+        known.is_some_and(|map| map.view().policy_version() >= version)
+    };
+    let arrived = views.wait_for(is_current).map(drop);
+    let waited = system.env.timeout(limits::POLICY_WAIT_MAX, arrived).await;
+    if waited.is_err() {
+        tracing::warn!(
+            "a gateway has newer programs or peppers than this node; its commands are refused until they arrive"
+        );
     }
 }
 
@@ -92,12 +125,19 @@ fn dispatch(replicas: &ReplicaSet, command: ShardCommand, reply: ReplyTo, deadli
             }
         }
         Some(shard_command::Body::Query(query)) => match encoding::decode("query", &query) {
-            Ok(query) => requests.submit_query(PendingQuery {
-                query,
-                epoch: Epoch::new(command.epoch),
-                deadline,
-                reply,
-            }),
+            Ok(query) => {
+                let pending = PendingQuery {
+                    query,
+                    epoch: Epoch::new(command.epoch),
+                    deadline,
+                    reply,
+                };
+                if command.any_replica {
+                    answer_unconfirmed(replicas, ShardId::new(command.shard), pending);
+                } else {
+                    requests.submit_query(pending);
+                }
+            }
             Err(error) => reply.malformed(error),
         },
         None => reply.malformed("the command is empty"),

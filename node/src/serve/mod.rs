@@ -60,19 +60,23 @@ impl RunningNode {
         decided.unwrap_or(Err(SystemError::OutcomeUnknown))
     }
 
-    /// Proposes a command of another node to the system shard, if this node leads it.
+    /// Proposes a command of another node to the system shard, if this node leads it. `founding`: that of the caller.
     ///
     /// # Errors
     /// `from` may not propose this command, it was not decided, or its outcome is unknown.
     pub async fn propose_system(
         &self,
         from: NodeId,
+        founding: u64,
         command: SystemCommand,
     ) -> Result<SystemOutcome, SystemError> {
         let view = self.system.views.borrow().clone();
         // Without a view, this node does not lead the system shard yet.
         let view = view.ok_or(SystemError::NotLeader)?;
         check_proposal(from, &command, view.view()).map_err(SystemError::Malformed)?;
+        if !self.system.accepts_call(founding) {
+            return Err(SystemError::NotLeader);
+        }
         self.system.propose_locally(&command).await
     }
 
@@ -85,8 +89,9 @@ impl RunningNode {
         request: DeliverStockRequest,
     ) -> Result<DeliverStockResponse, ForeignCluster> {
         self.check_cluster(&request.cluster_id)?;
+        let is_accepted = self.system.accepts_call(request.founding);
         let applied = request.deliveries.iter().map(|delivery| async {
-            match decode_delivery(delivery) {
+            match decode_delivery(delivery).filter(|_| is_accepted) {
                 Some(delivery) => deliver_locally(&self.replicas, delivery).await,
                 None => false,
             }
@@ -104,7 +109,12 @@ fn check_proposal(from: NodeId, command: &SystemCommand, view: &ClusterView) -> 
             Err("only the leader of the system shard writes the first cluster view".to_owned())
         }
         SystemCommand::ChangeSetting(_) => Err("only a gateway changes settings".to_owned()),
-        SystemCommand::NodeSilent { .. } | SystemCommand::NodeAnswers { .. } => {
+        SystemCommand::NameFounding { .. } | SystemCommand::UpdateZoneRules { .. } => {
+            Err("only the leader of the system shard completes the cluster view".to_owned())
+        }
+        SystemCommand::NodeSilent { .. }
+        | SystemCommand::NodeAnswers { .. }
+        | SystemCommand::NodesUnresponsive { .. } => {
             Err("only the leader of the system shard reports which nodes answer".to_owned())
         }
         SystemCommand::RegisterNode { node, .. } if node.id != from => {
@@ -117,6 +127,7 @@ fn check_proposal(from: NodeId, command: &SystemCommand, view: &ClusterView) -> 
         SystemCommand::ShardFormed { shard, .. }
         | SystemCommand::SplitFinished { new_shard: shard }
         | SystemCommand::ShardOutgrown { shard, .. }
+        | SystemCommand::DeferredWritten { shard, .. }
         | SystemCommand::ReplicaFilled { shard, .. }
         | SystemCommand::ReplicaReady { shard, .. }
         | SystemCommand::ReplicaSilent { shard, .. }

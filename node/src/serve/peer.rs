@@ -1,64 +1,62 @@
 //! Handles Raft messages and snapshots of other nodes.
 
+use std::pin::Pin;
 use std::sync::Arc;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::BoxStream;
 use quorate_proto::ids::NodeId;
-use quorate_proto::internal::{PeerFrame, SnapshotFrame, SnapshotReply};
+use quorate_proto::internal::{
+    CallBackResponse, NodeProcess, PeerFrame, SnapshotFrame, SnapshotReply,
+};
 use tokio::sync::mpsc;
 
-use crate::failure::Cause;
 use crate::limits;
-use crate::links::peer_frames;
+use crate::links::{Direction, peer_frames};
 use crate::raft::{FindGroup, Inbound, SnapshotRefused, receive_snapshot};
 use crate::running::RunningNode;
-use crate::system::System;
 
 impl RunningNode {
-    /// Passes a stream of Raft messages from node `from` to this node's replicas, and returns their replies. Ends it if
-    /// a message names another sender.
+    /// Passes a stream of Raft messages from node `from` to this node's replicas, and returns their replies. Ends it at the first
+    /// frame that is not from that node of this cluster.
     pub fn exchange(
         &self,
         from: NodeId,
         mut frames: BoxStream<'static, PeerFrame>,
     ) -> BoxStream<'static, PeerFrame> {
-        self.links.heard_from(from);
         let (replies, queue) = mpsc::channel(limits::PEER_QUEUE);
         let groups: Arc<dyn FindGroup> = Arc::clone(&self.replicas) as _;
         let mut inbound = Inbound::new(groups, self.env.clone(), replies);
-        let cluster_id = self.system.cluster_id.clone();
-        let (rollback, clock) = (Arc::clone(&self.rollback), Arc::clone(&self.system.clock));
-        let failure = self.failure.clone();
+        let (headers, mut links) = (self.headers.clone(), Some(Arc::clone(&self.links)));
         self.env.spawn("peer stream", async move {
-            while let Some(frame) = frames.next().await {
-                if frame.cluster_id != cluster_id {
-                    return;
+            while let Some(frame) = frames.next().await
+                && headers.accept(from, &frame, Direction::Accepted).is_ok()
+            {
+                if let Some(links) = links.take() {
+                    headers.system.contacts.set_dialled();
+                    links.heard_from(from);
                 }
-                if frame.from_node != from.get() {
-                    let claimed = frame.from_node;
-                    tracing::error!(%from, claimed, "a node sent a message in the name of another");
-                    return;
-                }
-                if let Err(rolled_back) = rollback.receive(from, frame.disk.as_ref()) {
-                    failure.raise(Cause::new("checking the disk for a rollback", rolled_back));
-                    return;
-                }
-                clock.receive(from, frame.sent_at_ms);
                 for envelope in frame.envelopes {
                     inbound.accept(envelope).await;
                 }
             }
         });
-        let System {
-            cluster_id,
-            clock,
-            this,
-            ..
-        } = &*self.system;
-        let checks = (Arc::clone(&self.rollback), Arc::clone(clock));
-        let env = self.env.clone();
-        peer_frames(queue, cluster_id.clone(), *this, checks, env, from).boxed()
+        peer_frames(queue, self.headers.clone(), from).boxed()
+    }
+
+    /// Which process this is.
+    #[must_use]
+    pub fn identify(&self) -> NodeProcess {
+        self.system.process
+    }
+
+    /// Dials node `from` at an address that it wants to use, and says which process answers there.
+    pub async fn call_back(&self, from: NodeId, address: String) -> CallBackResponse {
+        let found = self.system.identify(from, address).await;
+        CallBackResponse {
+            found: found.as_ref().ok().copied(),
+            detail: found.err().unwrap_or_default(),
+        }
     }
 
     /// Receives and installs a snapshot from another node. Durable on return.
@@ -72,6 +70,16 @@ impl RunningNode {
         let Ok(_permit) = self.incoming_snapshots.try_acquire() else {
             return Err(SnapshotRefused::Busy);
         };
+        let mut frames = frames.peekable();
+        let first = Pin::new(&mut frames).peek();
+        let first = self.env.timeout(limits::SNAPSHOT_SILENCE_MAX, first).await;
+        let first = first.ok().flatten().ok_or(SnapshotRefused::Incomplete)?;
+        if let Some(header) = &first.header
+            && !self.system.accepts_call(header.founding)
+        {
+            let other = format!("{} of another founding", header.cluster_id);
+            return Err(SnapshotRefused::ForeignCluster(other));
+        }
         // Random, because files of an earlier snapshot may still exist after a restart.
         let name = format!("incoming-{:016x}", self.env.random_u64());
         let received = receive_snapshot(
@@ -85,6 +93,8 @@ impl RunningNode {
         .await;
         received.inspect_err(|refused| match refused {
             SnapshotRefused::Storage(error) => self.failure.raise(error.clone()),
+            // Its sender tries again and again, so the health reports it.
+            SnapshotRefused::NoRoom => self.system.health.refused_snapshot(),
             _ => tracing::warn!(%refused, "refused a snapshot"),
         })
     }

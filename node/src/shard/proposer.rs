@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use futures_util::future::BoxFuture;
 use quorate_link::env::Env;
 use quorate_proto::command::Batch;
 use quorate_proto::encoding;
@@ -14,20 +13,20 @@ use quorate_proto::internal::{WriteReply, refusal, shard_reply};
 use quorate_proto::outcome::Outcome;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
+use super::policy::Precondition;
 use super::request_queue::{PendingCommand, ReplyTo};
 use crate::clock::NodeClock;
 use crate::limits;
 use crate::raft::{Applied, CheckedProposal, Group, Pending, Proposed};
 
-/// Proposes the commands of one shard until its queue is closed. Calls `before_term` before the first proposal of each
-/// term in which this replica leads.
+/// Proposes the commands of one shard until its queue is closed. While this replica leads, `precondition` holds for each
+/// batch.
 pub(super) async fn run_proposer(
     group: Arc<Group>,
     mut queue: mpsc::Receiver<PendingCommand>,
     (env, clock): (Env, Arc<NodeClock>),
-    before_term: impl Fn() -> BoxFuture<'static, ()>,
+    mut precondition: impl Precondition,
 ) {
-    let mut last_term = None;
     let slots = Arc::new(Semaphore::new(limits::BATCHES_IN_FLIGHT_MAX));
     let mut left_over: Option<PendingCommand> = None;
     loop {
@@ -41,15 +40,17 @@ pub(super) async fn run_proposer(
         let Ok(slot) = Arc::clone(&slots).acquire_owned().await else {
             return;
         };
-        let leadership = group.leadership().borrow().clone();
-        if leadership.here && last_term != Some(leadership.term) {
-            last_term = Some(leadership.term);
-            before_term().await;
-        }
         // The rest of a gateway's frame is still being queued.
         tokio::task::yield_now().await;
         let batch = next_batch(first, &mut queue, &mut left_over);
-        propose(&group, batch, slot, (&env, &clock)).await;
+        let leadership = group.leadership().borrow().clone();
+        if leadership.here && precondition.ensure().await {
+            propose(&group, batch, slot, (&env, &clock)).await;
+        } else {
+            let replies = batch.into_iter().map(|pending| pending.reply);
+            let leader = leadership.leader.filter(|_| !leadership.here);
+            refuse_all(replies, refusal::Kind::NotLeader, leader);
+        }
     }
 }
 
@@ -82,11 +83,6 @@ async fn propose(
     slot: OwnedSemaphorePermit,
     (env, clock): (&Env, &NodeClock),
 ) {
-    let leadership = group.leadership().borrow().clone();
-    if !leadership.here {
-        let replies = batch.into_iter().map(|pending| pending.reply);
-        return refuse_all(replies, refusal::Kind::NotLeader, leadership.leader);
-    }
     let now = env.monotonic();
     let expired = batch.extract_if(.., |pending| pending.deadline <= now);
     let expired = expired.map(|pending| pending.reply);
@@ -197,10 +193,10 @@ fn answer_all(replies: Vec<ReplyTo>, outcomes: Vec<Outcome>, term: u64, log_inde
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
-    use std::sync::atomic::{AtomicUsize, Ordering};
     use std::time::Duration;
 
     use futures_util::FutureExt as _;
+    use futures_util::future::BoxFuture;
     use futures_util::stream::BoxStream;
     use quorate_core::version::SUPPORTED;
     use quorate_proto::command::{Command, CommandBody};
@@ -321,52 +317,61 @@ mod tests {
         group
     }
 
+    /// Gives the shard its range, from the second attempt on.
+    struct AdoptsRange {
+        group: Arc<Group>,
+        attempts: usize,
+    }
+
+    impl Precondition for AdoptsRange {
+        async fn ensure(&mut self) -> bool {
+            self.attempts += 1;
+            if self.attempts == 1 {
+                return false;
+            }
+            let adopt = Command {
+                epoch: Epoch::new(0),
+                body: CommandBody::AdoptRange {
+                    range: even_split(1)[0],
+                    epoch: Epoch::new(1),
+                },
+            };
+            let batch = Batch {
+                time_ms: 0,
+                commands: vec![adopt],
+            };
+            let proposal = CheckedProposal::new(ClusterVersion::FIRST, &batch);
+            drop(self.group.submit(proposal.expect("a valid command")).await);
+            true
+        }
+    }
+
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    async fn a_new_leader_brings_the_shard_up_to_date_before_its_first_batch() {
+    async fn a_leader_decides_nothing_before_the_shard_is_up_to_date() {
         let dir = tempfile::tempdir().expect("temporary directory");
         let group = lone_leader(dir.path()).await;
-        let calls = Arc::new(AtomicUsize::new(0));
-        let before_term = {
-            let (group, calls) = (Arc::clone(&group), Arc::clone(&calls));
-            move || {
-                let (group, calls) = (Arc::clone(&group), Arc::clone(&calls));
-                async move {
-                    calls.fetch_add(1, Ordering::Relaxed);
-                    let adopt = Command {
-                        epoch: Epoch::new(0),
-                        body: CommandBody::AdoptRange {
-                            range: even_split(1)[0],
-                            epoch: Epoch::new(1),
-                        },
-                    };
-                    let batch = Batch {
-                        time_ms: 0,
-                        commands: vec![adopt],
-                    };
-                    let proposal = CheckedProposal::new(ClusterVersion::FIRST, &batch)
-                        .expect("a valid command");
-                    drop(group.submit(proposal).await);
-                }
-                .boxed()
-            }
+        let precondition = AdoptsRange {
+            group: Arc::clone(&group),
+            attempts: 0,
         };
         let (sender, queue) = mpsc::channel(8);
         let env = Env::system();
         let clock = Arc::new(NodeClock::new(env.clone(), 1));
         let parts = (env.clone(), clock);
-        let proposer = run_proposer(Arc::clone(&group), queue, parts, before_term);
+        let proposer = run_proposer(Arc::clone(&group), queue, parts, precondition);
         env.spawn("proposer", proposer);
-        for _ in 0..2 {
-            // Refused as long as the shard has no range with this epoch.
+        let decide = async || {
+            // Its outcome is an error as long as the shard has no range with this epoch.
             let (command, reply) = pending(CommandBody::Checkpoint { id: 7 });
             assert!(sender.send(command).await.is_ok());
-            let Ok(shard_reply::Body::Write(reply)) = reply.await else {
-                panic!("the command was not applied");
-            };
-            let outcome: Result<Outcome, _> = encoding::decode("outcome", &reply.outcome);
-            assert_eq!(outcome, Ok(Outcome::Done));
-        }
-        assert_eq!(calls.load(Ordering::Relaxed), 1, "once in each term");
+            reply.await.expect("every command gets a reply")
+        };
+        assert!(matches!(decide().await, shard_reply::Body::Refusal(_)));
+        let shard_reply::Body::Write(reply) = decide().await else {
+            panic!("the command was not applied");
+        };
+        let outcome: Result<Outcome, _> = encoding::decode("outcome", &reply.outcome);
+        assert_eq!(outcome, Ok(Outcome::Done));
         group.shutdown().await;
     }
 }

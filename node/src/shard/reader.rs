@@ -6,10 +6,12 @@ use std::sync::Arc;
 
 use quorate_core::ledger::Answerer;
 use quorate_proto::encoding;
-use quorate_proto::ids::Epoch;
+use quorate_proto::ids::{Epoch, ShardId};
 use quorate_proto::internal::{QueryReply, refusal, shard_reply};
 use tokio::sync::mpsc;
 
+use super::policy::Precondition;
+use super::replica_set::ReplicaSet;
 use super::request_queue::PendingQuery;
 use crate::limits;
 use crate::raft::{Group, ReadRefused};
@@ -20,20 +22,41 @@ pub(super) async fn run_reader(
     group: Arc<Group>,
     mut queue: mpsc::Receiver<PendingQuery>,
     system: Arc<System>,
+    mut precondition: impl Precondition,
 ) {
     loop {
         let mut queries = Vec::new();
         if queue.recv_many(&mut queries, limits::QUERY_BATCH_MAX).await == 0 {
             return;
         }
-        let confirmed = group.linearize().await;
-        // A check depends on the time as a sale does.
-        let time = confirmed.and_then(|()| system.clock.unix_ms().map_err(|_| ReadRefused(None)));
-        let answered = time.and_then(|now_ms| answer_all(&group, &mut queries, now_ms, &system));
-        if let Err(ReadRefused(leader)) = answered {
-            for query in queries {
-                query.reply.refuse(refusal::Kind::NotLeader, leader);
-            }
+        let mut confirmed = group.linearize().await;
+        if confirmed.is_ok() && !precondition.ensure().await {
+            confirmed = Err(ReadRefused(None));
+        }
+        answer_or_refuse(&group, queries, confirmed, &system);
+    }
+}
+
+/// Answers a query from what this replica has applied, which may be less than its shard has committed.
+pub(crate) fn answer_unconfirmed(replicas: &ReplicaSet, shard: ShardId, query: PendingQuery) {
+    match replicas.group(shard) {
+        Some(group) => answer_or_refuse(&group, vec![query], Ok(()), &replicas.system),
+        None => query.reply.refuse(refusal::Kind::WrongShard, None),
+    }
+}
+
+fn answer_or_refuse(
+    group: &Group,
+    mut queries: Vec<PendingQuery>,
+    confirmed: Result<(), ReadRefused>,
+    system: &System,
+) {
+    // A check depends on the time as a sale does.
+    let time = confirmed.and_then(|()| system.clock.unix_ms().map_err(|_| ReadRefused(None)));
+    let answered = time.and_then(|now_ms| answer_all(group, &mut queries, now_ms, system));
+    if let Err(ReadRefused(leader)) = answered {
+        for query in queries {
+            query.reply.refuse(refusal::Kind::NotLeader, leader);
         }
     }
 }

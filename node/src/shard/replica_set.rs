@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
 use quorate_proto::ids::{NodeId, ReplicaId, ShardId};
 use quorate_proto::ring::RingRange;
@@ -15,6 +14,7 @@ use tokio::sync::{Semaphore, oneshot, watch};
 
 use super::handover::hand_over_all;
 use super::hosted::{self, Hosted};
+use super::policy::{CatchUp, CurrentPolicy};
 use super::proposer::run_proposer;
 use super::reader::run_reader;
 use super::request_queue::RequestQueue;
@@ -31,7 +31,7 @@ pub(crate) struct ReplicaSet {
     pub(crate) system: Arc<System>,
     /// Called with each replica when it is opened, to start the tasks that accompany it.
     on_open: fn(Arc<Group>, Arc<System>),
-    before_term: BeforeTerm,
+    catch_up: CatchUp,
     replicas: RwLock<BTreeMap<ShardId, OpenReplica>>,
     leaders: watch::Sender<Leaders>,
     openings: watch::Sender<()>,
@@ -40,9 +40,6 @@ pub(crate) struct ReplicaSet {
     /// Whether the node is about to stop and leads no more groups.
     draining: AtomicBool,
 }
-
-/// Called by the leader of a data shard before its first proposal in each term.
-type BeforeTerm = fn(Arc<Group>, Arc<System>) -> BoxFuture<'static, ()>;
 
 /// The term of each shard, and the replica and node of its leader, as known to this node's replicas.
 pub(crate) type Leaders = BTreeMap<ShardId, (u64, ReplicaId, NodeId)>;
@@ -57,13 +54,13 @@ impl ReplicaSet {
         parts: GroupParts,
         system: Arc<System>,
         on_open: fn(Arc<Group>, Arc<System>),
-        before_term: BeforeTerm,
+        catch_up: CatchUp,
     ) -> Arc<Self> {
         Arc::new(Self {
             parts,
             system,
             on_open,
-            before_term,
+            catch_up,
             replicas: RwLock::default(),
             leaders: watch::Sender::default(),
             openings: watch::Sender::default(),
@@ -219,15 +216,22 @@ impl ReplicaSet {
         let group = Arc::new(Group::open(shard, hosted.replica, hosted.epoch, &self.parts).await?);
         let (requests, commands, queries) = RequestQueue::new();
         let env = &self.system.env;
-        let before_term = {
-            let (group, system) = (Arc::clone(&group), Arc::clone(&self.system));
-            let before_term = self.before_term;
-            move || before_term(Arc::clone(&group), Arc::clone(&system))
+        group.allow_leading(self.system.contacts.was_dialled());
+        let policy = || CurrentPolicy {
+            group: Arc::clone(&group),
+            system: Arc::clone(&self.system),
+            catch_up: self.catch_up,
+            applied: None,
         };
         let parts = (env.clone(), Arc::clone(&self.system.clock));
-        let proposer = run_proposer(Arc::clone(&group), commands, parts, before_term);
+        let proposer = run_proposer(Arc::clone(&group), commands, parts, policy());
         env.spawn("proposer", proposer);
-        let reader = run_reader(Arc::clone(&group), queries, Arc::clone(&self.system));
+        let reader = run_reader(
+            Arc::clone(&group),
+            queries,
+            Arc::clone(&self.system),
+            policy(),
+        );
         env.spawn("reader", reader);
         (self.on_open)(Arc::clone(&group), Arc::clone(&self.system));
         if shard == ShardId::SYSTEM {

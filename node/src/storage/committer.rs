@@ -5,6 +5,7 @@
 //! synced write also increases the count of the [`RollbackDetector`].
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use tokio::sync::{mpsc, oneshot};
 
@@ -28,9 +29,17 @@ pub(crate) struct LogOp {
 pub(crate) struct LogQueue {
     /// `None` closes the queue.
     ops: mpsc::Sender<Option<LogOp>>,
+    /// Rises by one when a write begins, and when it ends.
+    steps: Arc<AtomicU64>,
 }
 
 impl LogQueue {
+    /// A number for the write that is in progress; `None` between two writes.
+    pub(crate) fn write_in_progress(&self) -> Option<u64> {
+        let steps = self.steps.load(Ordering::Relaxed);
+        (steps % 2 == 1).then_some(steps)
+    }
+
     /// Queues an operation; waits while the queue is full.
     ///
     /// # Errors
@@ -97,6 +106,7 @@ pub(crate) struct LogCommitter {
     engine: Arc<dyn Engine>,
     rollback: Arc<RollbackDetector>,
     ops: mpsc::Receiver<Option<LogOp>>,
+    steps: Arc<AtomicU64>,
 }
 
 impl LogCommitter {
@@ -105,12 +115,17 @@ impl LogCommitter {
         rollback: Arc<RollbackDetector>,
     ) -> (LogQueue, Self) {
         let (sender, receiver) = mpsc::channel(limits::LOG_QUEUE_OPS_MAX);
+        let steps = Arc::<AtomicU64>::default();
         (
-            LogQueue { ops: sender },
+            LogQueue {
+                ops: sender,
+                steps: Arc::clone(&steps),
+            },
             Self {
                 engine,
                 rollback,
                 ops: receiver,
+                steps,
             },
         )
     }
@@ -164,7 +179,9 @@ impl LogCommitter {
             rows.extend(counted);
             commits = Some(count);
         }
+        self.steps.fetch_add(1, Ordering::Relaxed);
         let written = self.engine.write_log(rows, synced).await;
+        self.steps.fetch_add(1, Ordering::Relaxed);
         if let (Ok(()), Some(count)) = (&written, commits) {
             self.rollback.committed(count);
         }

@@ -9,6 +9,8 @@ use futures_util::future::BoxFuture;
 use quorate_core::{ReadError, StateReader, Writes};
 use quorate_link::env::Env;
 
+use crate::limits;
+
 /// The two families of rows. They differ in how they become durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Family {
@@ -65,6 +67,30 @@ pub type Row = (Vec<u8>, Vec<u8>);
 
 /// Keys from the first (inclusive) to the second (exclusive).
 pub type KeyRange = (Vec<u8>, Vec<u8>);
+
+/// The space on a node's disk, bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DiskSpace {
+    /// Of the file system.
+    pub capacity: u64,
+    /// What the node may still use of it.
+    pub free: u64,
+    /// What its state takes.
+    pub used: u64,
+}
+
+impl DiskSpace {
+    /// The free space that snapshots leave to the log and to compaction.
+    pub(crate) fn reserve(self) -> u64 {
+        let wanted = limits::DISK_RESERVE_BYTES.max(self.used / 10);
+        wanted.min(self.capacity / limits::DISK_RESERVE_PART_MAX)
+    }
+
+    /// Whether the reserve is left after so many more bytes.
+    pub(crate) fn has_room_for(self, bytes: u64) -> bool {
+        self.free >= self.reserve().saturating_add(bytes)
+    }
+}
 
 /// A storage engine. Calls may be made from any thread.
 pub trait Engine: Send + Sync + 'static {
@@ -126,6 +152,9 @@ pub trait Engine: Send + Sync + 'static {
         name: &'e str,
         rows: &'e [Row],
     ) -> BoxFuture<'e, Result<(), StorageError>>;
+
+    /// The space on the disk; `None` if it is not known. May wait for the disk.
+    fn space(&self) -> Option<DiskSpace>;
 
     /// Removes a table. If that fails, it occupies space until [`Engine::remove_all_tables`] is called.
     fn remove_table(&self, name: &str);

@@ -16,6 +16,7 @@ mod files;
 pub(crate) mod format;
 pub(crate) mod identity;
 pub(crate) mod origin;
+pub(crate) mod owner;
 mod rocks;
 mod rollback;
 mod thread;
@@ -23,7 +24,9 @@ mod thread;
 pub(crate) use committer::{LogCommitter, LogOp, LogQueue};
 pub(crate) use directory_lock::{DirectoryLock, LockError};
 pub(crate) use engine::StateView;
-pub use engine::{Engine, Family, KeyRange, ReadView, Row, RowOp, StorageError, VisitRow};
+pub use engine::{
+    DiskSpace, Engine, Family, KeyRange, ReadView, Row, RowOp, StorageError, VisitRow,
+};
 pub use format::DISK_FORMAT;
 pub(crate) use format::{Contents, FormatError};
 pub use identity::REPLACE_DISK;

@@ -1,11 +1,15 @@
 //! Proposes commands to the system shard from any node.
 //!
-//! System commands are idempotent, so a proposal is repeated until it succeeds or times out.
+//! System commands are idempotent, so a proposal is repeated until it succeeds or times out. All replicas of the system shard are
+//! asked side by side: only the leader decides, and a silent one delays nothing.
+
+use std::collections::BTreeSet;
 
 use futures_util::FutureExt as _;
-use futures_util::future::BoxFuture;
-use quorate_proto::cluster::{SystemCommand, SystemOutcome};
-use quorate_proto::ids::NodeId;
+use futures_util::future::{BoxFuture, select_all};
+use quorate_proto::cluster::{ProtectedChange, SettingChange, SystemCommand, SystemOutcome};
+use quorate_proto::ids::{ClusterVersion, NodeId};
+use quorate_proto::program::ZoneRules;
 
 use super::System;
 use crate::calls::SystemError;
@@ -20,19 +24,16 @@ impl System {
         command: SystemCommand,
     ) -> BoxFuture<'_, Result<SystemOutcome, SystemError>> {
         async move {
-            let attempts = async {
-                loop {
-                    if let Some(decided) = self.try_all_nodes(&command).await {
-                        return decided;
-                    }
-                    self.env.sleep(2 * limits::RECONNECT_PAUSE_MIN).await;
-                }
-            };
-            let decided = self
-                .env
-                .timeout(limits::SYSTEM_PROPOSAL_TIMEOUT, attempts)
-                .await;
-            decided.unwrap_or(Err(SystemError::OutcomeUnknown))
+            let leader = self.known_leader();
+            let mut nodes: BTreeSet<NodeId> = self.system_hosts().into_iter().collect();
+            nodes.extend(leader.into_iter().chain([self.this]));
+            let attempts = nodes.into_iter().map(|node| {
+                let is_first = leader.is_none_or(|leader| leader == node);
+                self.propose_through(node, is_first, &command).boxed()
+            });
+            let first = select_all(attempts).map(|(decided, ..)| decided);
+            let decided = self.env.timeout(limits::SYSTEM_PROPOSAL_TIMEOUT, first);
+            decided.await.unwrap_or(Err(SystemError::OutcomeUnknown))
         }
         .boxed()
     }
@@ -66,48 +67,57 @@ impl System {
         }
     }
 
-    /// Sets the time of the proposal in commands that contain it. Fails while this node's clock must not be used.
+    /// Completes a command with what only a node knows: the time of the proposal, and the rules of a new program's time zone. Fails
+    /// while this node's clock must not be used.
     fn stamped(&self, command: &SystemCommand) -> Result<SystemCommand, SystemError> {
         let mut command = command.clone();
-        if let SystemCommand::ChangeSetting(change) = &mut command
-            && let Some(proposed_at_ms) = change.proposed_at_ms()
-        {
+        let SystemCommand::ChangeSetting(change) = &mut command else {
+            return Ok(command);
+        };
+        if let Some(proposed_at_ms) = change.proposed_at_ms() {
             let now_ms = self.clock.unix_ms();
             *proposed_at_ms = now_ms.map_err(|_| SystemError::NotLeader)?;
+        }
+        if let SettingChange::Protected {
+            change: ProtectedChange::Program { program, .. },
+            ..
+        } = change
+            && let Some(map) = &*self.views.borrow()
+            && map.view().cluster_version >= ClusterVersion::SECOND
+            && map.program(&program.id()).is_none()
+            && let Some(rules) = ZoneRules::bundled(program.time_zone())
+            && let Some(complete) = program.with_zone_rules(&rules)
+        {
+            *program = complete;
         }
         Ok(command)
     }
 
-    /// Tries every node once. Returns `None` if none of them decided.
-    async fn try_all_nodes(
+    /// Repeats a proposal at one node until it is decided there. Unless `is_first`, it begins with a pause.
+    async fn propose_through(
         &self,
+        node: NodeId,
+        mut is_first: bool,
         command: &SystemCommand,
-    ) -> Option<Result<SystemOutcome, SystemError>> {
-        let mut attempt = self.propose_locally(command).await;
-        let mut candidates = self.candidates().into_iter();
+    ) -> Result<SystemOutcome, SystemError> {
         loop {
-            match attempt {
-                Ok(_) | Err(SystemError::Malformed(_)) => return Some(attempt),
-                Err(
-                    SystemError::NotLeader | SystemError::Unavailable | SystemError::OutcomeUnknown,
-                ) => {}
+            if !std::mem::take(&mut is_first) {
+                self.env.sleep(2 * limits::RECONNECT_PAUSE_MIN).await;
             }
-            let node = candidates.next()?;
-            attempt = self.calls.propose_system(node, command.clone()).await;
+            let attempt = if node == self.this {
+                self.propose_locally(command).await
+            } else {
+                let (founding, command) = (self.founding(), command.clone());
+                self.calls.propose_system(node, founding, command).await
+            };
+            if matches!(attempt, Ok(_) | Err(SystemError::Malformed(_))) {
+                return attempt;
+            }
         }
     }
 
-    /// The other nodes, the known leader first.
-    fn candidates(&self) -> Vec<NodeId> {
-        let leader = self
-            .replica
-            .borrow()
-            .as_ref()
-            .and_then(|group| group.leadership().borrow().leader);
-        let mut nodes: Vec<NodeId> = leader.into_iter().collect();
-        nodes.extend(self.addresses.nodes());
-        let mut seen = std::collections::BTreeSet::from([self.this]);
-        nodes.retain(|node| seen.insert(*node));
-        nodes
+    fn known_leader(&self) -> Option<NodeId> {
+        let replica = self.replica.borrow();
+        replica.as_ref()?.leadership().borrow().leader
     }
 }

@@ -1,4 +1,5 @@
-//! Keeps this node's copy of the cluster view up to date.
+//! This node's copy of the cluster view. It comes from the disk, from the node's replica of the system shard, and from other nodes
+//! (`remote_view`).
 //!
 //! Each new view is also written to disk. A restarted node without a replica of the system shard finds the others by it,
 //! even if none of them is among the configured nodes.
@@ -7,18 +8,15 @@
 
 use std::sync::Arc;
 
-use futures_util::StreamExt as _;
 use quorate_core::{codec, keys, system};
-use quorate_proto::cluster::{ClusterView, VersionOfView};
-use quorate_proto::encoding;
-use quorate_proto::ids::{ClusterVersion, NodeId, ShardId};
+use quorate_proto::cluster::ClusterView;
+use quorate_proto::ids::{ClusterVersion, ShardId};
 use quorate_proto::shard_map::{ShardMap, ShardMapError};
 
 use tokio::sync::watch;
 
 use super::System;
 use crate::failure::{Cause, StartError};
-use crate::limits;
 use crate::storage::{Engine, Family, LogOp, LogQueue, RowOp};
 
 impl System {
@@ -71,64 +69,8 @@ impl System {
         }
     }
 
-    /// Publishes views received from other nodes.
-    ///
-    /// Most nodes have no replica of the system shard, and no other source. After an absence, one that has a replica needs
-    /// them as well: it refuses the messages of nodes that it does not know, and one of those may lead the system shard.
-    ///
-    /// Moves to the next node after a while: a node without a replica may itself get its views from this node, and a
-    /// node that is cut off looks like one without news.
-    pub(crate) async fn run_remote_view(self: Arc<Self>) {
-        loop {
-            for node in self.addresses.nodes() {
-                if node == self.this {
-                    continue;
-                }
-                let watch_time = match self.has_replica(node) {
-                    true => limits::VIEW_WATCH_MAX,
-                    false => limits::VIEW_PROBE_MAX,
-                };
-                // Views received so far are already published.
-                let _ = self.env.timeout(watch_time, self.watch_node(node)).await;
-            }
-            self.env.sleep(limits::RECONNECT_PAUSE_MAX).await;
-        }
-    }
-
-    /// Whether the node has a replica of the system shard, according to the current view.
-    fn has_replica(&self, node: NodeId) -> bool {
-        let known = self.views.borrow();
-        let system = known.as_ref().map(|view| view.system());
-        system.is_some_and(|system| system.replica_on(node).is_some())
-    }
-
-    /// Publishes the views of one node, until the connection ends.
-    async fn watch_node(&self, node: NodeId) {
-        let Ok(mut events) = self.calls.watch(node).await else {
-            return;
-        };
-        while let Some(event) = events.next().await {
-            let Some(bytes) = event.view else {
-                continue;
-            };
-            // Before the rest, which may have fields that this build does not know.
-            if let Ok(view) = encoding::decode_lenient::<VersionOfView>("cluster view", &bytes)
-                && !self.supports(view.cluster_version)
-            {
-                return;
-            }
-            let published = encoding::decode("cluster view", &bytes)
-                .map_err(|e| e.to_string())
-                .and_then(|view| self.publish(&view).map_err(|e| e.to_string()));
-            if let Err(error) = published {
-                tracing::warn!(%node, error, "received an invalid cluster view");
-                return;
-            }
-        }
-    }
-
     /// Whether this node supports the version of the cluster. Stops the node if it does not.
-    fn supports(&self, version: ClusterVersion) -> bool {
+    pub(super) fn supports(&self, version: ClusterVersion) -> bool {
         let followed = self.version.follow(version);
         if let Err(unsupported) = followed {
             let cause = Cause::new("following the cluster view", unsupported.advice());
@@ -138,7 +80,7 @@ impl System {
     }
 
     /// Publishes a view if it is newer than the current one.
-    fn publish(&self, view: &ClusterView) -> Result<(), ShardMapError> {
+    pub(super) fn publish(&self, view: &ClusterView) -> Result<(), ShardMapError> {
         let is_newer = |known: &Option<Arc<ShardMap>>| {
             let known = known.as_ref();
             known.is_none_or(|known| known.version() < view.version)

@@ -145,7 +145,11 @@ impl Cluster for Services {
         request: Request<WatchRequest>,
     ) -> Result<Response<Self::WatchStream>, Status> {
         self.check_cluster(&request.get_ref().cluster_id)?;
-        Ok(Response::new(self.node.watch().map(Ok).boxed()))
+        let events = match self.calling_node(&request) {
+            Ok(_) => self.node.watch_for_node(),
+            Err(_) => self.node.watch_for_gateway(),
+        };
+        Ok(Response::new(events.map(Ok).boxed()))
     }
 
     async fn propose_system(
@@ -165,24 +169,19 @@ impl Cluster for Services {
         let from = self.calling_node(&request)?;
         let command = encoding::decode("system command", &request.get_ref().command);
         let command = command.map_err(malformed)?;
-        proposed(self.node.propose_system(from, command).await)
+        let founding = request.get_ref().founding;
+        proposed(self.node.propose_system(from, founding, command).await)
     }
 
     async fn status(&self, _: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
         let usage = self.node.usage.read();
-        let view_version = self
-            .node
-            .system
-            .views
-            .borrow()
-            .as_ref()
-            .map(|view| view.version());
+        let health = &self.node.system.health;
         let groups = self.node.replicas.groups();
         let now = self.node.env.monotonic();
         let now_ms = self.node.system.clock.unix_ms().ok();
         Ok(Response::new(StatusResponse {
             node_id: self.node.system.this.get(),
-            view_version: view_version.unwrap_or(0),
+            view_version: self.node.system.view_version(),
             memory_bytes: usage.memory_bytes,
             written_bytes: usage.written_bytes,
             replicas: groups
@@ -195,6 +194,9 @@ impl Cluster for Services {
                 self.node.env.unix_ms(),
             )),
             release: env!("CARGO_PKG_VERSION").to_owned(),
+            faults: health.faults(),
+            disk_hangs: health.condition().disk_hangs,
+            disk_free_bytes: health.free_bytes().unwrap_or(0),
         }))
     }
 

@@ -55,7 +55,9 @@ enum Kind {
 /// The kind of a method, and who may call it.
 fn method(path: &str) -> Option<(Kind, &'static [&'static str])> {
     Some(match path.strip_prefix("/quorate.internal.v1.")? {
-        "Peer/Exchange" | "Peer/InstallSnapshot" => (Kind::Peer, &[NODE]),
+        "Peer/Exchange" | "Peer/InstallSnapshot" | "Peer/Identify" | "Peer/CallBack" => {
+            (Kind::Peer, &[NODE])
+        }
         "Shard/Exchange" => (Kind::Shard, &[GATEWAY]),
         "Cluster/Watch" => (Kind::Watch, &[GATEWAY, PUBLIC, NODE]),
         "Cluster/WatchSites" => (Kind::Watch, &[GATEWAY, PUBLIC]),

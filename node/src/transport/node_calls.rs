@@ -4,6 +4,7 @@
 //! its own connection. Calls about the cluster are rare and open a new one.
 
 use std::collections::BTreeMap;
+use std::error::Error as _;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll};
@@ -12,15 +13,16 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use futures_util::{FutureExt as _, Stream};
 use quorate_link::certs::node_server_name;
-use quorate_link::client::{ChannelOptions, TlsClient};
+use quorate_link::client::{ChannelOptions, TlsClient, cause_of};
 use quorate_proto::cluster::{SystemCommand, SystemOutcome};
 use quorate_proto::encoding;
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::cluster_client::ClusterClient;
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::{
-    ClusterEvent, DeliverStockRequest, DeliverStockResponse, PeerFrame, ProposeForNodeRequest,
-    SnapshotFrame, SnapshotReply, WatchRequest,
+    CallBackRequest, CallBackResponse, ClusterEvent, DeliverStockRequest, DeliverStockResponse,
+    IdentifyRequest, NodeProcess, PeerFrame, ProposeForNodeRequest, SnapshotFrame, SnapshotReply,
+    WatchRequest,
 };
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
@@ -78,7 +80,10 @@ impl Shared {
             let name = node_server_name(node);
             match self.tls.connect(address, &name, options).await {
                 Ok(channel) => return Ok(channel),
-                Err(error) => failed = PeerUnreachable::new(node, error),
+                Err(error) => {
+                    let why = format!("cannot connect to {address}: {}", cause_of(&error));
+                    failed = PeerUnreachable::new(node, why);
+                }
             }
         }
         Err(failed)
@@ -129,7 +134,10 @@ impl<T> Stream for Frames<T> {
 }
 
 fn refused(node: NodeId) -> impl Fn(Status) -> PeerUnreachable {
-    move |status| PeerUnreachable::new(node, status.message())
+    move |status| match status.source() {
+        Some(source) => PeerUnreachable::new(node, cause_of(source)),
+        None => PeerUnreachable::new(node, status.message()),
+    }
 }
 
 impl Calls for NodeCalls {
@@ -164,9 +172,38 @@ impl Calls for NodeCalls {
         .boxed()
     }
 
+    fn identify(
+        &self,
+        node: NodeId,
+        address: String,
+    ) -> BoxFuture<'static, Result<NodeProcess, PeerUnreachable>> {
+        let shared = Arc::clone(&self.shared);
+        async move {
+            let mut client = PeerClient::new(shared.dial_first(node, &[address]).await?);
+            let answer = client.identify(IdentifyRequest {}).await;
+            answer.map(Response::into_inner).map_err(refused(node))
+        }
+        .boxed()
+    }
+
+    fn call_back(
+        &self,
+        node: NodeId,
+        address: String,
+    ) -> BoxFuture<'static, Result<CallBackResponse, PeerUnreachable>> {
+        let shared = Arc::clone(&self.shared);
+        async move {
+            let mut client = shared.dial_peer(node).await?;
+            let answer = client.call_back(CallBackRequest { address }).await;
+            answer.map(Response::into_inner).map_err(refused(node))
+        }
+        .boxed()
+    }
+
     fn propose_system(
         &self,
         node: NodeId,
+        founding: u64,
         command: SystemCommand,
     ) -> BoxFuture<'static, Result<SystemOutcome, SystemError>> {
         let shared = Arc::clone(&self.shared);
@@ -174,6 +211,7 @@ impl Calls for NodeCalls {
             let mut client = shared.dial_cluster(node).await?;
             let request = ProposeForNodeRequest {
                 command: encoding::encode(&command).into(),
+                founding,
             };
             match client.propose_for_node(request).await {
                 Ok(response) => encoding::decode_lenient("outcome", &response.into_inner().outcome)

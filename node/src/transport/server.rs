@@ -11,7 +11,10 @@ use quorate_link::rotation::Certificates;
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::peer_server::Peer;
 use quorate_proto::internal::shard_server::Shard;
-use quorate_proto::internal::{CommandFrame, PeerFrame, ReplyFrame, SnapshotFrame, SnapshotReply};
+use quorate_proto::internal::{
+    CallBackRequest, CallBackResponse, CommandFrame, IdentifyRequest, NodeProcess, PeerFrame,
+    ReplyFrame, SnapshotFrame, SnapshotReply,
+};
 use quorate_proto::status::{ErrorReason, to_status};
 use tokio::net::TcpListener;
 use tonic::transport::Server;
@@ -100,6 +103,20 @@ impl Peer for Services {
             .map(Response::new)
             .map_err(|refused| snapshot_status(&refused))
     }
+
+    async fn identify(&self, _: Request<IdentifyRequest>) -> Result<Response<NodeProcess>, Status> {
+        Ok(Response::new(self.node.identify()))
+    }
+
+    async fn call_back(
+        &self,
+        request: Request<CallBackRequest>,
+    ) -> Result<Response<CallBackResponse>, Status> {
+        // A node that joins is not a member yet.
+        let from = self.calling_node(&request)?;
+        let address = request.into_inner().address;
+        Ok(Response::new(self.node.call_back(from, address).await))
+    }
 }
 
 fn snapshot_status(refused: &SnapshotRefused) -> Status {
@@ -109,7 +126,7 @@ fn snapshot_status(refused: &SnapshotRefused) -> Status {
         | SnapshotRefused::Unreadable(_)
         | SnapshotRefused::Row(_) => Code::InvalidArgument,
         SnapshotRefused::NotHere { .. } => Code::NotFound,
-        SnapshotRefused::Busy => Code::ResourceExhausted,
+        SnapshotRefused::Busy | SnapshotRefused::NoRoom => Code::ResourceExhausted,
         SnapshotRefused::Storage(_) | SnapshotRefused::Replica(_) => Code::Internal,
     };
     Status::new(code, refused.to_string())

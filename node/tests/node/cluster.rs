@@ -329,6 +329,8 @@ pub(crate) fn shard_command(
     body: shard_command::Body,
 ) -> ShardCommand {
     ShardCommand {
+        policy_version: 0,
+        any_replica: false,
         correlation,
         shard: shard.get(),
         epoch: 0,
@@ -344,6 +346,7 @@ pub(crate) async fn exchange(node: &TestNode, commands: Vec<ShardCommand>) -> Ve
     let frame = CommandFrame {
         cluster_id: CLUSTER_ID.to_owned(),
         commands,
+        keeps_alive: false,
     };
     sender.send(frame).await.unwrap();
     let mut client = ShardClient::new(node.channel.clone());

@@ -107,6 +107,14 @@ async fn allowed(cluster: &Cluster, role: &Role) -> Vec<&'static str> {
     allowed.map(|(call, _)| call).collect()
 }
 
+/// The proposal of a node that does not know its founding yet.
+fn proposal(command: &SystemCommand) -> ProposeForNodeRequest {
+    ProposeForNodeRequest {
+        command: encoding::encode(command).into(),
+        founding: 0,
+    }
+}
+
 #[tokio::test]
 async fn each_role_may_only_make_its_own_calls() {
     let cluster = Cluster::start().await;
@@ -205,9 +213,7 @@ async fn a_node_registers_only_itself() {
             fingerprint: "of another configuration".to_owned(),
             has_system_replica: false,
         };
-        ProposeForNodeRequest {
-            command: encoding::encode(&command).into(),
-        }
+        proposal(&command)
     };
     let channel = cluster.channel_as(&Role::Node(NodeId::new(2))).await;
     let mut calls = ClusterClient::new(channel);
@@ -232,8 +238,7 @@ async fn a_node_reports_only_about_its_own_shards() {
         SystemCommand::ShardOutgrown { shard, epoch },
         SystemCommand::SplitFinished { new_shard: shard },
     ] {
-        let command = encoding::encode(&command).into();
-        let refused = calls.propose_for_node(ProposeForNodeRequest { command });
+        let refused = calls.propose_for_node(proposal(&command));
         let refused = refused.await.unwrap_err();
         assert!(refused.message().contains("has no replica"), "{refused}");
     }
@@ -244,9 +249,7 @@ async fn a_node_reports_only_about_its_own_shards() {
 async fn a_node_cannot_change_settings() {
     let cluster = Cluster::start().await;
     let command = SystemCommand::ChangeSetting(SettingChange::FinishUpgrade);
-    let request = ProposeForNodeRequest {
-        command: encoding::encode(&command).into(),
-    };
+    let request = proposal(&command);
     let member = Role::Node(NodeId::new(2));
     let mut calls = ClusterClient::new(cluster.channel_as(&member).await);
     let refused = calls.propose_for_node(request).await.unwrap_err();

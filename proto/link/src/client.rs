@@ -275,3 +275,16 @@ impl Service<Uri> for Connector {
         async move { connect.await.map(TokioIo::new) }.boxed()
     }
 }
+
+/// The message of `error` with its causes. The outermost message of a failed connection alone says only "transport error".
+#[must_use]
+pub fn cause_of(error: &dyn std::error::Error) -> String {
+    let mut text = error.to_string();
+    for cause in std::iter::successors(error.source(), |cause| cause.source()) {
+        let cause = cause.to_string();
+        if !text.contains(&cause) {
+            text = format!("{text}: {cause}");
+        }
+    }
+    text
+}

@@ -27,6 +27,7 @@ mod gathered;
 mod handshakes;
 pub mod identity;
 pub mod limits;
+pub mod log;
 pub mod operator;
 pub mod rotation;
 pub mod sealing;

@@ -57,6 +57,10 @@ number_id! {
     ClusterVersion(u32)
 }
 number_id! {
+    /// Tells apart clusters that were founded with the same configuration. Random, and never 0.
+    FoundingId(u64)
+}
+number_id! {
     /// Counts the peppers of a cluster from 1.
     PepperEpoch(u16)
 }
@@ -79,6 +83,10 @@ impl ShardId {
 impl ClusterVersion {
     /// The version of the first release.
     pub const FIRST: Self = Self(1);
+
+    /// Adds the founding id, absent disks, unresponsive nodes, deferred writes and the time zone rules of programs. Old rules
+    /// and old revoked devices can be dropped.
+    pub const SECOND: Self = Self(2);
 }
 
 impl PepperEpoch {

@@ -50,6 +50,7 @@ impl TryFrom<admin::Program> for Program {
             id_schemes: schemes
                 .map(|scheme| field.parse("id_schemes", scheme))
                 .collect::<Result<_, _>>()?,
+            zone_rules: None,
         };
         Self::new(draft).map_err(|why| FieldError {
             field: field.0,

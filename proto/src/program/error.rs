@@ -47,7 +47,11 @@ pub enum ProgramError {
         date: Date,
     },
     /// No rule, or too many.
-    #[error("a program has 1 to {} rules", limits::RULES_MAX)]
+    #[error(
+        "a program has 1 to {} rules; those that ended more than {} days ago can be left out",
+        limits::RULES_MAX,
+        limits::ENDED_RULE_KEPT_MS / limits::DAY_MS
+    )]
     RuleCount,
     /// Rules do not ascend.
     #[error(
@@ -85,7 +89,9 @@ pub enum ProgramError {
     },
     /// A rule version would be removed.
     #[error(
-        "rule {rule} cannot be removed, because earlier answers refer to it; list it as withdrawn"
+        "rule {rule} cannot be removed, because earlier answers refer to it; list it as withdrawn, or leave it out {} days \
+         after a later rule came into force",
+        limits::ENDED_RULE_KEPT_MS / limits::DAY_MS
     )]
     Removed {
         /// The rule.

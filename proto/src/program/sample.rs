@@ -40,5 +40,6 @@ pub fn draft(rules: Vec<Rule>) -> ProgramDraft {
         holidays: Vec::new(),
         rules,
         id_schemes: vec![IdScheme::KrRrn],
+        zone_rules: None,
     }
 }

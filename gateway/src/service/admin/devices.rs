@@ -56,6 +56,7 @@ pub(super) async fn revoke(
     Ok(RevokeDeviceResponse {
         revocation: changed.revocation,
         already_revoked: changed.repeated,
+        deferred: false,
     })
 }
 

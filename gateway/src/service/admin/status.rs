@@ -67,6 +67,8 @@ fn assemble(map: &ShardMap, reports: &Reports) -> GetStatusResponse {
     let healths = healths.chain(is_being_restored.then_some(Health::Bad));
     GetStatusResponse {
         cluster_id: map.cluster_id().to_owned(),
+        founding: String::new(),
+        shards_without_leader: Vec::new(),
         view_version: map.version(),
         fingerprint: map.view().fingerprint.clone(),
         health: worst(healths).into(),

@@ -600,6 +600,7 @@ impl cluster_server::Cluster for State {
             let event = ClusterEvent {
                 view: now.view.map(|view| encode(&view).into()),
                 leaderships: now.leaders.into_iter().map(leadership).collect(),
+                founding: 0,
             };
             Some((Ok(event), published))
         });

@@ -82,13 +82,14 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
     }
 }
 
-/// Ignores a program that is not newer, and one that may not replace the stored one, which the system shard never
-/// sends.
+/// Ignores a program that is not newer. The system shard has checked each version against the one before; a shard may skip
+/// versions, and from [`ClusterVersion::SECOND`] on those may have dropped rules.
 fn put_program(step: &mut Step<'_, '_>, program: &Program) -> Result<Outcome, Undecided> {
     let id = program.id();
+    let may_drop_rules = step.facts.version >= ClusterVersion::SECOND;
     let replaces = |stored: Rc<KnownProgram>| {
         let stored = &stored.program;
-        stored.version() < program.version() && stored.check_successor(program).is_ok()
+        program.supersedes(stored) && (may_drop_rules || stored.check_successor(program).is_ok())
     };
     if step.program(&id)?.is_none_or(replaces) {
         rows::store(step.overlay, keys::program(step.shard, &id), program);

@@ -1,8 +1,8 @@
 //! Revokes devices, and accepts the slips that they sold before.
 //!
 //! Invariants: a revocation is never undone or changed, so it names for good who revoked the device and when; a revoked
-//! key stays in the site's record, so that it is never registered again. For all other sites, it is noted in the shard
-//! that owns the position of the key's id.
+//! key is never registered again. It is noted in the shard that owns the position of the key's id, and stays in the site's record
+//! until that is full.
 
 use quorate_proto::{
     command::{AcceptDeviceSlips, RevokeDevice},

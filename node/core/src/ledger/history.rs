@@ -11,7 +11,7 @@ use quorate_proto::{
 };
 
 use super::{record::CitizenRecord, rows::KnownProgram};
-use crate::error::CoreError;
+use crate::{error::CoreError, limits};
 
 /// The point in a record's history from which the sales of a window are listed.
 #[derive(Clone, Copy, Debug)]
@@ -102,18 +102,12 @@ fn for_verdict(mut sales: Vec<Sale>) -> Vec<Sale> {
     sales
 }
 
-/// The window in which a sale was made; `None`: the program was closed, and it is a slip.
+/// The window in which a sale was made; `None`: the program was closed, and it is a slip, or its rule was dropped long after it.
 fn window_of_sale(sale: &Sale, known: &KnownProgram) -> Result<Option<Window>, CoreError> {
-    let Some(id) = sale.rule else {
-        return Ok(None);
-    };
-    let rule = known.program.rule(id).ok_or_else(|| {
-        CoreError::Contradiction(format!(
-            "a sale names rule {id}, which program {} does not list",
-            known.program.id()
-        ))
-    })?;
-    window_of(rule, known, sale.sold_at_ms)
+    match sale.rule.and_then(|id| known.program.rule(id)) {
+        Some(rule) => window_of(rule, known, sale.sold_at_ms),
+        None => Ok(None),
+    }
 }
 
 fn window_of(rule: &Rule, known: &KnownProgram, at_ms: i64) -> Result<Option<Window>, CoreError> {
@@ -130,7 +124,12 @@ pub(crate) fn units_at_grant(
     index: usize,
     known: &KnownProgram,
 ) -> Result<u64, CoreError> {
-    let Some(window) = window_of_sale(&record.sales[index], known)? else {
+    let sale = &record.sales[index];
+    // The id of a dropped rule may have been given to a new one with another window.
+    let is_reused =
+        |rule: &Rule| rule.effective_from_ms - sale.sold_at_ms > limits::ENDED_RULE_KEPT_MS;
+    let rule = sale.rule.and_then(|id| known.program.rule(id));
+    let Some(window) = window_of_sale(sale, known)?.filter(|_| !rule.is_some_and(is_reused)) else {
         return Ok(0);
     };
     let counted = counted(record, window, Viewpoint::Sale(index));

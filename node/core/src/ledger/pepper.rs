@@ -7,7 +7,7 @@
 use quorate_proto::{
     backup::StoredRow,
     command::CopyRecord,
-    ids::{CitizenKey, PepperEpoch, ProgramId, ShardId},
+    ids::{CitizenKey, ClusterVersion, PepperEpoch, ProgramId, ShardId},
     outcome::{CommandError, CommandErrorKind, CopyOutcome, Outcome},
     pepper::Peppers,
     query::Page,
@@ -104,7 +104,10 @@ pub(super) fn copy(step: &mut Step<'_, '_>, command: &CopyRecord) -> Result<Outc
         None if after.is_empty() => CitizenRecord::default(),
         None => return Err(unusable_page().into()),
     };
-    let parts = page.rows.iter().map(|row| Part::read(row, &known));
+    let parts = page
+        .rows
+        .iter()
+        .map(|row| Part::read(row, &known, step.facts.version));
     let parts: Option<Vec<Part>> = parts.collect();
     for part in parts.ok_or_else(unusable_page)? {
         match part {
@@ -187,11 +190,11 @@ enum Part {
 }
 
 impl Part {
-    /// `None` for a row that would later stop this shard: it has passed through a gateway, and may name a rule that has not
-    /// arrived here yet.
-    fn read(row: &StoredRow, known: &KnownProgram) -> Option<Self> {
+    /// `None` for a row that would later stop this shard: it has passed through a gateway. Builds of the first cluster version
+    /// stop at a rule that has not arrived here yet; later, a row may name one that was dropped.
+    fn read(row: &StoredRow, known: &KnownProgram, version: ClusterVersion) -> Option<Self> {
         let is_time = |at_ms| (0..=limits::TIME_MS_MAX).contains(&at_ms);
-        let is_rule = |id| known.program.rule(id).is_some();
+        let is_rule = |id| version >= ClusterVersion::SECOND || known.program.rule(id).is_some();
         let is_denial = |it: &Denial| is_time(it.decided_at_ms) && it.rule.is_none_or(is_rule);
         let is_sale = |sale: &Sale| {
             let voids = sale.void_attempts.iter().map(|it| it.decided_at_ms);

@@ -81,6 +81,15 @@ pub fn program_versions(
         .collect())
 }
 
+/// The programs of a shard.
+///
+/// # Errors
+/// The state cannot be read, or is damaged.
+pub fn programs(state: &dyn StateReader, shard: ShardId) -> Result<Vec<Program>, CoreError> {
+    let programs = load_programs(state, shard)?.into_values();
+    Ok(programs.map(|known| known.program).collect())
+}
+
 /// A program and its calendar.
 #[derive(Debug)]
 pub(crate) struct KnownProgram {

@@ -2,7 +2,7 @@
 
 use quorate_proto::{
     command::PutDevice,
-    ids::{SiteCode, SiteKey},
+    ids::{ClusterVersion, SiteCode, SiteKey},
     outcome::{
         CommandError, CommandErrorKind, Outcome, PutDeviceOutcome, PutSitesOutcome, StockOutcome,
     },
@@ -62,13 +62,16 @@ pub(super) fn put_device(
     if site.devices.iter().any(is_revoked) {
         return Ok(Outcome::PutDevice(PutDeviceOutcome::KeyRevoked));
     }
+    if step.facts.version >= ClusterVersion::SECOND {
+        make_room(&mut site, step.now_ms);
+    }
     let enrolled = site.device(command.device_id);
     let outcome = match enrolled.map(|device| device.public_key == command.public_key) {
         Some(true) => PutDeviceOutcome::AlreadyEnrolled,
         Some(false) if command.replace.is_none() => PutDeviceOutcome::KeyConflict,
         _ if site.devices.len() >= limits::SITE_DEVICES_MAX => {
             let why = format!(
-                "the site already has {} devices, revoked ones included, the most it may have",
+                "the site already has {} devices, recently revoked ones included, the most it may have",
                 limits::SITE_DEVICES_MAX
             );
             return Err(CommandError::new(CommandErrorKind::TooMany, why).into());
@@ -89,6 +92,20 @@ pub(super) fn put_device(
         }
     };
     Ok(Outcome::PutDevice(outcome))
+}
+
+/// If the record is full, drops the first device that was revoked so long ago that its slips are too old. Its key stays blocked
+/// in the shard of the key.
+fn make_room(site: &mut SiteRecord, now_ms: i64) {
+    let is_forgotten = |device: &Device| {
+        let revocation = device.revoked.as_ref();
+        revocation.is_some_and(|it| it.at_ms <= now_ms.saturating_sub(limits::DELETION_MS))
+    };
+    if site.devices.len() >= limits::SITE_DEVICES_MAX
+        && let Some(at) = site.devices.iter().position(is_forgotten)
+    {
+        site.devices.remove(at);
+    }
 }
 
 /// Suspends a site, closes it for good, or lets it sell again.

@@ -87,11 +87,11 @@ fn make(mut view: ClusterView, change: &ProtectedChange, at_ms: i64) -> Decided 
             expected_version,
             immediate,
         } => {
-            let earliest_ms = match immediate {
-                true => None,
-                false => Some(at_ms.saturating_add(limits::PROGRAM_LEAD_MS)),
+            let proposed = programs::Proposed {
+                at_ms,
+                immediate: *immediate,
             };
-            programs::put(view, program, *expected_version, earliest_ms)
+            programs::put(view, program, *expected_version, Some(proposed))
         }
         ProtectedChange::RequireApproval { required } => {
             if view.approval_required == *required {

@@ -60,6 +60,10 @@ pub(super) fn first_view(
         silent: Vec::new(),
         restored: None,
         peppers: None,
+        founding: None,
+        absent: Vec::new(),
+        unresponsive: Vec::new(),
+        deferred: Vec::new(),
     })
 }
 

@@ -2,16 +2,16 @@
 
 use quorate_proto::{
     cluster::{ClusterView, NodeInfo, SystemCommand},
-    ids::{NodeId, ReplicaId, ShardId},
+    ids::{ClusterVersion, NodeId, ShardId},
 };
 
-use super::{Decided, operations};
+use super::{Decided, disks, operations};
 use crate::limits;
 
 /// Why the replicas of a node with a new disk cannot be given up yet; `None` if they can, or need not be.
 ///
 /// While another replica of the same shard is being refilled, the old disk may hold the last complete copy. During a split,
-/// the replicas of a shard stay the same.
+/// the replicas of a shard stay the same. From [`ClusterVersion::SECOND`] on, only that shard waits; see [`disks`].
 pub(super) fn must_wait(view: &ClusterView, command: &SystemCommand) -> Option<String> {
     let SystemCommand::RegisterNode {
         node,
@@ -23,13 +23,17 @@ pub(super) fn must_wait(view: &ClusterView, command: &SystemCommand) -> Option<S
     };
     let known = view.nodes.iter().find(|other| other.id == node.id)?;
     if view.removed.contains(&(node.id, node.incarnation)) {
-        return view.is_refilling(node.id).then(|| {
+        let is_needed = view.may_need_disk(node.id, node.incarnation);
+        return (is_needed && !disks::is_back(view, node)).then(|| {
             format!(
                 "this data directory of node {} was replaced by one at {}, which is still receiving its copies; if that one is \
                  lost, keep this one, and start the node with another data_dir",
                 node.id, known.address
             )
         });
+    }
+    if view.cluster_version >= ClusterVersion::SECOND {
+        return None;
     }
     let hosted = view
         .shards
@@ -83,6 +87,10 @@ pub(super) fn register(
     if let Err(unsupported) = node.supported.check(view.cluster_version) {
         return Err(format!("node {}: {}", node.id, unsupported.advice()));
     }
+    if disks::is_back(&view, node) {
+        view.removed
+            .retain(|disk| *disk != (node.id, node.incarnation));
+    }
     if view.removed.contains(&(node.id, node.incarnation)) {
         return Err(format!(
             "node {} was removed from the cluster or replaced: to use the machine again, add it as a new node with an empty data directory",
@@ -103,45 +111,62 @@ pub(super) fn register(
         Some(at) if view.nodes[at] == *node => Ok(None),
         Some(at) => {
             let known = std::mem::replace(&mut view.nodes[at], node.clone());
-            if ![0, node.incarnation].contains(&known.incarnation) {
+            let is_lost = |shard| has_lost(shard, &known, node, has_system_replica);
+            check_not_forming(&view, node.id, is_lost)?;
+            let has_other_disk = ![0, node.incarnation].contains(&known.incarnation);
+            if has_other_disk {
                 operations::bar_disk(&mut view, (known.id, known.incarnation));
             }
-            let is_lost = |shard| has_lost(shard, &known, node, has_system_replica);
-            replace_replicas(&mut view, node.id, is_lost)?;
+            if has_other_disk && view.cluster_version >= ClusterVersion::SECOND {
+                disks::exchange(&mut view, node.id, known.incarnation, node.incarnation);
+            } else {
+                replace_replicas(&mut view, node.id, is_lost);
+            }
             Ok(Some(view))
         }
     }
 }
 
-/// Assigns a new id to every replica that the node has lost.
-///
 /// If the lost disk had the replica that forms a shard, the group may or may not exist, and forming it again could
 /// create a second group for the same range. The node then has to wait until the shard is reported as formed.
-fn replace_replicas(
-    view: &mut ClusterView,
+fn check_not_forming(
+    view: &ClusterView,
     node: NodeId,
     is_lost: impl Fn(ShardId) -> bool,
 ) -> Result<(), String> {
+    let mut lost = view.shards.iter().filter(|info| is_lost(info.shard));
+    match lost.find(|info| info.forming.is_some() && info.forming == info.replica_on(node)) {
+        Some(info) => Err(format!(
+            "node {node} lost its disk while it was forming shard {}: it can join once the shard is known to be formed; if \
+             that never happens, create the cluster again",
+            info.shard
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Assigns a new id to every replica that the node has lost.
+fn replace_replicas(view: &mut ClusterView, node: NodeId, is_lost: impl Fn(ShardId) -> bool) {
     for info in view.shards.iter_mut().filter(|info| is_lost(info.shard)) {
-        for (replica, _) in info.replicas.iter_mut().filter(|(_, host)| *host == node) {
-            if info.forming == Some(*replica) {
-                return Err(format!(
-                    "node {node} lost its disk while it was forming shard {}: it can join once the shard is known to \
-                     be formed; if that never happens, create the cluster again",
-                    info.shard
-                ));
-            }
-            info.refilling.retain(|id| id != replica);
-            info.refilling.push(info.next_replica_id);
-            *replica = info.next_replica_id;
-            info.next_replica_id = ReplicaId(info.next_replica_id.get() + 1);
+        if let Some(lost) = info.replica_on(node) {
+            let new = disks::new_id(info);
+            disks::replace(info, lost, new);
         }
-        if let Some(joining) = info.joining.as_mut().filter(|joining| joining.node == node) {
-            joining.replica = info.next_replica_id;
-            info.next_replica_id = ReplicaId(info.next_replica_id.get() + 1);
+        if let Some(mut joining) = info.joining.filter(|joining| joining.node == node) {
+            joining.replica = disks::new_id(info);
+            info.joining = Some(joining);
         }
     }
-    Ok(())
+}
+
+/// Sets the unresponsive nodes; `None` if they are the same.
+pub(super) fn unresponsive(mut view: ClusterView, nodes: &[NodeId]) -> Option<ClusterView> {
+    let known = view.nodes.iter().map(|info| info.id);
+    let nodes: Vec<NodeId> = known.filter(|node| nodes.contains(node)).collect();
+    (view.unresponsive != nodes).then(|| {
+        view.unresponsive = nodes;
+        view
+    })
 }
 
 /// Refuses a node with invalid values.

@@ -7,6 +7,9 @@
 //! A split has two: the view tells the shard to split, and the new shard reports when it works. An operation splits one shard at
 //! a time, and only while its replicas are complete.
 //!
+//! Only so many moves and operations run at once. Those that cannot make progress, because a shard lacks its majority or a node
+//! does not answer, are not counted, so a lost shard holds up no other.
+//!
 //! Invariants: a joining replica belongs to an operation that is under way, and a shard has at most one; no replica is
 //! given up while another one of its shard lacks data; every shard can have each of its replicas on a node of its own
 //! that is not drained.
@@ -47,7 +50,7 @@ pub(super) fn start(
     if !is_needed(&view, &kind)? || has_started(&view, &kind) || dry_run {
         return Ok(None);
     }
-    let under_way = view.operations.iter().filter(|it| is_under_way(it)).count();
+    let under_way = progressing(&view).count();
     if under_way >= limits::OPERATIONS_AT_ONCE {
         return Err(format!(
             "{under_way} operations are under way: wait until one has ended, or cancel one"
@@ -241,9 +244,8 @@ pub(super) fn split_finished(mut view: ClusterView, new_shard: ShardId) -> Decid
 /// shard then reports again later.
 pub(super) fn shard_outgrown(view: ClusterView, shard: ShardId, epoch: Epoch) -> Decided {
     let info = shard_info(&view, shard)?;
-    let is_due = info.epoch == epoch
-        && !view.operations.iter().any(is_under_way)
-        && splits::has_spare_room(&view);
+    let is_due =
+        info.epoch == epoch && progressing(&view).next().is_none() && splits::has_spare_room(&view);
     let Some(range) = info.range.filter(|_| is_due) else {
         return Ok(None);
     };
@@ -285,25 +287,24 @@ pub(super) fn advance(view: &mut ClusterView) {
 fn split_next(view: &mut ClusterView, operation: &mut Operation) -> Option<OperationResult> {
     let is_finished =
         |shard: &mut ShardId| shard_info(view, *shard).is_ok_and(|info| info.splitting.is_none());
-    operation.done += u32::from(operation.changing.pop_if(is_finished).is_some());
+    operation.done += operation.changing.extract_if(.., is_finished).count() as u32;
     let planned = splits::plan(view, &operation.kind);
     operation.left = (planned.len() + operation.changing.len()) as u32;
-    let is_ready =
-        |next: &&ShardSplit| shard_info(view, next.shard).is_ok_and(|info| state(info).is_none());
-    if operation.changing.is_empty()
+    let is_ready = |next: &&ShardSplit| {
+        shard_info(view, next.shard).is_ok_and(|info| state(info).is_none())
+            && !is_stalled(view, next.shard)
+    };
+    if operation.changing.iter().all(|it| is_stalled(view, *it))
         && let Some(next) = planned.iter().find(is_ready)
     {
         splits::begin(view, *next);
         operation.changing.push(next.shard);
     }
-    let shard = operation
-        .changing
-        .first()
-        .copied()
-        .or(planned.first().map(|next| next.shard));
-    operation.waits = shard.map(|shard| waiting(view, shard));
+    let planned = planned.iter().map(|next| next.shard);
+    operation.waits = waiting(view, operation.changing.iter().copied().chain(planned));
     // With fewer nodes than at its start, the plan may end early.
-    shard
+    operation
+        .waits
         .is_none()
         .then(|| match is_needed(view, &operation.kind) {
             Ok(_) => OperationResult::Done,
@@ -332,7 +333,11 @@ fn move_next(view: &mut ClusterView, operation: &mut Operation) -> Option<Operat
         true => Vec::new(),
         false => planner::moves(view, &operation.kind, &operation.silent),
     };
-    while joining(view).count() < limits::MOVES_AT_ONCE
+    let is_answering = |view: &ClusterView, node| !view.unresponsive.contains(&node);
+    while moving(view)
+        .filter(|it| is_answering(view, it.node))
+        .count()
+        < limits::MOVES_AT_ONCE
         && let Some(at) = moves.iter().position(|next| can_start(view, next))
     {
         let next = moves.remove(at);
@@ -350,9 +355,8 @@ fn move_next(view: &mut ClusterView, operation: &mut Operation) -> Option<Operat
             ),
         }),
         _ => {
-            let next = moves.first().map(|next| next.shard);
-            let shard = operation.changing.first().copied().or(next);
-            shard.map(|shard| waiting(view, shard))
+            let planned = moves.iter().map(|next| next.shard);
+            waiting(view, operation.changing.iter().copied().chain(planned))
         }
     };
     operation.waits.is_none().then_some(OperationResult::Done)
@@ -422,6 +426,7 @@ fn remove_node(view: &mut ClusterView, node: NodeId) {
     view.nodes.retain(|info| info.id != node);
     view.drained.retain(|drained| *drained != node);
     view.silent.retain(|silent| *silent != node);
+    view.unresponsive.retain(|other| *other != node);
 }
 
 /// Whether the operation would change anything.
@@ -562,19 +567,36 @@ fn state(info: &ShardInfo) -> Option<String> {
     }
 }
 
-fn waiting(view: &ClusterView, shard: ShardId) -> Waiting {
-    let info = view.shards.iter().find(|info| info.shard == shard);
-    let state = info.and_then(state);
-    Waiting {
-        shard,
-        reason: state.unwrap_or_else(|| "other shards come first".to_owned()),
-    }
+/// What an operation waits for: the first of these shards that can make progress, or else the first.
+fn waiting(view: &ClusterView, shards: impl Iterator<Item = ShardId>) -> Option<Waiting> {
+    let shard = shards.min_by_key(|shard| is_stalled(view, *shard))?;
+    let reason = if is_stalled(view, shard) {
+        "it has no majority".to_owned()
+    } else {
+        let state = shard_info(view, shard).ok().and_then(state);
+        state.unwrap_or_else(|| "other shards come first".to_owned())
+    };
+    Some(Waiting { shard, reason })
+}
+
+fn is_stalled(view: &ClusterView, shard: ShardId) -> bool {
+    let may_be = !view.unresponsive.is_empty() || !view.absent.is_empty();
+    may_be && shard_info(view, shard).is_ok_and(|info| view.lacks_majority(info))
+}
+
+/// The operations under way that do not only wait for shards without a majority.
+fn progressing(view: &ClusterView) -> impl Iterator<Item = &Operation> {
+    view.operations.iter().filter(|operation| {
+        let waits = operation.waits.as_ref();
+        is_under_way(operation) && waits.is_none_or(|waits| !is_stalled(view, waits.shard))
+    })
 }
 
 /// Whether a planned move is possible now. It may depend on an earlier one of the same shard.
 fn can_start(view: &ClusterView, next: &ReplicaMove) -> bool {
-    let to_node = joining(view).filter(|joining| joining.node == next.to);
+    let to_node = moving(view).filter(|joining| joining.node == next.to);
     to_node.count() < limits::MOVES_TO_NODE_AT_ONCE
+        && !is_stalled(view, next.shard)
         && view.shards.iter().any(|info| {
             info.shard == next.shard
                 && info.forming.is_none()
@@ -588,6 +610,12 @@ fn can_start(view: &ClusterView, next: &ReplicaMove) -> bool {
 
 fn joining(view: &ClusterView) -> impl Iterator<Item = &JoiningReplica> {
     view.shards.iter().filter_map(|info| info.joining.as_ref())
+}
+
+/// The joining replicas of shards that have their majority.
+fn moving(view: &ClusterView) -> impl Iterator<Item = JoiningReplica> {
+    let shards = view.shards.iter();
+    shards.filter_map(|info| info.joining.filter(|_| !view.lacks_majority(info)))
 }
 
 fn is_under_way(operation: &Operation) -> bool {

@@ -23,7 +23,15 @@ pub(super) fn moves(
 ) -> Vec<ReplicaMove> {
     let mut layout = Layout::new(view, silent);
     match kind {
-        OperationKind::DrainNode { node } => layout.vacate(*node),
+        OperationKind::DrainNode { node } => {
+            // A balance waits for such a node instead: nothing would give it its share later.
+            for (id, host) in &mut layout.hosts {
+                if view.unresponsive.contains(id) {
+                    host.silence = usize::MAX;
+                }
+            }
+            layout.vacate(*node)
+        }
         OperationKind::MoveReplica(wanted) => {
             let there = |placed: &&Placed| placed.nodes.contains(&wanted.from);
             let mut shards = layout.shards.iter().filter(there);

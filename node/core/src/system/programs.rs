@@ -3,25 +3,37 @@
 use jiff::{Timestamp, civil::Date};
 use quorate_proto::{
     cluster::ClusterView,
-    program::{Program, Rule, RuleState},
+    ids::ClusterVersion,
+    program::{Program, Rule, RuleState, ZoneRules},
 };
 
 use super::Decided;
 use crate::limits;
 
-/// Adds a program or its next version. The version of `program` is ignored. A program equal to the current one changes
-/// nothing.
-///
-/// Unless `earliest_ms` is `None`, a change that affects decisions before that instant (Unix milliseconds) is refused:
-/// not every shard would have it in time, and two shards would decide by two rules at one instant.
+/// When a change of a program was proposed.
+#[derive(Clone, Copy)]
+pub(super) struct Proposed {
+    /// Unix milliseconds.
+    pub(super) at_ms: i64,
+    /// Whether it may change decisions at once. Otherwise it is refused if it affects any within [`limits::PROGRAM_LEAD_MS`]: not
+    /// every shard would have it in time, and two shards would decide by two rules at one instant.
+    pub(super) immediate: bool,
+}
+
+/// Adds a program or its next version, which keeps the rules of its time zone. The version of `program` is ignored. A program
+/// equal to the current one changes nothing. `proposed` is `None` for a program from a backup.
 pub(super) fn put(
     mut view: ClusterView,
     program: &Program,
     expected_version: u64,
-    earliest_ms: Option<i64>,
+    proposed: Option<Proposed>,
 ) -> Decided {
     let known = view.programs.iter().position(|p| p.id() == program.id());
     let version = known.map_or(0, |at| view.programs[at].version());
+    let zone_rules = known.and_then(|at| view.programs[at].zone_rules());
+    let program = zone_rules
+        .and_then(|rules| program.with_zone_rules(rules))
+        .unwrap_or_else(|| program.clone());
     // Compared first, so that repeating a successful command succeeds.
     if known.is_some_and(|at| program.clone().with_version(version) == view.programs[at]) {
         return Ok(None);
@@ -32,15 +44,22 @@ pub(super) fn put(
         ));
     }
 
-    let newer = program.clone().with_version(version + 1);
+    let newer = program.with_version(version + 1);
     match known {
         Some(at) => {
-            let current = &view.programs[at];
+            let mut current = view.programs[at].clone();
+            if let Some(Proposed { at_ms, .. }) = proposed
+                && view.cluster_version >= ClusterVersion::SECOND
+            {
+                let ended_by_ms = at_ms.saturating_sub(limits::ENDED_RULE_KEPT_MS);
+                current = current.without_ended_rules(&newer, ended_by_ms);
+            }
             current
                 .check_successor(&newer)
                 .map_err(|why| why.to_string())?;
-            if let Some(earliest_ms) = earliest_ms {
-                check_lead(current, &newer, earliest_ms)?;
+            if let Some(Proposed { at_ms, .. }) = proposed.filter(|it| !it.immediate) {
+                let earliest_ms = at_ms.saturating_add(limits::PROGRAM_LEAD_MS);
+                check_lead(&current, &newer, earliest_ms)?;
             }
             view.programs[at] = newer;
         }
@@ -54,6 +73,24 @@ pub(super) fn put(
         }
     }
     Ok(Some(view))
+}
+
+/// Gives newer rules to the programs of a time zone; `None` if none needs them. Their versions stay: no operator has changed them.
+pub(super) fn update_zone_rules(
+    mut view: ClusterView,
+    time_zone: &str,
+    rules: &ZoneRules,
+) -> Option<ClusterView> {
+    let mut is_changed = false;
+    for program in &mut view.programs {
+        if program.time_zone() == time_zone
+            && let Some(updated) = program.with_zone_rules(rules)
+        {
+            *program = updated;
+            is_changed = true;
+        }
+    }
+    is_changed.then_some(view)
 }
 
 /// Refuses a change of decisions before `earliest_ms`, the first instant at which every shard certainly has it.

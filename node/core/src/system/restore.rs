@@ -8,7 +8,7 @@ use quorate_proto::{
     cluster::{ClusterView, RestoredCluster},
 };
 
-use super::{Decided, programs};
+use super::{Decided, deferred, programs};
 
 /// Notes that the cluster is being filled. Repeating it changes nothing.
 pub(super) fn begin(mut view: ClusterView, backup: BackupId) -> Decided {
@@ -59,6 +59,9 @@ pub(super) fn finish(
     view.session_limits = (!limits.is_empty()).then(|| limits.clone());
     view.approval_required = settings.approval_required;
     view.peppers = settings.peppers;
+    for kept in &settings.deferred {
+        deferred::push(&mut view, kept.write.clone(), kept.at_ms);
+    }
     view.restored = Some(RestoredCluster {
         backup,
         complete: true,

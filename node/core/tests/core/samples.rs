@@ -816,6 +816,10 @@ fn node() -> NodeInfo {
 
 pub(crate) fn view() -> ClusterView {
     ClusterView {
+        founding: None,
+        absent: Vec::new(),
+        unresponsive: Vec::new(),
+        deferred: Vec::new(),
         version: 3,
         cluster_id: "demo".to_owned(),
         fingerprint: "ab".repeat(32),
@@ -975,6 +979,7 @@ pub(crate) fn system_commands() -> Vec<(&'static str, SystemCommand)> {
     let finish_restore = SystemCommand::ChangeSetting(SettingChange::FinishRestore {
         backup,
         settings: ClusterSettings {
+            deferred: Vec::new(),
             programs: vec![program()],
             session_limits: Vec::new(),
             approval_required: true,

@@ -18,6 +18,7 @@ pub(super) fn program(old: stored::Program) -> Result<Program, DecodeError> {
         })
     };
     let draft = ProgramDraft {
+        zone_rules: None,
         id: parse("program", &old.id)?,
         version: old.version,
         time_zone: old.time_zone,

@@ -36,6 +36,9 @@ pub enum SnapshotRefused {
     /// This node is already receiving as many snapshots as it accepts at a time.
     #[error("too many snapshots are being received; try again later")]
     Busy,
+    /// It would use up the reserve of the disk.
+    #[error("the snapshot does not fit on the disk")]
+    NoRoom,
     /// Its header, or the record of the shard's range, cannot be decoded.
     #[error("the snapshot cannot be decoded: {0}")]
     Unreadable(#[from] DecodeError),

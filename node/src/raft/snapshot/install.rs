@@ -98,7 +98,7 @@ impl SnapshotSpool {
     }
 
     /// Closes the last table.
-    pub(crate) async fn finish(mut self) -> Result<SpooledSnapshot, StorageError> {
+    pub(crate) async fn finish(mut self) -> Result<SpooledSnapshot, SnapshotRefused> {
         self.write_table().await?;
         Ok(SpooledSnapshot {
             engine: Arc::clone(&self.engine),
@@ -108,19 +108,22 @@ impl SnapshotSpool {
         })
     }
 
-    async fn write_table(&mut self) -> Result<(), StorageError> {
+    async fn write_table(&mut self) -> Result<(), SnapshotRefused> {
         if self.rows.is_empty() {
             return Ok(());
         }
         let name = format!("{}-{:04}.sst", self.name, self.tables.len());
         self.tables.push(name.clone());
         let (engine, rows) = (Arc::clone(&self.engine), std::mem::take(&mut self.rows));
-        self.bytes = 0;
+        let bytes = std::mem::take(&mut self.bytes) as u64;
         // If the caller stops waiting, the table remains until the next start of the node.
         let env = self.env.clone();
         let write = async move {
             env.lower_priority();
-            engine.write_table(&name, &rows).await
+            if engine.space().is_some_and(|disk| !disk.has_room_for(bytes)) {
+                return Err(SnapshotRefused::NoRoom);
+            }
+            Ok(engine.write_table(&name, &rows).await?)
         };
         on_own_thread(&self.env, "snapshot table", write).await?
     }

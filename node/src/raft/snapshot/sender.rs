@@ -108,6 +108,8 @@ impl SnapshotSender {
             vote: Some(vote_to_proto(&vote)),
             last_log_id: point.log_id.as_ref().map(log_id_to_proto),
             membership: Some(membership_to_proto(&point.membership)),
+            // Set by the network.
+            founding: 0,
         };
         let frame_bytes = self.throttle.frame_bytes;
         send_rows(view, route.group, Some(header), frame_bytes, frames).await

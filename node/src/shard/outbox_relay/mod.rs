@@ -316,19 +316,19 @@ impl OutboxRelay {
         }
     }
 
-    /// The known leader of a shard. After an odd number of failures, or if no leader is known, one of the shard's nodes
+    /// The known leader of a shard. After an odd number of failures, or if no leader is known, one of the shard's other nodes
     /// in turn: the known leader may have been replaced.
     fn leader_of(&self, info: &ShardInfo, failures: u32) -> Option<NodeId> {
         let leaders = self.replicas.leaders();
         let known = leaders.borrow().get(&info.shard).map(|(.., node)| *node);
-        if let Some(node) = known
-            && failures.is_multiple_of(2)
-        {
-            return Some(node);
+        let known = known.or_else(|| self.remote.last_leader(info.shard));
+        if known.is_some() && failures.is_multiple_of(2) {
+            return known;
         }
-        let replicas = info.replicas.len().max(1);
         let nodes = info.replicas.iter().map(|(_, node)| *node);
-        nodes.cycle().nth(failures as usize % replicas)
+        let others: Vec<NodeId> = nodes.filter(|node| Some(*node) != known).collect();
+        let turn = failures as usize / (1 + usize::from(known.is_some()));
+        others.get(turn.checked_rem(others.len())?).copied()
     }
 
     async fn acknowledge(&self, seq: u64) -> Event {

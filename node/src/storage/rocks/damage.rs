@@ -3,6 +3,9 @@
 //! RocksDB's log format: blocks of 32 KiB; a record never crosses a block and has a header of checksum (masked CRC-32C,
 //! 4 bytes), length (2), kind (1) and, in a recycled file, log number (4). Nothing is repaired: the data is restored
 //! from other replicas.
+//!
+//! One kind of damage is harmless. ext4 can commit the size of a file before its data, so after a reset the last record may have its
+//! full length and end in zeros. It was never synced.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,18 +16,45 @@ const HEADER_BYTES: usize = 7;
 const RECYCLED: std::ops::RangeInclusive<u8> = 5..=8;
 const RECYCLED_HEADER_BYTES: usize = 11;
 
-/// File and offset of the first record with a wrong checksum.
-pub(super) fn find(database: &Path) -> Option<(PathBuf, usize)> {
+/// The first record with a wrong checksum.
+pub(super) struct Damage {
+    pub(super) file: PathBuf,
+    pub(super) offset: usize,
+    /// Whether it ends in zeros, and nothing else follows in any file.
+    pub(super) is_unwritten_end: bool,
+}
+
+/// The damage in the write-ahead log of a database.
+pub(super) fn find(database: &Path) -> Option<Damage> {
     let entries = fs::read_dir(database).ok()?.flatten();
     let mut logs: Vec<PathBuf> = entries
         .map(|entry| entry.path())
         .filter(|path| path.extension().is_some_and(|extension| extension == "log"))
         .collect();
     logs.sort();
-    logs.into_iter().find_map(|log| {
-        let offset = first_damage(&fs::read(&log).ok()?)?;
-        Some((log, offset))
+    let is_empty = |log: &PathBuf| fs::read(log).is_ok_and(|bytes| is_zero(&bytes));
+    logs.iter().enumerate().find_map(|(at, file)| {
+        let log = fs::read(file).ok()?;
+        let offset = first_damage(&log)?;
+        Some(Damage {
+            file: file.clone(),
+            offset,
+            is_unwritten_end: ends_in_zeros(&log[offset..]) && logs[at + 1..].iter().all(is_empty),
+        })
     })
+}
+
+/// Whether there are only zeros from the last byte of the first record on.
+fn ends_in_zeros(rest: &[u8]) -> bool {
+    let Some([_, _, _, _, low, high, _]) = rest.first_chunk::<HEADER_BYTES>() else {
+        return false;
+    };
+    let last = HEADER_BYTES + usize::from(u16::from_le_bytes([*low, *high])) - 1;
+    rest.get(last..).is_some_and(is_zero)
+}
+
+fn is_zero(bytes: &[u8]) -> bool {
+    bytes.iter().all(|byte| *byte == 0)
 }
 
 fn first_damage(log: &[u8]) -> Option<usize> {
@@ -83,7 +113,7 @@ mod tests {
             db.put(number.to_be_bytes(), [7; 100]).unwrap();
         }
         drop(db);
-        assert_eq!(find(directory.path()), None);
+        assert!(find(directory.path()).is_none());
         let entries = fs::read_dir(directory.path()).unwrap().flatten();
         let log = entries
             .map(|entry| entry.path())
@@ -93,7 +123,12 @@ mod tests {
         let flipped = bytes.len() / 2;
         bytes[flipped] ^= 1;
         fs::write(&log, bytes).unwrap();
-        let (file, offset) = find(directory.path()).unwrap();
+        let Damage {
+            file,
+            offset,
+            is_unwritten_end,
+        } = find(directory.path()).unwrap();
+        assert!(!is_unwritten_end);
         assert_eq!(file, log);
         assert!(
             offset <= flipped && flipped - offset < 200,

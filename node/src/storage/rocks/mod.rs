@@ -24,7 +24,9 @@ pub(crate) use single::SingleDatabase;
 
 use crate::limits;
 
-use super::engine::{Engine, Family, KeyRange, ReadView, Row, RowOp, StorageError, VisitRow};
+use super::engine::{
+    DiskSpace, Engine, Family, KeyRange, ReadView, Row, RowOp, StorageError, VisitRow,
+};
 
 const LOG_FAMILY: &str = "raft";
 const STATE_FAMILY: &str = "state";
@@ -63,8 +65,8 @@ pub struct RocksEngine {
 impl RocksEngine {
     /// Opens or creates the databases below `dir`. Fails if another process has them open.
     ///
-    /// An incomplete last record of the write-ahead log was never acknowledged and is dropped. Damage before it is an
-    /// error that names the file.
+    /// A last record of the write-ahead log that is cut short or ends in zeros was never acknowledged and is dropped. Other
+    /// damage is an error that names the file.
     ///
     /// # Errors
     /// A database cannot be opened, or is damaged.
@@ -73,7 +75,6 @@ impl RocksEngine {
         let mut options = Options::default();
         options.create_if_missing(true);
         options.create_missing_column_families(true);
-        options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
         options.set_track_and_verify_wals_in_manifest(true);
         options.set_paranoid_checks(true);
         options.set_max_background_jobs(2);
@@ -90,9 +91,10 @@ impl RocksEngine {
 
         let open = |name: &str, family_options: Options| {
             let path = dir.join("db").join(name);
-            let family = ColumnFamilyDescriptor::new(name, family_options);
-            DB::open_cf_descriptors(&options, &path, [family])
-                .map_err(|error| opening_failed(&path, &error))
+            open_database(&path, &options, |options| {
+                let family = ColumnFamilyDescriptor::new(name, family_options.clone());
+                DB::open_cf_descriptors(options, &path, [family])
+            })
         };
         let state_options = options::state_options(&tuning, &cache);
         let mut table_options = state_options.clone();
@@ -121,9 +123,10 @@ impl RocksEngine {
         let options = options::read_only();
         let open = |name: &str, family_options: Options| {
             let path = dir.join("db").join(name);
-            let family = ColumnFamilyDescriptor::new(name, family_options);
-            DB::open_cf_descriptors_read_only(&options, &path, [family], false)
-                .map_err(|error| opening_failed(&path, &error))
+            open_database(&path, &options, |options| {
+                let family = ColumnFamilyDescriptor::new(name, family_options.clone());
+                DB::open_cf_descriptors_read_only(options, &path, [family], false)
+            })
         };
         let state_options = options::state_options(&tuning, &cache);
         Ok(Self {
@@ -243,21 +246,33 @@ impl RocksEngine {
     }
 }
 
-/// Adds the position of the damage to the error, if it is in the write-ahead log.
-fn opening_failed(path: &Path, error: &rocksdb::Error) -> StorageError {
-    let damaged = (error.kind() == ErrorKind::Corruption)
-        .then(|| damage::find(path))
-        .flatten();
-    match damaged {
-        Some((file, offset)) => {
-            let file = file.display();
-            StorageError::new(
-                OPENING,
-                format!("{file} is damaged at offset {offset}: {error}"),
-            )
-        }
-        None => StorageError::new(OPENING, error),
+/// Opens a database by `open`. If its write-ahead log is damaged, the error has the position.
+fn open_database(
+    path: &Path,
+    options: &Options,
+    open: impl Fn(&Options) -> Result<DB, rocksdb::Error>,
+) -> Result<DB, StorageError> {
+    let open_with = |mode| {
+        let mut options = options.clone();
+        options.set_wal_recovery_mode(mode);
+        open(&options)
+    };
+    let error = match open_with(DBRecoveryMode::TolerateCorruptedTailRecords) {
+        Ok(database) => return Ok(database),
+        Err(error) => error,
+    };
+    let is_damaged = error.kind() == ErrorKind::Corruption;
+    let Some(damage) = is_damaged.then(|| damage::find(path)).flatten() else {
+        return Err(StorageError::new(OPENING, error));
+    };
+    let (file, offset) = (damage.file.display(), damage.offset);
+    if !damage.is_unwritten_end {
+        let detail = format!("{file} is damaged at offset {offset}: {error}");
+        return Err(StorageError::new(OPENING, detail));
     }
+    // If the record had been acknowledged after all, the counts of synced writes show it.
+    tracing::warn!(%file, offset, "the last record of the log ends in zeros, as after a reset; it is dropped");
+    open_with(DBRecoveryMode::PointInTime).map_err(|error| StorageError::new(OPENING, error))
 }
 
 impl Engine for RocksEngine {
@@ -355,6 +370,17 @@ impl Engine for RocksEngine {
         rows: &'e [Row],
     ) -> BoxFuture<'e, Result<(), StorageError>> {
         async move { self.write_rows(name, rows) }.boxed()
+    }
+
+    fn space(&self) -> Option<DiskSpace> {
+        let disk = rustix::fs::statvfs(self.state.path()).ok()?;
+        let (state, family) = self.family(Family::State);
+        let used = state.property_int_value_cf(family, rocksdb::properties::TOTAL_SST_FILES_SIZE);
+        Some(DiskSpace {
+            capacity: disk.f_blocks.saturating_mul(disk.f_frsize),
+            free: disk.f_bavail.saturating_mul(disk.f_frsize),
+            used: used.ok().flatten().unwrap_or(0),
+        })
     }
 
     fn remove_table(&self, name: &str) {

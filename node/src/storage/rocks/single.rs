@@ -4,7 +4,7 @@ use std::path::Path;
 
 use rocksdb::{ColumnFamily, DB, IteratorMode, properties::NUM_ENTRIES_ACTIVE_MEM_TABLE};
 
-use super::{LOG_FAMILY, STATE_FAMILY, bounded_by, opening_failed, options};
+use super::{LOG_FAMILY, STATE_FAMILY, bounded_by, open_database, options};
 use crate::storage::{Family, Row, StorageError};
 
 /// The database of a stopped node of format 1. Nothing is written to it.
@@ -13,11 +13,10 @@ pub(crate) struct SingleDatabase(DB);
 impl SingleDatabase {
     /// Opens the database at `path`. What its write-ahead log adds is kept in memory.
     pub(crate) fn open(path: &Path) -> Result<Self, StorageError> {
-        let options = options::read_only();
-        let opened = DB::open_cf_for_read_only(&options, path, [LOG_FAMILY, STATE_FAMILY], false);
-        opened
-            .map(Self)
-            .map_err(|error| opening_failed(path, &error))
+        let opened = open_database(path, &options::read_only(), |options| {
+            DB::open_cf_for_read_only(options, path, [LOG_FAMILY, STATE_FAMILY], false)
+        });
+        opened.map(Self)
     }
 
     /// Whether the tables hold everything that was written. RocksDB flushes both families when it is closed with

@@ -178,6 +178,9 @@ fn reports() -> Vec<Vec<u8>> {
         node_id: 2,
         view_version: 5,
         memory_bytes: 1 << 30,
+        faults: vec!["the disk hangs".to_owned()],
+        disk_hangs: true,
+        disk_free_bytes: 1 << 34,
         written_bytes: 1 << 40,
         replicas: vec![internal::ReplicaReport {
             shard: 1,
@@ -226,6 +229,7 @@ fn cluster_event() -> internal::ClusterEvent {
     internal::ClusterEvent {
         view: Some(golden::body(&golden::value("view")).to_vec().into()),
         leaderships: vec![leader(1), leader(2)],
+        founding: 7,
     }
 }
 

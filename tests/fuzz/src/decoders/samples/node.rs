@@ -167,6 +167,7 @@ fn peer_frame() -> internal::PeerFrame {
     };
     internal::PeerFrame {
         cluster_id: CLUSTER_ID.to_owned(),
+        condition: Some(internal::NodeCondition::default()),
         from_node: 1,
         envelopes: bodies
             .into_iter()
@@ -225,6 +226,7 @@ fn row(key: &str, value: &str) -> internal::SnapshotRow {
 /// Length-delimited frames of four rows, and a last one without rows.
 fn snapshot(group: u32, rows: &[internal::SnapshotRow]) -> Vec<u8> {
     let mut header = Some(internal::SnapshotHeader {
+        founding: 0,
         cluster_id: CLUSTER_ID.to_owned(),
         group,
         from_replica: 1,

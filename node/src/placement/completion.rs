@@ -1,0 +1,49 @@
+//! Adds to the cluster view what no operator asks for: the id of the founding, and the rules of each program's time zone.
+//!
+//! Both need the second cluster version, so a new cluster and an upgraded one get them in the same way. When a later build knows
+//! other rules for a time zone, they reach the replicas through the log, too.
+
+use std::sync::Arc;
+
+use quorate_link::env::Env;
+use quorate_proto::cluster::{ClusterView, SystemCommand};
+use quorate_proto::ids::{ClusterVersion, FoundingId};
+use quorate_proto::program::ZoneRules;
+
+use crate::limits;
+use crate::system::System;
+
+/// Proposes what is missing whenever this node leads the system shard. Runs until the node stops.
+pub(crate) async fn run_view_completion(system: Arc<System>) {
+    let mut views = system.views.subscribe();
+    loop {
+        let map = views.borrow_and_update().clone().filter(|_| system.leads());
+        if let Some(command) = map.and_then(|map| missing(map.view(), &system.env))
+            && let Err(error) = system.propose_locally(&command).await
+        {
+            tracing::debug!(?command, %error, "the cluster view is not complete yet");
+        }
+        // A node can become the leader without a new view.
+        let changed = views.changed();
+        let _ = system
+            .env
+            .timeout(limits::RECONNECT_PAUSE_MAX, changed)
+            .await;
+    }
+}
+
+fn missing(view: &ClusterView, env: &Env) -> Option<SystemCommand> {
+    if view.cluster_version < ClusterVersion::SECOND {
+        return None;
+    }
+    if view.founding.is_none() {
+        let founding = FoundingId::new(env.random_u64().max(1));
+        return Some(SystemCommand::NameFounding { founding });
+    }
+    view.programs.iter().find_map(|program| {
+        let rules = ZoneRules::bundled(program.time_zone())?;
+        program.with_zone_rules(&rules)?;
+        let time_zone = program.time_zone().to_owned();
+        Some(SystemCommand::UpdateZoneRules { time_zone, rules })
+    })
+}

@@ -24,7 +24,7 @@ use quorate_proto::{
     audit,
     id_scheme::IdScheme,
     ids::{CitizenKey, DeviceId, GroundId, ProgramId, RequestId},
-    pepper::Peppers,
+    pepper::{PepperName, Peppers},
     sale::{Claims, Proxy, SaleSite},
     site::KeyId,
     status::{ErrorReason, to_status},
@@ -148,11 +148,16 @@ impl Auth {
 
     /// Refuses a call if this gateway lacks a pepper of the cluster: it would find no earlier sale.
     pub(crate) fn check_peppers(&self) -> Result<(), Status> {
-        let needed = self.directory.peppers();
-        match self.keys.borrow().missing_pepper(needed) {
+        match self.missing_pepper() {
             Some(missing) => Err(errors::pepper_missing(missing, &self.env)),
             None => Ok(()),
         }
+    }
+
+    /// A pepper of the cluster that this gateway lacks.
+    pub(crate) fn missing_pepper(&self) -> Option<PepperName> {
+        let needed = self.directory.peppers();
+        self.keys.borrow().missing_pepper(needed)
     }
 
     /// The session of a terminal's call.

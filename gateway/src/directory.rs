@@ -101,6 +101,14 @@ impl ClusterUpdate {
         };
         (ClusterUpdate { view, leaders }, error)
     }
+
+    /// Adds a later update of the same node.
+    pub(crate) fn append(&mut self, later: ClusterUpdate) {
+        self.view = later.view.or(self.view.take());
+        let is_replaced = |shard| later.leaders.iter().any(|(it, _)| *it == shard);
+        self.leaders.retain(|(shard, _)| !is_replaced(*shard));
+        self.leaders.extend(later.leaders);
+    }
 }
 
 /// Where to send a command or query.
@@ -111,6 +119,8 @@ pub(crate) struct Route {
     pub(crate) node: NodeId,
     /// The newest leader known when the route was chosen, whether or not it is `node`.
     pub(crate) leader: Option<Leader>,
+    /// That of the view from which the route was chosen.
+    pub(crate) policy_version: u64,
 }
 
 #[derive(Default)]
@@ -118,6 +128,8 @@ struct State {
     /// Increases with every change.
     revision: u64,
     view: Option<Arc<ShardMap>>,
+    /// That of `view`.
+    policy_version: u64,
     leaders: BTreeMap<ShardId, Leader>,
 }
 
@@ -158,6 +170,22 @@ impl Directory {
             }
             changed
         })
+    }
+
+    /// Forgets the view and the leaders, and applies an update of another founding.
+    pub(crate) fn start_over(&self, update: ClusterUpdate) {
+        self.state.send_modify(|state| {
+            *state = State {
+                revision: state.revision + 1,
+                ..State::default()
+            };
+            state.apply(update);
+        });
+    }
+
+    /// Wakes the callers that wait for a change, because other nodes can be reached now.
+    pub(crate) fn notify(&self) {
+        self.state.send_modify(|state| state.revision += 1);
     }
 
     /// The newest view.
@@ -237,12 +265,17 @@ impl Directory {
         let leader = state.leaders.get(&shard.shard);
         let leader_node = leader.map(|leader| leader.node);
         let node = route::next_node(&shard.replicas, leader_node, refused, is_open)?;
-        Some(Route {
-            shard: shard.shard,
-            epoch: shard.epoch,
-            node,
-            leader: leader.copied(),
-        })
+        Some(state.route(shard, node))
+    }
+
+    /// A route to each replica of the shard of `target`.
+    pub(crate) fn routes_to_replicas(&self, target: Target) -> Vec<Route> {
+        let state = self.state.borrow();
+        let Some(shard) = state.shard(target) else {
+            return Vec::new();
+        };
+        let nodes = shard.replicas.iter().map(|(_, node)| *node);
+        nodes.map(|node| state.route(shard, node)).collect()
     }
 
     /// Whether since the choice of this route another node was elected to lead the shard.
@@ -258,6 +291,7 @@ impl State {
         if let Some(view) = update.view {
             let known = self.view.as_ref().map_or(0, |known| known.version());
             if self.view.is_none() || view.version() > known {
+                self.policy_version = view.view().policy_version();
                 self.view = Some(Arc::new(view));
                 changed = true;
             }
@@ -291,6 +325,16 @@ impl State {
                     tracing::error!(%error, ?split, "the cluster view has an invalid split")
                 }
             }
+        }
+    }
+
+    fn route(&self, shard: &ShardInfo, node: NodeId) -> Route {
+        Route {
+            shard: shard.shard,
+            epoch: shard.epoch,
+            node,
+            leader: self.leaders.get(&shard.shard).copied(),
+            policy_version: self.policy_version,
         }
     }
 

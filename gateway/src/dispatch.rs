@@ -3,6 +3,7 @@
 //! The caller always gets an answer by its deadline, and a write that may have been recorded is never reported as not
 //! done (see [`retry`](crate::retry)).
 
+mod any_replica;
 mod person;
 
 use std::{sync::Arc, time::Duration};
@@ -89,6 +90,17 @@ pub(crate) struct Dispatcher {
     pub(crate) env: Env,
 }
 
+/// Who may answer a command or query.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Decider {
+    /// The shard's leader.
+    Leader,
+    /// The same, by the rules in force: it is not sent while this gateway may have missed a change of them.
+    LeaderByRules,
+    /// Any replica, from what it has applied.
+    AnyReplica,
+}
+
 /// How an attempt ended.
 enum Tried<A> {
     Answered(Answered<A>),
@@ -105,8 +117,18 @@ impl Dispatcher {
         deadline: Duration,
     ) -> Result<Answered<T>, CallError> {
         let mut progress = Progress::new(Outcome::WRITES);
-        self.call::<Outcome, T>(target.into(), write_body(command), &mut progress, deadline)
-            .await
+        let decider = match command {
+            GatewayCommand::RecordSale(_) | GatewayCommand::RecordSlip(_) => Decider::LeaderByRules,
+            _ => Decider::Leader,
+        };
+        self.call::<Outcome, T>(
+            target.into(),
+            decider,
+            write_body(command),
+            &mut progress,
+            deadline,
+        )
+        .await
     }
 
     /// Sends a query to its shard, which answers it. `deadline` is by the monotonic clock.
@@ -117,39 +139,38 @@ impl Dispatcher {
         deadline: Duration,
     ) -> Result<Answered<T>, CallError> {
         let mut progress = Progress::new(Answer::WRITES);
-        self.call::<Answer, T>(target.into(), query_body(query), &mut progress, deadline)
-            .await
+        let decider = match query {
+            Query::Check(_) => Decider::LeaderByRules,
+            _ => Decider::Leader,
+        };
+        self.call::<Answer, T>(
+            target.into(),
+            decider,
+            query_body(query),
+            &mut progress,
+            deadline,
+        )
+        .await
     }
 
     async fn call<A: ShardAnswer, T: TryFrom<A>>(
         &self,
         target: Target,
+        decider: Decider,
         body: shard_command::Body,
         progress: &mut Progress,
         deadline: Duration,
     ) -> Result<Answered<T>, CallError> {
-        let Answered { answer, position } =
-            self.repeat::<A>(target, &body, progress, deadline).await?;
-        match T::try_from(answer) {
-            Ok(answer) => Ok(Answered { answer, position }),
-            Err(_) => {
-                let shard = position.shard;
-                tracing::error!(
-                    shard,
-                    "the type of a shard's answer does not match the request"
-                );
-                // It was decided, but the result is not known.
-                Err(CallError::Failed(match A::WRITES {
-                    true => Failure::OutcomeUnknown,
-                    false => Failure::Internal,
-                }))
-            }
-        }
+        typed(
+            self.repeat::<A>(target, decider, &body, progress, deadline)
+                .await?,
+        )
     }
 
     async fn repeat<A: ShardAnswer>(
         &self,
         target: Target,
+        decider: Decider,
         body: &shard_command::Body,
         progress: &mut Progress,
         deadline: Duration,
@@ -164,7 +185,7 @@ impl Dispatcher {
         loop {
             // Taken before the attempt, so that a change during it ends the pause.
             let seen = self.directory.revision();
-            let attempt = match self.attempt(target, refused, body, deadline).await {
+            let attempt = match self.attempt(target, decider, refused, body, deadline).await {
                 Tried::Answered(answered) => return Ok(answered),
                 Tried::Rejected(error) => return Err(CallError::Rejected(error)),
                 Tried::Failed(attempt, by) => {
@@ -193,20 +214,37 @@ impl Dispatcher {
     async fn attempt<A: ShardAnswer>(
         &self,
         target: Target,
+        decider: Decider,
         refused: Option<Refused>,
         body: &shard_command::Body,
         deadline: Duration,
     ) -> Tried<A> {
+        // Before the route is chosen, so that its policy version is at least as new.
+        if decider == Decider::LeaderByRules && !self.nodes.has_current_view() {
+            return Tried::Failed(Attempt::NoRoute, None);
+        }
         let is_open = |node| self.nodes.is_open(node);
         let Some(route) = self.directory.route(target, refused, &is_open) else {
             return Tried::Failed(Attempt::NoRoute, None);
         };
+        self.send(route, decider, body, deadline).await
+    }
+
+    async fn send<A: ShardAnswer>(
+        &self,
+        route: Route,
+        decider: Decider,
+        body: &shard_command::Body,
+        deadline: Duration,
+    ) -> Tried<A> {
         let Some(pipeline) = self.nodes.pipeline(route.node) else {
             return Tried::Failed(Attempt::NoRoute, None);
         };
         let outgoing = Outgoing {
             shard: route.shard,
             epoch: route.epoch,
+            policy_version: route.policy_version,
+            any_replica: decider == Decider::AnyReplica,
             deadline,
             body: body.clone(),
         };
@@ -263,6 +301,27 @@ impl Dispatcher {
         match time_left < limits::TIME_LEFT_MIN {
             true => Duration::ZERO,
             false => time_left,
+        }
+    }
+}
+
+/// Converts a shard's answer to the type that the request asks for.
+fn typed<A: ShardAnswer, T: TryFrom<A>>(
+    Answered { answer, position }: Answered<A>,
+) -> Result<Answered<T>, CallError> {
+    match T::try_from(answer) {
+        Ok(answer) => Ok(Answered { answer, position }),
+        Err(_) => {
+            let shard = position.shard;
+            tracing::error!(
+                shard,
+                "the type of a shard's answer does not match the request"
+            );
+            // It was decided, but the result is not known.
+            Err(CallError::Failed(match A::WRITES {
+                true => Failure::OutcomeUnknown,
+                false => Failure::Internal,
+            }))
         }
     }
 }

@@ -8,12 +8,13 @@ use quorate_proto::{
     outcome::{CommandError, CommandErrorKind},
     pepper::PepperName,
     status::{
-        ErrorReason, METADATA_FIELD, METADATA_REQUEST_ID, reason_of, retry_after_of, to_status,
+        ErrorReason, METADATA_FIELD, METADATA_GATEWAY_NOT_READY, METADATA_REQUEST_ID, reason_of,
+        retry_after_of, to_status,
     },
 };
 use tonic::Status;
 
-use crate::{dispatch::CallError, limits, retry::Failure};
+use crate::{dispatch::CallError, limits, readiness::NotReady, retry::Failure};
 
 /// A field of the request is wrong. The message is a sentence for people, who do not know the names of fields.
 pub(crate) fn wrong_field(
@@ -125,14 +126,21 @@ pub(crate) fn being_restored(env: &Env) -> Status {
     to_status(ErrorReason::ShardUnavailable, message, &[], Some(wait))
 }
 
-/// Clients try another gateway.
 pub(crate) fn pepper_missing(needed: PepperName, env: &Env) -> Status {
-    let message = format!(
-        "this gateway serves nobody, because it lacks the cluster's pepper {needed} and would not find what people have bought: \
-         an operator must give it the file `pepper` of the other gateways; nothing was done"
-    );
+    not_ready(NotReady::Pepper(needed), env)
+}
+
+/// Clients try another gateway.
+pub(crate) fn not_ready(why: NotReady, env: &Env) -> Status {
+    let message = format!("this gateway cannot sell, because {why}; nothing was done");
     let wait = spread(limits::RETRY_AFTER_UNAVAILABLE, env);
-    to_status(ErrorReason::ShardUnavailable, message, &[], Some(wait))
+    let metadata = [(METADATA_GATEWAY_NOT_READY, "true")];
+    to_status(
+        ErrorReason::ShardUnavailable,
+        message,
+        &metadata,
+        Some(wait),
+    )
 }
 
 /// Between `wait` and twice that, so that clients that were refused together do not retry together.

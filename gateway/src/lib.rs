@@ -29,6 +29,7 @@ mod nodes;
 mod parse;
 mod public;
 mod quota;
+mod readiness;
 mod retry;
 mod route;
 mod run;

@@ -369,8 +369,9 @@ pub(crate) const SITE_FEED_SILENCE_MAX: Duration = Duration::from_secs(10);
 
 // Metrics.
 
-/// Open connections for metrics. A few collectors poll every few seconds.
-pub(crate) const METRICS_CONNECTIONS_MAX: usize = 8;
+/// Open connections for metrics and probes. Each ends after one answer; one that is still open when this many later ones have
+/// arrived is closed.
+pub(crate) const METRICS_CONNECTIONS_MAX: usize = 64;
 /// Longest duration of such a connection. Collectors reconnect.
 pub(crate) const METRICS_CONNECTION_TIME_MAX: Duration = Duration::from_secs(60);
 
@@ -416,8 +417,36 @@ pub(crate) const RECONNECT_PAUSE_MIN: Duration = Duration::from_millis(50);
 /// Longest such pause.
 pub(crate) const RECONNECT_PAUSE_MAX: Duration = Duration::from_secs(1);
 
-/// Time for a seed to send the cluster view before the next one is tried.
+/// Time for a seed to send the cluster view.
 pub(crate) const SEED_VIEW_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Longest pause between two frames of commands. A node counts a gateway as cut off after three of them.
+pub(crate) const KEEPALIVE_FRAME_INTERVAL: Duration = Duration::from_millis(500);
+
+/// How often a gateway checks whether it reaches a quorum of nodes, and whether it can sell.
+pub(crate) const REACH_INTERVAL: Duration = Duration::from_millis(500);
+
+/// How long a gateway sells after it was last connected to a quorum of nodes. A connection may have been dead for the time of a
+/// keepalive and of a stall. All three together are less than the 30 s by which a change of a program precedes its rules.
+pub(crate) const VIEW_AGE_MAX: Duration = Duration::from_secs(20);
+
+/// After a longer stall of the process, its connections are dialled again: they look open, but may have missed anything.
+pub(crate) const STALL_MAX: Duration = Duration::from_secs(5);
+
+/// How long nodes or leaders must be out of reach before a gateway acts on it: longer than an election and a reconnection.
+pub(crate) const LOSS_PATIENCE: Duration = Duration::from_secs(3);
+
+/// For this time after its start, a gateway lets calls wait until it has found the cluster.
+pub(crate) const START_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// How long a node that let a single call time out gets no others, except as a leader.
+pub(crate) const SILENT_NODE_AVOIDED: Duration = Duration::from_secs(60);
+
+/// Time for a node that does not lead the system shard to refuse a proposal.
+pub(crate) const PROPOSAL_REFUSAL_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// After one replica has answered a read: how long the others may take to give a newer answer.
+pub(crate) const OTHER_REPLICAS_WAIT: Duration = Duration::from_millis(100);
 
 /// How often to check whether the seeds are needed.
 pub(crate) const SEED_INTERVAL: Duration = Duration::from_secs(1);

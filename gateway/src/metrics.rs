@@ -4,7 +4,7 @@
 //! Invariant: no name, label or value identifies a citizen, a site or a device. The listener has no TLS and no
 //! authentication: it is off by default, and meant for the local machine or an operator's network.
 
-use std::{convert::Infallible, fmt, future::ready, sync::Arc};
+use std::{collections::VecDeque, convert::Infallible, fmt, future::ready, sync::Arc};
 
 use http::{HeaderValue, Method, Request, Response, StatusCode, header::CONTENT_TYPE};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
@@ -14,14 +14,13 @@ use prometheus_client::{
     metrics::{counter::Counter, gauge::Gauge},
     registry::Registry,
 };
-use quorate_link::{CertificateMetrics, CertificateState, Certificates, Env};
-use quorate_proto::ids::ShardId;
-use tokio::{
-    net::{TcpListener, TcpStream},
-    sync::Semaphore,
-};
+use quorate_link::{CertificateMetrics, CertificateState, Certificates, Env, TaskHandle};
+use tokio::net::{TcpListener, TcpStream};
 
-use crate::{directory::Directory, limits};
+use crate::{
+    limits,
+    readiness::{Readiness, State},
+};
 
 /// The metrics of a gateway that has just started, from which `docs/reference/metrics.md` is generated.
 #[must_use]
@@ -54,6 +53,7 @@ impl Metrics {
             "1 if changed files with keys or peppers cannot be used",
             key_files_refused.clone(),
         );
+        quorate_link::log::register(&mut registry);
         Metrics {
             certificate: CertificateMetrics::register(&mut registry),
             registry,
@@ -70,16 +70,16 @@ impl Metrics {
     }
 }
 
-/// Serves until the task is aborted.
+/// Serves until the task is aborted. A new connection is always accepted, so idle clients cannot keep a probe waiting.
 pub(crate) async fn serve(
     metrics: Arc<Metrics>,
     certificates: Arc<Certificates>,
-    directory: Arc<Directory>,
+    readiness: Arc<Readiness>,
     listener: TcpListener,
     env: Env,
 ) {
-    let connections = Arc::new(Semaphore::new(limits::METRICS_CONNECTIONS_MAX));
-    while let Ok(permit) = connections.clone().acquire_owned().await {
+    let mut connections: VecDeque<TaskHandle> = VecDeque::new();
+    loop {
         let socket = match listener.accept().await {
             Ok((socket, _)) => socket,
             Err(error) => {
@@ -89,14 +89,18 @@ pub(crate) async fn serve(
             }
         };
         let (metrics, certificates) = (metrics.clone(), certificates.clone());
-        let (directory, timer) = (directory.clone(), env.clone());
-        drop(env.spawn("metrics-connection", async move {
-            let served = serve_connection(metrics, certificates, directory, socket);
+        let (readiness, timer) = (readiness.clone(), env.clone());
+        if connections.len() >= limits::METRICS_CONNECTIONS_MAX
+            && let Some(oldest) = connections.pop_front()
+        {
+            oldest.abort();
+        }
+        connections.push_back(env.spawn("metrics-connection", async move {
+            let served = serve_connection(metrics, certificates, readiness, socket);
             // Collectors poll rarely and can reconnect.
             let _ = timer
                 .timeout(limits::METRICS_CONNECTION_TIME_MAX, served)
                 .await;
-            drop(permit);
         }));
     }
 }
@@ -104,14 +108,20 @@ pub(crate) async fn serve(
 async fn serve_connection(
     metrics: Arc<Metrics>,
     certificates: Arc<Certificates>,
-    directory: Arc<Directory>,
+    readiness: Arc<Readiness>,
     socket: TcpStream,
 ) {
     let service = service_fn(move |request: Request<Incoming>| {
         let text = || metrics.text(&certificates.state());
-        ready(Ok::<_, Infallible>(respond(text, &directory, &request)))
+        ready(Ok::<_, Infallible>(respond(
+            text,
+            readiness.state(),
+            &request,
+        )))
     });
-    let connection = http1::Builder::new().serve_connection(TokioIo::new(socket), service);
+    let connection = http1::Builder::new()
+        .keep_alive(false)
+        .serve_connection(TokioIo::new(socket), service);
     if let Err(error) = connection.await {
         tracing::debug!(%error, "a metrics connection failed");
     }
@@ -119,7 +129,7 @@ async fn serve_connection(
 
 fn respond(
     metrics: impl FnOnce() -> Result<String, fmt::Error>,
-    directory: &Directory,
+    readiness: State,
     request: &Request<Incoming>,
 ) -> Response<String> {
     let answer = |status, text: String| {
@@ -128,7 +138,7 @@ fn respond(
         response
     };
     match (request.method(), request.uri().path()) {
-        (&Method::GET, "/metrics") => match metrics() {
+        (&Method::GET | &Method::HEAD, "/metrics") => match metrics() {
             Ok(text) => {
                 let mut response = answer(StatusCode::OK, text);
                 let format = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -138,10 +148,13 @@ fn respond(
             }
             Err(error) => answer(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),
         },
-        // Not the leaders of all shards: a new shard would take every gateway out of service.
-        (&Method::GET, "/ready") => match directory.view().and(directory.leader(ShardId::SYSTEM)) {
-            Some(_) => answer(StatusCode::OK, "ready\n".to_owned()),
-            None => answer(StatusCode::SERVICE_UNAVAILABLE, "starting\n".to_owned()),
+        // HAProxy probes with OPTIONS by default.
+        (&Method::GET | &Method::HEAD | &Method::OPTIONS, "/ready") => match readiness {
+            Ok(()) => answer(StatusCode::OK, "ready\n".to_owned()),
+            Err(why) => answer(
+                StatusCode::SERVICE_UNAVAILABLE,
+                format!("not ready: {why}\n"),
+            ),
         },
         (_, "/metrics" | "/ready") => {
             answer(StatusCode::METHOD_NOT_ALLOWED, "use GET\n".to_owned())

@@ -7,27 +7,36 @@
 pub(crate) mod calls;
 mod connection;
 pub(crate) mod dial;
+mod events;
+mod founding;
 mod grpc;
 pub(crate) mod pipeline;
+mod propose;
+mod reach;
 mod seeds;
 mod sites;
 
 use std::{
     collections::BTreeMap,
     sync::{Arc, PoisonError, RwLock, RwLockReadGuard},
+    time::Duration,
 };
 
 use futures_util::future::join;
 use quorate_link::{Env, TaskHandle};
-use quorate_proto::{ids::NodeId, shard_map::ShardMap};
+use quorate_proto::{
+    ids::{NodeId, ShardId},
+    shard_map::ShardMap,
+};
 
 pub(crate) use calls::ReplicaSummary;
 pub(crate) use dial::{NodeCallError, SystemError};
 pub(crate) use grpc::GrpcDial;
+pub(crate) use reach::Reach;
 
-use crate::{directory::Directory, sites::Snapshot};
-use connection::Connected;
-use dial::{Dial, NodeConnection};
+use crate::{directory::Directory, limits, sites::Snapshot};
+use connection::{Connected, Contact};
+use dial::Dial;
 use pipeline::Pipeline;
 
 /// What every connection needs.
@@ -39,6 +48,7 @@ pub(crate) struct Context {
     pub(crate) dial: Arc<dyn Dial>,
     /// False in a public gateway: nodes accept no commands from it.
     pub(crate) sends_commands: bool,
+    pub(crate) reach: Reach,
     pub(crate) env: Env,
 }
 
@@ -48,6 +58,8 @@ struct Link {
     pipeline: Arc<Pipeline>,
     /// For single calls.
     connected: Arc<Connected>,
+    /// Until when single calls avoid the node, by the monotonic clock.
+    silent_until: Duration,
     task: TaskHandle,
 }
 
@@ -72,7 +84,7 @@ impl Nodes {
         })
     }
 
-    /// Maintains a link to every node of the newest view, and reads a view from `seeds` (`host:port`) while no node can
+    /// Maintains a link to every node of the newest view, and reads a view from `seeds` (`host:port`) while too few nodes can
     /// be reached. Never returns.
     pub(crate) async fn run(self: Arc<Nodes>, seeds: Vec<String>) {
         join(self.follow_view(), seeds::run(&self, &seeds)).await;
@@ -97,13 +109,49 @@ impl Nodes {
         drop(links);
     }
 
-    fn any_open(&self) -> bool {
+    /// Whether any node accepts commands now.
+    pub(crate) fn any_open(&self) -> bool {
         self.links().values().any(|link| link.pipeline.is_open())
     }
 
-    /// The connection to a node, while there is one.
-    fn connection(&self, node: NodeId) -> Option<Arc<dyn NodeConnection>> {
-        self.links().get(&node)?.connected.borrow().clone()
+    /// Whether a node of another founding answers at the address of any node.
+    pub(crate) fn any_foreign(&self) -> bool {
+        let is_foreign = |link: &Link| matches!(*link.connected.borrow(), Contact::Foreign);
+        self.links().values().any(is_foreign)
+    }
+
+    /// Whether the view has every scheduled change that is in force now (see [`reach`]).
+    pub(crate) fn has_current_view(&self) -> bool {
+        self.context.reach.is_current(self.context.env.monotonic())
+    }
+
+    fn has_quorum(&self) -> bool {
+        let map = self.context.directory.view();
+        map.is_some_and(|map| reach::is_quorum(&map, |node| self.is_open(node)))
+    }
+
+    fn contact(&self, node: NodeId) -> Contact {
+        let links = self.links();
+        let link = links.get(&node);
+        link.map_or(Contact::Lost, |link| link.connected.borrow().clone())
+    }
+
+    fn leader_of(&self, shard: ShardId) -> Option<NodeId> {
+        Some(self.context.directory.leader(shard)?.node)
+    }
+
+    /// Whether the node has recently let a single call time out.
+    fn is_silent(&self, node: NodeId) -> bool {
+        let now = self.context.env.monotonic();
+        let links = self.links();
+        links.get(&node).is_some_and(|link| now < link.silent_until)
+    }
+
+    fn set_silent(&self, node: NodeId) {
+        let mut links = self.links.write().unwrap_or_else(PoisonError::into_inner);
+        if let Some(link) = links.get_mut(&node) {
+            link.silent_until = self.context.env.monotonic() + limits::SILENT_NODE_AVOIDED;
+        }
     }
 
     fn links(&self) -> RwLockReadGuard<'_, BTreeMap<NodeId, Link>> {
@@ -111,14 +159,32 @@ impl Nodes {
         self.links.read().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Keeps the links and [`Reach`] up to date.
     async fn follow_view(&self) {
-        let directory = &self.context.directory;
+        let Context {
+            directory,
+            env,
+            reach,
+            ..
+        } = &*self.context;
+        let mut checked_at = env.monotonic();
         loop {
-            let seen = directory.revision();
+            let (seen, now) = (directory.revision(), env.monotonic());
+            if now > std::mem::replace(&mut checked_at, now) + limits::STALL_MAX {
+                self.close();
+            }
             if let Some(view) = directory.view() {
                 self.follow(&view);
             }
-            directory.changed_since(seen).await;
+            if self.has_quorum() {
+                let was_current = reach.is_current(now);
+                reach.renew(now);
+                if !was_current {
+                    directory.notify();
+                }
+            }
+            let changed = directory.changed_since(seen);
+            let _ = env.timeout(limits::REACH_INTERVAL, changed).await;
         }
     }
 
@@ -158,6 +224,7 @@ impl Nodes {
             address: address.to_owned(),
             pipeline,
             connected,
+            silent_until: Duration::ZERO,
             task: self.context.env.spawn("node-link", maintain),
         }
     }

@@ -22,6 +22,7 @@ use crate::{
     nodes::{self, GrpcDial, Nodes},
     public,
     quota::{Lookups, PaperSales},
+    readiness::{NotReady, Readiness},
     service::{self, Shared},
     sites::Snapshot,
 };
@@ -42,7 +43,7 @@ pub struct Listening {
 /// Runs a gateway until `shutdown` completes; then refuses new calls and finishes those in progress.
 ///
 /// `ready` receives the addresses as soon as connections are accepted. The cluster may not be known yet: calls wait for
-/// it within their deadlines, and the health service reports `SERVING` only afterwards.
+/// it for a moment, and the health service reports `SERVING` only afterwards.
 ///
 /// # Errors
 /// It cannot start, or a listener failed.
@@ -93,6 +94,7 @@ async fn run_until(
             tls: certificates.client(),
         }),
         sends_commands: config.terminals.is_some(),
+        reach: nodes::Reach::default(),
         env: env.clone(),
     });
     let dispatcher = Dispatcher {
@@ -101,11 +103,20 @@ async fn run_until(
         env: env.clone(),
     };
     let metrics = Arc::new(Metrics::new());
+    let readiness = Readiness::new(Err(NotReady::NoView), env.clone());
     let mut tasks = Vec::new();
     let shared = match config.terminals {
         Some(terminals) => {
             let (snapshot, metrics) = (snapshot.clone(), metrics.clone());
-            let shared = shared(&terminals, config.cluster_id, dispatcher, snapshot, metrics)?;
+            let (shards, readiness) = (dispatcher.clone(), readiness.clone());
+            let shared = shared(
+                &terminals,
+                config.cluster_id,
+                shards,
+                snapshot,
+                metrics,
+                readiness,
+            )?;
             let (auth, metrics) = (shared.auth.clone(), shared.metrics.clone());
             let rotation = auth.follow_keys(terminals.keys.changes, metrics);
             tasks.push(env.spawn("keys", rotation));
@@ -114,11 +125,13 @@ async fn run_until(
         None => None,
     };
     tasks.push(env.spawn("nodes", nodes.clone().run(config.seeds)));
+    let auth = shared.as_ref().map(|shared| shared.auth.clone());
+    tasks.push(env.spawn("readiness", readiness.clone().run(dispatcher, auth)));
     let rotation = certificates.clone().follow(config.tls.changes);
     tasks.push(env.spawn("certificates", rotation));
     if let Some(listener) = metrics_listener {
-        let (certificates, directory) = (certificates.clone(), directory.clone());
-        let serve = metrics::serve(metrics, certificates, directory, listener, env.clone());
+        let (certificates, readiness) = (certificates.clone(), readiness.clone());
+        let serve = metrics::serve(metrics, certificates, readiness, listener, env.clone());
         tasks.push(env.spawn("metrics", serve));
     }
 
@@ -131,7 +144,7 @@ async fn run_until(
     tracing::info!(name = config.name, ?listening, "gateway listening");
     // The receiver may be gone.
     let _ = ready.send(listening);
-    let shutdown = shutdown.shared();
+    let shutdown = shutdown.map(move |()| readiness.stop()).shared();
     let shared = shared.map(Arc::new);
     let serve_tills = async {
         if let Some((shared, listener)) = shared.clone().zip(tills_listener) {
@@ -168,6 +181,7 @@ fn shared(
     shards: Dispatcher,
     snapshot: Arc<Snapshot>,
     metrics: Arc<Metrics>,
+    readiness: Arc<Readiness>,
 ) -> Result<Shared, GatewayError> {
     let env = shards.env.clone();
     Ok(Shared {
@@ -186,6 +200,7 @@ fn shared(
         lookups: Lookups::new(config.lookups_per_minute),
         paper_sales: PaperSales::new(config.paper_sales_per_day),
         metrics,
+        readiness,
         purchases_in_full: config.purchases_in_full,
         shards,
         snapshot,

@@ -64,6 +64,7 @@ impl Dispatch {
             snapshot: Arc::new(Snapshot::new(env.clone(), None)),
             dial,
             sends_commands: true,
+            reach: nodes::Reach::default(),
             env: env.clone(),
         });
         let nodes_task = env.spawn("nodes", nodes.clone().run(seeds));
@@ -80,6 +81,24 @@ impl Dispatch {
     /// Whether a leader of every shard is known.
     pub fn is_ready(&self) -> bool {
         self.dispatcher.directory.is_complete()
+    }
+
+    /// As [`Dispatch::read`], for a shard without a leader: its reachable replicas answer from what they have applied.
+    ///
+    /// # Errors
+    /// See [`DispatchError`].
+    pub async fn read_any_replica(
+        &self,
+        position: RingPosition,
+        query: &Query,
+        deadline: Duration,
+    ) -> Result<(Answer, LogPosition), DispatchError> {
+        let target = Target::Position(position);
+        answer(
+            self.dispatcher
+                .read_any_replica(target, query, deadline)
+                .await,
+        )
     }
 
     /// Sends a command to the shard that owns `position`, which decides and records it. `deadline` is by the monotonic

@@ -44,6 +44,7 @@ use crate::{
     metrics::Metrics,
     parse::harmless_id,
     quota::{LookupKind, Lookups, PaperSales, Refused},
+    readiness::Readiness,
     sites::Snapshot,
 };
 
@@ -61,6 +62,7 @@ pub(crate) struct Shared {
     /// login.
     pub(crate) snapshot: Arc<Snapshot>,
     pub(crate) lockout: Arc<Lockout>,
+    pub(crate) readiness: Arc<Readiness>,
 }
 
 /// Implements every service, each in a module of its own.

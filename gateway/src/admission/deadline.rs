@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use http::{HeaderMap, HeaderValue};
+
 use crate::limits;
 
 pub(crate) const HEADER: &str = "grpc-timeout";
@@ -38,6 +40,18 @@ pub(crate) fn time_for_answer(header: Option<&[u8]>, allowed: TimeLimits) -> Dur
 /// Whether the deadline has passed already. Nodes count in whole milliseconds, so less than one counts as zero.
 pub(crate) fn has_passed(header: &[u8]) -> bool {
     read(header).is_some_and(|time| time < limits::TIME_LEFT_MIN)
+}
+
+/// Takes the time for which a call has waited off its header.
+pub(crate) fn shorten(headers: &mut HeaderMap, waited: Duration) {
+    if !waited.is_zero()
+        && let Some(time) = headers.get(HEADER).and_then(|it| read(it.as_bytes()))
+    {
+        let left = time.saturating_sub(waited).min(OPERATOR.max);
+        if let Ok(value) = HeaderValue::try_from(format!("{}m", left.as_millis())) {
+            headers.insert(HEADER, value);
+        }
+    }
 }
 
 /// One to eight digits and a unit.

@@ -7,11 +7,13 @@ use std::{
     net::{IpAddr, SocketAddr},
     sync::Arc,
     task::{Context, Poll},
+    time::Duration,
 };
 
 use futures_util::{FutureExt as _, future::BoxFuture};
 use http::{Request, Response};
 use quorate_link::{Env, PeerInfo};
+use quorate_proto::status::{ErrorReason, reason_of};
 use tonic::{Code, Status, body::Body};
 use tower::Service;
 
@@ -24,6 +26,7 @@ use crate::{
     auth::{Auth, Session},
     errors, limits,
     lockout::Lockout,
+    readiness::Readiness,
 };
 
 const WAIT_FOR_CAPACITY: &str = "/quorate.v1.Ration/WaitForCapacity";
@@ -37,6 +40,7 @@ pub(crate) struct Gate {
     /// Calls of [`WAIT_FOR_CAPACITY`]. There can be one for each terminal, and they must not take the places of sales.
     pub(crate) waits: Arc<OpenCalls>,
     pub(crate) lockout: Arc<Lockout>,
+    pub(crate) readiness: Arc<Readiness>,
     pub(crate) env: Env,
 }
 
@@ -92,6 +96,7 @@ where
                 Err(status) => return Ok(status.into_http()),
             };
             let response = service.call(request).await.map(response_with_reason)?;
+            let response = gate.with_readiness(response);
             // An error has its status in the headers.
             if let Some(permit) = permit
                 && !response.headers().contains_key(Status::GRPC_STATUS)
@@ -141,15 +146,20 @@ impl Gate {
             return Err(errors::deadline_passed());
         }
         let path = request.uri().path();
+        let is_terminal = path.starts_with("/quorate.v1.");
+        let time_left = deadline::time_for_answer(timeout, deadline::TERMINAL);
+        let mut waited = Duration::ZERO;
         if path.starts_with("/quorate.") {
+            let admitted = self.readiness.admit(is_terminal, time_left).await;
+            waited = admitted.map_err(|why| errors::not_ready(why, &self.env))?;
             self.auth.check_peppers()?;
         }
-        if path.starts_with("/quorate.v1.") {
+        let time_left = time_left.saturating_sub(waited);
+        if is_terminal {
             self.lockout.check_cluster()?;
         }
         let peer = request.extensions().get::<PeerInfo>().cloned();
         let caller = self.caller(kind_of(path), session, address_of(&request))?;
-        let time_left = deadline::time_for_answer(timeout, deadline::TERMINAL);
         // Answers to operators may take minutes on a slow line. Strangers only get errors from this service.
         let in_time = !path.starts_with("/quorate.admin.v1.Admin/");
         let open_calls = match owner {
@@ -158,7 +168,8 @@ impl Gate {
         };
         let call = open_calls.open(owner, peer.filter(|_| in_time))?;
         let streams = takes_a_stream(path);
-        let (head, body) = request.into_parts();
+        let (mut head, body) = request.into_parts();
+        deadline::shorten(&mut head.headers, waited);
         let (body, permit) = match caller {
             Some(caller) => {
                 let time = time_left.min(limits::MESSAGE_TIMEOUT);
@@ -179,6 +190,17 @@ impl Gate {
             call,
             permit,
         })
+    }
+
+    /// If a call found no shard while this gateway cannot sell at all, tells the caller to try another one.
+    fn with_readiness(&self, response: Response<Body>) -> Response<Body> {
+        if let Err(why) = self.readiness.state()
+            && let Some(status) = Status::from_header_map(response.headers())
+            && reason_of(&status) == Some(ErrorReason::ShardUnavailable)
+        {
+            return errors::not_ready(why, &self.env).into_http();
+        }
+        response
     }
 
     /// Who calls; `None` if the call has a limit of its own.
@@ -324,6 +346,7 @@ mod tests {
                 Arc::new(Snapshot::new(env.clone(), None)),
                 env.clone(),
             )),
+            readiness: Readiness::new(Ok(()), env.clone()),
             env,
         }
     }

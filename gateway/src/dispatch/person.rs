@@ -15,7 +15,7 @@ use quorate_proto::{
     query::{Answer, Query},
 };
 
-use super::{Answered, CallError, Dispatcher, ShardAnswer, query_body, write_body};
+use super::{Answered, CallError, Decider, Dispatcher, ShardAnswer, query_body, write_body};
 use crate::retry::{Attempt, Failure, Next, Progress};
 
 /// Where the record of a person in one program may be.
@@ -80,8 +80,13 @@ impl Dispatcher {
             if let Some(peppers) = self.directory.peppers()
                 && let Some(citizen) = keys.current(peppers)
             {
-                let call =
-                    self.call::<A, T>(citizen.into(), body(citizen), &mut progress, deadline);
+                let call = self.call::<A, T>(
+                    citizen.into(),
+                    Decider::LeaderByRules,
+                    body(citizen),
+                    &mut progress,
+                    deadline,
+                );
                 let error = match call.await {
                     Err(CallError::Rejected(error)) => error,
                     ended => return ended,

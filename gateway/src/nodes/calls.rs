@@ -1,25 +1,25 @@
 //! Single calls to single nodes, for operators.
 //!
-//! Every call has a time limit. Only proposals are repeated, because only the leader of the system shard can decide
-//! them.
+//! Every call has a time limit. A node that lets a call about a replica time out is not asked about the next shards, unless it
+//! leads them.
 
 use std::{sync::Arc, time::Duration};
 
 use futures_util::{StreamExt as _, stream::BoxStream};
 use quorate_proto::{
-    cluster::{SettingChange, SystemOutcome},
     counts::{ShardSummary, StockAudit},
     encoding,
     ids::{NodeId, ReplicaId, ShardId},
     internal::{
         AuditStockRequest, AuditStockResponse, CopyShardRequest, DigestRequest, DigestResponse,
-        ProposeSystemRequest, SnapshotFrame, StatusRequest, StatusResponse,
+        SnapshotFrame, StatusRequest, StatusResponse,
     },
 };
 
 use super::{
     Nodes,
-    dial::{NodeCallError, NodeConnection, SystemError},
+    connection::{Contact, OTHER_FOUNDING},
+    dial::{NodeCallError, NodeConnection},
 };
 use crate::limits;
 
@@ -34,7 +34,11 @@ impl Nodes {
     /// The state of a node.
     pub(crate) async fn status(&self, node: NodeId) -> Result<StatusResponse, NodeCallError> {
         let time_limit = limits::NODE_STATUS_TIMEOUT;
-        let status = self.connected(node)?.status(StatusRequest {}, time_limit);
+        let connection = match self.contact(node) {
+            Contact::Unproven(connection) => connection,
+            _ => self.connected(node)?,
+        };
+        let status = connection.status(StatusRequest {}, time_limit);
         self.in_time(time_limit, status).await
     }
 
@@ -50,9 +54,13 @@ impl Nodes {
             shard: shard.get(),
             log_index,
         };
-        let time_limit = time_limit.min(limits::DIGEST_TIMEOUT);
-        let digest = self.connected(node)?.digest(request, time_limit);
-        read_summary(&self.in_time(time_limit, digest).await?)
+        let shortened = time_limit.min(limits::DIGEST_TIMEOUT);
+        let digest = self.replica(node, shard)?.digest(request, shortened);
+        let digest = self.in_time(shortened, digest).await;
+        if shortened == limits::DIGEST_TIMEOUT {
+            self.note_timeout(node, &digest);
+        }
+        read_summary(&digest?)
     }
 
     /// Both sides of the stock identity at `log_index`, as the node's replica of a shard holds them; waits until it has
@@ -68,7 +76,7 @@ impl Nodes {
             shard: shard.get(),
             log_index,
         };
-        let connection = self.connected(node)?;
+        let connection = self.replica(node, shard)?;
         let audit = async {
             let mut parts = connection.audit_stock(request, time_limit).await?;
             let mut audit = StockAudit::default();
@@ -91,74 +99,37 @@ impl Nodes {
             shard: shard.get(),
             log_index,
         };
-        let copied = self.connected(node)?.copy_shard(request);
-        self.in_time(limits::COPY_OPEN_TIMEOUT, copied).await
+        let copied = self.replica(node, shard)?.copy_shard(request);
+        let copied = self.in_time(limits::COPY_OPEN_TIMEOUT, copied).await;
+        self.note_timeout(node, &copied);
+        copied
     }
 
-    /// Proposes a command to the system shard: to its leader first, if known, then to every other node, until one
-    /// decides it. Proposing it twice is safe.
-    pub(crate) async fn propose(
-        &self,
-        command: &SettingChange,
-        time_limit: Duration,
-    ) -> Result<SystemOutcome, SystemError> {
-        let directory = &self.context.directory;
-        let deadline = self.context.env.monotonic() + time_limit;
-        let mut maybe_done = false;
-        loop {
-            let seen = directory.revision();
-            let leader = directory.leader(ShardId::SYSTEM).map(|leader| leader.node);
-            let mut nodes: Vec<NodeId> = self.links().keys().copied().collect();
-            nodes.sort_by_key(|node| Some(*node) != leader);
-            for node in nodes {
-                let time_left = deadline.saturating_sub(self.context.env.monotonic());
-                match self.propose_to(node, command, time_left).await {
-                    // It may be refused because an earlier attempt succeeded.
-                    Ok(outcome) if outcome.refused.is_some() && maybe_done => {
-                        return Err(SystemError::OutcomeUnknown);
-                    }
-                    Ok(SystemOutcome {
-                        refused: Some(why), ..
-                    }) => return Err(SystemError::Refused(why)),
-                    Ok(outcome) => return Ok(outcome),
-                    Err(SystemError::Unavailable) => {}
-                    Err(SystemError::OutcomeUnknown) => maybe_done = true,
-                    Err(error) => return Err(error),
-                }
-            }
-            let time_left = deadline.saturating_sub(self.context.env.monotonic());
-            let time_left = time_left.saturating_sub(limits::PROPOSAL_TIME_MIN);
-            if time_left.is_zero() {
-                return Err(match maybe_done {
-                    true => SystemError::OutcomeUnknown,
-                    false => SystemError::Unavailable,
-                });
-            }
-            let pause = limits::NO_LEADER_PAUSE_MAX.min(time_left);
-            let changed = directory.changed_since(seen);
-            let _ = self.context.env.timeout(pause, changed).await;
+    /// The connection to a node of this gateway's founding.
+    pub(super) fn connected(&self, node: NodeId) -> Result<Arc<dyn NodeConnection>, NodeCallError> {
+        match self.contact(node) {
+            Contact::Own(connection) => Ok(connection),
+            Contact::Lost | Contact::Unproven(_) => Err(NodeCallError::NotConnected),
+            Contact::Foreign => Err(NodeCallError::Refused(OTHER_FOUNDING.to_owned())),
         }
     }
 
-    async fn propose_to(
+    /// The connection for a call about the node's replica of a shard.
+    fn replica(
         &self,
         node: NodeId,
-        command: &SettingChange,
-        time_limit: Duration,
-    ) -> Result<SystemOutcome, SystemError> {
-        let connection = self.connection(node).ok_or(SystemError::Unavailable)?;
-        let request = ProposeSystemRequest {
-            change: encoding::encode(command).into(),
-        };
-        let call = connection.propose(request, time_limit);
-        let answered = self.context.env.timeout(time_limit, call).await;
-        let response = answered.unwrap_or(Err(SystemError::OutcomeUnknown))?;
-        encoding::decode_lenient("outcome of a proposal", &response.outcome)
-            .map_err(|_| SystemError::OutcomeUnknown)
+        shard: ShardId,
+    ) -> Result<Arc<dyn NodeConnection>, NodeCallError> {
+        if self.is_silent(node) && self.leader_of(shard) != Some(node) {
+            return Err(NodeCallError::TimedOut);
+        }
+        self.connected(node)
     }
 
-    fn connected(&self, node: NodeId) -> Result<Arc<dyn NodeConnection>, NodeCallError> {
-        self.connection(node).ok_or(NodeCallError::NotConnected)
+    fn note_timeout<T>(&self, node: NodeId, result: &Result<T, NodeCallError>) {
+        if matches!(result, Err(NodeCallError::TimedOut)) {
+            self.set_silent(node);
+        }
     }
 
     async fn in_time<T>(

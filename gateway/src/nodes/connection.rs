@@ -3,27 +3,41 @@
 //! The pipeline is open exactly while the node accepts commands or, in a public gateway, which sends none, while the node
 //! sends cluster events. When a connection ends, all commands in progress are
 //! lost before the next one is dialled.
+//!
+//! Nothing of a node is used, and it gets no commands, until its events have shown that it is of this gateway's founding.
 
-use std::{pin::pin, sync::Arc, time::Duration};
+use std::{
+    convert::Infallible,
+    pin::pin,
+    sync::Arc,
+    task::{Poll, ready},
+    time::Duration,
+};
 
 use futures_util::{
-    StreamExt as _,
-    future::{Either, pending, ready, select, try_join},
+    FutureExt as _, StreamExt as _,
+    future::{Either, pending, select, try_join},
     stream::{self, BoxStream},
 };
-use quorate_link::Env;
+use quorate_link::{Env, client::cause_of};
 use quorate_proto::{
     ids::NodeId,
-    internal::{ClusterEvent, CommandFrame, ReplyFrame, WatchRequest},
+    internal::{CommandFrame, ReplyFrame},
 };
 
 use super::{
     Context,
     dial::{Incoming, LinkError, NodeConnection},
+    events::{Events, EventsEnd, Report},
+    founding::Kinship,
     pipeline::{Generation, Pipeline},
     sites,
 };
-use crate::{directory::ClusterUpdate, limits};
+use crate::limits;
+
+/// What is wrong with a node of another founding, and what to do.
+pub(super) const OTHER_FOUNDING: &str = "it is of another founding of the cluster than this gateway, such as a rehearsal: start \
+    it with its own data directory, or restart the gateway if the cluster was founded anew";
 
 /// Why a connection ended.
 #[derive(Debug, thiserror::Error)]
@@ -32,16 +46,30 @@ enum ConnectionEnd {
     Connect(#[source] LinkError),
     #[error("the stream of commands was refused or broken")]
     Exchange(#[source] LinkError),
-    #[error("the stream of cluster events was refused or broken")]
-    Watch(#[source] LinkError),
-    #[error("the node ended the stream of {0}")]
-    Ended(&'static str),
+    #[error(transparent)]
+    Events(#[from] EventsEnd),
+    #[error("the node ended the stream of commands")]
+    Ended,
     #[error("the node has stopped answering commands")]
     Stalled,
+    #[error("{OTHER_FOUNDING}")]
+    OtherFounding,
 }
 
-/// The connection to a node, if there is one; for single calls.
-pub(super) type Connected = tokio::sync::watch::Sender<Option<Arc<dyn NodeConnection>>>;
+/// The state of the connection to a node, for single calls.
+#[derive(Clone, Default)]
+pub(super) enum Contact {
+    #[default]
+    Lost,
+    /// It has not shown its founding yet, and is only asked for its status.
+    Unproven(Arc<dyn NodeConnection>),
+    Own(Arc<dyn NodeConnection>),
+    /// The last connection ended because it is of another founding.
+    Foreign,
+}
+
+/// The current [`Contact`] with a node.
+pub(super) type Connected = tokio::sync::watch::Sender<Contact>;
 
 /// Pause between connections: doubles up to a maximum, with jitter, so that gateways that lost a node together do not
 /// reconnect together.
@@ -76,31 +104,60 @@ pub(super) async fn maintain(
     connected: Arc<Connected>,
 ) {
     let mut backoff = Backoff::new();
-    let mut reported = false;
+    // Once for each outage, and again if the node turns out to be of another founding.
+    let mut reported = None;
     loop {
         let end = match context.dial.dial(Some(node), &address).await {
-            Ok(connection) => {
-                connected.send_replace(Some(connection.clone()));
-                let end = serve(&context, node, &*connection, &pipeline).await;
-                connected.send_replace(None);
-                // The node had accepted commands: the next failure is reported again.
-                if pipeline.is_open() {
-                    backoff.reset();
-                    reported = false;
-                }
-                pipeline.close();
-                end
-            }
+            Ok(connection) => match introduce(&context, &connection, &connected).await {
+                Ok(events) => serve(&context, node, &*connection, events, &pipeline).await,
+                Err(end) => end,
+            },
             Err(error) => ConnectionEnd::Connect(error),
         };
-        // Once for each outage.
-        if !reported {
-            let error = &end as &dyn std::error::Error;
-            tracing::warn!(node = node.get(), address, error, "lost a node");
-            reported = true;
+        // The node had accepted commands: the next failure is reported again.
+        if pipeline.is_open() {
+            backoff.reset();
+            reported = None;
+        }
+        pipeline.close();
+        let is_foreign = matches!(end, ConnectionEnd::OtherFounding);
+        connected.send_replace(if is_foreign {
+            Contact::Foreign
+        } else {
+            Contact::Lost
+        });
+        if reported < Some(is_foreign) {
+            reported = Some(is_foreign);
+            let (node, error) = (node.get(), cause_of(&end));
+            if is_foreign {
+                tracing::error!(node, address, error, "a node is ignored");
+            } else {
+                tracing::warn!(node, address, error, "lost a node");
+            }
         }
         backoff.pause(&context.env).await;
     }
+}
+
+/// Reads the node's events until they show that it is of this gateway's founding, and applies them.
+async fn introduce(
+    context: &Context,
+    connection: &Arc<dyn NodeConnection>,
+    connected: &Connected,
+) -> Result<Events, ConnectionEnd> {
+    let mut events = Events::open(context, &**connection).await?;
+    let mut report = Report::default();
+    loop {
+        events.read_into(&mut report).await?;
+        match report.kinship_in(&context.directory) {
+            Kinship::Own => break,
+            Kinship::Unproven => connected.send_replace(Contact::Unproven(connection.clone())),
+            Kinship::Foreign => return Err(ConnectionEnd::OtherFounding),
+        };
+    }
+    connected.send_replace(Contact::Own(connection.clone()));
+    context.directory.apply(report.update);
+    Ok(events)
 }
 
 /// Runs both streams over one connection until either ends.
@@ -108,9 +165,14 @@ async fn serve(
     context: &Context,
     node: NodeId,
     connection: &dyn NodeConnection,
+    events: Events,
     pipeline: &Arc<Pipeline>,
 ) -> ConnectionEnd {
-    let events = watch(context, connection, pipeline);
+    if !context.sends_commands {
+        pipeline.open(pipeline.attach(context.env.monotonic()));
+        context.directory.notify();
+    }
+    let events = watch(context, events);
     let commands = async {
         match context.sends_commands {
             true => exchange(context, node, connection, pipeline).await,
@@ -126,41 +188,16 @@ async fn serve(
     }
 }
 
-async fn watch(
-    context: &Context,
-    connection: &dyn NodeConnection,
-    pipeline: &Pipeline,
-) -> Result<std::convert::Infallible, ConnectionEnd> {
-    let opened = open_watch(context, connection).await;
-    let mut events = opened.map_err(ConnectionEnd::Watch)?;
-    if !context.sends_commands {
-        pipeline.open(pipeline.attach(context.env.monotonic()));
-    }
+async fn watch(context: &Context, mut events: Events) -> Result<Infallible, ConnectionEnd> {
     loop {
-        let event = events
-            .next()
-            .await
-            .ok_or(ConnectionEnd::Ended("cluster events"))?;
-        apply(context, event.map_err(ConnectionEnd::Watch)?);
+        let mut report = Report::default();
+        events.read_into(&mut report).await?;
+        // The gateway may have accepted the node when its own view could not tell foundings apart yet.
+        if report.kinship_in(&context.directory) == Kinship::Foreign {
+            return Err(ConnectionEnd::OtherFounding);
+        }
+        context.directory.apply(report.update);
     }
-}
-
-pub(super) async fn open_watch(
-    context: &Context,
-    connection: &dyn NodeConnection,
-) -> Result<Incoming<ClusterEvent>, LinkError> {
-    let request = WatchRequest {
-        cluster_id: context.cluster_id.clone(),
-    };
-    connection.watch(request).await
-}
-
-pub(super) fn apply(context: &Context, event: ClusterEvent) {
-    let (update, error) = ClusterUpdate::read(&event);
-    if let Some(error) = error {
-        tracing::error!(%error, "a node sent an invalid cluster view; ignored");
-    }
-    context.directory.apply(update);
 }
 
 async fn exchange(
@@ -168,12 +205,13 @@ async fn exchange(
     node: NodeId,
     connection: &dyn NodeConnection,
     pipeline: &Arc<Pipeline>,
-) -> Result<std::convert::Infallible, ConnectionEnd> {
+) -> Result<Infallible, ConnectionEnd> {
     let generation = pipeline.attach(context.env.monotonic());
     let frames = frames(generation, pipeline.clone(), context.env.clone());
     let accepted = connection.exchange(frames).await;
     let replies = accepted.map_err(ConnectionEnd::Exchange)?;
     pipeline.open(generation);
+    context.directory.notify();
     tracing::info!(node = node.get(), "connected to a node");
     let deliver = deliver(context, generation, pipeline, replies);
     let overdue = find_overdue(context, pipeline);
@@ -195,7 +233,7 @@ async fn deliver(
             Some(Ok(frame)) => {
                 pipeline.deliver(generation, frame.replies, context.env.monotonic());
             }
-            None => return ConnectionEnd::Ended("commands"),
+            None => return ConnectionEnd::Ended,
             Some(Err(error)) => return ConnectionEnd::Exchange(error),
         }
     }
@@ -211,13 +249,23 @@ async fn find_overdue(context: &Context, pipeline: &Pipeline) -> ConnectionEnd {
 }
 
 /// A greeting, then the outgoing commands. Whenever the connection can take more, everything in the queue is sent as one
-/// frame: the first command is never delayed, and under load commands are sent in groups.
+/// frame: the first command is never delayed, and under load commands are sent in groups. An idle stream gets empty frames,
+/// by which a leader knows that this gateway reaches it.
 fn frames(
     generation: Generation,
     pipeline: Arc<Pipeline>,
     env: Env,
 ) -> BoxStream<'static, CommandFrame> {
-    let greeting = stream::once(ready(pipeline.greeting()));
-    let commands = stream::poll_fn(move |cx| pipeline.poll_frame(generation, env.monotonic(), cx));
+    let greeting = stream::iter([pipeline.empty_frame()]);
+    let mut keepalive = env.sleep(limits::KEEPALIVE_FRAME_INTERVAL);
+    let commands = stream::poll_fn(move |cx| {
+        let frame = pipeline.poll_frame(generation, env.monotonic(), cx);
+        if frame.is_ready() {
+            return frame;
+        }
+        ready!(keepalive.poll_unpin(cx));
+        keepalive = env.sleep(limits::KEEPALIVE_FRAME_INTERVAL);
+        Poll::Ready(Some(pipeline.empty_frame()))
+    });
     greeting.chain(commands).boxed()
 }

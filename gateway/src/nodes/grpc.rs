@@ -1,6 +1,7 @@
 //! Connections to nodes over TLS and gRPC.
 
 use std::{
+    error::Error as _,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
@@ -10,6 +11,7 @@ use std::{
 use futures_util::{FutureExt as _, Stream, StreamExt as _, stream::BoxStream};
 use quorate_link::{
     ChannelOptions, TlsClient,
+    client::cause_of,
     env::BoxFuture,
     identity::{NODE_SERVER_NAME, node_server_name},
 };
@@ -201,7 +203,10 @@ fn answer<T>(answered: Result<Response<T>, Status>) -> Result<T, NodeCallError> 
 }
 
 fn call_error(status: &Status) -> NodeCallError {
-    let message = status.message().to_owned();
+    // A status that was made on this side has the reason in its source.
+    let message = status
+        .source()
+        .map_or_else(|| status.message().to_owned(), cause_of);
     match status.code() {
         Code::DeadlineExceeded => NodeCallError::TimedOut,
         Code::NotFound | Code::DataLoss | Code::FailedPrecondition => {

@@ -42,6 +42,10 @@ pub(crate) enum SubmitError {
 pub(crate) struct Outgoing {
     pub(crate) shard: ShardId,
     pub(crate) epoch: Epoch,
+    /// That of the gateway's view. A node with an older one does not decide the command.
+    pub(crate) policy_version: u64,
+    /// Whether a replica that does not lead may answer the query.
+    pub(crate) any_replica: bool,
     /// By the monotonic clock.
     pub(crate) deadline: Duration,
     pub(crate) body: shard_command::Body,
@@ -224,8 +228,8 @@ impl Pipeline {
         Poll::Ready(Some(self.frame(commands)))
     }
 
-    /// The first frame of every stream: the cluster id and no commands.
-    pub(crate) fn greeting(&self) -> CommandFrame {
+    /// The cluster id and no commands: the first frame of every stream, and the sign that an idle one is alive.
+    pub(crate) fn empty_frame(&self) -> CommandFrame {
         self.frame(Vec::new())
     }
 
@@ -233,7 +237,7 @@ impl Pipeline {
         CommandFrame {
             cluster_id: self.cluster_id.clone(),
             commands,
-            keeps_alive: false,
+            keeps_alive: true,
         }
     }
 
@@ -317,8 +321,8 @@ impl State {
                 epoch: command.epoch.get(),
                 time_left_ms: u32::try_from(time_left.as_millis()).unwrap_or(u32::MAX),
                 body: Some(command.body),
-                policy_version: 0,
-                any_replica: false,
+                policy_version: command.policy_version,
+                any_replica: command.any_replica,
             });
             let in_flight = InFlight {
                 shard: command.shard,

@@ -4,6 +4,7 @@
 use std::convert::Infallible;
 
 use futures_util::StreamExt as _;
+use quorate_link::client::cause_of;
 use quorate_proto::{ids::NodeId, internal::WatchSitesRequest};
 
 use super::{
@@ -40,7 +41,7 @@ pub(super) async fn follow(
 
 // A function, because the error cannot be held across the pause.
 fn log_end(node: NodeId, end: &FeedEnd) {
-    let error = end as &dyn std::error::Error;
+    let error = cause_of(end);
     tracing::debug!(node = node.get(), error, "lost the site feed of a node");
 }
 
@@ -61,6 +62,7 @@ async fn read(
         let received = context.env.timeout(limits::SITE_FEED_SILENCE_MAX, next);
         match received.await {
             Ok(Some(Ok(frame))) => {
+                context.reach.set_served();
                 context.snapshot.apply(&frame);
                 backoff.reset();
             }

@@ -1,9 +1,9 @@
 //! Serves all services on one listener.
 //!
-//! The health service reports `SERVING` from the moment a leader of every shard is known until the gateway is stopped, unless it
-//! lacks the cluster's pepper. When it is stopped, calls in progress have [`limits::DRAIN_TIMEOUT`] to finish.
+//! The health service reports `SERVING` while the gateway can sell (see [`readiness`](crate::readiness)).
+//! When it is stopped, calls in progress have [`limits::DRAIN_TIMEOUT`] to finish.
 
-use std::{future::Future, pin::pin, sync::Arc};
+use std::{future::Future, sync::Arc};
 
 use futures_util::{
     FutureExt as _, TryStreamExt as _,
@@ -29,6 +29,7 @@ use super::{Services, Shared, pepper};
 use crate::{
     admission::{Gate, OpenCalls},
     limits,
+    readiness::Readiness,
 };
 
 /// Names that the health service knows: the process as a whole, and each service.
@@ -44,7 +45,10 @@ pub(crate) async fn serve(
     let env = shared.env().clone();
     let (reporter, health) = tonic_health::server::health_reporter();
     set_health(&reporter, ServingStatus::NotServing).await;
-    let mut healthy = env.spawn("health", report_health(shared.clone(), reporter.clone()));
+    let mut healthy = env.spawn(
+        "health",
+        report_health(shared.readiness.clone(), reporter.clone()),
+    );
     let naming = env.spawn("pepper", pepper::name(shared.clone()));
 
     let reflection = || {
@@ -71,6 +75,7 @@ pub(crate) async fn serve(
         open_calls,
         waits,
         lockout: shared.lockout.clone(),
+        readiness: shared.readiness.clone(),
         env: env.clone(),
     };
     let services = Services { shared };
@@ -144,29 +149,14 @@ async fn set_health(reporter: &HealthReporter, status: ServingStatus) {
     }
 }
 
-/// Reports `SERVING` once a leader of every shard is known. If a shard loses its leader later, another gateway could
-/// not serve it either, so nothing changes.
-async fn report_health(shared: Arc<Shared>, reporter: HealthReporter) {
-    let directory = &shared.shards.directory;
-    let mut keys = shared.auth.watch_keys();
-    let (mut has_leaders, mut reported) = (false, None);
-    loop {
-        let seen = directory.revision();
-        has_leaders |= directory.is_complete();
-        let pepper = shared.auth.check_peppers();
-        let status = match pepper {
-            Ok(()) => has_leaders.then_some(ServingStatus::Serving),
-            Err(_) => Some(ServingStatus::NotServing),
+async fn report_health(readiness: Arc<Readiness>, reporter: HealthReporter) {
+    let mut states = readiness.subscribe();
+    states.mark_changed();
+    while states.changed().await.is_ok() {
+        let status = match *states.borrow_and_update() {
+            Ok(()) => ServingStatus::Serving,
+            Err(_) => ServingStatus::NotServing,
         };
-        if let Some(status) = status
-            && reported.replace(status) != Some(status)
-        {
-            set_health(&reporter, status).await;
-            match pepper {
-                Ok(()) => tracing::info!("every shard has a leader; serving"),
-                Err(refusal) => tracing::error!("{}", refusal.message()),
-            }
-        }
-        select(pin!(directory.changed_since(seen)), pin!(keys.changed())).await;
+        set_health(&reporter, status).await;
     }
 }

@@ -72,6 +72,7 @@ pub(crate) async fn serve(
         open_calls: OpenCalls::new(env.clone()),
         waits: OpenCalls::new(env.clone()),
         lockout: shared.lockout.clone(),
+        readiness: shared.readiness.clone(),
         env: env.clone(),
     };
     let services = Services { shared };

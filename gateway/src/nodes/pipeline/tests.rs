@@ -18,6 +18,8 @@ fn command() -> Outgoing {
     Outgoing {
         shard: ShardId(3),
         epoch: Epoch(7),
+        policy_version: 2,
+        any_replica: false,
         deadline: DEADLINE,
         body: shard_command::Body::Query(Bytes::from_static(&[0; 100])),
     }

@@ -160,7 +160,20 @@ impl TestCluster {
         drop(self.env.spawn("another gateway", async move {
             run.await.unwrap();
         }));
-        self.gateway = listening.await.unwrap().terminals.unwrap();
+        let listening = listening.await.unwrap();
+        self.gateway = listening.terminals.unwrap();
+        self.metrics = listening.metrics.unwrap();
+    }
+
+    /// Waits until the condition holds.
+    pub(crate) async fn until(&self, what: &str, mut condition: impl AsyncFnMut() -> bool) {
+        let holds = async {
+            while !condition().await {
+                self.env.sleep(Duration::from_millis(20)).await;
+            }
+        };
+        let waited = self.env.timeout(Duration::from_secs(30), holds).await;
+        assert!(waited.is_ok(), "waited in vain for {what}");
     }
 
     /// Has every node report that `node` leads every shard.

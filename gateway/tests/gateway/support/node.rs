@@ -15,7 +15,7 @@ use quorate_proto::{
     command::CommandBody,
     counts::{ShardSummary, StockAudit},
     encoding::{decode, encode},
-    ids::{NodeId, ProductId, RuleId, SiteCode, SiteType},
+    ids::{FoundingId, NodeId, ProductId, RuleId, SiteCode, SiteType},
     internal::{
         AuditStockRequest, AuditStockResponse, ClusterEvent, CommandFrame, CopyShardRequest,
         DeliverStockRequest, DeliverStockResponse, DigestRequest, DigestResponse, Leadership,
@@ -47,6 +47,7 @@ pub(crate) struct Received {
     pub(crate) shard: u32,
     pub(crate) epoch: u64,
     pub(crate) time_left_ms: u32,
+    pub(crate) policy_version: u64,
     pub(crate) body: Body,
 }
 
@@ -62,6 +63,7 @@ impl Received {
             shard: message.shard,
             epoch: message.epoch,
             time_left_ms: message.time_left_ms,
+            policy_version: message.policy_version,
             body: match message.body.as_ref().unwrap() {
                 shard_command::Body::Write(bytes) => Body::Write(decode("command", bytes).unwrap()),
                 shard_command::Body::Query(bytes) => Body::Query(decode("query", bytes).unwrap()),
@@ -304,6 +306,8 @@ struct Published {
     view: Option<ClusterView>,
     /// Term and node by shard.
     leaders: BTreeMap<u32, (u64, u64)>,
+    /// Every stream of events ends at once.
+    is_down: bool,
 }
 
 #[derive(Default)]
@@ -324,6 +328,10 @@ struct State {
     published: watch::Sender<Published>,
     /// Streams of commands that were ever opened.
     streams: watch::Sender<usize>,
+    /// Frames without commands that promised another frame.
+    keepalives: watch::Sender<usize>,
+    /// While this is set, proposals wait.
+    hangs: watch::Sender<bool>,
     status: Arc<Mutex<Option<StatusResponse>>>,
     /// By shard.
     digests: Arc<Mutex<BTreeMap<u32, DigestResponse>>>,
@@ -361,6 +369,8 @@ impl ScriptedNode {
             received: Arc::default(),
             published: watch::Sender::default(),
             streams: watch::Sender::default(),
+            keepalives: watch::Sender::default(),
+            hangs: watch::Sender::default(),
             status: Arc::default(),
             digests: Arc::default(),
             copy: Arc::default(),
@@ -391,6 +401,21 @@ impl ScriptedNode {
                 published.leaders.insert(shard, (term, node));
             }
         });
+    }
+
+    /// While a node is down, it ends every connection of a gateway.
+    pub(crate) fn set_down(&self, is_down: bool) {
+        self.state.published.send_modify(|it| it.is_down = is_down);
+    }
+
+    /// From now on, the node answers no proposal.
+    pub(crate) fn hang(&self) {
+        self.state.hangs.send_replace(true);
+    }
+
+    /// Frames without commands that promised another frame.
+    pub(crate) fn keepalives(&self) -> usize {
+        *self.state.keepalives.borrow()
     }
 
     /// Sets the frames with which every site feed starts, and sends them to the feeds that are open.
@@ -543,6 +568,10 @@ impl shard_server::Shard for State {
         drop(self.env.spawn("scripted stream", async move {
             while let Some(Ok(frame)) = frames.next().await {
                 assert_eq!(frame.cluster_id, CLUSTER_ID);
+                assert!(frame.keeps_alive);
+                if frame.commands.is_empty() {
+                    state.keepalives.send_modify(|count| *count += 1);
+                }
                 for command in frame.commands {
                     let reply = state.reply_to(&command);
                     if matches!(reply, Reply::HangUp) {
@@ -591,6 +620,10 @@ impl cluster_server::Cluster for State {
         let events = stream::unfold(published, |mut published| async {
             published.changed().await.ok()?;
             let now = published.borrow_and_update().clone();
+            if now.is_down {
+                return None;
+            }
+            let founding = now.view.as_ref().and_then(|view| view.founding);
             let leadership = |(shard, (term, leader_node))| Leadership {
                 shard,
                 term,
@@ -598,9 +631,9 @@ impl cluster_server::Cluster for State {
                 leader_replica: leader_node,
             };
             let event = ClusterEvent {
+                founding: founding.map_or(0, FoundingId::get),
                 view: now.view.map(|view| encode(&view).into()),
                 leaderships: now.leaders.into_iter().map(leadership).collect(),
-                founding: 0,
             };
             Some((Ok(event), published))
         });
@@ -613,6 +646,7 @@ impl cluster_server::Cluster for State {
     ) -> Result<Response<ProposeSystemResponse>, Status> {
         let command = decode("setting change", &request.get_ref().change).unwrap();
         self.proposals.lock().unwrap().push(command);
+        drop(self.hangs.subscribe().wait_for(|hangs| !hangs).await);
         let outcome = self.decide.lock().unwrap().clone()?;
         Ok(Response::new(ProposeSystemResponse {
             outcome: encode(&outcome).into(),

@@ -1,0 +1,178 @@
+//! Whether this gateway can sell: the one state behind `GET /ready`, gRPC's health service and the refusal of calls.
+//!
+//! One shard that sells is enough, and the system shard is not needed: no other gateway could serve a lost shard either. A gateway
+//! for the public is ready once it has found the cluster, because it shows the last known stock during an outage.
+
+use std::{sync::Arc, time::Duration};
+
+use futures_util::future::{pending, select};
+use quorate_link::Env;
+use quorate_proto::{pepper::PepperName, shard_map::ShardInfo};
+use tokio::sync::watch;
+
+use crate::{auth::Auth, dispatch::Dispatcher, limits};
+
+/// Why a gateway cannot sell.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum NotReady {
+    #[error("it has not found the cluster yet: check `seeds` and its log")]
+    NoView,
+    #[error(
+        "it lacks the cluster's pepper {0} and would not find what people have bought: an operator must give it the file \
+         `pepper` of the other gateways"
+    )]
+    Pepper(PepperName),
+    #[error(
+        "its nodes are of another founding of the cluster, such as a rehearsal: start them with their own data directories, \
+         or restart this gateway if the cluster was founded anew"
+    )]
+    OtherFounding,
+    #[error("it reaches no node")]
+    NoNodes,
+    #[error("it reaches too few nodes to know the rules in force")]
+    FewNodes,
+    #[error("it reaches the leader of no shard")]
+    NoLeader,
+    #[error("it is stopping")]
+    Stopping,
+}
+
+/// A gateway's ability to sell.
+pub(crate) type State = Result<(), NotReady>;
+
+/// The current [`State`] of one gateway.
+pub(crate) struct Readiness {
+    state: watch::Sender<State>,
+    /// By the monotonic clock.
+    started_at: Duration,
+    env: Env,
+}
+
+impl Readiness {
+    pub(crate) fn new(state: State, env: Env) -> Arc<Readiness> {
+        Arc::new(Readiness {
+            state: watch::Sender::new(state),
+            started_at: env.monotonic(),
+            env,
+        })
+    }
+
+    pub(crate) fn state(&self) -> State {
+        *self.state.borrow()
+    }
+
+    pub(crate) fn subscribe(&self) -> watch::Receiver<State> {
+        self.state.subscribe()
+    }
+
+    /// Refuses a call that another gateway should get; `needs_nodes` is false for operators, who must be able to inspect a cluster
+    /// that is down. While the gateway is starting, the call first waits for half of its `time_left`. Returns how long it has waited.
+    pub(crate) async fn admit(
+        &self,
+        needs_nodes: bool,
+        time_left: Duration,
+    ) -> Result<Duration, NotReady> {
+        let verdict = |state: State| match state {
+            // Some calls need no leader, and each one checks the pepper itself.
+            Err(NotReady::NoLeader | NotReady::Pepper(_) | NotReady::Stopping) => Ok(()),
+            Err(NotReady::OtherFounding | NotReady::NoNodes | NotReady::FewNodes)
+                if !needs_nodes =>
+            {
+                Ok(())
+            }
+            state => state,
+        };
+        if verdict(self.state()).is_ok() {
+            return Ok(Duration::ZERO);
+        }
+        let arrived_at = self.now();
+        let starting = (self.started_at + limits::START_TIME_MAX).saturating_sub(arrived_at);
+        let mut states = self.subscribe();
+        let admitted = async { drop(states.wait_for(|state| verdict(*state).is_ok()).await) };
+        let _ = self
+            .env
+            .timeout(starting.min(time_left / 2), admitted)
+            .await;
+        verdict(self.state()).map(|()| self.now() - arrived_at)
+    }
+
+    /// Reports [`NotReady::Stopping`] from now on.
+    pub(crate) fn stop(&self) {
+        self.set(Err(NotReady::Stopping));
+    }
+
+    /// Keeps the state up to date. `auth` is `None` in a gateway for the public. Never returns.
+    pub(crate) async fn run(self: Arc<Self>, shards: Dispatcher, auth: Option<Arc<Auth>>) {
+        let mut keys = auth.as_ref().map(|auth| auth.watch_keys());
+        let mut led_at = None;
+        loop {
+            let seen = shards.directory.revision();
+            self.set(self.assess(&shards, auth.as_deref(), &mut led_at));
+            let new_keys = async {
+                match &mut keys {
+                    Some(keys) => drop(keys.changed().await),
+                    None => pending().await,
+                }
+            };
+            let new_view = shards.directory.changed_since(seen);
+            let changed = select(Box::pin(new_view), Box::pin(new_keys));
+            let _ = self.env.timeout(limits::REACH_INTERVAL, changed).await;
+        }
+    }
+
+    /// `led_at`: when a leader was last reachable, by the monotonic clock.
+    fn assess(
+        &self,
+        Dispatcher {
+            directory, nodes, ..
+        }: &Dispatcher,
+        auth: Option<&Auth>,
+        led_at: &mut Option<Duration>,
+    ) -> State {
+        let map = directory.view().ok_or(NotReady::NoView)?;
+        let Some(auth) = auth else {
+            return Ok(());
+        };
+        if let Some(pepper) = auth.missing_pepper() {
+            return Err(NotReady::Pepper(pepper));
+        }
+        let is_led = |info: &ShardInfo| {
+            let leader = directory.leader(info.shard);
+            leader.is_some_and(|leader| nodes.is_open(leader.node))
+        };
+        if map.shards().iter().any(is_led) {
+            *led_at = Some(self.now());
+        }
+        let has_leader = led_at.is_some_and(|at| self.now() < at + limits::LOSS_PATIENCE);
+        let is_current = nodes.has_current_view();
+        if has_leader && is_current {
+            Ok(())
+        } else if is_current && nodes.any_open() {
+            Err(NotReady::NoLeader)
+        } else if nodes.any_foreign() {
+            Err(NotReady::OtherFounding)
+        } else if nodes.any_open() {
+            Err(NotReady::FewNodes)
+        } else {
+            Err(NotReady::NoNodes)
+        }
+    }
+
+    fn set(&self, state: State) {
+        let changed = self.state.send_if_modified(|known| {
+            *known != Err(NotReady::Stopping) && std::mem::replace(known, state) != state
+        });
+        let is_starting = self.now() < self.started_at + limits::START_TIME_MAX;
+        match state {
+            _ if !changed => {}
+            Ok(()) => tracing::info!("this gateway is ready"),
+            Err(NotReady::Stopping) => {}
+            Err(NotReady::NoNodes | NotReady::FewNodes | NotReady::NoLeader) if is_starting => {}
+            Err(why) => tracing::error!("this gateway cannot sell: {why}"),
+        }
+    }
+
+    fn now(&self) -> Duration {
+        self.env.monotonic()
+    }
+}

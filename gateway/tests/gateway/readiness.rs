@@ -1,0 +1,117 @@
+//! `/ready`, gRPC's health service and the errors of calls agree on whether a gateway can sell.
+
+use std::time::Duration;
+
+use quorate_proto::{
+    admin::GetStatusRequest,
+    status::{ErrorReason, METADATA_GATEWAY_NOT_READY, metadata_of, reason_of},
+    v1::ration_client::RationClient,
+};
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
+    net::TcpStream,
+};
+use tonic_health::pb::{
+    HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient,
+};
+
+use crate::{
+    http_client::{get, request},
+    support::{REQUEST_ID, TestCluster, keys, record},
+};
+
+/// Waits until both probes have this result, and `/ready` says `words`.
+async fn await_probes(cluster: &TestCluster, code: u16, status: ServingStatus, words: &str) {
+    let mut health = HealthClient::new(cluster.channel().await);
+    let agree = async || {
+        let ready = get(cluster.metrics, "/ready").await;
+        let health = health.check(HealthCheckRequest::default()).await.unwrap();
+        ready.status == code && ready.body.contains(words) && health.get_ref().status() == status
+    };
+    cluster.until(words, agree).await;
+}
+
+pub(crate) async fn await_ready(cluster: &TestCluster) {
+    await_probes(cluster, 200, ServingStatus::Serving, "ready").await;
+}
+
+/// Waits until the probes fail for this reason, and checks that a sale is refused with it.
+pub(crate) async fn await_not_ready(cluster: &TestCluster, token: &str, why: &str) {
+    await_probes(cluster, 503, ServingStatus::NotServing, why).await;
+    let mut terminal = crate::support::Terminal {
+        token: token.to_owned(),
+        client: RationClient::new(cluster.channel().await),
+    };
+    let sale = terminal.request_within(Duration::from_secs(2), record(REQUEST_ID));
+    let refusal = terminal.client.record(sale).await.unwrap_err();
+    assert_eq!(reason_of(&refusal), Some(ErrorReason::ShardUnavailable));
+    assert!(refusal.message().contains(why), "{refusal}");
+    assert!(metadata_of(&refusal, METADATA_GATEWAY_NOT_READY).is_some());
+}
+
+#[tokio::test]
+async fn a_gateway_is_not_ready_while_it_reaches_no_node() {
+    let cluster = TestCluster::start().await;
+    let token = cluster.token().await;
+    await_ready(&cluster).await;
+    cluster.nodes.iter().for_each(|node| node.set_down(true));
+    await_not_ready(&cluster, &token, "reaches no node").await;
+    let mut operator = cluster.operator().await;
+    let status = operator.get_status(GetStatusRequest {}).await;
+    status.expect("operators can inspect a cluster that is down");
+    cluster.nodes.iter().for_each(|node| node.set_down(false));
+    await_ready(&cluster).await;
+}
+
+#[tokio::test]
+async fn a_gateway_without_a_view_is_not_ready() {
+    let mut cluster = TestCluster::start().await;
+    let token = cluster.token().await;
+    cluster.nodes.iter().for_each(|node| node.set_down(true));
+    cluster.change_gateway().await;
+    await_not_ready(&cluster, &token, "has not found the cluster").await;
+}
+
+#[tokio::test]
+async fn a_gateway_with_another_pepper_is_not_ready() {
+    let mut cluster = TestCluster::start().await;
+    let token = cluster.token().await;
+    let mut keys = keys(&[4]);
+    keys.peppers = vec![[9; 32].into()];
+    cluster
+        .change_gateway_with(|config| config.terminals.as_mut().unwrap().keys = keys.into())
+        .await;
+    await_not_ready(&cluster, &token, "lacks the cluster's pepper").await;
+}
+
+#[tokio::test]
+async fn a_gateway_is_ready_without_the_system_shard_and_with_a_lost_shard() {
+    let cluster = TestCluster::start_with(2, |_| {}).await;
+    cluster.node(1).publish(None, vec![(2, 1, 1)]);
+    await_ready(&cluster).await;
+}
+
+#[tokio::test]
+async fn probes_are_answered_whatever_their_method_and_other_clients() {
+    let cluster = TestCluster::start().await;
+    await_ready(&cluster).await;
+    let mut idle = Vec::new();
+    for _ in 0..100 {
+        idle.push(TcpStream::connect(cluster.metrics).await.unwrap());
+    }
+    let probes = async {
+        for method in ["GET", "HEAD", "OPTIONS"] {
+            let answer = request(cluster.metrics, method, "/ready", "").await;
+            assert_eq!(answer.status, 200, "{method}");
+        }
+        // The answer ends the connection, although the client would keep it.
+        let mut socket = TcpStream::connect(cluster.metrics).await.unwrap();
+        let probe = b"GET /ready HTTP/1.1\r\nHost: test\r\n\r\n";
+        socket.write_all(probe).await.unwrap();
+        let mut answer = String::new();
+        socket.read_to_string(&mut answer).await.unwrap();
+        assert!(answer.ends_with("ready\n"), "{answer}");
+    };
+    let answered = cluster.env.timeout(Duration::from_secs(30), probes).await;
+    answered.unwrap();
+}

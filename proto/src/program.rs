@@ -176,6 +176,15 @@ impl Program {
         kept
     }
 
+    /// The same program without the rules that had ended long before `now_ms` and precede all that `stored` has kept. A file that
+    /// still has them does not bring them back.
+    #[must_use]
+    pub fn without_rules_dropped_from(&self, stored: &Self, now_ms: i64) -> Self {
+        let starts = stored.rules().iter().map(|rule| rule.effective_from_ms);
+        let long_ago_ms = now_ms.saturating_sub(limits::ENDED_RULE_KEPT_MS);
+        self.without_ended_rules(stored, starts.fold(long_ago_ms, i64::min))
+    }
+
     /// Identifies the program.
     #[must_use]
     pub fn id(&self) -> ProgramId {

@@ -15,7 +15,7 @@ use quorate_proto::{
     ids::{ProgramId, RequestId, ShardId, SiteCode, SiteKey},
     internal::{ReplicaReport, StatusResponse},
     outcome::{Outcome, PutDeviceOutcome},
-    program::Program,
+    program::{Program, sample},
     sale::SaleKind,
     status::{ErrorReason, METADATA_FIELD, metadata_of, reason_of},
     stock::{DeliveredRow, OutboxKind, OutboxRow, SiteSale, StockRecord},
@@ -25,7 +25,7 @@ use tonic::{Request, Status, transport::Channel};
 use crate::support::{
     DEVICE, SITE, TestCluster, device_key,
     node::{Reply, product, succeed},
-    program,
+    program, view,
 };
 
 fn site(code: &str) -> Site {
@@ -403,4 +403,39 @@ async fn an_operator_holds_and_finishes_an_upgrade() {
         SettingChange::FinishUpgrade,
     ];
     assert_eq!(cluster.node(1).proposals(), expected);
+}
+
+#[tokio::test]
+async fn a_file_with_old_rules_does_not_bring_back_those_that_were_dropped() {
+    let cluster = TestCluster::start().await;
+    let with_rules = |ids: &[&str]| {
+        let starts = ["a", "b", "c", "d"].into_iter().zip(1..);
+        let rules = starts.filter(|(id, _)| ids.contains(id));
+        let rules = rules.map(|(id, day)| sample::rule(id, day * 86_400_000, 2));
+        Program::new(sample::draft(rules.collect())).unwrap()
+    };
+    let addresses: Vec<_> = (1..=3).map(|id| cluster.node(id).address.clone()).collect();
+    let mut view = view(&addresses, 1);
+    view.version = 2;
+    view.programs = vec![with_rules(&["b", "d"]).with_version(9)];
+    cluster.node(1).publish(Some(view), Vec::new());
+    let mut client = cluster.operator().await;
+    while client
+        .get_status(GetStatusRequest {})
+        .await
+        .unwrap()
+        .into_inner()
+        .view_version
+        < 2
+    {
+        cluster.env.sleep(Duration::from_millis(10)).await;
+    }
+    let request = PutProgramRequest {
+        program: Some((&with_rules(&["a", "b", "c", "d"])).into()),
+        ..PutProgramRequest::default()
+    };
+    client.put_program(request).await.unwrap();
+    // A rule between the stored ones is the operator's own change.
+    let expected = SettingChange::program(with_rules(&["b", "c", "d"]), false, "kim");
+    assert_eq!(cluster.node(1).proposals(), [expected]);
 }

@@ -125,6 +125,7 @@ pub(crate) async fn run(
             let file = ProgramInFile::load(&args.file)?;
             let current = stored(file.id(), &context).await?;
             let wanted = file.replacing(Some(&current));
+            let wanted = wanted.without_rules_dropped_from(&current, context.env.unix_ms());
             let changed = change::with_shadows(&current, &wanted)?;
             apply::apply(&changed, current.version(), false, &context).await
         }
@@ -226,7 +227,10 @@ fn show(program: &Program, output: Output) -> Result<Exit, Failure> {
 async fn diff(file: &Path, context: &CliContext) -> Result<Exit, Failure> {
     let file = ProgramInFile::load(file)?;
     let current = find(file.id(), context).await?;
-    let wanted = file.replacing(current.as_ref());
+    let mut wanted = file.replacing(current.as_ref());
+    if let Some(current) = &current {
+        wanted = wanted.without_rules_dropped_from(current, context.env.unix_ms());
+    }
     let lines = program_text::differences(current.as_ref(), &wanted);
     let result = json!({ "program": wanted.id().to_string(), "changes": lines });
     context.output.print(&result, |painter| {

@@ -82,8 +82,17 @@ pub(super) async fn propose_protected(
 /// The number of the change while it awaits approval; 0 if it does not.
 pub(super) fn awaited(map: &ShardMap, change: &ProtectedChange) -> u64 {
     let mut pending = map.view().pending_changes.iter();
-    let found = pending.find(|pending| pending.change == *change);
+    let found = pending.find(|pending| as_submitted(&pending.change) == *change);
     found.map_or(0, |pending| pending.number)
+}
+
+/// A change without the rules of the time zone, which the proposing node adds to a program.
+fn as_submitted(change: &ProtectedChange) -> ProtectedChange {
+    let mut change = change.clone();
+    if let ProtectedChange::Program { program, .. } = &mut change {
+        *program = program.without_zone_rules();
+    }
+    change
 }
 
 fn pending(pending: &cluster::PendingChange) -> PendingChange {
@@ -98,5 +107,36 @@ fn pending(pending: &cluster::PendingChange) -> PendingChange {
         operator: pending.operator.clone(),
         program,
         immediate,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use quorate_proto::program::ZoneRules;
+
+    use super::*;
+    use crate::directory::tests::{program, view};
+
+    #[test]
+    fn a_pending_program_is_recognised_with_the_rules_of_its_zone() {
+        let change = |program| ProtectedChange::Program {
+            program,
+            expected_version: 0,
+            immediate: false,
+        };
+        let submitted = program("mask", "Asia/Seoul", &["mask"]);
+        let rules = ZoneRules::bundled("Asia/Seoul").unwrap();
+        let mut view = view(1, "demo", 1).view().clone();
+        view.pending_changes.push(cluster::PendingChange {
+            number: 7,
+            operator: "kim".to_owned(),
+            change: change(submitted.with_zone_rules(&rules).unwrap()),
+        });
+        let map = ShardMap::new(&view).unwrap();
+        assert_eq!(awaited(&map, &change(submitted)), 7);
+        let other = program("mask", "Asia/Seoul", &["mask", "small"]);
+        assert_eq!(awaited(&map, &change(other)), 0);
     }
 }

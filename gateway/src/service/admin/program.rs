@@ -29,18 +29,20 @@ pub(super) async fn put(
     let mut program = request
         .program
         .ok_or_else(|| errors::invalid("program", "a program is required"))?;
+    let map = shared.shard_map(admitted.deadline).await?;
+    let stored = program.id.parse().ok().and_then(|id| map.program(&id));
     if program.id_schemes.is_empty() {
-        let map = shared.shard_map(admitted.deadline).await?;
-        let stored = program.id.parse().ok().and_then(|id| map.program(&id));
         let schemes = Program::implied_id_schemes(stored).iter();
         program.id_schemes = schemes.map(ToString::to_string).collect();
     }
-    let program = Program::try_from(program)
+    let mut program = Program::try_from(program)
         .map_err(|error| errors::invalid(&error.field, error.to_string()))?;
+    if let Some(stored) = stored {
+        program = program.without_rules_dropped_from(stored, shared.env().unix_ms());
+    }
     let id = program.id();
     let version_in = |map: &ShardMap| map.program(&id).map_or(0, Program::version);
-    let directory = &shared.shards.directory;
-    let version_before = directory.view().map_or(0, |map| version_in(&map));
+    let version_before = version_in(&map);
     let change = ProtectedChange::Program {
         program,
         expected_version: request.expected_version,

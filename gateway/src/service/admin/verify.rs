@@ -343,6 +343,9 @@ fn compare_programs(programs: &[Program], held: &[Program]) -> (Vec<String>, Vec
                 "program {id} still has version {version}, not {}: verify again in a few seconds",
                 current.version()
             )),
+            Some(current) if differ_by_zone_update(current, program) => outdated.push(format!(
+                "program {id} is getting newer rules of its time zone: verify again in a few seconds"
+            )),
             Some(_) => foreign.push(format!(
                 "program {id} at version {version} is not that of the system shard"
             )),
@@ -358,6 +361,12 @@ fn compare_programs(programs: &[Program], held: &[Program]) -> (Vec<String>, Vec
         }
     }
     (foreign, outdated)
+}
+
+/// Whether both are the same version of a program, and one has later rules of its time zone.
+fn differ_by_zone_update(one: &Program, other: &Program) -> bool {
+    (one.supersedes(other) || other.supersedes(one))
+        && one.without_zone_rules() == other.without_zone_rules()
 }
 
 fn sum<'a>(totals: impl Iterator<Item = &'a Totals>) -> Totals {

@@ -2,6 +2,7 @@
 
 use quorate_proto::{
     counts::{ReasonCounts, RecordTotals, ShardTotals},
+    program::ZoneRules,
     sale::DenialReason,
 };
 
@@ -209,6 +210,20 @@ fn a_shard_that_decides_by_another_program_is_bad() {
         assert_eq!(verified.health(), health, "{word}");
         assert!(verified.detail.contains(word), "{}", verified.detail);
     }
+}
+
+#[test]
+fn a_program_without_the_newest_rules_of_its_zone_is_outdated() {
+    let rules = ZoneRules::bundled("Asia/Seoul").unwrap();
+    let written = |product| program("mask", "Asia/Seoul", &[product]).with_version(2);
+    let current = [written("mask").with_zone_rules(&rules).unwrap()];
+    let foreign_and_outdated = |held| {
+        let (foreign, outdated) = compare_programs(&current, &[held]);
+        (foreign.len(), outdated.len())
+    };
+    assert_eq!(foreign_and_outdated(current[0].clone()), (0, 0));
+    assert_eq!(foreign_and_outdated(written("mask")), (0, 1));
+    assert_eq!(foreign_and_outdated(written("other")), (1, 0));
 }
 
 #[test]

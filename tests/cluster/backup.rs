@@ -244,14 +244,14 @@ async fn lose_majority(cluster: &mut Cluster, last: u64) -> anyhow::Result<()> {
     let why = format!("node {first} does not answer");
     ensure!(failed["detail"] == why, "{failed}");
     cluster.node(second).kill();
-    let is_unknown = async |status: &GetStatusResponse| {
+    let is_lost = async |status: &GetStatusResponse| {
         let mut shards = status.shards.iter();
-        shards.all(|shard| shard.leader().is_none() && shard.health() == Health::Unknown)
+        shards.all(|shard| shard.leader().is_none() && shard.health() == Health::Bad)
     };
     let what = "no shard is said to have a leader";
-    cluster.await_status(what, is_unknown).await?;
+    cluster.await_status(what, is_lost).await?;
     let operations = cluster.cli().run(0, &["admin", "operations", "list"])?;
-    ensure!(operations["health"] == "HEALTH_UNKNOWN", "{operations}");
+    ensure!(operations["health"] == "HEALTH_BAD", "{operations}");
     Ok(())
 }
 

@@ -33,7 +33,7 @@ use crate::{
 pub(crate) enum AdminCommand {
     /// Show nodes, shards, leaders, replicas and their lag
     #[command(visible_aliases = ["nodes", "shards"])]
-    Status,
+    Status(status::StatusArgs),
     /// Show whose calls each gateway serves and rejects, by type of site
     Admission,
     /// Add, replace, drain, return or remove a node
@@ -115,7 +115,7 @@ async fn dispatch(
     context: impl Fn() -> Result<CliContext, Failure>,
 ) -> Result<Exit, Failure> {
     match command {
-        AdminCommand::Status => status::run(&context()?).await,
+        AdminCommand::Status(args) => status::run(&args, &context()?).await,
         AdminCommand::Admission => admission::run(&context()?).await,
         AdminCommand::Node(command) => operations::node(command, &context()?).await,
         AdminCommand::Shard(command) => operations::shard(command, &context()?).await,

@@ -176,7 +176,7 @@ impl Admin for Services {
     ) -> Result<Response<GetStatusResponse>, Status> {
         let admitted = self.admit_reader(&request)?;
         let map = self.shared.shard_map(admitted.deadline).await?;
-        let response = status::get(&self.shared, &map).await;
+        let response = status::get(&self.shared, &map, admitted.deadline).await;
         Ok(Response::new(response))
     }
 
@@ -638,7 +638,8 @@ impl Admin for Services {
     ) -> Result<Response<ListOperationsResponse>, Status> {
         let admitted = self.admit_reader(&request)?;
         let map = self.shared.shard_map(admitted.deadline).await?;
-        Ok(Response::new(operations::list(&self.shared, &map).await))
+        let response = operations::list(&self.shared, &map, admitted.deadline).await;
+        Ok(Response::new(response))
     }
 
     async fn get_admission(

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use quorate_client::AdminClient;
 use quorate_proto::{
-    admin::{GetStatusRequest, GetStatusResponse, Health},
+    admin::{GetStatusRequest, GetStatusResponse, Health, ShardStatus},
     status::ErrorReason,
 };
 
@@ -44,15 +44,22 @@ pub(super) async fn current_advice(context: &CliContext) -> Option<String> {
     advice(&status.await.ok()?)
 }
 
-/// `None` if a majority of every shard answers.
+/// `None` if a majority of every shard can vote.
 pub(super) fn advice(status: &GetStatusResponse) -> Option<String> {
-    let (mut shards, mut nodes) = (Vec::new(), BTreeSet::new());
-    for shard in status.shards.iter().filter(|shard| shard.leader_node == 0) {
+    let (mut shards, mut silent, mut faulty) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
+    let is_stopped = |shard: &&ShardStatus| {
+        shard.leader_node == 0 || status.shards_without_leader.contains(&shard.shard)
+    };
+    for shard in status.shards.iter().filter(is_stopped) {
         let replicas = shard.replicas.iter();
-        let silent = replicas.filter(|replica| replica.health() == Health::Unknown);
-        if 2 * silent.clone().count() >= shard.replicas.len() {
+        let lost = replicas.filter(|replica| replica.health() != Health::Ok || !replica.voter);
+        if 2 * lost.clone().count() >= shard.replicas.len() {
             shards.push(shard.shard);
-            nodes.extend(silent.map(|replica| replica.node_id));
+            for replica in lost {
+                let is_silent = replica.health() == Health::Unknown;
+                let nodes = if is_silent { &mut silent } else { &mut faulty };
+                nodes.insert(replica.node_id);
+            }
         }
     }
     let shards = match shards[..] {
@@ -62,16 +69,22 @@ pub(super) fn advice(status: &GetStatusResponse) -> Option<String> {
         [0, ..] => format!("{} shards, among them the system shard, have", shards.len()),
         _ => format!("{} shards have", shards.len()),
     };
-    let nodes: Vec<_> = nodes.iter().map(|node| format!("node {node}")).collect();
-    let nodes = nodes.join(", ");
+    let steps = [("start", silent), ("check the disk of", faulty)].into_iter();
+    let steps = steps
+        .filter(|(_, nodes)| !nodes.is_empty())
+        .map(|(step, nodes)| {
+            let nodes: Vec<_> = nodes.iter().map(|node| format!("node {node}")).collect();
+            format!("{step} {}", nodes.join(", "))
+        });
+    let steps = steps.collect::<Vec<_>>().join(" and ");
     Some(format!(
-        "{shards} no majority: start {nodes} (if the disks are lost, see docs/operating/recovery.md)"
+        "{shards} no majority: {steps} (if the disks are lost, see docs/operating/recovery.md)"
     ))
 }
 
 #[cfg(test)]
 mod tests {
-    use quorate_proto::admin::{ReplicaStatus, ShardStatus};
+    use quorate_proto::admin::ReplicaStatus;
 
     use super::*;
 
@@ -83,6 +96,7 @@ mod tests {
                 true => Health::Unknown.into(),
                 false => Health::Ok.into(),
             },
+            voter: true,
             ..ReplicaStatus::default()
         };
         let shard = |shard: u32| ShardStatus {
@@ -95,6 +109,30 @@ mod tests {
             ..GetStatusResponse::default()
         };
         advice(&status).unwrap_or_default()
+    }
+
+    #[test]
+    fn a_node_that_answers_but_cannot_vote_is_named_too() {
+        let replica = |(node_id, health): (u64, Health)| ReplicaStatus {
+            node_id,
+            health: health.into(),
+            voter: true,
+            ..ReplicaStatus::default()
+        };
+        let healths = [Health::Ok, Health::Unknown, Health::Bad];
+        let status = GetStatusResponse {
+            shards: vec![ShardStatus {
+                shard: 1,
+                leader_node: 1,
+                replicas: (1..).zip(healths).map(replica).collect(),
+                ..ShardStatus::default()
+            }],
+            shards_without_leader: vec![1],
+            ..GetStatusResponse::default()
+        };
+        let advice = advice(&status).unwrap_or_default();
+        let start = "shard 1 has no majority: start node 2 and check the disk of node 3 (";
+        assert!(advice.starts_with(start), "{advice}");
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! `quorate admin status`: shows nodes, shards, replicas and programs.
 
+use clap::Args;
 use quorate_client::AdminClient;
 use quorate_proto::admin::{
     GetStatusRequest, GetStatusResponse, Health, ReplicaStatus, ShardStatus,
@@ -12,13 +13,41 @@ use crate::{
     ui::output::{Painter, Style, bytes, enum_word, table},
 };
 
-pub(crate) async fn run(context: &CliContext) -> Result<Exit, Failure> {
+#[derive(Args, Debug)]
+pub(crate) struct StatusArgs {
+    /// Exit with 0 only if all is well; with 6 if something is wrong but every shard sells; with 5 if a shard does not sell or no
+    /// gateway answers
+    #[arg(long)]
+    check: bool,
+}
+
+pub(crate) async fn run(args: &StatusArgs, context: &CliContext) -> Result<Exit, Failure> {
     let method = AdminClient::get_status;
     let status = context.admin(GetStatusRequest {}, method).await?;
     context
         .output
         .print_message(&status, |painter| render(&status, painter))?;
-    Ok(Exit::Ok)
+    Ok(if args.check {
+        verdict(&status)
+    } else {
+        Exit::Ok
+    })
+}
+
+/// The exit code of `--check`.
+fn verdict(status: &GetStatusResponse) -> Exit {
+    // A gateway of an earlier release reports only the leaders.
+    let is_stopped = |shard: &ShardStatus| {
+        shard.leader().is_none() || status.shards_without_leader.contains(&shard.shard)
+    };
+    let mut data_shards = status.shards.iter().filter(|shard| shard.shard != 0);
+    if status.being_restored || data_shards.any(is_stopped) {
+        Exit::Unavailable
+    } else if status.health() == Health::Ok {
+        Exit::Ok
+    } else {
+        Exit::Difference
+    }
 }
 
 fn render(status: &GetStatusResponse, painter: Painter) -> String {
@@ -75,7 +104,16 @@ fn health(health: Health) -> String {
 
 fn nodes(status: &GetStatusResponse) -> String {
     let head = [
-        "node", "health", "release", "address", "zone", "leads", "replicas", "memory", "written",
+        "node",
+        "health",
+        "release",
+        "address",
+        "zone",
+        "leads",
+        "replicas",
+        "memory",
+        "written",
+        "disk free",
         "",
     ];
     let rows = status.nodes.iter().map(|node| {
@@ -89,6 +127,10 @@ fn nodes(status: &GetStatusResponse) -> String {
             node.replicas.to_string(),
             bytes(node.memory_bytes),
             bytes(node.written_bytes),
+            match node.disk_free_bytes {
+                0 => "-".to_owned(),
+                free => bytes(free),
+            },
             match (node.drained, has_replicas(status, node.node_id)) {
                 (true, true) => format!("draining {}", node.detail),
                 (true, false) => format!("drained {}", node.detail),
@@ -96,7 +138,7 @@ fn nodes(status: &GetStatusResponse) -> String {
             },
         ]
     });
-    table(head, &[0, 5, 6, 7, 8], rows)
+    table(head, &[0, 5, 6, 7, 8, 9], rows)
 }
 
 /// Whether the shard map places replicas on a node. Its own count is missing if it does not answer.
@@ -219,6 +261,33 @@ mod tests {
             voter: true,
             ..ReplicaStatus::default()
         }
+    }
+
+    #[test]
+    fn the_check_tells_a_degraded_cluster_from_one_that_does_not_sell() {
+        let status = |health: Health, stopped: &[u32]| {
+            let shard = |shard| ShardStatus {
+                shard,
+                leader_node: 1,
+                ..ShardStatus::default()
+            };
+            GetStatusResponse {
+                health: health.into(),
+                shards: vec![shard(0), shard(1)],
+                shards_without_leader: stopped.to_vec(),
+                ..GetStatusResponse::default()
+            }
+        };
+        assert_eq!(verdict(&status(Health::Ok, &[])), Exit::Ok);
+        assert_eq!(verdict(&status(Health::Unknown, &[])), Exit::Difference);
+        assert_eq!(verdict(&status(Health::Bad, &[0])), Exit::Difference);
+        assert_eq!(verdict(&status(Health::Bad, &[1])), Exit::Unavailable);
+        let mut restoring = status(Health::Bad, &[]);
+        restoring.being_restored = true;
+        assert_eq!(verdict(&restoring), Exit::Unavailable);
+        let mut of_earlier_release = status(Health::Unknown, &[]);
+        of_earlier_release.shards[1].leader_node = 0;
+        assert_eq!(verdict(&of_earlier_release), Exit::Unavailable);
     }
 
     #[test]

@@ -1,5 +1,7 @@
 //! Operations: changes of the cluster that go on without the operator who has started them.
 
+use std::time::Duration;
+
 use quorate_proto::{
     admin::{
         self, CancelOperationResponse, Health, ListOperationsResponse, StartOperationRequest,
@@ -70,9 +72,13 @@ pub(super) async fn cancel(
 }
 
 /// The operations, as far as this gateway knows, and whether they can go on.
-pub(super) async fn list(shared: &Shared, map: &ShardMap) -> ListOperationsResponse {
+pub(super) async fn list(
+    shared: &Shared,
+    map: &ShardMap,
+    deadline: Duration,
+) -> ListOperationsResponse {
     let operations: &[Operation] = &map.view().operations;
-    let system = status::of_system(shared, map).await;
+    let system = status::of_system(shared, map, deadline).await;
     // A leader is enough: it has the votes of a majority.
     let (health, detail) = match system.leader_node {
         0 => (system.health(), system.detail),

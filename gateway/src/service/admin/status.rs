@@ -1,12 +1,13 @@
 //! The state of every node, shard and program, from what the nodes report. A node that does not answer is unknown, and
-//! so is everything that only it could report.
+//! so is everything that only it could report. A shard that has lost its majority is bad, unless no node answers at all: then
+//! the fault may be this gateway's.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::future::join_all;
 use quorate_proto::{
     admin::{GetStatusResponse, Health, NodeStatus, ProgramStatus, ReplicaStatus, ShardStatus},
-    cluster::ShardInfo,
+    cluster::{ClusterView, ShardInfo},
     ids::{NodeId, ReplicaId, ShardId},
     internal::{ReplicaReport, StatusResponse},
     program::Program,
@@ -14,26 +15,36 @@ use quorate_proto::{
     time::timestamp,
 };
 
-use crate::{nodes::NodeCallError, service::Shared};
+use crate::{limits, nodes::NodeCallError, service::Shared};
 
 /// The report of each node of the view.
 type Reports = BTreeMap<NodeId, Result<StatusResponse, NodeCallError>>;
 
-pub(super) async fn get(shared: &Shared, map: &ShardMap) -> GetStatusResponse {
+pub(super) async fn get(shared: &Shared, map: &ShardMap, deadline: Duration) -> GetStatusResponse {
     let nodes = map.nodes().map(|info| info.id);
-    assemble(map, &reports(shared, nodes).await)
+    assemble(map, &reports(shared, nodes, deadline).await)
 }
 
 /// The state of the system shard alone.
-pub(super) async fn of_system(shared: &Shared, map: &ShardMap) -> ShardStatus {
+pub(super) async fn of_system(shared: &Shared, map: &ShardMap, deadline: Duration) -> ShardStatus {
     let hosts = map.system().placed().map(|(_, node)| node);
-    shard_status(map.system(), &reports(shared, hosts).await)
+    let reports = reports(shared, hosts, deadline).await;
+    shard_status(map.view(), map.system(), &reports)
 }
 
-/// Calls these nodes at once.
-async fn reports(shared: &Shared, nodes: impl Iterator<Item = NodeId>) -> Reports {
-    let known = &shared.shards.nodes;
-    let call = |node: NodeId| async move { (node, known.status(node).await) };
+/// Calls these nodes at once. Silent ones leave time for the answer to reach the caller before its deadline.
+async fn reports(
+    shared: &Shared,
+    nodes: impl Iterator<Item = NodeId>,
+    deadline: Duration,
+) -> Reports {
+    let (known, env) = (&shared.shards.nodes, shared.env());
+    let time_limit =
+        limits::NODE_STATUS_TIMEOUT.min(deadline.saturating_sub(env.monotonic()) * 3 / 4);
+    let call = |node: NodeId| async move {
+        let report = env.timeout(time_limit, known.status(node)).await;
+        (node, report.unwrap_or(Err(NodeCallError::TimedOut)))
+    };
     join_all(nodes.map(call)).await.into_iter().collect()
 }
 
@@ -48,40 +59,91 @@ pub(super) fn worst(healths: impl IntoIterator<Item = Health>) -> Health {
 }
 
 fn assemble(map: &ShardMap, reports: &Reports) -> GetStatusResponse {
-    let shards: Vec<ShardStatus> = std::iter::once(map.system())
-        .chain(map.shards())
-        .map(|shard| shard_status(shard, reports))
-        .collect();
+    let view = map.view();
+    let all = std::iter::once(map.system()).chain(map.shards());
+    let shards = all.clone().map(|shard| shard_status(view, shard, reports));
+    let shards: Vec<ShardStatus> = shards.collect();
+    let stopped = all.filter(|shard| !can_commit(shard, reports));
     let nodes: Vec<NodeStatus> = map
         .nodes()
         .map(|info| NodeStatus {
             address: info.address.clone(),
             zone: info.zone.clone(),
-            drained: map.view().drained.contains(&info.id),
-            ..node_status(map, info.id, &reports[&info.id])
+            drained: view.drained.contains(&info.id),
+            ..with_findings(node_status(map, info.id, &reports[&info.id]), view)
         })
         .collect();
     let healths = nodes.iter().map(NodeStatus::health);
     let healths = healths.chain(shards.iter().map(ShardStatus::health));
-    let is_being_restored = map.view().is_being_restored();
-    let healths = healths.chain(is_being_restored.then_some(Health::Bad));
+    let healths = healths.chain(view.is_being_restored().then_some(Health::Bad));
+    let stopped: Vec<u32> = stopped.map(|info| info.shard.get()).collect();
     GetStatusResponse {
         cluster_id: map.cluster_id().to_owned(),
-        founding: String::new(),
-        shards_without_leader: Vec::new(),
         view_version: map.version(),
-        fingerprint: map.view().fingerprint.clone(),
+        fingerprint: view.fingerprint.clone(),
+        founding: view
+            .founding
+            .map_or_else(String::new, |id| format!("{:016x}", id.get())),
         health: worst(healths).into(),
         programs: programs(map, reports),
+        detail: summary(map, &nodes, &stopped),
+        being_restored: view.is_being_restored(),
+        shards_without_leader: stopped,
         nodes,
         shards,
-        detail: match is_being_restored {
-            true => {
-                "a backup is being restored, and nobody can buy before it is complete".to_owned()
-            }
-            false => String::new(),
-        },
     }
+}
+
+/// What is wrong with the cluster, the worst first. `stopped`: the shards without a leader.
+fn summary(map: &ShardMap, nodes: &[NodeStatus], stopped: &[u32]) -> String {
+    let mut parts = Vec::new();
+    if map.view().is_being_restored() {
+        parts.push(
+            "a backup is being restored, and nobody can buy before it is complete".to_owned(),
+        );
+    }
+    let is_system = |shard: &&u32| **shard == ShardId::SYSTEM.get();
+    match stopped.iter().filter(|shard| !is_system(shard)).count() {
+        0 => {}
+        data => parts.push(format!(
+            "{data} of {} shards cannot sell",
+            map.shards().len()
+        )),
+    }
+    if stopped.iter().any(|shard| is_system(&shard)) {
+        parts.push("the system shard cannot record changes of the cluster".to_owned());
+    }
+    let mut bad = nodes.iter().filter(|node| node.health() == Health::Bad);
+    if let Some(first) = bad.next() {
+        parts.push(format!("node {}: {}", first.node_id, first.detail));
+        parts.extend(bad.map(|node| format!("node {} is bad too", node.node_id)));
+    }
+    match map.view().deferred.len() {
+        0 => {}
+        1 => parts.push("1 revocation waits for its shard".to_owned()),
+        deferred => parts.push(format!("{deferred} revocations wait for their shards")),
+    }
+    parts.join("; ")
+}
+
+/// Adds what the other nodes have found out about this one.
+fn with_findings(mut node: NodeStatus, view: &ClusterView) -> NodeStatus {
+    let id = NodeId(node.node_id);
+    let mut details = vec![node.detail.clone()];
+    if view.unresponsive.contains(&id) {
+        details.push("the system shard counts it as unresponsive".to_owned());
+        if node.health() == Health::Ok {
+            node.set_health(Health::Bad);
+        }
+    }
+    if view.absent.iter().any(|absent| absent.node == id) {
+        details.push(
+            "it has started without its disk: mount that again, or wait until its replicas are refilled".to_owned(),
+        );
+    }
+    details.retain(|detail| !detail.is_empty());
+    node.detail = details.join("; ");
+    node
 }
 
 fn node_status(
@@ -109,10 +171,11 @@ fn node_status(
     let failed = failed.map(|replica| format!("shard {}: {}", replica.shard, replica.failure));
     let (clock, certificate) = (report.clock.as_ref(), report.certificate.as_ref());
     let is_bad = failed.is_some()
+        || !report.faults.is_empty()
         || clock.is_some_and(|clock| clock.wrong)
         || certificate.is_some_and(|certificate| certificate.expired);
-    let details = failed
-        .into_iter()
+    let details = (report.faults.iter().cloned())
+        .chain(failed)
         .chain(clock.map(|clock| clock.detail.clone()))
         .chain(certificate.map(|certificate| certificate.detail.clone()));
     let details: Vec<String> = details.filter(|detail| !detail.is_empty()).collect();
@@ -123,6 +186,7 @@ fn node_status(
         replicas: count(&report.replicas),
         memory_bytes: report.memory_bytes,
         written_bytes: report.written_bytes,
+        disk_free_bytes: report.disk_free_bytes,
         release: report.release.clone(),
         certificate_expires_at: certificate.map(|it| timestamp(it.expires_ms)),
         authority_expires_at: certificate.map(|it| timestamp(it.authority_expires_ms)),
@@ -130,26 +194,34 @@ fn node_status(
     }
 }
 
-fn shard_status(shard: &ShardInfo, reports: &Reports) -> ShardStatus {
+fn shard_status(view: &ClusterView, shard: &ShardInfo, reports: &Reports) -> ShardStatus {
     let leader = leader(shard.shard, reports);
     let last_index = leader.map(|(_, replica)| replica.last_index);
     let replicas: Vec<ReplicaStatus> = shard
         .placed()
         .map(|(replica, node)| {
             let report = reports.get(&node);
-            replica_status(shard.shard, replica, node, report, last_index)
+            let mut status = replica_status(shard.shard, replica, node, report, last_index);
+            if status.health() == Health::Bad && view.is_absent(shard.shard, replica) {
+                "it is on a disk that the node has started without".clone_into(&mut status.detail);
+            }
+            status
         })
         .collect();
+    // The last one may be a replica that is still joining, and that nothing depends on.
+    let members = &replicas[..shard.replicas.len()];
+    let is_usable = |replica: &&ReplicaStatus| replica.voter && replica.health() == Health::Ok;
+    let (usable, all) = (members.iter().filter(is_usable).count(), members.len());
+    let is_stopped = !can_commit(shard, reports) && reports.values().any(Result::is_ok);
     let (health, detail) = match leader {
+        _ if is_stopped && 2 * usable <= all => (
+            Health::Bad,
+            format!("has no majority: only {usable} of {all} replicas can vote"),
+        ),
         Some((_, replica)) if !replica.clock_fault.is_empty() => {
             (Health::Bad, replica.clock_fault.clone())
         }
-        // The last one may be a replica that is still joining, and that nothing depends on.
-        _ => shard_health(
-            leader.is_some(),
-            voters(shard.shard, reports),
-            &replicas[..shard.replicas.len()],
-        ),
+        _ => shard_health(leader.is_some(), voters(shard.shard, reports), members),
     };
     ShardStatus {
         shard: shard.shard.get(),
@@ -180,6 +252,13 @@ fn leader(shard: ShardId, reports: &Reports) -> Option<(NodeId, &ReplicaReport)>
             replica.is_leader.then_some((*node, replica))
         })
         .max_by_key(|(_, replica)| (replica.term, replica.replica_id))
+}
+
+/// Whether the shard has a leader that can write, and a majority that can. A node whose disk hangs may still confirm its leader.
+fn can_commit(shard: &ShardInfo, reports: &Reports) -> bool {
+    let can_write = |node| !matches!(reports.get(&node), Some(Ok(report)) if report.disk_hangs);
+    leader(shard.shard, reports).is_some_and(|(node, _)| can_write(node))
+        && shard.has_majority(can_write)
 }
 
 /// Includes a replica that is being moved away: it votes until its successor does.
@@ -246,16 +325,17 @@ fn replica_status(
             format!("the node runs replica {} instead", found.replica_id),
         ),
         Some(found) => {
-            let health = match found.failure.is_empty() {
-                true => Health::Ok,
-                false => Health::Bad,
+            let (health, detail) = match &*found.failure {
+                "" if report.disk_hangs => (Health::Bad, "the disk hangs"),
+                "" => (Health::Ok, ""),
+                failure => (Health::Bad, failure),
             };
             let last_index = leader_last_index.unwrap_or(found.last_index);
             ReplicaStatus {
                 applied_index: found.applied_index,
                 lag: last_index.saturating_sub(found.applied_index),
                 voter: found.is_voter,
-                ..status(health, found.failure.clone())
+                ..status(health, detail.to_owned())
             }
         }
     }

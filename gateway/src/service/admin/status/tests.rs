@@ -2,7 +2,11 @@
 
 use super::*;
 use crate::directory::tests::{program, view_with_programs};
-use quorate_proto::internal::{CertificateReport, ClockReport};
+use quorate_proto::{
+    cluster::AbsentReplica,
+    ids::FoundingId,
+    internal::{CertificateReport, ClockReport},
+};
 
 /// Every node runs a replica of the system shard and of two shards; node 1 leads them all.
 fn healthy() -> Reports {
@@ -93,10 +97,88 @@ fn nodes_that_do_not_answer_are_unknown() {
     assert_eq!(shard.health(), Health::Unknown);
     assert!(shard.detail.starts_with("has a leader"), "{}", shard.detail);
     assert_eq!(shard.replicas[2].health(), Health::Unknown);
+    assert!(status_of_follower_lost.shards_without_leader.is_empty());
+}
 
-    reports.insert(NodeId(1), Err(NodeCallError::NotConnected));
-    let shard = &status(&reports).shards[1];
-    assert_eq!((shard.health(), shard.leader_node), (Health::Unknown, 0));
+#[test]
+fn a_lost_majority_is_bad_unless_no_node_answers() {
+    let mut reports = healthy();
+    let expected = [Health::Unknown, Health::Bad, Health::Unknown];
+    for (node, health) in (1..).zip(expected) {
+        reports.insert(NodeId(node), Err(NodeCallError::NotConnected));
+        let status = status(&reports);
+        assert_eq!(
+            (status.health(), status.shards[1].health()),
+            (health, health)
+        );
+        assert_eq!(status.shards_without_leader, [0, 1, 2]);
+        assert!(
+            status
+                .detail
+                .starts_with("2 of 2 shards cannot sell; the system shard")
+        );
+    }
+}
+
+fn report(reports: &mut Reports, node: u64) -> &mut StatusResponse {
+    reports.get_mut(&NodeId(node)).unwrap().as_mut().unwrap()
+}
+
+#[test]
+fn a_nearly_full_disk_makes_its_node_and_the_cluster_bad() {
+    let mut reports = healthy();
+    report(&mut reports, 2).faults = vec!["the disk is nearly full".to_owned()];
+    report(&mut reports, 2).disk_free_bytes = 5;
+    let status = status(&reports);
+    let node = &status.nodes[1];
+    assert_eq!((node.health(), node.disk_free_bytes), (Health::Bad, 5));
+    assert_eq!(status.health(), Health::Bad);
+    assert_eq!(status.detail, "node 2: the disk is nearly full");
+    assert_eq!(status.shards[1].health(), Health::Ok);
+}
+
+#[test]
+fn a_disk_that_hangs_counts_for_no_majority() {
+    let with_hung = |nodes: &[u64]| {
+        let mut reports = healthy();
+        for node in nodes {
+            report(&mut reports, *node).disk_hangs = true;
+        }
+        status(&reports)
+    };
+    let one = with_hung(&[3]);
+    assert_eq!(one.shards[1].health(), Health::Bad);
+    assert_eq!(one.shards[1].replicas[2].detail, "the disk hangs");
+    assert!(one.shards_without_leader.is_empty());
+    assert_eq!(with_hung(&[1]).shards_without_leader, [0, 1, 2]);
+    let two = with_hung(&[2, 3]);
+    assert_eq!(two.shards_without_leader, [0, 1, 2]);
+    assert!(two.shards[1].detail.starts_with("has no majority"));
+}
+
+#[test]
+fn what_the_cluster_knows_about_a_node_is_shown() {
+    let mut view = view_with_programs(7, "demo", 2, Vec::new()).view().clone();
+    view.founding = Some(FoundingId(0xab));
+    view.unresponsive = vec![NodeId(2)];
+    view.absent = vec![AbsentReplica {
+        shard: ShardId(2),
+        replica: ReplicaId(3),
+        node: NodeId(3),
+        disk: 9,
+    }];
+    let mut reports = healthy();
+    report(&mut reports, 3).replicas.pop();
+    let status = assemble(&ShardMap::new(&view).unwrap(), &reports);
+    assert_eq!(status.founding, "00000000000000ab");
+    assert_eq!(status.nodes[1].health(), Health::Bad);
+    assert!(status.nodes[1].detail.contains("unresponsive"));
+    assert!(status.nodes[2].detail.contains("without its disk"));
+    assert!(
+        status.shards[2].replicas[2]
+            .detail
+            .contains("started without")
+    );
 }
 
 #[test]

@@ -12,14 +12,14 @@ use quorate_core::Writes;
 use quorate_core::keys::raft::{LogKind, parse};
 use quorate_link::env::Env;
 use quorate_node::seams::{
-    Calls, Engine, Family, KeyRange, PeerUnreachable, ReadView, Row, RowOp, StorageError,
-    SystemError, VisitRow,
+    Calls, DiskSpace, Engine, Family, KeyRange, PeerUnreachable, ReadView, Row, RowOp,
+    StorageError, SystemError, VisitRow,
 };
 use quorate_proto::cluster::{SystemCommand, SystemOutcome};
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::{
-    ClusterEvent, DeliverStockRequest, DeliverStockResponse, PeerFrame, SnapshotFrame,
-    SnapshotReply,
+    CallBackResponse, ClusterEvent, DeliverStockRequest, DeliverStockResponse, NodeProcess,
+    PeerFrame, SnapshotFrame, SnapshotReply,
 };
 
 /// A deliberate bug.
@@ -157,6 +157,10 @@ impl Engine for BuggyEngine {
         self.engine.write_table(name, rows)
     }
 
+    fn space(&self) -> Option<DiskSpace> {
+        self.engine.space()
+    }
+
     fn remove_table(&self, name: &str) {
         self.engine.remove_table(name);
     }
@@ -196,12 +200,29 @@ impl Calls for BuggyCalls {
         self.calls.install_snapshot(node, frames)
     }
 
+    fn identify(
+        &self,
+        node: NodeId,
+        address: String,
+    ) -> BoxFuture<'static, Result<NodeProcess, PeerUnreachable>> {
+        self.calls.identify(node, address)
+    }
+
+    fn call_back(
+        &self,
+        node: NodeId,
+        address: String,
+    ) -> BoxFuture<'static, Result<CallBackResponse, PeerUnreachable>> {
+        self.calls.call_back(node, address)
+    }
+
     fn propose_system(
         &self,
         node: NodeId,
+        founding: u64,
         command: SystemCommand,
     ) -> BoxFuture<'static, Result<SystemOutcome, SystemError>> {
-        self.calls.propose_system(node, command)
+        self.calls.propose_system(node, founding, command)
     }
 
     fn watch(

@@ -16,7 +16,7 @@ use quorate_proto::internal::{PeerFrame, SnapshotHeader};
 use quorate_sim::coverage::Coverage;
 use quorate_sim::disk::SimDisk;
 use quorate_sim::executor::{DRIVER, Executor};
-use quorate_sim::net::dial::address;
+use quorate_sim::net::address::address;
 use quorate_sim::net::peers::{MessageObserver, NodeCalls};
 use quorate_sim::net::{Network, NetworkConditions, ProcessId};
 use quorate_sim::plan::START_UNIX_MS;
@@ -166,9 +166,12 @@ fn start(
         address: address(node),
         zone: format!("zone-{node}"),
     };
+    let addresses = (1..=shape.nodes).map(|node| (NodeId::new(node), address(node)));
+    let addresses = AddressBook::new(addresses);
     let calls = NodeCalls {
         network: network.clone(),
         here: node,
+        addresses: addresses.clone(),
         observer: Arc::clone(sent) as _,
         coverage: Coverage::default(),
     };
@@ -192,9 +195,7 @@ fn start(
         supported: SUPPORTED,
         engine: SimDisk::new(node).open(env.clone()),
         calls: Arc::new(calls),
-        addresses: AddressBook::new(
-            (1..=shape.nodes).map(|node| (NodeId::new(node), address(node))),
-        ),
+        addresses,
         upkeep: Upkeep::default(),
         env: env.clone(),
     };

@@ -8,6 +8,7 @@
 //!
 //! [`peers`] and [`dial`] implement the calls of nodes and gateways; [`faults`](crate::faults) decides what breaks.
 
+pub mod address;
 mod conditions;
 pub mod dial;
 pub mod peers;
@@ -38,8 +39,8 @@ pub struct Broken(pub &'static str);
 /// When a direction is cut for longer than this, its connections break, as keep-alives time out.
 const CUT_NOTICED_MAX: Duration = Duration::from_secs(4);
 const CUT_NOTICED_MIN: Duration = Duration::from_millis(800);
-/// How long connecting takes if there is no response.
-const CONNECT_TIME_MAX: Duration = Duration::from_secs(1);
+/// How long connecting takes if there is no response: the timeout of real nodes.
+const CONNECT_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// The network. Cheap to clone.
 #[derive(Clone)]
@@ -305,7 +306,7 @@ impl Network {
     ///
     /// # Errors
     /// The other process is down, or there is no response.
-    pub async fn connect(&self, from: ProcessId, to: ProcessId) -> Result<Connection, Broken> {
+    async fn connect(&self, from: ProcessId, to: ProcessId) -> Result<Connection, Broken> {
         let round_trip = self.delay(from, to) + self.delay(to, from);
         self.shared.env.sleep(round_trip).await;
         if self.is_cut(from, to) || self.is_cut(to, from) {
@@ -334,11 +335,10 @@ impl Network {
     /// There is no response. The request may have been executed.
     pub async fn call<T: Send + 'static>(
         &self,
-        from: ProcessId,
-        to: ProcessId,
+        connection: Connection,
         ask: impl FnOnce(Arc<RunningNode>) -> BoxFuture<'static, T> + Send + 'static,
     ) -> Result<T, Broken> {
-        let connection = self.connect(from, to).await?;
+        let Connection { from, to, .. } = connection;
         self.cross(connection, from, to).await?;
         let (env, serve) = self.served(connection)?;
         let (answer, answered) = tokio::sync::oneshot::channel();

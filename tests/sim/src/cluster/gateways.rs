@@ -11,7 +11,8 @@ use quorate_proto::program::{Program, ProgramDraft, sample};
 
 use super::{CLUSTER, Cluster, Gateway};
 use crate::net::ProcessId;
-use crate::net::dial::{GatewayDial, address};
+use crate::net::address::address;
+use crate::net::dial::GatewayDial;
 use crate::plan::{LIMIT, ZONE};
 use crate::point_of_sale::program;
 

@@ -16,7 +16,7 @@ use crate::coverage::Event;
 use crate::disk::Crash;
 use crate::invariants::NodeRun;
 use crate::net::ProcessId;
-use crate::net::dial::address;
+use crate::net::address::address;
 use crate::net::peers::NodeCalls;
 
 /// A node that stopped by itself is started again after this long.
@@ -116,10 +116,12 @@ impl Cluster {
             .plan()
             .node_ids()
             .map(|process| (NodeId::new(process), address(process)));
+        let addresses = AddressBook::new(addresses);
         let mut engine = disk_here.open(env.clone());
         let mut calls: Arc<dyn Calls> = Arc::new(NodeCalls {
             network: self.parts.network.clone(),
             here: process,
+            addresses: addresses.clone(),
             observer: Arc::new(self.parts.invariants.clone()),
             coverage: self.parts.coverage.clone(),
         });
@@ -138,7 +140,7 @@ impl Cluster {
             supported: node.supported,
             engine,
             calls,
-            addresses: AddressBook::new(addresses),
+            addresses,
             upkeep: self.plan().upkeep,
             env,
         }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use quorate_node::seams::{Family, KeyRange, Row, RowOp, StorageError};
+use quorate_node::seams::{DiskSpace, Family, KeyRange, Row, RowOp, StorageError};
 
 use super::damaged::Damaged;
 use super::{Crash, CrashReport, DiskFaults, Latency};
@@ -104,6 +104,9 @@ pub(super) struct DiskContent {
 }
 
 const FULL: &str = "no space left on device";
+
+/// Size of a disk, bytes. The rows of a simulation take next to nothing of it.
+const CAPACITY: u64 = 1 << 30;
 
 impl DiskContent {
     pub(super) fn new(prng: Prng) -> Self {
@@ -322,6 +325,14 @@ impl DiskContent {
             self.tables.remove(name);
         }
         Ok(())
+    }
+
+    pub(super) fn space(&self) -> DiskSpace {
+        DiskSpace {
+            capacity: CAPACITY,
+            free: if self.faults.full > 0 { 0 } else { CAPACITY },
+            used: 0,
+        }
     }
 
     /// The duration of the next operation.

@@ -6,7 +6,9 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use quorate_core::{ReadError, StateReader, Writes};
 use quorate_link::env::Env;
-use quorate_node::seams::{Engine, Family, KeyRange, ReadView, Row, RowOp, StorageError, VisitRow};
+use quorate_node::seams::{
+    DiskSpace, Engine, Family, KeyRange, ReadView, Row, RowOp, StorageError, VisitRow,
+};
 
 use super::Latency;
 use super::content::{DiskContent, Rows};
@@ -170,6 +172,10 @@ impl Engine for SimEngine {
             self.disk(ACTION)?.put_table(name, rows, true)
         }
         .boxed()
+    }
+
+    fn space(&self) -> Option<DiskSpace> {
+        Some(self.disk("reading the free space").ok()?.space())
     }
 
     fn remove_table(&self, name: &str) {

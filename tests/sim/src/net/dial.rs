@@ -20,17 +20,6 @@ use quorate_proto::internal::{
 
 use super::{Broken, Connection, Network, ProcessId};
 
-/// The address of a node.
-pub fn address(node: ProcessId) -> String {
-    format!("node-{node}:1")
-}
-
-/// The node with this address.
-pub fn process_of(address: &str) -> Option<ProcessId> {
-    let name = address.strip_prefix("node-")?;
-    name.split(':').next()?.parse().ok()
-}
-
 /// Connects one gateway to nodes.
 pub struct GatewayDial {
     /// The network.
@@ -42,13 +31,13 @@ pub struct GatewayDial {
 impl Dial for GatewayDial {
     fn dial(
         &self,
-        _node: Option<NodeId>,
+        node: Option<NodeId>,
         address: &str,
     ) -> BoxFuture<'static, Result<Arc<dyn NodeConnection>, LinkError>> {
-        let (network, here, node) = (self.network.clone(), self.here, process_of(address));
+        let (network, here, address) = (self.network.clone(), self.here, address.to_owned());
         async move {
-            let node = node.ok_or_else(|| LinkError::new("unknown address"))?;
-            let connection = network.connect(here, node).await.map_err(LinkError::new)?;
+            let dialled = network.dial(here, node, &address).await;
+            let connection = dialled.map_err(LinkError::new)?;
             let link = GatewayLink {
                 network,
                 connection,
@@ -96,7 +85,9 @@ impl NodeConnection for GatewayLink {
         async move {
             let asked = stream::once(async move { request }).boxed();
             let handler = Box::new(
-                |node: &Arc<RunningNode>, _: BoxStream<'static, WatchRequest>| node.watch(),
+                |node: &Arc<RunningNode>, _: BoxStream<'static, WatchRequest>| {
+                    node.watch_for_gateway()
+                },
             );
             let opened = network.open(connection, asked, handler).await;
             opened.map(incoming).map_err(LinkError::new)
@@ -123,8 +114,7 @@ impl NodeConnection for GatewayLink {
             let change = change.map_err(|error| SystemError::Refused(error.to_string()))?;
             let ask =
                 |node: Arc<RunningNode>| async move { node.change_setting(change).await }.boxed();
-            let Connection { from, to, .. } = connection;
-            match network.call(from, to, ask).await {
+            match network.call(connection, ask).await {
                 Ok(Ok(outcome)) => Ok(ProposeSystemResponse {
                     outcome: encoding::encode(&outcome).into(),
                 }),

@@ -3,17 +3,18 @@
 use std::sync::Arc;
 
 use futures_util::stream::{self, BoxStream};
-use futures_util::{FutureExt as _, StreamExt as _};
+use futures_util::{FutureExt as _, StreamExt as _, TryFutureExt as _};
 use quorate_link::BoxFuture;
-use quorate_node::seams::{Calls, PeerUnreachable, RunningNode, SystemError};
+use quorate_node::seams::{AddressBook, Calls, PeerUnreachable, RunningNode, SystemError};
 use quorate_proto::cluster::{SystemCommand, SystemOutcome};
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::{
-    ClusterEvent, DeliverStockRequest, DeliverStockResponse, PeerFrame, SnapshotFrame,
-    SnapshotHeader, SnapshotReply, WatchRequest, envelope,
+    CallBackResponse, ClusterEvent, DeliverStockRequest, DeliverStockResponse, NodeProcess,
+    PeerFrame, SnapshotFrame, SnapshotHeader, SnapshotReply, WatchRequest, envelope,
 };
 
-use super::{Broken, Network, ProcessId, copied};
+use super::address::node_of;
+use super::{Broken, Connection, Network, ProcessId, copied};
 use crate::coverage::{Coverage, Event};
 
 /// Observes every message between nodes when it is sent.
@@ -29,8 +30,10 @@ pub trait MessageObserver: Send + Sync + 'static {
 pub struct NodeCalls {
     /// The network.
     pub network: Network,
-    /// The calling node.
+    /// The calling process.
     pub here: ProcessId,
+    /// Where it looks for the other nodes.
+    pub addresses: Arc<AddressBook>,
     /// Observes the messages.
     pub observer: Arc<dyn MessageObserver>,
     /// Counts events.
@@ -44,6 +47,35 @@ fn unreachable(node: NodeId, broken: Broken) -> PeerUnreachable {
     }
 }
 
+impl NodeCalls {
+    /// Connects to the first address of a node that answers.
+    fn dial(&self, node: NodeId) -> impl Future<Output = Result<Connection, Broken>> + use<> {
+        let (network, here, addresses) = (self.network.clone(), self.here, self.addresses.of(node));
+        async move {
+            let mut dialled = Err(Broken("its address is unknown"));
+            for address in addresses {
+                dialled = network.dial(here, Some(node), &address).await;
+                if dialled.is_ok() {
+                    break;
+                }
+            }
+            dialled
+        }
+    }
+
+    /// Makes a unary call over a new connection.
+    fn call<T: Send + 'static>(
+        &self,
+        node: NodeId,
+        ask: impl FnOnce(Arc<RunningNode>) -> BoxFuture<'static, T> + Send + 'static,
+    ) -> BoxFuture<'static, Result<T, PeerUnreachable>> {
+        let (network, dial) = (self.network.clone(), self.dial(node));
+        let call = async move { network.call(dial.await?, ask).await };
+        call.map_err(move |broken| unreachable(node, broken))
+            .boxed()
+    }
+}
+
 impl Calls for NodeCalls {
     fn exchange(
         &self,
@@ -51,10 +83,11 @@ impl Calls for NodeCalls {
         frames: BoxStream<'static, PeerFrame>,
     ) -> BoxFuture<'static, Result<BoxStream<'static, PeerFrame>, PeerUnreachable>> {
         let (network, here, observer) = (self.network.clone(), self.here, self.observer.clone());
+        let dial = self.dial(node);
         async move {
             let lost = |broken| unreachable(node, broken);
-            let connection = network.connect(here, node.get()).await.map_err(lost)?;
-            let there = node.get();
+            let connection = dial.await.map_err(lost)?;
+            let there = connection.to;
             let (asking, repeating) = (observer.clone(), network.clone());
             let frames = frames.map(move |mut frame| {
                 asking.frame(here, &frame);
@@ -63,7 +96,7 @@ impl Calls for NodeCalls {
             });
             let handler = Box::new(
                 move |node: &Arc<RunningNode>, frames: BoxStream<'static, PeerFrame>| {
-                    let replies = node.exchange(NodeId::new(here), frames);
+                    let replies = node.exchange(node_of(here), frames);
                     replies
                         .inspect(move |frame| observer.frame(there, frame))
                         .boxed()
@@ -81,7 +114,7 @@ impl Calls for NodeCalls {
         frames: BoxStream<'static, SnapshotFrame>,
     ) -> BoxFuture<'static, Result<SnapshotReply, PeerUnreachable>> {
         let (network, here, coverage) = (self.network.clone(), self.here, self.coverage.clone());
-        let observer = self.observer.clone();
+        let (observer, dial) = (self.observer.clone(), self.dial(node));
         let frames = frames.inspect(move |frame| {
             if let Some(header) = &frame.header {
                 observer.snapshot(here, header);
@@ -89,7 +122,7 @@ impl Calls for NodeCalls {
         });
         async move {
             let lost = |broken| unreachable(node, broken);
-            let connection = network.connect(here, node.get()).await.map_err(lost)?;
+            let connection = dial.await.map_err(lost)?;
             let handler = Box::new(
                 move |node: &Arc<RunningNode>, frames: BoxStream<'static, SnapshotFrame>| {
                     let node = Arc::clone(node);
@@ -112,33 +145,59 @@ impl Calls for NodeCalls {
         .boxed()
     }
 
+    fn identify(
+        &self,
+        node: NodeId,
+        address: String,
+    ) -> BoxFuture<'static, Result<NodeProcess, PeerUnreachable>> {
+        let (network, here) = (self.network.clone(), self.here);
+        let call = async move {
+            let connection = network.dial(here, Some(node), &address).await?;
+            let ask = |node: Arc<RunningNode>| async move { node.identify() }.boxed();
+            network.call(connection, ask).await
+        };
+        call.map_err(move |broken| unreachable(node, broken))
+            .boxed()
+    }
+
+    fn call_back(
+        &self,
+        node: NodeId,
+        address: String,
+    ) -> BoxFuture<'static, Result<CallBackResponse, PeerUnreachable>> {
+        let from = node_of(self.here);
+        self.call(node, move |node| {
+            async move { node.call_back(from, address).await }.boxed()
+        })
+    }
+
     fn propose_system(
         &self,
         node: NodeId,
+        founding: u64,
         command: SystemCommand,
     ) -> BoxFuture<'static, Result<SystemOutcome, SystemError>> {
-        let (network, here) = (self.network.clone(), self.here);
-        async move {
-            let ask = move |node: Arc<RunningNode>| {
-                async move { node.propose_system(NodeId::new(here), command).await }.boxed()
-            };
-            let result = network.call(here, node.get(), ask).await;
-            result.unwrap_or(Err(SystemError::OutcomeUnknown))
-        }
-        .boxed()
+        let from = node_of(self.here);
+        let call = self.call(node, move |node| {
+            async move { node.propose_system(from, founding, command).await }.boxed()
+        });
+        call.map(|answer| answer.unwrap_or(Err(SystemError::OutcomeUnknown)))
+            .boxed()
     }
 
     fn watch(
         &self,
         node: NodeId,
     ) -> BoxFuture<'static, Result<BoxStream<'static, ClusterEvent>, SystemError>> {
-        let (network, here) = (self.network.clone(), self.here);
+        let (network, dial) = (self.network.clone(), self.dial(node));
         async move {
             let lost = |_: Broken| SystemError::Unavailable;
-            let connection = network.connect(here, node.get()).await.map_err(lost)?;
+            let connection = dial.await.map_err(lost)?;
             let asked = stream::once(async { WatchRequest::default() }).boxed();
             let handler = Box::new(
-                |node: &Arc<RunningNode>, _: BoxStream<'static, WatchRequest>| node.watch(),
+                |node: &Arc<RunningNode>, _: BoxStream<'static, WatchRequest>| {
+                    node.watch_for_node()
+                },
             );
             network.open(connection, asked, handler).await.map_err(lost)
         }
@@ -150,13 +209,12 @@ impl Calls for NodeCalls {
         node: NodeId,
         request: DeliverStockRequest,
     ) -> BoxFuture<'static, Result<DeliverStockResponse, PeerUnreachable>> {
-        let (network, here, request) = (self.network.clone(), self.here, copied(&request));
+        let request = copied(&request);
+        let call = self.call(node, |node| {
+            async move { node.deliver_stock(request).await }.boxed()
+        });
         async move {
-            let ask =
-                |node: Arc<RunningNode>| async move { node.deliver_stock(request).await }.boxed();
-            let answered = network.call(here, node.get(), ask).await;
-            let answered = answered.map_err(|broken| unreachable(node, broken))?;
-            match answered {
+            match call.await? {
                 Ok(response) => Ok(copied(&response)),
                 Err(error) => Err(PeerUnreachable {
                     node,

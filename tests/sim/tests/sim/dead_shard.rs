@@ -91,10 +91,12 @@ pub(crate) fn ask(
             epoch: 0,
             time_left_ms: 10_000,
             body: Some(body.clone()),
+            ..ShardCommand::default()
         });
         let frame = CommandFrame {
             cluster_id: "sim".to_owned(),
             commands: commands.collect(),
+            keeps_alive: false,
         };
         let frames = stream::once(std::future::ready(frame)).boxed();
         let leader = leader(nodes, SOURCE).expect("the shard has a leader");

@@ -65,6 +65,7 @@ fn a_forged_term_does_not_stop_a_cluster() {
                 }],
                 disk: None,
                 sent_at_ms: env.unix_ms(),
+                condition: None,
             };
             let frames = stream::once(std::future::ready(frame)).chain(stream::pending());
             let mut replies = node.exchange(NodeId::new(INTRUDER), frames.boxed());

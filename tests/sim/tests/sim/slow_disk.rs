@@ -30,6 +30,7 @@ fn write_all_the_time(cluster: &Cluster, leader: &RunningNode) {
     let command = encoding::encode(&CommandBody::ForgetSessions { site_code });
     let frame = move |commands| CommandFrame {
         cluster_id: "sim".to_owned(),
+        keeps_alive: false,
         commands: vec![
             ShardCommand {
                 correlation: 1,
@@ -37,6 +38,7 @@ fn write_all_the_time(cluster: &Cluster, leader: &RunningNode) {
                 epoch: 0,
                 time_left_ms: 60_000,
                 body: Some(shard_command::Body::Write(command.clone().into())),
+                ..ShardCommand::default()
             };
             commands
         ],

@@ -89,6 +89,7 @@ impl Cluster {
         let calls = NodeCalls {
             network: self.network.clone(),
             here: node,
+            addresses: support::addresses(),
             observer: Arc::clone(&self.frames) as _,
             coverage: Coverage::default(),
         };

@@ -16,8 +16,8 @@ use quorate_proto::cluster::{ClusterView, SystemCommand, SystemOutcome};
 use quorate_proto::encoding;
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::{
-    ClusterEvent, DeliverStockRequest, DeliverStockResponse, PeerFrame, SnapshotFrame,
-    SnapshotReply,
+    CallBackResponse, ClusterEvent, DeliverStockRequest, DeliverStockResponse, NodeProcess,
+    PeerFrame, SnapshotFrame, SnapshotReply,
 };
 use quorate_proto::version::SupportedVersions;
 use quorate_sim::disk::SimDisk;
@@ -47,6 +47,11 @@ pub(crate) fn cluster(shards: u32) -> ClusterConfig {
         step_pause: Duration::ZERO,
         shard_limits: ShardLimits::default(),
     }
+}
+
+/// The addresses of all nodes, which never change.
+pub(crate) fn addresses() -> Arc<AddressBook> {
+    AddressBook::new((1..=NODES).map(|node| (NodeId::new(node), format!("node-{node}:1"))))
 }
 
 /// Holds a node once it has started.
@@ -82,9 +87,7 @@ pub(crate) fn start_with(
         supported,
         engine: disk.open(env.clone()),
         calls,
-        addresses: AddressBook::new(
-            (1..=NODES).map(|node| (NodeId::new(node), format!("node-{node}:1"))),
-        ),
+        addresses: addresses(),
         // Logs are purged at once, so that a new replica needs a snapshot.
         upkeep: Upkeep {
             flush_interval: Duration::from_millis(500),
@@ -170,9 +173,26 @@ impl Calls for Peers {
         unreachable(node)
     }
 
+    fn identify(
+        &self,
+        node: NodeId,
+        _: String,
+    ) -> BoxFuture<'static, Result<NodeProcess, PeerUnreachable>> {
+        unreachable(node)
+    }
+
+    fn call_back(
+        &self,
+        node: NodeId,
+        _: String,
+    ) -> BoxFuture<'static, Result<CallBackResponse, PeerUnreachable>> {
+        unreachable(node)
+    }
+
     fn propose_system(
         &self,
         _: NodeId,
+        _: u64,
         _: SystemCommand,
     ) -> BoxFuture<'static, Result<SystemOutcome, SystemError>> {
         match self.proposals {

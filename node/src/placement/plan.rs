@@ -499,7 +499,7 @@ mod tests {
             .collect()
     }
 
-    /// Voters and learners, all of which have the whole log of 1,000 entries.
+    /// Voters and learners, all of which answer and have the whole log of 1,000 entries.
     fn members(voters: &[(u64, u64)], learners: &[(u64, u64)]) -> Members {
         let nodes = nodes(&[voters, learners].concat());
         Members {
@@ -507,6 +507,7 @@ mod tests {
             learners: learners.iter().map(|(replica, _)| *replica).collect(),
             last_index: 1_000,
             matched: nodes.keys().map(|replica| (*replica, 1_000)).collect(),
+            answering: nodes.keys().copied().collect(),
             nodes,
             ..Members::default()
         }
@@ -604,6 +605,18 @@ mod tests {
         assert_eq!(next(&current), Some(voters));
         current = members(&[(1, 1), (2, 2), (4, 3)], &[]);
         assert_eq!(next(&current), None);
+    }
+
+    #[test]
+    fn voters_change_only_while_the_learner_and_both_majorities_answer() {
+        let wanted = shard(1, &[(1, 1), (2, 2), (4, 3)]);
+        for (answering, changes) in [(&[2, 3][..], false), (&[4], false), (&[2, 4], true)] {
+            let current = Members {
+                answering: answering.iter().copied().collect(),
+                ..members(&[(1, 1), (2, 2), (3, 3)], &[(4, 3)])
+            };
+            assert_eq!(next(&wanted, &current).is_some(), changes, "{answering:?}");
+        }
     }
 
     #[test]

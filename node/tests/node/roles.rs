@@ -9,8 +9,9 @@ use quorate_proto::internal::cluster_client::ClusterClient;
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::shard_client::ShardClient;
 use quorate_proto::internal::{
-    AuditStockRequest, DeliverStockRequest, DigestRequest, PeerFrame, ProposeForNodeRequest,
-    ProposeSystemRequest, StatusRequest, WatchRequest, WatchSitesRequest,
+    AuditStockRequest, CallBackRequest, DeliverStockRequest, DigestRequest, IdentifyRequest,
+    PeerFrame, ProposeForNodeRequest, ProposeSystemRequest, StatusRequest, WatchRequest,
+    WatchSitesRequest,
 };
 use quorate_proto::status::{ErrorReason, reason_of};
 use quorate_proto::version::SupportedVersions;
@@ -102,6 +103,14 @@ async fn allowed(cluster: &Cluster, role: &Role) -> Vec<&'static str> {
             "InstallSnapshot",
             refused(peers.install_snapshot(tokio_stream::empty()).await),
         ),
+        (
+            "Identify",
+            refused(peers.identify(IdentifyRequest {}).await),
+        ),
+        (
+            "CallBack",
+            refused(peers.call_back(CallBackRequest::default()).await),
+        ),
     ];
     let allowed = refusals.into_iter().filter(|(_, refused)| !refused);
     allowed.map(|(call, _)| call).collect()
@@ -139,12 +148,14 @@ async fn each_role_may_only_make_its_own_calls() {
         "DeliverStock",
         "Peer/Exchange",
         "InstallSnapshot",
+        "Identify",
+        "CallBack",
     ];
     let member = Role::Node(NodeId::new(2));
     assert_eq!(allowed(&cluster, &member).await, of_nodes);
     // It may join, but sends no Raft messages, snapshots or deliveries before it has.
     let stranger = Role::Node(NodeId::new(9));
-    let of_strangers = ["Watch", "ProposeForNode"];
+    let of_strangers = ["Watch", "ProposeForNode", "Identify", "CallBack"];
     assert_eq!(allowed(&cluster, &stranger).await, of_strangers);
     cluster.stop().await;
 }
@@ -270,8 +281,10 @@ async fn a_node_cannot_send_messages_in_the_name_of_another() {
     // The caller's side stays open.
     let frames = tokio_stream::once(frame).chain(tokio_stream::pending());
     let replies = PeerClient::new(channel).exchange(frames).await.unwrap();
-    let mut replies = replies.into_inner();
-    let ended = cluster.env.timeout(TIMEOUT, replies.message()).await;
-    assert!(matches!(ended, Ok(Ok(None))), "{ended:?}");
+    // A node introduces itself before it reads anything.
+    let replies = replies.into_inner().collect::<Result<Vec<PeerFrame>, _>>();
+    let replies = cluster.env.timeout(TIMEOUT, replies).await;
+    let replies = replies.expect("the stream ends").unwrap();
+    assert!(replies.iter().all(|frame| frame.envelopes.is_empty()));
     cluster.stop().await;
 }

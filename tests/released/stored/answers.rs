@@ -3,13 +3,39 @@
 use std::{fs, path::Path};
 
 use anyhow::ensure;
-use quorate_released::{browser, scene::Scene, transcript::Transcript};
+use quorate_core::version::SUPPORTED;
+use quorate_proto::admin::GetStatusResponse;
+use quorate_released::{
+    browser,
+    scene::{OPERATOR, Scene},
+    transcript::Transcript,
+};
 
 use crate::{PROGRAM, fixture};
 
 #[tokio::test]
 async fn b_disks_after_a_clean_stop() -> anyhow::Result<()> {
     check("b", "stopped.jsonl", |_| Ok(())).await
+}
+
+/// The fixture holds the cluster version.
+#[tokio::test]
+async fn b_disks_at_the_latest_cluster_version() -> anyhow::Result<()> {
+    let (mut transcript, mut scene) = open("b", "stopped.jsonl").await?;
+    // The upgrade is in the audit log.
+    let exchanges = &mut transcript.exchanges;
+    exchanges.retain(|exchange| !exchange.command.starts_with("admin audit"));
+    let checked = async {
+        let finished = scene.ask(OPERATOR, "admin upgrade finish").await?;
+        let version = &finished["output"]["cluster_version"];
+        ensure!(version == SUPPORTED.last.get(), "{finished}");
+        let is_named = async |status: &GetStatusResponse| !status.founding.is_empty();
+        let cluster = &scene.cluster;
+        cluster.await_status("it has a founding", is_named).await?;
+        transcript.check(&scene).await
+    };
+    let checked = checked.await;
+    scene.kept_on_failure(checked)
 }
 
 #[tokio::test]

@@ -1,5 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod aging;
+mod lost;
 mod operations;
 mod pepper;
 mod restore;
@@ -37,6 +39,14 @@ fn node(id: u64, incarnation: u64) -> NodeInfo {
         address: format!("127.0.0.1:{}", 7000 + id),
         zone: "a".to_owned(),
         supported: SupportedVersions::default(),
+    }
+}
+
+/// A node of this build.
+fn current(id: u64, incarnation: u64) -> NodeInfo {
+    NodeInfo {
+        supported: crate::version::SUPPORTED,
+        ..node(id, incarnation)
     }
 }
 
@@ -98,6 +108,16 @@ impl Cluster {
         cluster
     }
 
+    /// A formed cluster with so many nodes of this build.
+    fn current(shards: u32, nodes: u64) -> Self {
+        let nodes: Vec<u64> = (1..=nodes).collect();
+        let mut cluster = Self::formed(shards, &nodes);
+        for id in nodes {
+            cluster.apply(register_founding(current(id, 1))).unwrap();
+        }
+        cluster
+    }
+
     /// The version of the view after the command, or why it was refused. Checks that the version changes exactly when
     /// the view does, and that every view is a valid map.
     fn apply(&mut self, command: SystemCommand) -> Result<u64, String> {
@@ -106,7 +126,9 @@ impl Cluster {
         let mut overlay = Overlay::new(&before);
         let logged: SystemCommand = codec::decode(&codec::encode(&command)).unwrap();
         assert_eq!(logged, command);
-        let outcome = super::apply(&mut overlay, ClusterVersion::FIRST, &logged).unwrap();
+        let version = self.view().map(|view| view.cluster_version);
+        let version = version.unwrap_or(ClusterVersion::FIRST);
+        let outcome = super::apply(&mut overlay, version, &logged).unwrap();
         for (key, value) in overlay.into_writes() {
             self.rows.insert(key, value.unwrap());
         }

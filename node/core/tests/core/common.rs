@@ -282,6 +282,19 @@ impl Shard {
         }
     }
 
+    /// Applies an empty entry of this version.
+    pub(crate) fn enter(&mut self, version: ClusterVersion) {
+        let batch = Batch {
+            time_ms: self.now_ms,
+            commands: Vec::new(),
+        };
+        let mut overlay = Overlay::new(&self.rows);
+        ledger::apply_batch(&mut overlay, SHARD, version, &batch).unwrap();
+        let writes = overlay.into_writes().into_iter();
+        let written = writes.filter_map(|(key, value)| Some((key, value?)));
+        self.rows.extend(written.collect::<Vec<_>>());
+    }
+
     /// Applies commands as one batch at `now_ms`.
     pub(crate) fn batch(&mut self, bodies: Vec<CommandBody>) -> Vec<Outcome> {
         self.commands(bodies.into_iter().map(command).collect())

@@ -3,7 +3,7 @@
 use quorate_core::{ledger::site_state, limits};
 use quorate_proto::{
     command::{AcceptDeviceSlips, CommandBody, CountSession, PutDevice, RevokeDevice},
-    ids::DeviceId,
+    ids::{ClusterVersion, DeviceId},
     outcome::{CommandErrorKind, Outcome, PutDeviceOutcome, RevocationOutcome, SessionOutcome},
     query::{Answer, DeviceAnswer, DevicesAnswer, Query},
     ring::even_split,
@@ -296,4 +296,21 @@ fn a_revoked_key_is_known_in_the_shard_of_its_id() {
         error_kind(&shard.apply(block)),
         CommandErrorKind::WrongShard
     );
+}
+
+#[test]
+fn a_full_site_makes_room_once_the_slips_of_a_revoked_device_are_too_old() {
+    let mut shard = shard();
+    shard.enter(ClusterVersion::SECOND);
+    let full = limits::SITE_DEVICES_MAX as u32;
+    shard.batch((3..=full).map(|device| enroll(device, 3, None)).collect());
+    shard.apply(revoke(1, 2, "kim"));
+
+    shard.now_ms += limits::DELETION_MS - 1;
+    let refused = shard.apply(enroll(full + 1, 4, None));
+    assert_eq!(error_kind(&refused), CommandErrorKind::TooMany);
+    shard.now_ms += 1;
+    let enrolled = shard.apply(enroll(full + 1, 4, None));
+    assert_eq!(enrolled, Outcome::PutDevice(PutDeviceOutcome::Enrolled));
+    assert_eq!((key(&shard, 1), key(&shard, 2)), (Some([1; 32]), None));
 }

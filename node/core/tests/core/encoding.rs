@@ -224,6 +224,7 @@ fn logged_commands_are_decoded_strictly() {
     check_variants(&samples::commands());
     let commands: Vec<_> = samples::system_commands()
         .into_iter()
+        .chain(samples::second_system_commands())
         .map(|(_, command)| command)
         .collect();
     commands.iter().for_each(check_stored);
@@ -269,6 +270,8 @@ fn stored_values_are_decoded_strictly() {
     check_stored(&samples::program());
     check_stored(&samples::program_with_everything());
     check_stored(&samples::view());
+    check_stored(&samples::second_view());
+    check_stored(&samples::program_with_zone_rules());
 }
 
 #[test]

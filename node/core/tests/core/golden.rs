@@ -149,6 +149,11 @@ fn values_are_unchanged() {
         ("retired-units", codec::encode(&samples::sold_units())),
         ("batch", codec::encode(&samples::batch())),
         ("view", codec::encode(&samples::view())),
+        ("view-second", codec::encode(&samples::second_view())),
+        (
+            "program-with-zone-rules",
+            codec::encode(&samples::program_with_zone_rules()),
+        ),
         ("stock", codec::encode(&samples::stock_record())),
         ("stock-journal", codec::encode(&samples::stock_journal())),
         ("site-sale", codec::encode(&samples::site_sale())),
@@ -157,6 +162,7 @@ fn values_are_unchanged() {
         ("revoked-key", codec::encode(&samples::revoked_key())),
     ];
     let commands = samples::system_commands().into_iter();
+    let commands = commands.chain(samples::second_system_commands());
     vectors.extend(commands.map(|(name, command)| (name, codec::encode(&command))));
     vectors.extend(samples::raft_rows());
     check("values.hex", &vectors);

@@ -15,8 +15,8 @@ use quorate_proto::{
     audit::{AuditEntry, OperatorAction},
     backup::{BackupId, ClusterSettings, Restore, RestoreStep, StoredRow},
     cluster::{
-        ClusterView, JoiningReplica, NodeInfo, PendingChange, ProtectedChange, RestoredCluster,
-        SessionLimit, SettingChange, ShardInfo, SystemCommand, SystemOutcome,
+        AbsentReplica, ClusterView, JoiningReplica, NodeInfo, PendingChange, ProtectedChange,
+        RestoredCluster, SessionLimit, SettingChange, ShardInfo, SystemCommand, SystemOutcome,
     },
     command::{
         AcceptDeviceSlips, Batch, Command, CommandBody, CopyRecord, CountSession, DeliverStock,
@@ -26,10 +26,11 @@ use quorate_proto::{
         AuditedStock, DayCounts, DayKey, ReasonCounts, RecordTotals, ShadowCounts, ShadowRow,
         ShardSummary, ShardTotals, SoldUnits, StockAudit,
     },
+    deferred::{Deferred, DeferredWrite},
     encoding,
     ids::{
-        ClusterVersion, Epoch, GroundId, NodeId, ProductId, ReplicaId, RingPosition, RuleId,
-        ShardId, SiteType,
+        ClusterVersion, Epoch, FoundingId, GroundId, NodeId, ProductId, ReplicaId, RingPosition,
+        RuleId, ShardId, SiteType,
     },
     operation::{
         Operation, OperationKind, OperationResult, Plan, ReplicaMove, ShardSplit, Waiting,
@@ -41,7 +42,7 @@ use quorate_proto::{
     },
     program::{
         BirthYearLimit, BirthYears, Digits, Product, Program, ProgramDraft, ProxyGround, Rotation,
-        RotationDigit, Rule, RuleState, WindowKind,
+        RotationDigit, Rule, RuleState, WindowKind, ZoneRules,
     },
     query::{
         Answer, DeviceAnswer, DevicesAnswer, Page, PageRequest, Query, StockAnswer, TimeRange,
@@ -816,10 +817,6 @@ fn node() -> NodeInfo {
 
 pub(crate) fn view() -> ClusterView {
     ClusterView {
-        founding: None,
-        absent: Vec::new(),
-        unresponsive: Vec::new(),
-        deferred: Vec::new(),
         version: 3,
         cluster_id: "demo".to_owned(),
         fingerprint: "ab".repeat(32),
@@ -863,7 +860,96 @@ pub(crate) fn view() -> ClusterView {
             complete: false,
         }),
         peppers: Some(common::peppers(2)),
+        ..ClusterView::default()
     }
+}
+
+/// With what the second cluster version has added.
+pub(crate) fn second_view() -> ClusterView {
+    ClusterView {
+        founding: Some(FoundingId(0x0123_4567_89ab_cdef)),
+        absent: vec![AbsentReplica {
+            shard: ShardId(1),
+            replica: ReplicaId(1),
+            node: NodeId(1),
+            disk: 76,
+        }],
+        unresponsive: vec![NodeId(2)],
+        deferred: deferred(),
+        ..view()
+    }
+}
+
+/// One write of each kind.
+pub(crate) fn deferred() -> Vec<Deferred> {
+    let revocation = RevokeDevice {
+        site_code: site_code(1),
+        device_id: common::device_id(),
+        order: RevocationOrder {
+            operator: "kim".to_owned(),
+            reason: "stolen".to_owned(),
+        },
+    };
+    let writes = [
+        DeferredWrite::Action(OperatorAction::new("kim", "revoke-device", "P-1")),
+        DeferredWrite::Revocation(revocation),
+        DeferredWrite::BlockedKey([6; 32]),
+    ];
+    let deferred = |(number, write)| Deferred {
+        number,
+        at_ms: NINE_MS,
+        write,
+    };
+    (4096..).zip(writes).map(deferred).collect()
+}
+
+/// The least that RFC 9636 allows: nine hours ahead of UTC for ever.
+fn zone_rules() -> ZoneRules {
+    let counts = [0_u32, 0, 0, 0, 1, 4].map(u32::to_be_bytes).concat();
+    let local_time = [&32_400_i32.to_be_bytes()[..], &[0, 0], b"KST\0"].concat();
+    let block = [&b"TZif2"[..], &[0; 15], &counts, &local_time].concat();
+    ZoneRules {
+        release: "2026a".to_owned(),
+        tzif: [&block[..], &block, b"\nKST-9\n"].concat(),
+    }
+}
+
+pub(crate) fn program_with_zone_rules() -> Program {
+    program().with_zone_rules(&zone_rules()).unwrap()
+}
+
+/// The commands that need the second cluster version, with their names.
+pub(crate) fn second_system_commands() -> Vec<(&'static str, SystemCommand)> {
+    let name_founding = SystemCommand::NameFounding {
+        founding: FoundingId(7),
+    };
+    let update_zone_rules = SystemCommand::UpdateZoneRules {
+        time_zone: "Asia/Seoul".to_owned(),
+        rules: zone_rules(),
+    };
+    let nodes_unresponsive = SystemCommand::NodesUnresponsive {
+        nodes: vec![NodeId(2)],
+    };
+    let deferred_written = SystemCommand::DeferredWritten {
+        shard: ShardId(1),
+        through: 4096,
+    };
+    let defer = SystemCommand::ChangeSetting(SettingChange::Defer {
+        write: DeferredWrite::BlockedKey([6; 32]),
+        proposed_at_ms: NINE_MS,
+    });
+    let finish_restore = SystemCommand::ChangeSetting(SettingChange::FinishRestore {
+        backup: BackupId::new([8; 16]),
+        settings: ClusterSettings::from(&second_view()),
+    });
+    vec![
+        ("system-name-founding", name_founding),
+        ("system-update-zone-rules", update_zone_rules),
+        ("system-nodes-unresponsive", nodes_unresponsive),
+        ("system-deferred-written", deferred_written),
+        ("system-defer", defer),
+        ("system-finish-restore-with-deferred", finish_restore),
+    ]
 }
 
 fn replica_move() -> ReplicaMove {
@@ -912,7 +998,7 @@ fn operations() -> Vec<Operation> {
     operations.map(operation).collect()
 }
 
-/// One command of each kind, with its name.
+/// One command of each kind that the first cluster version has, with its name.
 pub(crate) fn system_commands() -> Vec<(&'static str, SystemCommand)> {
     let bootstrap = SystemCommand::Bootstrap {
         cluster_id: "demo".to_owned(),

@@ -1,24 +1,56 @@
 //! The version by which a shard decides.
 
-use quorate_core::{Overlay, ledger};
-use quorate_proto::{command::Batch, ids::ClusterVersion};
+use quorate_core::{limits, version::Logged as _};
+use quorate_proto::{
+    command::{Batch, CommandBody},
+    ids::ClusterVersion,
+    outcome::Outcome,
+};
 
-use crate::common::{SHARD, Shard};
+use crate::{
+    common::{DAY_MS, MONDAY_MS, Shard, command, program, rule},
+    samples,
+};
 
 /// A new leader may not know yet that the version has risen.
 #[test]
 fn the_version_of_a_shard_never_falls() {
     let mut shard = Shard::new(2, 2);
     for (of_entry, of_shard) in [(1, 1), (2, 2), (1, 2), (3, 3)] {
-        let batch = Batch {
-            time_ms: shard.now_ms,
-            commands: Vec::new(),
-        };
-        let mut overlay = Overlay::new(&shard.rows);
-        ledger::apply_batch(&mut overlay, SHARD, ClusterVersion(of_entry), &batch).unwrap();
-        let writes = overlay.into_writes().into_iter();
-        let written = writes.filter_map(|(key, value)| Some((key, value?)));
-        shard.rows.extend(written.collect::<Vec<_>>());
+        shard.enter(ClusterVersion(of_entry));
         assert_eq!(shard.facts().version, ClusterVersion(of_shard));
     }
+}
+
+/// A node of the release before would stop at such an entry.
+#[test]
+fn what_the_first_version_cannot_decode_needs_the_second() {
+    for (name, command) in samples::system_commands() {
+        assert_eq!(command.since(), ClusterVersion::FIRST, "{name}");
+    }
+    for (name, command) in samples::second_system_commands() {
+        assert_eq!(command.since(), ClusterVersion::SECOND, "{name}");
+    }
+    let put = CommandBody::PutProgram(samples::program_with_zone_rules());
+    let batch = Batch {
+        time_ms: 0,
+        commands: vec![command(put)],
+    };
+    assert_eq!(batch.since(), ClusterVersion::SECOND);
+    assert_eq!(samples::batch().since(), ClusterVersion::FIRST);
+}
+
+#[test]
+fn a_person_whose_record_names_a_dropped_rule_buys_by_the_new_one() {
+    let mut shard = Shard::new(2, 2);
+    shard.enter(ClusterVersion::SECOND);
+    shard.sell(1, 7, 2);
+    shard.now_ms += limits::ENDED_RULE_KEPT_MS + 14 * DAY_MS;
+    let without_first = program(&[rule("r2", MONDAY_MS + 7 * DAY_MS, 3, 3)], 3);
+    let put = shard.apply(CommandBody::PutProgram(without_first));
+    assert_eq!(put, Outcome::Done);
+
+    let verdict = shard.sell(2, 7, 3);
+    assert_eq!((verdict.denied, verdict.limit), (None, 3));
+    assert!(shard.sell(3, 7, 1).denied.is_some());
 }

@@ -83,16 +83,16 @@ impl Cluster {
         cluster
     }
 
-    fn start(&mut self, kind: OperationKind) -> Result<u64, String> {
+    pub(super) fn start(&mut self, kind: OperationKind) -> Result<u64, String> {
         self.apply(start(kind, false))
     }
 
-    fn operation(&self, number: u64) -> Operation {
+    pub(super) fn operation(&self, number: u64) -> Operation {
         let mut operations = self.view().unwrap().operations.into_iter();
         operations.find(|it| it.number == number).unwrap()
     }
 
-    fn result(&self, number: u64) -> Option<OperationResult> {
+    pub(super) fn result(&self, number: u64) -> Option<OperationResult> {
         self.operation(number).result
     }
 
@@ -114,8 +114,14 @@ impl Cluster {
 
     /// Reports everything that the shards' leaders are waiting for. Returns false if there is nothing.
     fn report(&mut self) -> bool {
+        self.report_except(&[])
+    }
+
+    /// The same while some shards have no leader.
+    pub(super) fn report_except(&mut self, lost: &[ShardId]) -> bool {
         let mut reports = Vec::new();
-        for info in self.view().unwrap().shards {
+        let shards = self.view().unwrap().shards.into_iter();
+        for info in shards.filter(|info| !lost.contains(&info.shard)) {
             let shard = info.shard;
             let ready = info.joining.map(|joining| SystemCommand::ReplicaReady {
                 shard,
@@ -135,7 +141,7 @@ impl Cluster {
         any
     }
 
-    fn complete(&mut self) {
+    pub(super) fn complete(&mut self) {
         while self.report() {}
     }
 }

@@ -184,7 +184,13 @@ impl Connection {
             let status = match env.timeout(left, answer).await {
                 Ok(Ok(answer)) => return Ok(answer),
                 Ok(Err(status)) => status,
-                Err(_elapsed) => return Err(Failed::late(attempts, true)),
+                Err(_elapsed) => {
+                    // A working gateway answers before the deadline, so the next call avoids this one.
+                    if left >= ATTEMPT_TIME_MIN {
+                        self.leave(index);
+                    }
+                    return Err(Failed::late(attempts, true));
+                }
             };
             let judged = Attempt::judge(&status);
             maybe_done |= judged.maybe_done;

@@ -3,8 +3,9 @@
 //! Invariant: "nothing was done" and "refused" are reported only if that is certain (see `outcome`). A denial is an
 //! answer, not an error.
 
-use std::{fmt, time::Duration};
+use std::{error::Error as _, fmt, iter::successors, time::Duration};
 
+use quorate_link::client::cause_of;
 use quorate_proto::{
     ids::RequestId,
     status::{self, ErrorReason},
@@ -260,18 +261,15 @@ impl Failed {
 /// The message of a status; where it was made on this side, with the causes that say more.
 fn in_words(status: &Status) -> String {
     let mut words = status.message().to_owned();
-    let mut source = std::error::Error::source(status);
-    while let Some(error) = source {
-        let more = error.to_string();
-        // The library wraps every cause in this text.
-        let says_nothing = more.is_empty() || more == "transport error";
-        if !says_nothing && !words.contains(&more) {
-            if !words.is_empty() {
-                words.push_str(": ");
-            }
-            words.push_str(&more);
+    let sources = successors(status.source(), |error| (*error).source());
+    // The library wraps every cause in this text.
+    let mut causes = sources.filter(|error| error.to_string() != "transport error");
+    if let Some(cause) = causes.next().map(cause_of) {
+        if cause.contains(&words) {
+            words = cause;
+        } else if !words.contains(&cause) {
+            words = format!("{words}: {cause}");
         }
-        source = error.source();
     }
     if words.is_empty() {
         words = status.code().description().to_owned();

@@ -17,7 +17,7 @@ pub(crate) struct Attempt {
     pub(crate) maybe_done: bool,
     /// Whether the same request may be sent again.
     pub(crate) retryable: bool,
-    /// Whether to try another gateway: this one could not be reached, or the connection was lost.
+    /// Whether to try another gateway: this one could not be reached or cannot sell, or the connection was lost.
     pub(crate) unreachable: bool,
     /// The pause that the service asked for.
     pub(crate) retry_after: Option<Duration>,
@@ -30,7 +30,8 @@ impl Attempt {
                 reason: Some(reason),
                 maybe_done: maybe_done(reason),
                 retryable: reason.retryable(),
-                unreachable: false,
+                unreachable: status::metadata_of(status, status::METADATA_GATEWAY_NOT_READY)
+                    .is_some(),
                 retry_after: status::retry_after_of(status),
             };
         }
@@ -44,7 +45,7 @@ impl Attempt {
         }
     }
 
-    /// Whether the request did not leave this machine.
+    /// Whether the request did not leave this machine, or only reached a gateway that cannot sell.
     pub(crate) fn never_sent(&self) -> bool {
         self.unreachable && !self.maybe_done
     }

@@ -37,6 +37,8 @@ pub(crate) enum Act {
     Refuse(ErrorReason),
     /// The same, and asks to be called again after this long.
     RefuseFor(ErrorReason, Duration),
+    /// Says that it cannot sell, and asks to be called again after an hour.
+    NotReady,
     /// Does not answer.
     Hang,
 }
@@ -221,6 +223,12 @@ impl Gateway {
             Act::RefuseFor(reason, delay) => {
                 Err(to_status(reason, reason.name(), &[], Some(delay)))
             }
+            Act::NotReady => Err(to_status(
+                ErrorReason::ShardUnavailable,
+                "this gateway cannot sell",
+                &[(quorate_proto::status::METADATA_GATEWAY_NOT_READY, "true")],
+                Some(Duration::from_secs(3600)),
+            )),
             Act::Hang => {
                 self.shared.env.sleep(Duration::from_secs(3600)).await;
                 Ok(())

@@ -111,6 +111,34 @@ async fn an_unreachable_gateway_is_skipped() {
 }
 
 #[tokio::test]
+async fn a_gateway_that_cannot_sell_is_left_at_once() {
+    let testbed = Testbed::new();
+    // Both addresses are the same gateway, so that they share the session.
+    let (gateway, first) = testbed.gateway(vec![Act::NotReady], Act::Grant).await;
+    let second = testbed.serve(&gateway).await;
+    let connection = testbed.connection(&[first.clone(), second.clone()]);
+    let terminal = testbed.terminal(&[first]).over(connection.clone());
+    let (request_id, answer) = record(&testbed, &terminal, TIME_LIMIT).await;
+    assert!(answer.unwrap().is_granted());
+    assert_eq!(gateway.seen(), vec![request_id.to_string(); 2]);
+    assert_eq!(connection.gateway(), second);
+}
+
+#[tokio::test]
+async fn a_silent_gateway_does_not_get_the_next_call() {
+    let testbed = Testbed::new();
+    let (_, silent) = testbed.gateway(vec![], Act::Hang).await;
+    let (_, working) = testbed.gateway(vec![], Act::Grant).await;
+    let operator = testbed.operator(&[silent, working]);
+    let suspend = |time_limit| {
+        let request = SuspendSiteRequest::default();
+        operator.change(request, AdminClient::suspend_site, time_limit)
+    };
+    suspend(SHORT).await.unwrap_err();
+    suspend(TIME_LIMIT).await.unwrap();
+}
+
+#[tokio::test]
 async fn without_any_gateway_nothing_was_recorded() {
     let testbed = Testbed::new();
     let terminal = testbed.terminal(&[testbed.unused_address().await]);

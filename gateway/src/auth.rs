@@ -35,7 +35,7 @@ use tonic::{Request, Status};
 use zeroize::Zeroizing;
 
 pub(crate) use challenge::{Challenger, public_key, signed_by, signed_challenge};
-pub(crate) use enrollment::device;
+pub(crate) use enrollment::{device, predecessor};
 pub use keys::pepper_name;
 pub use national_id::korean_check_digit;
 pub(crate) use national_id::{CitizenHasher, NationalId, Vouchers};

@@ -5,10 +5,16 @@
 //! site never has two devices of one number. The key of the MAC is derived from the token keys, which can be replaced:
 //! whoever has the key can enrol devices at every site.
 //!
+//! The first character is the number modulo 32, and the MAC covers all of it. A higher number counts only once the site has used
+//! its [`predecessor`], so that a guess can enrol only one of the numbers that share a character.
+//!
 //! Of 2^50 invented codes one is valid. At 10,000 logins a second, it takes three thousand years to find it.
 
 use hmac::Mac as _;
-use quorate_proto::ids::{DeviceId, SiteCode};
+use quorate_proto::{
+    ids::{DeviceId, SiteCode},
+    limits::{ENROLLED_WITH_CODE_MAX, TILL_NUMBER_MAX},
+};
 use zeroize::Zeroizing;
 
 use super::{
@@ -20,6 +26,9 @@ use super::{
 const LENGTH: usize = 12;
 /// They are printed in groups of this length.
 const GROUP: usize = 4;
+
+/// Numbers that differ by this have the same first character.
+const STRIDE: u16 = ENROLLED_WITH_CODE_MAX as u16;
 
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 /// Days on which a code is valid, that of its issue included.
@@ -43,7 +52,7 @@ impl EnrollmentCodes {
     }
 
     /// A code for the device with this number, from 1, and when it expires, Unix milliseconds.
-    pub(crate) fn issue(&self, site: &SiteCode, number: u8, now_ms: i64) -> (String, i64) {
+    pub(crate) fn issue(&self, site: &SiteCode, number: u16, now_ms: i64) -> (String, i64) {
         let last_day = now_ms.div_euclid(DAY_MS) + VALID_DAYS - 1;
         let letters = letters(&self.keyed[0], site, number, last_day);
         let groups = letters.chunks(GROUP).map(String::from_utf8_lossy);
@@ -52,8 +61,8 @@ impl EnrollmentCodes {
         (code, (last_day + 1) * DAY_MS)
     }
 
-    /// The site and the device of a valid code.
-    pub(crate) fn read(&self, code: &str, now_ms: i64) -> Option<(SiteCode, DeviceId)> {
+    /// The site and the number of the device, if the code was issued and has not expired.
+    pub(crate) fn read(&self, code: &str, now_ms: i64) -> Option<(SiteCode, u16)> {
         let is_between = |byte: &u8| matches!(byte, b'-' | b' ');
         let mut rest = code.trim_end().as_bytes();
         let mut given = [0; LENGTH];
@@ -70,45 +79,53 @@ impl EnrollmentCodes {
         }
         let site = std::str::from_utf8(rest).ok()?;
         let site = SiteCode::parse(site.trim().trim_end_matches(['-', ' '])).ok()?;
-        let number = value(given[0])? + 1;
+        let lowest = u16::from(value(given[0])?) + 1;
         let today = now_ms.div_euclid(DAY_MS);
         let is_named = |day: &i64| character(low_byte(*day)) == given[1];
         let last_day = (today..today + VALID_DAYS).find(is_named)?;
         // Compares all characters, so that the time does not tell how many are right.
-        let is_issued = |keyed: &KeyedMac| {
+        let is_issued = |keyed: &KeyedMac, number: u16| {
             let pairs = letters(keyed, &site, number, last_day)
                 .into_iter()
                 .zip(given);
             pairs.fold(0, |sum, (one, other)| sum | (one ^ other)) == 0
         };
-        if !self.keyed.iter().any(is_issued) {
-            return None;
-        }
-        Some((site, device(number)?))
+        let mut numbers = (lowest..=TILL_NUMBER_MAX).step_by(STRIDE.into());
+        let number = numbers.find(|number| self.keyed.iter().any(|it| is_issued(it, *number)))?;
+        Some((site, number))
     }
 }
 
 /// The characters after the name of the site.
-fn letters(keyed: &KeyedMac, site: &SiteCode, number: u8, last_day: i64) -> [u8; LENGTH] {
+fn letters(keyed: &KeyedMac, site: &SiteCode, number: u16, last_day: i64) -> [u8; LENGTH] {
     let mut mac = keyed.clone();
-    mac.update(&[number]);
+    match number.to_be_bytes() {
+        [0, low] => mac.update(&[low]),
+        // No device has the number 0.
+        [high, low] => mac.update(&[0, high, low]),
+    }
     mac.update(&last_day.to_be_bytes());
     mac.update(site.as_bytes());
     let tag = mac.finalize().into_bytes();
     std::array::from_fn(|at| match at {
-        0 => character(number - 1),
+        0 => character(low_byte(i64::from(number) - 1)),
         1 => character(low_byte(last_day)),
         _ => character(tag[at]),
     })
 }
 
-fn low_byte(day: i64) -> u8 {
-    day.to_be_bytes()[7]
+fn low_byte(number: i64) -> u8 {
+    number.to_be_bytes()[7]
 }
 
 /// The name of the device with this number.
-pub(crate) fn device(number: u8) -> Option<DeviceId> {
+pub(crate) fn device(number: u16) -> Option<DeviceId> {
     DeviceId::parse(&format!("till-{number}")).ok()
+}
+
+/// The next lower number with the same first character; `None` for the first 32.
+pub(crate) fn predecessor(number: u16) -> Option<u16> {
+    number.checked_sub(STRIDE).filter(|lower| *lower > 0)
 }
 
 #[cfg(test)]
@@ -128,14 +145,20 @@ mod tests {
         codes_of(&[7])
     }
 
-    fn issued(site: &str, number: u8) -> (String, i64) {
+    fn issued(site: &str, number: u16) -> (String, i64) {
         let site = SiteCode::parse(site).unwrap();
         codes().issue(&site, number, NOW_MS)
     }
 
     #[test]
     fn a_code_is_accepted_however_it_is_typed() {
-        for (site, number) in [("11000001", 1), ("P-1", 32)] {
+        for (site, number) in [
+            ("11000001", 1),
+            ("P-1", 32),
+            ("P-1", 33),
+            ("P-1", 257),
+            ("P-1", 1024),
+        ] {
             let (code, _) = issued(site, number);
             let letters = code.strip_prefix(site).unwrap();
             for typed in [
@@ -143,11 +166,16 @@ mod tests {
                 format!(" {site} {} ", letters.to_lowercase()),
                 format!("{site}{}", letters.replace('-', "")),
             ] {
-                let (read, device) = codes().read(&typed, NOW_MS).unwrap();
+                let (read, read_number) = codes().read(&typed, NOW_MS).unwrap();
                 assert_eq!(read.as_str(), site, "{typed}");
-                assert_eq!(device.as_str(), format!("till-{number}"));
+                assert_eq!(read_number, number);
             }
         }
+    }
+
+    #[test]
+    fn the_codes_of_the_first_tills_never_change() {
+        assert_eq!(issued("11000001", 32).0, "11000001-Z2V2-R1N5-BTQE");
     }
 
     #[test]

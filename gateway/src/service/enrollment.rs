@@ -5,11 +5,11 @@ use std::time::Duration;
 use quorate_proto::{
     admin::{IssueEnrollmentCodeRequest, IssueEnrollmentCodeResponse},
     command::{GatewayCommand, PutDevice},
-    ids::{DeviceId, SiteCode},
-    limits::ENROLLED_WITH_CODE_MAX,
+    ids::SiteCode,
+    limits::TILL_NUMBER_MAX,
     outcome::PutDeviceOutcome,
     query::{DevicesAnswer, Query},
-    site::KeyId,
+    site::{Device, KeyId},
     status::ErrorReason,
     time::timestamp,
     v1::{EnrollWithCodeRequest, EnrollWithCodeResponse},
@@ -68,11 +68,16 @@ impl Shared {
         let read = keys
             .enrollment_codes
             .read(&request.code, self.env().unix_ms());
-        let (site_code, device_id) =
-            read.ok_or_else(|| errors::invalid("code", "the code is wrong or has expired"))?;
+        let wrong = || errors::invalid("code", "the code is wrong or has expired");
+        let (site_code, number) = read.ok_or_else(wrong)?;
+        let device_id = auth::device(number).ok_or_else(wrong)?;
+        let known = self.devices(site_code, deadline).await?;
+        if !is_used(&known, number) && unused_predecessor(&known, number).is_some() {
+            return Err(wrong());
+        }
         // A code that was found must not replace a device that was revoked.
-        let keys = self.keys_of(site_code, device_id, deadline).await?;
-        if keys.iter().any(|key| *key != public_key) {
+        let mut own = known.iter().filter(|device| device.device_id == device_id);
+        if own.any(|device| device.public_key != public_key) {
             let message = "the code was used already: ask for another one";
             return Err(errors::invalid("code", message));
         }
@@ -89,7 +94,7 @@ impl Shared {
         })
     }
 
-    /// Issues a code for a device that the site never had.
+    /// Issues a code for a device that is not in the site's list.
     pub(super) async fn issue_enrollment_code(
         &self,
         request: &IssueEnrollmentCodeRequest,
@@ -97,26 +102,7 @@ impl Shared {
     ) -> Result<IssueEnrollmentCodeResponse, Status> {
         let site_code = parse::site_code(&request.site_code)?;
         let known = self.devices(site_code, deadline).await?;
-        let is_new = |number: &u8| {
-            let device = auth::device(*number);
-            known.iter().all(|(id, _)| Some(*id) != device)
-        };
-        let number = match request.number {
-            0 => (1..=ENROLLED_WITH_CODE_MAX).find(is_new),
-            number => u8::try_from(number)
-                .ok()
-                .filter(|it| *it <= ENROLLED_WITH_CODE_MAX),
-        };
-        let Some(number) = number else {
-            let message =
-                format!("a site can have {ENROLLED_WITH_CODE_MAX} tills, numbered from 1");
-            return Err(errors::invalid("number", message));
-        };
-        if !is_new(&number) {
-            return Err(key_conflict(
-                "the site had this device before; choose another number",
-            ));
-        }
+        let number = new_number(&known, request.number)?;
         let keys = self.auth.keys();
         let now_ms = self.env().unix_ms();
         let (code, expires_ms) = keys.enrollment_codes.issue(&site_code, number, now_ms);
@@ -127,32 +113,89 @@ impl Shared {
         })
     }
 
-    /// Every key that a device of a site ever had.
-    async fn keys_of(
-        &self,
-        site: SiteCode,
-        device: DeviceId,
-        deadline: Duration,
-    ) -> Result<Vec<[u8; 32]>, Status> {
-        let devices = self.devices(site, deadline).await?.into_iter();
-        let own = devices.filter(|(id, _)| *id == device);
-        Ok(own.map(|(_, key)| key).collect())
-    }
-
-    /// The names and keys of all devices that a site ever had.
+    /// The devices of a site, revoked ones included.
     async fn devices(
         &self,
         site_code: SiteCode,
         deadline: Duration,
-    ) -> Result<Vec<(DeviceId, [u8; 32])>, Status> {
+    ) -> Result<Vec<Device>, Status> {
         let query = Query::Devices { site_code };
         let found: Answered<DevicesAnswer> = self.read(site_code, query, deadline).await?;
-        let devices = found.answer.devices.ok_or_else(errors::site_unknown)?;
-        let devices = devices.into_iter();
-        Ok(devices.map(|it| (it.device_id, it.public_key)).collect())
+        found.answer.devices.ok_or_else(errors::site_unknown)
     }
+}
+
+/// The number for a new till; `wanted` is 0 for the lowest that is free. A full site forgets devices that were revoked long ago,
+/// which frees their numbers.
+fn new_number(known: &[Device], wanted: u32) -> Result<u16, Status> {
+    let number = match wanted {
+        0 => (1..=TILL_NUMBER_MAX).find(|number| !is_used(known, *number)),
+        wanted => u16::try_from(wanted)
+            .ok()
+            .filter(|it| *it <= TILL_NUMBER_MAX),
+    };
+    let Some(number) = number else {
+        let message = format!("tills are numbered from 1 to {TILL_NUMBER_MAX}");
+        return Err(errors::invalid("number", message));
+    };
+    if is_used(known, number) {
+        return Err(key_conflict(
+            "the site had this device before; choose another number",
+        ));
+    }
+    if let Some(lower) = unused_predecessor(known, number) {
+        let message = format!(
+            "till {number} can get a code only after till {lower} has registered; choose a lower number"
+        );
+        return Err(errors::invalid("number", message));
+    }
+    Ok(number)
+}
+
+fn is_used(known: &[Device], number: u16) -> bool {
+    let device_id = auth::device(number);
+    known.iter().any(|it| Some(it.device_id) == device_id)
+}
+
+fn unused_predecessor(known: &[Device], number: u16) -> Option<u16> {
+    auth::predecessor(number).filter(|lower| !is_used(known, *lower))
 }
 
 fn key_conflict(message: &'static str) -> Status {
     errors::wrong_field(ErrorReason::DeviceKeyConflict, "public_key", message)
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+
+    fn number_after(used: impl IntoIterator<Item = u16>, wanted: u32) -> Option<u16> {
+        let till = |number| Device {
+            device_id: auth::device(number).unwrap(),
+            public_key: [0; 32],
+            enrolled_at_ms: 0,
+            revoked: None,
+            slips_until_ms: None,
+        };
+        new_number(&used.into_iter().map(till).collect::<Vec<_>>(), wanted).ok()
+    }
+
+    #[test]
+    fn a_site_never_runs_out_of_numbers() {
+        assert_eq!(number_after([], 0), Some(1));
+        assert_eq!(number_after(1..=32, 0), Some(33));
+        assert_eq!(number_after(1..=1000, 0), Some(1001));
+        assert_eq!(number_after(2..=1001, 0), Some(1), "till 1 was forgotten");
+    }
+
+    #[test]
+    fn a_chosen_number_must_be_free_and_its_predecessor_used() {
+        assert_eq!(number_after([], 32), Some(32));
+        assert_eq!(number_after([8], 40), Some(40));
+        for refused in [8, 41, 72, 1025, u32::MAX] {
+            assert_eq!(number_after([8, 993], refused), None, "{refused}");
+        }
+    }
 }

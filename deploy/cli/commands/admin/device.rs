@@ -14,7 +14,7 @@ use quorate_proto::{
         ListDevicesRequest, Revocation, RevokeDeviceRequest,
     },
     ids::{DeviceId, SiteCode},
-    limits::ENROLLED_WITH_CODE_MAX,
+    limits::TILL_NUMBER_MAX,
     time::timestamp,
 };
 
@@ -65,11 +65,11 @@ pub(crate) enum DeviceCommand {
         #[arg(long, value_name = "CODE")]
         site: SiteCode,
 
-        /// The number of the till, from 1 [default: the first that the site never had]
+        /// The number of the till, from 1; above 32, the till 32 below it must have registered [default: the first that is free]
         #[arg(
             long,
             value_name = "N",
-            value_parser = clap::value_parser!(u32).range(1..=i64::from(ENROLLED_WITH_CODE_MAX))
+            value_parser = clap::value_parser!(u32).range(1..=i64::from(TILL_NUMBER_MAX))
         )]
         till: Option<u32>,
     },

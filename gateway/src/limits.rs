@@ -37,7 +37,7 @@ pub(crate) const COUNTED_SESSION_LIFETIME: Duration = Duration::from_secs(15 * 6
 /// for reporting it and for asking the site's shard. Nodes send a frame at least every second.
 pub(crate) const ACCESS_CURRENT: Duration = Duration::from_secs(3);
 
-/// How long it counts while the site's shard does not answer: longer than elections and restarts of nodes take.
+/// How long it counts while the site's shard has no leader, before a replica is asked: longer than elections and restarts take.
 pub(crate) const ACCESS_KEPT: Duration = Duration::from_secs(60);
 
 /// Time for the site's shard to answer if the call can be decided by what is known. Sales wait for it.
@@ -537,6 +537,15 @@ pub(crate) const PROPOSAL_TIME_MIN: Duration = Duration::from_millis(250);
 
 /// Time for a node to report its status before it counts as unknown.
 pub(crate) const NODE_STATUS_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Time for a shard to take an operator's write before the system shard keeps it instead: longer than an election.
+pub(crate) const DEFER_AFTER: Duration = Duration::from_secs(3);
+
+/// The same for a shard that has no majority according to the cluster view, which may be outdated.
+pub(crate) const LOST_SHARD_WAIT: Duration = Duration::from_millis(250);
+
+/// Time for the system shard to keep such a write, before its own shard is tried again: several elections.
+pub(crate) const DEFER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Time for a shard to write a checkpoint: several elections. A verification then goes on without it.
 pub(crate) const CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(10);

@@ -7,30 +7,36 @@
 //! device is therefore never let in because nothing was received yet. Only admitted calls ask, each at most once, so this
 //! cannot overload a shard.
 //!
-//! If the shard does not answer either, it usually has no leader, and then no device of its sites can be revoked. What
-//! was known last is used for another [`limits::ACCESS_KEPT`], so that elections and restarts do not stop sales. After
-//! that, calls from these sites fail with SHARD_UNAVAILABLE and their terminals sell with slips. A gateway that is cut
-//! off from the shard while other gateways reach it may let a revoked device in for that long, but no longer.
+//! If the shard has no leader, its sites go on selling: by what was known last, after [`limits::ACCESS_KEPT`] by what any replica
+//! has, and if none answers, again by what was known last. Revocations do not depend on that shard: they are deferred in the
+//! cluster view, which every call looks at first. Only a gateway that has never known anything about a device fails its calls
+//! with SHARD_UNAVAILABLE.
+
+mod site_reader;
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::HashMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
 use quorate_link::Env;
 use quorate_proto::{
-    ids::{ShardId, SiteCode, SiteKey},
+    deferred::DeferredWrite,
+    ids::{DeviceId, ShardId, SiteCode, SiteKey},
     query::{DeviceAnswer, Query},
-    site::KeyId,
+    site::{self, KeyId, Revocation},
     status::ErrorReason,
 };
 use tonic::Status;
 
+pub(crate) use site_reader::Found;
+use site_reader::{SiteReader, from_leader};
+
 use crate::{
     auth::Session,
     directory::Directory,
-    dispatch::{Answered, Dispatcher},
+    dispatch::{CallError, Dispatcher},
     errors, limits,
     sites::Snapshot,
 };
@@ -107,8 +113,6 @@ type Device = (SiteCode, KeyId);
 struct Answers {
     recent: HashMap<Device, Known>,
     older: HashMap<Device, Known>,
-    /// Shards that did not answer, and when that was noticed.
-    silent: BTreeMap<ShardId, Duration>,
 }
 
 impl Answers {
@@ -131,6 +135,7 @@ pub(crate) struct Lockout {
     snapshot: Arc<Snapshot>,
     env: Env,
     answers: Mutex<Answers>,
+    pub(crate) site_reader: SiteReader,
 }
 
 impl Lockout {
@@ -140,6 +145,7 @@ impl Lockout {
             snapshot,
             env,
             answers: Mutex::default(),
+            site_reader: SiteReader::default(),
         }
     }
 
@@ -174,35 +180,99 @@ impl Lockout {
         if let Some(known) = known.filter(|known| known.is_current(now)) {
             return known.access.check(purpose);
         }
+        let (site_code, reader) = (session.site.code, &self.site_reader);
         let last = known.filter(|known| known.is_younger(limits::ACCESS_KEPT, now));
-        let shard = self.shard(SiteKey::of(&session.site.code));
-        if let Some(last) = last.filter(|_| self.was_silent(shard, now)) {
+        if let Some(last) = last.filter(|_| reader.is_leaderless(shards, site_code)) {
             return last.access.check(purpose);
         }
-        // What was known last does not help a caller whose deadline leaves the shard no time to answer.
-        let answer_by = now + limits::ACCESS_ANSWER_TIMEOUT;
-        let last = last.filter(|_| answer_by <= deadline);
-        let deadline = last.map_or(deadline, |_| answer_by);
-        let site_code = session.site.code;
         let query = Query::Device {
             site_code,
             device_id: session.device,
         };
-        let answered: Result<Answered<DeviceAnswer>, _> =
-            shards.read(site_code, &query, deadline).await;
-        match (answered, last) {
-            (Ok(answered), _) => {
-                let access = Access::of(&answered.answer, session.key);
-                self.learn(session, access, now);
-                access.check(purpose)
+        let found = reader
+            .read_quickly(shards, site_code, &query, deadline)
+            .await;
+        let is_own = |key: &[u8; 32]| KeyId::of(key) == session.key;
+        let found = found.filter(|found| found.is_current || has_key(&found.answer, is_own));
+        let last = known.filter(|_| reader.is_leaderless(shards, site_code));
+        let found = match (found, last) {
+            (Some(found), _) => found,
+            (None, Some(last)) => return last.access.check(purpose),
+            (None, None) => {
+                let found = from_leader(shards, site_code, &query, deadline).await;
+                found.map_err(|error| errors::call(error, None, &self.env))?
             }
-            (Err(_), Some(last)) => {
-                let gave_up = shard.map(|shard| (shard, self.env.monotonic()));
-                self.answers().silent.extend(gave_up);
-                last.access.check(purpose)
-            }
-            (Err(error), None) => Err(errors::call(error, None, &self.env)),
-        }
+        };
+        let found = self.with_reports(found, site_code, session.device);
+        let access = Access::of(&found.answer, session.key);
+        self.learn(session, access, now);
+        access.check(purpose)
+    }
+
+    /// The keys of a device. If the site's shard has no leader, the answer of a replica counts if one of its keys `is_wanted`.
+    pub(crate) async fn device(
+        &self,
+        shards: &Dispatcher,
+        site_code: SiteCode,
+        device_id: DeviceId,
+        is_wanted: impl Fn(&[u8; 32]) -> bool,
+        deadline: Duration,
+    ) -> Result<Found<DeviceAnswer>, CallError> {
+        let query = Query::Device {
+            site_code,
+            device_id,
+        };
+        let is_enough = |answer: &DeviceAnswer| has_key(answer, &is_wanted);
+        let found = self
+            .site_reader
+            .read(shards, site_code, &query, is_enough, deadline);
+        Ok(self.with_reports(found.await?, site_code, device_id))
+    }
+
+    /// The revocation of a device that the site's shard may not have recorded yet. Gateways are not told its reason.
+    pub(crate) fn deferred_revocation(
+        &self,
+        site: SiteCode,
+        device: DeviceId,
+    ) -> Option<Revocation> {
+        let map = self.directory.view()?;
+        map.view()
+            .deferred
+            .iter()
+            .find_map(|kept| match &kept.write {
+                DeferredWrite::Revocation(it) if (it.site_code, it.device_id) == (site, device) => {
+                    Some(Revocation {
+                        at_ms: kept.at_ms,
+                        order: it.order.clone(),
+                        slips_until_ms: None,
+                    })
+                }
+                _ => None,
+            })
+    }
+
+    /// Adds what the answer may lack: a deferred revocation, and what a leader has reported that a replica has not applied.
+    fn with_reports(
+        &self,
+        mut found: Found<DeviceAnswer>,
+        site: SiteCode,
+        device_id: DeviceId,
+    ) -> Found<DeviceAnswer> {
+        let answer = &mut found.answer;
+        answer.suspended |= !found.is_current && self.snapshot.is_suspended(&site);
+        let revoked = answer.public_key.take_if(|key| {
+            self.deferred_revocation(site, device_id).is_some()
+                || !found.is_current && self.snapshot.is_revoked(&site, KeyId::of(key))
+        });
+        // No operator can have accepted its slips yet.
+        answer.revoked.extend(revoked.map(|key| site::Device {
+            device_id,
+            public_key: key.into(),
+            enrolled_at_ms: 0,
+            revoked: None,
+            slips_until_ms: None,
+        }));
+        found
     }
 
     /// Notes what the site's shard has answered. `asked_at`: when it was asked, by the monotonic clock.
@@ -215,8 +285,17 @@ impl Lockout {
         self.answers().insert(device, known);
     }
 
-    /// The latest of what the site feed has reported and what the shard has answered.
+    /// A deferred revocation, or else the latest of what the site feed has reported and what the shard has answered.
     fn known(&self, session: &Session) -> Option<Known> {
+        if self
+            .deferred_revocation(session.site.code, session.device)
+            .is_some()
+        {
+            return Some(Known {
+                access: Access::Revoked,
+                at: self.env.monotonic(),
+            });
+        }
         let answered = self.answers().get(&(session.site.code, session.key));
         let reported = self.reported(session);
         answered
@@ -244,17 +323,21 @@ impl Lockout {
         Some(shard.shard)
     }
 
-    /// Whether the shard did not answer a moment ago.
-    fn was_silent(&self, shard: Option<ShardId>, now: Duration) -> bool {
-        let answers = self.answers();
-        let gave_up = shard.and_then(|shard| answers.silent.get(&shard));
-        gave_up.is_some_and(|at| now.saturating_sub(*at) < limits::ACCESS_QUESTION_PAUSE)
-    }
-
     fn answers(&self) -> MutexGuard<'_, Answers> {
         // No code panics while it holds the lock.
         self.answers.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Whether the device has or had such a key.
+fn has_key(answer: &DeviceAnswer, is_wanted: impl Fn(&[u8; 32]) -> bool) -> bool {
+    let revoked = answer.revoked.iter().map(|device| &device.public_key);
+    answer
+        .public_key
+        .as_deref()
+        .into_iter()
+        .chain(revoked)
+        .any(is_wanted)
 }
 
 #[cfg(test)]
@@ -269,15 +352,13 @@ mod tests {
         certs::CertificateAuthority,
         env::{BoxFuture, Clock},
     };
-    use quorate_proto::{
-        ids::{DeviceId, SiteType},
-        sale::SaleSite,
-        site::Region,
-        status::reason_of,
-    };
+    use quorate_proto::{ids::SiteType, sale::SaleSite, site::Region, status::reason_of};
 
     use super::*;
-    use crate::nodes::{self, GrpcDial, Nodes};
+    use crate::{
+        directory::{ClusterUpdate, tests::view},
+        nodes::{self, GrpcDial, Nodes},
+    };
 
     /// Stands still, except that waiting takes no real time. Counts milliseconds.
     #[derive(Clone, Default)]
@@ -308,6 +389,10 @@ mod tests {
     /// A gateway that reaches no node.
     fn cut_off(env: &Env) -> (Lockout, Dispatcher) {
         let directory = Arc::new(Directory::new("test"));
+        directory.apply(ClusterUpdate {
+            view: Some(view(1, "test", 1)),
+            leaders: Vec::new(),
+        });
         let snapshot = Arc::new(Snapshot::new(env.clone(), None));
         let authority = CertificateAuthority::new("test").unwrap();
         let tls = TlsClient::anonymous(authority.cert_pem().as_bytes(), env).unwrap();
@@ -342,7 +427,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn without_a_shard_what_was_known_last_counts_for_a_limited_time() {
+    async fn without_a_shard_what_was_known_last_counts() {
         let clock = SkippingClock::default();
         let env = Env {
             clock: Arc::new(clock.clone()),
@@ -364,10 +449,11 @@ mod tests {
         assert_eq!(check().await, None);
         clock.skip(limits::ACCESS_CURRENT);
         assert_eq!(check().await, None, "the shard does not answer");
+        clock.skip(limits::ACCESS_QUESTION_PAUSE);
         // A caller who leaves the shard no time cannot avoid the question.
         assert_eq!(check_within(Duration::from_millis(100)).await, unavailable);
         clock.skip(limits::ACCESS_KEPT);
-        assert_eq!(check().await, unavailable);
+        assert_eq!(check().await, None, "no replica answers either");
 
         lockout.learn(&session, Access::SlipsOnly, env.monotonic());
         let suspended = Some(ErrorReason::SiteSuspended);

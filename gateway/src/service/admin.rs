@@ -1,13 +1,15 @@
 //! What operators call.
 //!
 //! Each call needs a role (`permissions`), and is in the audit log before it does anything. Exempt are calls that show no
-//! sales and change nothing, such as the status: they must work while no shard does.
+//! sales and change nothing, such as the status: they must work while no shard does. While the shard of the log is lost, the
+//! system shard keeps the entries (`deferred`).
 
 mod audit;
 mod backup;
 mod changes;
 mod citizen;
 mod clock;
+mod deferred;
 mod devices;
 mod operations;
 mod pepper;
@@ -52,6 +54,7 @@ use quorate_proto::{
     audit::{OperatorAction, POSITION, pseudonym},
     cluster::SettingChange,
     command::GatewayCommand,
+    deferred::DeferredWrite,
 };
 use tonic::{Request, Response, Status, Streaming};
 
@@ -87,11 +90,7 @@ impl Unrecorded {
     async fn record(self, shared: &Shared, subject: &str) -> Result<Admitted, Status> {
         let Self { admitted, action } = self;
         let action = OperatorAction::new(&admitted.operator, action, &parse::without_ids(subject));
-        let command = GatewayCommand::RecordAction(action);
-        let position = Target::Position(POSITION);
-        let _: Answered<()> = shared
-            .write(position, command, None, admitted.deadline)
-            .await?;
+        deferred::write::<()>(shared, DeferredWrite::Action(action), admitted.deadline).await?;
         Ok(admitted)
     }
 }
@@ -126,11 +125,16 @@ impl Services {
             action,
             "refused: the operator has no role for this"
         );
-        let refusal = Unrecorded {
-            admitted,
-            action: permissions::REFUSED,
-        };
-        refusal.record(&self.shared, action).await?;
+        // Never deferred: an operator without a role could use up the room that revocations need.
+        let refusal = OperatorAction::new(&admitted.operator, permissions::REFUSED, action);
+        let (position, command) = (
+            Target::Position(POSITION),
+            GatewayCommand::RecordAction(refusal),
+        );
+        let _: Answered<()> = self
+            .shared
+            .write(position, command, None, admitted.deadline)
+            .await?;
         Err(errors::operator_role(permission.roles))
     }
 

@@ -39,6 +39,14 @@ impl Shared {
         deadline: Duration,
     ) -> Result<bool, Status> {
         let (site_code, public_key) = (device.site_code, device.public_key);
+        // The revocation names no key, so it would hit the new one.
+        if self
+            .lockout
+            .deferred_revocation(site_code, device.device_id)
+            .is_some()
+        {
+            return Err(errors::unavailable(self.env()));
+        }
         let query = Query::KeyBlocked { public_key };
         let target = KeyId::of(&public_key);
         let blocked: Answered<bool> = self.read(target, query, deadline).await?;

@@ -1,7 +1,8 @@
 //! Login: a challenge, a signature, a session token.
 //!
 //! A login reads the key of the device from the shard of its site, which costs as much as a check. It writes nothing,
-//! except where an operator has limited the number of terminals of a site: these are counted in that shard.
+//! except where an operator has limited the number of terminals of a site: these are counted in that shard. While it has no
+//! leader, any replica knows the key, and terminals are let in without being counted.
 //!
 //! Keys are not cached. A session lasts for hours, so a gateway would rarely need a key twice, and a key that is withdrawn
 //! must not open another session.
@@ -14,7 +15,7 @@ use quorate_proto::{
     ids::{DeviceId, SiteCode, SiteType},
     outcome::SessionOutcome,
     program::{Product, Program, RuleState},
-    query::{DeviceAnswer, Query},
+    query::DeviceAnswer,
     sale::SaleSite,
     site::KeyId,
     status::ErrorReason,
@@ -70,12 +71,16 @@ impl Sessions for Services {
             .check(&request.challenge, &site_code, &device_id, now_ms)
             .map_err(|error| errors::invalid("challenge", error.to_string()))?;
 
-        let query = Query::Device {
-            site_code,
-            device_id,
-        };
+        let has_signed =
+            |key: &[u8; 32]| signed_challenge(key, &request.challenge, &request.signature);
         let asked_at = shared.env().monotonic();
-        let device = shared.read(site_code, query, deadline).await?;
+        let device =
+            shared
+                .lockout
+                .device(&shared.shards, site_code, device_id, has_signed, deadline);
+        let device = device
+            .await
+            .map_err(|error| errors::call(error, None, shared.env()))?;
 
         let DeviceAnswer {
             site,
@@ -87,8 +92,6 @@ impl Sessions for Services {
         let site = site.ok_or_else(errors::site_unknown)?;
         // The same error for an unknown device and a wrong signature, so that callers cannot find out which devices
         // exist.
-        let has_signed =
-            |key: &[u8; 32]| signed_challenge(key, &request.challenge, &request.signature);
         let Some(key) = public_key.filter(|key| has_signed(key)) else {
             if revoked.iter().any(|device| has_signed(&device.public_key)) {
                 Access::Revoked.check(Purpose::Other)?;
@@ -108,7 +111,13 @@ impl Sessions for Services {
         // Taken before the session is counted, so that it does not count for less time than it lasts.
         let now_ms = shared.env().unix_ms();
         let lifetime_ms = shared
-            .count_session(site_code, site.site_type, device_id, deadline)
+            .count_session(
+                site_code,
+                site.site_type,
+                device_id,
+                device.is_current,
+                deadline,
+            )
             .await?;
         let session = Session {
             site: SaleSite {
@@ -195,6 +204,7 @@ impl Shared {
         site_code: SiteCode,
         site_type: SiteType,
         device_id: DeviceId,
+        has_leader: bool,
         deadline: Duration,
     ) -> Result<u32, Status> {
         let in_ms = |lifetime: Duration| u32::try_from(lifetime.as_millis()).unwrap_or(u32::MAX);
@@ -211,7 +221,17 @@ impl Shared {
             terminals_max,
             lifetime_ms,
         });
-        match self.write(site_code, command, None, deadline).await?.answer {
+        let soon = self.env().monotonic() + limits::ACCESS_ANSWER_TIMEOUT;
+        let deadline = if has_leader {
+            deadline
+        } else {
+            deadline.min(soon)
+        };
+        let counted = match self.write(site_code, command, None, deadline).await {
+            Err(_) if !has_leader => return Ok(lifetime_ms),
+            counted => counted?,
+        };
+        match counted.answer {
             SessionOutcome::Full {
                 device_id,
                 ends_in_ms,

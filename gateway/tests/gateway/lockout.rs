@@ -12,7 +12,7 @@ use quorate_proto::{
     command::{AcceptDeviceSlips, CommandBody, PutDevice, RevokeDevice},
     encoding::encode,
     ids::{DeviceId, SiteCode},
-    internal::SiteFrame,
+    internal::{SiteFrame, refusal::Kind},
     outcome::{Outcome, RevocationOutcome},
     query::{Answer, DeviceAnswer, DevicesAnswer, Query},
     site::{Device, KeyId, Revocation, RevocationOrder, SiteState},
@@ -34,7 +34,7 @@ use crate::{
     support::{
         CITIZEN, DEVICE, REQUEST_ID, SITE, TIMEOUT, TestCluster, challenge, check, citizen,
         device_key,
-        node::{Received, Reply, site, succeed},
+        node::{Received, Reply, refuse, site, succeed},
         open_session, record, with_authorization,
     },
 };
@@ -377,6 +377,22 @@ async fn sales_go_on_while_the_sites_shard_does_not_answer() {
     let reason = reason_of(&status);
     assert!(reason.is_none_or(ErrorReason::retryable), "{status:?}");
     assert_eq!(cluster.node(1).commands().len(), commands);
+}
+
+#[tokio::test]
+async fn what_a_replica_lacks_is_no_reason_to_refuse_a_device_for_good() {
+    let cluster = TestCluster::start().await;
+    let replicas_answer = |key: Option<[u8; 32]>| {
+        cluster.script(1, |_| refuse(Kind::NotLeader));
+        for node in [2, 3] {
+            cluster.script(node, move |_| device_answer(key, false, Vec::new()));
+        }
+    };
+    replicas_answer(None);
+    let refused = log_in(&cluster, false).await.unwrap_err();
+    assert!(reason_of(&refused).unwrap().retryable(), "{refused:?}");
+    replicas_answer(Some(public_key()));
+    log_in(&cluster, false).await.unwrap();
 }
 
 #[tokio::test]

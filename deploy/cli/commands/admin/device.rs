@@ -231,6 +231,10 @@ async fn revoke(
             false => format!("{device} is revoked: every gateway refuses it within 5 seconds"),
         };
         let details = revoked_by(answer.revocation.as_ref(), context);
+        let details = match answer.deferred {
+            true => format!("{details}\nthe shard of the site does not answer; the system shard keeps the revocation until it is back"),
+            false => details,
+        };
         format!("{}\n{details}", painter.paint(Style::Good, &headline))
     })?;
     Ok(Exit::Ok)

@@ -10,19 +10,23 @@ use quorate_proto::{
         ListDevicesResponse, RevokeDeviceRequest, RevokeDeviceResponse,
     },
     command::{AcceptDeviceSlips, GatewayCommand, RevokeDevice},
+    deferred::DeferredWrite,
     ids::{DeviceId, SiteCode},
     limits::CORRECTION_TEXT_BYTES_MAX,
     outcome::RevocationOutcome,
     query::{DeviceAnswer, DevicesAnswer, Query},
-    site::{Device, KeyId, Revocation, RevocationOrder},
+    site::{Device, Revocation, RevocationOrder},
     time::{timestamp, unix_ms},
 };
 use tonic::Status;
 
-use super::Admitted;
-use crate::{dispatch::Answered, errors, parse, service::Shared};
+use super::{
+    Admitted,
+    deferred::{self, Written},
+};
+use crate::{dispatch::Answered, errors, limits, parse, service::Shared};
 
-/// Every device that was ever enrolled at a site.
+/// The devices of a site. Without a leader, a replica answers: an operator needs the name of a device to revoke it.
 pub(super) async fn list(
     shared: &Shared,
     request: &ListDevicesRequest,
@@ -30,14 +34,25 @@ pub(super) async fn list(
 ) -> Result<ListDevicesResponse, Status> {
     let site_code = parse::site_code(&request.site_code)?;
     let query = Query::Devices { site_code };
-    let found: Answered<DevicesAnswer> = shared.read(site_code, query, deadline).await?;
-    let devices = found.answer.devices.ok_or_else(errors::site_unknown)?;
+    let has_site = |answer: &DevicesAnswer| answer.devices.is_some();
+    let found = shared
+        .lockout
+        .site_reader
+        .read(&shared.shards, site_code, &query, has_site, deadline)
+        .await;
+    let found = found.map_err(|error| errors::call(error, None, shared.env()))?;
+    let mut devices = found.answer.devices.ok_or_else(errors::site_unknown)?;
+    for device in devices.iter_mut().filter(|it| it.revoked.is_none()) {
+        device.revoked = shared
+            .lockout
+            .deferred_revocation(site_code, device.device_id);
+    }
     Ok(ListDevicesResponse {
         devices: devices.into_iter().map(device).collect(),
     })
 }
 
-/// Revokes a device, or returns its first revocation.
+/// Revokes a device, or returns its first revocation. If the site's shard does not answer, the revocation is deferred.
 pub(super) async fn revoke(
     shared: &Shared,
     request: RevokeDeviceRequest,
@@ -45,18 +60,72 @@ pub(super) async fn revoke(
 ) -> Result<RevokeDeviceResponse, Status> {
     let site_code = parse::site_code(&request.site_code)?;
     let device_id = parse::device_id(&request.device_id)?;
-    let command = GatewayCommand::RevokeDevice(RevokeDevice {
+    let command = RevokeDevice {
         site_code,
         device_id,
         order: order("reason", request.reason, admitted)?,
-    });
-    let deadline = admitted.deadline;
-    let changed = change(shared, site_code, command, deadline).await?;
+    };
+    let (write, deadline) = (
+        DeferredWrite::Revocation(command.clone()),
+        admitted.deadline,
+    );
+    let Written::InShard(outcome) = deferred::write(shared, write, deadline).await? else {
+        return complete_deferred(shared, command, deadline).await;
+    };
+    let changed = changed(outcome)?;
     block_keys(shared, site_code, device_id, deadline).await?;
     Ok(RevokeDeviceResponse {
         revocation: changed.revocation,
         already_revoked: changed.repeated,
         deferred: false,
+    })
+}
+
+/// Does what the site's shard would have done or answered, as far as a replica of it is left: reports a wrong name, revokes the
+/// other devices with the same key, and blocks the key.
+async fn complete_deferred(
+    shared: &Shared,
+    command: RevokeDevice,
+    deadline: Duration,
+) -> Result<RevokeDeviceResponse, Status> {
+    let site_code = command.site_code;
+    let query = Query::Devices { site_code };
+    let answer_by = deferred::step_deadline(shared, limits::DEFER_AFTER, deadline);
+    let found = shared
+        .shards
+        .read_any_replica::<DevicesAnswer>(site_code, &query, answer_by);
+    let mut earlier = None;
+    if let Ok(found) = found.await {
+        let devices = found.answer.devices.ok_or_else(errors::site_unknown)?;
+        let is_named = |device: &&Device| device.device_id == command.device_id;
+        let latest = devices.iter().rfind(is_named).ok_or_else(device_unknown)?;
+        earlier.clone_from(&latest.revoked);
+        let shares_key =
+            |device: &&Device| device.public_key == latest.public_key && device.revoked.is_none();
+        let others: Vec<DeviceId> = devices
+            .iter()
+            .filter(|it| shares_key(it) && !is_named(it))
+            .map(|it| it.device_id)
+            .collect();
+        for device_id in others {
+            let write = DeferredWrite::Revocation(RevokeDevice {
+                device_id,
+                ..command.clone()
+            });
+            deferred::write::<RevocationOutcome>(shared, write, deadline).await?;
+        }
+        block_key(shared, latest.public_key, deadline).await?;
+    }
+    let already_revoked = earlier.is_some();
+    let first = earlier.unwrap_or_else(|| Revocation {
+        at_ms: shared.env().unix_ms(),
+        order: command.order,
+        slips_until_ms: None,
+    });
+    Ok(RevokeDeviceResponse {
+        revocation: Some(revocation(first)),
+        already_revoked,
+        deferred: !already_revoked,
     })
 }
 
@@ -76,7 +145,12 @@ pub(super) async fn accept_slips(
         device_id: parse::device_id(&request.device_id)?,
         until_ms: until_ms.transpose()?,
     });
-    let changed = change(shared, site_code, command, deadline).await?;
+    let changed = changed(
+        shared
+            .write(site_code, command, None, deadline)
+            .await?
+            .answer,
+    )?;
     Ok(AcceptDeviceSlipsResponse {
         revocation: changed.revocation,
         sold_until: changed.slips_until,
@@ -97,10 +171,13 @@ pub(super) async fn block_keys(
     };
     let found: Answered<DeviceAnswer> = shared.read(site_code, query, deadline).await?;
     for Device { public_key, .. } in found.answer.revoked {
-        let command = GatewayCommand::BlockKey { public_key };
-        let target = KeyId::of(&public_key);
-        let _: Answered<()> = shared.write(target, command, None, deadline).await?;
+        block_key(shared, public_key, deadline).await?;
     }
+    Ok(())
+}
+
+async fn block_key(shared: &Shared, key: [u8; 32], deadline: Duration) -> Result<(), Status> {
+    deferred::write::<()>(shared, DeferredWrite::BlockedKey(key), deadline).await?;
     Ok(())
 }
 
@@ -125,19 +202,10 @@ struct Changed {
     repeated: bool,
 }
 
-async fn change(
-    shared: &Shared,
-    site_code: SiteCode,
-    command: GatewayCommand,
-    deadline: Duration,
-) -> Result<Changed, Status> {
-    let changed = shared.write(site_code, command, None, deadline).await?;
-    match changed.answer {
+fn changed(outcome: RevocationOutcome) -> Result<Changed, Status> {
+    match outcome {
         RevocationOutcome::SiteUnknown => Err(errors::site_unknown()),
-        RevocationOutcome::DeviceUnknown => Err(errors::invalid(
-            "device_id",
-            "the site never had this device; `quorate admin device list` shows those it has",
-        )),
+        RevocationOutcome::DeviceUnknown => Err(device_unknown()),
         RevocationOutcome::Done {
             revocation: done,
             repeated,
@@ -152,6 +220,11 @@ async fn change(
             repeated: false,
         }),
     }
+}
+
+fn device_unknown() -> Status {
+    let message = "the site never had this device; `quorate admin device list` shows those it has";
+    errors::invalid("device_id", message)
 }
 
 fn device(device: Device) -> admin::Device {

@@ -11,7 +11,6 @@ use quorate_proto::{
     command::{GatewayCommand, RecordSlip},
     ids::DeviceId,
     outcome::{CommandErrorKind, SlipOutcome, SlipResult},
-    query::{DeviceAnswer, Query},
     sale::{Goods, Proxy, SaleRequest, SlipRejection},
     site::Device,
     slip::signed_bytes,
@@ -214,13 +213,13 @@ impl Recorder {
         if parsed.site != self.session.site.code {
             return Err(foreign());
         }
-        let keys = self.device_keys(parsed.device, deadline).await;
+        let signed = signed_bytes(slip);
+        let has_signed = |key: &[u8; 32]| signed_by(key, &signed, &slip.signature);
+        let keys = self.device_keys(parsed.device, has_signed, deadline).await;
         let keys = keys.map_err(|error| self.call_failed(error))?;
         if keys.usable.is_none() && keys.revoked.is_empty() {
             return Err(foreign());
         }
-        let signed = signed_bytes(slip);
-        let has_signed = |key: &[u8; 32]| signed_by(key, &signed, &slip.signature);
         let is_before = |until_ms| parsed.sold_at_ms < until_ms;
         if keys.usable.as_ref().is_some_and(has_signed) {
             return Ok(keys.slips_until_ms.is_some_and(is_before));
@@ -245,6 +244,7 @@ impl Recorder {
     async fn device_keys(
         &self,
         device_id: DeviceId,
+        has_signed: impl Fn(&[u8; 32]) -> bool,
         deadline: Duration,
     ) -> Result<Arc<DeviceKeys>, CallError> {
         // No code panics while it holds the lock.
@@ -255,13 +255,15 @@ impl Recorder {
         if let Some(keys) = known().get(&device_id).filter(is_new) {
             return Ok(keys.clone());
         }
-        let site_code = self.session.site.code;
-        let query = Query::Device {
+        let (
             site_code,
-            device_id,
-        };
-        let shards = &self.shared.shards;
-        let found: Answered<DeviceAnswer> = shards.read(site_code, &query, deadline).await?;
+            Shared {
+                lockout, shards, ..
+            },
+        ) = (self.session.site.code, &*self.shared);
+        let found = lockout
+            .device(shards, site_code, device_id, has_signed, deadline)
+            .await?;
         let keys = Arc::new(DeviceKeys {
             usable: found.answer.public_key.map(Into::into),
             slips_until_ms: found.answer.slips_until_ms,
@@ -269,7 +271,9 @@ impl Recorder {
             read_at,
         });
         let mut known = known();
-        if known.len() < limits::SLIP_DEVICES_MAX || known.contains_key(&device_id) {
+        let has_room = known.len() < limits::SLIP_DEVICES_MAX || known.contains_key(&device_id);
+        // A replica may lack the key of the next slip, which would then be rejected for good.
+        if has_room && found.is_current {
             known.insert(device_id, keys.clone());
         }
         Ok(keys)

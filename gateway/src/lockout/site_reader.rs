@@ -1,0 +1,120 @@
+//! Reads the record of a site, also while its shard has no leader.
+//!
+//! The leader is asked first. If it does not answer in a short time, any replica answers from what it has applied. Such an answer
+//! may lack the latest changes, so it counts only if it has what the caller looks for: that something is missing is no reason to
+//! refuse anybody for good.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use quorate_proto::{
+    cluster::{ClusterView, ShardInfo},
+    ids::{ShardId, SiteCode, SiteKey},
+    query::{Answer, Query},
+};
+
+use crate::{
+    dispatch::{CallError, Dispatcher},
+    limits,
+};
+
+/// The answer of a site's shard.
+pub(crate) struct Found<T> {
+    pub(crate) answer: T,
+    /// Whether it is the leader's, and so has every change that was acknowledged.
+    pub(crate) is_current: bool,
+}
+
+/// Reads from the shards of sites, and remembers whose leaders did not answer.
+#[derive(Default)]
+pub(crate) struct SiteReader {
+    /// When that was last noticed, by the monotonic clock.
+    silent: Mutex<BTreeMap<ShardId, Duration>>,
+}
+
+impl SiteReader {
+    /// The leader's answer, or that of a replica if it `is_enough`. `deadline` is by the monotonic clock.
+    pub(crate) async fn read<T: TryFrom<Answer>>(
+        &self,
+        shards: &Dispatcher,
+        site: SiteCode,
+        query: &Query,
+        is_enough: impl Fn(&T) -> bool,
+        deadline: Duration,
+    ) -> Result<Found<T>, CallError> {
+        match self.read_quickly(shards, site, query, deadline).await {
+            Some(found) if found.is_current || is_enough(&found.answer) => Ok(found),
+            _ => from_leader(shards, site, query, deadline).await,
+        }
+    }
+
+    /// The answer of the leader or else of a replica, each of which has [`limits::ACCESS_ANSWER_TIMEOUT`].
+    pub(super) async fn read_quickly<T: TryFrom<Answer>>(
+        &self,
+        shards: &Dispatcher,
+        site: SiteCode,
+        query: &Query,
+        deadline: Duration,
+    ) -> Option<Found<T>> {
+        let soon = || shards.env.monotonic() + limits::ACCESS_ANSWER_TIMEOUT;
+        if !self.is_leaderless(shards, site) {
+            // A caller whose deadline leaves the leader no time to answer must not get around it.
+            let answer_by = Some(soon()).filter(|soon| *soon <= deadline)?;
+            if let Ok(found) = from_leader(shards, site, query, answer_by).await {
+                return Some(found);
+            }
+            let shard = with_shard(shards, site, |_, info| info.shard)?;
+            self.silent().insert(shard, shards.env.monotonic());
+        }
+        let answered = shards.read_any_replica(site, query, soon().min(deadline));
+        Some(Found {
+            answer: answered.await.ok()?.answer,
+            is_current: false,
+        })
+    }
+
+    /// Whether the site's shard has no majority, or its leader did not answer a moment ago.
+    pub(super) fn is_leaderless(&self, shards: &Dispatcher, site: SiteCode) -> bool {
+        let is_recent = |at: &Duration| {
+            shards.env.monotonic().saturating_sub(*at) < limits::ACCESS_QUESTION_PAUSE
+        };
+        let is_leaderless = |view: &ClusterView, info: &ShardInfo| {
+            view.lacks_majority(info) || self.silent().get(&info.shard).is_some_and(is_recent)
+        };
+        with_shard(shards, site, is_leaderless).unwrap_or(false)
+    }
+
+    fn silent(&self) -> MutexGuard<'_, BTreeMap<ShardId, Duration>> {
+        // No code panics while it holds the lock.
+        self.silent.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The answer of the leader alone.
+pub(super) async fn from_leader<T: TryFrom<Answer>>(
+    shards: &Dispatcher,
+    site: SiteCode,
+    query: &Query,
+    deadline: Duration,
+) -> Result<Found<T>, CallError> {
+    Ok(Found {
+        answer: shards.read(site, query, deadline).await?.answer,
+        is_current: true,
+    })
+}
+
+/// Reads from the site's shard in the cluster view; `None` if there is no view yet.
+fn with_shard<T>(
+    shards: &Dispatcher,
+    site: SiteCode,
+    read: impl FnOnce(&ClusterView, &ShardInfo) -> T,
+) -> Option<T> {
+    let map = shards.directory.view()?;
+    Some(read(
+        map.view(),
+        map.shard_at(SiteKey::of(&site).position())?,
+    ))
+}

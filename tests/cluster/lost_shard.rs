@@ -1,0 +1,170 @@
+//! A shard without a majority stops neither the sites nor the operators that depend on its rows.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use quorate_client::{AdminClient, DeviceKey, TerminalIdentity, new_request_id};
+use quorate_harness::{
+    citizens,
+    cluster::{Cluster, ClusterOptions, PROGRAM as RATION, SITES},
+    probe::citizen_of_each_shard,
+    with_cluster,
+};
+use quorate_proto::{
+    admin::GetStatusResponse,
+    ids::{DeviceId, SiteKey},
+    status::{ErrorReason, reason_of},
+    v1,
+};
+
+use crate::{
+    PROGRAM,
+    wire::{Raw, channel, citizen},
+};
+
+const CALL_TIME_MAX: Duration = Duration::from_secs(20);
+const CHECK: [&str; 3] = ["admin", "status", "--check"];
+
+fn hosts(status: &GetStatusResponse, shard: usize) -> Vec<u64> {
+    let replicas = status.shards[shard].replicas.iter();
+    replicas.map(|replica| replica.node_id).collect()
+}
+
+/// Returns two nodes without which shard 1, that of the audit log, has no majority, but the system shard has.
+async fn separate_audit_log(cluster: &Cluster) -> anyhow::Result<[u64; 2]> {
+    let status = cluster.await_whole().await?;
+    ensure!(hosts(&status, 0) == [1, 2, 3] && hosts(&status, 1) == [1, 2, 3]);
+    let to_node_4 = ["--shard", "1", "--from", "3", "--to", "4", "--watch"];
+    cluster
+        .cli()
+        .run(0, &[&["admin", "shard", "move"], &to_node_4[..]].concat())?;
+    cluster.await_whole().await?;
+    Ok([2, 4])
+}
+
+/// Why a sale was refused; `None`: it was decided.
+async fn sell(cluster: &Cluster, till: &Raw, buyer: u64) -> Option<ErrorReason> {
+    let sale = v1::RecordRequest {
+        request_id: new_request_id(&cluster.env).to_string(),
+        citizen: Some(citizen(&citizens::number(buyer))),
+        program: RATION.to_owned(),
+        quantity: 1,
+        ..v1::RecordRequest::default()
+    };
+    let status = till.ration().record(till.request(sale)).await.err()?;
+    Some(reason_of(&status).unwrap_or(ErrorReason::Internal))
+}
+
+#[test]
+fn a_site_of_a_lost_shard_sells_and_its_devices_can_be_revoked() {
+    let options = ClusterOptions {
+        nodes: 4,
+        shards: 3,
+        ..ClusterOptions::new(PROGRAM)
+    };
+    with_cluster(options, async |cluster| {
+        let lost = separate_audit_log(cluster).await?;
+        let status = cluster.status().await?;
+        let is_lost = |shard: usize| lost.iter().all(|it| hosts(&status, shard).contains(it));
+        let healthy = (1..=3)
+            .find(|shard| !is_lost(*shard))
+            .context("every shard would be lost")?;
+        let buyer = citizen_of_each_shard(cluster, 0).await?[&status.shards[healthy].shard];
+        let is_in_lost_shard = |identity: &TerminalIdentity| {
+            let position = SiteKey::of(&identity.site).position().get();
+            let mut ranges = status.shards[1..].iter();
+            ranges
+                .position(|it| (it.range_first..=it.range_last).contains(&position))
+                .is_some_and(|at| is_lost(at + 1))
+        };
+        let mut identities = (0..SITES.len()).map(|number| cluster.identity(number));
+        let honest = identities
+            .find(is_in_lost_shard)
+            .context("no site would be in a lost shard")?;
+        let stolen = TerminalIdentity {
+            device: DeviceId::parse("stolen")?,
+            key: DeviceKey::generate(&cluster.env),
+            ..honest.clone()
+        };
+        let operator = cluster.operator()?;
+        operator
+            .call(
+                stolen.enrollment(),
+                AdminClient::enroll_device,
+                CALL_TIME_MAX,
+            )
+            .await?;
+        let cli = cluster.cli();
+        cli.run(0, &CHECK)?;
+
+        cluster.node(lost[0]).kill();
+        cluster.node(lost[1]).kill();
+        // A new gateway knows nothing about the site.
+        cluster.gateways[0].kill();
+        cluster.gateways[0].start(&[])?;
+        let has_lost_them = async |status: &GetStatusResponse| {
+            let expected = (0..=3).filter(|shard| is_lost(*shard));
+            expected
+                .map(|at| status.shards[at].shard)
+                .eq(status.shards_without_leader.iter().copied())
+        };
+        cluster
+            .await_status("only the lost shards have no leader", has_lost_them)
+            .await?;
+        cli.run(5, &CHECK)?;
+        cli.run(0, &CHECK[..2])?;
+
+        let thief = Raw::log_in_as(&stolen, channel(cluster).await?).await?;
+        ensure!(sell(cluster, &thief, buyer).await.is_none());
+        let site = stolen.site.to_string();
+        let revoke = [
+            "admin", "device", "revoke", "--reason", "theft", "--site", &site, "--device",
+        ];
+        let typo = cli.error(2, &[&revoke[..], &["stolem"]].concat())?;
+        ensure!(typo.contains("never had this device"), "{typo}");
+        let revoked = cli.run(0, &[&revoke[..], &["stolen"]].concat())?;
+        ensure!(revoked["deferred"] == true, "{revoked}");
+        ensure!(sell(cluster, &thief, buyer).await == Some(ErrorReason::DeviceRevoked));
+        ensure!(
+            Raw::log_in_as(&stolen, channel(cluster).await?)
+                .await
+                .is_err()
+        );
+        let clerk = Raw::log_in_as(&honest, channel(cluster).await?).await?;
+        ensure!(sell(cluster, &clerk, buyer).await.is_none());
+        let list = ["admin", "device", "list", "--site", &site];
+        let listed = cli.run(0, &list)?;
+        ensure!(listed["devices"][1]["revocation"].is_object(), "{listed}");
+
+        cluster.node(lost[0]).start(&[])?;
+        let is_recorded = async |status: &GetStatusResponse| {
+            status.shards_without_leader.is_empty() && !status.detail.contains("revocation")
+        };
+        cluster
+            .await_status("the shards are back and have the revocation", is_recorded)
+            .await?;
+        cli.run(6, &CHECK)?;
+        let listed = cli.run(0, &list)?;
+        ensure!(
+            listed["devices"][1]["revocation"]["reason"] == "theft",
+            "{listed}"
+        );
+        ensure!(
+            Raw::log_in_as(&stolen, channel(cluster).await?)
+                .await
+                .is_err()
+        );
+        let is_logged = async |_: &GetStatusResponse| {
+            let log = cli.run(0, &["admin", "audit", "list"]);
+            log.is_ok_and(|log| {
+                log.to_string()
+                    .contains(&format!("stolen of site {site}: theft (recorded late"))
+            })
+        };
+        cluster
+            .await_status("the audit log has the revocation", is_logged)
+            .await?;
+        cli.run(0, &["admin", "audit", "verify"])?;
+        Ok(())
+    });
+}

@@ -170,11 +170,12 @@ async fn a_cluster_that_is_being_restored_says_so() {
     let status = loop {
         let status = operator.get_status(GetStatusRequest {}).await.unwrap();
         let status = status.into_inner();
-        if !status.detail.is_empty() {
+        if status.being_restored {
             break status;
         }
     };
     assert_eq!(status.health(), Health::Bad);
+    assert!(status.detail.starts_with("a backup is being restored"));
     let login = GetChallengeRequest {
         site_code: SITE.into(),
         device_id: DEVICE.into(),

@@ -412,7 +412,9 @@ async fn a_file_with_old_rules_does_not_bring_back_those_that_were_dropped() {
         let starts = ["a", "b", "c", "d"].into_iter().zip(1..);
         let rules = starts.filter(|(id, _)| ids.contains(id));
         let rules = rules.map(|(id, day)| sample::rule(id, day * 86_400_000, 2));
-        Program::new(sample::draft(rules.collect())).unwrap()
+        Program::new(sample::draft(rules.collect()))
+            .unwrap()
+            .with_version(0)
     };
     let addresses: Vec<_> = (1..=3).map(|id| cluster.node(id).address.clone()).collect();
     let mut view = view(&addresses, 1);
@@ -420,16 +422,11 @@ async fn a_file_with_old_rules_does_not_bring_back_those_that_were_dropped() {
     view.programs = vec![with_rules(&["b", "d"]).with_version(9)];
     cluster.node(1).publish(Some(view), Vec::new());
     let mut client = cluster.operator().await;
-    while client
-        .get_status(GetStatusRequest {})
-        .await
-        .unwrap()
-        .into_inner()
-        .view_version
-        < 2
-    {
-        cluster.env.sleep(Duration::from_millis(10)).await;
-    }
+    let has_view = async || {
+        let status = client.get_status(GetStatusRequest {}).await.unwrap();
+        status.get_ref().view_version == 2
+    };
+    cluster.until("the new view", has_view).await;
     let request = PutProgramRequest {
         program: Some((&with_rules(&["a", "b", "c", "d"])).into()),
         ..PutProgramRequest::default()

@@ -102,6 +102,10 @@ fn summary(map: &ShardMap, nodes: &[NodeStatus], stopped: &[u32]) -> String {
             "a backup is being restored, and nobody can buy before it is complete".to_owned(),
         );
     }
+    if nodes.iter().all(|node| node.health() == Health::Unknown) {
+        parts.push("no node answers this gateway".to_owned());
+        return parts.join("; ");
+    }
     let is_system = |shard: &&u32| **shard == ShardId::SYSTEM.get();
     match stopped.iter().filter(|shard| !is_system(shard)).count() {
         0 => {}

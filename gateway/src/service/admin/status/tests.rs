@@ -103,8 +103,12 @@ fn nodes_that_do_not_answer_are_unknown() {
 #[test]
 fn a_lost_majority_is_bad_unless_no_node_answers() {
     let mut reports = healthy();
-    let expected = [Health::Unknown, Health::Bad, Health::Unknown];
-    for (node, health) in (1..).zip(expected) {
+    let expected = [
+        (Health::Unknown, "2 of 2 shards cannot sell; the system"),
+        (Health::Bad, "2 of 2 shards cannot sell; the system"),
+        (Health::Unknown, "no node answers this gateway"),
+    ];
+    for (node, (health, detail)) in (1..).zip(expected) {
         reports.insert(NodeId(node), Err(NodeCallError::NotConnected));
         let status = status(&reports);
         assert_eq!(
@@ -112,11 +116,7 @@ fn a_lost_majority_is_bad_unless_no_node_answers() {
             (health, health)
         );
         assert_eq!(status.shards_without_leader, [0, 1, 2]);
-        assert!(
-            status
-                .detail
-                .starts_with("2 of 2 shards cannot sell; the system shard")
-        );
+        assert!(status.detail.starts_with(detail), "{}", status.detail);
     }
 }
 

@@ -3,31 +3,30 @@
 //! A channel verifies the server name that the caller asked for, whatever address it dials. Choosing and
 //! retrying addresses is up to the caller.
 
-use std::{
-    io,
-    sync::Arc,
-    task::{Context, Poll},
-    time::Duration,
-};
+mod acceptance;
+mod causes;
+mod connector;
+mod names;
 
-use futures_util::FutureExt as _;
-use hyper_util::rt::TokioIo;
+use std::{sync::Arc, time::Duration};
+
 use rustls::{
     ClientConfig, RootCertStore,
     client::Resumption,
     pki_types::{CertificateDer, ServerName},
 };
-use tokio::{net::TcpStream, sync::watch};
-use tokio_rustls::{TlsConnector, client::TlsStream};
+use tokio::sync::watch;
 use tonic::{
     codegen::http::Uri,
     transport::{Channel, Endpoint},
 };
-use tower::Service;
+
+pub use causes::cause_of;
+use connector::Connector;
+use names::Names;
 
 use crate::{
-    env::{BoxFuture, Env},
-    gathered::Gathered,
+    env::Env,
     limits,
     tls::{ALPN_HTTP2, CertificateTime, TlsError, TlsMaterial, provider},
 };
@@ -38,7 +37,7 @@ pub enum ConnectError {
     /// The expected server name is not a host name.
     #[error(transparent)]
     Name(#[from] TlsError),
-    /// The address does not answer, or the TLS handshake failed.
+    /// The name was not found, the address does not answer, or the TLS handshake failed. [`cause_of`] says which.
     #[error("cannot connect to {address}")]
     Connect {
         /// The address dialled.
@@ -52,7 +51,8 @@ pub enum ConnectError {
 /// Timeouts, keepalive and window sizes of a channel.
 #[derive(Clone, Copy, Debug)]
 pub struct ChannelOptions {
-    /// Limit for the TCP connection and the TLS handshake together.
+    /// Limit for the TCP connection and the TLS handshake together, for each address of a name. The first look-up of a name has
+    /// the same time before that, and goes on for later connections if it takes longer.
     pub connect_timeout: Duration,
     /// Send a ping after this long without a frame; `None` disables pings.
     pub keepalive_interval: Option<Duration>,
@@ -86,6 +86,7 @@ impl Default for ChannelOptions {
 pub struct TlsClient {
     /// Each connection uses the newest.
     config: watch::Receiver<Arc<ClientConfig>>,
+    names: Arc<Names>,
     env: Env,
 }
 
@@ -113,6 +114,7 @@ impl TlsClient {
     pub(crate) fn with_config(config: watch::Receiver<Arc<ClientConfig>>, env: &Env) -> TlsClient {
         TlsClient {
             config,
+            names: Arc::new(Names::system(env)),
             env: env.clone(),
         }
     }
@@ -126,7 +128,8 @@ impl TlsClient {
     /// `server_name`. If the connection is lost, the next call reconnects.
     ///
     /// # Errors
-    /// No connection within [`ChannelOptions::connect_timeout`], or the peer is not `server_name`.
+    /// No connection within [`ChannelOptions::connect_timeout`], the peer is not `server_name`, or it refuses
+    /// this client's certificate.
     pub async fn connect(
         &self,
         address: &str,
@@ -182,7 +185,7 @@ impl TlsClient {
         }
         let connector = Connector {
             config: self.config.clone(),
-            address: address.into(),
+            address: self.names.get(address),
             name,
             timeout: options.connect_timeout,
             env: self.env.clone(),
@@ -233,58 +236,5 @@ fn builder(
         .with_root_certificates(roots))
 }
 
-/// Dials a fixed address and verifies a fixed server name.
-#[derive(Clone)]
-struct Connector {
-    config: watch::Receiver<Arc<ClientConfig>>,
-    address: Arc<str>,
-    name: ServerName<'static>,
-    timeout: Duration,
-    env: Env,
-}
-
-impl Connector {
-    async fn connect(self) -> io::Result<Gathered<TlsStream<TcpStream>>> {
-        let dial = async {
-            let socket = TcpStream::connect(&*self.address).await?;
-            // Frames are written whole, so Nagle's algorithm would only add delay.
-            socket.set_nodelay(true)?;
-            let config = self.config.borrow().clone();
-            let connect = TlsConnector::from(config).connect(self.name, socket);
-            connect.await.map(Gathered::new)
-        };
-        match self.env.timeout(self.timeout, dial).await {
-            Ok(outcome) => outcome,
-            Err(_) => Err(io::ErrorKind::TimedOut.into()),
-        }
-    }
-}
-
-impl Service<Uri> for Connector {
-    type Response = TokioIo<Gathered<TlsStream<TcpStream>>>;
-    type Error = io::Error;
-    type Future = BoxFuture<'static, io::Result<Self::Response>>;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(Ok(()))
-    }
-
-    /// Ignores the URI: the address is fixed.
-    fn call(&mut self, _: Uri) -> Self::Future {
-        let connect = self.clone().connect();
-        async move { connect.await.map(TokioIo::new) }.boxed()
-    }
-}
-
-/// The message of `error` with its causes. The outermost message of a failed connection alone says only "transport error".
-#[must_use]
-pub fn cause_of(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    for cause in std::iter::successors(error.source(), |cause| cause.source()) {
-        let cause = cause.to_string();
-        if !text.contains(&cause) {
-            text = format!("{text}: {cause}");
-        }
-    }
-    text
-}
+#[cfg(test)]
+mod tests;

@@ -56,6 +56,18 @@ pub const TICKETS_KEPT_MAX: usize = 8;
 /// Default limit for the TCP connection and the TLS handshake together.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// A connection waits this long for a look-up before it uses the last known addresses. A name server that works is faster.
+pub const LOOKUP_GRACE: Duration = Duration::from_millis(100);
+
+/// An address that left a connection unanswered is tried last for this long. Terminals reconnect every half hour.
+pub const SILENT_ADDRESS_AVOIDED: Duration = Duration::from_secs(3600);
+
+/// Log lines that wait for their destination, bytes: some thousand lines, which bridge the restart of a log shipper.
+pub const LOG_QUEUE_BYTES_MAX: usize = 1 << 20;
+
+/// How long a process that ends or panics waits for the destination of its log.
+pub const LOG_FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// Operators are warned this long before a certificate expires: enough to have an authority replaced everywhere.
 pub const EXPIRY_WARNING: Duration = Duration::from_secs(30 * 24 * 3600);
 

@@ -14,7 +14,8 @@ use futures_util::{
 };
 use rustls::{
     ClientConfig, RootCertStore,
-    pki_types::{CertificateDer, UnixTime, pem::PemObject as _},
+    client::{WebPkiServerVerifier, danger::ServerCertVerifier as _},
+    pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject as _},
     server::WebPkiClientVerifier,
 };
 use tokio::sync::watch;
@@ -25,7 +26,7 @@ pub use metrics::CertificateMetrics;
 use crate::{
     client::{TlsClient, config_with_certificate},
     env::{Elapsed, Env},
-    identity::{IdentityError, Role},
+    identity::{GATEWAY_SERVER_NAME, IdentityError, NODE_SERVER_NAME, Role, node_server_name},
     limits,
     tls::{ClientAuth, ServerSettings, TlsError, TlsMaterial, TlsServer, provider},
 };
@@ -92,8 +93,13 @@ impl Certificates {
         env: &Env,
     ) -> Result<Arc<Certificates>, TlsError> {
         check_role(material, &role, cluster_id)?;
+        let state = CertificateState::of(material)?;
+        // Not an error: some peers may not need the missing name, and a process that has run with this certificate must start again.
+        if let Err(error) = verify_as_server(material, &role, unix_time(state.valid_from_ms)) {
+            tracing::warn!("{error}; issue it again as docs/operating/install.md describes");
+        }
         Ok(Arc::new(Certificates {
-            state: watch::Sender::new(CertificateState::of(material)?),
+            state: watch::Sender::new(state),
             server: watch::Sender::new(ServerSettings::new(material, client_auth, env)?),
             client: watch::Sender::new(config_with_certificate(material, env)?),
             role,
@@ -163,7 +169,9 @@ impl Certificates {
     fn use_material(&self, material: &TlsMaterial) -> Result<CertificateState, TlsError> {
         check_role(material, &self.role, &self.cluster_id)?;
         let authorities = TlsMaterial::roots(&material.ca_pem)?;
-        verify(material, authorities, unix_time(self.env.unix_ms()))?;
+        let now = unix_time(self.env.unix_ms());
+        verify(material, authorities, now)?;
+        verify_as_server(material, &self.role, now)?;
         let state = CertificateState::of(material)?;
         let server = ServerSettings::new(material, self.client_auth, &self.env)?;
         let client = config_with_certificate(material, &self.env)?;
@@ -259,6 +267,26 @@ fn verify(
     let verifier = verifier.build().map_err(TlsError::Verifier)?;
     let verified = verifier.verify_client_cert(own, intermediates, at);
     verified.map(drop).map_err(TlsError::Unaccepted)
+}
+
+/// Verifies the process's own certificate as its clients do, for each name by which they dial it.
+fn verify_as_server(material: &TlsMaterial, role: &Role, at: UnixTime) -> Result<(), TlsError> {
+    let names = match role {
+        Role::Node(id) => vec![node_server_name(*id), NODE_SERVER_NAME.to_owned()],
+        Role::Gateway(_) => vec![GATEWAY_SERVER_NAME.to_owned()],
+        Role::PublicGateway(_) | Role::Operator(_) => Vec::new(),
+    };
+    let chain = material.chain()?;
+    let (own, intermediates) = chain.split_first().ok_or(TlsError::Certificate)?;
+    let authorities = TlsMaterial::roots(&material.ca_pem)?;
+    let verifier = WebPkiServerVerifier::builder_with_provider(authorities, provider());
+    let verifier = verifier.build().map_err(TlsError::Verifier)?;
+    for name in &names {
+        let name = ServerName::try_from(&**name).map_err(|_| TlsError::ServerName(name.clone()))?;
+        let verified = verifier.verify_server_cert(own, intermediates, &name, &[], at);
+        verified.map_err(TlsError::Unaccepted)?;
+    }
+    Ok(())
 }
 
 /// The first and the last moment at which a certificate is valid, Unix milliseconds.

@@ -149,6 +149,38 @@ async fn files_that_cannot_be_used_change_nothing() {
     assert_eq!(certificates.state(), before);
 }
 
+/// A certificate of node 1 with only these DNS names.
+fn material_with_names(authority: &CertificateAuthority, names: &[&str]) -> TlsMaterial {
+    let names: Vec<_> = names.iter().map(ToString::to_string).collect();
+    let mut params = rcgen::CertificateParams::new(names).unwrap();
+    let uri = rcgen::SanType::URI(NODE.uri("demo").try_into().unwrap());
+    params.subject_alt_names.push(uri);
+    let authority_key = rcgen::KeyPair::from_pem(&authority.key_pem()).unwrap();
+    let issuer = rcgen::Issuer::from_ca_cert_pem(authority.cert_pem(), authority_key).unwrap();
+    let key = rcgen::KeyPair::generate().unwrap();
+    TlsMaterial {
+        ca_pem: authority.cert_pem().into(),
+        cert_pem: params.signed_by(&key, &issuer).unwrap().pem().into(),
+        key_pem: key.serialize_pem().into_bytes().into(),
+    }
+}
+
+#[test]
+fn a_certificate_without_a_server_name_starts_but_replaces_no_other() {
+    let authority = authority();
+    let own = node_server_name(NodeId(1));
+    for (has, lacks) in [(&*own, NODE_SERVER_NAME), (NODE_SERVER_NAME, &*own)] {
+        let incomplete = material_with_names(&authority, &[has]);
+        let certificates = certificates(&incomplete);
+        certificates.replace(Ok(material_with_names(&authority, &[has, lacks])));
+        assert_eq!(certificates.state().refused, None);
+        certificates.replace(Ok(incomplete));
+        let refused = certificates.state().refused.unwrap();
+        let expected = format!("not valid for name {lacks:?}");
+        assert!(refused.contains(&expected), "{refused}");
+    }
+}
+
 /// Each sleep ends at once and moves the time on; the last one does not end.
 struct Sleeps(Mutex<(i64, u32)>);
 

@@ -14,9 +14,11 @@ const BLOCK_BYTES: usize = 32 << 10;
 const HEADER_BYTES: usize = 7;
 /// Record kinds in recycled files. Their header also contains the log number.
 const RECYCLED: std::ops::RangeInclusive<u8> = 5..=8;
+/// Kinds of the parts of a write that goes on in the next block: first and middle, in plain and in recycled files.
+const CONTINUED: [u8; 4] = [2, 3, 6, 7];
 const RECYCLED_HEADER_BYTES: usize = 11;
 
-/// The first record with a wrong checksum.
+/// The first record that has a wrong checksum, or is missing where a write goes on.
 pub(super) struct Damage {
     pub(super) file: PathBuf,
     pub(super) offset: usize,
@@ -26,12 +28,7 @@ pub(super) struct Damage {
 
 /// The damage in the write-ahead log of a database.
 pub(super) fn find(database: &Path) -> Option<Damage> {
-    let entries = fs::read_dir(database).ok()?.flatten();
-    let mut logs: Vec<PathBuf> = entries
-        .map(|entry| entry.path())
-        .filter(|path| path.extension().is_some_and(|extension| extension == "log"))
-        .collect();
-    logs.sort();
+    let logs = logs(database)?;
     let is_empty = |log: &PathBuf| fs::read(log).is_ok_and(|bytes| is_zero(&bytes));
     logs.iter().enumerate().find_map(|(at, file)| {
         let log = fs::read(file).ok()?;
@@ -42,6 +39,17 @@ pub(super) fn find(database: &Path) -> Option<Damage> {
             is_unwritten_end: ends_in_zeros(&log[offset..]) && logs[at + 1..].iter().all(is_empty),
         })
     })
+}
+
+/// The files of the write-ahead log, oldest first.
+fn logs(database: &Path) -> Option<Vec<PathBuf>> {
+    let entries = fs::read_dir(database).ok()?.flatten();
+    let mut logs: Vec<PathBuf> = entries
+        .map(|entry| entry.path())
+        .filter(|path| path.extension().is_some_and(|extension| extension == "log"))
+        .collect();
+    logs.sort();
+    Some(logs)
 }
 
 /// Whether there are only zeros from the last byte of the first record on.
@@ -58,20 +66,24 @@ fn is_zero(bytes: &[u8]) -> bool {
 }
 
 fn first_damage(log: &[u8]) -> Option<usize> {
+    let mut is_continued = false;
     let blocks = log.chunks(BLOCK_BYTES).enumerate();
     blocks
-        .filter_map(|(number, block)| Some(number * BLOCK_BYTES + damage_in(block)?))
+        .filter_map(|(number, block)| {
+            Some(number * BLOCK_BYTES + damage_in(block, &mut is_continued)?)
+        })
         .next()
 }
 
-fn damage_in(block: &[u8]) -> Option<usize> {
+/// `is_continued`: whether the last record so far is a part of a write that goes on.
+fn damage_in(block: &[u8], is_continued: &mut bool) -> Option<usize> {
     let mut at = 0;
     // The end of a block is padded if it is too small for a header.
     while let Some([a, b, c, d, low, high, kind]) = block.get(at..at + HEADER_BYTES) {
         let length = usize::from(u16::from_le_bytes([*low, *high]));
         if *kind == 0 && length == 0 {
             // The rest was allocated but not written.
-            return None;
+            return is_continued.then_some(at);
         }
         let header = if RECYCLED.contains(kind) {
             RECYCLED_HEADER_BYTES
@@ -85,6 +97,7 @@ fn damage_in(block: &[u8]) -> Option<usize> {
         if unmasked(u32::from_le_bytes([*a, *b, *c, *d])) != crc32c::crc32c(covered) {
             return Some(at);
         }
+        *is_continued = CONTINUED.contains(kind);
         at += header + length;
     }
     None
@@ -103,6 +116,28 @@ mod tests {
 
     use super::*;
 
+    /// A reset leaves zeros from the start of some page on, which may also be the start of a block.
+    #[test]
+    fn a_long_write_that_ends_in_zeros_at_any_page_is_dropped() {
+        for zeros_from in [4096, BLOCK_BYTES, BLOCK_BYTES + 4096, 2 * BLOCK_BYTES] {
+            let directory = tempfile::tempdir().unwrap();
+            let mut options = Options::default();
+            options.create_if_missing(true);
+            let db = DB::open(&options, directory.path()).unwrap();
+            db.put("synced", "kept").unwrap();
+            db.put("long", vec![7; 2 * BLOCK_BYTES + 100]).unwrap();
+            drop(db);
+            let log = logs(directory.path()).unwrap().remove(0);
+            let mut bytes = fs::read(&log).unwrap();
+            bytes[zeros_from..].fill(0);
+            fs::write(&log, bytes).unwrap();
+            let open = |options: &Options| DB::open(options, directory.path());
+            let db = super::super::open_database(directory.path(), &options, open).unwrap();
+            assert_eq!(db.get("synced").unwrap().unwrap(), b"kept");
+            assert_eq!(db.get("long").unwrap(), None);
+        }
+    }
+
     #[test]
     fn a_flipped_bit_is_located() {
         let directory = tempfile::tempdir().unwrap();
@@ -114,11 +149,7 @@ mod tests {
         }
         drop(db);
         assert!(find(directory.path()).is_none());
-        let entries = fs::read_dir(directory.path()).unwrap().flatten();
-        let log = entries
-            .map(|entry| entry.path())
-            .find(|path| path.extension().is_some_and(|extension| extension == "log"))
-            .unwrap();
+        let log = logs(directory.path()).unwrap().remove(0);
         let mut bytes = fs::read(&log).unwrap();
         let flipped = bytes.len() / 2;
         bytes[flipped] ^= 1;

@@ -333,3 +333,55 @@ fn no_backup_is_extracted_from_a_restore_that_was_interrupted() {
         Ok(())
     });
 }
+
+#[test]
+fn a_restore_waits_for_splits_that_are_under_way() {
+    let options = ClusterOptions {
+        shards: 1,
+        step_pause_ms: Some(300),
+        ..ClusterOptions::new(PROGRAM)
+    };
+    with_cluster(options, async |cluster| {
+        let archive = Archive::new(cluster)?;
+        let buyers = BUYERS..BUYERS + 12;
+        sell(cluster, buyers.clone())?;
+        let bought = purchases(cluster, buyers.clone()).await?;
+        archive.create(cluster)?;
+        let successor = cluster.successor(2).await?;
+        let split = ["admin", "shard", "split", "--until", "10"];
+        successor.cli().run(0, &split)?;
+        archive.restore(&successor, None, 0)?;
+        let shards = successor.status().await?.shards.len() - 1;
+        ensure!(shards == 10, "{shards} shards were filled");
+        ensure!(purchases(&successor, buyers).await? == bought);
+        Ok(())
+    });
+}
+
+#[test]
+fn an_extract_without_the_system_shard_warns_of_default_settings() {
+    let options = ClusterOptions {
+        nodes: 4,
+        shards: 1,
+        ..ClusterOptions::new(PROGRAM)
+    };
+    with_cluster(options, async |cluster| {
+        let archive = Archive::new(cluster)?;
+        // Both shards start on the first three nodes.
+        let arguments = "admin shard move --shard 1 --from 3 --to 4 --watch";
+        let arguments: Vec<_> = arguments.split(' ').collect();
+        cluster.cli().run(0, &arguments)?;
+        cluster.verify().await?;
+        for (node, warns) in [(4, true), (1, false)] {
+            cluster.node(node).kill();
+            let data = cluster.path(&format!("node-{node}/data"));
+            let data = format!("--data={}", data.display());
+            let extract = archive.arguments(&["admin", "backup", "extract", &data]);
+            let output = cluster.cli().output(&extract)?;
+            let log = String::from_utf8_lossy(&output.stderr);
+            ensure!(output.status.success(), "{log}");
+            ensure!(log.contains("approval require") == warns, "{log}");
+        }
+        Ok(())
+    });
+}

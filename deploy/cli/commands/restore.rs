@@ -3,6 +3,8 @@
 //! The whole backup is verified before anything is sent. Every step can be repeated, so a restore that was interrupted is
 //! simply started again. Nobody can buy before it is complete, and the gateways say so.
 
+mod splits;
+
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use clap::Args;
@@ -77,9 +79,20 @@ pub(crate) async fn run(
     };
     let method = AdminClient::get_status;
     let status = context.admin(GetStatusRequest {}, method).await?;
-    let shards = shards_of(&status, &backup)?;
+    check_cluster(&status, &backup)?;
     archive::verify(&archive, &backup, output).await?;
-    fill(&archive, &backup, shards, &context).await?;
+    loop {
+        let sender = Sender::start(&backup, &context).await?;
+        let shards = splits::settled_shards(&context).await?;
+        let Err(failure) = fill(&archive, &backup, sender, shards.clone(), &context).await else {
+            break;
+        };
+        let is_refusal = failure.exit == Exit::Usage;
+        if !is_refusal || !splits::have_changed(&shards, &context).await? {
+            return Err(failure);
+        }
+        output.print_progress("a shard was split meanwhile; sending the rows again");
+    }
     let verification = verified(&context).await?;
     print(&backup, &status.cluster_id, &verification, output)?;
     Ok(match verification.health() {
@@ -89,11 +102,8 @@ pub(crate) async fn run(
     })
 }
 
-/// The data shards of the new cluster.
-fn shards_of(
-    status: &GetStatusResponse,
-    backup: &Backup,
-) -> Result<Vec<(ShardId, RingRange)>, Failure> {
+/// Refuses a cluster that cannot take the backup, before the backup is read.
+fn check_cluster(status: &GetStatusResponse, backup: &Backup) -> Result<(), Failure> {
     if status.cluster_id == backup.manifest.cluster_id {
         let why = format!(
             "the cluster has the id of the one in the backup, {}, so old nodes and gateways could join it",
@@ -102,6 +112,10 @@ fn shards_of(
         let next = "found a new cluster, with another cluster_id and new data directories, and restore into that one";
         return Err(Failure::usage(why).next(next));
     }
+    data_shards(status).map(drop)
+}
+
+fn data_shards(status: &GetStatusResponse) -> Result<Vec<(ShardId, RingRange)>, Failure> {
     let data = status.shards.iter().filter(|shard| shard.shard != 0);
     let ranges = data.map(|shard| Some((ShardId(shard.shard), shard.range()?)));
     let ranges: Option<Vec<_>> = ranges.collect();
@@ -116,10 +130,10 @@ fn shards_of(
 async fn fill(
     archive: &Archive,
     backup: &Backup,
+    mut sender: Sender,
     shards: Vec<(ShardId, RingRange)>,
     context: &CliContext,
 ) -> Result<(), Failure> {
-    let mut sender = Sender::start(backup, context).await?;
     // Closes every shard before the first row arrives.
     for (shard, _) in &shards {
         sender.step(*shard, RestoreStep::Rows(Vec::new())).await?;

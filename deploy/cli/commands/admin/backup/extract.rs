@@ -22,6 +22,11 @@ use crate::{
 /// Rows that are read ahead of the archive.
 const ROWS_AHEAD: usize = 4096;
 
+const DEFAULT_SETTINGS: &str = "these directories have no replica of the system shard, so the backup has default settings: no \
+    second operator approves changes, terminals are not limited, and a restore does not check a first pepper. If another node has \
+    that shard, add its directory with --data. Otherwise give the new gateways the old pepper file, and after the restore run \
+    `quorate admin program approval require` and `quorate admin sessions limit` if the old cluster used them";
+
 /// The best replica of each shard.
 type Replicas = BTreeMap<ShardId, (StoppedReplica, Arc<StoppedNode>)>;
 
@@ -33,11 +38,10 @@ pub(super) async fn run(
 ) -> Result<Exit, Failure> {
     archive.check().await?;
     let (cluster_id, mut replicas) = find(data)?;
-    let settings = match replicas.remove(&ShardId::SYSTEM) {
-        Some((replica, node)) => settings(&node, replica)?,
-        // The shards know their programs.
-        None => ClusterSettings::default(),
-    };
+    let settings = replicas.remove(&ShardId::SYSTEM);
+    let settings = settings.map(|(replica, node)| self::settings(&node, replica));
+    let settings = settings.transpose()?.flatten();
+    let has_settings = settings.is_some();
     let bar = progress::ticker("rows", output);
     let (mut shards, mut bytes_written) = (Vec::new(), 0);
     for (replica, node) in replicas.values() {
@@ -49,7 +53,8 @@ pub(super) async fn run(
     bar.finish_and_clear();
     let manifest = Manifest {
         cluster_id,
-        settings,
+        // The shards know their programs.
+        settings: settings.unwrap_or_default(),
         shards,
     };
     let backup = archive.complete(manifest).await.map_err(|error| {
@@ -60,6 +65,9 @@ pub(super) async fn run(
             false => failure,
         }
     })?;
+    if !has_settings {
+        tracing::warn!("{DEFAULT_SETTINGS}");
+    }
     print_new(&backup, bytes_written, output)?;
     Ok(Exit::Ok)
 }
@@ -93,8 +101,11 @@ fn find(data: &[PathBuf]) -> Result<(String, Replicas), Failure> {
     Ok((cluster_id, replicas))
 }
 
-/// The settings of the cluster, from a replica of the system shard.
-fn settings(node: &StoppedNode, replica: StoppedReplica) -> Result<ClusterSettings, Failure> {
+/// The settings of the cluster, from a replica of the system shard; `None` if it is still empty.
+fn settings(
+    node: &StoppedNode,
+    replica: StoppedReplica,
+) -> Result<Option<ClusterSettings>, Failure> {
     let mut view: Option<ClusterView> = None;
     let read = node.read(replica, &mut |key, value| {
         if StateKind::of(key) == Some(StateKind::ClusterView) {
@@ -109,7 +120,7 @@ fn settings(node: &StoppedNode, replica: StoppedReplica) -> Result<ClusterSettin
         );
         return Err(failure.next("restore that backup into a new cluster"));
     }
-    Ok(view.as_ref().map(Into::into).unwrap_or_default())
+    Ok(view.as_ref().map(Into::into))
 }
 
 /// Copies one shard. The database is read on a thread of its own.

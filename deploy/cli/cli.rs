@@ -1,5 +1,7 @@
 //! The command line: one subcommand per module.
 
+use std::ffi::OsString;
+
 use clap::{Parser, Subcommand};
 
 use crate::{
@@ -81,7 +83,22 @@ pub(crate) enum Command {
 const SERVER_LOG: &str = "info,h2=error,openraft=warn,openraft::core::heartbeat=error,openraft::replication=error,\
     openraft::engine::handler::replication_handler=error,openraft::raft::api::management=off,openraft::raft::raft_inner=off";
 
+/// Whether these arguments start a node or a gateway, judged without parsing them. A file named `node` can mislead it.
+pub(crate) fn names_a_server(arguments: impl Iterator<Item = OsString>) -> bool {
+    // `admin` has a subcommand `node`.
+    let mut words = arguments.skip(1).take_while(|word| word != "admin");
+    words.any(|word| word == "node" || word == "gateway")
+}
+
 impl Command {
+    /// Whether others depend on it while it runs, so that its output must not stop it.
+    pub(crate) fn serves(&self) -> bool {
+        matches!(
+            self,
+            Self::Demo(_) | Self::Node(_) | Self::Gateway(_) | Self::Console(_)
+        )
+    }
+
     /// The log filter without `--log`.
     pub(crate) fn default_log(&self) -> &'static str {
         match self {
@@ -148,6 +165,15 @@ mod tests {
         assert!(explain(&["--program", "kr-mask-2020"]).is_ok());
         assert!(explain(&[]).is_err());
         assert!(explain(&["--file", "a.yaml", "--program", "b"]).is_err());
+    }
+
+    #[test]
+    fn a_server_is_recognised_before_its_arguments_are_parsed() {
+        let is_server = |line: &str| names_a_server(line.split(' ').map(OsString::from));
+        assert!(is_server("quorate node --config node.toml"));
+        assert!(is_server("quorate -o json gateway --config admin"));
+        assert!(!is_server("quorate admin node drain 3 --watch"));
+        assert!(!is_server("node demo"));
     }
 
     #[test]

@@ -19,6 +19,7 @@ mod process;
 #[path = "../../tests/reference/mod.rs"]
 mod reference;
 mod sites_file;
+mod streams;
 mod synthetic;
 mod ui;
 
@@ -40,10 +41,16 @@ use ui::output::Output;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() {
+    // First, because parsing the arguments takes milliseconds.
+    let mut ready = process::survive_signals(cli::names_a_server(std::env::args_os()));
     let cli = Cli::parse();
+    let env = Env::system();
     let output = Output::new(cli.common.output, process::plain_output());
     let log = cli.common.log.as_deref();
-    let ready = process::log_to_stderr(log.unwrap_or(cli.command.default_log()));
+    if cli.command.serves() {
+        ready = ready.and_then(|()| streams::detach(&env));
+    }
+    ready = ready.and_then(|()| process::log_to_stderr(log.unwrap_or(cli.command.default_log())));
     if cli.command.writes_private_files() {
         process::keep_files_private();
     }
@@ -53,7 +60,7 @@ fn main() {
     // Without the box, every command is compiled three times: once for each way in which a runtime can poll it.
     let ended = ready
         .and_then(|()| process::runtime(cli.command.threads()))
-        .and_then(|runtime| runtime.block_on(run(cli, output).boxed_local()));
+        .and_then(|runtime| runtime.block_on(run(cli, output, env).boxed_local()));
     let exit = ended.unwrap_or_else(|failure| {
         output.print_failure(&failure);
         failure.exit
@@ -61,9 +68,8 @@ fn main() {
     process::end(exit)
 }
 
-async fn run(cli: Cli, output: Output) -> Result<Exit, Failure> {
+async fn run(cli: Cli, output: Output, env: Env) -> Result<Exit, Failure> {
     let Cli { common, command } = cli;
-    let env = Env::system();
     let context = || CliContext::new(&common, output, env.clone());
     match command {
         Command::Demo(args) => demo::run(args, output, env).await,

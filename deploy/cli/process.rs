@@ -2,7 +2,8 @@
 
 use std::{
     env, fmt,
-    io::{self, IsTerminal as _, Write as _},
+    io::{self, IsTerminal as _},
+    sync::Arc,
 };
 
 use rustix::{
@@ -12,13 +13,17 @@ use rustix::{
         setrlimit,
     },
 };
+use signal_hook::consts::{SIGHUP, SIGUSR1, SIGUSR2, SIGXFSZ};
 use tokio::{
     runtime::{self, Runtime},
     signal::unix::{self, SignalKind},
 };
 use tracing_subscriber::EnvFilter;
 
-use crate::exit::{Exit, Failure};
+use crate::{
+    exit::{Exit, Failure},
+    streams,
+};
 
 /// Whether the environment forbids colours (<https://no-color.org>).
 pub(crate) fn plain_output() -> bool {
@@ -43,7 +48,9 @@ pub(crate) fn log_to_stderr(filter: &str) -> Result<(), Failure> {
         .map_err(|error| Failure::usage(format!("--log {filter:?} is no filter: {error}")))?;
     tracing_subscriber::fmt()
         .with_env_filter(filter)
-        .with_writer(io::stderr)
+        .with_writer(streams::log())
+        // They are printed with `eprintln!`, which panics if stderr is closed or full.
+        .log_internal_errors(false)
         .with_ansi(io::stderr().is_terminal() && !plain_output())
         .init();
     Ok(())
@@ -109,6 +116,16 @@ pub(crate) fn runtime(threads: Option<u16>) -> Result<Runtime, Failure> {
         .map_err(|error| Failure::unexpected(format!("cannot start: {error}")))
 }
 
+/// Catches signals whose default action would end the process. After SIGXFSZ, the write that exceeds the limit on file sizes fails
+/// instead. Servers also get the signals of tools that reload services and rotate logs. Rust itself ignores SIGPIPE.
+pub(crate) fn survive_signals(is_server: bool) -> Result<(), Failure> {
+    let of_servers = [SIGHUP, SIGUSR1, SIGUSR2].into_iter();
+    for signal in of_servers.filter(|_| is_server).chain([SIGXFSZ]) {
+        signal_hook::flag::register(signal, Arc::default()).map_err(cannot_catch)?;
+    }
+    Ok(())
+}
+
 /// Completes on SIGTERM or SIGINT. Signals are caught from this call on.
 pub(crate) fn shutdown_signal() -> Result<impl Future<Output = ()> + Send + 'static, Failure> {
     let mut terminate = catch(SignalKind::terminate())?;
@@ -122,21 +139,23 @@ pub(crate) fn shutdown_signal() -> Result<impl Future<Output = ()> + Send + 'sta
     })
 }
 
-/// Receives each SIGHUP from this call on. Without it, the signal would end the process.
+/// Receives each SIGHUP from this call on.
 pub(crate) fn hangups() -> Result<unix::Signal, Failure> {
     catch(SignalKind::hangup())
 }
 
 fn catch(kind: SignalKind) -> Result<unix::Signal, Failure> {
-    unix::signal(kind)
-        .map_err(|error| Failure::unexpected(format!("cannot catch signals: {error}")))
+    unix::signal(kind).map_err(cannot_catch)
+}
+
+fn cannot_catch(error: io::Error) -> Failure {
+    Failure::unexpected(format!("cannot catch signals: {error}"))
 }
 
 /// Ends this process without running the destructors of C++. Those of RocksDB abort it if a thread that reads or flushes the
 /// database has not ended yet, and such a thread can take minutes.
 pub(crate) fn end(exit: Exit) -> ! {
-    // The reader may have gone.
-    let _ = io::stdout().flush();
+    streams::flush();
     signal_hook::low_level::exit(exit as i32)
 }
 

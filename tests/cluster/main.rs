@@ -25,6 +25,7 @@ mod rules;
 mod scaling;
 mod stock;
 mod storm;
+mod surroundings;
 mod tour;
 mod upgrade;
 mod wire;

@@ -39,6 +39,7 @@ pub(crate) struct GatewayArgs {
 }
 
 pub(crate) async fn run(args: GatewayArgs, output: Output, env: Env) -> Result<Exit, Failure> {
+    let shutdown = process::shutdown_signal()?;
     process::end_with_parent(args.parent)?;
     process::forbid_core_dumps()?;
     process::hide_memory(args.parent)?;
@@ -64,7 +65,6 @@ pub(crate) async fn run(args: GatewayArgs, output: Output, env: Env) -> Result<E
         );
     }
     let name = config.name.clone();
-    let shutdown = process::shutdown_signal()?;
     let (ready, is_ready) = oneshot::channel::<Listening>();
     let announcement = async {
         // The gateway failed before it was ready: `run` returns the error.

@@ -40,6 +40,7 @@ pub(crate) struct NodeArgs {
 }
 
 pub(crate) async fn run(args: NodeArgs, output: Output, env: Env) -> Result<Exit, Failure> {
+    let shutdown = process::shutdown_signal()?;
     process::end_with_parent(args.parent)?;
     process::forbid_core_dumps()?;
     if let Some(token) = &args.join {
@@ -53,7 +54,6 @@ pub(crate) async fn run(args: NodeArgs, output: Output, env: Env) -> Result<Exit
         tracing::warn!("{few}; it stops if the database cannot open a table");
     }
     let (node_id, listen) = (config.node_id, config.listen);
-    let shutdown = process::shutdown_signal()?;
     let (ready, is_ready) = oneshot::channel();
     let announcement = async {
         // The node failed before it was ready: `run` returns the error.

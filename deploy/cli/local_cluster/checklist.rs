@@ -1,13 +1,13 @@
 //! Prints one line for each finished step, and a spinner for the current one on a terminal.
 
-use std::{
-    io::{IsTerminal as _, Write as _},
-    time::Duration,
-};
+use std::{io::IsTerminal as _, time::Duration};
 
 use indicatif::{ProgressBar, ProgressStyle};
 
-use crate::ui::output::{Output, Style};
+use crate::{
+    streams,
+    ui::output::{Output, Style},
+};
 
 /// Prints the steps; nothing with `-o json`.
 pub(crate) struct Checklist {
@@ -74,9 +74,8 @@ impl Checklist {
         if self.output.is_json() {
             return;
         }
-        let mut stdout = std::io::stdout().lock();
         // The cluster runs on if the output is closed.
-        let _closed = writeln!(stdout, "{line}").and_then(|()| stdout.flush());
+        let _closed = streams::print(line);
     }
 }
 

@@ -1,13 +1,13 @@
 //! Prints results: as tables for people, as one JSON document per command for programs.
 
-use std::io::{self, IsTerminal as _, Write as _};
+use std::io::{self, IsTerminal as _};
 
 use comfy_table::{Cell, CellAlignment, ContentArrangement, Table, presets};
 use indicatif::HumanCount;
 use prost::Name;
 use serde::Serialize;
 
-use crate::{exit::Failure, ui::json};
+use crate::{exit::Failure, streams, ui::json};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Format {
@@ -83,15 +83,13 @@ impl Output {
                 format!("{label} {failure}")
             }
         };
-        // Without stderr there is nothing left to report to.
-        let _lost = writeln!(io::stderr().lock(), "{text}");
+        streams::print_error(&text);
     }
 
     /// Prints progress for people to stderr, where no bar is shown.
     pub(crate) fn print_progress(self, line: &str) {
         if !self.is_json() {
-            // Without stderr, the result still follows.
-            let _lost = writeln!(io::stderr().lock(), "{line}");
+            streams::print_error(line);
         }
     }
 
@@ -102,9 +100,7 @@ impl Output {
     }
 
     fn write(self, text: &str) -> Result<(), Failure> {
-        let mut stdout = io::stdout().lock();
-        let written = writeln!(stdout, "{}", text.trim_end()).and_then(|()| stdout.flush());
-        match written {
+        match streams::print(text.trim_end()) {
             // The reader has closed the pipe, as `head` does.
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
             Err(error) => Err(Failure::unexpected(format!("cannot print: {error}"))),

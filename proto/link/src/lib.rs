@@ -7,6 +7,7 @@
 //! * [`concurrency`]: how many calls a process serves at once.
 //! * [`aging`]: connections that end after some time, so that clients spread over new servers.
 //! * [`shares`]: places that clients share, such as connections, so that one address cannot take all of them.
+//! * [`log`]: a log that never stops or blocks the process.
 //! * [`sealing`]: encryption of national IDs on offline slips.
 //! * [`env`](mod@env): time, randomness and task spawning, passed explicitly. [`SetClock`] gives a trial cluster its
 //!   own wall clock.

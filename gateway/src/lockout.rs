@@ -401,6 +401,7 @@ mod tests {
             directory: directory.clone(),
             snapshot: snapshot.clone(),
             sends_commands: true,
+            reach: nodes::Reach::default(),
             dial: Arc::new(GrpcDial { tls }),
             env: env.clone(),
         });

@@ -1,7 +1,11 @@
 //! Which nodes a gateway trusts and waits for: other foundings, silent nodes, and too few of them.
 
-use std::time::Duration;
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
+use quorate_link::{BoxFuture, Clock, Env};
 use quorate_proto::{
     admin::{FinishUpgradeRequest, GetStatusRequest, PutProgramRequest},
     cluster::ClusterView,
@@ -120,6 +124,45 @@ async fn a_gateway_that_finds_only_a_stray_node_sells_nothing_until_the_others_a
     await_ready(&cluster).await;
     sell(&cluster).await;
     assert_eq!(cluster.node(1).commands(), []);
+}
+
+/// A clock that can skip time.
+struct SkippingClock {
+    real: Env,
+    skipped: Mutex<Duration>,
+}
+
+impl Clock for SkippingClock {
+    fn unix_ms(&self) -> i64 {
+        self.real.unix_ms()
+    }
+
+    fn monotonic(&self) -> Duration {
+        self.real.monotonic() + *self.skipped.lock().unwrap()
+    }
+
+    fn sleep(&self, time: Duration) -> BoxFuture<'static, ()> {
+        self.real.sleep(time)
+    }
+}
+
+#[tokio::test]
+async fn a_gateway_that_reaches_only_a_leader_stops_selling_before_it_can_miss_a_rule() {
+    let mut cluster = TestCluster::start().await;
+    let clock = Arc::new(SkippingClock {
+        real: cluster.env.clone(),
+        skipped: Mutex::default(),
+    });
+    cluster.env.clock = clock.clone();
+    cluster.change_gateway().await;
+    let token = cluster.token().await;
+    await_ready(&cluster).await;
+    cluster.nodes[1..].iter().for_each(|it| it.set_down(true));
+    sell(&cluster).await;
+    // The connections of a gateway that has stalled do not count either.
+    *clock.skipped.lock().unwrap() = Duration::from_secs(25);
+    await_not_ready(&cluster, &token, "too few nodes").await;
+    assert_eq!(cluster.node(1).commands().len(), 1);
 }
 
 #[tokio::test]

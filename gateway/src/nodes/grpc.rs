@@ -82,8 +82,9 @@ impl Stream for Commands {
 fn opened<T: Send + 'static>(
     answered: Result<Response<Streaming<T>>, Status>,
 ) -> Result<Incoming<T>, LinkError> {
-    let messages = answered.map_err(LinkError::new)?.into_inner();
-    let messages = messages.map(|message| message.map_err(LinkError::new));
+    let broken = |status: Status| LinkError::new(in_words(&status));
+    let messages = answered.map_err(broken)?.into_inner();
+    let messages = messages.map(move |message| message.map_err(broken));
     Ok(messages.boxed())
 }
 
@@ -202,11 +203,14 @@ fn answer<T>(answered: Result<Response<T>, Status>) -> Result<T, NodeCallError> 
         .map_err(|status| call_error(&status))
 }
 
+/// The message of a status or, if it was made on this side, its cause.
+fn in_words(status: &Status) -> String {
+    let cause = status.source();
+    cause.map_or_else(|| status.message().to_owned(), cause_of)
+}
+
 fn call_error(status: &Status) -> NodeCallError {
-    // A status that was made on this side has the reason in its source.
-    let message = status
-        .source()
-        .map_or_else(|| status.message().to_owned(), cause_of);
+    let message = in_words(status);
     match status.code() {
         Code::DeadlineExceeded => NodeCallError::TimedOut,
         Code::NotFound | Code::DataLoss | Code::FailedPrecondition => {

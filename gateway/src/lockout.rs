@@ -403,6 +403,7 @@ mod tests {
             sends_commands: true,
             reach: nodes::Reach::default(),
             dial: Arc::new(GrpcDial { tls }),
+            reach: nodes::Reach::default(),
             env: env.clone(),
         });
         let lockout = Lockout::new(directory.clone(), snapshot, env.clone());

@@ -10,7 +10,8 @@ use crate::failure::Cause;
 use crate::limits;
 use crate::system::System;
 
-/// Registers this node at its start, and again whenever the view has another address for its disk.
+/// Registers this node at its start, and again whenever another process has overwritten its entry: a copy of it, or an earlier
+/// run on another volume whose proposal was decided late.
 ///
 /// If the cluster refuses it, for example because its configuration differs, the node stops. So it does if it is a copy of a node
 /// that runs. If others do not find it at its address, it keeps the one that the cluster has, and tries again.
@@ -28,20 +29,31 @@ pub(crate) async fn run_registration(node: NodeInfo, fingerprint: String, system
         node: &node,
         system: &system,
         reported: None,
+        is_correction: false,
     };
     // A disk that was rolled back has stopped the node by then.
     system.await_introduction().await;
     while let Some(version) = registration.run().await {
-        let is_overwritten = |known: &Option<Arc<ShardMap>>| {
+        let needs_correction = |known: &Option<Arc<ShardMap>>| {
             let later = known.as_ref().filter(|map| map.version() > version);
-            let listed = later.and_then(|map| map.node(node.id));
-            listed.is_some_and(|it| it.incarnation == node.incarnation && *it != node)
+            later.is_some_and(|map| is_overwritten(&node, map))
         };
-        if views.wait_for(is_overwritten).await.is_err() {
+        if views.wait_for(needs_correction).await.is_err() {
             return;
         }
-        tracing::warn!("a copy of this node has registered in its name; correcting that");
+        tracing::warn!("another process has registered in this node's name; correcting that");
+        registration.is_correction = true;
     }
+}
+
+/// Whether the view has another entry for this node's disk, or another disk at its address and would take this one back.
+fn is_overwritten(node: &NodeInfo, map: &ShardMap) -> bool {
+    map.node(node.id).is_some_and(|listed| {
+        if listed.incarnation == node.incarnation {
+            return listed != node;
+        }
+        listed.address == node.address && map.view().is_absent_disk(node.id, node.incarnation)
+    })
 }
 
 struct Registration<'r> {
@@ -50,6 +62,8 @@ struct Registration<'r> {
     system: &'r System,
     /// The last reason for waiting that was logged.
     reported: Option<String>,
+    /// Whether it was registered before. Another machine may have taken its address since, so a witness must find this one there.
+    is_correction: bool,
 }
 
 impl Registration<'_> {
@@ -74,7 +88,7 @@ impl Registration<'_> {
             });
             let may_register = match &found {
                 Found::This => true,
-                Found::Nothing { .. } | Found::NoWitness => is_listed,
+                Found::Nothing { .. } | Found::NoWitness => is_listed && !self.is_correction,
                 Found::Copy { .. } | Found::OtherDisk => false,
             };
             self.report_address(&found);

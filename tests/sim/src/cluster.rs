@@ -5,13 +5,14 @@
 mod gateways;
 mod nodes;
 mod observe;
+mod strangers;
+mod volumes;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use quorate_check::history::{Call, Position};
-use quorate_core::version::SUPPORTED;
 use quorate_gateway::seams::Dispatch;
 use quorate_link::{Env, TaskHandle};
 use quorate_node::seams::{ObservedReplica, RunningNode};
@@ -26,10 +27,13 @@ use crate::coverage::{Coverage, Event};
 use crate::disk::SimDisk;
 use crate::executor::Tasks;
 use crate::invariants::{Invariants, NodeRun};
+use crate::net::address::address;
 use crate::net::{Network, ProcessId};
 use crate::plan::Plan;
 use crate::shelves::Shelves;
 use crate::trace::Log;
+pub use strangers::{DiskCopy, Rehearsal};
+use volumes::Volume;
 
 /// Id of the cluster.
 pub const CLUSTER: &str = "sim";
@@ -59,6 +63,8 @@ pub struct ClusterParts {
     pub network: Network,
     /// The disks, by node.
     pub disks: BTreeMap<ProcessId, Arc<SimDisk>>,
+    /// The disks of an earlier founding, if the plan needs them.
+    pub rehearsal: Option<Rehearsal>,
     /// Checks what is observed.
     pub invariants: Invariants,
     /// Counts events.
@@ -83,12 +89,22 @@ struct State {
     view: Option<ClusterView>,
     /// The node whose disk was lost or damaged, until its replicas have been replaced.
     lost_disk: Option<ProcessId>,
+    /// Running processes whose disks are not of the cluster, and the tasks that wait for their ends.
+    strangers: BTreeMap<ProcessId, TaskHandle>,
+    /// When the second rule of the program begins, Unix milliseconds; `None`: there is none.
+    second_rule_ms: Option<i64>,
 }
 
 /// One node, running or not.
 struct Node {
-    /// Number of its disk; increases when the disk is replaced.
+    /// Number of its disk.
     disk: u64,
+    /// How many disks it has had.
+    disks: u64,
+    /// Its other volume, while it is open which of the two it will keep.
+    unmounted: Option<Volume>,
+    /// The address that it is started with. It always listens at the right one.
+    advertise: String,
     /// Whether it is started with `--bootstrap`.
     founding: bool,
     /// Number of active faults that would stop it again after a restart.
@@ -109,6 +125,8 @@ struct Running {
     failures_before: u64,
     /// Absent until it has started.
     node: Option<Arc<RunningNode>>,
+    /// The version of its view; 0 if it has none.
+    view_version: u64,
     /// Tasks of the driver that observe it.
     watchers: Vec<TaskHandle>,
 }
@@ -124,11 +142,14 @@ impl Cluster {
         let nodes = parts.plan.node_ids().map(|process| {
             let node = Node {
                 disk: 1,
+                disks: 1,
+                unmounted: None,
+                advertise: address(process),
                 founding: true,
                 restarts_held: 0,
                 stops: 0,
                 paused: false,
-                supported: SUPPORTED,
+                supported: parts.plan.first_build,
                 up: None,
             };
             (process, node)
@@ -190,6 +211,8 @@ impl Cluster {
             return false;
         }
         node.paused = true;
+        drop(state);
+        self.stop_clone(process);
         self.parts.tasks.pause(process);
         true
     }
@@ -282,6 +305,28 @@ impl Cluster {
         replicas
     }
 
+    /// The newest view of any node.
+    pub fn view(&self) -> Option<ClusterView> {
+        self.lock().view.clone()
+    }
+
+    /// Whether the cluster is at the version that tells disks and foundings apart, and has its id.
+    pub fn has_founding_id(&self) -> bool {
+        let state = self.lock();
+        state
+            .view
+            .as_ref()
+            .is_some_and(|view| view.founding.is_some())
+    }
+
+    /// The running nodes whose views are older than this version.
+    pub fn behind(&self, version: u64) -> BTreeSet<ProcessId> {
+        let state = self.lock();
+        let is_behind = |node: &Node| node.up.as_ref().is_some_and(|up| up.view_version < version);
+        let behind = state.nodes.iter().filter(|(_, node)| is_behind(node));
+        behind.map(|(process, _)| *process).collect()
+    }
+
     /// The shards in the newest view.
     pub fn shards(&self) -> Vec<ShardInfo> {
         let state = self.lock();
@@ -332,48 +377,11 @@ impl Cluster {
         if let Some(node) = view.silent.first() {
             return Some(format!("node {node} is not known to answer again"));
         }
-        for shard in &view.shards {
-            let id = shard.shard;
-            if shard.splitting.is_some() {
-                return Some(format!("shard {id} is being split"));
-            }
-            let of_shard = || replicas.iter().filter(move |(_, seen)| seen.shard == id);
-            let Some((_, leader)) = of_shard()
-                .filter(|(_, seen)| seen.leads)
-                .max_by_key(|(_, seen)| seen.term)
-            else {
-                return Some(format!("shard {id} has no leader"));
-            };
-            let replicas_wanted = shard.replicas.iter();
-            let mut wanted: Vec<u64> = replicas_wanted.map(|(id, _)| id.get()).collect();
-            wanted.sort_unstable();
-            if leader.voters != [wanted.clone()] || leader.members.len() != wanted.len() {
-                return Some(format!("shard {id} has the voters {:?}", leader.voters));
-            }
-            if of_shard().count() != wanted.len() || shard.joining.is_some() {
-                return Some(format!("a replica of shard {id} is being replaced"));
-            }
-            for (replica, node) in &shard.replicas {
-                let is_it = |seen: &ObservedReplica| seen.replica == *replica;
-                let here = of_shard().find(|(process, seen)| *process == node.get() && is_it(seen));
-                let Some((_, seen)) = here else {
-                    return Some(format!("node {node} lacks its replica of shard {id}"));
-                };
-                if let Some(failure) = &seen.failure {
-                    return Some(format!("shard {id} on node {node}: {failure}"));
-                }
-                if !seen.is_asleep {
-                    return Some(format!("the replica of shard {id} on node {node} is awake"));
-                }
-                if seen.applied < leader.committed || leader.committed.is_none() {
-                    let (applied, committed) = (seen.applied, leader.committed);
-                    return Some(format!(
-                        "node {node} is behind in shard {id}: applied {applied:?}, committed {committed:?}"
-                    ));
-                }
-            }
+        if let Some(node) = view.unresponsive.first() {
+            return Some(format!("node {node} still counts as unresponsive"));
         }
-        None
+        let mut shards = view.shards.iter();
+        shards.find_map(|shard| missing_in(shard, &replicas))
     }
 
     /// Waits until every outbox row has been acknowledged.
@@ -406,4 +414,48 @@ impl Cluster {
     fn event(&self, event: Event) {
         self.parts.coverage.event(event, 1);
     }
+}
+
+/// Why these replicas do not make a shard complete; `None`: they do.
+pub fn missing_in(shard: &ShardInfo, replicas: &[(ProcessId, ObservedReplica)]) -> Option<String> {
+    let id = shard.shard;
+    if shard.splitting.is_some() {
+        return Some(format!("shard {id} is being split"));
+    }
+    let of_shard = || replicas.iter().filter(move |(_, seen)| seen.shard == id);
+    let Some((_, leader)) = of_shard()
+        .filter(|(_, seen)| seen.leads)
+        .max_by_key(|(_, seen)| seen.term)
+    else {
+        return Some(format!("shard {id} has no leader"));
+    };
+    let replicas_wanted = shard.replicas.iter();
+    let mut wanted: Vec<u64> = replicas_wanted.map(|(id, _)| id.get()).collect();
+    wanted.sort_unstable();
+    if leader.voters != [wanted.clone()] || leader.members.len() != wanted.len() {
+        return Some(format!("shard {id} has the voters {:?}", leader.voters));
+    }
+    if of_shard().count() != wanted.len() || shard.joining.is_some() {
+        return Some(format!("a replica of shard {id} is being replaced"));
+    }
+    for (replica, node) in &shard.replicas {
+        let is_it = |seen: &ObservedReplica| seen.replica == *replica;
+        let here = of_shard().find(|(process, seen)| *process == node.get() && is_it(seen));
+        let Some((_, seen)) = here else {
+            return Some(format!("node {node} lacks its replica of shard {id}"));
+        };
+        if let Some(failure) = &seen.failure {
+            return Some(format!("shard {id} on node {node}: {failure}"));
+        }
+        if !seen.is_asleep {
+            return Some(format!("the replica of shard {id} on node {node} is awake"));
+        }
+        if seen.applied < leader.committed || leader.committed.is_none() {
+            let (applied, committed) = (seen.applied, leader.committed);
+            return Some(format!(
+                "node {node} is behind in shard {id}: applied {applied:?}, committed {committed:?}"
+            ));
+        }
+    }
+    None
 }

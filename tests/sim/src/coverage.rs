@@ -37,11 +37,25 @@ pub enum Event {
     InstallRedone,
     /// The cluster version rose, because every node had been restarted with the next build.
     VersionRose,
+    /// A node refused a snapshot for which its disk had no room.
+    SnapshotDidNotFit,
+    /// A node on a disk of another founding stopped by itself.
+    ForeignDiskStopped,
+    /// A copy of a running node stopped by itself.
+    CloneStopped,
+    /// A volume that had been missing was refused, because all its replicas had been replaced.
+    VolumeOutdated,
+    /// A data shard had no majority while the progress of others was checked.
+    ShardLost,
+    /// The replicas of lost nodes were replaced while these stayed lost.
+    RedundancyReturned,
+    /// A run had a cluster with more than five nodes.
+    LargeCluster,
 }
 
 impl Event {
     /// Every event.
-    pub const ALL: [Event; 14] = [
+    pub const ALL: [Event; 21] = [
         Event::Election,
         Event::SnapshotInstalled,
         Event::Purged,
@@ -56,6 +70,13 @@ impl Event {
         Event::TableTorn,
         Event::InstallRedone,
         Event::VersionRose,
+        Event::SnapshotDidNotFit,
+        Event::ForeignDiskStopped,
+        Event::CloneStopped,
+        Event::VolumeOutdated,
+        Event::ShardLost,
+        Event::RedundancyReturned,
+        Event::LargeCluster,
     ];
 }
 

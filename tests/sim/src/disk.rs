@@ -10,6 +10,7 @@
 //! * Snapshot tables: an unfinished table is missing or torn after a crash; a finished one is complete.
 //! * Failed writes, syncs and flushes return errors; their data may survive or not. Reading a damaged row returns an
 //!   error.
+//! * A disk that hangs completes no sync, flush or table. One that is nearly full has room for the log, but for no table.
 
 mod content;
 mod damaged;
@@ -51,6 +52,10 @@ impl Latency {
 struct DiskFaults {
     /// Number of faults that fill it.
     full: u32,
+    /// Number of faults that leave less room than a snapshot needs.
+    nearly_full: u32,
+    /// Number of faults that make it hang.
+    hanging: u32,
     /// Number of faults that make syncs and flushes fail.
     failing: u32,
     /// The additional delay of each slow-disk fault; the longest applies.
@@ -117,6 +122,18 @@ impl SimDisk {
     /// Deletes everything. Only after a crash.
     pub fn wipe(&self) {
         self.lock().wipe();
+    }
+
+    /// Exchanges the data with those of another disk. Faults stay where they are. Only after a crash.
+    pub fn exchange(&self, other: &SimDisk) {
+        self.lock().exchange(&mut other.lock());
+    }
+
+    /// A copy of the files as they are now, on a disk without faults.
+    #[must_use]
+    pub fn copy(&self) -> Arc<Self> {
+        let content = Arc::new(Mutex::new(self.lock().copy()));
+        Arc::new(Self { content })
     }
 
     /// Damages the row selected by `choice` and returns its key; `None` if the disk is empty. Only after a crash.
@@ -190,6 +207,16 @@ impl SimDisk {
     /// Starts or ends a fault that fills the disk.
     pub fn fill(&self, full: bool) {
         count(&mut self.lock().faults.full, full);
+    }
+
+    /// Starts or ends a fault that leaves less room than a snapshot needs.
+    pub fn fill_nearly(&self, full: bool) {
+        count(&mut self.lock().faults.nearly_full, full);
+    }
+
+    /// Starts or ends a fault that makes the disk hang.
+    pub fn hang(&self, hangs: bool) {
+        count(&mut self.lock().faults.hanging, hangs);
     }
 
     /// Ends all faults except damaged rows.

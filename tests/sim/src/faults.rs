@@ -6,6 +6,7 @@
 mod disks;
 mod links;
 mod operations;
+mod outages;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,6 +19,10 @@ use crate::net::ProcessId;
 use crate::plan::PlannedFault;
 use crate::prng::Prng;
 use crate::trace::Log;
+pub use outages::Outage;
+
+/// Nodes that a rolling restart reaches: all of a small cluster.
+const ROLLING_NODES_MAX: usize = 5;
 
 /// The kinds of faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -66,6 +71,24 @@ pub enum FaultKind {
     BitFlip,
     /// One node's wall clock jumps by hours, days or years, and is set right later.
     ClockJump,
+    /// One node's machine drops all packets. In half of the cases it has lost power.
+    SilentNode,
+    /// The same for all machines of a zone.
+    SilentZone,
+    /// The same for two machines with replicas of one data shard.
+    LostMajority,
+    /// One node's disk completes no sync.
+    HungDisk,
+    /// One node's disk has room for its log, but for no snapshot.
+    NearlyFullDisk,
+    /// One node is started on its disk of an earlier founding.
+    ForeignDisk,
+    /// A copy of a running node is started on another machine.
+    Clone,
+    /// One node is started with an address at which it does not listen.
+    WrongAddress,
+    /// One node is started with an empty directory, and later with its volume again.
+    MissingVolume,
     /// One node's disk writes less than the others, for most of the run.
     SlowDisk,
     /// An operator drains a node.
@@ -80,7 +103,7 @@ pub enum FaultKind {
 
 impl FaultKind {
     /// Every kind.
-    pub const ALL: [FaultKind; 27] = [
+    pub const ALL: [FaultKind; 36] = [
         FaultKind::Kill,
         FaultKind::PowerCutOne,
         FaultKind::PowerCutMinority,
@@ -93,7 +116,6 @@ impl FaultKind {
         FaultKind::Deaf,
         FaultKind::Mute,
         FaultKind::Bridge,
-        FaultKind::GatewayCut,
         FaultKind::GatewayKill,
         FaultKind::Flaky,
         FaultKind::SlowLinks,
@@ -103,6 +125,16 @@ impl FaultKind {
         FaultKind::EmptyDisk,
         FaultKind::BitFlip,
         FaultKind::ClockJump,
+        FaultKind::GatewayCut,
+        FaultKind::SilentNode,
+        FaultKind::SilentZone,
+        FaultKind::LostMajority,
+        FaultKind::HungDisk,
+        FaultKind::NearlyFullDisk,
+        FaultKind::ForeignDisk,
+        FaultKind::Clone,
+        FaultKind::WrongAddress,
+        FaultKind::MissingVolume,
         FaultKind::SlowDisk,
         FaultKind::Split,
         FaultKind::DrainNode,
@@ -111,10 +143,13 @@ impl FaultKind {
     ];
 
     /// The kinds that any run may have, in any combination.
-    pub const COMMON: &[FaultKind] = Self::ALL.split_at(22).0;
+    pub const COMMON: &[FaultKind] = Self::ALL.split_at(31).0;
+
+    /// Those of them that can last as long as needed: see [`Outage`].
+    pub const OUTAGES: &[FaultKind] = Self::COMMON.split_at(21).1;
 
     /// What operators do with more nodes than a shard has replicas.
-    pub const OPERATIONS: &[FaultKind] = Self::ALL.split_at(24).1;
+    pub const OPERATIONS: &[FaultKind] = Self::ALL.split_at(33).1;
 }
 
 /// Injects faults.
@@ -169,7 +204,6 @@ impl FaultInjector {
             | FaultKind::Deaf
             | FaultKind::Mute
             | FaultKind::Bridge
-            | FaultKind::GatewayCut
             | FaultKind::Flaky
             | FaultKind::SlowLinks => self.inject_in_network(victim, fault).await,
             FaultKind::GatewayKill => self.kill_gateway(fault).await,
@@ -179,6 +213,16 @@ impl FaultInjector {
             | FaultKind::DiskFull
             | FaultKind::EmptyDisk
             | FaultKind::BitFlip => self.inject_in_disk(victim, fault).await,
+            FaultKind::GatewayCut
+            | FaultKind::SilentNode
+            | FaultKind::SilentZone
+            | FaultKind::LostMajority
+            | FaultKind::HungDisk
+            | FaultKind::NearlyFullDisk
+            | FaultKind::ForeignDisk
+            | FaultKind::Clone
+            | FaultKind::WrongAddress
+            | FaultKind::MissingVolume => self.inject_outage(victim, fault).await,
             FaultKind::DrainNode
             | FaultKind::MoveReplica
             | FaultKind::TransferLeader
@@ -199,7 +243,7 @@ impl FaultInjector {
     }
 
     /// Selects a node; in half of the cases one that leads a shard.
-    fn victim(&self, choice: u64) -> ProcessId {
+    pub fn victim(&self, choice: u64) -> ProcessId {
         let nodes: Vec<ProcessId> = self.cluster.plan().node_ids().collect();
         let count = nodes.len() as u64;
         let any = nodes[usize::try_from(choice / 2 % count).unwrap_or_default()];
@@ -239,7 +283,7 @@ impl FaultInjector {
 
     async fn rolling_restart(&self, lasts: Duration) -> bool {
         let mut all = true;
-        for node in self.cluster.plan().node_ids() {
+        for node in self.cluster.plan().node_ids().take(ROLLING_NODES_MAX) {
             let few = lasts / 8;
             all &= self.lose(&[node], StopKind::Graceful, few).await;
             self.env.sleep(lasts / 4).await;

@@ -17,7 +17,7 @@ mod times;
 
 pub use purge::LOG_ENTRIES_MAX;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quorate_node::seams::{ObservedEntry, ObservedReplica, ObservedState};
@@ -42,7 +42,7 @@ pub struct Violation {
 pub struct NodeRun {
     /// The node.
     pub node: ProcessId,
-    /// Number of its disk; increases when the disk is replaced.
+    /// Number of its disk.
     pub disk: u64,
     /// Unique among all starts of nodes.
     pub start: u64,
@@ -99,6 +99,8 @@ struct State {
     times: times::Times,
     /// The voters of each group.
     members: BTreeMap<ShardId, members::Members>,
+    /// Processes whose disks are not of the cluster.
+    strangers: BTreeSet<ProcessId>,
     found: Vec<Violation>,
 }
 
@@ -212,7 +214,7 @@ impl Invariants {
         committed.answered(&*self.shared.disks, members, shard, index, term, found);
     }
 
-    /// Notes that a node gets a new disk. Call it while it still has the old one.
+    /// Notes that a node gets another disk: a new one, or one that it had before. Call it while it still has the last one.
     pub fn disk_replaced(&self, node: ProcessId, disk: u64) {
         let mut state = self.lock();
         let State {
@@ -231,6 +233,20 @@ impl Invariants {
                 held += 1;
             }
             members.entry(shard).or_default().lost(replica, held);
+        }
+        for (shard, replica) in identity.on(node, disk) {
+            members.entry(shard).or_default().returned(replica);
+        }
+    }
+
+    /// Notes whether a process runs on a disk that is not of the cluster. Its messages are then not checked: no node may act on
+    /// them.
+    pub fn set_stranger(&self, process: ProcessId, is_stranger: bool) {
+        let strangers = &mut self.lock().strangers;
+        if is_stranger {
+            strangers.insert(process);
+        } else {
+            strangers.remove(&process);
         }
     }
 
@@ -252,6 +268,9 @@ impl Invariants {
 impl MessageObserver for Invariants {
     fn frame(&self, from: ProcessId, frame: &PeerFrame) {
         let mut state = self.lock();
+        if state.strangers.contains(&from) {
+            return;
+        }
         let State {
             acknowledged,
             elections,
@@ -305,6 +324,9 @@ impl MessageObserver for Invariants {
 
     fn snapshot(&self, from: ProcessId, header: &SnapshotHeader) {
         let mut state = self.lock();
+        if state.strangers.contains(&from) {
+            return;
+        }
         let State {
             acknowledged,
             elections,

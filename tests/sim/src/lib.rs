@@ -11,6 +11,7 @@
 //! * [`load`]: test clients; [`point_of_sale`]: their calls; [`shelves`]: the stock of their sites.
 //! * [`bug`]: deliberate bugs, to test the tests.
 //! * [`invariants`]: what must hold at all times. `quorate-check` checks the history afterwards.
+//! * [`progress`]: what must get done during an outage.
 //!
 //! Invariant: the same seed gives the same steps, messages and writes; each run returns a hash of them. Nothing here uses
 //! the operating system's clock, random generator or threads.
@@ -32,6 +33,7 @@ pub mod net;
 pub mod plan;
 pub mod point_of_sale;
 pub mod prng;
+pub mod progress;
 mod run;
 pub mod shelves;
 pub mod trace;

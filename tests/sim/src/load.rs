@@ -6,16 +6,19 @@
 mod client;
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use quorate_check::history::{Call, History, Record, Reply};
 use quorate_check::rules::{Rule, Rules, WindowKind};
 use quorate_link::Env;
+use quorate_proto::ids::RequestId;
+use quorate_proto::ring::RingRange;
 
 use crate::cluster::Cluster;
 use crate::coverage::Coverage;
-use crate::plan::{LIMIT, Plan, SITES, ZONE};
+use crate::plan::{LIMIT, Plan, SECOND_LIMIT, SITES, ZONE};
 use crate::point_of_sale::{PointOfSale, REJECTED, citizen_key, request_id};
 use client::Client;
 
@@ -24,8 +27,8 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(60);
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// Each shard of a healthy cluster decides a sale within this time.
 const SERVE_TIME_MAX: Duration = Duration::from_secs(10);
-/// Among this many citizens, every shard has one.
-const CITIZENS_SERVED_MAX: u64 = 4096;
+/// Among these citizens, every shard has one. Clients never reach them, so their rations are not used up.
+const CITIZENS_SERVED: Range<u64> = 1_000..5_096;
 
 /// The kinds of calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -160,25 +163,45 @@ impl Load {
     /// A shard decides nothing.
     pub async fn sell_everywhere(&self) -> Result<(), String> {
         for range in self.cluster.shards().iter().filter_map(|info| info.range) {
-            let citizen = (0..CITIZENS_SERVED_MAX)
-                .find(|citizen| range.contains(citizen_key(*citizen).position()));
-            let citizen = citizen.ok_or_else(|| format!("no citizen is in {range}"))?;
-            let request = request_id(self.env.unix_ms(), citizen);
-            let call = Call::Sell {
-                request,
-                quantity: 1,
-            };
-            let open = Open {
-                client: 0,
-                citizen,
-                call,
-            };
-            let reply = self.until_answered(vec![open], SERVE_TIME_MAX).await?;
-            if reply.and_then(|reply| reply.position()).is_none() {
-                return Err(format!("the shard of {range} decides no sale"));
-            }
+            self.sell_in(range, 0, SERVE_TIME_MAX).await?;
         }
         Ok(())
+    }
+
+    /// Has a client record a sale in a range. Returns its request id if it was granted.
+    ///
+    /// # Errors
+    /// It is not decided within the time limit.
+    pub async fn sell_in(
+        &self,
+        range: RingRange,
+        client: u32,
+        time_limit: Duration,
+    ) -> Result<Option<RequestId>, String> {
+        let is_inside = |citizen: &u64| range.contains(citizen_key(*citizen).position());
+        let citizen = { CITIZENS_SERVED }.find(is_inside);
+        let citizen = citizen.ok_or_else(|| format!("no citizen is in {range}"))?;
+        let request = request_id(self.env.unix_ms(), citizen);
+        let call = Call::Sell {
+            request,
+            quantity: 1,
+        };
+        let open = Open {
+            client,
+            citizen,
+            call,
+        };
+        let began = self.env.monotonic();
+        let reply = self.until_answered(vec![open], time_limit).await?;
+        let took = self.env.monotonic() - began;
+        match reply {
+            Some(Reply::Verdict(verdict)) if took <= time_limit => {
+                Ok(verdict.granted().then_some(request))
+            }
+            _ => Err(format!(
+                "the shard of {range} answers after {took:?}: {reply:?}"
+            )),
+        }
     }
 
     /// Repeats each call until it is answered. Returns the last reply.
@@ -190,7 +213,7 @@ impl Load {
         let deadline = self.env.monotonic() + time_limit;
         let mut last = None;
         for open in calls {
-            let mut attempt = 0;
+            let mut attempt = u64::from(open.client) / SITES;
             loop {
                 let reply = self.call(open, attempt).await;
                 if is_answered(&open.call, &reply) {
@@ -254,8 +277,12 @@ impl Load {
 
     /// The recorded calls.
     pub fn history(&self) -> History {
-        let rule = Rule::new(LIMIT, WindowKind::CalendarWeek).may_deny(&[]);
-        let rules = Rules::one(ZONE, rule);
+        let rule = |limit| Rule::new(limit, WindowKind::CalendarWeek).may_deny(&[]);
+        let mut rules = Rules::one(ZONE, rule(LIMIT));
+        let second = |from_ms| rule(SECOND_LIMIT).from_ms(from_ms);
+        rules
+            .rules
+            .extend(self.cluster.second_rule_ms().map(second));
         History::new(rules, self.lock().records.clone())
     }
 

@@ -4,8 +4,11 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 use std::time::Duration;
 
+use quorate_core::version::SUPPORTED;
 use quorate_node::ShardLimits;
 use quorate_node::seams::Upkeep;
+use quorate_proto::ids::ClusterVersion;
+use quorate_proto::version::SupportedVersions;
 
 use crate::faults::FaultKind;
 use crate::net::{NetworkConditions, ProcessId};
@@ -25,20 +28,34 @@ pub const SITES: u64 = 4;
 pub const ZONE: &str = "Asia/Seoul";
 /// Units allowed in a week.
 pub const LIMIT: u32 = 100;
+/// The same under the rule that begins during an outage. Above every quantity of the load.
+pub const SECOND_LIMIT: u32 = 70;
+
+/// A cluster with more nodes is a large one.
+pub const SMALL_NODES_MAX: u64 = 5;
+/// Nodes of the largest cluster.
+const NODES_MAX: u64 = 30;
 
 /// Nodes with a larger error of their clock have a wrong clock, milliseconds. At most one node starts with one.
-const SKEW_MS_RIGHT: i64 = 3_000;
+pub const SKEW_MS_RIGHT: i64 = 3_000;
 
 /// Longest fault, milliseconds.
 const FAULT_LASTS_MAX_MS: u64 = 3_500;
+
+/// Longest additional delay of a message in a run with an outage, whose checks have time limits.
+const OUTAGE_LATE_MAX: Duration = Duration::from_millis(50);
 
 /// The plan of a run.
 #[derive(Clone, Debug)]
 pub struct Plan {
     /// The seed.
     pub seed: u64,
-    /// Three or five.
+    /// Mostly three or five.
     pub nodes: u64,
+    /// Failure zones, each of consecutive nodes.
+    pub zones: u64,
+    /// The cluster versions that nodes support at their first start.
+    pub first_build: SupportedVersions,
     /// Data shards.
     pub shards: u32,
     /// Gateways.
@@ -61,6 +78,8 @@ pub struct Plan {
     pub lasts: Duration,
     /// In the order of their start.
     pub faults: Vec<PlannedFault>,
+    /// Faults that begin after the cluster has recovered from the others, and last while its progress is checked.
+    pub outage: Vec<PlannedFault>,
 }
 
 /// The error of a clock.
@@ -101,11 +120,27 @@ impl Plan {
     #[must_use]
     pub fn new(seed: u64) -> Self {
         let mut prng = Prng::new(seed).fork("plan");
-        let nodes = if prng.one_in(4) { 5 } else { 3 };
-        let shards_max = if nodes == 3 { 4 } else { 3 };
+        let nodes = match prng.below(20) {
+            0 => prng.between(SMALL_NODES_MAX + 1, NODES_MAX),
+            1..=5 => 5,
+            _ => 3,
+        };
+        let shards_max = match nodes {
+            3 => 4,
+            5 => 3,
+            _ => 8,
+        };
         let shards = u32::try_from(prng.between(1, shards_max)).unwrap_or(1);
         let gateways = prng.between(1, 3);
-        let lasts = Duration::from_millis(prng.between(4_000, 10_000));
+        let outage = outage(seed, nodes);
+        let has_outage = !outage.is_empty();
+        // An outage takes time of its own, and a large cluster many steps.
+        let brevity = if has_outage || nodes > SMALL_NODES_MAX {
+            3
+        } else {
+            1
+        };
+        let lasts = Duration::from_millis(prng.between(4_000, 10_000) / brevity);
         let mut clocks: BTreeMap<ProcessId, ClockFault> = (1..=nodes)
             .chain(FIRST_GATEWAY..FIRST_GATEWAY + gateways)
             .map(|process| (process, clock(&mut prng)))
@@ -113,15 +148,21 @@ impl Plan {
         // Without a majority of right clocks, nothing is sold.
         let clocks_of_nodes = clocks.range_mut(1..=nodes).map(|(_, clock)| clock);
         let wrong = clocks_of_nodes.filter(|clock| clock.skew_ms.abs() > SKEW_MS_RIGHT);
-        for clock in wrong.skip(1) {
+        for clock in wrong.skip(usize::from(!has_outage)) {
             clock.skew_ms %= SKEW_MS_RIGHT;
         }
         Self {
             seed,
             nodes,
+            zones: if nodes == 5 && prng.one_in(2) { 5 } else { 3 },
+            first_build: if !has_outage && prng.one_in(8) {
+                SupportedVersions::only(ClusterVersion::FIRST)
+            } else {
+                SUPPORTED
+            },
             shards,
             gateways,
-            conditions: conditions(&mut prng),
+            conditions: conditions(&mut prng, has_outage),
             clocks,
             // Much more often than in production, so that it happens in a short run.
             upkeep: Upkeep {
@@ -144,7 +185,7 @@ impl Plan {
                     Prng::new(seed).fork("patience").between(2, 8),
                 ),
             },
-            node_silence_max: node_silence_max(seed, nodes),
+            node_silence_max: node_silence_max(seed, nodes, has_outage),
             // 0 in half of the runs.
             step_pause: Duration::from_millis(
                 Prng::new(seed)
@@ -160,13 +201,14 @@ impl Plan {
             },
             lasts,
             faults: {
-                let mut faults = faults(&mut prng, lasts);
+                let mut faults = faults(&mut prng, lasts, brevity);
                 faults.extend(slow_disk(seed, lasts));
                 faults.extend(operations(seed, nodes, lasts));
                 faults.extend(splits(seed, &faults));
                 faults.sort_by_key(|fault| fault.at);
                 faults
             },
+            outage,
         }
     }
 
@@ -175,19 +217,37 @@ impl Plan {
         1..=self.nodes
     }
 
+    /// The zone of a node, from 1.
+    #[must_use]
+    pub fn zone_of(&self, node: ProcessId) -> u64 {
+        (node - 1) * self.zones / self.nodes + 1
+    }
+
+    /// Whether a fault needs the disks of an earlier founding.
+    #[must_use]
+    pub fn needs_rehearsal(&self) -> bool {
+        let mut faults = self.faults.iter().chain(&self.outage);
+        faults.any(|fault| fault.kind == FaultKind::ForeignDisk)
+    }
+
     /// Every gateway.
     pub fn gateway_ids(&self) -> impl Iterator<Item = ProcessId> + use<> {
         FIRST_GATEWAY..FIRST_GATEWAY + self.gateways
     }
 }
 
-fn conditions(prng: &mut Prng) -> NetworkConditions {
+fn conditions(prng: &mut Prng, has_outage: bool) -> NetworkConditions {
+    let late_max = Duration::from_millis(prng.between(20, 1_200));
     let delay_min = Duration::from_micros(prng.between(50, 1_000));
     NetworkConditions {
         delay_min,
         delay_max: delay_min + Duration::from_micros(prng.between(100, 8_000)),
         late_per_mille: prng.below(30),
-        late_max: Duration::from_millis(prng.between(20, 1_200)),
+        late_max: if has_outage {
+            late_max.min(OUTAGE_LATE_MAX)
+        } else {
+            late_max
+        },
         repeated_per_mille: prng.below(200),
     }
 }
@@ -212,11 +272,33 @@ fn signed(prng: &mut Prng, most: u32) -> i32 {
     i32::try_from(drawn).unwrap_or(most) - most
 }
 
-/// In half of the runs with more nodes than replicas: shorter than many faults.
-fn node_silence_max(seed: u64, nodes: u64) -> Option<Duration> {
+/// With more nodes than replicas, in half of the runs and in most with an outage: shorter than many faults.
+fn node_silence_max(seed: u64, nodes: u64, has_outage: bool) -> Option<Duration> {
     let mut prng = Prng::new(seed).fork("silence");
-    let is_limited = nodes > 3 && prng.one_in(2);
+    let is_limited = nodes > 3 && !prng.one_in(if has_outage { 8 } else { 2 });
     is_limited.then(|| Duration::from_millis(prng.between(500, 3_000)))
+}
+
+/// In most runs with a large cluster and in some others: one outage. In half of the cases, a volume is missing while the machine of
+/// a neighbour is silent.
+fn outage(seed: u64, nodes: u64) -> Vec<PlannedFault> {
+    let mut prng = Prng::new(seed).fork("outage");
+    let per_mille = match nodes {
+        3 => 150,
+        5 => 400,
+        _ => 750,
+    };
+    if !prng.permille(per_mille) {
+        return Vec::new();
+    }
+    let mut outage = vec![planned(&mut prng, Duration::ZERO, FaultKind::OUTAGES)];
+    if outage[0].kind == FaultKind::MissingVolume && prng.one_in(2) {
+        outage.insert(
+            0,
+            planned(&mut prng, Duration::ZERO, &[FaultKind::SilentNode]),
+        );
+    }
+    outage
 }
 
 /// In one run out of four, the disk of one node is slow most of the time.
@@ -282,9 +364,9 @@ fn planned(prng: &mut Prng, lasts: Duration, kinds: &[FaultKind]) -> PlannedFaul
     }
 }
 
-/// All faults except those of [`slow_disk`], [`operations`] and [`splits`].
-fn faults(prng: &mut Prng, lasts: Duration) -> Vec<PlannedFault> {
-    let count = prng.between(2, 8);
+/// All faults except those of [`slow_disk`], [`operations`], [`splits`] and [`outage`]. A short run has fewer.
+fn faults(prng: &mut Prng, lasts: Duration, brevity: u64) -> Vec<PlannedFault> {
+    let count = prng.between(2, 8).div_ceil(brevity);
     // Only a few kinds per run, because overlapping faults of the same kind find other bugs.
     let kinds: Vec<FaultKind> = (0..prng.between(1, 5))
         .map(|_| *prng.pick(FaultKind::COMMON))
@@ -310,8 +392,9 @@ mod tests {
             let planned = |plan: &Plan| plan.faults.iter().any(|fault| fault.kind == kind);
             assert!(plans.iter().any(planned), "{kind:?}");
         }
-        for nodes in [3, 5] {
-            assert!(plans.iter().any(|plan| plan.nodes == nodes));
+        for nodes in [3..=3, 5..=5, 6..=19, 20..=NODES_MAX] {
+            assert!(plans.iter().any(|plan| nodes.contains(&plan.nodes)));
         }
+        assert!(plans.iter().any(|plan| plan.outage.len() == 2));
     }
 }

@@ -1,12 +1,15 @@
 //! Runs one seed.
 //!
 //! Phases: the cluster starts and gets its program and sites; clients make calls while faults are injected; all faults are
-//! ended and all nodes started; every unknown outcome is resolved, the outboxes drain, replicas are compared, and the
-//! history is checked.
+//! ended and all nodes started; in some runs, progress is checked during an outage; every unknown outcome is resolved, the
+//! outboxes drain, replicas are compared, and the history is checked.
 
-use std::collections::BTreeMap;
+mod outage;
+mod rehearsal;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_check::check_on;
@@ -17,10 +20,11 @@ use quorate_link::Env;
 use quorate_link::env::with_current_env;
 use quorate_proto::cluster::SettingChange;
 use quorate_proto::command::GatewayCommand;
-use quorate_proto::ids::{ShardId, SiteType};
+use quorate_proto::ids::{ClusterVersion, ShardId, SiteType};
 use quorate_proto::operation::OperationKind;
 use quorate_proto::site::{Region, SiteProfile};
 use quorate_proto::storage;
+use tokio::sync::oneshot;
 
 use crate::bug::Bug;
 use crate::cluster::{Cluster, ClusterParts};
@@ -31,7 +35,7 @@ use crate::faults::FaultInjector;
 use crate::invariants::{Disks, Invariants, OnDisk, Violation};
 use crate::load::Load;
 use crate::net::{Network, ProcessId};
-use crate::plan::{CITIZENS, Plan, SITES, START_UNIX_MS};
+use crate::plan::{CITIZENS, Plan, SITES, SMALL_NODES_MAX, START_UNIX_MS};
 use crate::point_of_sale::{PEPPERS, PointOfSale, site_code, site_key};
 use crate::prng::{Prng, mix};
 use crate::shelves;
@@ -45,6 +49,8 @@ const HEAL_TIME_MAX: Duration = Duration::from_secs(90);
 const STEPS_MAX: u64 = 60_000_000;
 /// Pause between two attempts.
 const PAUSE: Duration = Duration::from_millis(100);
+
+const RECOVERS: &str = "the cluster recovers from all faults";
 
 /// The result of a run.
 #[derive(Clone, Debug)]
@@ -103,14 +109,38 @@ pub fn run_with_bug(seed: u64, bug: Option<Bug>, sink: Option<LogSink>) -> Outco
     let (mut executor, driver) = prepare(Plan::new(seed), bug, sink);
     let (coverage, invariants) = (driver.coverage.clone(), driver.invariants.clone());
     let (cluster, env) = (driver.cluster.clone(), Arc::new(driver.env.clone()));
-    let done: Arc<Mutex<Option<usize>>> = Arc::default();
-    let end = done.clone();
-    driver.env.clone().spawn("driver", async move {
-        let calls = driver.drive().await;
-        *end.lock().unwrap_or_else(PoisonError::into_inner) = Some(calls);
+    let calls = complete(&mut executor, &invariants, driver.drive());
+    coverage.event(Event::Election, invariants.elections());
+    let outcome = Outcome {
+        seed,
+        trace: cluster
+            .hashes()
+            .fold(executor.trace(), |sum, hash| mix(sum ^ hash)),
+        virtual_time: executor.now(),
+        steps: executor.steps(),
+        calls: calls.unwrap_or_default(),
+        counts: coverage.counts(),
+        violations: invariants.violations(),
+    };
+    with_current_env(&env, || cluster.end());
+    outcome
+}
+
+/// Runs a task of the driver. `None` if an invariant is violated before it ends.
+fn complete<T: Send + 'static>(
+    executor: &mut Executor,
+    invariants: &Invariants,
+    task: impl Future<Output = T> + Send + 'static,
+) -> Option<T> {
+    let (sender, mut done) = oneshot::channel();
+    executor.tasks().env(DRIVER).spawn("driver", async move {
+        // Fails after a violation.
+        let _ = sender.send(task.await);
     });
-    let calls = || *done.lock().unwrap_or_else(PoisonError::into_inner);
-    while calls().is_none() && !invariants.has_violations() {
+    while !invariants.has_violations() {
+        if let Ok(result) = done.try_recv() {
+            return Some(result);
+        }
         match executor.step() {
             Ok(true) if executor.steps() < STEPS_MAX => {}
             Ok(_) => {
@@ -120,20 +150,7 @@ pub fn run_with_bug(seed: u64, bug: Option<Bug>, sink: Option<LogSink>) -> Outco
             Err(panicked) => invariants.report("no task panics", panicked.to_string()),
         }
     }
-    coverage.event(Event::Election, invariants.elections());
-    let outcome = Outcome {
-        seed,
-        trace: cluster
-            .hashes()
-            .fold(executor.trace(), |sum, hash| mix(sum ^ hash)),
-        virtual_time: executor.now(),
-        steps: executor.steps(),
-        calls: calls().unwrap_or_default(),
-        counts: coverage.counts(),
-        violations: invariants.violations(),
-    };
-    with_current_env(&env, || cluster.end());
-    outcome
+    None
 }
 
 /// Creates everything that a plan needs, and starts nothing.
@@ -154,6 +171,10 @@ fn prepare(plan: Plan, bug: Option<Bug>, sink: Option<LogSink>) -> (Executor, Dr
         .map(|process| (process, SimDisk::new(seed ^ process.rotate_left(32))))
         .collect();
     let invariants = Invariants::new(Arc::new(DiskViews(disks.clone())));
+    let rehearsal = plan
+        .needs_rehearsal()
+        .then(|| rehearsal::run(&plan, &invariants));
+    coverage.event(Event::LargeCluster, u64::from(plan.nodes > SMALL_NODES_MAX));
     let cluster = Cluster::new(ClusterParts {
         plan: plan.clone(),
         bug,
@@ -165,6 +186,7 @@ fn prepare(plan: Plan, bug: Option<Bug>, sink: Option<LogSink>) -> (Executor, Dr
             plan.conditions,
         ),
         disks,
+        rehearsal,
         invariants: invariants.clone(),
         coverage: coverage.clone(),
         log: log.clone(),
@@ -256,26 +278,38 @@ impl Driver {
         }
         self.log.write(format_args!("the cluster serves"));
         self.load.start();
-        let injector = Arc::new(FaultInjector {
-            cluster: self.cluster.clone(),
-            env: self.env.clone(),
-            coverage: self.coverage.clone(),
-            log: self.log.clone(),
-        });
         let end = self.env.monotonic() + self.plan.lasts;
-        injector.run(self.plan.faults.clone()).await;
+        self.injector().run(self.plan.faults.clone()).await;
         let left = end.saturating_sub(self.env.monotonic());
         self.env.sleep(left).await;
         self.load.stop().await;
         self.log.write(format_args!("healing"));
         self.cluster.heal().await;
-        if let Err(what) = self.settle().await {
+        if let Err(violation) = self.check_outage().await {
             self.invariants
-                .report("the cluster recovers from all faults", what);
+                .report(violation.invariant, violation.detail);
+            return 0;
+        }
+        self.finish().await
+    }
+
+    /// Runs the checks at the end, once all faults have ended. Returns the number of calls in the history.
+    async fn finish(&self) -> usize {
+        if let Err(what) = self.settle().await {
+            self.invariants.report(RECOVERS, what);
             return 0;
         }
         let totals = self.cluster.observe_states();
         self.check_history(totals).await
+    }
+
+    fn injector(&self) -> Arc<FaultInjector> {
+        Arc::new(FaultInjector {
+            cluster: self.cluster.clone(),
+            env: self.env.clone(),
+            coverage: self.coverage.clone(),
+            log: self.log.clone(),
+        })
     }
 
     /// Starts nodes and gateways, puts the program and the sites, and waits until every shard answers.
@@ -290,6 +324,11 @@ impl Driver {
         let mut what = "a gateway is not ready".to_owned();
         while !self.cluster.gateways_are_ready() {
             self.wait(deadline, &what).await?;
+        }
+        while self.plan.first_build.last >= ClusterVersion::SECOND
+            && !self.cluster.has_founding_id()
+        {
+            self.wait(deadline, "the founding has no id").await?;
         }
         what = "the program is not recorded".to_owned();
         while !self.cluster.change_program(0).await {
@@ -353,10 +392,7 @@ impl Driver {
 
     /// After all faults have ended: waits until the cluster is healthy, every call is answered, and the outboxes are empty.
     async fn settle(&self) -> Result<(), String> {
-        self.cancel_transfers().await?;
-        self.cluster.healthy(HEAL_TIME_MAX).await?;
-        self.log.write(format_args!("healthy"));
-        self.load.sell_everywhere().await?;
+        self.recover().await?;
         self.load.settle().await?;
         let deadline = self.env.monotonic() + HEAL_TIME_MAX;
         let mut attempt = 0;
@@ -367,6 +403,14 @@ impl Driver {
         }
         self.cluster.drained(HEAL_TIME_MAX).await?;
         self.cluster.healthy(HEAL_TIME_MAX).await
+    }
+
+    /// After all faults have ended: waits until the cluster is healthy, and sells in every shard.
+    async fn recover(&self) -> Result<(), String> {
+        self.cancel_transfers().await?;
+        self.cluster.healthy(HEAL_TIME_MAX).await?;
+        self.log.write(format_args!("healthy"));
+        self.load.sell_everywhere().await
     }
 
     /// Cancels transfers of leadership: a node with a wrong clock never leads.
@@ -399,10 +443,13 @@ impl Driver {
         {
             history.facts.push(Fact::PepperReplaced {});
         }
+        let clients: BTreeSet<u32> = history.records.iter().map(|record| record.client).collect();
         for site in 0..SITES {
             match self.shelf(site).await {
                 Some(shelf) => history.facts.push(Fact::Shelf(Shelf {
-                    clients: (0..self.plan.load.clients)
+                    clients: clients
+                        .iter()
+                        .copied()
                         .filter(|client| Load::site_of(*client) == site)
                         .collect(),
                     expected_received: self.cluster.shelves().received(site),

@@ -13,7 +13,7 @@ use super::{CLUSTER, Cluster, Gateway};
 use crate::net::ProcessId;
 use crate::net::address::address;
 use crate::net::dial::GatewayDial;
-use crate::plan::{LIMIT, ZONE};
+use crate::plan::{LIMIT, SECOND_LIMIT, ZONE};
 use crate::point_of_sale::program;
 
 /// For one proposal.
@@ -72,32 +72,49 @@ impl Cluster {
 
     /// Puts the program with another holiday, which influences no decision. Returns whether it was recorded.
     pub async fn change_program(&self, choice: u64) -> bool {
-        let program = program_with_holiday((choice % 28 + 1) as i8);
-        let change = SettingChange::program(program, true, "operator");
+        let change = self.program_change((choice % 28 + 1) as i8);
         self.change_setting(choice, &change).await
+    }
+
+    /// The change that lowers the limit from this time on, Unix milliseconds. From now on the history is checked by both rules.
+    pub fn second_rule(&self, from_ms: i64) -> SettingChange {
+        self.lock().second_rule_ms = Some(from_ms);
+        self.program_change(1)
+    }
+
+    /// When the second rule begins, Unix milliseconds; `None`: there is none.
+    pub fn second_rule_ms(&self) -> Option<i64> {
+        self.lock().second_rule_ms
     }
 
     /// Proposes a change through one of the gateways. Returns whether it was recorded.
     pub async fn change_setting(&self, choice: u64, change: &SettingChange) -> bool {
-        let Some((gateway, _)) = self.gateway(choice) else {
-            return false;
-        };
+        self.propose(choice, change).await.is_some()
+    }
+
+    /// As [`Cluster::change_setting`]. Returns the version of the view that has the change.
+    pub async fn propose(&self, choice: u64, change: &SettingChange) -> Option<u64> {
+        let (gateway, _) = self.gateway(choice)?;
         let result = gateway.propose(change, PROPOSAL_TIME_MAX).await;
         if let Err(error) = &result {
             let log = &self.parts.log;
             log.write(format_args!("the setting is not changed: {error}"));
         }
-        result.is_ok()
+        result.ok()
     }
-}
 
-/// The program, with a holiday on this day of February 2030.
-fn program_with_holiday(day: i8) -> Program {
-    let draft = ProgramDraft {
-        id: program(),
-        time_zone: ZONE.to_owned(),
-        holidays: vec![Date::constant(2030, 2, day)],
-        ..sample::draft(vec![sample::rule("weekly", 0, LIMIT)])
-    };
-    Program::new(draft).expect("a valid program")
+    /// Puts the program, with a holiday on this day of February 2030.
+    fn program_change(&self, day: i8) -> SettingChange {
+        let mut rules = vec![sample::rule("weekly", 0, LIMIT)];
+        let second = |from_ms| sample::rule("lower", from_ms, SECOND_LIMIT);
+        rules.extend(self.second_rule_ms().map(second));
+        let draft = ProgramDraft {
+            id: program(),
+            time_zone: ZONE.to_owned(),
+            holidays: vec![Date::constant(2030, 2, day)],
+            ..sample::draft(rules)
+        };
+        let program = Program::new(draft).expect("a valid program");
+        SettingChange::program(program, true, "operator")
+    }
 }

@@ -11,13 +11,14 @@ use quorate_proto::ids::{ClusterVersion, NodeId, ShardId};
 use quorate_proto::version::SupportedVersions;
 use tokio::sync::oneshot;
 
-use super::{CLUSTER, Cluster, Node, Running, StopKind};
+use super::{CLUSTER, Cluster, Running, StopKind};
 use crate::coverage::Event;
-use crate::disk::Crash;
+use crate::disk::{Crash, SimDisk};
 use crate::invariants::NodeRun;
 use crate::net::ProcessId;
-use crate::net::address::address;
+use crate::net::address::{address, node_of};
 use crate::net::peers::NodeCalls;
+use crate::prng::mix;
 
 /// A node that stopped by itself is started again after this long.
 const RESTART_PAUSE: Duration = Duration::from_millis(400);
@@ -30,6 +31,21 @@ const NEXT_BUILD: SupportedVersions = SupportedVersions {
     last: ClusterVersion::new(SUPPORTED.last.get() + 1),
 };
 
+/// What a process of a node is started with.
+pub(super) struct Machine<'d> {
+    pub(super) process: ProcessId,
+    pub(super) disk: &'d SimDisk,
+    pub(super) incarnation: u64,
+    pub(super) advertise: String,
+    pub(super) founding: bool,
+    pub(super) supported: SupportedVersions,
+}
+
+/// The identity of a node's disk with this number, in the run of a seed.
+pub(super) fn incarnation(seed: u64, node: ProcessId, disk: u64) -> u64 {
+    mix(mix(seed) ^ (node << 32) ^ disk).max(1)
+}
+
 impl Cluster {
     /// Starts a node that is down. Returns when it has started or stopped again.
     pub async fn start(self: &Arc<Self>, process: ProcessId) {
@@ -37,6 +53,9 @@ impl Cluster {
             let mut state = self.lock();
             state.starts += 1;
             let start = state.starts;
+            if state.strangers.contains_key(&process) {
+                return;
+            }
             let Some(node) = state.nodes.get_mut(&process) else {
                 return;
             };
@@ -48,13 +67,21 @@ impl Cluster {
                 disk: node.disk,
                 start,
             };
-            let parts = self.node_parts(process, node);
+            let parts = self.node_parts(Machine {
+                process,
+                disk: self.disk(process),
+                incarnation: incarnation(self.plan().seed, process, node.disk),
+                advertise: node.advertise.clone(),
+                founding: node.founding,
+                supported: node.supported,
+            });
             node.supported = NEXT_BUILD;
             node.paused = false;
             node.up = Some(Running {
                 run,
                 failures_before: self.disk(process).failures(),
                 node: None,
+                view_version: 0,
                 watchers: Vec::new(),
             });
             (run, parts)
@@ -87,7 +114,8 @@ impl Cluster {
         }
     }
 
-    fn node_parts(&self, process: ProcessId, node: &Node) -> NodeParts {
+    pub(super) fn node_parts(&self, machine: Machine<'_>) -> NodeParts {
+        let (process, node) = (machine.process, node_of(machine.process));
         let env = self.parts.tasks.env(process);
         let cluster = ClusterConfig {
             cluster_id: CLUSTER.to_owned(),
@@ -98,7 +126,7 @@ impl Cluster {
                 .map(|process| InitialNode {
                     node_id: NodeId::new(process),
                     address: address(process),
-                    zone: format!("zone-{process}"),
+                    zone: format!("zone-{}", self.plan().zone_of(process)),
                 })
                 .collect(),
             purpose: Purpose::Production,
@@ -107,7 +135,7 @@ impl Cluster {
             step_pause: self.plan().step_pause,
             shard_limits: self.plan().shard_limits,
         };
-        let disk_here = &self.parts.disks[&process];
+        let disk_here = machine.disk;
         let shards = (0..=self.plan().shards).map(ShardId::new);
         let redone = shards.filter(|shard| disk_here.has_log(&keys::raft::installing(*shard)));
         let redone = redone.count() as u64;
@@ -131,13 +159,13 @@ impl Cluster {
         }
         NodeParts {
             cluster,
-            node: NodeId::new(process),
-            advertise: address(process),
-            zone: format!("zone-{process}"),
-            incarnation: process * 1_000 + node.disk,
-            disk_secret: [process as u8; 32],
-            founding: node.founding,
-            supported: node.supported,
+            node,
+            advertise: machine.advertise,
+            zone: format!("zone-{}", self.plan().zone_of(node.get())),
+            incarnation: machine.incarnation,
+            disk_secret: [node.get() as u8; 32],
+            founding: machine.founding,
+            supported: machine.supported,
             engine,
             calls,
             addresses,
@@ -188,7 +216,8 @@ impl Cluster {
                 up.is_some_and(|up| failures > up.failures_before)
             })
         };
-        if !disk_failed {
+        let is_outdated = self.is_outdated_volume(run, &why);
+        if !disk_failed && !is_outdated {
             let detail = format!("node {} stopped itself: {why}", run.node);
             self.parts
                 .invariants
@@ -200,6 +229,10 @@ impl Cluster {
             _ => StopKind::PowerCut,
         };
         self.remove(run, how);
+        if is_outdated {
+            self.event(Event::VolumeOutdated);
+            self.exchange_volumes(run.node);
+        }
         let cluster = self.clone();
         self.parts.env.spawn("supervisor", async move {
             loop {
@@ -258,6 +291,7 @@ impl Cluster {
 
     /// Crashes the node's disk, and drops its tasks and connections.
     fn remove(&self, run: NodeRun, how: StopKind) {
+        self.stop_clone(run.node);
         let up = {
             let mut state = self.lock();
             let Some(node) = state.nodes.get_mut(&run.node) else {
@@ -291,6 +325,9 @@ impl Cluster {
         };
         for run in runs {
             self.remove(run, StopKind::PowerCut);
+        }
+        for process in self.plan().node_ids() {
+            self.stop_stranger(process);
         }
         for process in self.plan().gateway_ids() {
             self.kill_gateway(process);
@@ -328,29 +365,11 @@ impl Cluster {
         }
     }
 
-    /// Reserves the right to lose this disk. False: another lost disk has not been replaced.
-    pub fn may_lose_disk(&self, process: ProcessId) -> bool {
-        let mut state = self.lock();
-        let free = state.lost_disk.is_none();
-        if free {
-            state.lost_disk = Some(process);
-        }
-        free
-    }
-
-    /// Notes that every replica of the lost disk has been replaced.
-    pub fn lost_disk_replaced(&self) {
-        self.lock().lost_disk = None;
-    }
-
-    /// Gives a node that is down an empty disk. In half of the cases it is started as a founder from then on.
-    pub fn replace_disk(&self, process: ProcessId) {
+    /// Sets the address that a node advertises from its next start on.
+    pub fn advertise(&self, process: ProcessId, address: String) {
         if let Some(node) = self.lock().nodes.get_mut(&process) {
-            node.disk += 1;
-            node.founding = self.parts.env.random_u64().is_multiple_of(2);
-            self.parts.invariants.disk_replaced(process, node.disk);
+            node.advertise = address;
         }
-        self.parts.disks[&process].wipe();
     }
 
     /// How often a node has stopped by itself.
@@ -369,7 +388,7 @@ impl Cluster {
     }
 
     /// A node's disk.
-    pub fn disk(&self, process: ProcessId) -> &crate::disk::SimDisk {
+    pub fn disk(&self, process: ProcessId) -> &SimDisk {
         &self.parts.disks[&process]
     }
 }

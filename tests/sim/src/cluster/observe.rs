@@ -18,6 +18,7 @@ use super::Cluster;
 use crate::coverage::Event;
 use crate::executor::DRIVER;
 use crate::invariants::NodeRun;
+use crate::net::address::address;
 
 /// How often the driver checks for new replicas.
 const POLL_INTERVAL: Duration = Duration::from_millis(40);
@@ -40,7 +41,8 @@ impl Cluster {
                         let view: ClusterView = encoding::decode("cluster view", &view)
                             .expect("nodes send valid views");
                         cluster.parts.invariants.view(run.node, &view);
-                        cluster.note_view(view);
+                        cluster.check_addresses(&view);
+                        cluster.note_view(run, view);
                     }
                 }
             }
@@ -52,8 +54,24 @@ impl Cluster {
         vec![env.spawn("views", views), env.spawn("replicas", replicas)]
     }
 
-    fn note_view(&self, view: ClusterView) {
+    /// No node of a simulation moves, so any other address is a wrong one or that of a clone.
+    fn check_addresses(&self, view: &ClusterView) {
+        let mut nodes = view.nodes.iter();
+        if let Some(node) = nodes.find(|node| node.address != address(node.id.get())) {
+            let detail = format!(
+                "view {} has node {} at {}",
+                view.version, node.id, node.address
+            );
+            self.report("a node is at its address", detail);
+        }
+    }
+
+    fn note_view(&self, run: NodeRun, view: ClusterView) {
         let mut state = self.lock();
+        let node = state.nodes.get_mut(&run.node);
+        if let Some(up) = node.and_then(|node| node.up.as_mut()) {
+            up.view_version = view.version;
+        }
         let newer = state
             .view
             .as_ref()
@@ -70,7 +88,10 @@ impl Cluster {
                     (Event::ShardSplit, view.shards.len() - known.shards.len()),
                     (
                         Event::VersionRose,
-                        usize::from(view.cluster_version > known.cluster_version),
+                        usize::from(
+                            view.cluster_version
+                                > known.cluster_version.max(self.plan().first_build.last),
+                        ),
                     ),
                 ] {
                     self.parts.coverage.event(event, count as u64);

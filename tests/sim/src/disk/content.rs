@@ -186,6 +186,23 @@ impl DiskContent {
         self.damaged.clear();
     }
 
+    pub(super) fn exchange(&mut self, other: &mut Self) {
+        std::mem::swap(&mut self.log, &mut other.log);
+        std::mem::swap(&mut self.state, &mut other.state);
+        std::mem::swap(&mut self.tables, &mut other.tables);
+    }
+
+    pub(super) fn copy(&mut self) -> Self {
+        let mut copy = Self {
+            log: self.log.clone(),
+            state: self.state.clone(),
+            tables: self.tables.clone(),
+            ..Self::new(self.prng.fork("copy"))
+        };
+        copy.crash(Crash::Process);
+        copy
+    }
+
     pub(super) fn damage(&mut self, choice: u64) -> Option<(Family, Vec<u8>)> {
         let rows = self.log.rows.len() + self.state.rows.len();
         let place = usize::try_from(choice)
@@ -291,7 +308,9 @@ impl DiskContent {
         rows: &[Row],
         whole: bool,
     ) -> Result<(), StorageError> {
-        self.check_room("writing a snapshot table")?;
+        if self.faults.full + self.faults.nearly_full > 0 {
+            return Err(self.refuse("writing a snapshot table", FULL));
+        }
         let rows = rows.to_vec();
         self.tables.insert(name.to_owned(), Table { rows, whole });
         Ok(())
@@ -328,9 +347,14 @@ impl DiskContent {
     }
 
     pub(super) fn space(&self) -> DiskSpace {
+        let free = match (self.faults.full, self.faults.nearly_full) {
+            (0, 0) => CAPACITY,
+            (0, _) => CAPACITY / 100,
+            _ => 0,
+        };
         DiskSpace {
             capacity: CAPACITY,
-            free: if self.faults.full > 0 { 0 } else { CAPACITY },
+            free,
             used: 0,
         }
     }
@@ -341,6 +365,13 @@ impl DiskContent {
         let extra = self.prng.duration(Duration::ZERO, slower);
         self.slowed += u64::from(!extra.is_zero());
         self.prng.tailed(latency.usual, latency.worst) + extra
+    }
+
+    /// Whether an operation that would end now has to wait.
+    pub(super) fn hangs(&mut self) -> bool {
+        let hangs = self.faults.hanging > 0;
+        self.slowed += u64::from(hangs);
+        hangs
     }
 
     /// The additional duration of a sync of this many rows.
@@ -356,16 +387,19 @@ impl DiskContent {
         if self.faults.full == 0 {
             return Ok(());
         }
-        self.refused += 1;
-        Err(StorageError::new(action, FULL))
+        Err(self.refuse(action, FULL))
     }
 
     fn check_sync(&mut self, action: &'static str) -> Result<(), StorageError> {
         if self.faults.failing == 0 {
             return Ok(());
         }
+        Err(self.refuse(action, "input/output error"))
+    }
+
+    fn refuse(&mut self, action: &'static str, why: &str) -> StorageError {
         self.refused += 1;
-        Err(StorageError::new(action, "input/output error"))
+        StorageError::new(action, why)
     }
 
     fn note<'r>(&mut self, rows: impl Iterator<Item = (&'r Vec<u8>, &'r Option<Vec<u8>>)>) {

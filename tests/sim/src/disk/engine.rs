@@ -1,6 +1,7 @@
 //! The engine through which one process uses its disk.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
@@ -13,6 +14,9 @@ use quorate_node::seams::{
 use super::Latency;
 use super::content::{DiskContent, Rows};
 use super::damaged::Damaged;
+
+/// How often an operation looks whether its disk still hangs.
+const HANG_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Opened by [`SimDisk::open`](super::SimDisk::open).
 pub(super) struct SimEngine {
@@ -41,6 +45,9 @@ impl SimEngine {
     async fn wait(&self, latency: Latency, action: &'static str) -> Result<(), StorageError> {
         let takes = self.disk(action)?.takes(latency);
         self.env.sleep(takes).await;
+        while self.disk(action)?.hangs() {
+            self.env.sleep(HANG_POLL_INTERVAL).await;
+        }
         Ok(())
     }
 

@@ -65,12 +65,7 @@ impl FaultInjector {
 
     /// Replaces the disk by an empty one; before that, it may be damaged.
     async fn lose_disk(&self, victim: ProcessId, fault: PlannedFault) -> bool {
-        // A replica that is down or behind would count as lost too, so the cluster must be healthy.
-        if !self.cluster.is_up(victim) || !self.cluster.may_lose_disk(victim) {
-            return false;
-        }
-        if self.cluster.healthy(Duration::from_secs(2)).await.is_err() {
-            self.cluster.lost_disk_replaced();
+        if !self.reserve_disk(victim).await {
             return false;
         }
         let stops_before = self.cluster.stops(victim);
@@ -98,9 +93,27 @@ impl FaultInjector {
             self.cluster.stop(victim, StopKind::PowerCut).await;
             self.cluster.start(victim).await;
         }
+        self.release_disk().await;
+        took_effect
+    }
+
+    /// Reserves the right to take a node's disk away, until [`FaultInjector::release_disk`].
+    pub(super) async fn reserve_disk(&self, victim: ProcessId) -> bool {
+        // A replica that is down or behind would count as lost too, so the cluster must be healthy.
+        if !self.cluster.is_up(victim) || !self.cluster.may_lose_disk(victim) {
+            return false;
+        }
+        let is_healthy = self.cluster.healthy(Duration::from_secs(2)).await.is_ok();
+        if !is_healthy {
+            self.cluster.lost_disk_replaced();
+        }
+        is_healthy
+    }
+
+    /// Lets another fault take a disk away, once the cluster is healthy.
+    pub(super) async fn release_disk(&self) {
         if self.cluster.healthy(REPAIR_TIME_MAX).await.is_ok() {
             self.cluster.lost_disk_replaced();
         }
-        took_effect
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{FaultInjector, FaultKind};
-use crate::net::{Direction, ProcessId};
+use crate::net::{Direction, Network, ProcessId};
 use crate::plan::PlannedFault;
 
 impl FaultInjector {
@@ -12,7 +12,7 @@ impl FaultInjector {
         match fault.kind {
             FaultKind::Flaky => self.flaky(victim, fault.lasts).await,
             FaultKind::SlowLinks => self.slow(victim, fault).await,
-            _ => self.cut(&self.directions(victim, fault), fault.lasts).await,
+            _ => self.cut(self.directions(victim, fault), fault.lasts).await,
         }
     }
 
@@ -27,19 +27,6 @@ impl FaultInjector {
         } else {
             &all
         };
-        let beside = |inside: &[ProcessId], outside: &[ProcessId]| -> Vec<Direction> {
-            let pairs = inside.iter().flat_map(|one| {
-                let away = outside.iter().filter(|other| !inside.contains(other));
-                away.map(|other| (*one, *other)).collect::<Vec<_>>()
-            });
-            pairs.collect()
-        };
-        let both = |pairs: Vec<Direction>| -> Vec<Direction> {
-            pairs
-                .into_iter()
-                .flat_map(|(one, other)| [(one, other), (other, one)])
-                .collect()
-        };
         match fault.kind {
             FaultKind::IsolateOne => both(beside(&[victim], others)),
             FaultKind::IsolateMinority => both(beside(&self.minority(victim), others)),
@@ -48,10 +35,6 @@ impl FaultInjector {
                 .into_iter()
                 .map(|(one, other)| (other, one))
                 .collect(),
-            FaultKind::GatewayCut => {
-                let gateways: Vec<ProcessId> = plan.gateway_ids().collect();
-                both(beside(&[victim], &gateways))
-            }
             _ => {
                 let next = victim % plan.nodes + 1;
                 both(vec![(victim, next)])
@@ -59,17 +42,10 @@ impl FaultInjector {
         }
     }
 
-    async fn cut(&self, directions: &[Direction], lasts: Duration) -> bool {
-        let network = self.cluster.network();
-        let before = network.hindered(directions);
-        for (from, to) in directions {
-            network.cut(*from, *to);
-        }
+    async fn cut(&self, directions: Vec<Direction>, lasts: Duration) -> bool {
+        let cut = Cut::begin(self.cluster.network(), directions);
         self.env.sleep(lasts).await;
-        for (from, to) in directions {
-            network.mend(*from, *to);
-        }
-        network.hindered(directions) > before
+        cut.end(self.cluster.network())
     }
 
     async fn flaky(&self, victim: ProcessId, lasts: Duration) -> bool {
@@ -105,4 +81,47 @@ impl FaultInjector {
         }
         network.hindered(&directions) > before
     }
+}
+
+/// Directions that one fault has cut.
+pub(super) struct Cut {
+    directions: Vec<Direction>,
+    hindered_before: u64,
+}
+
+impl Cut {
+    pub(super) fn begin(network: &Network, directions: Vec<Direction>) -> Self {
+        for (from, to) in &directions {
+            network.cut(*from, *to);
+        }
+        Self {
+            hindered_before: network.hindered(&directions),
+            directions,
+        }
+    }
+
+    /// Returns whether it has held up a message.
+    pub(super) fn end(self, network: &Network) -> bool {
+        for (from, to) in &self.directions {
+            network.mend(*from, *to);
+        }
+        network.hindered(&self.directions) > self.hindered_before
+    }
+}
+
+/// The directions from some processes to those of `outside` that are not among them.
+pub(super) fn beside(inside: &[ProcessId], outside: &[ProcessId]) -> Vec<Direction> {
+    let pairs = inside.iter().flat_map(|one| {
+        let away = outside.iter().filter(|other| !inside.contains(other));
+        away.map(|other| (*one, *other))
+    });
+    pairs.collect()
+}
+
+/// These directions and their opposites.
+pub(super) fn both(pairs: Vec<Direction>) -> Vec<Direction> {
+    pairs
+        .into_iter()
+        .flat_map(|(one, other)| [(one, other), (other, one)])
+        .collect()
 }

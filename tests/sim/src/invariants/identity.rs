@@ -14,13 +14,19 @@ pub(super) struct Identity {
 }
 
 impl Identity {
-    /// The replicas on earlier disks of a node.
+    /// The replicas on the other disks of a node.
     pub(super) fn lost(&self, node: ProcessId, disk: u64) -> Vec<(ShardId, u64)> {
         let lost = self
             .disks
             .iter()
-            .filter(|(_, at)| at.0 == node && at.1 < disk);
+            .filter(|(_, at)| at.0 == node && at.1 != disk);
         lost.map(|(replica, _)| *replica).collect()
+    }
+
+    /// The replicas on this disk of a node.
+    pub(super) fn on(&self, node: ProcessId, disk: u64) -> Vec<(ShardId, u64)> {
+        let here = self.disks.iter().filter(|(_, at)| **at == (node, disk));
+        here.map(|(replica, _)| *replica).collect()
     }
 
     pub(super) fn replica(

@@ -62,6 +62,11 @@ impl Members {
         self.lost.entry(replica).or_insert(held);
     }
 
+    /// Notes that the disk of a replica is in its node again.
+    pub(super) fn returned(&mut self, replica: u64) {
+        self.lost.remove(&replica);
+    }
+
     /// The voters that may be in force. A quorum of one of them must have agreed to a newly committed entry.
     pub(super) fn in_force(&self) -> impl Iterator<Item = &Voters> {
         let settled = self.settled.as_ref().map(|(_, voters)| voters);

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{FutureExt as _, StreamExt as _, TryFutureExt as _};
 use quorate_link::BoxFuture;
-use quorate_node::seams::{AddressBook, Calls, PeerUnreachable, RunningNode, SystemError};
+use quorate_node::seams::{
+    AddressBook, Calls, PeerUnreachable, RunningNode, SnapshotRefused, SystemError,
+};
 use quorate_proto::cluster::{SystemCommand, SystemOutcome};
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::{
@@ -129,6 +131,8 @@ impl Calls for NodeCalls {
                     let install = async move {
                         let installed = node.install_snapshot(frames).await;
                         coverage.event(Event::SnapshotInstalled, u64::from(installed.is_ok()));
+                        let has_no_room = matches!(installed, Err(SnapshotRefused::NoRoom));
+                        coverage.event(Event::SnapshotDidNotFit, u64::from(has_no_room));
                         installed.ok()
                     };
                     // A refusal ends the stream, and the sender tries again.

@@ -3,4 +3,5 @@
 mod clocks;
 mod disk_views;
 mod driver;
+mod outages;
 mod pepper;

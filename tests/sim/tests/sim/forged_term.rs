@@ -5,12 +5,15 @@ use std::time::Duration;
 use futures_util::{StreamExt as _, stream};
 use quorate_proto::cluster::SettingChange;
 use quorate_proto::ids::{NodeId, ShardId, SiteType};
-use quorate_proto::internal::{AppendRequest, Envelope, PeerFrame, VoteRequest, envelope};
+use quorate_proto::internal::{
+    AppendRequest, Envelope, NodeCondition, PeerFrame, VoteRequest, envelope,
+};
 use quorate_proto::storage::{LogId, Vote};
 use quorate_sim::executor::DRIVER;
 use tokio::sync::oneshot;
 
 use crate::dead_shard::change_setting;
+use crate::silent_node::view;
 use crate::snapshot_install::Cluster;
 use crate::unknown_entry::Nodes;
 
@@ -65,10 +68,15 @@ fn a_forged_term_does_not_stop_a_cluster() {
                 }],
                 disk: None,
                 sent_at_ms: env.unix_ms(),
-                condition: None,
+                condition: Some(NodeCondition {
+                    founding: view(node).founding.unwrap().get(),
+                    ..NodeCondition::default()
+                }),
             };
             let frames = stream::once(std::future::ready(frame)).chain(stream::pending());
-            let mut replies = node.exchange(NodeId::new(INTRUDER), frames.boxed());
+            let replies = node.exchange(NodeId::new(INTRUDER), frames.boxed());
+            let mut replies =
+                replies.filter(|frame| std::future::ready(!frame.envelopes.is_empty()));
             let (answer, answered) = oneshot::channel();
             env.spawn("intruder", async move {
                 let _ = answer.send(replies.next().await);

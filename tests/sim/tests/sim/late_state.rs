@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use futures_util::FutureExt as _;
+use futures_util::{FutureExt as _, StreamExt as _, stream};
 use quorate_core::{codec, keys, limits};
 use quorate_node::seams::RowOp;
 use quorate_proto::command::{Batch, Command, CommandBody};
-use quorate_proto::ids::{Epoch, ShardId};
+use quorate_proto::ids::{Epoch, NodeId, ShardId};
+use quorate_proto::internal::PeerFrame;
 use quorate_proto::ring::RingRange;
 use quorate_proto::storage::{
     self, HostedReplica, LogEntry, LogId, Member, Membership, Vote, VoterSet, log_entry,
@@ -106,6 +107,13 @@ fn a_new_leader_delivers_sales_although_earlier_ones_are_deleted_from_its_outbox
     let peers = Peers::new(Proposals::Accepted);
     peers.publish(1, view(1, 1, &[(1, NODE)]));
     let node = started(&mut executor, &disk, &peers);
+    // A node leads only after another one has dialled it.
+    let greeting = PeerFrame {
+        cluster_id: "sim".to_owned(),
+        from_node: 1,
+        ..PeerFrame::default()
+    };
+    let _replies = node.exchange(NodeId::new(1), stream::iter([greeting]).boxed());
     let outbox = || node.observe(SHARD).unwrap().outbox;
     until(&mut executor, || outbox().newest == 2);
     assert_eq!((outbox().acknowledged, outbox().trimmed), (1, 1));

@@ -1,5 +1,7 @@
 //! The durable content of disks, as the invariants see it.
 
+use std::sync::Mutex;
+
 use quorate_core::{Writes, codec};
 use quorate_node::seams::RowOp;
 

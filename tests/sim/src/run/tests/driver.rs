@@ -1,5 +1,7 @@
 //! The driver and faults on a simulated cluster.
 
+use std::sync::Mutex;
+
 use super::super::*;
 use crate::cluster::StopKind;
 use crate::faults::FaultKind;
@@ -75,15 +77,9 @@ fn a_node_may_stop_on_an_empty_disk_that_is_full() {
             kind,
             choice: 0,
         };
-        let injector = Arc::new(FaultInjector {
-            cluster: driver.cluster.clone(),
-            env: driver.env.clone(),
-            coverage: driver.coverage.clone(),
-            log: driver.log.clone(),
-        });
         let full = fault(0, 3_000, FaultKind::DiskFull);
         let empty = fault(1, 1_000, FaultKind::EmptyDisk);
-        injector.run(vec![full, empty]).await;
+        driver.injector().run(vec![full, empty]).await;
         driver.cluster.healthy(HEAL_TIME_MAX).await.unwrap();
         assert_eq!(driver.invariants.violations(), []);
     });

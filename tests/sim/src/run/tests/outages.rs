@@ -1,0 +1,358 @@
+//! Everyday mistakes and failures, one at a time, in clusters that nothing else disturbs.
+
+use quorate_node::ShardLimits;
+use quorate_proto::ids::NodeId;
+use quorate_proto::operation::ReplicaMove;
+
+use super::super::*;
+use super::clocks::sell;
+use crate::cluster::StopKind;
+use crate::faults::{FaultKind, Outage};
+use crate::net::NetworkConditions;
+use crate::plan::{LIMIT, PlannedFault};
+use crate::point_of_sale::{citizen_key, request_id};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// A cluster in three zones with right clocks and a calm network, which replaces no silent node.
+fn plan(nodes: u64, shards: u32) -> Plan {
+    let drawn = Plan::new(7);
+    Plan {
+        nodes,
+        zones: 3,
+        first_build: quorate_core::version::SUPPORTED,
+        shards,
+        gateways: 1,
+        conditions: NetworkConditions {
+            delay_min: Duration::from_micros(100),
+            delay_max: Duration::from_millis(1),
+            late_per_mille: 0,
+            ..drawn.conditions
+        },
+        clocks: BTreeMap::new(),
+        upkeep: quorate_node::seams::Upkeep {
+            // Logs are purged at once, so that a new replica needs a snapshot.
+            flush_interval: SECOND / 2,
+            flush_entries: 1,
+            log_keep_time: Duration::ZERO,
+            log_keep_entries: 0,
+            balance_patience: 2 * SECOND,
+            ..Default::default()
+        },
+        node_silence_max: None,
+        step_pause: Duration::ZERO,
+        shard_limits: ShardLimits::default(),
+        faults: Vec::new(),
+        outage: Vec::new(),
+        ..drawn
+    }
+}
+
+/// The same, which replaces silent nodes.
+fn repairing(nodes: u64, shards: u32) -> Plan {
+    Plan {
+        node_silence_max: Some(3 * SECOND),
+        ..plan(nodes, shards)
+    }
+}
+
+fn fault(kind: FaultKind, choice: u64) -> PlannedFault {
+    PlannedFault {
+        at: Duration::ZERO,
+        lasts: SECOND,
+        kind,
+        choice,
+    }
+}
+
+/// Runs `test` on a healthy cluster, under all invariants. Returns what was counted.
+fn with_cluster<F>(plan: Plan, test: impl FnOnce(Arc<Driver>) -> F + Send + 'static) -> Counts
+where
+    F: Future<Output = ()> + Send + 'static,
+{
+    let (mut executor, driver) = prepare(plan, None, None);
+    let (invariants, coverage) = (driver.invariants.clone(), driver.coverage.clone());
+    complete(&mut executor, &invariants, async move {
+        driver.form().await.unwrap();
+        driver.env.sleep(2 * SECOND).await;
+        driver.recover().await.unwrap();
+        test(Arc::new(driver)).await;
+    });
+    assert_eq!(invariants.violations(), []);
+    coverage.counts()
+}
+
+/// Checks the progress during an outage, ends it, and checks the history.
+async fn endure(driver: &Driver, outage: Outage) {
+    let outages = [outage];
+    driver.check_progress(&outages).await.unwrap();
+    let [outage] = outages;
+    driver.injector().end(outage).await;
+    driver.finish().await;
+}
+
+async fn begin(driver: &Driver, victim: ProcessId, kind: FaultKind, choice: u64) -> Outage {
+    let outage = driver.injector().begin(victim, fault(kind, choice)).await;
+    outage.expect("nothing is in its way")
+}
+
+/// Waits until `missing` returns nothing.
+async fn until(driver: &Driver, seconds: u32, missing: impl Fn() -> Option<String>) {
+    let deadline = driver.env.monotonic() + seconds * SECOND;
+    while let Some(what) = missing() {
+        driver.wait(deadline, &what).await.unwrap();
+    }
+}
+
+fn hosts(driver: &Driver, shard: u32) -> Vec<ProcessId> {
+    let shards = driver.cluster.shards();
+    let info = shards
+        .iter()
+        .find(|info| info.shard.get() == shard)
+        .unwrap();
+    info.replicas.iter().map(|(_, node)| node.get()).collect()
+}
+
+async fn operate(driver: &Driver, kind: OperationKind) {
+    let start = SettingChange::StartOperation {
+        kind,
+        operator: "operator".to_owned(),
+        dry_run: false,
+    };
+    assert!(driver.cluster.change_setting(0, &start).await);
+}
+
+#[test]
+fn a_disk_of_a_rehearsal_stops_its_node_and_grants_no_second_ration() {
+    let plan = Plan {
+        outage: vec![fault(FaultKind::ForeignDisk, 0)],
+        ..plan(3, 3)
+    };
+    let counts = with_cluster(plan, |driver| async move {
+        for citizen in 0..6 {
+            assert!(sell(&driver, citizen, LIMIT).await.granted());
+        }
+        let outage = begin(&driver, 3, FaultKind::ForeignDisk, 0).await;
+        driver.check_progress(&[outage]).await.unwrap();
+        for citizen in 0..6 {
+            assert!(!sell(&driver, citizen, 1).await.granted());
+        }
+    });
+    assert_eq!(counts.events[&Event::ForeignDiskStopped], 1);
+}
+
+#[test]
+fn a_node_that_advertises_a_wrong_address_stops_no_sales() {
+    for choice in 0..3 {
+        with_cluster(plan(3, 3), move |driver| async move {
+            let outage = begin(&driver, 1, FaultKind::WrongAddress, choice).await;
+            endure(&driver, outage).await;
+        });
+    }
+}
+
+#[test]
+fn a_clone_stops_and_leaves_the_original_alone() {
+    for choice in 0..4 {
+        let counts = with_cluster(plan(3, 3), move |driver| async move {
+            let outage = begin(&driver, 1, FaultKind::Clone, choice).await;
+            endure(&driver, outage).await;
+        });
+        assert_eq!(counts.events[&Event::CloneStopped], 1);
+    }
+}
+
+#[test]
+fn a_leader_that_no_gateway_reaches_hands_over() {
+    with_cluster(plan(3, 3), |driver| async move {
+        let outage = begin(&driver, 1, FaultKind::GatewayCut, 0).await;
+        endure(&driver, outage).await;
+    });
+}
+
+/// Nodes that have started together must not only watch each other, as they might after a while.
+#[test]
+fn every_change_reaches_thirty_nodes_within_a_second() {
+    with_cluster(plan(30, 10), |driver| async move {
+        for held in [true, false].into_iter().cycle().take(8) {
+            let change = SettingChange::HoldVersion { held };
+            let version = driver.cluster.propose(0, &change).await.unwrap();
+            driver.progress(&[]).await_view(version).await.unwrap();
+            driver.env.sleep(14 * SECOND).await;
+        }
+    });
+}
+
+#[test]
+fn a_shard_that_cannot_learn_a_new_rule_does_not_decide_by_the_old_one() {
+    with_cluster(plan(9, 4), |driver| async move {
+        let (cluster, network) = (&driver.cluster, driver.cluster.network());
+        let island = hosts(&driver, 4);
+        assert!(hosts(&driver, 0).iter().all(|node| !island.contains(node)));
+        for other in driver.plan.node_ids().filter(|node| !island.contains(node)) {
+            for node in &island {
+                network.cut(*node, other);
+                network.cut(other, *node);
+            }
+        }
+        let rule = cluster.second_rule(driver.env.unix_ms() + 1_000);
+        assert!(cluster.change_setting(0, &rule).await);
+        driver.env.sleep(2 * SECOND).await;
+
+        let range = cluster.shards()[4].range.unwrap();
+        let citizen = (0..)
+            .find(|it| range.contains(citizen_key(*it).position()))
+            .unwrap();
+        let call = Call::Sell {
+            request: request_id(driver.env.unix_ms(), 1),
+            quantity: LIMIT,
+        };
+        let (gateway, env) = cluster.gateway(0).unwrap();
+        let sale =
+            PointOfSale { site: 0 }.call(&gateway, citizen, call, env.monotonic() + 3 * SECOND);
+        let reply = sale.await;
+        assert!(matches!(reply, Reply::NotDone { .. }), "{reply:?}");
+
+        network.mend_all();
+        assert_eq!(
+            sell(&driver, citizen, 1).await.limit,
+            crate::plan::SECOND_LIMIT
+        );
+    });
+}
+
+/// The replicas in the empty directory catch up, but cannot get their votes while a neighbour is down.
+#[test]
+fn a_volume_that_was_missing_while_another_node_is_down_costs_no_shard() {
+    with_cluster(plan(5, 4), |driver| async move {
+        let cluster = &driver.cluster;
+        let system = hosts(&driver, 0);
+        let others: Vec<ProcessId> = driver
+            .plan
+            .node_ids()
+            .filter(|it| !system.contains(it))
+            .collect();
+        let (victim, down) = (others[0], others[1]);
+        let shared = |shard| {
+            [victim, down]
+                .iter()
+                .all(|it| hosts(&driver, shard).contains(it))
+        };
+        let shard = (1..=4).find(|shard| shared(*shard)).unwrap();
+        let third = hosts(&driver, shard)
+            .into_iter()
+            .find(|it| !others.contains(it));
+        let transfer = OperationKind::TransferLeader {
+            shard: ShardId::new(shard),
+            to: NodeId::new(third.unwrap()),
+        };
+        operate(&driver, transfer).await;
+        driver.env.sleep(2 * SECOND).await;
+
+        let outage = driver.injector().silence(&[down], true).await;
+        cluster.stop(victim, StopKind::Kill).await;
+        cluster.unmount_volume(victim);
+        cluster.start(victim).await;
+        driver.env.sleep(3 * SECOND).await;
+        cluster.stop(victim, StopKind::Kill).await;
+        cluster.exchange_volumes(victim);
+        cluster.start(victim).await;
+        endure(&driver, outage).await;
+    });
+}
+
+#[test]
+fn the_replicas_of_a_silent_zone_are_replaced() {
+    let counts = with_cluster(repairing(9, 9), |driver| async move {
+        let outage = driver.injector().silence(&[1, 2, 3], true).await;
+        driver.check_progress(&[outage]).await.unwrap();
+    });
+    assert_eq!(counts.events[&Event::RedundancyReturned], 1);
+}
+
+/// More shards are lost than replicas may move at once.
+#[test]
+fn lost_shards_do_not_hold_up_the_repair_of_others() {
+    let counts = with_cluster(repairing(6, 18), |driver| async move {
+        let outages = [driver.injector().silence(&[2, 4], true).await];
+        let live = driver.progress(&outages).live_shards().len();
+        assert!(driver.cluster.shards().len() - live > quorate_core::limits::MOVES_AT_ONCE);
+        driver.check_progress(&outages).await.unwrap();
+    });
+    assert_eq!(counts.events[&Event::RedundancyReturned], 1);
+}
+
+#[test]
+fn two_nodes_that_return_empty_are_refilled_with_the_shards_that_are_left() {
+    with_cluster(plan(6, 6), |driver| async move {
+        let (cluster, emptied) = (&driver.cluster, [2, 4]);
+        let has_majority =
+            |shard: &u32| !emptied.iter().all(|it| hosts(&driver, *shard).contains(it));
+        let left: Vec<u32> = (0..=6).filter(has_majority).collect();
+        assert!(left.len() < 7);
+        for node in emptied {
+            cluster.stop(node, StopKind::PowerCut).await;
+            cluster.replace_disk(node);
+        }
+        for node in emptied {
+            cluster.start(node).await;
+        }
+        until(&driver, 30, || {
+            let (shards, replicas) = (cluster.shards(), cluster.replicas());
+            let mut shards = shards
+                .iter()
+                .filter(|info| left.contains(&info.shard.get()));
+            shards.find_map(|info| crate::cluster::missing_in(info, &replicas))
+        })
+        .await;
+    });
+}
+
+#[test]
+fn a_node_whose_disk_hangs_hands_over_and_is_replaced() {
+    with_cluster(plan(3, 3), |driver| async move {
+        assert!(driver.cluster.leaders().contains(&1));
+        let outages = [begin(&driver, 1, FaultKind::HungDisk, 0).await];
+        driver.check_progress(&outages).await.unwrap();
+        let replicas = driver.cluster.replicas();
+        let led_by_others = replicas
+            .iter()
+            .filter(|(node, seen)| *node != 1 && seen.leads);
+        assert_eq!(led_by_others.count(), 4);
+    });
+    let counts = with_cluster(repairing(4, 3), |driver| async move {
+        let outage = begin(&driver, 1, FaultKind::HungDisk, 0).await;
+        endure(&driver, outage).await;
+    });
+    assert_eq!(counts.events[&Event::RedundancyReturned], 1);
+}
+
+#[test]
+fn a_snapshot_that_does_not_fit_is_refused_and_stops_no_node() {
+    let counts = with_cluster(
+        Plan {
+            zones: 4,
+            ..plan(4, 1)
+        },
+        |driver| async move {
+            assert!(!hosts(&driver, 1).contains(&4));
+            driver.cluster.disk(4).fill_nearly(true);
+            let to_full_disk = ReplicaMove {
+                shard: ShardId::new(1),
+                from: NodeId::new(3),
+                to: NodeId::new(4),
+            };
+            operate(&driver, OperationKind::MoveReplica(to_full_disk)).await;
+            until(&driver, 90, || {
+                let mut operations = driver.cluster.operations().into_iter();
+                let has_ended = operations.next().is_some_and(|it| it.result.is_some());
+                (!has_ended).then(|| "the move is not given up".to_owned())
+            })
+            .await;
+            assert!(!hosts(&driver, 1).contains(&4));
+            assert_eq!(driver.cluster.stops(4), 0);
+            driver.finish().await;
+        },
+    );
+    assert!(counts.events[&Event::SnapshotDidNotFit] > 0);
+}

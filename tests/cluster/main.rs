@@ -12,6 +12,7 @@ mod demo;
 mod devices;
 mod failover;
 mod gateways;
+mod identity;
 mod lost_shard;
 mod migration;
 mod other_languages;

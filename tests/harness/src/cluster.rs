@@ -5,6 +5,7 @@
 //! deadline. After a failed test the directory stays, and its path is printed.
 
 mod files;
+mod mistakes;
 mod observe;
 mod process;
 mod slot;
@@ -33,6 +34,7 @@ use quorate_check::rules::{Rule, Rules, WindowKind};
 use crate::cli::Cli;
 pub use files::ClockOptions;
 use files::{CLUSTER_ID, Files, Secrets, Shape};
+pub use mistakes::{ADDRESS_COMPLAINT, CLONE_COMPLAINTS, FOUNDING_COMPLAINT, Mistake};
 pub use observe::shards_by_leader;
 pub use process::Process;
 pub use slot::take_turn;
@@ -69,6 +71,10 @@ pub struct ClusterOptions {
     pub nodes: u16,
     /// Further nodes. They join the cluster when the test starts them.
     pub joining: u16,
+    /// Zones, each with consecutive nodes; one for each node if `None`.
+    pub zones: Option<u16>,
+    /// Whether the cluster was founded once before, with the same files. The nodes keep those disks beside their own.
+    pub rehearsed: bool,
     /// Gateways.
     pub gateways: u16,
     /// Whether the gateways serve tills in browsers.
@@ -79,6 +85,8 @@ pub struct ClusterOptions {
     pub limit: u32,
     /// Time between two splits or moves; the default if `None`.
     pub step_pause_ms: Option<u16>,
+    /// After how long a silent node is replaced; the default if `None`.
+    pub replace_silent_nodes_minutes: Option<u16>,
     /// How long nodes keep durable entries in their logs; the default if `None`.
     pub log_keep_seconds: Option<u32>,
     /// The rate at which nodes send snapshots; the default if `None`.
@@ -103,11 +111,14 @@ impl ClusterOptions {
             cluster_id: CLUSTER_ID.to_owned(),
             nodes: 3,
             joining: 0,
+            zones: None,
+            rehearsed: false,
             gateways: 1,
             serves_tills: false,
             shards: 8,
             limit: 100,
             step_pause_ms: Some(0),
+            replace_silent_nodes_minutes: None,
             log_keep_seconds: None,
             // All nodes and their clients share one machine.
             snapshot_mib_per_second: Some(4),
@@ -198,10 +209,12 @@ impl Cluster {
         let shape = Shape {
             founders: options.nodes,
             nodes: options.nodes + options.joining,
+            zones: options.zones,
             gateways: options.gateways,
             serves_tills: options.serves_tills,
             shards: options.shards,
             step_pause_ms: options.step_pause_ms,
+            replace_silent_nodes_minutes: options.replace_silent_nodes_minutes,
             log_keep_seconds: options.log_keep_seconds,
             snapshot_mib_per_second: options.snapshot_mib_per_second,
             clock: options.clock,
@@ -210,18 +223,7 @@ impl Cluster {
         let files = Files::write(root, cluster_id, secrets, &shape, &env)?;
         files.write_context(PROGRAM, SITES[0], DEVICE)?;
         let process = |kind: &str, number: u16| {
-            let name = format!("{kind}-{number}");
-            let config = files.path(&name).join(format!("{kind}.toml"));
-            let mut arguments = vec![
-                kind.to_owned(),
-                "--config".to_owned(),
-                config.to_string_lossy().into_owned(),
-            ];
-            if kind == "node" && options.nodes_have_low_priority {
-                arguments.push("--low-priority".to_owned());
-            }
-            let log = files.path("logs").join(format!("{name}.log"));
-            Process::new(&name, &options.program, arguments, log)
+            Self::process(&options, &files, kind, &format!("{kind}-{number}"))
         };
         Ok(Self {
             nodes: (1..=shape.nodes).map(|id| process("node", id)).collect(),
@@ -236,12 +238,30 @@ impl Cluster {
         })
     }
 
+    /// A node or a gateway whose files are in the directory `name`.
+    fn process(options: &ClusterOptions, files: &Files, kind: &str, name: &str) -> Process {
+        let config = files.path(name).join(format!("{kind}.toml"));
+        let mut arguments = vec![
+            kind.to_owned(),
+            "--config".to_owned(),
+            config.to_string_lossy().into_owned(),
+        ];
+        if kind == "node" && options.nodes_have_low_priority {
+            arguments.push("--low-priority".to_owned());
+        }
+        let log = files.path("logs").join(format!("{name}.log"));
+        Process::new(name, &options.program, arguments, log)
+    }
+
     /// Starts every process of a cluster whose files are written, and waits until it is ready.
     ///
     /// # Errors
     /// As [`Cluster::start`].
     pub async fn found(&mut self) -> anyhow::Result<()> {
         let ready = async {
+            if self.options.rehearsed {
+                self.rehearse().await?;
+            }
             self.found_empty().await?;
             self.populate().await
         };
@@ -262,15 +282,19 @@ impl Cluster {
         self.await_whole().await.map(|_| ())
     }
 
+    fn kill_all(&mut self) {
+        for process in self.gateways.iter_mut().chain(&mut self.nodes) {
+            let _status = process.kill();
+        }
+    }
+
     /// Kills every process of this cluster, and founds an empty one with another id and another number of shards. Its
     /// gateways and terminals have the same secrets. Its files are below those of this cluster.
     ///
     /// # Errors
     /// As [`Cluster::start`].
     pub async fn successor(&mut self, shards: u32) -> anyhow::Result<Self> {
-        for process in self.gateways.iter_mut().chain(&mut self.nodes) {
-            process.kill();
-        }
+        self.kill_all();
         let options = ClusterOptions {
             shards,
             ..self.options.clone()
@@ -397,6 +421,12 @@ impl Cluster {
     #[must_use]
     pub fn shards(&self) -> u32 {
         self.options.shards
+    }
+
+    /// The zone of a node. Both count from 1.
+    #[must_use]
+    pub fn zone_of(&self, id: u16) -> u16 {
+        self.files.zone_of(id)
     }
 
     /// `host:port` of a node, from 1.
@@ -550,9 +580,7 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        for process in self.gateways.iter_mut().chain(&mut self.nodes) {
-            let _status = process.kill();
-        }
+        self.kill_all();
         if std::thread::panicking() {
             let kept = self.keep();
             eprintln!(

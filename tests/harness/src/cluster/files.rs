@@ -28,6 +28,9 @@ pub struct ClockOptions {
 /// In every certificate and every frame of the first cluster of a test.
 pub(super) const CLUSTER_ID: &str = "harness";
 
+/// The disk of a node, below its directory.
+pub(super) const DATA_DIRECTORY: &str = "data";
+
 /// The secrets of the gateways and of the devices.
 #[derive(Clone, Copy)]
 pub(super) struct Secrets {
@@ -68,13 +71,17 @@ pub(super) struct Files {
     listen_ports: Vec<u16>,
     /// By gateway, from 1.
     pub(super) gateway_ports: Vec<u16>,
+    /// No process of the cluster listens on it.
+    spare_port: u16,
     founders: u16,
+    zones: Option<u16>,
     /// Of the public listeners, by gateway, from 1.
     pub(super) public_ports: Vec<u16>,
     /// Of the listeners for tills, by gateway, from 1; empty if there are none.
     till_ports: Vec<u16>,
     clock: Option<ClockOptions>,
     step_pause_ms: Option<u16>,
+    replace_silent_nodes_minutes: Option<u16>,
     log_keep_seconds: Option<u32>,
     snapshot_mib_per_second: Option<u16>,
     started_real_ms: i64,
@@ -87,14 +94,24 @@ pub(super) struct Shape {
     /// The first nodes found the cluster.
     pub(super) founders: u16,
     pub(super) nodes: u16,
+    pub(super) zones: Option<u16>,
     pub(super) gateways: u16,
     pub(super) serves_tills: bool,
     pub(super) shards: u32,
     pub(super) step_pause_ms: Option<u16>,
+    pub(super) replace_silent_nodes_minutes: Option<u16>,
     pub(super) log_keep_seconds: Option<u32>,
     pub(super) snapshot_mib_per_second: Option<u16>,
     pub(super) clock: Option<ClockOptions>,
     pub(super) behind_links: bool,
+}
+
+/// What differs between the configurations of nodes.
+pub(super) struct NodeSettings {
+    id: u16,
+    pub(super) listen: String,
+    pub(super) advertise: String,
+    pub(super) data_directory: &'static str,
 }
 
 impl Files {
@@ -108,7 +125,8 @@ impl Files {
     ) -> anyhow::Result<Self> {
         let always = usize::from(2 * (shape.nodes + shape.gateways));
         let tills = usize::from(shape.gateways) * usize::from(shape.serves_tills);
-        let mut ports = super::slot::free_ports(always + tills, env)?;
+        let mut ports = super::slot::free_ports(always + tills + 1, env)?;
+        let spare_port = ports.remove(always + tills);
         let till_ports = ports.split_off(always);
         let own_ports = ports.split_off(usize::from(shape.nodes + 2 * shape.gateways));
         let public_ports = ports.split_off(usize::from(shape.nodes + shape.gateways));
@@ -128,11 +146,14 @@ impl Files {
             gateway_ports,
             node_ports: ports,
             listen_ports,
+            spare_port,
             founders: shape.founders,
+            zones: shape.zones,
             public_ports,
             till_ports,
             clock: shape.clock,
             step_pause_ms: shape.step_pause_ms,
+            replace_silent_nodes_minutes: shape.replace_silent_nodes_minutes,
             log_keep_seconds: shape.log_keep_seconds,
             snapshot_mib_per_second: shape.snapshot_mib_per_second,
             started_real_ms: env.unix_ms(),
@@ -152,7 +173,7 @@ impl Files {
         }
         fs::write(files.path("cluster.toml"), files.cluster_toml(shape.shards))?;
         for id in 1..=shape.nodes {
-            files.write_node(id)?;
+            files.write_node(&files.path(&format!("node-{id}")), &files.node_settings(id))?;
         }
         for number in 1..=shape.gateways {
             files.write_gateway(number)?;
@@ -196,6 +217,16 @@ impl Files {
         format!("127.0.0.1:{}", self.listen_ports[usize::from(id) - 1])
     }
 
+    pub(super) fn spare_address(&self) -> String {
+        format!("127.0.0.1:{}", self.spare_port)
+    }
+
+    /// Nodes that join later are spread over the zones as the founders are.
+    pub(super) fn zone_of(&self, id: u16) -> u16 {
+        let of_zones = |zones: u16| (id - 1) % self.founders * zones / self.founders + 1;
+        self.zones.map_or(id, of_zones)
+    }
+
     pub(super) fn gateway_address(&self, number: u16) -> String {
         format!("127.0.0.1:{}", self.gateway_ports[usize::from(number) - 1])
     }
@@ -232,31 +263,52 @@ impl Files {
             self.cluster_id
         );
         text += &setting("step_pause_ms", self.step_pause_ms);
+        text += &setting(
+            "replace_silent_nodes_minutes",
+            self.replace_silent_nodes_minutes,
+        );
         if let Some(ClockOptions { starts_at, speed }) = self.clock {
             let started_real_ms = self.started_real_ms;
             text += &format!(
                 "\n[clock]\nstarts_at = \"{starts_at}\"\nstarted_real_ms = {started_real_ms}\nspeed = {speed}\n"
             );
         }
-        let founders = self.node_ports.iter().take(self.founders.into());
-        for (index, port) in founders.enumerate() {
-            let id = index + 1;
+        for id in 1..=self.founders {
+            let (address, zone) = (self.node_address(id), self.zone_of(id));
             text += &format!(
-                "\n[[initial_nodes]]\nnode_id = {id}\naddress = \"127.0.0.1:{port}\"\nzone = \"zone-{id}\"\n"
+                "\n[[initial_nodes]]\nnode_id = {id}\naddress = \"{address}\"\nzone = \"zone-{zone}\"\n"
             );
         }
         text
     }
 
-    fn write_node(&self, id: u16) -> anyhow::Result<()> {
-        let directory = self.path(&format!("node-{id}"));
-        fs::create_dir_all(&directory)?;
-        let (listen, address) = (self.node_listens_at(id), self.node_address(id));
+    pub(super) fn node_settings(&self, id: u16) -> NodeSettings {
+        NodeSettings {
+            id,
+            listen: self.node_listens_at(id),
+            advertise: self.node_address(id),
+            data_directory: DATA_DIRECTORY,
+        }
+    }
+
+    pub(super) fn write_node(
+        &self,
+        directory: &Path,
+        settings: &NodeSettings,
+    ) -> anyhow::Result<()> {
+        fs::create_dir_all(directory)?;
+        let NodeSettings {
+            id,
+            listen,
+            advertise,
+            data_directory,
+        } = settings;
+        let zone = self.zone_of(*id);
         let rate = setting("snapshot_mib_per_second", self.snapshot_mib_per_second);
         let keep = setting("log_keep_seconds", self.log_keep_seconds);
         let text = format!(
-            "cluster = \"../cluster.toml\"\nnode_id = {id}\nlisten = \"{listen}\"\nadvertise = \"{address}\"\n\
-             zone = \"zone-{id}\"\ndata_dir = \"data\"\n{rate}{keep}{TLS}"
+            "cluster = \"../cluster.toml\"\nnode_id = {id}\nlisten = \"{listen}\"\nadvertise = \"{advertise}\"\n\
+             zone = \"zone-{zone}\"\ndata_dir = \"{data_directory}\"\n{rate}{keep}{TLS}"
         );
         Ok(fs::write(directory.join("node.toml"), text)?)
     }

@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, time::Duration};
 use anyhow::{Context as _, bail};
 use quorate_client::{AdminClient, Operator};
 use quorate_proto::admin::{
-    GetStatusRequest, GetStatusResponse, Health, ListOperationsRequest, Operation, OperationState,
-    ShardStatus, Totals, VerifyRequest, VerifyResponse,
+    GetStatusRequest, GetStatusResponse, Health, ListOperationsRequest, NodeStatus, Operation,
+    OperationState, ShardStatus, Totals, VerifyRequest, VerifyResponse,
 };
 
 use super::{CALL_TIME_MAX, Cluster, POLL_INTERVAL};
@@ -89,6 +89,43 @@ impl Cluster {
             status.health() == Health::Ok && !status.shards.is_empty() && led && voting
         };
         self.await_status("the cluster is whole", is_whole).await
+    }
+
+    /// Waits until the status calls a node bad, for a reason with these words. Returns the reason.
+    ///
+    /// # Errors
+    /// As of [`Cluster::await_status`].
+    pub async fn await_bad_node(&self, id: u16, words: &str) -> anyhow::Result<String> {
+        let is_bad =
+            |node: &NodeStatus| node.health() == Health::Bad && node.detail.contains(words);
+        let what = format!("is bad, because: {words}");
+        Ok(self.await_node(id, &what, is_bad).await?.detail)
+    }
+
+    /// Waits until the cluster has the address that a node was founded with, and the node answers there.
+    ///
+    /// # Errors
+    /// As of [`Cluster::await_status`].
+    pub async fn await_own_address(&self, id: u16) -> anyhow::Result<()> {
+        let address = self.node_address(id);
+        let is_there =
+            |node: &NodeStatus| node.address == address && node.health() != Health::Unknown;
+        let what = format!("answers at {address}");
+        self.await_node(id, &what, is_there).await.map(drop)
+    }
+
+    async fn await_node(
+        &self,
+        id: u16,
+        what: &str,
+        holds: impl Fn(&NodeStatus) -> bool,
+    ) -> anyhow::Result<NodeStatus> {
+        let is_it = |node: &NodeStatus| node.node_id == u64::from(id) && holds(node);
+        let has_it = async |status: &GetStatusResponse| status.nodes.iter().any(is_it);
+        let status = self
+            .await_status(&format!("node {id} {what}"), has_it)
+            .await?;
+        status.nodes.into_iter().find(is_it).context("it was there")
     }
 
     /// Waits until the status satisfies a condition.

@@ -190,9 +190,11 @@ impl Links {
                     shared.env.sleep(Duration::from_millis(10)).await;
                     continue;
                 };
-                let from = endpoints.behind(from.port(), at.port());
-                let ends = Ends { from, to };
-                let connection = connect(shared.clone(), ends, stream, node_listens_at);
+                let (links, endpoints) = (shared.clone(), endpoints.clone());
+                let connection = async move {
+                    let from = endpoints.behind(from.port(), at.port()).await;
+                    connect(links, Ends { from, to }, stream, node_listens_at).await;
+                };
                 shared.env.spawn("link", Box::pin(connection));
             }
         };

@@ -3,9 +3,17 @@
 use std::{
     collections::BTreeMap,
     fmt, fs,
-    path::Path,
-    sync::{PoisonError, RwLock},
+    path::PathBuf,
+    sync::{
+        PoisonError, RwLock,
+        atomic::{AtomicU64, Ordering},
+    },
 };
+
+use tokio::{sync::Mutex, task::yield_now};
+
+/// The address 127.0.0.1 in `/proc/net/tcp`, before a port.
+const LOOPBACK: &str = "0100007F:";
 
 /// One process of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -32,6 +40,18 @@ impl fmt::Display for Endpoint {
 #[derive(Debug, Default)]
 pub struct Endpoints {
     pids: RwLock<BTreeMap<Endpoint, u32>>,
+    /// How many readings of `/proc` have begun.
+    readings: AtomicU64,
+    latest: Mutex<Reading>,
+}
+
+/// Who held which connection at one time.
+#[derive(Debug, Default)]
+struct Reading {
+    /// From 1.
+    number: u64,
+    /// By local and remote port.
+    holders: BTreeMap<(u16, u16), Endpoint>,
 }
 
 impl Endpoints {
@@ -42,40 +62,50 @@ impl Endpoints {
     }
 
     /// The process that connected from loopback port `from` to loopback port `to`.
-    #[must_use]
-    pub fn behind(&self, from: u16, to: u16) -> Endpoint {
-        let sockets = fs::read_to_string("/proc/net/tcp").unwrap_or_default();
-        let Some(inode) = inode_of(&sockets, from, to) else {
-            return Endpoint::Other;
-        };
-        let socket = format!("socket:[{inode}]");
+    ///
+    /// A reading of `/proc` takes tens of milliseconds, and a hundred connections may arrive at once. So all that were
+    /// waiting when a reading began share it.
+    pub async fn behind(&self, from: u16, to: u16) -> Endpoint {
+        let too_early = self.readings.load(Ordering::SeqCst);
+        // Lets the other connections of a burst get this far.
+        yield_now().await;
+        let mut latest = self.latest.lock().await;
+        if latest.number <= too_early {
+            *latest = Reading {
+                number: self.readings.fetch_add(1, Ordering::SeqCst) + 1,
+                holders: self.holders(),
+            };
+        }
+        let holder = latest.holders.get(&(from, to));
+        holder.copied().unwrap_or(Endpoint::Other)
+    }
+
+    fn holders(&self) -> BTreeMap<(u16, u16), Endpoint> {
+        let table = fs::read_to_string("/proc/net/tcp").unwrap_or_default();
+        let sockets: BTreeMap<PathBuf, (u16, u16)> = table.lines().filter_map(socket).collect();
         let pids = self.pids.read().unwrap_or_else(PoisonError::into_inner);
-        let holder = pids.iter().find(|(_, pid)| holds(**pid, &socket));
-        holder.map_or(Endpoint::Other, |(endpoint, _)| *endpoint)
+        let held = pids.iter().flat_map(|(endpoint, pid)| {
+            open_files(*pid).filter_map(|file| Some((*sockets.get(&file)?, *endpoint)))
+        });
+        held.collect()
     }
 }
 
-/// The inode of a socket with these ports, from the text of `/proc/net/tcp`.
-fn inode_of(sockets: &str, local: u16, remote: u16) -> Option<u64> {
-    let ends = (
-        format!("0100007F:{local:04X}"),
-        format!("0100007F:{remote:04X}"),
-    );
-    sockets.lines().find_map(|line| {
-        let mut fields = line.split_whitespace().skip(1);
-        let found = (fields.next()?, fields.next()?);
-        let inode = fields.nth(6)?;
-        (found == (ends.0.as_str(), ends.1.as_str())).then(|| inode.parse().ok())?
-    })
+/// The name that a loopback socket has as an open file, and its local and remote port, from a line of `/proc/net/tcp`.
+fn socket(line: &str) -> Option<(PathBuf, (u16, u16))> {
+    let port = |address: &str| u16::from_str_radix(address.strip_prefix(LOOPBACK)?, 16).ok();
+    let mut fields = line.split_whitespace().skip(1);
+    let ports = (port(fields.next()?)?, port(fields.next()?)?);
+    let inode = fields.nth(6)?;
+    Some((format!("socket:[{inode}]").into(), ports))
 }
 
-fn holds(pid: u32, socket: &str) -> bool {
-    let Ok(files) = fs::read_dir(format!("/proc/{pid}/fd")) else {
-        return false;
-    };
-    files
-        .flatten()
-        .any(|file| fs::read_link(file.path()).is_ok_and(|to| to == Path::new(socket)))
+/// None if the process has ended.
+fn open_files(pid: u32) -> impl Iterator<Item = PathBuf> {
+    let files = fs::read_dir(format!("/proc/{pid}/fd"))
+        .into_iter()
+        .flatten();
+    files.filter_map(|file| fs::read_link(file.ok()?.path()).ok())
 }
 
 #[cfg(test)]
@@ -86,20 +116,28 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn the_holder_of_a_socket_is_found() {
+    #[tokio::test]
+    async fn the_holder_of_a_socket_is_found() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let to = listener.local_addr().unwrap();
         let endpoints = Endpoints::default();
         let connection = TcpStream::connect(to).unwrap();
         let from = connection.local_addr().unwrap().port();
-        assert_eq!(endpoints.behind(from, to.port()), Endpoint::Other);
+        assert_eq!(endpoints.behind(from, to.port()).await, Endpoint::Other);
         endpoints.started(Endpoint::Node(2), std::process::id());
-        assert_eq!(endpoints.behind(from, to.port()), Endpoint::Node(2));
+        assert_eq!(endpoints.behind(from, to.port()).await, Endpoint::Node(2));
         assert_eq!(
-            endpoints.behind(to.port(), from),
+            endpoints.behind(to.port(), from).await,
             Endpoint::Other,
             "not accepted yet"
         );
+    }
+
+    #[tokio::test]
+    async fn a_burst_of_connections_shares_one_reading() {
+        let endpoints = Endpoints::default();
+        let burst = (1..20).map(|from| endpoints.behind(from, 1));
+        futures_util::future::join_all(burst).await;
+        assert_eq!(endpoints.readings.load(Ordering::SeqCst), 1);
     }
 }

@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #define SECOND 1000000000LL
+#define HANG_POLL_US 10000
 
 struct control {
     _Atomic uint64_t sequence; /* odd while the clock is being set */
@@ -26,7 +27,7 @@ struct control {
     _Atomic int64_t real_base_ns;  /* of CLOCK_MONOTONIC, when the rate was set */
     _Atomic int64_t shown_base_ns; /* what was shown then; 0 and 0: never set */
     _Atomic int64_t rate_ppm;      /* beyond the real rate */
-    _Atomic int64_t sync_delay_us;
+    _Atomic int64_t sync_delay_us; /* negative: syncs hang until it changes */
     _Atomic int64_t sync_errno;
     /* Counters. */
     _Atomic uint64_t wall_reads_off;       /* of the clock on the wall, while it is set off */
@@ -205,8 +206,11 @@ static int sync_may_go_on(void) {
     int64_t delay = atomic_load(&control->sync_delay_us);
     if (delay) {
         atomic_fetch_add(&control->syncs_delayed, 1);
-        struct timespec pause = {delay / 1000000, delay % 1000000 * 1000};
-        nanosleep(&pause, NULL);
+        int64_t us = delay < 0 ? HANG_POLL_US : delay;
+        struct timespec pause = {us / 1000000, us % 1000000 * 1000};
+        do
+            nanosleep(&pause, NULL);
+        while (atomic_load(&control->sync_delay_us) < 0);
     }
     return 1;
 }

@@ -7,13 +7,18 @@
 mod damage;
 mod disk;
 mod files;
+mod identity;
 mod network;
+mod outage;
 mod process;
 mod proof;
 mod resources;
 mod table;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use anyhow::{Context as _, ensure};
 use rand::{RngExt as _, rngs::StdRng};
@@ -42,6 +47,10 @@ pub struct InjectedFault {
     pub kind: Kind,
     /// Nodes whose process or disk is affected.
     pub(crate) nodes: Vec<u16>,
+    /// Nodes that count for no majority, at least for a part of the fault.
+    pub(crate) impaired: BTreeSet<u16>,
+    /// Those of them that count again before the fault is healed.
+    pub(crate) recovered: BTreeSet<u16>,
     gateway: Option<u16>,
     links: LinkCounts,
     /// Counters by node when the fault was injected; empty without the preloaded library.
@@ -72,8 +81,22 @@ impl InjectedFault {
         self.nodes.first().copied().context("no node is affected")
     }
 
+    /// Makes these nodes its targets.
+    fn hit(&mut self, nodes: &[u16]) {
+        self.nodes = nodes.to_vec();
+        self.impaired = nodes.iter().copied().collect();
+    }
+
     fn prove(&mut self, what: impl Into<String>) {
         self.proof.push(what.into());
+    }
+
+    /// Waits until the status shows the first node as bad, for a reason with these words, and takes that as proof.
+    async fn prove_bad(&mut self, testbed: &Testbed, words: &str) -> anyhow::Result<()> {
+        let node = self.first()?;
+        let reason = testbed.cluster.await_bad_node(node, words).await?;
+        self.prove(format!("node {node} was bad: {reason}"));
+        Ok(())
     }
 
     /// What the links and one node have counted since the fault was injected.
@@ -132,6 +155,8 @@ pub async fn inject(
     let mut fault = InjectedFault {
         kind,
         nodes: vec![node],
+        impaired: [node].into(),
+        recovered: BTreeSet::new(),
         gateway: None,
         links: testbed.links.counters(),
         shims,
@@ -168,7 +193,7 @@ pub async fn inject(
         }
         Kind::SlowSync => disk::slow_sync(testbed, fault_mut, rng),
         Kind::FailingSync => disk::fail_sync(testbed, fault_mut),
-        Kind::DiskFull => disk::fill(testbed, fault_mut),
+        Kind::DiskFull => disk::fill(testbed, fault_mut, 0),
         Kind::PowerCut => disk::cut_power(testbed, fault_mut, affected, &led, rng).await,
         Kind::PowerCutAll => disk::cut_all_power(testbed, fault_mut).await,
         Kind::BitFlip | Kind::Truncation => damage::change_files(testbed, fault_mut, rng).await,
@@ -180,8 +205,18 @@ pub async fn inject(
         }
         Kind::NoFiles => resources::no_files(testbed, fault_mut),
         Kind::NoMemory => resources::no_memory(testbed, fault_mut),
+        Kind::SilentNode => outage::silence_node(testbed, fault_mut),
+        Kind::SilentZone => outage::silence_zone(testbed, fault_mut, rng),
+        Kind::LostMajority => outage::kill_majority(testbed, fault_mut, rng),
+        Kind::HungDisk => testbed.shim(node)?.hang_syncs(),
+        Kind::DiskNearlyFull => disk::fill_nearly(testbed, fault_mut).await,
+        Kind::ForeignDisk => identity::attach_foreign_disk(testbed, fault_mut).await,
+        Kind::Clone => identity::start_clone(testbed, fault_mut).await,
+        Kind::WrongAddress => identity::advertise_wrongly(testbed, fault_mut).await,
+        Kind::MissingVolume => identity::start_without_volume(testbed, fault_mut, rng).await,
     }
     .context(done)?;
+    fault.impaired.extend(&fault.nodes);
     Ok(fault)
 }
 
@@ -196,6 +231,9 @@ async fn target(testbed: &Testbed, kind: Kind, affected: &[u16], rng: &mut StdRn
             | Kind::PauseNode
             | Kind::PartitionMinority
             | Kind::PowerCut
+            | Kind::SilentNode
+            | Kind::HungDisk
+            | Kind::Clone
             | Kind::ClockAhead
             | Kind::ClockBehind
             | Kind::ClockDrift,
@@ -221,9 +259,12 @@ pub async fn heal(
 ) -> anyhow::Result<Healed> {
     let (kind, nodes) = (fault.kind, fault.nodes.clone());
     let healed = match kind {
-        Kind::KillNode | Kind::KillAll | Kind::RestartNode | Kind::PowerCut | Kind::PowerCutAll => {
-            process::start_all(testbed, fault)
-        }
+        Kind::KillNode
+        | Kind::KillAll
+        | Kind::RestartNode
+        | Kind::PowerCut
+        | Kind::PowerCutAll
+        | Kind::LostMajority => process::start_all(testbed, fault),
         Kind::KillGateway => process::start_gateway(testbed, fault),
         Kind::PauseNode => process::resume(testbed, fault),
         Kind::StutterNode | Kind::RollingRestart | Kind::ReplaceNode => Ok(()),
@@ -234,7 +275,9 @@ pub async fn heal(
         | Kind::PartitionGateway
         | Kind::PartitionBridge
         | Kind::SlowLinks
-        | Kind::LossyLinks => network::heal(testbed, fault, rng),
+        | Kind::LossyLinks
+        | Kind::SilentNode
+        | Kind::SilentZone => network::heal(testbed, fault, rng),
         Kind::ClockAhead | Kind::ClockBehind | Kind::ClockDrift => {
             disk::right_clock(testbed, fault)
         }
@@ -246,6 +289,11 @@ pub async fn heal(
         }
         Kind::NoFiles => resources::files_again(testbed, fault),
         Kind::NoMemory => resources::memory_again(testbed, fault).await,
+        Kind::HungDisk => disk::end_hang(testbed, fault).await,
+        Kind::DiskNearlyFull => disk::make_room(testbed, fault),
+        Kind::ForeignDisk | Kind::WrongAddress => identity::correct(testbed, fault),
+        Kind::Clone => identity::check_original(testbed, fault).await,
+        Kind::MissingVolume => identity::check_old_disk(testbed, fault),
     };
     healed.with_context(|| format!("healing {kind} on nodes {nodes:?}"))?;
     Ok(Healed {
@@ -281,6 +329,8 @@ mod tests {
         let mut fault = InjectedFault {
             kind: Kind::KillNode,
             nodes: vec![2],
+            impaired: [2].into(),
+            recovered: BTreeSet::new(),
             gateway: None,
             links: LinkCounts::default(),
             shims: BTreeMap::new(),

@@ -1,6 +1,6 @@
 //! The kinds of faults: their names, what they do, what they need from the machine, and which can be combined.
 
-use std::{fmt, str::FromStr};
+use std::{fmt, str::FromStr, time::Duration};
 
 use anyhow::{Context as _, bail};
 
@@ -67,6 +67,24 @@ pub enum Kind {
     NoFiles,
     /// A node runs out of memory.
     NoMemory,
+    /// Nothing reaches a node or leaves it, and no connection is refused.
+    SilentNode,
+    /// All nodes of a zone are silent, until other nodes have their replicas.
+    SilentZone,
+    /// Two nodes of some shards are dead, until the other shards are repaired.
+    LostMajority,
+    /// No sync of a node returns.
+    HungDisk,
+    /// A node's disk has less room than its reserve.
+    DiskNearlyFull,
+    /// A node starts with its disk of an earlier founding.
+    ForeignDisk,
+    /// A copy of a running node starts at another address.
+    Clone,
+    /// A node advertises an address at which nothing listens.
+    WrongAddress,
+    /// A node starts without its volume and then with it, while another one is dead.
+    MissingVolume,
 }
 
 /// What a kind needs from the machine.
@@ -97,11 +115,13 @@ enum Target {
     Clocks,
     /// The speed of a disk.
     Pace,
+    /// The whole cluster, which has to respond in a way that other faults would prevent.
+    Cluster,
 }
 
 impl Kind {
     /// All of them.
-    pub const ALL: [Self; 30] = [
+    pub const ALL: [Self; 39] = [
         Self::KillNode,
         Self::KillGateway,
         Self::KillAll,
@@ -132,6 +152,15 @@ impl Kind {
         Self::ReplaceNode,
         Self::NoFiles,
         Self::NoMemory,
+        Self::SilentNode,
+        Self::SilentZone,
+        Self::LostMajority,
+        Self::HungDisk,
+        Self::DiskNearlyFull,
+        Self::ForeignDisk,
+        Self::Clone,
+        Self::WrongAddress,
+        Self::MissingVolume,
     ];
 
     /// The name on the command line and in reports.
@@ -168,6 +197,15 @@ impl Kind {
             Self::ReplaceNode => "replace-node",
             Self::NoFiles => "no-files",
             Self::NoMemory => "no-memory",
+            Self::SilentNode => "silent-node",
+            Self::SilentZone => "silent-zone",
+            Self::LostMajority => "lost-majority",
+            Self::HungDisk => "hung-disk",
+            Self::DiskNearlyFull => "disk-nearly-full",
+            Self::ForeignDisk => "foreign-disk",
+            Self::Clone => "clone",
+            Self::WrongAddress => "wrong-address",
+            Self::MissingVolume => "missing-volume",
         }
     }
 
@@ -213,6 +251,21 @@ impl Kind {
             }
             Self::NoFiles => "a node runs out of file descriptors",
             Self::NoMemory => "a node runs out of memory",
+            Self::SilentNode => "nothing reaches a node or leaves it, and no connection is refused",
+            Self::SilentZone => {
+                "all nodes of a zone are silent, until other nodes have their replicas"
+            }
+            Self::LostMajority => {
+                "two nodes of some shards are dead, until the other shards are repaired"
+            }
+            Self::HungDisk => "no sync of a node returns",
+            Self::DiskNearlyFull => "a node's disk has less room than its reserve",
+            Self::ForeignDisk => "a node starts with its disk of an earlier founding",
+            Self::Clone => "a copy of a running node starts at another address",
+            Self::WrongAddress => "a node advertises an address at which nothing listens",
+            Self::MissingVolume => {
+                "a node starts without its volume and then with it, while another one is dead"
+            }
         }
     }
 
@@ -224,8 +277,11 @@ impl Kind {
             | Self::ClockBehind
             | Self::ClockDrift
             | Self::SlowSync
-            | Self::FailingSync => Needs::Shim,
-            Self::DiskFull | Self::PowerCut | Self::PowerCutAll => Needs::Volumes,
+            | Self::FailingSync
+            | Self::HungDisk => Needs::Shim,
+            Self::DiskFull | Self::DiskNearlyFull | Self::PowerCut | Self::PowerCutAll => {
+                Needs::Volumes
+            }
             _ => Needs::Nothing,
         }
     }
@@ -258,6 +314,15 @@ impl Kind {
             | Self::LossyLinks => Target::Links,
             Self::ClockAhead | Self::ClockBehind | Self::ClockDrift => Target::Clocks,
             Self::SlowSync => Target::Pace,
+            Self::SilentNode
+            | Self::SilentZone
+            | Self::LostMajority
+            | Self::HungDisk
+            | Self::DiskNearlyFull
+            | Self::ForeignDisk
+            | Self::Clone
+            | Self::WrongAddress
+            | Self::MissingVolume => Target::Cluster,
         }
     }
 
@@ -266,8 +331,9 @@ impl Kind {
     /// their disks still hold what was synced. Damage must be found by a running node, with the others reachable.
     #[must_use]
     pub fn mixes_with(self, other: Self) -> bool {
-        use Target::{Clocks, Disk, Fleet, Gateway, Links, Node, Pace};
+        use Target::{Clocks, Cluster, Disk, Fleet, Gateway, Links, Node, Pace};
         match (self.target(), other.target()) {
+            (Cluster, _) | (_, Cluster) => false,
             (Node, Node) => self != other,
             (Node, Fleet) | (Fleet, Node | Fleet) | (Disk, Disk) => false,
             (Node | Fleet, Disk) => other == Self::ReplaceNode,
@@ -292,6 +358,26 @@ impl Kind {
     #[must_use]
     pub const fn leader_dies(self) -> bool {
         matches!(self, Self::KillNode | Self::PowerCut)
+    }
+
+    /// How much longer than other kinds it lasts at least: until the cluster has given up on the node, which takes ten
+    /// seconds.
+    #[must_use]
+    pub const fn extra_hold(self) -> Duration {
+        match self {
+            Self::SilentNode
+            | Self::SilentZone
+            | Self::LostMajority
+            | Self::HungDisk
+            | Self::MissingVolume => Duration::from_secs(10),
+            _ => Duration::ZERO,
+        }
+    }
+
+    /// Whether it lasts until the cluster has replaced the replicas of its nodes.
+    #[must_use]
+    pub const fn awaits_repair(self) -> bool {
+        matches!(self, Self::SilentZone | Self::LostMajority)
     }
 
     /// How often it is chosen, compared with other kinds. Power cuts are what the durability guarantee is about;
@@ -325,7 +411,7 @@ impl Kind {
         match self.target() {
             Target::Links if step.iter().any(leaves_no_process) => HEALS_LAST,
             Target::Links => 0,
-            Target::Node | Target::Disk | Target::Fleet | Target::Gateway => 1,
+            Target::Node | Target::Disk | Target::Fleet | Target::Gateway | Target::Cluster => 1,
             Target::Clocks | Target::Pace => HEALS_LAST,
         }
     }
@@ -380,14 +466,17 @@ mod tests {
     }
 
     #[test]
-    fn mixing_is_mutual_and_leaves_no_kind_alone() {
+    fn mixing_is_mutual_and_leaves_only_faults_of_the_whole_cluster_alone() {
         for a in Kind::ALL {
             assert!(!a.mixes_with(a), "{a} with itself");
             for b in Kind::ALL {
                 assert_eq!(a.mixes_with(b), b.mixes_with(a), "{a} and {b}");
             }
             let partners = Kind::ALL.iter().filter(|b| a.mixes_with(**b)).count();
-            assert!(partners >= 5, "{a} mixes with {partners} kinds only");
+            assert!(
+                partners >= 5 || a.target() == Target::Cluster,
+                "{a} mixes with {partners} kinds only"
+            );
         }
         assert!(!Kind::KillAll.mixes_with(Kind::PauseNode));
         assert!(!Kind::KillAll.mixes_with(Kind::PowerCutAll));

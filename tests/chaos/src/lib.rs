@@ -5,6 +5,7 @@
 //!   and [`volume`]s under them.
 //! * [`faults`]: injects and heals each kind, with proof that it had an effect.
 //! * [`run`]: steps and rounds; the harness's checker verifies everything that clients saw.
+//! * `progress`: a shard with a majority sells, its stock follows, and its redundancy returns.
 //! * `goodput`: answers a second after each fault; `other_shards`: the rate of shards whose leader was not affected.
 //! * [`report`]: the results of all runs, and the time limits.
 //!
@@ -20,6 +21,7 @@ pub mod kind;
 pub mod links;
 mod operations;
 mod other_shards;
+mod progress;
 mod replicas;
 pub mod report;
 pub mod run;

@@ -6,7 +6,7 @@ use std::{
     collections::BTreeMap,
     env, fs,
     io::{IsTerminal as _, Write as _},
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::{self, Command, ExitCode},
     sync::{
         Arc,
@@ -16,7 +16,7 @@ use std::{
 };
 
 use anyhow::{Context as _, bail, ensure};
-use clap::Parser;
+use clap::{Parser, value_parser};
 use quorate_chaos::{
     capabilities::Capabilities,
     kind::{self, Kind},
@@ -37,14 +37,22 @@ const WATCH: Duration = Duration::from_secs(8);
 /// After an hour of sales, a node that lost its disk receives gigabytes at a limited rate.
 const SETTLES_IN: Duration = Duration::from_secs(300);
 
+/// The smallest cluster, and the zones of any.
+const NODES_MIN: u16 = 3;
+const ZONES: u16 = 3;
+/// Each node takes two ports and 2 GiB of the disk.
+const NODES_MAX: u16 = 30;
+
 /// The exit code of a program that SIGINT has ended, as shells report it.
 const EXIT_INTERRUPTED: i32 = 130;
 
 /// Inject faults into a cluster of real processes and check everything that its clients saw
 ///
-/// A run fails when a guarantee is broken, a fault has no effect, a time limit is exceeded, or a requested kind does
-/// not come up. Every kind comes up once in about 35 steps of 25 seconds; a shorter run needs fewer --kinds, --steps,
-/// or --allow-missing. Ctrl-C or SIGTERM ends a run after the current step; its results are checked and reported.
+/// A run fails when a guarantee is broken, a shard with a majority makes no progress, a fault has no effect, a time
+/// limit is exceeded, or a requested kind does not come up. Every kind comes up once in 39 steps of about 25 seconds; a
+/// shorter run needs fewer --kinds, --steps, or --allow-missing.
+///
+/// Ctrl-C or SIGTERM ends a run after the current step; its results are checked and reported.
 #[derive(Parser, Clone, Debug)]
 #[command(version)]
 struct Options {
@@ -56,6 +64,10 @@ struct Options {
     #[arg(long)]
     seed: Option<u64>,
 
+    /// Number of nodes, in three zones. With more than three, the cluster replaces a node that is silent for a minute
+    #[arg(long, default_value_t = NODES_MIN, value_parser = value_parser!(u16).range(i64::from(NODES_MIN)..=i64::from(NODES_MAX)))]
+    nodes: u16,
+
     /// Only these kinds, such as kill-node,power-cut
     #[arg(long, value_parser = kind_list)]
     kinds: Option<Kinds>,
@@ -64,7 +76,7 @@ struct Options {
     #[arg(long)]
     alone: bool,
 
-    /// Split shards, move replicas and transfer leaderships during the faults, in a cluster of four nodes
+    /// Split shards, move replicas and transfer leaderships during the faults, in a cluster with one more node
     #[arg(long)]
     operations: bool,
 
@@ -206,6 +218,7 @@ fn chaos(options: &Options) -> anyhow::Result<()> {
         started_ms: env.unix_ms(),
         commit: commit(),
         machine: quorate_harness::machine::describe().to_string(),
+        nodes: options.nodes,
         clients: options.clients,
         interval_ms: options.interval,
         fill: options.fill,
@@ -256,10 +269,7 @@ fn run_options(
         None => env::current_exe()?.with_file_name("quorate"),
     };
     Ok(RunOptions {
-        cluster: ClusterOptions {
-            settles_in: SETTLES_IN,
-            ..ClusterOptions::new(&program.to_string_lossy())
-        },
+        cluster: cluster_options(&program, options.nodes),
         directory: directory.0.clone(),
         capabilities,
         seed,
@@ -273,6 +283,24 @@ fn run_options(
         operations: options.operations,
         fill: options.fill,
     })
+}
+
+fn cluster_options(program: &Path, nodes: u16) -> ClusterOptions {
+    let smallest = ClusterOptions {
+        settles_in: SETTLES_IN,
+        ..ClusterOptions::new(&program.to_string_lossy())
+    };
+    if nodes == NODES_MIN {
+        return smallest;
+    }
+    ClusterOptions {
+        nodes,
+        zones: Some(ZONES),
+        // So that every node leads one.
+        shards: smallest.shards.max(nodes.into()),
+        replace_silent_nodes_minutes: Some(1),
+        ..smallest
+    }
 }
 
 /// Runs and prints each step, until the time is up or a signal requests the end.
@@ -395,8 +423,9 @@ fn list(capabilities: &Capabilities) {
 /// The command that repeats a run.
 fn replay_line(options: &Options, seed: u64) -> String {
     let mut flags = format!(
-        "--seed {seed} --duration {}s --round {} --clients {} --interval {} --fill {}",
+        "--seed {seed} --duration {}s --nodes {} --round {} --clients {} --interval {} --fill {}",
         options.duration.as_secs(),
+        options.nodes,
         options.round,
         options.clients,
         options.interval,
@@ -447,7 +476,7 @@ mod tests {
 
     #[test]
     fn the_command_that_repeats_a_run_has_all_its_options() {
-        let shaped = "--seed 7 --duration 61s --kinds kill-node,bit-flip --alone --operations --steps 3 --round 4 \
+        let shaped = "--seed 7 --duration 61s --nodes 9 --kinds kill-node,bit-flip --alone --operations --steps 3 --round 4 \
                       --clients 5 --interval 6 --fill 8 --allow-missing";
         for flags in [shaped, ""] {
             let asked = Options {

@@ -1,9 +1,12 @@
-//! The ids of all replicas. A node that lost its disk must come back with ids that were never used before.
+//! Where all replicas are, and their ids. A node that lost its disk must come back with ids that were never used before.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::ensure;
 use quorate_proto::admin::GetStatusResponse;
+
+/// The number of the system shard.
+const SYSTEM: u32 = 0;
 
 /// For each shard, including the system shard, the node and id of each replica.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -17,6 +20,39 @@ impl Replicas {
             (shard.shard, ids.collect())
         });
         Self(shards.collect())
+    }
+
+    /// All shards but the system shard.
+    pub(crate) fn data_shards(&self) -> BTreeSet<u32> {
+        self.0.keys().copied().filter(|it| *it != SYSTEM).collect()
+    }
+
+    /// Whether a majority of a shard's replicas is on other nodes than these.
+    pub(crate) fn has_majority(&self, shard: u32, down: &BTreeSet<u16>) -> bool {
+        let alive = self.hosts(shard).filter(|node| !down.contains(node));
+        2 * alive.count() > self.hosts(shard).count()
+    }
+
+    /// The same for the system shard.
+    pub(crate) fn system_has_majority(&self, down: &BTreeSet<u16>) -> bool {
+        self.has_majority(SYSTEM, down)
+    }
+
+    /// Every two nodes that share a data shard, in both orders.
+    pub(crate) fn pairs(&self) -> Vec<[u16; 2]> {
+        let mut pairs = BTreeSet::new();
+        for shard in self.data_shards() {
+            for one in self.hosts(shard) {
+                let others = self.hosts(shard).filter(|other| *other != one);
+                pairs.extend(others.map(|other| [one, other]));
+            }
+        }
+        pairs.into_iter().collect()
+    }
+
+    fn hosts(&self, shard: u32) -> impl Iterator<Item = u16> {
+        let replicas = self.0.get(&shard).into_iter().flatten();
+        replicas.filter_map(|(node, _)| u16::try_from(*node).ok())
     }
 
     /// Checks that a node whose disk was emptied after `before` has only replicas with a higher id than any that their
@@ -54,6 +90,21 @@ mod tests {
     fn replicas(shards: &[(u32, &[(u64, u64)])]) -> Replicas {
         let shards = shards.iter();
         Replicas(shards.map(|(shard, ids)| (*shard, ids.to_vec())).collect())
+    }
+
+    #[test]
+    fn a_shard_loses_its_majority_with_two_of_its_nodes() {
+        let placed = replicas(&[
+            (0, &[(1, 1), (2, 2), (3, 3)]),
+            (1, &[(3, 1), (4, 2), (5, 3)]),
+        ]);
+        assert!(placed.has_majority(1, &[1, 2, 3].into()));
+        assert!(!placed.system_has_majority(&[1, 2].into()));
+        assert!(!placed.has_majority(1, &[3, 5].into()));
+        assert_eq!(
+            placed.pairs(),
+            [[3, 4], [3, 5], [4, 3], [4, 5], [5, 3], [5, 4]]
+        );
     }
 
     #[test]

@@ -20,7 +20,8 @@ use serde::{Deserialize, Serialize};
 
 pub use self::{
     run::{
-        Counts, OTHERS_KEPT_PERCENT_MIN, RECOVERY_MS_MAX, RunReport, SILENCE_MS_P99_MAX, StepReport,
+        Counts, GAP_MS_MAX, OTHERS_KEPT_PERCENT_MIN, ProgressReport, RECOVERY_MS_MAX, RunReport,
+        SILENCE_MS_P99_MAX, StepReport,
     },
     spread::Spread,
 };
@@ -80,6 +81,10 @@ pub struct KindReport {
     pub silence_unknown: usize,
     /// The lowest share of their rate that clients of other shards kept in any second, in percent.
     pub others_kept_percent: Option<u64>,
+    /// The longest time between two sales of a shard with a live majority, in milliseconds, alone.
+    pub gap_alone_ms: Option<u64>,
+    /// The same, mixed.
+    pub gap_mixed_ms: Option<u64>,
 }
 
 impl KindReport {
@@ -89,6 +94,8 @@ impl KindReport {
             steps.partition(|step| step.kinds.len() == 1);
         let recovery =
             |steps: &[&StepReport]| Spread::of(steps.iter().map(|step| step.recovery_ms).collect());
+        let gap =
+            |steps: &[&StepReport]| steps.iter().filter_map(|step| step.progress.gap_ms).max();
         let both = alone.iter().chain(&mixed);
         let relapses = both.map(|step| step.relapse_ms).filter(|ms| *ms > 0);
         let silences = alone.iter().flat_map(|step| step.known_silences());
@@ -109,6 +116,8 @@ impl KindReport {
                 .iter()
                 .filter_map(|step| step.others_kept_percent)
                 .min(),
+            gap_alone_ms: gap(&alone),
+            gap_mixed_ms: gap(&mixed),
         }
     }
 
@@ -119,8 +128,10 @@ impl KindReport {
         };
         let kept = self.others_kept_percent;
         let kept = kept.map_or(String::new(), |kept| format!("{kept} %"));
+        let [gap_alone, gap_mixed] = [self.gap_alone_ms, self.gap_mixed_ms]
+            .map(|gap| gap.map_or(String::new(), |ms| ms.to_string()));
         format!(
-            "| {name} | {} | {} | {} | {} | {} | {} | {unknown} | {kept} |\n",
+            "| {name} | {} | {} | {} | {} | {} | {} | {unknown} | {kept} | {gap_alone} | {gap_mixed} |\n",
             self.alone,
             self.mixed,
             self.recovery_alone,
@@ -184,8 +195,8 @@ impl Report {
              {}\n\
              ## By kind of fault\n\n\
              Milliseconds; p50 / p99 / max.\n\n\
-             | kind | alone | mixed | goodput recovered, alone | goodput recovered, mixed | relapse | shards grant again, alone | shards not measured | other shards kept at least |\n\
-             |---|---:|---:|---:|---:|---:|---:|---:|---:|\n",
+             | kind | alone | mixed | goodput recovered, alone | goodput recovered, mixed | relapse | shards grant again, alone | shards not measured | other shards kept at least | longest gap with a majority, alone | the same, mixed |\n\
+             |---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n",
             Vec::from_iter(machines).join("; "),
             totals.runs,
             totals.seconds / 60,
@@ -218,6 +229,18 @@ impl Report {
                 &format!("a shard grants again within {SILENCE_MS_P99_MAX} ms of its leader's death (p99)"),
                 &format!("{} ms, of {} shards", silence.p99, silence.count),
                 silence.p99 <= SILENCE_MS_P99_MAX,
+            );
+        }
+        let gaps: Vec<u64> = steps().filter_map(|step| step.progress.gap_ms).collect();
+        if let Some(longest) = gaps.iter().max() {
+            let slow = gaps.iter().filter(|ms| **ms > GAP_MS_MAX).count();
+            targets.add(
+                &format!("a shard with a live majority sells within {GAP_MS_MAX} ms"),
+                &format!(
+                    "later in {slow} of {} steps, at most {longest} ms",
+                    gaps.len()
+                ),
+                slow == 0,
             );
         }
         if let Some(longest) = steps().map(|step| step.recovery_ms).max() {
@@ -357,6 +380,10 @@ mod tests {
         let slow = StepReport {
             recovery_ms: 5_001,
             others_kept_percent: Some(79),
+            progress: ProgressReport {
+                gap_ms: Some(5_002),
+                ..ProgressReport::default()
+            },
             ..killed(&[2_001])
         };
         report.add(RunReport {
@@ -366,7 +393,8 @@ mod tests {
             ..RunReport::default()
         });
         let text = report.to_markdown();
-        assert_eq!(text.matches("**missed**").count(), 4, "{text}");
+        assert_eq!(text.matches("**missed**").count(), 5, "{text}");
+        assert!(text.contains("| 79 % | 5002 |  |"), "{text}");
         assert!(text.contains("later in 1 of 5 steps"), "{text}");
         assert!(!text.contains("dirty") && !text.contains("/tmp"), "{text}");
     }

@@ -13,7 +13,10 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use futures_util::{FutureExt as _, future::LocalBoxFuture};
+use futures_util::{
+    FutureExt as _,
+    future::{LocalBoxFuture, join},
+};
 use quorate_harness::{
     checker::{Report as CheckResult, facts::Totals},
     cluster::ClusterOptions,
@@ -28,11 +31,12 @@ use crate::{
     capabilities::Capabilities,
     faults::{self, InjectedFault},
     goodput::{self, Goodput},
-    kind::HEALS_LAST,
+    kind::{HEALS_LAST, Kind},
     operations::Operations,
     other_shards::{self, LeaderFault},
+    progress::Progress,
     replicas::Replicas,
-    report::{RunReport, StepReport},
+    report::{ProgressReport, RunReport, StepReport},
     schedule::{Schedule, Step},
     testbed::Testbed,
 };
@@ -52,6 +56,9 @@ const RECOVERY_MAX: Duration = Duration::from_secs(60);
 const CITIZENS_PER_ROUND: u64 = 100_000;
 const FIRST_PROBED: u64 = 150_000_000;
 const PROBED_PER_ROUND: u64 = 10_000;
+/// The same for the sales that show the progress of each shard in a step.
+const FIRST_WATCHED: u64 = 170_000_000;
+const WATCHED_PER_STEP: u64 = 10_000;
 /// The first citizen of the initial fill.
 const FIRST_FILLED: u64 = 100_000_000;
 
@@ -89,7 +96,8 @@ pub struct RunOptions {
 /// Runs the schedule. `log` is called with a line for each step and each round.
 ///
 /// # Errors
-/// A guarantee was broken, a fault had no effect, or the cluster did not recover. The cluster's files are kept.
+/// A guarantee was broken, a fault had no effect, a shard with a majority made no progress, or the cluster did not
+/// recover. The cluster's files are kept.
 pub fn run<'a>(
     options: &'a RunOptions,
     schedule: &'a mut Schedule,
@@ -110,6 +118,7 @@ async fn on_new_testbed(
     let testbed = Testbed::start(
         ClusterOptions {
             nodes: options.cluster.nodes + u16::from(options.operations),
+            rehearsed: schedule.has(Kind::ForeignDisk),
             ..options.cluster.clone()
         },
         &options.capabilities,
@@ -186,6 +195,9 @@ async fn rounds(
             break;
         }
     }
+    // Only now, so that a stalled shard does not cost the checks of the other steps.
+    let stalls = report.stalls();
+    ensure!(stalls.is_empty(), "{}", stalls.join("; "));
     Ok(())
 }
 
@@ -310,7 +322,8 @@ impl Round {
     ) -> anyhow::Result<StepReport> {
         let env = testbed.env();
         let mut rng = StdRng::seed_from_u64(step.seed);
-        env.sleep(CALM).await;
+        let (progress, ()) = join(self.watch_progress(testbed, number), env.sleep(CALM)).await;
+        let mut progress = progress?;
         testbed.replicas = Replicas::of(&testbed.cluster.await_whole().await?);
         let before = self.goodput.usual(CALM);
         ensure!(before > 0.0, "no calls are answered before the fault");
@@ -327,7 +340,8 @@ impl Round {
         let begun = env.monotonic();
         let faults = async {
             let mut injected = inject(testbed, step, &mut rng).await?;
-            env.sleep(step.hold).await;
+            let response = await_response(testbed, &injected, progress.as_mut());
+            join(env.sleep(step.hold), response).await;
             self.note_leader_fault(number, led, begun..env.monotonic());
             let healed = heal(testbed, step, &mut injected, &mut rng).await?;
             anyhow::Ok((injected, healed))
@@ -339,13 +353,17 @@ impl Round {
         if let Some(operations) = operations {
             proof.push(operations.finish(&testbed.cluster).await?);
         }
-        testbed.cluster.await_whole().await?;
+        testbed.await_settled().await?;
         let whole = env.monotonic();
         let until = whole.max(ended + self.watch);
         let recovery = self.goodput.recovery(ended, usual, until, RECOVERY_MAX);
         let recovery = recovery.await;
         let answers_by_second = self.goodput.by_second(begun);
         let silences = testbed.probes.finish().await?;
+        let progress = match progress {
+            Some(progress) => progress.finish(&impaired(&injected)).await?,
+            None => ProgressReport::default(),
+        };
         for fault in &injected {
             proof.extend(faults::after_whole(testbed, fault).await?);
         }
@@ -364,8 +382,23 @@ impl Round {
             not_measured: silences.not_measured,
             // Computed from the history at the end of the round.
             others_kept_percent: None,
+            progress,
             proof,
         })
+    }
+
+    /// `None` during operations: they move the replicas, so it is not known which shards have a majority.
+    async fn watch_progress(
+        &self,
+        testbed: &Testbed,
+        step: usize,
+    ) -> anyhow::Result<Option<Progress>> {
+        if self.has_operations {
+            return Ok(None);
+        }
+        let first_citizen = FIRST_WATCHED + step as u64 * WATCHED_PER_STEP;
+        let progress = Progress::watch(&testbed.cluster, self.workload.recorder(), first_citizen);
+        progress.await.map(Some)
     }
 
     fn note_leader_fault(
@@ -439,6 +472,35 @@ async fn inject(
     Ok(injected)
 }
 
+/// Waits for the progress that the cluster must make while these faults last.
+async fn await_response(
+    testbed: &Testbed,
+    injected: &[InjectedFault],
+    progress: Option<&mut Progress>,
+) {
+    let Some(progress) = progress else {
+        return;
+    };
+    let mut down = impaired(injected);
+    down.retain(|node| !injected.iter().any(|fault| fault.recovered.contains(node)));
+    progress.await_sales(&testbed.cluster, &down).await;
+    if injected.iter().any(|fault| fault.kind.awaits_repair()) {
+        progress.await_repair(testbed, &down).await;
+    }
+}
+
+/// The nodes that may have been missing from a majority at the same time.
+fn impaired(injected: &[InjectedFault]) -> BTreeSet<u16> {
+    match injected {
+        // One at a time, which any majority can spare.
+        [fault] if matches!(fault.kind, Kind::RollingRestart) => BTreeSet::new(),
+        _ => injected
+            .iter()
+            .flat_map(|fault| fault.impaired.clone())
+            .collect(),
+    }
+}
+
 /// Heals the faults one after the other. Returns the proof that they had an effect, and the time at which the last
 /// one ended, which may be well before now.
 async fn heal(
@@ -461,6 +523,6 @@ async fn heal(
     Ok((proof, ended))
 }
 
-fn millis(time: Duration) -> u64 {
+pub(crate) fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }

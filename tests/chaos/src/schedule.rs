@@ -1,7 +1,8 @@
 //! The order of faults, derived from a seed. The same seed gives the same kinds in the same order on the same nodes;
 //! the exact timing depends on the machine.
 //!
-//! Kinds are drawn from a bag that is refilled only when it is empty, so that every kind comes up.
+//! Kinds are drawn from a bag that is refilled only when it is empty, so that every kind comes up. The first bag has
+//! each kind once, so that this happens early.
 
 use std::time::Duration;
 
@@ -29,6 +30,7 @@ pub struct Schedule {
     bag: Vec<Kind>,
     rng: StdRng,
     mixes: bool,
+    is_first_bag: bool,
 }
 
 impl Schedule {
@@ -40,6 +42,7 @@ impl Schedule {
             bag: Vec::new(),
             rng: StdRng::seed_from_u64(seed),
             mixes: true,
+            is_first_bag: true,
         }
     }
 
@@ -52,8 +55,18 @@ impl Schedule {
         }
     }
 
+    /// Whether this kind can come up.
+    #[must_use]
+    pub fn has(&self, kind: Kind) -> bool {
+        self.kinds.contains(&kind)
+    }
+
     fn fill(&mut self) {
-        self.bag = often(&self.kinds).collect();
+        self.bag = if std::mem::take(&mut self.is_first_bag) {
+            self.kinds.clone()
+        } else {
+            often(&self.kinds).collect()
+        };
         self.bag.shuffle(&mut self.rng);
     }
 }
@@ -84,7 +97,7 @@ impl Iterator for Schedule {
         Some(Step {
             kinds,
             apart: Duration::from_millis(self.rng.random_range(0..800)),
-            hold: Duration::from_millis(self.rng.random_range(1500..4500)),
+            hold: Duration::from_millis(self.rng.random_range(1500..4500)) + first.extra_hold(),
             seed: self.rng.random(),
         })
     }
@@ -105,7 +118,7 @@ mod tests {
 
     #[test]
     fn every_kind_comes_up_alone_and_mixed() {
-        let turn: usize = Kind::ALL.iter().map(|kind| kind.weight()).sum();
+        let turn = Kind::ALL.len();
         let steps: Vec<Step> = Schedule::new(1, &Kind::ALL).take(turn).collect();
         let firsts: BTreeSet<Kind> = steps.iter().map(|step| step.kinds[0]).collect();
         assert_eq!(firsts.len(), Kind::ALL.len());

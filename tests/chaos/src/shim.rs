@@ -162,6 +162,11 @@ impl Shim {
         self.set(Word::SyncDelay, i64::try_from(by.as_micros())?)
     }
 
+    /// Blocks every sync until the next call of [`Shim::delay_syncs`].
+    pub(crate) fn hang_syncs(&self) -> anyhow::Result<()> {
+        self.set(Word::SyncDelay, -1)
+    }
+
     /// Makes every sync fail with this error; 0 ends that.
     pub(crate) fn fail_syncs(&self, error: i64) -> anyhow::Result<()> {
         self.set(Word::SyncError, error)

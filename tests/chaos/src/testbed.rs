@@ -4,13 +4,19 @@
 //! Invariant: dropping it ends every process and removes every mount.
 
 use std::{
-    collections::BTreeMap, fs, os::unix::process::ExitStatusExt as _, path::PathBuf,
-    process::ExitStatus, sync::Arc, time::Duration,
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    os::unix::process::ExitStatusExt as _,
+    path::PathBuf,
+    process::ExitStatus,
+    sync::Arc,
+    time::Duration,
 };
 
 use anyhow::{Context as _, bail, ensure};
 use quorate_harness::cluster::{Cluster, ClusterOptions, Process, shards_by_leader};
 use quorate_link::Env;
+use quorate_proto::admin::GetStatusResponse;
 use rand::{RngExt as _, rngs::StdRng};
 use rustix::process::Signal;
 
@@ -26,6 +32,8 @@ use crate::{
 /// Number of gateways: one may fail.
 pub const GATEWAYS: u16 = 2;
 
+/// Replicas of each shard, each on another node.
+const REPLICAS: usize = 3;
 /// Time limit for a process to end after SIGTERM.
 const END_TIME_MAX: Duration = Duration::from_secs(30);
 /// Time limit for questions about the leaders. After it, they count as unknown.
@@ -51,6 +59,8 @@ pub struct Testbed {
     pub(crate) refilled: Option<u16>,
     /// Number of nodes.
     nodes: u16,
+    /// Whether the cluster replaces a silent node while a step lasts.
+    replaces_nodes: bool,
     endpoints: Arc<Endpoints>,
     /// How far each process's log was searched for panics, in bytes.
     log_searched: BTreeMap<Endpoint, u64>,
@@ -68,6 +78,7 @@ impl Testbed {
         seed: u64,
     ) -> anyhow::Result<Self> {
         let nodes = options.nodes;
+        let replaces_nodes = options.replace_silent_nodes_minutes.is_some();
         options.gateways = GATEWAYS;
         options.behind_links = true;
         options.directory = Some(directory);
@@ -110,6 +121,7 @@ impl Testbed {
             replicas: Replicas::default(),
             refilled: None,
             nodes,
+            replaces_nodes,
             endpoints,
             log_searched: BTreeMap::new(),
         };
@@ -162,7 +174,8 @@ impl Testbed {
         }
     }
 
-    fn ensure_not_crashed(&mut self, endpoint: Endpoint) -> anyhow::Result<()> {
+    /// Fails if a process has ended without a fault that waited for that.
+    pub(crate) fn ensure_not_crashed(&mut self, endpoint: Endpoint) -> anyhow::Result<()> {
         match process(&mut self.cluster, endpoint)?.try_end()? {
             Some(status) => bail!("{endpoint} stopped by itself, with {status}"),
             None => Ok(()),
@@ -207,6 +220,25 @@ impl Testbed {
     pub(crate) async fn whole_within(&self, limit: Duration) -> bool {
         let whole = self.cluster.await_whole();
         matches!(self.cluster.env.timeout(limit, whole).await, Ok(Ok(_)))
+    }
+
+    /// Waits until the cluster is whole, and nodes that were replaced have their share of the replicas again.
+    pub(crate) async fn await_settled(&self) -> anyhow::Result<GetStatusResponse> {
+        if self.replaces_nodes {
+            let are_back =
+                async |status: &GetStatusResponse| status.nodes.iter().all(|node| !node.drained);
+            self.cluster.await_whole().await?;
+            self.cluster
+                .await_status("no node is drained", are_back)
+                .await?;
+            self.cluster.await_operations().await?;
+        }
+        self.cluster.await_whole().await
+    }
+
+    /// Whether the cluster will give the replicas of these nodes to others.
+    pub(crate) fn can_replace(&self, down: &BTreeSet<u16>) -> bool {
+        self.replaces_nodes && usize::from(self.nodes) >= down.len() + REPLICAS
     }
 
     /// The length of a node's log, in bytes.

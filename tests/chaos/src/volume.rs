@@ -88,14 +88,15 @@ impl Volume {
         self.mount()
     }
 
-    /// Fills the disk. Returns the number of bytes that were free.
-    pub(crate) fn fill(&self) -> anyhow::Result<u64> {
+    /// Fills the disk, except for this percentage of it. Returns the number of bytes that it took.
+    pub(crate) fn fill(&self, left_percent: u64) -> anyhow::Result<u64> {
         let ballast = File::create(self.mount_point.join(BALLAST))?;
         let mut taken = 0;
         let mut step = 64 << 20;
         while step >= 4096 {
             let room = statvfs(&self.mount_point)?;
-            let free = room.f_bavail * room.f_bsize;
+            let left = room.f_blocks * left_percent / 100;
+            let free = room.f_bavail.saturating_sub(left) * room.f_bsize;
             let piece = step.min(free);
             if piece == 0 {
                 break;

@@ -11,7 +11,7 @@ use std::{
 use anyhow::{Context as _, bail, ensure};
 use rand::rngs::StdRng;
 
-use super::{InjectedFault, files};
+use super::{InjectedFault, files, proof};
 use crate::{kind::Kind, links::Endpoint, testbed::Testbed};
 
 /// Damage is found when the node starts, or when every row is read once.
@@ -113,14 +113,7 @@ async fn start_damaged(
         });
     };
     let log = testbed.log_since(node, fault.log);
-    let complaint = |line: &&str| COMPLAINTS.iter().any(|word| line.contains(word));
-    let said = log.lines().rev().find(complaint);
-    let said = said.with_context(|| format!("node {node} stopped without a reason:\n{log}"))?;
-    let end = said
-        .char_indices()
-        .nth(300)
-        .map_or(said.len(), |(at, _)| at);
-    let said = &said[..end];
+    let said = proof::complaint(&log, &COMPLAINTS)?;
     Ok(Notice::Stopped(format!(
         "node {node} stopped with {status}: {said}"
     )))

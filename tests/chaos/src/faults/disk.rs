@@ -1,4 +1,4 @@
-//! Faults of clocks and disks that lose no synced data: clock skew, slow and failing syncs, a full disk, power cuts.
+//! Faults of clocks and disks that lose no synced data: clock skew, slow, hung and failing syncs, a full disk, power cuts.
 
 use std::time::Duration;
 
@@ -28,6 +28,8 @@ const SKEWS_MS: [i64; 6] = [
 ];
 /// A tenth faster or slower, far more than any real clock.
 const DRIFT_PPM: i64 = 100_000;
+/// What is left of a nearly full disk. A node keeps five percent of a small disk as its reserve.
+const NEARLY_FULL_LEFT_PERCENT: u64 = 4;
 /// Power cuts in one step.
 const CUTS: usize = 3;
 /// A node is back within this time after a power cut, unless another fault affects it too.
@@ -83,6 +85,15 @@ pub(super) fn right_sync(testbed: &mut Testbed, fault: &mut InjectedFault) -> an
     Ok(())
 }
 
+/// The status must have shown the hung disk by now.
+pub(super) async fn end_hang(
+    testbed: &mut Testbed,
+    fault: &mut InjectedFault,
+) -> anyhow::Result<()> {
+    fault.prove_bad(testbed, "the disk hangs").await?;
+    right_sync(testbed, fault)
+}
+
 pub(super) fn fail_sync(testbed: &mut Testbed, fault: &mut InjectedFault) -> anyhow::Result<()> {
     testbed.shim(fault.first()?)?.fail_syncs(EIO)
 }
@@ -108,12 +119,31 @@ pub(super) async fn sync_again(
     testbed.start_again(Endpoint::Node(node))
 }
 
-pub(super) fn fill(testbed: &mut Testbed, fault: &mut InjectedFault) -> anyhow::Result<()> {
+pub(super) fn fill(
+    testbed: &mut Testbed,
+    fault: &mut InjectedFault,
+    left_percent: u64,
+) -> anyhow::Result<()> {
     let node = fault.first()?;
-    let filled = testbed.volume(node)?.fill()?;
-    let filled = format!("the last {} MiB of its disk were filled", filled >> 20);
+    let filled = testbed.volume(node)?.fill(left_percent)?;
+    let filled = format!("{} MiB of its disk were filled", filled >> 20);
     fault.about.push(filled);
     Ok(())
+}
+
+/// The node must say so and keep running.
+pub(super) async fn fill_nearly(
+    testbed: &mut Testbed,
+    fault: &mut InjectedFault,
+) -> anyhow::Result<()> {
+    fill(testbed, fault, NEARLY_FULL_LEFT_PERCENT)?;
+    fault.prove_bad(testbed, "the disk is nearly full").await
+}
+
+pub(super) fn make_room(testbed: &mut Testbed, fault: &InjectedFault) -> anyhow::Result<()> {
+    let node = fault.first()?;
+    testbed.volume(node)?.unfill()?;
+    testbed.ensure_not_crashed(Endpoint::Node(node))
 }
 
 pub(super) async fn unfill(testbed: &mut Testbed, fault: &mut InjectedFault) -> anyhow::Result<()> {
@@ -142,6 +172,7 @@ pub(super) async fn cut_power(
     let mut cut_nodes = Vec::new();
     for left in (0..CUTS).rev() {
         fault.nodes = vec![node];
+        fault.impaired.insert(node);
         let lost = testbed.env().monotonic();
         cut(testbed, &[node]).await?;
         testbed.probes.leader_lost(&led, lost)?;

@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use rand::{RngExt as _, rngs::StdRng};
+use anyhow::Context as _;
+use rand::{RngExt as _, rngs::StdRng, seq::IteratorRandom as _};
 
 use super::{InjectedFault, proof};
 use crate::{
     grants::Led,
     kind::Kind,
     links::{Endpoint, Quality},
-    testbed::{GATEWAYS, Testbed, pick},
+    testbed::{GATEWAYS, Testbed},
 };
 
 const CUT: Quality = Quality {
@@ -41,6 +42,17 @@ pub(super) fn isolate(
     testbed.probes.leader_lost(led, lost)
 }
 
+/// Cuts a node off from every process. Nobody is told: what is sent waits, and so do new connections.
+pub(super) fn silence(testbed: &Testbed, node: u16) {
+    let gateways = (1..=GATEWAYS).map(Endpoint::Gateway);
+    for other in others(testbed, node)
+        .chain(gateways)
+        .chain([Endpoint::Other])
+    {
+        testbed.links.set_both(Endpoint::Node(node), other, CUT);
+    }
+}
+
 pub(super) fn inject(
     testbed: &mut Testbed,
     fault: &mut InjectedFault,
@@ -49,9 +61,13 @@ pub(super) fn inject(
     let node = fault.first()?;
     // Its process is not affected.
     fault.nodes.clear();
+    if matches!(fault.kind, Kind::SlowLinks | Kind::LossyLinks) {
+        fault.impaired.clear();
+    }
     let links = &testbed.links;
     match fault.kind {
         Kind::PartitionMajority => {
+            fault.impaired.extend(testbed.nodes());
             for one in testbed.nodes() {
                 for other in others(testbed, one) {
                     links.set(Endpoint::Node(one), other, CUT);
@@ -73,7 +89,10 @@ pub(super) fn inject(
             links.set_both(gateway, Endpoint::Node(node), CUT);
         }
         Kind::PartitionBridge => {
-            let other = pick(&testbed.nodes(), &[node], rng);
+            // Nodes that share no shard may have nothing to say to each other.
+            let pairs = testbed.replicas.pairs().into_iter();
+            let pair = pairs.filter(|[one, _]| *one == node).choose(rng);
+            let [_, other] = pair.context("it shares no shard")?;
             links.set_both(Endpoint::Node(node), Endpoint::Node(other), CUT);
         }
         Kind::SlowLinks => everywhere(

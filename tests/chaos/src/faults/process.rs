@@ -48,7 +48,7 @@ pub(super) fn kill_gateway(
     fault: &mut InjectedFault,
     rng: &mut StdRng,
 ) -> anyhow::Result<()> {
-    fault.nodes.clear();
+    fault.hit(&[]);
     let gateway = rng.random_range(1..=GATEWAYS);
     fault.gateway = Some(gateway);
     testbed.kill(Endpoint::Gateway(gateway))?;

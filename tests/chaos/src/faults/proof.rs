@@ -1,7 +1,7 @@
 //! Decides what counts as proof that a fault had an effect, by counters or by a log. Pure functions, so that tests
 //! can also try what must not count.
 
-use anyhow::{bail, ensure};
+use anyhow::{Context as _, bail, ensure};
 
 use crate::{kind::Kind, links::LinkCounts, shim::ShimCounts, testbed::panics};
 
@@ -26,7 +26,9 @@ pub(super) fn counted(kind: Kind, moved: &CounterDeltas) -> anyhow::Result<Strin
         | Kind::PartitionMajority
         | Kind::PartitionOneWay
         | Kind::PartitionGateway
-        | Kind::PartitionBridge => (links.held, "chunks and connections had to wait"),
+        | Kind::PartitionBridge
+        | Kind::SilentNode
+        | Kind::SilentZone => (links.held, "chunks and connections had to wait"),
         Kind::SlowLinks => (links.chunks_delayed, "chunks were delayed"),
         Kind::LossyLinks => (
             links.resets + links.half_closes,
@@ -40,11 +42,25 @@ pub(super) fn counted(kind: Kind, moved: &CounterDeltas) -> anyhow::Result<Strin
             "reads of a monotonic clock that ran at a wrong rate",
         ),
         Kind::SlowSync => (shim.syncs_delayed, "syncs were slow"),
+        Kind::HungDisk => (shim.syncs_delayed, "syncs hung"),
         Kind::FailingSync => (shim.syncs_failed, "syncs failed"),
         _ => bail!("{kind} has no counters"),
     };
     ensure!(count > 0, "{kind} had no effect: 0 {what}");
     Ok(format!("{count} {what}"))
+}
+
+/// The beginning of the last line of a log that has any of these words.
+///
+/// # Errors
+/// There is none.
+pub(super) fn complaint<'a>(log: &'a str, words: &[&str]) -> anyhow::Result<&'a str> {
+    const LETTERS_MAX: usize = 300;
+    let complains = |line: &&str| words.iter().any(|word| line.contains(word));
+    let said = log.lines().rev().find(complains);
+    let said = said.with_context(|| format!("it stopped without naming the cause:\n{log}"))?;
+    let end = said.char_indices().nth(LETTERS_MAX);
+    Ok(end.map_or(said, |(at, _)| &said[..at]))
 }
 
 /// Messages of a process that ran out of memory: from Rust, from C++, and from the system, for which a thread's stack
@@ -135,12 +151,15 @@ mod tests {
             (Kind::PartitionOneWay, &[0]),
             (Kind::PartitionGateway, &[0]),
             (Kind::PartitionBridge, &[0]),
+            (Kind::SilentNode, &[0]),
+            (Kind::SilentZone, &[0]),
             (Kind::SlowLinks, &[1]),
             (Kind::LossyLinks, &[2, 3]),
             (Kind::ClockAhead, &[5]),
             (Kind::ClockBehind, &[5]),
             (Kind::ClockDrift, &[6]),
             (Kind::SlowSync, &[7]),
+            (Kind::HungDisk, &[7]),
             (Kind::FailingSync, &[8]),
         ] {
             assert!(

@@ -14,6 +14,8 @@ pub const SILENCE_MS_P99_MAX: u64 = 2_000;
 pub const RECOVERY_MS_MAX: u64 = 5_000;
 /// While a leader is down, clients of other shards keep at least this share of their rate, in percent.
 pub const OTHERS_KEPT_PERCENT_MIN: u64 = 80;
+/// A shard with a live majority sells again within this time.
+pub const GAP_MS_MAX: u64 = 5_000;
 /// A run of this length should have seen everything that the workload does.
 const LONG_RUN_SECONDS: u64 = 300;
 
@@ -30,6 +32,9 @@ pub struct RunReport {
     pub commit: String,
     /// Processors and memory.
     pub machine: String,
+    /// Number of nodes; 0 if it is not known.
+    #[serde(default)]
+    pub nodes: u16,
     /// Number of clients of the workload.
     pub clients: u32,
     /// Milliseconds between two calls of a client, on average.
@@ -111,8 +116,34 @@ pub struct StepReport {
     /// The share of their rate that clients of other shards kept in the worst second, in percent, if only one leader
     /// was lost.
     pub others_kept_percent: Option<u64>,
+    /// The progress of the shards that kept a majority.
+    #[serde(default)]
+    pub progress: ProgressReport,
     /// Proof that the faults had an effect.
     pub proof: Vec<String>,
+}
+
+/// The progress of the shards that had a live majority during a step.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct ProgressReport {
+    /// The longest time between two sales of such a shard; `None`: there was no such shard.
+    pub gap_ms: Option<u64>,
+    /// How long the step waited until their lost replicas were replaced, if it did.
+    pub repaired_ms: Option<u64>,
+    /// The progress that they did not make, as text. It fails the run.
+    pub stalled: Vec<String>,
+}
+
+impl ProgressReport {
+    /// Its part of the line of a step.
+    fn line(&self) -> String {
+        let gap = self.gap_ms.map(|ms| format!(", longest gap {ms} ms"));
+        let repaired = self
+            .repaired_ms
+            .map(|ms| format!(", repaired after {ms} ms"));
+        let stalled = self.stalled.iter().map(|what| format!(", STALLED: {what}"));
+        gap.into_iter().chain(repaired).chain(stalled).collect()
+    }
 }
 
 impl StepReport {
@@ -134,11 +165,12 @@ impl StepReport {
             false => String::new(),
         };
         format!(
-            "{}: {:.0}/s again after {} ms{relapse}, whole after {} ms{silence}{kept}{slow} [{}]",
+            "{}: {:.0}/s again after {} ms{relapse}, whole after {} ms{silence}{kept}{}{slow} [{}]",
             self.names(),
             self.usual_per_second,
             self.recovery_ms,
             self.whole_ms,
+            self.progress.line(),
             self.proof.join(" | ")
         )
     }
@@ -191,6 +223,17 @@ impl RunReport {
     pub(super) fn power_cuts_of_all(&self) -> usize {
         let kinds = self.steps.iter().flat_map(|step| &step.kinds);
         kinds.filter(|kind| **kind == Kind::PowerCutAll).count()
+    }
+
+    /// The progress that shards with a majority did not make, with the step.
+    pub(crate) fn stalls(&self) -> Vec<String> {
+        let mut stalls = Vec::new();
+        for (number, step) in (1..).zip(&self.steps) {
+            let stalled = step.progress.stalled.iter();
+            stalls
+                .extend(stalled.map(|what| format!("in step {number} ({}), {what}", step.names())));
+        }
+        stalls
     }
 
     /// The requested kinds that did not come up.

@@ -1,0 +1,173 @@
+//! One client for each shard that sells to a citizen of that shard, again and again. Unlike the clients of the workload, it
+//! never waits for another shard. Its sales are part of the run's history.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use anyhow::Context as _;
+use quorate_client::{Terminal, new_request_id};
+use quorate_harness::{
+    cluster::Cluster, history::Call, probe::citizen_of_each_shard, recorder::Recorder,
+};
+use quorate_link::{Env, TaskHandle};
+
+/// Above the numbers of all other clients.
+const FIRST_CLIENT: u32 = 1 << 30;
+/// Pause between two sales, which is also the shortest gap.
+const SALE_PAUSE: Duration = Duration::from_millis(500);
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
+/// For a login or a sale in a whole cluster.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(60);
+
+/// The sellers of all data shards. Dropping it ends them.
+pub(super) struct Sellers {
+    shared: Arc<Shared>,
+    tasks: Vec<TaskHandle>,
+}
+
+struct Shared {
+    env: Env,
+    recorder: Arc<Recorder>,
+    stop: AtomicBool,
+    shards: Mutex<BTreeMap<u32, Sales>>,
+}
+
+/// The answered sales of one shard. Times are monotonic.
+#[derive(Debug, Default)]
+struct Sales {
+    /// When the last one was first requested, and when it was answered.
+    last: Option<(Duration, Duration)>,
+    /// The longest time without an answer.
+    longest_gap: Duration,
+}
+
+impl Sellers {
+    /// Finds a citizen in each shard, from index `first_citizen` on, and begins to sell.
+    pub(super) async fn start(
+        cluster: &Cluster,
+        recorder: Arc<Recorder>,
+        first_citizen: u64,
+    ) -> anyhow::Result<Self> {
+        let mut sellers = Self {
+            shared: Arc::new(Shared {
+                env: cluster.env.clone(),
+                recorder,
+                stop: AtomicBool::new(false),
+                shards: Mutex::default(),
+            }),
+            tasks: Vec::new(),
+        };
+        let citizens = citizen_of_each_shard(cluster, first_citizen).await?;
+        for (client, (shard, citizen)) in (FIRST_CLIENT..).zip(citizens) {
+            let terminal = cluster.terminal(client as usize)?;
+            terminal.log_in(ANSWER_TIME_MAX).await?;
+            let sell = sell(sellers.shared.clone(), shard, client, terminal, citizen);
+            let task = cluster.env.spawn("seller", Box::pin(sell));
+            sellers.tasks.push(task);
+        }
+        Ok(sellers)
+    }
+
+    /// Of these shards, those that have answered no sale that was requested since this monotonic time.
+    pub(super) fn idle_since(&self, since: Duration, among: &BTreeSet<u32>) -> Vec<u32> {
+        let shards = self.shared.shards();
+        let has_sold = |shard: &u32| shards.get(shard).is_some_and(|it| it.has_sold_since(since));
+        among.iter().copied().filter(|it| !has_sold(it)).collect()
+    }
+
+    /// The longest gap of these shards, and whose it is.
+    pub(super) fn longest_gap(&self, among: &BTreeSet<u32>) -> Option<(Duration, u32)> {
+        let shards = self.shared.shards();
+        let gap = |shard: &u32| Some((shards.get(shard)?.longest_gap, *shard));
+        among.iter().filter_map(gap).max()
+    }
+
+    /// Waits for the answer to the last sale of each shard.
+    pub(super) async fn stop(&mut self) -> anyhow::Result<()> {
+        self.shared.stop.store(true, Ordering::Relaxed);
+        while let Some(mut task) = self.tasks.pop() {
+            let ended = self.shared.env.timeout(ANSWER_TIME_MAX, task.finished());
+            let ended = ended.await;
+            ended.with_context(|| format!("a shard granted nothing for {ANSWER_TIME_MAX:?}"))?;
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Sellers {
+    fn drop(&mut self) {
+        self.tasks.iter().for_each(TaskHandle::abort);
+    }
+}
+
+/// Once the citizen's ration is used up, denials count as well: they take the same path through the log.
+async fn sell(shared: Arc<Shared>, shard: u32, client: u32, terminal: Terminal, citizen: u64) {
+    let (env, recorder) = (&shared.env, &shared.recorder);
+    while !shared.stop.load(Ordering::Relaxed) {
+        let (request, requested) = (new_request_id(env), env.monotonic());
+        let call = Call::Sell {
+            request,
+            quantity: 1,
+        };
+        let attempt = || recorder.call(client, &terminal, citizen, call);
+        while attempt().await.position().is_none() {
+            env.sleep(RETRY_PAUSE).await;
+        }
+        let answered = env.monotonic();
+        (shared.shards().entry(shard).or_default()).note(requested, answered);
+        env.sleep(SALE_PAUSE).await;
+    }
+}
+
+impl Shared {
+    fn shards(&self) -> MutexGuard<'_, BTreeMap<u32, Sales>> {
+        self.shards.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Sales {
+    fn note(&mut self, requested: Duration, answered: Duration) {
+        let before = self.last.map_or(requested, |(_, answered)| answered);
+        self.longest_gap = self.longest_gap.max(answered - before);
+        self.last = Some((requested, answered));
+    }
+
+    fn has_sold_since(&self, since: Duration) -> bool {
+        self.last.is_some_and(|(requested, _)| requested >= since)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const fn ms(ms: u64) -> Duration {
+        Duration::from_millis(ms)
+    }
+
+    #[test]
+    fn a_gap_lasts_from_one_answer_to_the_next() {
+        let mut sales = Sales::default();
+        sales.note(ms(1_000), ms(1_400));
+        assert_eq!(sales.longest_gap, ms(400));
+        sales.note(ms(1_650), ms(7_400));
+        sales.note(ms(7_650), ms(7_660));
+        assert_eq!(sales.longest_gap, ms(6_000));
+    }
+
+    #[test]
+    fn a_sale_that_was_requested_before_a_fault_shows_no_progress() {
+        let mut sales = Sales::default();
+        assert!(!sales.has_sold_since(Duration::ZERO));
+        sales.note(ms(990), ms(1_010));
+        assert!(!sales.has_sold_since(ms(1_000)));
+        sales.note(ms(1_260), ms(1_270));
+        assert!(sales.has_sold_since(ms(1_000)));
+    }
+}

@@ -2,19 +2,19 @@
 //!
 //! The decisions are those of the product: `plan` for nodes and leaders, and `quorate_core::system` for the system shard.
 //! The model elects leaders, replicates logs and changes members as Raft does. Nodes fail, are cut off and lose their
-//! disks, reports arrive late or not at all, and a restarted node may follow an outdated view.
+//! disks or start without them, reports arrive late or not at all, and a restarted node may follow an outdated view.
 //!
 //! Checked: no committed entry is lost; the committed voters are three or more, on different nodes, and none of them was
 //! ever deleted; once all nodes run again, every operation ends and only the placed replicas are left.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_core::version::SUPPORTED;
 use quorate_core::{Overlay, system};
 use quorate_proto::cluster::{ClusterView, NodeInfo, SettingChange, SystemCommand};
 use quorate_proto::ids::{ClusterVersion, NodeId, ReplicaId, ShardId};
 use quorate_proto::operation::{OperationKind, ReplicaMove};
 use quorate_proto::shard_map::{ShardInfo, ShardMap};
-use quorate_proto::version::SupportedVersions;
 
 use super::plan::{self, LocalNode};
 use crate::raft::{MemberAddress, MemberChange, Members};
@@ -138,6 +138,14 @@ struct Node {
     view: Option<usize>,
 }
 
+/// A disk that its node has started without.
+struct Unmounted {
+    node: u64,
+    incarnation: u64,
+    replica: Option<Replica>,
+    deleted: u64,
+}
+
 struct Model {
     seed: u64,
     random: u64,
@@ -152,6 +160,11 @@ struct Model {
     /// On their way to the system shard.
     reports: Vec<SystemCommand>,
     disk_lost: bool,
+    /// The last incarnation that was drawn.
+    disks: u64,
+    unmounted: Option<Unmounted>,
+    /// How often the view has taken such a disk back.
+    returns: u64,
 }
 
 impl Model {
@@ -168,6 +181,9 @@ impl Model {
             deleted: BTreeSet::new(),
             reports: Vec::new(),
             disk_lost: false,
+            disks: 1,
+            unmounted: None,
+            returns: 0,
         };
         let count = 4 + model.below(2);
         model.propose(SystemCommand::Bootstrap {
@@ -261,8 +277,9 @@ impl Model {
 
     fn propose(&mut self, command: SystemCommand) {
         let mut overlay = Overlay::new(&self.rows);
-        system::apply(&mut overlay, ClusterVersion::FIRST, &command)
-            .expect("the state is readable");
+        let version = self.views.last().map(|view| view.cluster_version);
+        let version = version.unwrap_or(ClusterVersion::FIRST);
+        system::apply(&mut overlay, version, &command).expect("the state is readable");
         let writes = overlay.into_writes();
         for (key, value) in writes {
             self.rows.insert(key, value.expect("nothing is deleted"));
@@ -434,14 +451,17 @@ impl Model {
         }
     }
 
-    fn members(&self, leader: &Replica) -> Option<Members> {
+    fn members(&self, node: u64, leader: &Replica) -> Option<Members> {
         let (at, config) = leader.config()?;
         let config = &self.configs[config];
         let voters = config.all_voters();
         let index = |length: usize| length as u64 * INDEXES_PER_ENTRY;
         let matched = leader.matched.iter().filter(|(_, length)| **length > 0);
         let matched = matched.map(|(id, length)| (*id, index(*length)));
+        let hosts = self.hosts(node, &config.nodes.keys().copied().collect());
+        let answering = hosts.iter().filter_map(|host| self.running(*host));
         Some(Members {
+            answering: answering.map(|replica| replica.id).collect(),
             is_committed: at <= leader.committed,
             learners: config
                 .nodes
@@ -455,7 +475,6 @@ impl Model {
                 .chain([(leader.id, index(leader.log.len()))])
                 .collect(),
             nodes: config.nodes.clone(),
-            ..Members::default()
         })
     }
 
@@ -467,7 +486,7 @@ impl Model {
         };
         let view = self.views[view].clone();
         let (info, here) = (&view.shards[1], NodeId::new(node));
-        let Some(members) = self.members(&leader) else {
+        let Some(members) = self.members(node, &leader) else {
             return;
         };
         if members.is_committed && !members.voters().contains(&leader.id) {
@@ -533,7 +552,9 @@ impl Model {
                 .map(|replica| (SHARD, ReplicaId::new(replica.id)))
                 .collect(),
         };
-        for (_, replica) in plan::surplus_replicas([info], &local(node)) {
+        let mut surplus = plan::surplus_replicas([info], &local(node));
+        surplus.extend(plan::outdated_replicas(&view, &local(node)));
+        for (_, replica) in surplus.into_iter().filter(|(shard, _)| *shard == SHARD) {
             self.deleted.insert(replica.get());
             let last = self.committed.iter().rev().find_map(|entry| entry.config);
             self.check(&self.configs[last.expect("the first entry has members")]);
@@ -547,7 +568,7 @@ impl Model {
         for new in plan::missing_replicas(known, [info], &local(node)) {
             let id = new.hosted.replica.get();
             let exists = node.replica.as_ref().is_some_and(|here| here.id == id);
-            if !exists && id > node.deleted {
+            if !exists && id > node.deleted && !view.is_absent(SHARD, new.hosted.replica) {
                 node.replica = Some(Replica::new(id, Vec::new()));
             }
         }
@@ -572,16 +593,38 @@ impl Model {
                 .all(|node| self.nodes[&node.id.get()].incarnation == node.incarnation)
     }
 
-    fn lose_disk(&mut self, id: u64) {
+    /// Starts a node with an empty disk, and returns the one that it had.
+    fn take_disk(&mut self, id: u64) -> Unmounted {
+        self.disks += 1;
+        self.disk_lost = true;
         let node = self.nodes.get_mut(&id).expect("a node of the cluster");
-        node.replica = None;
-        node.deleted = 0;
         node.view = None;
-        node.incarnation += 1;
+        Unmounted {
+            node: id,
+            incarnation: std::mem::replace(&mut node.incarnation, self.disks),
+            replica: node.replica.take().map(|it| Replica { leads: false, ..it }),
+            deleted: std::mem::take(&mut node.deleted),
+        }
+    }
+
+    /// Starts the node with its old disk again. The one in between is lost.
+    fn mount(&mut self, disk: Unmounted) {
+        let node = self.nodes.get_mut(&disk.node);
+        let node = node.expect("a node of the cluster");
+        node.view = None;
+        (node.incarnation, node.replica) = (disk.incarnation, disk.replica);
+        node.deleted = disk.deleted;
         self.disk_lost = true;
     }
 
     fn register(&mut self, id: u64) {
+        let disk = (NodeId::new(id), self.nodes[&id].incarnation);
+        if self.view().is_absent_disk(disk.0, disk.1) && self.view().removed.contains(&disk) {
+            self.returns += 1;
+        } else if self.view().removed.contains(&disk) {
+            // It has returned too late, so the operator empties it.
+            self.take_disk(id);
+        }
         let incarnation = self.nodes[&id].incarnation;
         self.propose(SystemCommand::RegisterNode {
             node: info(id, incarnation),
@@ -652,7 +695,10 @@ impl Model {
                 .nodes
                 .values_mut()
                 .for_each(|node| node.cut_off = false),
-            18 if is_whole && !self.disk_lost => self.lose_disk(id),
+            18 if is_whole && !self.disk_lost => {
+                let disk = self.take_disk(id);
+                self.unmounted = (self.below(3) > 0).then_some(disk);
+            }
             _ if is_whole => self.disk_lost = false,
             _ => {}
         }
@@ -695,6 +741,11 @@ impl Model {
             83..=91 => self.place(id),
             92 => self.operate(),
             93 => self.register(id),
+            94 if self.below(3) == 0 => {
+                if let Some(disk) = self.unmounted.take() {
+                    self.mount(disk);
+                }
+            }
             _ => self.disturb(),
         }
     }
@@ -752,13 +803,13 @@ fn info(node: u64, incarnation: u64) -> NodeInfo {
         incarnation,
         address: format!("node-{node}:1"),
         zone: format!("zone-{}", node % 4),
-        supported: SupportedVersions::default(),
+        supported: SUPPORTED,
     }
 }
 
 #[test]
 fn no_order_of_operations_and_failures_endangers_a_shard() {
-    let mut replaced = 0;
+    let (mut replaced, mut returns) = (0, 0);
     for seed in 0..SEEDS {
         let mut model = Model::new(seed);
         for _ in 0..STEPS {
@@ -772,6 +823,8 @@ fn no_order_of_operations_and_failures_endangers_a_shard() {
             model.view().operations
         );
         replaced += model.deleted.len() as u64;
+        returns += model.returns;
     }
     assert!(replaced > SEEDS, "only {replaced} replicas were replaced");
+    assert!(returns > SEEDS / 10, "only {returns} disks have returned");
 }

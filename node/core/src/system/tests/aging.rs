@@ -32,8 +32,8 @@ fn a_program_can_have_a_new_rule_every_week_for_years() {
         let first = (week - kept).max(1);
         cluster.apply(propose(first..=week)).unwrap();
     }
-    let too_young = cluster.apply(propose(152 - kept..=151)).unwrap_err();
-    let named = format!("week-{}", 151 - kept);
+    let too_young = cluster.apply(propose(153 - kept..=151)).unwrap_err();
+    let named = format!("week-{}", 152 - kept);
     assert!(too_young.contains(&named), "{too_young}");
 }
 

@@ -72,6 +72,8 @@ impl Deferred {
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
     use super::*;
     use crate::limits::AUDIT_SUBJECT_BYTES_MAX;
 

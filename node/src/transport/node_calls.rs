@@ -80,10 +80,7 @@ impl Shared {
             let name = node_server_name(node);
             match self.tls.connect(address, &name, options).await {
                 Ok(channel) => return Ok(channel),
-                Err(error) => {
-                    let why = format!("cannot connect to {address}: {}", cause_of(&error));
-                    failed = PeerUnreachable::new(node, why);
-                }
+                Err(error) => failed = PeerUnreachable::new(node, cause_of(&error)),
             }
         }
         Err(failed)

@@ -53,6 +53,8 @@ pub(super) fn load(name: &str, rules: Option<&ZoneRules>) -> Option<TimeZone> {
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
     use jiff::Timestamp;
 
     use super::*;

@@ -356,7 +356,6 @@ pub(crate) mod tests {
         admin,
         cluster::{ClusterView, NodeInfo},
         command::Split,
-        pepper::PepperName,
         program::Program,
         ring::even_split,
         version::SupportedVersions,
@@ -475,16 +474,13 @@ pub(crate) mod tests {
     /// During an upgrade, nodes may be newer than gateways.
     #[test]
     fn new_fields_of_a_view_are_skipped() {
-        // Absent fields at the end are not encoded, so the last one must be there.
-        let known = ClusterView {
-            peppers: Some(Peppers::first(PepperName(1))),
-            ..view(3, "demo", 2).view().clone()
-        };
-        let known = ShardMap::new(&known).unwrap();
+        let known = view(3, "demo", 2);
         let mut bytes = encoding::encode(known.view());
-        // An array of up to 23 fields has their number in its first byte.
+        // An array of up to 23 fields has their number in its first byte. Absent fields at the end are not encoded, so nulls
+        // fill the gap before the new one.
         assert!((0x80..0x97).contains(&bytes[0]));
-        bytes[0] += 1;
+        bytes.extend(vec![0xf6; usize::from(0x96 - bytes[0])]);
+        bytes[0] = 0x97;
         bytes.push(7);
         let event = ClusterEvent {
             view: Some(bytes.into()),

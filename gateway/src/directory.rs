@@ -356,6 +356,7 @@ pub(crate) mod tests {
         admin,
         cluster::{ClusterView, NodeInfo},
         command::Split,
+        ids::FoundingId,
         program::Program,
         ring::even_split,
         version::SupportedVersions,
@@ -474,12 +475,16 @@ pub(crate) mod tests {
     /// During an upgrade, nodes may be newer than gateways.
     #[test]
     fn new_fields_of_a_view_are_skipped() {
-        let known = view(3, "demo", 2);
+        let known = ClusterView {
+            founding: Some(FoundingId::new(1)),
+            ..view(3, "demo", 2).view().clone()
+        };
+        let known = ShardMap::new(&known).unwrap();
         let mut bytes = encoding::encode(known.view());
-        // An array of up to 23 fields has their number in its first byte. Absent fields at the end are not encoded, so nulls
-        // fill the gap before the new one.
+        // An array of up to 23 fields has their number in its first byte. Absent fields at the end are not encoded, so empty
+        // lists fill the gap before the new one.
         assert!((0x80..0x97).contains(&bytes[0]));
-        bytes.extend(vec![0xf6; usize::from(0x96 - bytes[0])]);
+        bytes.extend(vec![0x80; usize::from(0x96 - bytes[0])]);
         bytes[0] = 0x97;
         bytes.push(7);
         let event = ClusterEvent {

@@ -401,7 +401,6 @@ mod tests {
             directory: directory.clone(),
             snapshot: snapshot.clone(),
             sends_commands: true,
-            reach: nodes::Reach::default(),
             dial: Arc::new(GrpcDial { tls }),
             reach: nodes::Reach::default(),
             env: env.clone(),

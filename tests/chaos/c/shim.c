@@ -1,5 +1,6 @@
 /*
- * Preloaded into nodes and gateways: their clock and their disk as a control file wants them.
+ * Preloaded into nodes and gateways: their clock and their disk as a control file wants them, and the
+ * address from which they connect.
  *
  * The control file is mapped; its first words are written by the test, the counters behind them by this
  * file (see src/shim.rs, which knows the same order). Without a control file nothing is changed.
@@ -8,11 +9,13 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/in.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/time.h>
 #include <sys/types.h>
 #include <time.h>
@@ -29,6 +32,7 @@ struct control {
     _Atomic int64_t rate_ppm;      /* beyond the real rate */
     _Atomic int64_t sync_delay_us; /* negative: syncs hang until it changes */
     _Atomic int64_t sync_errno;
+    _Atomic int64_t source_address; /* IPv4; 0: the system chooses */
     /* Counters. */
     _Atomic uint64_t wall_reads_off;       /* of the clock on the wall, while it is set off */
     _Atomic uint64_t monotonic_reads_drifted; /* of the steady clock, while it runs wrong */
@@ -45,6 +49,7 @@ static int (*real_cond_clockwait)(pthread_cond_t *, pthread_mutex_t *, clockid_t
 static int (*real_fsync)(int);
 static int (*real_fdatasync)(int);
 static int (*real_sync_file_range)(int, off64_t, off64_t, unsigned int);
+static int (*real_connect)(int, __CONST_SOCKADDR_ARG, socklen_t);
 
 static void load(void) {
     /* Of the two versions of this function the old one has another idea of a condition. */
@@ -55,6 +60,7 @@ static void load(void) {
     real_fsync = dlsym(RTLD_NEXT, "fsync");
     real_fdatasync = dlsym(RTLD_NEXT, "fdatasync");
     real_sync_file_range = dlsym(RTLD_NEXT, "sync_file_range");
+    real_connect = dlsym(RTLD_NEXT, "connect");
     real_clock_gettime = dlsym(RTLD_NEXT, "clock_gettime");
 }
 
@@ -221,4 +227,16 @@ int fdatasync(int fd) { return sync_may_go_on() ? real_fdatasync(fd) : -1; }
 
 int sync_file_range(int fd, off64_t offset, off64_t count, unsigned int flags) {
     return sync_may_go_on() ? real_sync_file_range(fd, offset, count, flags) : -1;
+}
+
+/* The proxies tell processes apart by the address from which they connect. */
+int connect(int fd, __CONST_SOCKADDR_ARG to, socklen_t length) {
+    ready();
+    int64_t source = control ? atomic_load(&control->source_address) : 0;
+    if (source && to.__sockaddr__->sa_family == AF_INET) {
+        struct sockaddr_in from = {.sin_family = AF_INET, .sin_addr = {htonl((uint32_t)source)}};
+        /* Fails if the socket is bound already. */
+        (void)bind(fd, (struct sockaddr *)&from, sizeof from);
+    }
+    return real_connect(fd, to, length);
 }

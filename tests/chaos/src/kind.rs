@@ -90,9 +90,9 @@ pub enum Kind {
 /// What a kind needs from the machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Needs {
-    /// Only signals and the test's own proxies.
+    /// Only signals and files.
     Nothing,
-    /// A C compiler and preloading, for clocks and syncs.
+    /// A C compiler and preloading, for clocks and syncs, and to tell connections apart.
     Shim,
     /// Root, loop devices and ext4, for power cuts and full disks.
     Volumes,
@@ -278,7 +278,10 @@ impl Kind {
             | Self::ClockDrift
             | Self::SlowSync
             | Self::FailingSync
-            | Self::HungDisk => Needs::Shim,
+            | Self::HungDisk
+            | Self::SilentNode
+            | Self::SilentZone => Needs::Shim,
+            _ if matches!(self.target(), Target::Links) => Needs::Shim,
             Self::DiskFull | Self::DiskNearlyFull | Self::PowerCut | Self::PowerCutAll => {
                 Needs::Volumes
             }

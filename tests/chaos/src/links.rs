@@ -22,12 +22,16 @@ use anyhow::Context as _;
 use quorate_link::{Env, TaskHandle};
 use rand::{SeedableRng as _, rngs::StdRng};
 use tokio::{
+    io::Interest,
     net::{TcpListener, TcpStream},
     sync::watch,
 };
 
 use connection::{Ends, carry};
-pub use endpoint::{Endpoint, Endpoints};
+pub use endpoint::Endpoint;
+
+/// How often a waiting connection is checked for having been closed.
+const ABANDONED_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The conditions in one direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -147,14 +151,13 @@ impl Shared {
 /// All links of a cluster.
 pub struct Links {
     shared: Arc<Shared>,
-    endpoints: Arc<Endpoints>,
     listeners: Vec<TaskHandle>,
 }
 
 impl Links {
     /// A set without links.
     #[must_use]
-    pub fn new(endpoints: Arc<Endpoints>, env: Env, seed: u64) -> Self {
+    pub fn new(env: Env, seed: u64) -> Self {
         Self {
             shared: Arc::new(Shared {
                 rules: RwLock::default(),
@@ -164,7 +167,6 @@ impl Links {
                 env,
                 random: Mutex::new(StdRng::seed_from_u64(seed)),
             }),
-            endpoints,
             listeners: Vec::new(),
         }
     }
@@ -182,7 +184,7 @@ impl Links {
         let listener = TcpListener::bind(at)
             .await
             .with_context(|| format!("a link at {at}"))?;
-        let (shared, endpoints) = (self.shared.clone(), self.endpoints.clone());
+        let shared = self.shared.clone();
         let serve = async move {
             loop {
                 // Out of files, or reset before it was accepted: try again.
@@ -190,11 +192,9 @@ impl Links {
                     shared.env.sleep(Duration::from_millis(10)).await;
                     continue;
                 };
-                let (links, endpoints) = (shared.clone(), endpoints.clone());
-                let connection = async move {
-                    let from = endpoints.behind(from.port(), at.port()).await;
-                    connect(links, Ends { from, to }, stream, node_listens_at).await;
-                };
+                let from = Endpoint::behind(from.ip());
+                let connection =
+                    connect(shared.clone(), Ends { from, to }, stream, node_listens_at);
                 shared.env.spawn("link", Box::pin(connection));
             }
         };
@@ -255,10 +255,23 @@ async fn connect(shared: Arc<Shared>, ends: Ends, from: TcpStream, node_listens_
     let to = tokio::select! {
         to = open => to,
         _ = broken.changed() => return,
+        // Otherwise all attempts during a long cut would reach the node at its end.
+        () = abandoned(&from, &shared.env) => return,
     };
     match to {
         Ok(to) => carry(shared, ends, from, to).await,
         // The node does not listen: reset the connection, as without a proxy.
         Err(_) => connection::reset(&from),
+    }
+}
+
+/// Completes when the caller has closed a connection whose data is not read yet.
+async fn abandoned(stream: &TcpStream, env: &Env) {
+    loop {
+        env.sleep(ABANDONED_CHECK_INTERVAL).await;
+        let ready = stream.ready(Interest::READABLE).await;
+        if ready.map_or(true, |ready| ready.is_read_closed()) {
+            return;
+        }
     }
 }

@@ -1,10 +1,11 @@
-//! Controls the preloaded library (`c/shim.c`), which changes a process's clock and syncs.
+//! Controls the preloaded library (`c/shim.c`), which changes a process's clock, its syncs and the address from which it connects.
 //!
 //! The process maps a control file. This module writes its settings and reads its counters. Invariant: the order of
 //! [`Word`] is that of `struct control`.
 
 use std::{
     fs::{self, File},
+    net::Ipv4Addr,
     os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
     process::Command,
@@ -31,6 +32,7 @@ enum Word {
     Rate,
     SyncDelay,
     SyncError,
+    SourceAddress,
     WallReadsOff,
     MonotonicReadsDrifted,
     SyncsDelayed,
@@ -155,6 +157,11 @@ impl Shim {
         let mut value = [0; 8];
         self.file.read_exact_at(&mut value, word as u64 * 8)?;
         Ok(i64::from_le_bytes(value))
+    }
+
+    /// Binds every outgoing connection to this address.
+    pub(crate) fn connect_from(&self, source: Ipv4Addr) -> anyhow::Result<()> {
+        self.set(Word::SourceAddress, source.to_bits().into())
     }
 
     /// Delays every sync.

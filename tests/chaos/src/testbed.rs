@@ -9,7 +9,6 @@ use std::{
     os::unix::process::ExitStatusExt as _,
     path::PathBuf,
     process::ExitStatus,
-    sync::Arc,
     time::Duration,
 };
 
@@ -23,7 +22,7 @@ use rustix::process::Signal;
 use crate::{
     capabilities::Capabilities,
     grants::{Led, Probes},
-    links::{Endpoint, Endpoints, Links},
+    links::{Endpoint, Links},
     replicas::Replicas,
     shim::{self, Shim},
     volume::{self, Volume},
@@ -61,7 +60,6 @@ pub struct Testbed {
     nodes: u16,
     /// Whether the cluster replaces a silent node while a step lasts.
     replaces_nodes: bool,
-    endpoints: Arc<Endpoints>,
     /// How far each process's log was searched for panics, in bytes.
     log_searched: BTreeMap<Endpoint, u64>,
 }
@@ -83,8 +81,7 @@ impl Testbed {
         options.behind_links = true;
         options.directory = Some(directory);
         let mut cluster = Cluster::lay_out(options).await?;
-        let endpoints = Arc::new(Endpoints::default());
-        let mut links = Links::new(endpoints.clone(), cluster.env.clone(), seed);
+        let mut links = Links::new(cluster.env.clone(), seed);
         for node in 1..=nodes {
             let at = cluster.node_address(node).parse()?;
             let listens_at = cluster.node_listens_at(node).parse()?;
@@ -98,7 +95,9 @@ impl Testbed {
             for endpoint in all_endpoints(nodes) {
                 let control = work_dir.join(format!("{endpoint}.control"));
                 let process = process(&mut cluster, endpoint)?;
-                shims.insert(endpoint, Shim::preload(&library, process, &control)?);
+                let shim = Shim::preload(&library, process, &control)?;
+                shim.connect_from(endpoint.source())?;
+                shims.insert(endpoint, shim);
             }
         }
         let mut volumes = Vec::new();
@@ -122,17 +121,9 @@ impl Testbed {
             refilled: None,
             nodes,
             replaces_nodes,
-            endpoints,
             log_searched: BTreeMap::new(),
         };
-        let founded = testbed.cluster.found();
-        // Connections are matched to processes by their ids, which are known only from here on.
-        founded.await?;
-        for endpoint in all_endpoints(nodes) {
-            testbed.note_started(endpoint)?;
-        }
-        // Earlier connections are not matched to a process: reset them.
-        testbed.links.break_all();
+        testbed.cluster.found().await?;
         testbed.cluster.await_whole().await?;
         Ok(testbed)
     }
@@ -149,20 +140,13 @@ impl Testbed {
         (1..=self.nodes).collect()
     }
 
-    fn note_started(&mut self, endpoint: Endpoint) -> anyhow::Result<()> {
-        let pid = process(&mut self.cluster, endpoint)?.pid();
-        self.endpoints.started(endpoint, pid.context("it runs")?);
-        Ok(())
-    }
-
     /// Starts a process that is known to have ended.
     pub(crate) fn start_again(&mut self, endpoint: Endpoint) -> anyhow::Result<()> {
         self.ensure_not_crashed(endpoint)?;
         if let Some(shim) = self.shims.get(&endpoint) {
             shim.forget_drift()?;
         }
-        process(&mut self.cluster, endpoint)?.start(&[])?;
-        self.note_started(endpoint)
+        process(&mut self.cluster, endpoint)?.start(&[])
     }
 
     /// Starts a process unless another fault has already started it.

@@ -34,12 +34,8 @@ pub async fn citizen_of_each_shard(
     cluster: &Cluster,
     first: u64,
 ) -> anyhow::Result<BTreeMap<u32, u64>> {
-    let shards = cluster
-        .leaders()
-        .await?
-        .into_keys()
-        .filter(|&shard| shard != 0)
-        .count();
+    let status = cluster.status().await?;
+    let shards = status.shards.iter().filter(|it| it.shard != 0).count();
     let terminal = cluster.terminal(0)?;
     let mut found = BTreeMap::new();
     for citizen in first..first + SEARCH_MAX {

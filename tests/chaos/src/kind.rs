@@ -377,6 +377,13 @@ impl Kind {
         }
     }
 
+    /// Whether the stock may stand still for as long as it lasts. A leader delivers sales directly to the leader of the site's
+    /// shard, and two leaders that are cut off from each other both keep their majorities.
+    #[must_use]
+    pub const fn delays_stock(self) -> bool {
+        matches!(self, Self::PartitionBridge)
+    }
+
     /// Whether it lasts until the cluster has replaced the replicas of its nodes.
     #[must_use]
     pub const fn awaits_repair(self) -> bool {

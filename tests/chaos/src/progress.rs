@@ -64,15 +64,19 @@ impl Progress {
         })
     }
 
-    /// Waits until every shard that has a majority without the nodes that are `down` has sold, and the stock has followed.
+    /// Waits until every shard that has a majority without the nodes that are `down` has sold.
     pub(crate) async fn await_sales(&mut self, cluster: &Cluster, down: &BTreeSet<u16>) {
         let (alive, begun) = (self.alive(down), cluster.env.monotonic());
         let idle = || self.sellers.idle_since(begun, &alive);
         if !holds_within(cluster, STALL_MAX, async || idle().is_empty()).await {
             let stalled = format!("shards {:?} did not sell for {STALL_MAX:?}", idle());
-            return self.report.stalled.push(stalled);
+            self.report.stalled.push(stalled);
         }
-        let sold = cluster.env.monotonic();
+    }
+
+    /// Waits until the sales so far have reached the sites whose shard has a majority without the nodes that are `down`.
+    pub(crate) async fn await_stock(&mut self, cluster: &Cluster, down: &BTreeSet<u16>) {
+        let (alive, sold) = (self.alive(down), cluster.env.monotonic());
         let follows = if alive == self.replicas.data_shards() {
             holds_within(cluster, STALL_MAX, async || {
                 is_delivered(cluster, sold).await

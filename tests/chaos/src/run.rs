@@ -484,6 +484,9 @@ async fn await_response(
     let mut down = impaired(injected);
     down.retain(|node| !injected.iter().any(|fault| fault.recovered.contains(node)));
     progress.await_sales(&testbed.cluster, &down).await;
+    if !injected.iter().any(|fault| fault.kind.delays_stock()) {
+        progress.await_stock(&testbed.cluster, &down).await;
+    }
     if injected.iter().any(|fault| fault.kind.awaits_repair()) {
         progress.await_repair(testbed, &down).await;
     }

@@ -16,23 +16,27 @@ const SEEDS: std::ops::Range<u64> = 0..50;
 /// * 20008: a replaced leader whose successor has a wrong clock must hand over to a drained node if there is no other.
 const REGRESSIONS: [u64; 9] = [161, 188, 213, 215, 1597, 2093, 2565, 3057, 20_008];
 
+/// Seeds whose outage is a lost majority, a foreign disk, and a missing volume in a large cluster.
+const OUTAGES: [u64; 3] = [98, 233, 79];
+
 const THREADS: u64 = 4;
 
 /// Events that need not happen in so few seeds.
-const RARE: [&str; 6] = [
+const RARE: [&str; 7] = [
     "RollingRestart",
     "DiskFull",
     "BitFlip",
     "TableTorn",
     "InstallRedone",
     "VersionRose",
+    "VolumeOutdated",
 ];
 
 #[test]
 fn fixed_seeds_pass_and_have_all_frequent_events() {
     let share = |of: u64| {
         let mut counts = Counts::default();
-        let seeds = SEEDS.chain(REGRESSIONS);
+        let seeds = SEEDS.chain(REGRESSIONS).chain(OUTAGES);
         for seed in seeds.filter(|seed| seed % THREADS == of) {
             let outcome = run(seed, None);
             assert!(

@@ -1,6 +1,7 @@
 //! Everyday mistakes and failures, one at a time, in clusters that nothing else disturbs.
 
 use quorate_node::ShardLimits;
+use quorate_proto::cluster::{NodeInfo, SystemCommand};
 use quorate_proto::ids::NodeId;
 use quorate_proto::operation::ReplicaMove;
 
@@ -9,6 +10,7 @@ use super::clocks::sell;
 use crate::cluster::StopKind;
 use crate::faults::{FaultKind, Outage};
 use crate::net::NetworkConditions;
+use crate::net::address::{address, clone_of};
 use crate::plan::{LIMIT, PlannedFault};
 use crate::point_of_sale::{citizen_key, request_id};
 
@@ -151,15 +153,50 @@ fn a_node_that_advertises_a_wrong_address_stops_no_sales() {
     }
 }
 
+/// Only an outdated copy looks like a disk that was rolled back. The copy of a node that leads the system shard could not register.
 #[test]
 fn a_clone_stops_and_leaves_the_original_alone() {
-    for choice in 0..4 {
+    for is_outdated in [false, true] {
         let counts = with_cluster(plan(3, 3), move |driver| async move {
-            let outage = begin(&driver, 1, FaultKind::Clone, choice).await;
-            endure(&driver, outage).await;
+            driver.env.sleep(5 * SECOND).await;
+            let copy = driver.cluster.copy_disk(2);
+            if is_outdated {
+                driver.load.sell_everywhere().await.unwrap();
+            }
+            assert!(driver.cluster.start_clone(&copy, address(clone_of(2))));
+            driver.check_progress(&[]).await.unwrap();
+            driver.finish().await;
         });
         assert_eq!(counts.events[&Event::CloneStopped], 1);
     }
+}
+
+/// As after a start without the volume, whose proposal was decided only after that of the next start.
+#[test]
+fn a_node_corrects_a_late_registration_of_another_disk() {
+    with_cluster(plan(3, 1), |driver| async move {
+        let view = driver.cluster.view().unwrap();
+        let late = SystemCommand::RegisterNode {
+            node: NodeInfo {
+                incarnation: 1,
+                ..view.nodes[2].clone()
+            },
+            fingerprint: view.fingerprint,
+            has_system_replica: false,
+        };
+        for (process, node) in driver.cluster.running() {
+            let (late, founding) = (late.clone(), view.founding.unwrap().get());
+            driver.cluster.run_on(process, async move {
+                // Only the leader decides it.
+                let _ = node.propose_system(NodeId::new(3), founding, late).await;
+            });
+        }
+        driver.env.sleep(SECOND).await;
+        driver.finish().await;
+        let now = driver.cluster.view().unwrap();
+        assert_eq!(now.removed, [(NodeId::new(3), 1)]);
+        assert_eq!(now.nodes, view.nodes);
+    });
 }
 
 #[test]
@@ -256,7 +293,16 @@ fn a_volume_that_was_missing_while_another_node_is_down_costs_no_shard() {
         driver.env.sleep(3 * SECOND).await;
         cluster.stop(victim, StopKind::Kill).await;
         cluster.exchange_volumes(victim);
+        // The leader hears from the old replica before the system shard can tell it that the volume is back.
+        let paused: Vec<ProcessId> = system.into_iter().filter(|it| Some(*it) != third).collect();
+        for node in &paused {
+            cluster.pause(*node);
+        }
         cluster.start(victim).await;
+        driver.env.sleep(3 * SECOND).await;
+        for node in paused {
+            cluster.resume(node);
+        }
         endure(&driver, outage).await;
     });
 }

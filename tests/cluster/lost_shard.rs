@@ -1,6 +1,6 @@
 //! A shard without a majority stops neither the sites nor the operators that depend on its rows.
 
-use std::time::Duration;
+use std::{iter, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use quorate_client::{AdminClient, DeviceKey, TerminalIdentity, new_request_id};
@@ -11,8 +11,9 @@ use quorate_harness::{
     with_cluster,
 };
 use quorate_proto::{
-    admin::GetStatusResponse,
-    ids::{DeviceId, SiteKey},
+    admin::{GetStatusResponse, ShardStatus},
+    ids::{DeviceId, RingPosition, SiteKey},
+    site::KeyId,
     status::{ErrorReason, reason_of},
     v1,
 };
@@ -165,6 +166,57 @@ fn a_site_of_a_lost_shard_sells_and_its_devices_can_be_revoked() {
             .await_status("the audit log has the revocation", is_logged)
             .await?;
         cli.run(0, &["admin", "audit", "verify"])?;
+        Ok(())
+    });
+}
+
+/// A new cluster has both on its first three nodes, so nothing can be deferred.
+#[test]
+fn a_device_is_revoked_while_the_audit_log_and_the_system_shard_are_lost() {
+    let options = ClusterOptions {
+        nodes: 6,
+        shards: 4,
+        ..ClusterOptions::new(PROGRAM)
+    };
+    with_cluster(options, async |cluster| {
+        let status = cluster.await_whole().await?;
+        let lost = [1, 2];
+        let is_lost = |shard: usize| lost.iter().all(|it| hosts(&status, shard).contains(it));
+        ensure!(is_lost(0) && is_lost(1));
+        let is_healthy = |position: RingPosition| {
+            let owns =
+                |it: &ShardStatus| (it.range_first..=it.range_last).contains(&position.get());
+            !is_lost(1 + status.shards[1..].iter().position(owns).expect("a shard"))
+        };
+        let mut identities = (0..SITES.len()).map(|number| cluster.identity(number));
+        let honest = identities
+            .find(|it| is_healthy(SiteKey::of(&it.site).position()))
+            .context("every site would be in a lost shard")?;
+        let mut keys = iter::repeat_with(|| DeviceKey::generate(&cluster.env));
+        let stolen = TerminalIdentity {
+            device: DeviceId::parse("stolen")?,
+            key: keys
+                .find(|key| is_healthy(KeyId::of(&key.public()).position()))
+                .context("no key")?,
+            ..honest
+        };
+        let (operator, method) = (cluster.operator()?, AdminClient::enroll_device);
+        operator
+            .call(stolen.enrollment(), method, CALL_TIME_MAX)
+            .await?;
+
+        for node in lost {
+            cluster.node(node).kill();
+        }
+        let site = stolen.site.to_string();
+        let device = ["--site", &site, "--device", "stolen"];
+        let revoke = ["admin", "device", "revoke", "--reason", "theft"];
+        cluster.cli().run(0, &[&revoke[..], &device].concat())?;
+        let is_refused = async |_: &GetStatusResponse| {
+            let login = async { Raw::log_in_as(&stolen, channel(cluster).await?).await };
+            login.await.is_err()
+        };
+        cluster.await_status("it is refused", is_refused).await?;
         Ok(())
     });
 }

@@ -298,7 +298,9 @@ async fn have_programs(operator: &Operator, context: &CliContext) -> Result<bool
     let status = status.await?;
     let mut programs = status.programs.iter();
     let everywhere = programs.all(|program| program.shards_current == program.shards_total);
-    Ok(status.detail.is_empty() && everywhere)
+    // Gateways of earlier releases show a restore only in `detail`. The programs arrive when it is complete.
+    let is_complete = status.detail.is_empty() || !status.programs.is_empty();
+    Ok(!status.being_restored && is_complete && everywhere)
 }
 
 fn print(

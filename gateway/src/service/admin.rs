@@ -88,10 +88,30 @@ struct Unrecorded {
 impl Unrecorded {
     /// Adds the call to the audit log. `subject` is the site, person or program, and the operator's reason.
     async fn record(self, shared: &Shared, subject: &str) -> Result<Admitted, Status> {
-        let Self { admitted, action } = self;
-        let action = OperatorAction::new(&admitted.operator, action, &parse::without_ids(subject));
-        deferred::write::<()>(shared, DeferredWrite::Action(action), admitted.deadline).await?;
-        Ok(admitted)
+        deferred::write::<()>(shared, self.entry(subject), self.admitted.deadline).await?;
+        Ok(self.admitted)
+    }
+
+    /// The same, but goes on if the system shard is lost together with that of the log. Only for a call that cannot wait, and
+    /// whose own result says who has made it, when and why.
+    async fn record_if_possible(self, shared: &Shared, subject: &str) -> Result<Admitted, Status> {
+        let deadline = deferred::step_deadline(shared, Duration::MAX, self.admitted.deadline);
+        match deferred::write::<()>(shared, self.entry(subject), deadline).await {
+            Ok(_) => {}
+            Err(status) if deferred::is_outage(&status) => tracing::warn!(
+                operator = self.admitted.operator,
+                action = self.action,
+                subject = %parse::without_ids(subject),
+                "the audit log does not answer and may lack this call"
+            ),
+            Err(status) => return Err(status),
+        }
+        Ok(self.admitted)
+    }
+
+    fn entry(&self, subject: &str) -> DeferredWrite {
+        let (operator, subject) = (&self.admitted.operator, parse::without_ids(subject));
+        DeferredWrite::Action(OperatorAction::new(operator, self.action, &subject))
     }
 }
 
@@ -253,7 +273,7 @@ impl Admin for Services {
             "device {} of site {}: {}",
             request.device_id, request.site_code, request.reason
         );
-        let admitted = call.record(&self.shared, &subject).await?;
+        let admitted = call.record_if_possible(&self.shared, &subject).await?;
         let response = devices::revoke(&self.shared, request, &admitted).await?;
         Ok(Response::new(response))
     }

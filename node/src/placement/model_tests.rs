@@ -475,6 +475,7 @@ impl Model {
                 .chain([(leader.id, index(leader.log.len()))])
                 .collect(),
             nodes: config.nodes.clone(),
+            ..Members::default()
         })
     }
 

@@ -95,7 +95,7 @@ fn command(write: DeferredWrite) -> GatewayCommand {
 }
 
 /// Whether the shard has decided nothing, as far as is known.
-fn is_outage(status: &Status) -> bool {
+pub(super) fn is_outage(status: &Status) -> bool {
     use ErrorReason::{DeadlinePassed, OutcomeUnknown, Overloaded, ShardUnavailable};
     matches!(
         reason_of(status),

@@ -153,7 +153,7 @@ fn a_node_that_advertises_a_wrong_address_stops_no_sales() {
     }
 }
 
-/// Only an outdated copy looks like a disk that was rolled back. The copy of a node that leads the system shard could not register.
+/// Only an outdated copy looks like a disk that was rolled back.
 #[test]
 fn a_clone_stops_and_leaves_the_original_alone() {
     for is_outdated in [false, true] {
@@ -164,6 +164,8 @@ fn a_clone_stops_and_leaves_the_original_alone() {
                 driver.load.sell_everywhere().await.unwrap();
             }
             assert!(driver.cluster.start_clone(&copy, address(clone_of(2))));
+            // A sale would make every copy outdated.
+            driver.env.sleep(SECOND).await;
             driver.check_progress(&[]).await.unwrap();
             driver.finish().await;
         });

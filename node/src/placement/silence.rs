@@ -25,12 +25,17 @@ pub(crate) async fn run_silence_watch(
     let mut leads_since = None;
     loop {
         system.env.sleep(limits::CLOCK_SEND_INTERVAL).await;
-        let view = system.views.borrow().clone();
-        let Some(view) = view.filter(|_| system.leads()) else {
-            watch.silent_since.clear();
-            leads_since = None;
+        let Some(view) = system.views.borrow().clone() else {
             continue;
         };
+        let leads = system.leads();
+        leads_since = leads_since.filter(|_| leads);
+        if leads_since.is_none() {
+            watch.follow(view.view(), system.env.monotonic());
+        }
+        if !leads {
+            continue;
+        }
         for node in view.nodes().filter(|node| node.id != system.this) {
             links.connect(node.id);
         }
@@ -74,7 +79,8 @@ fn unresponsive(
 struct Watch {
     this: NodeId,
     longest: Duration,
-    /// When a node was last heard or reported; at the earliest, when this node began to lead. Monotonic time.
+    /// When a node was last heard or reported; at the earliest, when this node began to lead or saw it listed as unresponsive.
+    /// Monotonic time.
     silent_since: BTreeMap<NodeId, Duration>,
 }
 
@@ -85,6 +91,12 @@ impl Watch {
             longest,
             silent_since: BTreeMap::new(),
         }
+    }
+
+    /// Times the nodes that another leader calls unresponsive, so that an election does not postpone their replacement.
+    fn follow(&mut self, view: &ClusterView, now: Duration) {
+        let since = |node: &NodeId| (*node, *self.silent_since.get(node).unwrap_or(&now));
+        self.silent_since = view.unresponsive.iter().map(since).collect();
     }
 
     /// What is to be reported now. A report that the system shard refuses, for example because there are too few nodes, is
@@ -194,6 +206,21 @@ mod tests {
         assert_eq!(report(&[2, 3], 1_005), None);
         assert_eq!(report(&[2, 3], 1_011), listing(&[4, 5]));
         assert_eq!(report(&[2, 3, 5], 1_005), listing(&[]));
+    }
+
+    #[test]
+    fn a_new_leader_counts_the_silence_that_it_has_seen_as_a_follower() {
+        let node = NodeId::new(5);
+        let mut watch = Watch::new(NodeId::new(1), LONGEST);
+        for (unresponsive, now_s) in [(vec![NodeId::new(4), node], 1_000), (vec![node], 1_500)] {
+            let view = ClusterView {
+                unresponsive,
+                ..view(&[])
+            };
+            watch.follow(&view, Duration::from_secs(now_s));
+        }
+        let silent = [SystemCommand::NodeSilent { node }];
+        assert_eq!(reports(&mut watch, &[], &[2, 3], 1_601), silent);
     }
 
     #[test]

@@ -134,13 +134,21 @@ impl Load {
         }
     }
 
+    /// Repeats every request with an unknown outcome. The cluster must be healthy.
+    ///
+    /// # Errors
+    /// A call is not answered.
+    pub async fn resolve(&self) -> Result<(), String> {
+        let open = std::mem::take(&mut self.lock().open);
+        self.until_answered(open, ANSWER_TIME_MAX).await.map(drop)
+    }
+
     /// Repeats every request with an unknown outcome, then lists every citizen. The cluster must be healthy.
     ///
     /// # Errors
     /// A call is not answered.
     pub async fn settle(&self) -> Result<(), String> {
-        let open = std::mem::take(&mut self.lock().open);
-        self.until_answered(open, ANSWER_TIME_MAX).await?;
+        self.resolve().await?;
         // A list must start after an answer to be guaranteed to contain it.
         self.env.sleep(RETRY_PAUSE).await;
         let citizens: BTreeSet<u64> = {

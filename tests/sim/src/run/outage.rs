@@ -17,10 +17,13 @@ impl Driver {
             return Ok(());
         };
         self.env.sleep(CALM_TIME).await;
-        self.recover().await.map_err(|detail| Violation {
+        let unrecovered = |detail| Violation {
             invariant: RECOVERS,
             detail,
-        })?;
+        };
+        self.recover().await.map_err(unrecovered)?;
+        // Before the rule changes: a late slip is also judged by the rules of later sales, which the checker does not model.
+        self.load.resolve().await.map_err(unrecovered)?;
         let injector = self.injector();
         let mut victim = injector.victim(first.choice);
         let (mut kinds, mut outages) = (Vec::new(), Vec::new());

@@ -742,8 +742,10 @@ impl Model {
             83..=91 => self.place(id),
             92 => self.operate(),
             93 => self.register(id),
-            94 if self.below(3) == 0 => {
+            94 => {
                 if let Some(disk) = self.unmounted.take() {
+                    // Otherwise the cluster would seldom learn of the empty disk.
+                    self.register(disk.node);
                     self.mount(disk);
                 }
             }

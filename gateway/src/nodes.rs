@@ -18,7 +18,7 @@ mod sites;
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, PoisonError, RwLock, RwLockReadGuard},
+    sync::{Arc, PoisonError, RwLock, RwLockReadGuard, Weak},
     time::Duration,
 };
 
@@ -36,7 +36,7 @@ pub(crate) use reach::Reach;
 
 use crate::{directory::Directory, limits, sites::Snapshot};
 use connection::{Connected, Contact};
-use dial::Dial;
+use dial::{Dial, NodeConnection};
 use pipeline::Pipeline;
 
 /// What every connection needs.
@@ -58,9 +58,15 @@ struct Link {
     pipeline: Arc<Pipeline>,
     /// For single calls.
     connected: Arc<Connected>,
-    /// Until when single calls avoid the node, by the monotonic clock.
-    silent_until: Duration,
+    silence: Option<Silence>,
     task: TaskHandle,
+}
+
+/// A node has let a single call time out. A later connection may be to a process that works.
+struct Silence {
+    connection: Weak<dyn NodeConnection>,
+    /// Until when single calls avoid it, by the monotonic clock.
+    until: Duration,
 }
 
 impl Drop for Link {
@@ -140,17 +146,24 @@ impl Nodes {
         Some(self.context.directory.leader(shard)?.node)
     }
 
-    /// Whether the node has recently let a single call time out.
+    /// Whether the node has recently let a single call time out, on the connection that it has now.
     fn is_silent(&self, node: NodeId) -> bool {
-        let now = self.context.env.monotonic();
-        let links = self.links();
-        links.get(&node).is_some_and(|link| now < link.silent_until)
+        let Ok(current) = self.connected(node) else {
+            return false;
+        };
+        let (links, now) = (self.links(), self.context.env.monotonic());
+        let silence = links.get(&node).and_then(|link| link.silence.as_ref());
+        silence.is_some_and(|it| now < it.until && it.connection.ptr_eq(&Arc::downgrade(&current)))
     }
 
-    fn set_silent(&self, node: NodeId) {
+    /// Notes on which connection a call has timed out; `None`: the node works again.
+    fn set_silent(&self, node: NodeId, connection: Option<&Arc<dyn NodeConnection>>) {
         let mut links = self.links.write().unwrap_or_else(PoisonError::into_inner);
         if let Some(link) = links.get_mut(&node) {
-            link.silent_until = self.context.env.monotonic() + limits::SILENT_NODE_AVOIDED;
+            link.silence = connection.map(|connection| Silence {
+                connection: Arc::downgrade(connection),
+                until: self.context.env.monotonic() + limits::SILENT_NODE_AVOIDED,
+            });
         }
     }
 
@@ -224,7 +237,7 @@ impl Nodes {
             address: address.to_owned(),
             pipeline,
             connected,
-            silent_until: Duration::ZERO,
+            silence: None,
             task: self.context.env.spawn("node-link", maintain),
         }
     }

@@ -1,7 +1,7 @@
 //! Single calls to single nodes, for operators.
 //!
 //! Every call has a time limit. A node that lets a call about a replica time out is not asked about the next shards, unless it
-//! leads them.
+//! leads them, has connected anew, or has reported a sound status.
 
 use std::{sync::Arc, time::Duration};
 
@@ -39,7 +39,11 @@ impl Nodes {
             _ => self.connected(node)?,
         };
         let status = connection.status(StatusRequest {}, time_limit);
-        self.in_time(time_limit, status).await
+        let status = self.in_time(time_limit, status).await?;
+        if !status.disk_hangs {
+            self.set_silent(node, None);
+        }
+        Ok(status)
     }
 
     /// What the node's replica of a shard holds at `log_index`; waits until it has applied that entry.
@@ -55,10 +59,11 @@ impl Nodes {
             log_index,
         };
         let shortened = time_limit.min(limits::DIGEST_TIMEOUT);
-        let digest = self.replica(node, shard)?.digest(request, shortened);
+        let connection = self.replica(node, shard)?;
+        let digest = connection.digest(request, shortened);
         let digest = self.in_time(shortened, digest).await;
         if shortened == limits::DIGEST_TIMEOUT {
-            self.note_timeout(node, &digest);
+            self.note_timeout(node, &connection, &digest);
         }
         read_summary(&digest?)
     }
@@ -99,9 +104,10 @@ impl Nodes {
             shard: shard.get(),
             log_index,
         };
-        let copied = self.replica(node, shard)?.copy_shard(request);
+        let connection = self.replica(node, shard)?;
+        let copied = connection.copy_shard(request);
         let copied = self.in_time(limits::COPY_OPEN_TIMEOUT, copied).await;
-        self.note_timeout(node, &copied);
+        self.note_timeout(node, &connection, &copied);
         copied
     }
 
@@ -126,9 +132,14 @@ impl Nodes {
         self.connected(node)
     }
 
-    fn note_timeout<T>(&self, node: NodeId, result: &Result<T, NodeCallError>) {
+    fn note_timeout<T>(
+        &self,
+        node: NodeId,
+        connection: &Arc<dyn NodeConnection>,
+        result: &Result<T, NodeCallError>,
+    ) {
         if matches!(result, Err(NodeCallError::TimedOut)) {
-            self.set_silent(node);
+            self.set_silent(node, Some(connection));
         }
     }
 

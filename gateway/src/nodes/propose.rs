@@ -129,7 +129,7 @@ impl Nodes {
             let is_silent = now >= started + limits::PROPOSAL_REFUSAL_TIMEOUT
                 && self.leader_of(ShardId::SYSTEM) != Some(node);
             if is_silent {
-                self.set_silent(node);
+                self.set_silent(node, Some(&connection));
             }
             if is_silent || now >= deadline {
                 return Err(SystemError::OutcomeUnknown);

@@ -296,7 +296,7 @@ pub(crate) const PROMOTION_LAG_MAX: u64 = 64;
 /// one follows.
 pub(crate) const ANSWER_AGE_MAX: Duration = Duration::from_secs(4);
 
-/// How long replicas may take to answer the heartbeat that precedes a change of the voters.
+/// How long replicas may take to answer the heartbeat that precedes a change of the voters or of the leader.
 pub(crate) const ROLL_CALL_TIME_MAX: Duration = Duration::from_millis(400);
 
 /// How long a joining replica may be silent before it is given up, and another node gets one. A node that is restarted

@@ -22,8 +22,8 @@ impl Group {
         self.raft().runtime_config().elect(allowed);
     }
 
-    /// Asks one of these nodes to take over: the one that has most of the log. Returns false if this replica does not
-    /// lead or none of the nodes can.
+    /// Asks one of these nodes to take over: the first to answer a heartbeat, of those that have the log. Returns false if this
+    /// replica does not lead or none of the nodes can.
     ///
     /// From then on this replica accepts no proposals in this term. If the other node does not take over, the group
     /// holds an election.
@@ -39,9 +39,14 @@ impl Group {
                 && members.answering.contains(*replica)
                 && members.has_caught_up(**replica)
         });
-        let successor = voters
-            .map(|(replica, _)| *replica)
-            .max_by_key(|replica| members.matched.get(replica).copied());
+        let voters: BTreeSet<u64> = voters.map(|(replica, _)| *replica).collect();
+        if voters.is_empty() {
+            return false;
+        }
+        // One that answered a second ago may be gone, and the handover cannot be taken back.
+        let members = self.roll_call_until(|it| !it.is_disjoint(&voters)).await;
+        let present = voters.intersection(&members.answering).copied();
+        let successor = present.max_by_key(|replica| members.matched.get(replica).copied());
         let Some(successor) = successor else {
             return false;
         };

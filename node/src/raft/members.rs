@@ -93,18 +93,27 @@ impl Group {
 
     /// The current members, of which only those count as answering that answer a heartbeat now. Returns early once all have.
     pub(crate) async fn roll_call(&self) -> Members {
+        let others = self.members().nodes.into_keys();
+        let others: BTreeSet<u64> = others.filter(|id| *id != self.replica().get()).collect();
+        self.roll_call_until(|answering| others.is_subset(answering))
+            .await
+    }
+
+    /// The same, but returns as soon as the replicas that have answered are enough.
+    pub(super) async fn roll_call_until(
+        &self,
+        is_enough: impl Fn(&BTreeSet<u64>) -> bool,
+    ) -> Members {
         let called_at = <TypeConfig as TypeConfigExt>::now();
         let answering = |metrics: &RaftMetrics<TypeConfig>| -> BTreeSet<u64> {
             let answers = metrics.heartbeat.iter().flatten();
             let fresh = answers.filter(|(_, at)| at.is_some_and(|at| *at >= called_at));
             fresh.map(|(replica, _)| *replica).collect()
         };
-        let others = self.members().nodes.into_keys();
-        let others: BTreeSet<u64> = others.filter(|id| *id != self.replica().get()).collect();
         let mut metrics = self.raft().metrics();
-        let all_answer = async {
+        let enough_answer = async {
             self.send_heartbeats().await;
-            while !others.is_subset(&answering(&metrics.borrow_watched())) {
+            while !is_enough(&answering(&metrics.borrow_watched())) {
                 metrics.changed().await.ok()?;
             }
             Some(())
@@ -112,7 +121,7 @@ impl Group {
         // Those that have answered by then may be enough.
         let _ = self
             .env
-            .timeout(limits::ROLL_CALL_TIME_MAX, all_answer)
+            .timeout(limits::ROLL_CALL_TIME_MAX, enough_answer)
             .await;
         let answering = answering(&self.raft().metrics().borrow_watched());
         Members {

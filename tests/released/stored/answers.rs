@@ -55,6 +55,21 @@ async fn b_till_in_a_browser() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+async fn c_disks_after_a_clean_stop() -> anyhow::Result<()> {
+    check("c", "stopped.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn c_disks_after_a_crash() -> anyhow::Result<()> {
+    check("c", "crashed.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn c_backup_in_a_new_cluster() -> anyhow::Result<()> {
+    check("c", "restored.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
 async fn lost_slips_are_noticed() -> anyhow::Result<()> {
     let (mut transcript, scene) = open("b", "stopped.jsonl").await?;
     let exchanges = &mut transcript.exchanges;

@@ -103,6 +103,11 @@ impl Health {
         self.state().snapshot_refused_at = Some(self.env.monotonic());
     }
 
+    /// Notes that a snapshot has fitted: whatever was refused before may fit now.
+    pub(crate) fn accepted_snapshot(&self) {
+        self.state().snapshot_refused_at = None;
+    }
+
     /// Says why other nodes do not reach this one at its address; `None`: they do.
     pub(crate) fn set_address_fault(&self, fault: Option<String>) {
         self.state().address_fault = fault;

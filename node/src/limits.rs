@@ -44,7 +44,7 @@ pub(crate) const DISK_RESERVE_BYTES: u64 = 1 << 30;
 /// The reserve is at most this part of the file system, so that small disks can be used.
 pub(crate) const DISK_RESERVE_PART_MAX: u64 = 20;
 
-/// How long a node counts as full after a snapshot did not fit: until the replica that needed it has gone to another node.
+/// How long a node counts as full after a snapshot did not fit, unless another one does: until the replica that needed it has gone to another node.
 pub(crate) const DISK_FULL_KEPT: Duration = Duration::from_secs(90);
 
 /// A gateway that has sent nothing for this long does not reach the node: three of its pauses between frames.

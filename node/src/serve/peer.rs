@@ -91,6 +91,7 @@ impl RunningNode {
             &self.env,
         )
         .await;
+        let received = received.inspect(|_| self.system.health.accepted_snapshot());
         received.inspect_err(|refused| match refused {
             SnapshotRefused::Storage(error) => self.failure.raise(error.clone()),
             // Its sender tries again and again, so the health reports it.

@@ -32,11 +32,17 @@ impl Headers {
     pub(super) fn frame(&self, to: NodeId, envelopes: Vec<Envelope>) -> PeerFrame {
         let system = &*self.system;
         let condition = system.health.condition();
+        // A process that nobody has dialled has acknowledged nothing, and leads nothing.
+        let disk = if system.contacts.was_dialled() {
+            self.rollback.statement(to)
+        } else {
+            self.rollback.statement_without_count(to)
+        };
         PeerFrame {
             cluster_id: system.cluster_id.clone(),
             from_node: system.this.get(),
             envelopes,
-            disk: Some(self.rollback.statement(to)),
+            disk: Some(disk),
             sent_at_ms: system.clock.sent_at_ms(),
             condition: Some(NodeCondition {
                 founding: system.founding(),

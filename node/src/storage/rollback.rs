@@ -124,6 +124,15 @@ impl RollbackDetector {
         }
     }
 
+    /// The same without a count of this disk, for a process that may be a copy of a running node. The copy can hold more writes
+    /// than the original, which would then look rolled back.
+    pub(crate) fn statement_without_count(&self, to: NodeId) -> DiskStatement {
+        DiskStatement {
+            own: Some(signed(&self.mac, self.incarnation, 0)),
+            ..self.statement(to)
+        }
+    }
+
     /// This disk's count with its MAC.
     fn publish(&self) -> HeardOfDisk {
         let commits = self.commits.load(Ordering::Acquire);

@@ -48,6 +48,8 @@ pub struct Progress<'r> {
     pub env: &'r Env,
     /// Counts what was checked.
     pub coverage: &'r Coverage,
+    /// Whether every disk takes snapshots.
+    pub has_room: bool,
     /// The nodes that count for no majority.
     pub lost: BTreeSet<ProcessId>,
     /// Those of them that no other node reaches.
@@ -65,7 +67,8 @@ impl Progress<'_> {
     pub async fn check(&self) -> Result<(), Violation> {
         let began = self.env.monotonic();
         let is_governed = self.has_majority(|info| info.shard.is_system());
-        let is_repaired = self.lost.is_empty() || is_governed && self.has_spare_nodes();
+        let is_repaired =
+            self.has_room && (self.lost.is_empty() || is_governed && self.has_spare_nodes());
         let sold = self.sell(0).await?;
         self.await_stock(&sold).await?;
         // Leaders return to their preferred nodes after a while, which must not stop sales either.

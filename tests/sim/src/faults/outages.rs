@@ -37,6 +37,13 @@ enum Remedy {
     Nothing,
 }
 
+impl Outage {
+    /// Whether a node refuses snapshots meanwhile. A replica that needs one there waits for the operator.
+    pub fn lacks_room(&self) -> bool {
+        matches!(self.remedy, Remedy::FreeSpace)
+    }
+}
+
 impl FaultInjector {
     /// Injects a fault and ends it. Returns whether it had an effect.
     pub(super) async fn inject_outage(&self, victim: ProcessId, fault: PlannedFault) -> bool {

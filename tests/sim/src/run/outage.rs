@@ -66,6 +66,7 @@ impl Driver {
             load: &self.load,
             env: &self.env,
             coverage: &self.coverage,
+            has_room: !outages().any(Outage::lacks_room),
             lost: outages().flat_map(|it| &it.lost).copied().collect(),
             silent: outages().flat_map(|it| &it.silent).copied().collect(),
         }

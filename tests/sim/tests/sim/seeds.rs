@@ -7,6 +7,7 @@ const SEEDS: std::ops::Range<u64> = 0..50;
 
 /// Seeds that have found bugs, among them:
 ///
+/// * 93: a node that has refused a snapshot must take replicas again as soon as it has room.
 /// * 188, 215: a group stays without a leader because of a wrong clock. After three seconds without one, a replica
 ///   must be allowed to lead whatever its clock shows, and then hand over.
 /// * 213: after a replica has moved, the outbox relays of other shards must look for the leader on the new nodes.
@@ -14,8 +15,11 @@ const SEEDS: std::ops::Range<u64> = 0..50;
 /// * 1597: a follower must not be read while a snapshot replaces its state.
 /// * 2093: a term can have two leaders, one after the other, so gateways must compare replica ids as well.
 /// * 2565, 3057: a leader syncs an entry and then loses its disk. The check for a quorum must read the disk first.
+/// * 3711: a copy of a disk can hold a write that the original has not synced yet. Its count must not stop the original.
 /// * 20008: a replaced leader whose successor has a wrong clock must hand over to a drained node if there is no other.
-const REGRESSIONS: [u64; 10] = [161, 188, 213, 215, 991, 1597, 2093, 2565, 3057, 20_008];
+const REGRESSIONS: [u64; 12] = [
+    93, 161, 188, 213, 215, 991, 1597, 2093, 2565, 3057, 3711, 20_008,
+];
 
 /// Seeds whose outage is a lost majority, a foreign disk, and a missing volume in a large cluster.
 const OUTAGES: [u64; 3] = [98, 233, 79];

@@ -119,6 +119,14 @@ pub(crate) fn unavailable(env: &Env) -> Status {
     to_status(ErrorReason::ShardUnavailable, message, &[], Some(wait))
 }
 
+/// A device is revoked, but the shard of its key does not answer, and neither does the system shard.
+pub(crate) fn key_not_blocked(env: &Env) -> Status {
+    let message = "the device is revoked, and its site refuses it; other sites may still accept its key, because the shard \
+        that lists blocked keys does not answer: repeat this when that shard is back";
+    let wait = spread(limits::RETRY_AFTER_UNAVAILABLE, env);
+    to_status(ErrorReason::OutcomeUnknown, message, &[], Some(wait))
+}
+
 /// The cluster does not have its data yet.
 pub(crate) fn being_restored(env: &Env) -> Status {
     let message = "a backup is being restored into this cluster, and nobody can buy before it is complete; nothing was done";

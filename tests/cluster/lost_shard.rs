@@ -192,31 +192,40 @@ fn a_device_is_revoked_while_the_audit_log_and_the_system_shard_are_lost() {
         let honest = identities
             .find(|it| is_healthy(SiteKey::of(&it.site).position()))
             .context("every site would be in a lost shard")?;
-        let mut keys = iter::repeat_with(|| DeviceKey::generate(&cluster.env));
-        let stolen = TerminalIdentity {
-            device: DeviceId::parse("stolen")?,
-            key: keys
-                .find(|key| is_healthy(KeyId::of(&key.public()).position()))
-                .context("no key")?,
-            ..honest
+        let enrol = async |device: &str, can_block_key: bool| {
+            let mut keys = iter::repeat_with(|| DeviceKey::generate(&cluster.env));
+            let key =
+                keys.find(|it| is_healthy(KeyId::of(&it.public()).position()) == can_block_key);
+            let identity = TerminalIdentity {
+                site: honest.site,
+                device: DeviceId::parse(device)?,
+                key: key.context("no key")?,
+            };
+            let (operator, method) = (cluster.operator()?, AdminClient::enroll_device);
+            operator
+                .call(identity.enrollment(), method, CALL_TIME_MAX)
+                .await?;
+            anyhow::Ok(identity)
         };
-        let (operator, method) = (cluster.operator()?, AdminClient::enroll_device);
-        operator
-            .call(stolen.enrollment(), method, CALL_TIME_MAX)
-            .await?;
+        let (stolen, sold) = (enrol("stolen", true).await?, enrol("sold", false).await?);
 
         for node in lost {
             cluster.node(node).kill();
         }
         let site = stolen.site.to_string();
-        let device = ["--site", &site, "--device", "stolen"];
-        let revoke = ["admin", "device", "revoke", "--reason", "theft"];
-        cluster.cli().run(0, &[&revoke[..], &device].concat())?;
-        let is_refused = async |_: &GetStatusResponse| {
-            let login = async { Raw::log_in_as(&stolen, channel(cluster).await?).await };
-            login.await.is_err()
-        };
-        cluster.await_status("it is refused", is_refused).await?;
+        let revoke = [
+            "admin", "device", "revoke", "--reason", "theft", "--site", &site, "--device",
+        ];
+        cluster.cli().run(0, &[&revoke[..], &["stolen"]].concat())?;
+        let partly = cluster.cli().error(4, &[&revoke[..], &["sold"]].concat())?;
+        ensure!(partly.contains("the device is revoked"), "{partly}");
+        for device in [&stolen, &sold] {
+            let is_refused = async |_: &GetStatusResponse| {
+                let login = async { Raw::log_in_as(device, channel(cluster).await?).await };
+                login.await.is_err()
+            };
+            cluster.await_status("it is refused", is_refused).await?;
+        }
         Ok(())
     });
 }

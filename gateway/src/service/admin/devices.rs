@@ -169,7 +169,8 @@ pub(super) async fn block_keys(
         site_code,
         device_id,
     };
-    let found: Answered<DeviceAnswer> = shared.read(site_code, query, deadline).await?;
+    let found = shared.read(site_code, query, deadline).await;
+    let found: Answered<DeviceAnswer> = found.map_err(|status| not_blocked(shared, status))?;
     for Device { public_key, .. } in found.answer.revoked {
         block_key(shared, public_key, deadline).await?;
     }
@@ -177,8 +178,21 @@ pub(super) async fn block_keys(
 }
 
 async fn block_key(shared: &Shared, key: [u8; 32], deadline: Duration) -> Result<(), Status> {
-    deferred::write::<()>(shared, DeferredWrite::BlockedKey(key), deadline).await?;
-    Ok(())
+    // The caller must still be waiting when it is told what was done.
+    let deadline = deadline.saturating_sub(limits::LOST_SHARD_WAIT);
+    let written = deferred::write::<()>(shared, DeferredWrite::BlockedKey(key), deadline).await;
+    written
+        .map(drop)
+        .map_err(|status| not_blocked(shared, status))
+}
+
+/// An outage says that nothing was done, which is not true of the revocation.
+fn not_blocked(shared: &Shared, status: Status) -> Status {
+    if deferred::is_outage(&status) {
+        errors::key_not_blocked(shared.env())
+    } else {
+        status
+    }
 }
 
 /// An operator's order to revoke a key. `field` is that of the reason.

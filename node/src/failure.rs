@@ -19,6 +19,10 @@ use crate::storage::StorageError;
 pub const REMOVED: &str =
     "the node was removed or replaced, and this data directory cannot join the cluster again";
 
+/// What the operator does about it.
+pub(crate) const AFTER_REMOVAL: &str = "if `quorate admin status` still lists the node, start it with the directory that it \
+    had last, or with an empty one; otherwise add the machine as a new node";
+
 /// Why a node did not start.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum StartError {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_proto::shard_map::{ShardInfo, ShardMap};
 
 use super::plan::{self, LocalNode};
-use crate::failure::{Cause, REMOVED};
+use crate::failure::{AFTER_REMOVAL, Cause, REMOVED};
 use crate::shard::ReplicaSet;
 use crate::storage::StorageError;
 use crate::system::System;
@@ -28,9 +28,10 @@ pub(crate) async fn run_replica_placement(
         if let Some(known) = known {
             if known.view().removed.contains(&(system.this, incarnation)) {
                 if !known.view().may_need_disk(system.this, incarnation) {
-                    return system
-                        .failure
-                        .raise(Cause::new("following the cluster view", REMOVED));
+                    return system.failure.raise(Cause::new(
+                        "following the cluster view",
+                        format!("{REMOVED}: {AFTER_REMOVAL}"),
+                    ));
                 }
             } else if let Err(error) = place_replicas(&known, incarnation, &replicas).await {
                 system.failure.raise(error);

@@ -58,6 +58,11 @@ fixture: deps ## record what a release stores and answers: make fixture COMMIT=9
 	@program=$$(tests/released/build.sh $(COMMIT)) && exec $(CARGO_TARGET_DIR)/release/quorate-record \
 		--program "$$program" tests/released/$(FIXTURE)
 
+# With PROGRAM=path, these targets use that program and build none.
+.PHONY: package
+package: $(if $(PROGRAM),,build) ## write a .deb and a .tar.gz into dist, or into PACKAGE_DIR
+	@deploy/package/build.sh $(or $(PROGRAM),$(QUORATE)) $(or $(PACKAGE_DIR),dist)
+
 sim: deps ## simulate a cluster: SEEDS=0..10000 runs many seeds, SEED=7 replays one (VERBOSE=1 prints its log)
 	@cargo build --release --locked --workspace --bin quorate-sim
 	@exec $(CARGO_TARGET_DIR)/release/quorate-sim $(or $(SEED),$(SEEDS)) $(if $(VERBOSE),--verbose) $(SIM_FLAGS)

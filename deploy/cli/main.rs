@@ -18,6 +18,7 @@ mod process;
 #[cfg(test)]
 #[path = "../../tests/reference/mod.rs"]
 mod reference;
+mod resources;
 mod sites_file;
 mod streams;
 mod synthetic;

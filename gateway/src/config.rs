@@ -94,10 +94,23 @@ impl GatewayConfig {
     /// Lowers the numbers of connections if this process may open fewer files. Without it, a gateway with too many
     /// clients could not connect to nodes any more.
     pub fn fit_open_files(&mut self, open_files_max: usize) {
-        let (wanted, possible) = (
-            self.connections(),
-            open_files_max.saturating_sub(limits::OTHER_OPEN_FILES),
-        );
+        self.fit_connections(open_files_max.saturating_sub(limits::OTHER_OPEN_FILES));
+    }
+
+    /// The memory that this gateway needs if all its connections are open, bytes.
+    #[must_use]
+    pub fn memory_bytes(&self) -> usize {
+        self.connections()
+            .saturating_mul(limits::MEMORY_BYTES_PER_CONNECTION)
+    }
+
+    /// Lowers the numbers of connections to what this much memory holds.
+    pub fn fit_memory(&mut self, memory_bytes: usize) {
+        self.fit_connections(memory_bytes / limits::MEMORY_BYTES_PER_CONNECTION);
+    }
+
+    fn fit_connections(&mut self, possible: usize) {
+        let wanted = self.connections();
         if possible < wanted {
             let fit = |connections: &mut usize| {
                 *connections = (*connections * possible / wanted).max(1);

@@ -157,6 +157,10 @@ pub const CONNECTIONS_DEFAULT: usize = 32_768;
 /// The most that can be configured: more would be too much to lose at once.
 pub(crate) const CONNECTIONS_MAX: usize = 262_144;
 
+/// Memory that a gateway needs for each connection that it may accept, bytes: that of an idle connection, and half as much again
+/// for calls, sites and the program itself.
+pub(crate) const MEMORY_BYTES_PER_CONNECTION: usize = 60 << 10;
+
 /// Open files of a gateway that are no connections of clients: connections to a few hundred nodes, listeners, the log.
 pub(crate) const OTHER_OPEN_FILES: usize = 512;
 

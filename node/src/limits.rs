@@ -100,7 +100,7 @@ pub(crate) const RECEIVED_COUNTS_SAVE_INTERVAL: u64 = 32;
 /// Recent log entries kept in memory per group, bytes. Followers that are a few seconds behind are served from memory.
 pub(crate) const LOG_CACHE_BYTES: usize = 4 << 20;
 
-/// The same for all groups of a node together. With more than 64 groups, each keeps less.
+/// The same for all groups of a node together, by default. With more than 64 groups, each keeps less.
 pub(crate) const LOG_CACHES_BYTES: usize = 256 << 20;
 
 /// Log entries read at once for a follower or a restart, bytes.
@@ -108,6 +108,27 @@ pub(crate) const LOG_READ_BYTES: usize = 1 << 20;
 
 /// Entries applied in one write batch.
 pub(crate) const APPLY_CHUNK_ENTRIES: usize = 64;
+
+// Memory.
+
+/// Default cache of decompressed blocks of tables, bytes. The operating system caches the tables themselves.
+pub(crate) const BLOCK_CACHE_BYTES: usize = 128 << 20;
+
+/// Default size of a write buffer of either database, bytes. A full one is written to a table.
+pub(crate) const WRITE_BUFFER_BYTES: usize = 64 << 20;
+
+/// Write buffers of the state. One takes writes while the others are being flushed; when all are full, writes wait.
+pub(crate) const STATE_BUFFERS: usize = 4;
+
+/// The same for the log.
+pub(crate) const LOG_BUFFERS: usize = 3;
+
+/// By default, caches and write buffers take at most this part of a node's memory. The rest is for replicas, filters, queues and
+/// snapshots, and for the operating system's cache of the tables, which also counts towards the limit of a container.
+pub(crate) const CACHES_MEMORY_PART: usize = 3;
+
+/// To fit into little memory, the defaults shrink to this part at most. Smaller write buffers would make too many tables.
+pub(crate) const CACHES_SHRINK_PART_MAX: usize = 16;
 
 // Verification.
 

@@ -211,6 +211,7 @@ fn upkeep(config: &NodeConfig) -> Upkeep {
     Upkeep {
         snapshot_bytes_per_second: rate.unwrap_or(defaults.snapshot_bytes_per_second),
         log_keep_time: config.log_keep_time.unwrap_or(defaults.log_keep_time),
+        log_caches_bytes: config.storage.log_caches_bytes,
         ..defaults
     }
 }

@@ -146,6 +146,7 @@ impl RunningNode {
             digests: Arc::new(Semaphore::new(limits::DIGESTS_AT_ONCE)),
             log_keep_entries: parts.upkeep.log_keep_entries,
             log_keep_time: parts.upkeep.log_keep_time,
+            log_caches_bytes: parts.upkeep.log_caches_bytes,
             follower_lag_entries: parts.upkeep.follower_lag_entries,
             snapshots: SnapshotThrottle::new(
                 parts.upkeep.snapshot_frame_bytes,

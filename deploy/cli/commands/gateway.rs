@@ -7,7 +7,7 @@ use std::{
 };
 
 use clap::Args;
-use quorate_gateway::{GatewayError, Listening};
+use quorate_gateway::{GatewayConfig, GatewayError, Listening};
 use quorate_link::Env;
 use serde_json::json;
 use tokio::sync::oneshot;
@@ -19,7 +19,7 @@ use crate::{
         reload::follow_files,
     },
     exit::{Exit, Failure},
-    process,
+    process, resources,
     ui::output::{Output, Style},
 };
 
@@ -46,6 +46,7 @@ pub(crate) async fn run(args: GatewayArgs, output: Output, env: Env) -> Result<E
     process::avoid_huge_pages();
     let file = Arc::new(config::load::<GatewayFile>(&args.config)?);
     let mut config = file.to_config(args.role)?;
+    fit_memory(&mut config, &file.value);
     let certificates = {
         let file = file.clone();
         move || file.value.tls.read(&file)
@@ -56,13 +57,7 @@ pub(crate) async fn run(args: GatewayArgs, output: Output, env: Env) -> Result<E
     }
     if let Err(few) = process::raise_open_files(config.open_files()) {
         config.fit_open_files(few.limit);
-        let (terminals, public) = (
-            config.connections_max,
-            config.public.as_ref().map_or(0, |it| it.connections_max),
-        );
-        tracing::warn!(
-            "{few}; until then it accepts only {terminals} connections of terminals and {public} of the public"
-        );
+        tracing::warn!("{few}; until then {}", accepted_connections(&config));
     }
     let name = config.name.clone();
     let (ready, is_ready) = oneshot::channel::<Listening>();
@@ -94,6 +89,35 @@ pub(crate) async fn run(args: GatewayArgs, output: Output, env: Env) -> Result<E
     ended.map_err(|error| explain(error, &args.config))?;
     announced?;
     Ok(Exit::Ok)
+}
+
+/// Lowers the default numbers of connections to what the memory holds. Numbers that the file sets are kept.
+fn fit_memory(config: &mut GatewayConfig, file: &GatewayFile) {
+    let needed = config.memory_bytes();
+    let Some(available) = resources::memory_bytes().filter(|bytes| *bytes < needed) else {
+        return;
+    };
+    let problem = format!(
+        "this gateway may use {} MiB of memory and needs {} for all its connections",
+        available >> 20,
+        needed >> 20
+    );
+    let of_public = file.public.as_ref().and_then(|it| it.connections_max);
+    if file.connections_max.or(of_public).is_some() {
+        tracing::warn!("{problem}: give it more, or lower connections_max");
+    } else {
+        config.fit_memory(available);
+        tracing::warn!("{problem}, so {}", accepted_connections(config));
+    }
+}
+
+fn accepted_connections(config: &GatewayConfig) -> String {
+    let terminals = config
+        .terminals
+        .as_ref()
+        .map_or(0, |_| config.connections_max);
+    let public = config.public.as_ref().map_or(0, |it| it.connections_max);
+    format!("it accepts only {terminals} connections of terminals and {public} of the public")
 }
 
 fn explain(error: GatewayError, config: &Path) -> Failure {

@@ -4,14 +4,14 @@ use std::path::PathBuf;
 
 use clap::Args;
 use quorate_link::Env;
-use quorate_node::{NodeError, OPEN_FILES};
+use quorate_node::{NodeError, OPEN_FILES, StorageTuning};
 use serde_json::json;
 use tokio::sync::oneshot;
 
 use crate::{
     config::{self, join_token::JoinToken, node::NodeFile, reload::follow_files},
     exit::{Exit, Failure},
-    process,
+    process, resources,
     ui::output::{Output, Style},
 };
 
@@ -53,6 +53,7 @@ pub(crate) async fn run(args: NodeArgs, output: Output, env: Env) -> Result<Exit
     if let Err(few) = process::raise_open_files(OPEN_FILES) {
         tracing::warn!("{few}; it stops if the database cannot open a table");
     }
+    log_resources(&config.storage);
     let (node_id, listen) = (config.node_id, config.listen);
     let (ready, is_ready) = oneshot::channel();
     let announcement = async {
@@ -80,6 +81,28 @@ pub(crate) async fn run(args: NodeArgs, output: Output, env: Env) -> Result<Exit
     ended?;
     announced?;
     Ok(Exit::Ok)
+}
+
+/// Logs what the node may use and how it divides its memory, and warns if the caches leave too little.
+fn log_resources(caches: &StorageTuning) {
+    let memory_bytes = resources::memory_bytes();
+    tracing::info!(
+        memory_mib = memory_bytes.map(|bytes| bytes >> 20),
+        threads = resources::worker_threads(),
+        block_cache_mib = caches.block_cache_bytes >> 20,
+        state_buffer_mib = caches.state_buffer_bytes >> 20,
+        log_buffer_mib = caches.log_buffer_bytes >> 20,
+        log_caches_mib = caches.log_caches_bytes >> 20,
+        "resources"
+    );
+    if let Some(memory_bytes) = memory_bytes.filter(|bytes| caches.total_bytes() > bytes / 2) {
+        tracing::warn!(
+            "the caches can take {} of the {} MiB that this node may use, so it may run out of memory: give it more, or lower \
+             the sizes under [caches]",
+            caches.total_bytes() >> 20,
+            memory_bytes >> 20
+        );
+    }
 }
 
 impl From<NodeError> for Failure {

@@ -37,7 +37,7 @@ pub(crate) struct GatewayFile {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) listen: Option<SocketAddr>,
     /// Largest number of open connections of terminals and operators, 1 to `CONNECTIONS_MAX`. Each is an open file.
-    /// Default: [`CONNECTIONS_DEFAULT`].
+    /// Default: [`CONNECTIONS_DEFAULT`], or fewer with little memory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) connections_max: Option<usize>,
     /// Where `/metrics` and `/ready` are served, over plain HTTP. Choose an internal address. Default: not served.

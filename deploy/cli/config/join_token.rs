@@ -94,6 +94,7 @@ impl JoinToken {
             data_dir: self.data_dir,
             snapshot_mib_per_second: None,
             log_keep_seconds: None,
+            caches: None,
             seeds: self.seeds,
             tls: TlsFiles {
                 ca: "ca.pem".into(),

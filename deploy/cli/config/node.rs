@@ -18,6 +18,7 @@ use super::{
     file::{self, Loaded},
     keys::TlsFiles,
 };
+use crate::resources;
 
 const MIB: NonZeroU64 = NonZeroU64::new(1 << 20).expect("not zero");
 
@@ -50,8 +51,46 @@ pub(crate) struct NodeFile {
     /// Nodes through which this one finds the cluster, besides the initial ones.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) seeds: Vec<NodeEntry>,
+    /// The sizes of its caches. Default: they fit the memory of its container or machine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) caches: Option<CachesFile>,
     /// Its certificate. The files can be replaced while it runs.
     pub(crate) tls: TlsFiles,
+}
+
+/// The caches and write buffers of a node.
+#[derive(Clone, Copy, Debug, Default, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct CachesFile {
+    /// Decompressed blocks of tables. Default: `BLOCK_CACHE_BYTES`, or less with little memory.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) block_cache_mib: Option<NonZeroU16>,
+    /// A write buffer of the state; there are up to `STATE_BUFFERS`. Default: `WRITE_BUFFER_BYTES`, or less with little memory.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) state_buffer_mib: Option<NonZeroU16>,
+    /// A write buffer of the log; there are up to `LOG_BUFFERS`. Default: `WRITE_BUFFER_BYTES`, or less with little memory.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) log_buffer_mib: Option<NonZeroU16>,
+    /// Recent log entries of all shards, for followers that are slightly behind. Default: `LOG_CACHES_BYTES`, or less with
+    /// little memory.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) log_caches_mib: Option<NonZeroU16>,
+}
+
+impl CachesFile {
+    /// The configured sizes, and for the others those that fit into this much memory.
+    pub(crate) fn to_tuning(self, memory_bytes: Option<usize>) -> StorageTuning {
+        let fitted = memory_bytes.map_or_else(StorageTuning::default, StorageTuning::for_memory);
+        let bytes = |mib: Option<NonZeroU16>, default| {
+            mib.map_or(default, |mib| usize::from(mib.get()) << 20)
+        };
+        StorageTuning {
+            block_cache_bytes: bytes(self.block_cache_mib, fitted.block_cache_bytes),
+            state_buffer_bytes: bytes(self.state_buffer_mib, fitted.state_buffer_bytes),
+            log_buffer_bytes: bytes(self.log_buffer_mib, fitted.log_buffer_bytes),
+            log_caches_bytes: bytes(self.log_caches_mib, fitted.log_caches_bytes),
+        }
+    }
 }
 
 impl Loaded<NodeFile> {
@@ -74,7 +113,10 @@ impl Loaded<NodeFile> {
             data_dir: self.resolve(&file.data_dir),
             bootstrap,
             tls: file.tls.read(self)?.into(),
-            storage: StorageTuning::default(),
+            storage: file
+                .caches
+                .unwrap_or_default()
+                .to_tuning(resources::memory_bytes()),
             snapshot_bytes_per_second: file
                 .snapshot_mib_per_second
                 .map(|mib| MIB.saturating_mul(mib.into())),

@@ -3,6 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
+use quorate_node::StorageTuning;
 use serde::de::DeserializeOwned;
 
 use super::{
@@ -11,7 +12,7 @@ use super::{
     file::{Loaded, parse_toml},
     gateway::{GatewayFile, RoleName},
     keys,
-    node::NodeFile,
+    node::{CachesFile, NodeFile},
     program,
 };
 
@@ -142,6 +143,20 @@ fn the_sample_files_are_valid() {
         sample("context.toml", include_str!("../../config/context.toml"));
     assert_eq!(context.program().unwrap(), program.id());
     context.time_zone().unwrap();
+}
+
+#[test]
+fn a_configured_cache_keeps_its_size_with_little_memory() {
+    let caches: CachesFile = parse_toml(Path::new("node.toml"), "block_cache_mib = 300").unwrap();
+    let expected = StorageTuning {
+        block_cache_bytes: 300 << 20,
+        ..StorageTuning::for_memory(1 << 30)
+    };
+    assert_eq!(caches.to_tuning(Some(1 << 30)), expected);
+    let unknown_memory = CachesFile::default().to_tuning(None);
+    assert_eq!(unknown_memory, StorageTuning::default());
+    let error = error_of::<CachesFile>("node.toml", "log_buffer_mib = 0");
+    assert!(error.starts_with("node.toml:1: "), "{error}");
 }
 
 #[test]

@@ -147,6 +147,7 @@ fn node(layout: &Layout, who: ProcessId, ca: &CertificateAuthority) -> Result<()
         data_dir: DATA_DIR.into(),
         snapshot_mib_per_second: Some(SNAPSHOT_MIB_PER_SECOND),
         log_keep_seconds: None,
+        caches: None,
         seeds: Vec::new(),
         tls,
     };

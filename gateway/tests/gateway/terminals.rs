@@ -299,6 +299,19 @@ async fn only_the_devices_own_key_opens_a_session() {
 }
 
 #[test]
+fn connections_fit_into_the_memory() {
+    let authority = CertificateAuthority::new("demo").unwrap();
+    let mut config = gateway_config(&authority, Vec::new());
+    config.connections_max = 30_000;
+    config.public.as_mut().unwrap().connections_max = 2_000;
+    config.fit_memory(2 << 30);
+    assert_eq!(config.connections_max, 30_000);
+    config.fit_memory(config.memory_bytes() / 4);
+    assert_eq!(config.connections_max, 7_500);
+    assert_eq!(config.public.unwrap().connections_max, 500);
+}
+
+#[test]
 fn connections_fit_into_the_limit_of_open_files() {
     let authority = CertificateAuthority::new("demo").unwrap();
     let mut config = gateway_config(&authority, Vec::new());

@@ -51,6 +51,8 @@ pub(crate) struct GroupParts {
     pub(crate) log_keep_entries: u64,
     /// How long entries stay in the log after they are durable in the state.
     pub(crate) log_keep_time: Duration,
+    /// Recent entries of all logs that are kept in memory, bytes.
+    pub(crate) log_caches_bytes: usize,
     /// How many entries a follower may be behind before it gets a snapshot.
     pub(crate) follower_lag_entries: u64,
     pub(crate) snapshots: Arc<SnapshotThrottle>,
@@ -412,9 +414,9 @@ impl Group {
         self.log.write_committed().await
     }
 
-    /// Sets the size of the log's cache on a node with this many groups.
-    pub(crate) fn share_log_cache(&self, groups: usize) {
-        let share = limits::LOG_CACHES_BYTES / groups.max(1);
+    /// Sets the size of the log's cache on a node with this many groups, which share `total_bytes`.
+    pub(crate) fn share_log_cache(&self, total_bytes: usize, groups: usize) {
+        let share = total_bytes / groups.max(1);
         self.log.limit_cache(share.min(limits::LOG_CACHE_BYTES));
     }
 

@@ -41,6 +41,7 @@ impl StoreBuilder<TypeConfig, GroupLog, FlushingMachine, Running> for Builder {
             block_cache_bytes: 1 << 20,
             state_buffer_bytes: 1 << 20,
             log_buffer_bytes: 1 << 20,
+            ..StorageTuning::default()
         };
         let engine: Arc<dyn Engine> =
             Arc::new(RocksEngine::open(dir.path(), tuning).expect("an empty database opens"));

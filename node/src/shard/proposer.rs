@@ -302,6 +302,7 @@ mod tests {
             digests: Arc::new(Semaphore::new(1)),
             log_keep_entries: 0,
             log_keep_time: Duration::ZERO,
+            log_caches_bytes: 1 << 20,
             follower_lag_entries: 1_000,
             snapshots: SnapshotThrottle::new(1 << 10, 1 << 20),
             version: KnownVersion::new(SUPPORTED),

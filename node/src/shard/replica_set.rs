@@ -253,7 +253,7 @@ impl ReplicaSet {
     fn share_log_caches(&self) {
         let groups = self.groups();
         for group in &groups {
-            group.share_log_cache(groups.len());
+            group.share_log_cache(self.parts.log_caches_bytes, groups.len());
         }
     }
 

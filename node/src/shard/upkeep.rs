@@ -15,6 +15,8 @@ pub struct Upkeep {
     pub log_keep_time: Duration,
     /// Number of entries that stay in the log however old they are.
     pub log_keep_entries: u64,
+    /// Recent entries of all logs that are kept in memory, bytes.
+    pub log_caches_bytes: usize,
     /// How many entries a follower may be behind before it gets a snapshot.
     pub follower_lag_entries: u64,
     /// Approximate size of a snapshot frame, bytes.
@@ -32,6 +34,7 @@ impl Default for Upkeep {
             flush_entries: limits::FLUSH_ENTRIES,
             log_keep_time: limits::LOG_KEEP_TIME,
             log_keep_entries: limits::LOG_KEEP_ENTRIES,
+            log_caches_bytes: limits::LOG_CACHES_BYTES,
             follower_lag_entries: limits::FOLLOWER_LAG_ENTRIES_MAX,
             snapshot_frame_bytes: limits::SNAPSHOT_FRAME_BYTES,
             snapshot_bytes_per_second: limits::SNAPSHOT_BYTES_PER_SECOND,

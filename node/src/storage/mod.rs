@@ -20,6 +20,7 @@ pub(crate) mod owner;
 mod rocks;
 mod rollback;
 mod thread;
+mod tuning;
 
 pub(crate) use committer::{LogCommitter, LogOp, LogQueue};
 pub(crate) use directory_lock::{DirectoryLock, LockError};
@@ -31,7 +32,8 @@ pub use format::DISK_FORMAT;
 pub(crate) use format::{Contents, FormatError};
 pub use identity::REPLACE_DISK;
 pub(crate) use identity::{DiskIdentity, DiskSecret, IdentityError};
+pub use rocks::RocksEngine;
 pub(crate) use rocks::SingleDatabase;
-pub use rocks::{RocksEngine, StorageTuning};
 pub(crate) use rollback::RollbackDetector;
 pub(crate) use thread::{flush, on_own_thread};
+pub use tuning::StorageTuning;

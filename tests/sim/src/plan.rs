@@ -184,6 +184,7 @@ impl Plan {
                 balance_patience: Duration::from_secs(
                     Prng::new(seed).fork("patience").between(2, 8),
                 ),
+                ..Upkeep::default()
             },
             node_silence_max: node_silence_max(seed, nodes, has_outage),
             // 0 in half of the runs.

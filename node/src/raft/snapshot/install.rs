@@ -282,6 +282,7 @@ mod tests {
             block_cache_bytes: 1 << 20,
             state_buffer_bytes: 1 << 20,
             log_buffer_bytes: 1 << 20,
+            ..StorageTuning::default()
         };
         let engine = Arc::new(RocksEngine::open(dir.path(), tuning).unwrap());
         let group = ShardId::SYSTEM;

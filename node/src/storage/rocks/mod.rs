@@ -19,7 +19,6 @@ use rocksdb::{
     Snapshot, SstFileWriter, WriteBatch, WriteOptions,
 };
 
-pub use options::StorageTuning;
 pub(crate) use single::SingleDatabase;
 
 use crate::limits;
@@ -27,6 +26,7 @@ use crate::limits;
 use super::engine::{
     DiskSpace, Engine, Family, KeyRange, ReadView, Row, RowOp, StorageError, VisitRow,
 };
+use super::tuning::StorageTuning;
 
 const LOG_FAMILY: &str = "raft";
 const STATE_FAMILY: &str = "state";

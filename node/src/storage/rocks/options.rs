@@ -5,28 +5,7 @@ use rocksdb::{
 };
 
 use crate::limits;
-
-/// Sizes of the engine's buffers. All in bytes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct StorageTuning {
-    /// Cache of decompressed blocks, shared by both families.
-    pub block_cache_bytes: usize,
-    /// State held in memory before RocksDB flushes it.
-    pub state_buffer_bytes: usize,
-    /// Log held in memory before RocksDB flushes it. Large enough that most entries are purged first and are never
-    /// written to a table.
-    pub log_buffer_bytes: usize,
-}
-
-impl Default for StorageTuning {
-    fn default() -> Self {
-        Self {
-            block_cache_bytes: 128 << 20,
-            state_buffer_bytes: 64 << 20,
-            log_buffer_bytes: 64 << 20,
-        }
-    }
-}
+use crate::storage::StorageTuning;
 
 /// Number of level-0 tables at which writes are slowed down: more than the snapshot of a shard of several gigabytes
 /// has.
@@ -58,7 +37,7 @@ pub(super) fn log_options(tuning: &StorageTuning, cache: &Cache) -> Options {
     let mut options = with_insert_hints(LOG_PREFIX_BYTES);
     options.set_block_based_table_factory(&table);
     options.set_write_buffer_size(tuning.log_buffer_bytes);
-    options.set_max_write_buffer_number(3);
+    options.set_max_write_buffer_number(limits::LOG_BUFFERS as i32);
     avoid_write_stalls(&mut options);
     // Log entries are deleted after minutes, so compression is not worth its cost.
     options.set_compression_type(DBCompressionType::None);
@@ -77,7 +56,7 @@ pub(super) fn state_options(tuning: &StorageTuning, cache: &Cache) -> Options {
     let mut options = with_insert_hints(STATE_PREFIX_BYTES);
     options.set_block_based_table_factory(&table);
     options.set_write_buffer_size(tuning.state_buffer_bytes);
-    options.set_max_write_buffer_number(4);
+    options.set_max_write_buffer_number(limits::STATE_BUFFERS as i32);
     // Most sales are to citizens without a record. The filter answers these lookups without a search.
     options.set_memtable_whole_key_filtering(true);
     options.set_memtable_prefix_bloom_ratio(0.05);

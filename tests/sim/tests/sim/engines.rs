@@ -232,6 +232,7 @@ impl Real {
             block_cache_bytes: 1 << 20,
             state_buffer_bytes: 1 << 20,
             log_buffer_bytes: 1 << 20,
+            ..StorageTuning::default()
         };
         let engine = RocksEngine::open(dir.path(), small).unwrap();
         let engine = Arc::new(engine);

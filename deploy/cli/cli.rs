@@ -78,9 +78,10 @@ pub(crate) enum Command {
     Replay(ReplayArgs),
 }
 
-/// The log filter of servers. A node reports an unreachable peer once itself; openraft would repeat it for every message.
+/// The log filter of servers. A node reports an unreachable peer and a lost majority once itself; openraft would repeat it for
+/// every message and every election.
 /// openraft also logs errors that it returns to us, such as those of calls during a shutdown. Any client can make h2 warn.
-const SERVER_LOG: &str = "info,h2=error,openraft=warn,openraft::core::heartbeat=error,openraft::replication=error,\
+const SERVER_LOG: &str = "info,h2=error,openraft=warn,openraft::core=error,openraft::replication=error,\
     openraft::engine::handler::replication_handler=error,openraft::raft::api::management=off,openraft::raft::raft_inner=off";
 
 /// Whether these arguments start a node or a gateway, judged without parsing them. A file named `node` can mislead it.

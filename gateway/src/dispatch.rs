@@ -15,7 +15,7 @@ use quorate_link::Env;
 use quorate_proto::{
     command::GatewayCommand,
     encoding::{self, DecodeError},
-    ids::NodeId,
+    ids::{NodeId, ShardId},
     internal::{Refusal, refusal, shard_command},
     outcome::{CommandError, CommandErrorKind, Outcome},
     query::{Answer, Query},
@@ -109,6 +109,12 @@ enum Tried<A> {
 }
 
 impl Dispatcher {
+    /// Whether the last known leader of a shard accepts commands now.
+    pub(crate) fn reaches_leader(&self, shard: ShardId) -> bool {
+        let leader = self.directory.leader(shard);
+        leader.is_some_and(|leader| self.nodes.is_open(leader.node))
+    }
+
     /// Sends a command to its shard, which decides and records it. `deadline` is by the monotonic clock.
     pub(crate) async fn write<T: TryFrom<Outcome>>(
         &self,

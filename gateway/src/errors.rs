@@ -2,6 +2,7 @@
 
 use std::{borrow::Cow, num::NonZeroU32, time::Duration};
 
+use prost::decode_length_delimiter;
 use quorate_link::{Env, OperatorRole};
 use quorate_proto::{
     ids::{DeviceId, RequestId, ShardId},
@@ -15,6 +16,31 @@ use quorate_proto::{
 use tonic::Status;
 
 use crate::{dispatch::CallError, limits, readiness::NotReady, retry::Failure};
+
+/// As [`reason_of`], for an error of this gateway. It allocates nothing, because every rejected call is counted by its reason.
+pub(crate) fn own_reason(status: &Status) -> Option<ErrorReason> {
+    // `Status.details`, `Any.value`, `ErrorInfo.reason`.
+    let details = fields(status.details(), 3).flat_map(|any| fields(any, 2));
+    let mut names = details.flat_map(|detail| fields(detail, 1));
+    names.find_map(|name| ErrorReason::from_name(str::from_utf8(name).ok()?))
+}
+
+/// The length-delimited fields with this number in a protobuf message that has only such fields and integers.
+fn fields(mut message: &[u8], number: usize) -> impl Iterator<Item = &[u8]> {
+    const LENGTH_DELIMITED: usize = 2;
+    std::iter::from_fn(move || {
+        loop {
+            let key = decode_length_delimiter(&mut message).ok()?;
+            let length_or_value = decode_length_delimiter(&mut message).ok()?;
+            if key & 7 == LENGTH_DELIMITED {
+                let field = message.split_off(..length_or_value)?;
+                if key >> 3 == number {
+                    return Some(field);
+                }
+            }
+        }
+    })
+}
 
 /// A field of the request is wrong. The message is a sentence for people, who do not know the names of fields.
 pub(crate) fn wrong_field(

@@ -373,11 +373,13 @@ pub(crate) const SITE_FEED_SILENCE_MAX: Duration = Duration::from_secs(10);
 
 // Metrics.
 
-/// Open connections for metrics and probes. Each ends after one answer; one that is still open when this many later ones have
-/// arrived is closed.
-pub(crate) const METRICS_CONNECTIONS_MAX: usize = 64;
-/// Longest duration of such a connection. Collectors reconnect.
-pub(crate) const METRICS_CONNECTION_TIME_MAX: Duration = Duration::from_secs(60);
+/// Upper bounds of the histogram buckets for the duration of calls, seconds: up to [`CALL_TIMEOUT_DEFAULT`].
+pub(crate) const CALL_DURATION_BUCKETS: [f64; 12] = [
+    0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0,
+];
+
+/// Shortest pause between two reads of the audit log for completed backups, however often the gateway is scraped.
+pub(crate) const BACKUP_CHECK_PAUSE: Duration = Duration::from_secs(5);
 
 // The streams to nodes.
 

@@ -1,167 +1,205 @@
-//! The gateway's metrics, in the OpenMetrics text format over plain HTTP/1.1 at `GET /metrics`, and `GET /ready` for load
-//! balancers that cannot call gRPC's health service.
+//! The names and meanings of the gateway's metrics.
 //!
-//! Invariant: no name, label or value identifies a citizen, a site or a device. The listener has no TLS and no
-//! authentication: it is off by default, and meant for the local machine or an operator's network.
+//! Invariants: no name, label or value identifies a citizen, a site or a device; every label has a bounded set of values; counting
+//! takes no lock and allocates nothing.
 
-use std::{collections::VecDeque, convert::Infallible, fmt, future::ready, sync::Arc};
+mod backups;
+mod calls;
+mod monitor;
+mod tally;
 
-use http::{HeaderValue, Method, Request, Response, StatusCode, header::CONTENT_TYPE};
-use hyper::{body::Incoming, server::conn::http1, service::service_fn};
-use hyper_util::rt::TokioIo;
+use std::time::Duration;
+
 use prometheus_client::{
-    encoding::text::encode,
     metrics::{counter::Counter, gauge::Gauge},
     registry::Registry,
 };
-use quorate_link::{CertificateMetrics, CertificateState, Certificates, Env, TaskHandle};
-use tokio::net::{TcpListener, TcpStream};
-
-use crate::{
-    limits,
-    readiness::{Readiness, State},
+use quorate_link::{
+    CertificateState,
+    monitoring::{Page, label},
 };
+use quorate_proto::{admin::GetAdmissionResponse, ids::NodeId, v1};
+
+pub(crate) use backups::LastBackup;
+pub(crate) use calls::CallEnd;
+use calls::Calls;
+pub(crate) use monitor::Monitor;
+use tally::{BySiteType, Tally};
 
 /// The metrics of a gateway that has just started, from which `docs/reference/metrics.md` is generated.
 #[must_use]
 pub fn metric_registry() -> Registry {
-    Metrics::new().registry
+    Metrics::new().page(&Reading::default()).into()
 }
 
-/// The metrics of one gateway.
+/// What a gateway counts.
 pub(crate) struct Metrics {
-    registry: Registry,
+    pub(crate) calls: Calls,
+    /// By reason of denial. Repeated answers are not counted.
+    pub(crate) sale_verdicts: Tally,
+    pub(crate) check_verdicts: Tally,
+    pub(crate) sessions_opened: BySiteType,
+    pub(crate) slip_outcomes: Tally,
+    pub(crate) slip_rejections: Tally,
     /// Look-ups that were refused because the device had used up its budget.
     pub(crate) lookups_refused: Counter,
     /// Whether changed files of keys cannot be used.
     pub(crate) key_files_refused: Gauge,
-    certificate: CertificateMetrics,
+}
+
+/// The state of a gateway at the time of a scrape.
+#[derive(Default)]
+struct Reading {
+    uptime: Duration,
+    certificate: Option<CertificateState>,
+    is_ready: bool,
+    /// Each node of the view, and whether it is connected.
+    nodes: Vec<(NodeId, bool)>,
+    shards_unreachable: Option<usize>,
+    /// `None` in a gateway for the public, as is the next field.
+    admission: Option<GetAdmissionResponse>,
+    /// Unix milliseconds.
+    last_backup_ms: Option<i64>,
+    serves_public: bool,
+    public_data_age: Option<Duration>,
 }
 
 impl Metrics {
     pub(crate) fn new() -> Metrics {
-        let lookups_refused: Counter = Counter::default();
-        let mut registry = Registry::with_prefix("quorate_gateway");
-        registry.register(
-            "lookups_refused",
-            "Look-ups of people that were refused, because the device had made too many without selling",
-            lookups_refused.clone(),
-        );
-        let key_files_refused = Gauge::default();
-        registry.register(
+        let verdicts = || Tally::of(v1::DenialReason::as_str_name).with_unspecified_as("GRANTED");
+        Metrics {
+            calls: Calls::new(),
+            sale_verdicts: verdicts(),
+            check_verdicts: verdicts(),
+            sessions_opened: BySiteType::new(),
+            slip_outcomes: Tally::of(v1::SlipOutcome::as_str_name),
+            slip_rejections: Tally::of(v1::SlipRejection::as_str_name),
+            lookups_refused: Counter::default(),
+            key_files_refused: Gauge::default(),
+        }
+    }
+
+    fn page(&self, now: &Reading) -> Page {
+        let mut page = Page::new("quorate_gateway", now.uptime, now.certificate.as_ref());
+        page.gauge(
             "key_files_refused",
             "1 if changed files with keys or peppers cannot be used",
-            key_files_refused.clone(),
+            self.key_files_refused.get(),
         );
-        quorate_link::log::register(&mut registry);
-        Metrics {
-            certificate: CertificateMetrics::register(&mut registry),
-            registry,
-            lookups_refused,
-            key_files_refused,
-        }
+        add_cluster(&mut page, now);
+        self.add_calls(&mut page);
+        self.add_results(&mut page);
+        self.add_admission(&mut page, now.admission.as_ref());
+        page
     }
 
-    fn text(&self, certificate: &CertificateState) -> Result<String, fmt::Error> {
-        self.certificate.set(certificate);
-        let mut text = String::new();
-        encode(&mut text, &self.registry)?;
-        Ok(text)
+    fn add_calls(&self, page: &mut Page) {
+        page.counters(
+            "calls_total",
+            "Calls by `method` and `site_type`, including those of browser tills and those that were rejected. A stream counts when \
+             its answer begins",
+            self.calls.counts(),
+        );
+        page.counters(
+            "call_errors_total",
+            "Calls that failed, by `method`, `site_type` and `reason`: one of the error table, CANCELLED if the caller left, or OTHER",
+            self.calls.errors(),
+        );
+        page.histograms(
+            "call_duration_seconds",
+            "Time from the arrival of a call to its answer or error, by `method` and `site_type`",
+            self.calls.durations(),
+        );
+        page.counters(
+            "sales_total",
+            "Attempts of logged-in terminals to record a sale, by `result`: decided (granted or denied), invalid (the terminal's \
+             fault), rejected (overload), failed (nothing was recorded) or unknown (it may have been)",
+            self.calls.sales(),
+        );
     }
-}
 
-/// Serves until the task is aborted. A new connection is always accepted, so idle clients cannot keep a probe waiting.
-pub(crate) async fn serve(
-    metrics: Arc<Metrics>,
-    certificates: Arc<Certificates>,
-    readiness: Arc<Readiness>,
-    listener: TcpListener,
-    env: Env,
-) {
-    let mut connections: VecDeque<TaskHandle> = VecDeque::new();
-    loop {
-        let socket = match listener.accept().await {
-            Ok((socket, _)) => socket,
-            Err(error) => {
-                tracing::warn!(%error, "cannot accept a metrics connection");
-                env.sleep(limits::PUBLIC_ACCEPT_PAUSE).await;
-                continue;
-            }
+    fn add_results(&self, page: &mut Page) {
+        let verdicts = |call: &'static str, tally: &Tally| {
+            let series = tally.series("verdict").into_iter();
+            series.map(move |(verdict, count)| ([label("call", call), verdict].concat(), count))
         };
-        let (metrics, certificates) = (metrics.clone(), certificates.clone());
-        let (readiness, timer) = (readiness.clone(), env.clone());
-        if connections.len() >= limits::METRICS_CONNECTIONS_MAX
-            && let Some(oldest) = connections.pop_front()
-        {
-            oldest.abort();
-        }
-        connections.push_back(env.spawn("metrics-connection", async move {
-            let served = serve_connection(metrics, certificates, readiness, socket);
-            // Collectors poll rarely and can reconnect.
-            let _ = timer
-                .timeout(limits::METRICS_CONNECTION_TIME_MAX, served)
-                .await;
-        }));
+        page.counters(
+            "verdicts_total",
+            "Decisions by `call` (sale or check) and `verdict`: GRANTED, or the reason of the denial. Repeated answers are not counted",
+            verdicts("sale", &self.sale_verdicts).chain(verdicts("check", &self.check_verdicts)),
+        );
+        page.counters(
+            "sessions_opened_total",
+            "Logins of terminals, by `site_type`",
+            self.sessions_opened.series(),
+        );
+        page.counters(
+            "slips_total",
+            "Paper sales that terminals have uploaded, by `outcome`",
+            self.slip_outcomes.series("outcome"),
+        );
+        page.counters(
+            "slips_rejected_total",
+            "Those that were rejected, by `reason`",
+            self.slip_rejections.series("reason"),
+        );
+    }
+
+    fn add_admission(&self, page: &mut Page, admission: Option<&GetAdmissionResponse>) {
+        page.counters(
+            "rejections_total",
+            "Calls that were rejected as OVERLOADED, by `site_type`",
+            self.calls.rejections(),
+        );
+        page.gauge(
+            "admission_limit",
+            "Calls of terminals that this gateway serves at once; it falls when calls are slow",
+            admission.map(|it| it.places),
+        );
+        page.gauge(
+            "calls_in_progress",
+            "Calls of terminals that are being served",
+            admission.map(|it| it.site_types.iter().map(|it| it.serving).sum::<u32>()),
+        );
+        page.gauge(
+            "calls_waiting",
+            "Calls of terminals that wait for admission",
+            admission.map(|it| it.site_types.iter().map(|it| it.waiting).sum::<u32>()),
+        );
+        page.counter(
+            "lookups_refused_total",
+            "Look-ups of people that were refused, because the device had made too many without selling",
+            self.lookups_refused.get(),
+        );
     }
 }
 
-async fn serve_connection(
-    metrics: Arc<Metrics>,
-    certificates: Arc<Certificates>,
-    readiness: Arc<Readiness>,
-    socket: TcpStream,
-) {
-    let service = service_fn(move |request: Request<Incoming>| {
-        let text = || metrics.text(&certificates.state());
-        ready(Ok::<_, Infallible>(respond(
-            text,
-            readiness.state(),
-            &request,
-        )))
-    });
-    let connection = http1::Builder::new()
-        .keep_alive(false)
-        .serve_connection(TokioIo::new(socket), service);
-    if let Err(error) = connection.await {
-        tracing::debug!(%error, "a metrics connection failed");
-    }
-}
-
-fn respond(
-    metrics: impl FnOnce() -> Result<String, fmt::Error>,
-    readiness: State,
-    request: &Request<Incoming>,
-) -> Response<String> {
-    let answer = |status, text: String| {
-        let mut response = Response::new(text);
-        *response.status_mut() = status;
-        response
-    };
-    match (request.method(), request.uri().path()) {
-        (&Method::GET | &Method::HEAD, "/metrics") => match metrics() {
-            Ok(text) => {
-                let mut response = answer(StatusCode::OK, text);
-                let format = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-                let format = HeaderValue::from_static(format);
-                response.headers_mut().insert(CONTENT_TYPE, format);
-                response
-            }
-            Err(error) => answer(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),
-        },
-        // HAProxy probes with OPTIONS by default.
-        (&Method::GET | &Method::HEAD | &Method::OPTIONS, "/ready") => match readiness {
-            Ok(()) => answer(StatusCode::OK, "ready\n".to_owned()),
-            Err(why) => answer(
-                StatusCode::SERVICE_UNAVAILABLE,
-                format!("not ready: {why}\n"),
-            ),
-        },
-        (_, "/metrics" | "/ready") => {
-            answer(StatusCode::METHOD_NOT_ALLOWED, "use GET\n".to_owned())
-        }
-        _ => answer(
-            StatusCode::NOT_FOUND,
-            "metrics are at /metrics\n".to_owned(),
-        ),
-    }
+fn add_cluster(page: &mut Page, now: &Reading) {
+    page.gauge("ready", "1 while `/ready` succeeds", now.is_ready);
+    let nodes = now.nodes.iter();
+    page.gauges(
+        "node_connected",
+        "1 if this gateway is connected to the `node`",
+        nodes.map(|(node, is_connected)| (label("node", node), *is_connected)),
+    );
+    page.gauge(
+        "shards_unreachable",
+        "Data shards to whose last known leader this gateway is not connected",
+        now.shards_unreachable,
+    );
+    page.gauge(
+        "last_backup_timestamp_seconds",
+        "Unix time at which the last backup was completed, by the audit log; 0 if there is none. Absent until the log is read",
+        now.last_backup_ms.map(|ms| ms / 1000),
+    );
+    page.gauge(
+        "public_data_complete",
+        "1 once the sites of every shard are known. Only in gateways that serve the public",
+        now.serves_public.then_some(now.public_data_age.is_some()),
+    );
+    page.gauge(
+        "public_data_age_seconds",
+        "Upper bound of the age of the stock that the public sees, once it is complete",
+        now.public_data_age,
+    );
 }

@@ -23,6 +23,7 @@ mod tests;
 use std::{
     future::{Future, ready},
     sync::Arc,
+    time::Duration,
 };
 
 use futures_util::FutureExt as _;
@@ -36,7 +37,18 @@ use crate::{
     sites::Snapshot,
 };
 use app::App;
+use freshness::Freshness;
 use response::Body;
+
+/// Upper bound of the age of what the public sees; `None` until the sites of every shard are known. `now` is by the monotonic clock.
+pub(crate) fn data_age(
+    directory: &Directory,
+    snapshot: &Snapshot,
+    now: Duration,
+) -> Option<Duration> {
+    let freshness = Freshness::of_cluster(directory, snapshot, now);
+    freshness.lag_ms.map(Duration::from_millis)
+}
 
 /// Serves until `shutdown`, then finishes the requests in progress. `share`: `None` if this process serves nobody else.
 pub(crate) async fn serve(

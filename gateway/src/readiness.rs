@@ -123,23 +123,19 @@ impl Readiness {
     /// `led_at`: when a leader was last reachable, by the monotonic clock.
     fn assess(
         &self,
-        Dispatcher {
-            directory, nodes, ..
-        }: &Dispatcher,
+        shards: &Dispatcher,
         auth: Option<&Auth>,
         led_at: &mut Option<Duration>,
     ) -> State {
-        let map = directory.view().ok_or(NotReady::NoView)?;
+        let nodes = &shards.nodes;
+        let map = shards.directory.view().ok_or(NotReady::NoView)?;
         let Some(auth) = auth else {
             return Ok(());
         };
         if let Some(pepper) = auth.missing_pepper() {
             return Err(NotReady::Pepper(pepper));
         }
-        let is_led = |info: &ShardInfo| {
-            let leader = directory.leader(info.shard);
-            leader.is_some_and(|leader| nodes.is_open(leader.node))
-        };
+        let is_led = |info: &ShardInfo| shards.reaches_leader(info.shard);
         if map.shards().iter().any(is_led) {
             *led_at = Some(self.now());
         }

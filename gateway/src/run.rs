@@ -6,7 +6,7 @@ use futures_util::{
     FutureExt as _,
     future::{BoxFuture, try_join3},
 };
-use quorate_link::{Certificates, ClientAuth, Env, ServerLimits, TaskHandle};
+use quorate_link::{Certificates, ClientAuth, Env, ServerLimits, TaskHandle, monitoring};
 use tokio::{net::TcpListener, sync::oneshot};
 
 use crate::{
@@ -18,7 +18,7 @@ use crate::{
     dispatch::Dispatcher,
     http::http1,
     lockout::Lockout,
-    metrics::{self, Metrics},
+    metrics::{LastBackup, Metrics, Monitor},
     nodes::{self, GrpcDial, Nodes},
     public,
     quota::{Lookups, PaperSales},
@@ -126,14 +126,30 @@ async fn run_until(
     };
     tasks.push(env.spawn("nodes", nodes.clone().run(config.seeds)));
     let auth = shared.as_ref().map(|shared| shared.auth.clone());
-    tasks.push(env.spawn("readiness", readiness.clone().run(dispatcher, auth)));
+    tasks.push(env.spawn("readiness", readiness.clone().run(dispatcher.clone(), auth)));
     let rotation = certificates.clone().follow(config.tls.changes);
     tasks.push(env.spawn("certificates", rotation));
-    if let Some(listener) = metrics_listener {
-        let (certificates, readiness) = (certificates.clone(), readiness.clone());
-        let serve = metrics::serve(metrics, certificates, readiness, listener, env.clone());
-        tasks.push(env.spawn("metrics", serve));
+    let last_backup = Arc::<LastBackup>::default();
+    if shared.is_some() {
+        tasks.push(env.spawn("backups", last_backup.clone().follow(dispatcher.clone())));
     }
+    let monitor = Arc::new(Monitor {
+        metrics,
+        certificates: certificates.clone(),
+        readiness: readiness.clone(),
+        admission: shared.as_ref().map(|shared| shared.admission.clone()),
+        last_backup,
+        public_data_age: public.is_some().then(|| {
+            let (directory, snapshot, env) = (directory.clone(), snapshot.clone(), env.clone());
+            Box::new(move || public::data_age(&directory, &snapshot, env.monotonic())) as _
+        }),
+        shards: dispatcher,
+        started_at: env.monotonic(),
+    });
+    let monitoring = metrics_listener.map(|it| monitoring::Server::start(it, monitor, &env));
+    let _monitoring = monitoring
+        .transpose()
+        .map_err(|error| GatewayError::Serve(Box::new(error)))?;
 
     let listening = Listening {
         terminals,

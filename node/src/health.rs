@@ -29,6 +29,14 @@ pub(crate) struct Condition {
     pub(crate) disk_full: bool,
 }
 
+/// The health at one time, for metrics and probes.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct HealthReport {
+    pub(crate) condition: Condition,
+    pub(crate) space: Option<DiskSpace>,
+    pub(crate) is_address_wrong: bool,
+}
+
 #[derive(Default)]
 struct State {
     /// As of the last check.
@@ -89,6 +97,17 @@ impl Health {
         let faults = [state.hang_fault(now), state.space_fault(now)];
         let faults = faults.into_iter().flatten();
         faults.chain(state.address_fault.clone()).collect()
+    }
+
+    /// Checks the condition now: a disk that hangs may block the task that usually does.
+    pub(crate) fn report(&self, log: &LogQueue) -> HealthReport {
+        self.check(log.write_in_progress());
+        let state = self.state();
+        HealthReport {
+            condition: state.condition,
+            space: state.space,
+            is_address_wrong: state.address_fault.is_some(),
+        }
     }
 
     /// Counts a gateway as long as the returned stream lives.

@@ -470,10 +470,20 @@ pub(crate) const OUTBOX_LAG_BUCKETS: [f64; 12] = [
 
 // Metrics and open files.
 
-/// Open connections for metrics. A few collectors poll every few seconds.
-pub(crate) const METRICS_CONNECTIONS_MAX: usize = 8;
-/// Longest duration of such a connection. Collectors reconnect.
-pub(crate) const METRICS_CONNECTION_TIME_MAX: Duration = Duration::from_secs(60);
+/// Upper bounds of the histogram buckets for syncs and commands, seconds: from a fast disk to one that is about to hang.
+pub(crate) const DURATION_BUCKETS: [f64; 12] = [
+    0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5,
+];
+
+/// How often RocksDB's statistics are read. A scrape gets the last ones, because reading them may wait for the disk.
+pub(crate) const ENGINE_STATS_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How often a node checks whether its shards have a majority, for its log.
+pub(crate) const MAJORITY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long it then waits before it logs a change, so that shards which lose or elect their leaders together share one line.
+/// Longer than two elections.
+pub(crate) const MAJORITY_REPORT_DELAY: Duration = Duration::from_secs(3);
 
 /// Files that a node may have open at the same time: the tables of both databases, connections, and tables that are being
 /// written.

@@ -8,6 +8,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use quorate_link::env::Env;
 use quorate_link::identity::Role;
+use quorate_link::monitoring;
 use quorate_link::rotation::Certificates;
 use quorate_link::tls::{ClientAuth, TlsError};
 use tokio::net::TcpListener;
@@ -15,13 +16,14 @@ use tokio::sync::oneshot;
 
 use crate::config::{ClusterConfigError, NodeConfig};
 use crate::failure::StartError;
+use crate::monitor::Monitor;
 use crate::running::{NodeParts, RunningNode};
-use crate::shard::Upkeep;
+use crate::shard::{Upkeep, run_majority_watch};
 use crate::storage::{
     DirectoryLock, DiskIdentity, DiskSecret, FormatError, IdentityError, LockError, RocksEngine,
     StorageError, format, owner,
 };
-use crate::transport::{self, MetricsServer, NodeCalls};
+use crate::transport::{self, NodeCalls};
 
 /// Why a node did not start, or stopped.
 #[derive(Debug, thiserror::Error)]
@@ -140,6 +142,19 @@ async fn run_until(
         ),
         None => None,
     };
+    let is_disk_new = DiskIdentity::read(&config.data_dir)?.is_none();
+    let monitor = Monitor::new(
+        config.node_id,
+        Arc::clone(&certificates),
+        is_disk_new,
+        env.clone(),
+    );
+    // Before the databases: recovering them can take longer than a liveness probe waits.
+    let monitoring =
+        metrics_listener.map(|it| monitoring::Server::start(it, monitor.clone(), &env));
+    let _monitoring = monitoring
+        .transpose()
+        .map_err(|error| NodeError::Serve(error.to_string()))?;
     let identity = open_identity(&config, &env)?;
     format::mark_current(&config.data_dir)?;
     let storage_failed = |error: StorageError| NodeError::Storage {
@@ -148,6 +163,8 @@ async fn run_until(
     };
 
     let engine = RocksEngine::open(&config.data_dir, config.storage).map_err(storage_failed)?;
+    let engine = Arc::new(engine);
+    let monitored_engine = Arc::downgrade(&engine);
     let addresses = config.cluster.addresses(&config.seeds);
     let calls = NodeCalls::new(
         config.cluster.cluster_id.clone(),
@@ -163,7 +180,7 @@ async fn run_until(
         disk_secret: identity.secret.0,
         founding: config.bootstrap,
         supported: config.supported,
-        engine: Arc::new(engine),
+        engine,
         calls: Arc::new(calls),
         addresses,
         upkeep: upkeep(&config),
@@ -174,15 +191,12 @@ async fn run_until(
         StartError::Storage(error) => storage_failed(error),
         StartError::Version(_) => NodeError::Version(error.to_string()),
     })?;
-    if let Some(listener) = metrics_listener {
-        let server = Arc::new(MetricsServer {
-            replicas: Arc::clone(&node.replicas),
-            metrics: Arc::clone(&node.metrics),
-            certificates: Arc::clone(&certificates),
-            env: env.clone(),
-        });
-        env.spawn("metrics listener", server.run(listener));
+    if config.metrics_listen.is_some() {
+        let follow = monitor.follow(Arc::downgrade(&node), monitored_engine);
+        env.spawn("monitor", follow);
     }
+    let majorities = run_majority_watch(Arc::clone(&node.replicas));
+    let majorities = env.spawn("majority watch", majorities);
     let rotation = Arc::clone(&certificates).follow(config.tls.changes);
     let rotation = env.spawn("certificates", rotation);
 
@@ -197,6 +211,7 @@ async fn run_until(
     };
     let served = transport::serve(listener, certificates, Arc::clone(&node), stop).await;
     rotation.abort();
+    majorities.abort();
     // The database must be closed before the process exits.
     node.shutdown().await;
     if let Some(cause) = node.failed() {

@@ -20,7 +20,7 @@ use crate::clock::NodeClock;
 use crate::config::ClusterConfig;
 use crate::contacts::Contacts;
 use crate::failure::{Failure, StartError};
-use crate::health::Health;
+use crate::health::{Health, HealthReport};
 use crate::limits;
 use crate::links::{Headers, PeerLinks};
 use crate::metrics::Metrics;
@@ -76,7 +76,6 @@ pub struct RunningNode {
     pub(crate) admission: Arc<Admission>,
     pub(crate) system: Arc<System>,
     pub(crate) links: Arc<PeerLinks>,
-    pub(crate) metrics: Arc<Metrics>,
     pub(crate) failure: Failure,
     pub(crate) headers: Headers,
     /// Limits the snapshots that are received at the same time.
@@ -105,6 +104,8 @@ impl RunningNode {
             RollbackDetector::open(&*parts.engine, parts.incarnation, &parts.disk_secret)?;
         let (queue, committer) =
             LogCommitter::new(Arc::clone(&parts.engine), Arc::clone(&rollback));
+        let metrics = Arc::new(Metrics::new());
+        let committer = committer.with_metrics(Arc::clone(&metrics), env.clone());
         let committer = run_committer(committer, &env, failure.clone())?;
 
         let cluster_id = &parts.cluster.cluster_id;
@@ -131,6 +132,7 @@ impl RunningNode {
             health: Health::new(env.clone()),
             contacts: Contacts::default(),
             failure: failure.clone(),
+            metrics: Arc::clone(&metrics),
         });
         system.recall_view(&*parts.engine)?;
         let headers = Headers {
@@ -164,13 +166,12 @@ impl RunningNode {
         );
         replicas.open_recorded().await?;
         let node = Arc::new(Self {
-            admission: Admission::new(env.clone()),
+            admission: Admission::new(metrics, env.clone()),
             env,
             engine: Arc::clone(&parts.engine),
             replicas,
             system,
             links,
-            metrics: Arc::new(Metrics::new()),
             failure,
             headers,
             incoming_snapshots: Semaphore::new(limits::INCOMING_SNAPSHOTS_MAX),
@@ -224,8 +225,13 @@ impl RunningNode {
         env.spawn("reconnections", run_reconnections(replicas(), links()));
         env.spawn("leadership guard", run_leadership_guard(replicas()));
         env.spawn("flusher", run_flusher(replicas(), parts.upkeep));
-        let relays = run_outbox_relays(replicas(), Arc::clone(&self.metrics));
+        let relays = run_outbox_relays(replicas(), Arc::clone(&self.system.metrics));
         env.spawn("outbox relays", relays);
+    }
+
+    /// The health of this node now.
+    pub(crate) fn health_report(&self) -> HealthReport {
+        self.system.health.report(&self.queue)
     }
 
     /// The fatal error that stopped the node; `None` while it runs.

@@ -15,6 +15,7 @@ mod gateways;
 mod identity;
 mod lost_shard;
 mod migration;
+mod monitoring;
 mod other_languages;
 mod page;
 mod paper;

@@ -95,9 +95,8 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
             "gateway/client/src/public",
             "gateway/src/admission/",
             "gateway/src/http/http1",
-            "gateway/src/metrics.rs",
             "gateway/src/public/",
-            "node/src/transport/",
+            "proto/link/src/monitoring/",
         ],
     },
     ForeignCrate {

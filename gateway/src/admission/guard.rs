@@ -26,6 +26,7 @@ use crate::{
     auth::{Auth, Session},
     errors, limits,
     lockout::Lockout,
+    metrics::{CallEnd, Metrics},
     readiness::Readiness,
 };
 
@@ -41,6 +42,7 @@ pub(crate) struct Gate {
     pub(crate) waits: Arc<OpenCalls>,
     pub(crate) lockout: Arc<Lockout>,
     pub(crate) readiness: Arc<Readiness>,
+    pub(crate) metrics: Arc<Metrics>,
     pub(crate) env: Env,
 }
 
@@ -85,6 +87,9 @@ where
         let Guard { mut service, gate } = self.clone();
         async move {
             let (owner, session) = gate.identify(&request);
+            let site_type = session.as_ref().ok().map(|it| it.site.site_type);
+            let calls = &gate.metrics.calls;
+            let meter = calls.start(request.uri().path(), site_type, &gate.env);
             let peer = request.extensions().get::<PeerInfo>().cloned();
             let counted = gate.admission.floods.count(owner, peer).await;
             let Admitted {
@@ -93,7 +98,10 @@ where
                 permit,
             } = match gate.admit(request, owner, session).await {
                 Ok(admitted) => admitted,
-                Err(status) => return Ok(status.into_http()),
+                Err(status) => {
+                    meter.finish(CallEnd::Failed(errors::own_reason(&status)));
+                    return Ok(status.into_http());
+                }
             };
             let response = service.call(request).await.map(response_with_reason)?;
             let response = gate.with_readiness(response);
@@ -104,6 +112,7 @@ where
                 permit.answered();
                 counted.served();
             }
+            meter.finish(end_of(&response));
             Ok(call.answer(response))
         }
         .boxed()
@@ -255,6 +264,14 @@ fn takes_a_stream(path: &str) -> bool {
     .any(|method| path.ends_with(method))
 }
 
+fn end_of(response: &Response<Body>) -> CallEnd {
+    if response.headers().contains_key(Status::GRPC_STATUS) {
+        let status = response.extensions().get::<Status>();
+        return CallEnd::Failed(status.and_then(errors::own_reason));
+    }
+    CallEnd::Answered
+}
+
 fn response_with_reason(response: Response<Body>) -> Response<Body> {
     match Status::from_header_map(response.headers()) {
         Some(status) if status.code() == Code::OutOfRange => with_reason(status).into_http(),
@@ -347,6 +364,7 @@ mod tests {
                 env.clone(),
             )),
             readiness: Readiness::new(Ok(()), env.clone()),
+            metrics: Arc::new(Metrics::new()),
             env,
         }
     }
@@ -389,6 +407,17 @@ mod tests {
         };
         assert_eq!(owner([192, 0, 2, 1]), owner([192, 0, 2, 2]));
         assert_ne!(owner([192, 0, 2, 1]), owner([198, 51, 100, 1]));
+    }
+
+    #[test]
+    fn every_error_is_counted_by_its_reason() {
+        for reason in ErrorReason::ALL.iter().copied() {
+            let status = errors::wrong_field(reason, "OVERLOADED", "INTERNAL");
+            assert_eq!(end_of(&status.into_http()), CallEnd::Failed(Some(reason)));
+        }
+        let foreign = Status::unimplemented("no such method").into_http();
+        assert_eq!(end_of(&foreign), CallEnd::Failed(None));
+        assert_eq!(end_of(&Response::default()), CallEnd::Answered);
     }
 
     #[test]

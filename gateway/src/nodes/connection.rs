@@ -19,7 +19,10 @@ use futures_util::{
     future::{Either, pending, select, try_join},
     stream::{self, BoxStream},
 };
-use quorate_link::{Env, client::cause_of};
+use quorate_link::{
+    Env,
+    client::{LoggedCauses, cause_of},
+};
 use quorate_proto::{
     ids::NodeId,
     internal::{CommandFrame, ReplyFrame},
@@ -104,8 +107,7 @@ pub(super) async fn maintain(
     connected: Arc<Connected>,
 ) {
     let mut backoff = Backoff::new();
-    // Once for each outage, and again if the node turns out to be of another founding.
-    let mut reported = None;
+    let mut logged = LoggedCauses::default();
     loop {
         let end = match context.dial.dial(Some(node), &address).await {
             Ok(connection) => match introduce(&context, &connection, &connected).await {
@@ -117,7 +119,7 @@ pub(super) async fn maintain(
         // The node had accepted commands: the next failure is reported again.
         if pipeline.is_open() {
             backoff.reset();
-            reported = None;
+            logged = LoggedCauses::default();
         }
         pipeline.close();
         let is_foreign = matches!(end, ConnectionEnd::OtherFounding);
@@ -126,9 +128,9 @@ pub(super) async fn maintain(
         } else {
             Contact::Lost
         });
-        if reported < Some(is_foreign) {
-            reported = Some(is_foreign);
-            let (node, error) = (node.get(), cause_of(&end));
+        let error = cause_of(&end);
+        if logged.is_new(&error) {
+            let node = node.get();
             if is_foreign {
                 tracing::error!(node, address, error, "a node is ignored");
             } else {

@@ -111,9 +111,6 @@ impl App {
 
     /// How old the data is.
     pub(super) fn freshness(&self) -> Freshness {
-        let view = self.directory.view();
-        let shards = view.iter().flat_map(|view| view.shards());
-        let shards = shards.map(|shard| shard.shard);
-        Freshness::of(shards, &self.snapshot.feeds(), self.env.monotonic())
+        Freshness::of_cluster(&self.directory, &self.snapshot, self.env.monotonic())
     }
 }

@@ -4,7 +4,10 @@ use std::{collections::BTreeMap, time::Duration};
 
 use quorate_proto::ids::ShardId;
 
-use crate::sites::FeedStatus;
+use crate::{
+    directory::Directory,
+    sites::{FeedStatus, Snapshot},
+};
 
 /// The age of the data of all shards together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,6 +31,17 @@ pub(super) fn lag_ms(feed: &FeedStatus, now: Duration) -> u64 {
 }
 
 impl Freshness {
+    /// Of the shards of the newest view. `now` is by the monotonic clock.
+    pub(super) fn of_cluster(
+        directory: &Directory,
+        snapshot: &Snapshot,
+        now: Duration,
+    ) -> Freshness {
+        let view = directory.view();
+        let shards = view.iter().flat_map(|view| view.shards());
+        Freshness::of(shards.map(|shard| shard.shard), &snapshot.feeds(), now)
+    }
+
     /// `now` is by the monotonic clock.
     pub(super) fn of(
         shards: impl Iterator<Item = ShardId>,

@@ -596,6 +596,16 @@ impl Admin for Services {
         Ok(Response::new(Box::pin(rows)))
     }
 
+    async fn record_backup(
+        &self,
+        request: Request<quorate_proto::admin::RecordBackupRequest>,
+    ) -> Result<Response<quorate_proto::admin::RecordBackupResponse>, Status> {
+        let call = self.admit(&request, &permissions::RECORD_BACKUP).await?;
+        let subject = format!("backup {}", request.get_ref().backup);
+        call.record(&self.shared, &subject).await?;
+        Ok(Response::new(quorate_proto::admin::RecordBackupResponse {}))
+    }
+
     type RestoreBackupStream = BoxStream<'static, Result<RestoreBackupResponse, Status>>;
 
     async fn restore_backup(

@@ -43,6 +43,8 @@ impl Ration for Services {
             let (session, kind) = (&call.session, LookupKind::Read);
             shared.lookups.give_back(session, kind, sale.citizen);
         })?;
+        let denial = verdict.answer.denied.map_or(0, i32::from);
+        shared.metrics.check_verdicts.add(denial);
         let reader = shared.reader(sale.program, Some(sale.site.code));
         let verdict = answers::verdict(verdict, &reader, &person.warnings);
         Ok(Response::new(CheckResponse {
@@ -83,6 +85,10 @@ impl Ration for Services {
             repeated,
             undone_at_ms,
         } = recorded.answer;
+        if !repeated {
+            let denial = verdict.denied.map_or(0, i32::from);
+            shared.metrics.sale_verdicts.add(denial);
+        }
         if verdict.denied.is_none() && undone_at_ms.is_none() {
             match repeated {
                 false => shared.lookups.sold(&call.session, sale.citizen),

@@ -76,6 +76,7 @@ pub(crate) async fn serve(
         waits,
         lockout: shared.lockout.clone(),
         readiness: shared.readiness.clone(),
+        metrics: shared.metrics.clone(),
         env: env.clone(),
     };
     let services = Services { shared };

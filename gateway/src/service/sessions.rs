@@ -136,6 +136,7 @@ impl Sessions for Services {
         })?;
         let sealing_key = keys.published();
         let (paper_list_key, previous_paper_list_key) = shared.paper_list_keys(&site_code)?;
+        shared.metrics.sessions_opened.add(site.site_type);
         Ok(Response::new(OpenSessionResponse {
             token,
             expires_at: Some(timestamp(session.expires_ms)),

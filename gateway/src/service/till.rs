@@ -73,6 +73,7 @@ pub(crate) async fn serve(
         waits: OpenCalls::new(env.clone()),
         lockout: shared.lockout.clone(),
         readiness: shared.readiness.clone(),
+        metrics: shared.metrics.clone(),
         env: env.clone(),
     };
     let services = Services { shared };

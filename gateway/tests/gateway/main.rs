@@ -9,6 +9,7 @@ mod floods;
 mod http_client;
 mod lockout;
 mod logs;
+mod metrics;
 mod nodes;
 mod operators;
 mod people;

@@ -11,6 +11,7 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
+use quorate_link::client::LoggedCauses;
 use quorate_link::env::Env;
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::{Envelope, SessionEnd, SnapshotFrame, SnapshotReply, envelope};
@@ -265,7 +266,7 @@ impl Link {
 async fn keep_connected(headers: Headers, node: NodeId, link: Arc<Link>) {
     let system = &*headers.system;
     let mut pause = limits::RECONNECT_PAUSE_MIN;
-    let mut reachable = true;
+    let mut logged = LoggedCauses::default();
     loop {
         let ended = tokio::select! {
             biased;
@@ -275,11 +276,10 @@ async fn keep_connected(headers: Headers, node: NodeId, link: Arc<Link>) {
         match ended {
             Ok(()) => {
                 pause = limits::RECONNECT_PAUSE_MIN;
-                reachable = true;
+                logged = LoggedCauses::default();
             }
             Err(error) => {
-                // Logged once until the node is reachable again.
-                if std::mem::replace(&mut reachable, false) {
+                if logged.is_new(&error.detail) {
                     tracing::warn!(%error, "cannot connect to a node; retrying");
                 }
                 pause = (2 * pause).min(limits::RECONNECT_PAUSE_MAX);

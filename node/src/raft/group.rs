@@ -152,6 +152,8 @@ pub(crate) struct Group {
     pub(super) opened_at: Duration,
     /// When the leader sent its last message, milliseconds; 0 if it sent none since then.
     pub(super) led_at_ms: AtomicU64,
+    /// The highest log index that a leader has reported as committed since then.
+    pub(super) leader_committed: AtomicU64,
 }
 
 impl Group {
@@ -243,6 +245,7 @@ impl Group {
             silence_max: silence_max(env),
             opened_at: env.monotonic(),
             led_at_ms: AtomicU64::new(0),
+            leader_committed: AtomicU64::new(0),
             env: env.clone(),
         })
     }

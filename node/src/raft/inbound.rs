@@ -103,6 +103,7 @@ impl Inbound {
         group: Arc<Group>,
         request: AppendEntriesRequest<TypeConfig>,
     ) {
+        group.note_committed(&request);
         group.note_leader(&request.vote);
         match group.answer_asleep(&request) {
             Some(result) => {
@@ -122,6 +123,7 @@ impl Inbound {
         group: &Arc<Group>,
         request: AppendEntriesRequest<TypeConfig>,
     ) {
+        group.note_committed(&request);
         group.note_leader(&request.vote);
         if let Err(detail) = group.check_replay(&request) {
             self.sessions.remove(&message.session);

@@ -29,6 +29,7 @@ mod split;
 mod state_machine;
 mod stopped;
 mod types;
+mod vitals;
 
 pub(crate) use codec::AppliedPoint;
 pub(crate) use group::{CheckedProposal, Group, GroupParts, Pending, Proposed, ReadRefused};
@@ -45,3 +46,4 @@ pub(crate) use snapshot::SnapshotThrottle;
 pub(crate) use split::prepared_replica;
 pub(crate) use stopped::{last_entry, pending_splits, read_to_last_entry};
 pub(crate) use types::{Applied, MemberAddress};
+pub(crate) use vitals::Vitals;

@@ -36,7 +36,7 @@ impl Group {
         (led_at_ms > 0).then(|| Duration::from_millis(led_at_ms))
     }
 
-    fn was_led_within(&self, time: Duration) -> bool {
+    pub(super) fn was_led_within(&self, time: Duration) -> bool {
         let now = self.env.monotonic();
         self.led_at().is_some_and(|at| now < at + time)
     }

@@ -3,12 +3,13 @@
 //! `replica_set` opens the replicas, which `hosted` lists on the disk. Each shard has a `request_queue`: `proposer`
 //! turns queued commands into log entries, and `reader` answers queued queries. `outbox_relay` delivers sales to the
 //! shards of their sites, and `flusher` makes applied state durable. `heartbeats` keeps the leadership of all groups, and
-//! `handover` gives it to other nodes.
+//! `handover` gives it to other nodes. `majority` reports shards that have none.
 
 mod flusher;
 mod handover;
 mod heartbeats;
 mod hosted;
+mod majority;
 mod outbox_relay;
 mod policy;
 mod proposer;
@@ -21,6 +22,7 @@ pub(crate) use flusher::run_flusher;
 pub(crate) use handover::run_leadership_guard;
 pub(crate) use heartbeats::{run_heartbeats, run_reconnections};
 pub(crate) use hosted::{Hosted, stored_shards};
+pub(crate) use majority::{ShardHealth, run_majority_watch};
 pub(crate) use outbox_relay::{ShardDelivery, deliver_locally, run_outbox_relays};
 pub(crate) use reader::answer_unconfirmed;
 pub(crate) use replica_set::{Leaders, ReplicaSet};

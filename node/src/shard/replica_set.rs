@@ -334,7 +334,7 @@ impl ReplicaSet {
     }
 
     /// Whether [`ReplicaSet::drain`] was called.
-    pub(super) fn is_draining(&self) -> bool {
+    pub(crate) fn is_draining(&self) -> bool {
         self.draining.load(Ordering::Relaxed)
     }
 
@@ -404,7 +404,11 @@ async fn watch_leadership(group: Arc<Group>, leaders: watch::Sender<Leaders>, sy
         }
         if let Some((replica, node)) = now.leader_replica.zip(now.leader) {
             let leader = (now.term, replica, node);
-            leaders.send_if_modified(|all| all.insert(group.shard(), leader) != Some(leader));
+            let is_new =
+                leaders.send_if_modified(|all| all.insert(group.shard(), leader) != Some(leader));
+            if is_new && node == system.this {
+                system.metrics.elections_won.inc();
+            }
         }
         if leadership.changed().await.is_err() {
             return;

@@ -7,11 +7,13 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use quorate_link::env::Env;
 use tokio::sync::{mpsc, oneshot};
 
 use super::engine::{Engine, RowOp, StorageError};
 use super::rollback::RollbackDetector;
 use crate::limits;
+use crate::metrics::Metrics;
 
 /// Called once the operation is durable or has failed.
 pub(crate) type Completion = Box<dyn FnOnce(Result<(), StorageError>) + Send>;
@@ -107,6 +109,8 @@ pub(crate) struct LogCommitter {
     rollback: Arc<RollbackDetector>,
     ops: mpsc::Receiver<Option<LogOp>>,
     steps: Arc<AtomicU64>,
+    /// Where the duration of each sync goes, and the clock for it.
+    timer: Option<(Arc<Metrics>, Env)>,
 }
 
 impl LogCommitter {
@@ -126,8 +130,15 @@ impl LogCommitter {
                 rollback,
                 ops: receiver,
                 steps,
+                timer: None,
             },
         )
+    }
+
+    /// Lets it time its syncs.
+    pub(crate) fn with_metrics(self, metrics: Arc<Metrics>, env: Env) -> Self {
+        let timer = Some((metrics, env));
+        Self { timer, ..self }
     }
 
     /// Runs until the queue is closed.
@@ -179,9 +190,16 @@ impl LogCommitter {
             rows.extend(counted);
             commits = Some(count);
         }
+        let timer = self.timer.as_ref().filter(|_| synced);
+        let started = timer.map(|(metrics, env)| (metrics, env, env.monotonic()));
         self.steps.fetch_add(1, Ordering::Relaxed);
         let written = self.engine.write_log(rows, synced).await;
         self.steps.fetch_add(1, Ordering::Relaxed);
+        if let Some((metrics, env, at)) = started {
+            metrics
+                .log_syncs
+                .observe(env.monotonic().saturating_sub(at));
+        }
         if let (Ok(()), Some(count)) = (&written, commits) {
             self.rollback.committed(count);
         }

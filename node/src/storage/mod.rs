@@ -33,7 +33,7 @@ pub(crate) use format::{Contents, FormatError};
 pub use identity::REPLACE_DISK;
 pub(crate) use identity::{DiskIdentity, DiskSecret, IdentityError};
 pub use rocks::RocksEngine;
-pub(crate) use rocks::SingleDatabase;
+pub(crate) use rocks::{DatabaseStats, EngineStats, SingleDatabase};
 pub(crate) use rollback::RollbackDetector;
 pub(crate) use thread::{flush, on_own_thread};
 pub use tuning::StorageTuning;

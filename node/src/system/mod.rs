@@ -24,6 +24,7 @@ use crate::contacts::Contacts;
 use crate::failure::Failure;
 use crate::health::Health;
 use crate::limits;
+use crate::metrics::Metrics;
 use crate::raft::Group;
 use crate::version::KnownVersion;
 
@@ -52,6 +53,7 @@ pub(crate) struct System {
     pub(crate) health: Health,
     pub(crate) contacts: Contacts,
     pub(crate) failure: Failure,
+    pub(crate) metrics: Arc<Metrics>,
 }
 
 impl System {

@@ -21,7 +21,7 @@ use tonic::{
     transport::{Channel, Endpoint},
 };
 
-pub use causes::cause_of;
+pub use causes::{LoggedCauses, cause_of};
 use connector::Connector;
 use names::Names;
 

@@ -8,6 +8,7 @@
 //! * [`aging`]: connections that end after some time, so that clients spread over new servers.
 //! * [`shares`]: places that clients share, such as connections, so that one address cannot take all of them.
 //! * [`log`]: a log that never stops or blocks the process.
+//! * [`monitoring`]: the server for metrics and probes.
 //! * [`sealing`]: encryption of national IDs on offline slips.
 //! * [`env`](mod@env): time, randomness and task spawning, passed explicitly. [`SetClock`] gives a trial cluster its
 //!   own wall clock.
@@ -29,6 +30,7 @@ mod handshakes;
 pub mod identity;
 pub mod limits;
 pub mod log;
+pub mod monitoring;
 pub mod operator;
 pub mod rotation;
 pub mod sealing;

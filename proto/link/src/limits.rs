@@ -68,6 +68,20 @@ pub const LOG_QUEUE_BYTES_MAX: usize = 1 << 20;
 /// How long a process that ends or panics waits for the destination of its log.
 pub const LOG_FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// Open connections for metrics and probes. Each ends after one answer; one that is still open when this many later ones have
+/// arrived is closed.
+pub const METRICS_CONNECTIONS_MAX: usize = 64;
+
+/// Longest duration of such a connection.
+pub const METRICS_CONNECTION_TIME_MAX: Duration = Duration::from_secs(60);
+
+/// Pause after `accept` failed on the listener for metrics. Each failure is logged.
+pub const METRICS_ACCEPT_PAUSE: Duration = Duration::from_secs(1);
+
+/// Different causes that are logged while one peer cannot be reached. An outage has two or three, such as a lost connection, a
+/// refused one, and an expired certificate.
+pub const CAUSES_LOGGED_MAX: usize = 8;
+
 /// Operators are warned this long before a certificate expires: enough to have an authority replaced everywhere.
 pub const EXPIRY_WARNING: Duration = Duration::from_secs(30 * 24 * 3600);
 

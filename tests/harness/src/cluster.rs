@@ -79,6 +79,8 @@ pub struct ClusterOptions {
     pub gateways: u16,
     /// Whether the gateways serve tills in browsers.
     pub serves_tills: bool,
+    /// Whether nodes and gateways serve metrics and probes.
+    pub serves_metrics: bool,
     /// Data shards.
     pub shards: u32,
     /// Units a week that [`PROGRAM`] allows.
@@ -115,6 +117,7 @@ impl ClusterOptions {
             rehearsed: false,
             gateways: 1,
             serves_tills: false,
+            serves_metrics: false,
             shards: 8,
             limit: 100,
             step_pause_ms: Some(0),
@@ -212,6 +215,7 @@ impl Cluster {
             zones: options.zones,
             gateways: options.gateways,
             serves_tills: options.serves_tills,
+            serves_metrics: options.serves_metrics,
             shards: options.shards,
             step_pause_ms: options.step_pause_ms,
             replace_silent_nodes_minutes: options.replace_silent_nodes_minutes,
@@ -457,6 +461,18 @@ impl Cluster {
     #[must_use]
     pub fn tills_address(&self, number: u16) -> Option<String> {
         self.files.tills_address(number)
+    }
+
+    /// `host:port` of the metrics and probes of each node; none without [`ClusterOptions::serves_metrics`].
+    #[must_use]
+    pub fn node_metrics_addresses(&self) -> &[String] {
+        &self.files.node_metrics
+    }
+
+    /// The same of each gateway.
+    #[must_use]
+    pub fn gateway_metrics_addresses(&self) -> &[String] {
+        &self.files.gateway_metrics
     }
 
     /// Reads the public API of a gateway, from 1.

@@ -8,6 +8,7 @@
 //! * [`rolling`]: restarts one process after the other, as in an upgrade.
 //! * [`shelves`]: stocks the sites before a run and checks their stock after it.
 //! * [`judge`]: compares a history with the cluster's own counts.
+//! * [`http`]: requests to metrics, probes and Prometheus.
 //! * [`machine`]: the machine, and the kernel's counters for a process.
 //! * [`need()`] and [`browser_script`]: Python or a browser, for the tests that use them.
 //! * [`targets`]: marks met and missed targets on a page of results.
@@ -19,6 +20,7 @@
 pub mod citizens;
 pub mod cli;
 pub mod cluster;
+pub mod http;
 pub mod judge;
 pub mod machine;
 mod need;

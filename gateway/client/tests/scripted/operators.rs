@@ -44,6 +44,13 @@ impl Admin for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn record_backup(
+        &self,
+        _: Request<admin::RecordBackupRequest>,
+    ) -> Result<Response<admin::RecordBackupResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn enroll_device(
         &self,
         _: Request<admin::EnrollDeviceRequest>,

@@ -5,6 +5,8 @@ use quorate_link::{
     OperatorRole::{self, Auditor, Cluster, Registrar, RuleMaker, Support},
 };
 
+use crate::metrics::LastBackup;
+
 /// What the audit log calls an attempt without the permission. Its subject is the action that was attempted.
 pub(super) const REFUSED: &str = "refused";
 
@@ -60,6 +62,7 @@ pub(super) const SET_CLOCK_BACK: Permission = permission("set-clock-back", &[Clu
 pub(super) const REPLACE_PEPPER: Permission = permission("replace-pepper", &[Cluster]);
 pub(super) const RETIRE_PEPPER: Permission = permission("retire-pepper", &[Cluster]);
 pub(super) const COPY_SHARDS: Permission = permission("copy-shards", &[Cluster]);
+pub(super) const RECORD_BACKUP: Permission = permission(LastBackup::ACTION, &[Cluster]);
 pub(super) const RESTORE_BACKUP: Permission = permission("restore-backup", &[Cluster]);
 
 pub(super) const LIST_AUDIT: Permission = permission("list-audit", &[Auditor]);

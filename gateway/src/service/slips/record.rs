@@ -99,7 +99,11 @@ impl Recorder {
         let permit = self.shared.admission.admit_slip(caller).await?;
         Ok(async move {
             let _permit = permit;
-            self.respond(slip).await
+            let response = self.respond(slip).await;
+            let metrics = &self.shared.metrics;
+            metrics.slip_outcomes.add(response.outcome);
+            metrics.slip_rejections.add(response.rejection);
+            response
         })
     }
 

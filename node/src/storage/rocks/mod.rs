@@ -3,6 +3,7 @@
 mod damage;
 mod options;
 mod single;
+mod stats;
 
 use std::fs::{self, File};
 use std::io;
@@ -20,6 +21,7 @@ use rocksdb::{
 };
 
 pub(crate) use single::SingleDatabase;
+pub(crate) use stats::{DatabaseStats, EngineStats};
 
 use crate::limits;
 

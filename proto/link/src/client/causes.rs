@@ -1,8 +1,22 @@
 //! Says why a connection failed, and what to do.
 
-use std::{error::Error, io, iter};
+use std::{collections::BTreeSet, error::Error, io, iter};
 
 use rustls::{AlertDescription, CertificateError};
+
+use crate::limits;
+
+/// The causes that were logged since a peer was last reached. The first one is rarely the one that lasts.
+#[derive(Debug, Default)]
+pub struct LoggedCauses(BTreeSet<String>);
+
+impl LoggedCauses {
+    /// Notes a cause, and returns whether it should be logged. Causes that differ only in numbers, such as times, are the same.
+    pub fn is_new(&mut self, cause: &str) -> bool {
+        let words = cause.replace(|it: char| it.is_ascii_digit(), "");
+        self.0.len() < limits::CAUSES_LOGGED_MAX && self.0.insert(words)
+    }
+}
 
 /// The message of `error` with its causes. The outermost message of a failed connection alone says only "transport error".
 #[must_use]
@@ -60,5 +74,22 @@ fn ours(alert: AlertDescription) -> Option<&'static str> {
             Some("it is malformed, or is that of an authority; issue it again")
         }
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_cause_of_an_outage_is_logged_once() {
+        let mut logged = LoggedCauses::default();
+        let causes = ["refused", "expired 5 s ago", "refused", "expired 16 s ago"];
+        assert_eq!(
+            causes.map(|cause| logged.is_new(cause)),
+            [true, true, false, false]
+        );
+        let others = (1..100).filter(|length| logged.is_new(&"x".repeat(*length)));
+        assert_eq!(others.count() + 2, limits::CAUSES_LOGGED_MAX);
     }
 }

@@ -79,6 +79,9 @@ pub(super) struct Files {
     pub(super) public_ports: Vec<u16>,
     /// Of the listeners for tills, by gateway, from 1; empty if there are none.
     till_ports: Vec<u16>,
+    /// `host:port` of the listeners for metrics, by node and by gateway; empty if there are none.
+    pub(super) node_metrics: Vec<String>,
+    pub(super) gateway_metrics: Vec<String>,
     clock: Option<ClockOptions>,
     step_pause_ms: Option<u16>,
     replace_silent_nodes_minutes: Option<u16>,
@@ -97,6 +100,7 @@ pub(super) struct Shape {
     pub(super) zones: Option<u16>,
     pub(super) gateways: u16,
     pub(super) serves_tills: bool,
+    pub(super) serves_metrics: bool,
     pub(super) shards: u32,
     pub(super) step_pause_ms: Option<u16>,
     pub(super) replace_silent_nodes_minutes: Option<u16>,
@@ -112,6 +116,7 @@ pub(super) struct NodeSettings {
     pub(super) listen: String,
     pub(super) advertise: String,
     pub(super) data_directory: &'static str,
+    pub(super) metrics_listen: Option<String>,
 }
 
 impl Files {
@@ -125,7 +130,10 @@ impl Files {
     ) -> anyhow::Result<Self> {
         let always = usize::from(2 * (shape.nodes + shape.gateways));
         let tills = usize::from(shape.gateways) * usize::from(shape.serves_tills);
-        let mut ports = super::slot::free_ports(always + tills + 1, env)?;
+        let metrics = usize::from(shape.nodes + shape.gateways) * usize::from(shape.serves_metrics);
+        let mut ports = super::slot::free_ports(always + tills + 1 + metrics, env)?;
+        let metrics_ports = ports.split_off(always + tills + 1).into_iter();
+        let mut metrics = metrics_ports.map(|port| format!("127.0.0.1:{port}"));
         let spare_port = ports.remove(always + tills);
         let till_ports = ports.split_off(always);
         let own_ports = ports.split_off(usize::from(shape.nodes + 2 * shape.gateways));
@@ -151,6 +159,8 @@ impl Files {
             zones: shape.zones,
             public_ports,
             till_ports,
+            node_metrics: metrics.by_ref().take(shape.nodes.into()).collect(),
+            gateway_metrics: metrics.collect(),
             clock: shape.clock,
             step_pause_ms: shape.step_pause_ms,
             replace_silent_nodes_minutes: shape.replace_silent_nodes_minutes,
@@ -288,6 +298,7 @@ impl Files {
             listen: self.node_listens_at(id),
             advertise: self.node_address(id),
             data_directory: DATA_DIRECTORY,
+            metrics_listen: self.node_metrics.get(usize::from(id) - 1).cloned(),
         }
     }
 
@@ -302,13 +313,15 @@ impl Files {
             listen,
             advertise,
             data_directory,
+            metrics_listen,
         } = settings;
+        let metrics = metrics_setting(metrics_listen.as_ref());
         let zone = self.zone_of(*id);
         let rate = setting("snapshot_mib_per_second", self.snapshot_mib_per_second);
         let keep = setting("log_keep_seconds", self.log_keep_seconds);
         let text = format!(
             "cluster = \"../cluster.toml\"\nnode_id = {id}\nlisten = \"{listen}\"\nadvertise = \"{advertise}\"\n\
-             zone = \"zone-{zone}\"\ndata_dir = \"{data_directory}\"\n{rate}{keep}{TLS}"
+             zone = \"zone-{zone}\"\ndata_dir = \"{data_directory}\"\n{rate}{keep}{metrics}{TLS}"
         );
         Ok(fs::write(directory.join("node.toml"), text)?)
     }
@@ -325,11 +338,12 @@ impl Files {
             .map(|port| format!("\"127.0.0.1:{port}\""))
             .collect();
         let cluster_id = &self.cluster_id;
+        let metrics = metrics_setting(self.gateway_metrics.get(usize::from(number) - 1));
         let mut text = format!(
             "cluster_id = \"{cluster_id}\"\nname = \"{name}\"\nrole = \"all\"\nlisten = \"{address}\"\nseeds = [{}]\n\
              session_lifetime_seconds = 3600\nlookups_per_minute = 60000000\n\
              paper_sales_per_day = 1000000000\npurchases_in_full = true\n\
-             {TLS}\n[secrets]\npepper = \"../secrets/pepper\"\nvoucher_keys = \"../secrets/voucher-keys\"\n\
+             {metrics}{TLS}\n[secrets]\npepper = \"../secrets/pepper\"\nvoucher_keys = \"../secrets/voucher-keys\"\n\
              token_keys = \"../secrets/token-keys\"\nsealing_keys = \"../secrets/sealing-keys\"\n\n[public]\nlisten = \"{public}\"\n",
             seeds.join(", ")
         );
@@ -385,6 +399,10 @@ fn write_secret(path: &Path, content: &[u8]) -> anyhow::Result<()> {
         .mode(0o600)
         .open(path)?;
     Ok(file.write_all(content)?)
+}
+
+fn metrics_setting(address: Option<&String>) -> String {
+    setting("metrics_listen", address.map(|it| format!("\"{it}\"")))
 }
 
 /// A line of TOML; none without a value.

@@ -72,6 +72,7 @@ impl Cluster {
         let mut settings = self.files.node_settings(id);
         settings.listen = self.files.spare_address();
         settings.advertise = self.files.spare_address();
+        settings.metrics_listen = None;
         self.files.write_node(&copy, &settings)?;
         let clone = Self::process(&self.options, &self.files, "node", NAME);
         clone.clear_log()?;

@@ -59,13 +59,21 @@ impl Process {
     /// # Errors
     /// It runs already, or cannot be started.
     pub fn start(&mut self, once: &[&str]) -> anyhow::Result<()> {
-        if self.is_running() {
-            bail!("{} runs already", self.name);
-        }
         let log = OpenOptions::new()
             .create(true)
             .append(true)
             .open(&self.log)?;
+        self.start_with_output(once, log)
+    }
+
+    /// The same, with another destination for its output than its log.
+    ///
+    /// # Errors
+    /// It runs already, or cannot be started.
+    pub fn start_with_output(&mut self, once: &[&str], log: File) -> anyhow::Result<()> {
+        if self.is_running() {
+            bail!("{} runs already", self.name);
+        }
         let child = Command::new(&self.program)
             .args(&self.arguments)
             .args(["--parent", &std::process::id().to_string()])

@@ -7,7 +7,10 @@ use indicatif::ProgressBar;
 use quorate_backup::{Archive, Manifest, ShardCopy};
 use quorate_client::{AdminClient, Operator};
 use quorate_proto::{
-    admin::{CopyShardsRequest, CopyShardsResponse, GetStatusRequest, GetStatusResponse},
+    admin::{
+        CopyShardsRequest, CopyShardsResponse, GetStatusRequest, GetStatusResponse,
+        RecordBackupRequest,
+    },
     backup::{ClusterSettings, StoredRow},
     encoding,
     ids::ShardId,
@@ -70,7 +73,16 @@ pub(super) async fn run(args: &ArchiveArgs, context: &CliContext) -> Result<Exit
     };
     let backup = archive.complete(manifest).await?;
     print_new(&backup, copying.bytes_written, context.output)?;
+    record(backup.name, context).await;
     Ok(Exit::Ok)
+}
+
+/// Lets the cluster's metrics show the backup. It is complete whether or not this succeeds.
+async fn record(backup: String, context: &CliContext) {
+    let request = RecordBackupRequest { backup };
+    if let Err(failure) = context.change(request, AdminClient::record_backup).await {
+        tracing::warn!(%failure, "the backup is complete, but the cluster's metrics may not show it");
+    }
 }
 
 /// The data shards whose rows are in none of the copies.

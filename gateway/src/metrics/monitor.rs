@@ -1,0 +1,64 @@
+//! Reads the state of a gateway for a scrape or a probe.
+
+use std::{sync::Arc, time::Duration};
+
+use quorate_link::{
+    Certificates,
+    monitoring::{Monitored, Page},
+};
+use quorate_proto::shard_map::{ShardInfo, ShardMap};
+
+use super::{LastBackup, Metrics, Reading};
+use crate::{admission::Admission, dispatch::Dispatcher, readiness::Readiness};
+
+/// Returns the age of the public data; `None` while it is incomplete.
+type DataAge = Box<dyn Fn() -> Option<Duration> + Send + Sync>;
+
+/// The parts of a gateway that are monitored.
+pub(crate) struct Monitor {
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) certificates: Arc<Certificates>,
+    pub(crate) readiness: Arc<Readiness>,
+    pub(crate) shards: Dispatcher,
+    /// `None` in a gateway for the public.
+    pub(crate) admission: Option<Arc<Admission>>,
+    pub(crate) last_backup: Arc<LastBackup>,
+    /// `None` if the gateway does not serve the public.
+    pub(crate) public_data_age: Option<DataAge>,
+    /// By the monotonic clock.
+    pub(crate) started_at: Duration,
+}
+
+impl Monitored for Monitor {
+    fn metrics(&self) -> Page {
+        let Dispatcher {
+            directory,
+            nodes,
+            env,
+        } = &self.shards;
+        let view = directory.view();
+        let members = view.iter().flat_map(|map| map.nodes());
+        self.metrics.page(&Reading {
+            uptime: env.monotonic().saturating_sub(self.started_at),
+            certificate: Some(self.certificates.state()),
+            is_ready: self.readiness.state().is_ok(),
+            nodes: members.map(|it| (it.id, nodes.is_open(it.id))).collect(),
+            shards_unreachable: view.as_ref().map(|map| self.shards_unreachable(map)),
+            admission: self.admission.as_ref().map(|it| it.counts()),
+            last_backup_ms: self.last_backup.read(),
+            serves_public: self.public_data_age.is_some(),
+            public_data_age: self.public_data_age.as_ref().and_then(|age| age()),
+        })
+    }
+
+    fn readiness(&self) -> Result<(), String> {
+        self.readiness.state().map_err(|why| why.to_string())
+    }
+}
+
+impl Monitor {
+    fn shards_unreachable(&self, map: &ShardMap) -> usize {
+        let is_unreachable = |info: &&ShardInfo| !self.shards.reaches_leader(info.shard);
+        map.shards().iter().filter(is_unreachable).count()
+    }
+}

@@ -111,6 +111,11 @@ chaos: deps ## inject faults into a cluster of real processes: make chaos CHAOS_
 	@cargo build --release --locked --workspace --bin quorate --bin quorate-chaos
 	@exec $(CARGO_TARGET_DIR)/release/quorate-chaos $(CHAOS_FLAGS)
 
+.PHONY: test-alerts
+test-alerts: $(if $(PROGRAM),,build) ## inject faults under a real Prometheus and check the alerts; needs root; FAULTS=hung-disk,clone runs some
+	@cargo build --release --locked --workspace --bin quorate-alerts
+	@exec $(CARGO_TARGET_DIR)/release/quorate-alerts --program $(abspath $(or $(PROGRAM),$(QUORATE))) $(if $(FAULTS),--faults $(FAULTS))
+
 chaos-mutants: deps ## show that chaos runs find deliberate bugs; BUG=double-apply runs one
 	@cargo build --release --locked --workspace --bin quorate-chaos
 	@program=$$(tests/mutants/build.sh quorate) && exec $(CARGO_TARGET_DIR)/release/quorate-chaos \

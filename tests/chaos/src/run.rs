@@ -35,7 +35,6 @@ use crate::{
     operations::Operations,
     other_shards::{self, LeaderFault},
     progress::Progress,
-    replicas::Replicas,
     report::{ProgressReport, RunReport, StepReport},
     schedule::{Schedule, Step},
     testbed::Testbed,
@@ -324,7 +323,7 @@ impl Round {
         let mut rng = StdRng::seed_from_u64(step.seed);
         let (progress, ()) = join(self.watch_progress(testbed, number), env.sleep(CALM)).await;
         let mut progress = progress?;
-        testbed.replicas = Replicas::of(&testbed.cluster.await_whole().await?);
+        testbed.note_replicas().await?;
         let before = self.goodput.usual(CALM);
         ensure!(before > 0.0, "no calls are answered before the fault");
         let usual = goodput::usual_rate(before, &self.rates, self.requested);

@@ -140,6 +140,15 @@ impl Testbed {
         (1..=self.nodes).collect()
     }
 
+    /// Waits until the cluster is whole, and notes where its replicas are. Some faults choose their nodes by that.
+    ///
+    /// # Errors
+    /// The cluster does not become whole.
+    pub async fn note_replicas(&mut self) -> anyhow::Result<()> {
+        self.replicas = Replicas::of(&self.cluster.await_whole().await?);
+        Ok(())
+    }
+
     /// Starts a process that is known to have ended.
     pub(crate) fn start_again(&mut self, endpoint: Endpoint) -> anyhow::Result<()> {
         self.ensure_not_crashed(endpoint)?;

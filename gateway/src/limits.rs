@@ -13,7 +13,7 @@ use quorate_proto::limits::{
 pub(crate) const CHALLENGE_LIFETIME: Duration = Duration::from_secs(120);
 
 /// Keys of one kind that a gateway accepts. An invalid token is tried with each. Replacing a key takes two.
-pub(crate) const KEYS_MAX: usize = 8;
+pub const KEYS_MAX: usize = 8;
 
 /// Longest token that is decrypted, bytes. Usual ones have about 300.
 pub(crate) const TOKEN_BYTES_MAX: usize = 1024;

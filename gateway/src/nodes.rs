@@ -18,7 +18,7 @@ mod sites;
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, PoisonError, RwLock, RwLockReadGuard, Weak},
+    sync::{Arc, OnceLock, PoisonError, RwLock, RwLockReadGuard, Weak},
     time::Duration,
 };
 
@@ -80,6 +80,8 @@ impl Drop for Link {
 pub(crate) struct Nodes {
     context: Arc<Context>,
     links: RwLock<BTreeMap<NodeId, Link>>,
+    /// Those of [`Nodes::run`].
+    seeds: OnceLock<Vec<String>>,
 }
 
 impl Nodes {
@@ -87,13 +89,21 @@ impl Nodes {
         Arc::new(Nodes {
             context: Arc::new(context),
             links: RwLock::default(),
+            seeds: OnceLock::new(),
         })
     }
 
     /// Maintains a link to every node of the newest view, and reads a view from `seeds` (`host:port`) while too few nodes can
     /// be reached. Never returns.
     pub(crate) async fn run(self: Arc<Nodes>, seeds: Vec<String>) {
-        join(self.follow_view(), seeds::run(&self, &seeds)).await;
+        let seeds = self.seeds.get_or_init(|| seeds);
+        join(self.follow_view(), seeds::run(&self, seeds)).await;
+    }
+
+    /// Lets every seed found the cluster. Returns the address of each one that did not take the request, and why.
+    pub(crate) async fn allow_founding(&self) -> Vec<(String, String)> {
+        let seeds = self.seeds.get().map_or(&[][..], Vec::as_slice);
+        seeds::allow_founding(&self.context, seeds).await
     }
 
     /// The pipeline to a node of the view.

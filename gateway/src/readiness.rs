@@ -15,7 +15,9 @@ use crate::{auth::Auth, dispatch::Dispatcher, limits};
 /// Why a gateway cannot sell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum NotReady {
-    #[error("it has not found the cluster yet: check `seeds` and its log")]
+    #[error(
+        "it has not found the cluster yet: check `seeds` and its log; `quorate open` founds a new one"
+    )]
     NoView,
     #[error(
         "it lacks the cluster's pepper {0} and would not find what people have bought: an operator must give it the file \

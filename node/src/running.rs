@@ -83,6 +83,8 @@ pub struct RunningNode {
     /// Limits the shards that are copied for backups at the same time.
     pub(crate) backups: Arc<Semaphore>,
     pub(crate) usage: ProcessUsage,
+    /// Whether this node may found the cluster.
+    may_found: watch::Sender<bool>,
     queue: LogQueue,
     committer: Mutex<TaskHandle>,
 }
@@ -177,6 +179,7 @@ impl RunningNode {
             incoming_snapshots: Semaphore::new(limits::INCOMING_SNAPSHOTS_MAX),
             backups: Arc::new(Semaphore::new(limits::COPIES_MAX)),
             usage: ProcessUsage::open(),
+            may_found: watch::Sender::new(parts.founding),
             queue,
             committer: Mutex::new(committer),
         });
@@ -208,7 +211,7 @@ impl RunningNode {
         let growth = run_growth_watch(replicas(), parts.cluster.shard_limits, patience);
         env.spawn("growth watch", growth);
         let fingerprint = parts.cluster.fingerprint();
-        let founding = run_founding(parts.cluster, parts.founding, replicas());
+        let founding = run_founding(parts.cluster, self.may_found.subscribe(), replicas());
         env.spawn("founding", founding);
         let record = NodeInfo {
             id: parts.node,
@@ -232,6 +235,13 @@ impl RunningNode {
     /// The health of this node now.
     pub(crate) fn health_report(&self) -> HealthReport {
         self.system.health.report(&self.queue)
+    }
+
+    /// Lets this node found the cluster with the other initial nodes, unless it exists.
+    pub fn allow_founding(&self) {
+        if self.system.view_version() == 0 && !self.may_found.send_replace(true) {
+            tracing::info!("an operator has allowed founding the cluster");
+        }
     }
 
     /// The fatal error that stopped the node; `None` while it runs.

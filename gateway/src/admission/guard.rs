@@ -32,6 +32,9 @@ use crate::{
 
 const WAIT_FOR_CAPACITY: &str = "/quorate.v1.Ration/WaitForCapacity";
 
+/// The one call that a gateway takes before it knows a cluster.
+const FOUND_CLUSTER: &str = "/quorate.admin.v1.Admin/FoundCluster";
+
 /// What the guard needs to know a caller.
 #[derive(Clone)]
 pub(crate) struct Gate {
@@ -158,7 +161,7 @@ impl Gate {
         let is_terminal = path.starts_with("/quorate.v1.");
         let time_left = deadline::time_for_answer(timeout, deadline::TERMINAL);
         let mut waited = Duration::ZERO;
-        if path.starts_with("/quorate.") {
+        if path.starts_with("/quorate.") && path != FOUND_CLUSTER {
             let admitted = self.readiness.admit(is_terminal, time_left).await;
             waited = admitted.map_err(|why| errors::not_ready(why, &self.env))?;
             self.auth.check_peppers()?;

@@ -123,6 +123,14 @@ pub trait NodeConnection: Send + Sync + 'static {
         time_limit: Duration,
     ) -> BoxFuture<'static, Result<ProposeSystemResponse, SystemError>>;
 
+    /// Lets the node found the cluster with the other initial nodes, unless it exists.
+    ///
+    /// # Errors
+    /// See [`NodeCallError`]. By default, a connection cannot do this.
+    fn allow_founding(&self) -> BoxFuture<'static, Result<(), NodeCallError>> {
+        Box::pin(async { Err(NodeCallError::NotConnected) })
+    }
+
     /// The state of the node.
     ///
     /// # Errors

@@ -18,10 +18,10 @@ use quorate_link::{
 use quorate_proto::{
     ids::NodeId,
     internal::{
-        AuditStockRequest, AuditStockResponse, ClusterEvent, CommandFrame, CopyShardRequest,
-        DigestRequest, DigestResponse, ProposeSystemRequest, ProposeSystemResponse, ReplyFrame,
-        SiteFrame, SnapshotFrame, StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest,
-        cluster_client::ClusterClient, shard_client::ShardClient,
+        AllowFoundingRequest, AuditStockRequest, AuditStockResponse, ClusterEvent, CommandFrame,
+        CopyShardRequest, DigestRequest, DigestResponse, ProposeSystemRequest,
+        ProposeSystemResponse, ReplyFrame, SiteFrame, SnapshotFrame, StatusRequest, StatusResponse,
+        WatchRequest, WatchSitesRequest, cluster_client::ClusterClient, shard_client::ShardClient,
     },
     status::{ErrorReason, reason_of},
 };
@@ -136,6 +136,19 @@ impl NodeConnection for GrpcConnection {
             proposed
                 .map(Response::into_inner)
                 .map_err(|status| system_error(&status))
+        }
+        .boxed()
+    }
+
+    fn allow_founding(&self) -> BoxFuture<'static, Result<(), NodeCallError>> {
+        let mut client = self.cluster();
+        async move {
+            match client.allow_founding(AllowFoundingRequest {}).await {
+                Err(status) if status.code() == Code::Unimplemented => Err(NodeCallError::Refused(
+                    "its release founds a cluster only with --bootstrap".to_owned(),
+                )),
+                answered => answer(answered).map(drop),
+            }
         }
         .boxed()
     }

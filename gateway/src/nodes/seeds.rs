@@ -4,14 +4,14 @@
 //! All seeds are asked at once. If they are of different foundings, the gateway follows most of them. Once it has served a
 //! founding, it never changes to another one.
 
-use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use futures_util::{StreamExt as _, future::join_all, stream::FuturesUnordered};
 use quorate_link::client::cause_of;
 use quorate_proto::cluster::ClusterView;
 
 use super::{
     Context, Nodes,
     connection::Backoff,
-    dial::LinkError,
+    dial::{LinkError, NodeCallError},
     events::{Events, EventsEnd, Report},
     founding::Kinship,
 };
@@ -58,6 +58,25 @@ pub(super) async fn run(nodes: &Nodes, seeds: &[String]) {
         }
         backoff.pause(env).await;
     }
+}
+
+/// See [`Nodes::allow_founding`].
+pub(super) async fn allow_founding(context: &Context, seeds: &[String]) -> Vec<(String, String)> {
+    let mut asked = Vec::new();
+    for address in seeds {
+        asked.push(async move {
+            let allow = async {
+                let dialled = context.dial.dial(None, address).await;
+                let connection =
+                    dialled.map_err(|error| NodeCallError::Broken(cause_of(&error)))?;
+                connection.allow_founding().await
+            };
+            let answer = context.env.timeout(limits::SEED_VIEW_TIMEOUT, allow).await;
+            let error = answer.unwrap_or(Err(NodeCallError::TimedOut)).err()?;
+            Some((address.clone(), error.to_string()))
+        });
+    }
+    join_all(asked).await.into_iter().flatten().collect()
 }
 
 /// The views of all seeds that answer. Does not wait for the rest once more than half of them agree.

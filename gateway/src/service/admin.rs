@@ -11,6 +11,7 @@ mod citizen;
 mod clock;
 mod deferred;
 mod devices;
+mod founding;
 mod operations;
 mod pepper;
 mod permissions;
@@ -51,6 +52,7 @@ use quorate_proto::{
         StartOperationResponse, SuspendSiteRequest, SuspendSiteResponse, VerifyRequest,
         VerifyResponse, admin_server::Admin,
     },
+    admin::{FoundClusterRequest, FoundClusterResponse},
     audit::{OperatorAction, POSITION, pseudonym},
     cluster::SettingChange,
     command::GatewayCommand,
@@ -739,6 +741,21 @@ impl Admin for Services {
         let change = SettingChange::HoldVersion { held };
         let upgrade = Some(upgrade::change(&self.shared, change, &admitted).await?);
         Ok(Response::new(HoldUpgradeResponse { upgrade }))
+    }
+
+    async fn found_cluster(
+        &self,
+        request: Request<FoundClusterRequest>,
+    ) -> Result<Response<FoundClusterResponse>, Status> {
+        let operator = self.shared.auth.operator(&request)?;
+        // There may be no audit log yet for a refusal.
+        if !permissions::FOUND_CLUSTER.is_held_by(&operator) {
+            return Err(errors::operator_role(permissions::FOUND_CLUSTER.roles));
+        }
+        let admitted = self.admit_operator(&request, operator.name)?;
+        Ok(Response::new(
+            founding::found(&self.shared, &admitted).await,
+        ))
     }
 
     async fn finish_upgrade(

@@ -8,6 +8,9 @@
 //!   two founders with empty disks would found a second cluster while the third one is down.
 //!
 //! So a founder that starts late finds no view. One that finds a view joins like any node with a new disk.
+//!
+//! Founders that have all lost their disks cannot tell that from a first start, so they wait until an operator allows the
+//! founding (`docs/internals/adr/0023`).
 
 use std::sync::Arc;
 
@@ -15,6 +18,7 @@ use futures_util::StreamExt as _;
 use quorate_proto::cluster::{NodeInfo, SystemCommand};
 use quorate_proto::ids::NodeId;
 use quorate_proto::version::SupportedVersions;
+use tokio::sync::watch;
 
 use super::plan;
 use crate::config::ClusterConfig;
@@ -22,11 +26,11 @@ use crate::limits;
 use crate::shard::ReplicaSet;
 use crate::system::System;
 
-/// Does this node's part until there is a cluster view. `founding`: whether it may begin a new cluster. It always finishes
+/// Does this node's part until there is a cluster view. `allowed`: whether it may begin a new cluster. It always finishes
 /// what an earlier start has begun.
 pub(crate) async fn run_founding(
     cluster: ClusterConfig,
-    founding: bool,
+    allowed: watch::Receiver<bool>,
     replicas: Arc<ReplicaSet>,
 ) {
     let system = &*replicas.system;
@@ -36,7 +40,9 @@ pub(crate) async fn run_founding(
     };
     let found = async {
         let has_begun = system.replica.borrow().is_some();
-        if !(has_begun || founding && is_new_cluster(&founders, system).await) {
+        if !(has_begun
+            || is_allowed(allowed, system).await && is_new_cluster(&founders, system).await)
+        {
             return;
         }
         match replicas.create(new.hosted, new.form).await {
@@ -45,6 +51,16 @@ pub(crate) async fn run_founding(
         }
     };
     futures_util::future::join(found, report_delay(&founders, system)).await;
+}
+
+/// Waits until the founding is allowed, or there is a view.
+async fn is_allowed(mut allowed: watch::Receiver<bool>, system: &System) -> bool {
+    let mut views = system.views.subscribe();
+    tokio::select! {
+        biased;
+        allowed = allowed.wait_for(|allowed| *allowed) => allowed.is_ok(),
+        _ = views.wait_for(Option::is_some) => false,
+    }
 }
 
 /// Waits until every other founder has answered that it has no view, or there is one.
@@ -107,7 +123,8 @@ async fn report_delay(founders: &[NodeId], system: &System) {
         let nodes: Vec<u64> = founders.iter().map(|node| node.get()).collect();
         tracing::warn!(
             ?nodes,
-            "waiting for the cluster; a new one is founded when all of these nodes run with --bootstrap"
+            "waiting for the cluster: if it has run before, check that data_dir is its disk; a new one is founded by \
+             `quorate open`, while all of these nodes run"
         );
     }
 }

@@ -13,10 +13,11 @@ use quorate_proto::encoding::{self, DecodeError};
 use quorate_proto::ids::{NodeId, ShardId};
 use quorate_proto::internal::cluster_server::Cluster;
 use quorate_proto::internal::{
-    AuditStockRequest, AuditStockResponse, CertificateReport, ClockReport, ClusterEvent,
-    CopyShardRequest, DeliverStockRequest, DeliverStockResponse, DigestRequest, DigestResponse,
-    ProposeForNodeRequest, ProposeSystemRequest, ProposeSystemResponse, ReplicaReport, SiteFrame,
-    SnapshotFrame, StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest,
+    AllowFoundingRequest, AllowFoundingResponse, AuditStockRequest, AuditStockResponse,
+    CertificateReport, ClockReport, ClusterEvent, CopyShardRequest, DeliverStockRequest,
+    DeliverStockResponse, DigestRequest, DigestResponse, ProposeForNodeRequest,
+    ProposeSystemRequest, ProposeSystemResponse, ReplicaReport, SiteFrame, SnapshotFrame,
+    StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest,
 };
 use quorate_proto::status::{ErrorReason, to_status};
 use tonic::{Request, Response, Status};
@@ -159,6 +160,14 @@ impl Cluster for Services {
         let change = encoding::decode("setting change", &request.get_ref().change);
         let change = change.map_err(malformed)?;
         proposed(self.node.change_setting(change).await)
+    }
+
+    async fn allow_founding(
+        &self,
+        _: Request<AllowFoundingRequest>,
+    ) -> Result<Response<AllowFoundingResponse>, Status> {
+        self.node.allow_founding();
+        Ok(Response::new(AllowFoundingResponse {}))
     }
 
     async fn propose_for_node(

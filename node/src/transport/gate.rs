@@ -64,7 +64,7 @@ fn method(path: &str) -> Option<(Kind, &'static [&'static str])> {
         "Cluster/Status" | "Cluster/Digest" | "Cluster/AuditStock" | "Cluster/CopyShard" => {
             (Kind::Question, &[GATEWAY])
         }
-        "Cluster/ProposeSystem" => (Kind::Change, &[GATEWAY]),
+        "Cluster/ProposeSystem" | "Cluster/AllowFounding" => (Kind::Change, &[GATEWAY]),
         "Cluster/ProposeForNode" | "Cluster/DeliverStock" => (Kind::Change, &[NODE]),
         _ => return None,
     })

@@ -235,6 +235,13 @@ impl Admin for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn found_cluster(
+        &self,
+        _: Request<admin::FoundClusterRequest>,
+    ) -> Result<Response<admin::FoundClusterResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn finish_upgrade(
         &self,
         _: Request<admin::FinishUpgradeRequest>,

@@ -53,6 +53,7 @@ pub(super) const APPROVE_CHANGE: Permission = permission("approve-change", &[Rul
 pub(super) const DISCARD_CHANGE: Permission = permission("discard-change", &[RuleMaker]);
 pub(super) const REQUIRE_APPROVAL: Permission = permission("require-approval", &[RuleMaker]);
 
+pub(super) const FOUND_CLUSTER: Permission = permission("found-cluster", &[Cluster]);
 pub(super) const LIMIT_SESSIONS: Permission = permission("limit-sessions", &[Cluster]);
 pub(super) const START_OPERATION: Permission = permission("start-operation", &[Cluster]);
 pub(super) const CANCEL_OPERATION: Permission = permission("cancel-operation", &[Cluster]);

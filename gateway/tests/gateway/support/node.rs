@@ -612,6 +612,13 @@ impl State {
 
 #[tonic::async_trait]
 impl cluster_server::Cluster for State {
+    async fn allow_founding(
+        &self,
+        _: Request<quorate_proto::internal::AllowFoundingRequest>,
+    ) -> Result<Response<quorate_proto::internal::AllowFoundingResponse>, Status> {
+        Err(Status::unimplemented("the cluster of these tests exists"))
+    }
+
     type WatchStream = Outgoing<ClusterEvent>;
 
     async fn watch(&self, _: Request<WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {

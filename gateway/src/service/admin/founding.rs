@@ -1,0 +1,25 @@
+//! Passes an operator's request to found the cluster on to the nodes (`docs/internals/adr/0023`).
+
+use quorate_proto::admin::FoundClusterResponse;
+
+use super::Admitted;
+use crate::service::Shared;
+
+/// Asks no node if this gateway has ever known the cluster: nodes that are empty then have lost their disks.
+pub(super) async fn found(shared: &Shared, admitted: &Admitted) -> FoundClusterResponse {
+    if shared.shards.directory.view().is_some() {
+        return FoundClusterResponse {
+            founded: true,
+            ..FoundClusterResponse::default()
+        };
+    }
+    tracing::info!(
+        operator = admitted.operator,
+        "asking the seeds to found the cluster"
+    );
+    let failed = shared.shards.nodes.allow_founding().await;
+    FoundClusterResponse {
+        founded: false,
+        failed_seeds: failed.into_iter().collect(),
+    }
+}

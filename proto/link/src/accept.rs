@@ -97,7 +97,8 @@ async fn accept_loop(server: TlsServer, listener: TcpListener, sender: mpsc::Sen
                 match outcome {
                     // Sending fails only after the stream was dropped; the connection is then closed.
                     Ok(stream) => {
-                        let _ = sender.send(TlsStream::new(stream, share)).await;
+                        let stream = TlsStream::new(stream, share).until_revoked(settings, &env);
+                        let _ = sender.send(stream).await;
                     }
                     Err(error) => tracing::debug!(%address, %error, "TLS handshake failed"),
                 }

@@ -1,17 +1,24 @@
-//! Issues certificates: with a new authority for `quorate demo` and tests, or with a cluster's own for a node that joins.
+//! A certificate authority: it issues, renews and revokes the certificates of one cluster.
 
+mod certificate;
 mod reissue;
+mod renew;
+mod trust;
 
 use std::{collections::BTreeSet, net::IpAddr};
 
+use data_encoding::HEXLOWER;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, SanType, date_time_ymd,
 };
 use rustls::pki_types::{CertificateDer, pem::PemObject as _};
+use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
+pub use certificate::Certificate;
 pub use reissue::{ReissueError, Reissued, with_roles};
+pub use trust::{Trust, TrustError};
 
 pub use crate::identity::{GATEWAY_SERVER_NAME, NODE_SERVER_NAME, node_server_name};
 use crate::{
@@ -29,14 +36,14 @@ pub enum CertificateError {
     #[error("{0:?} is neither a host name nor an IP address")]
     Name(String),
     /// The key cannot be parsed.
-    #[error("not an unencrypted private key in PKCS #8; `openssl pkey` converts other formats")]
+    #[error("not an unencrypted private key in PKCS #8, which begins with \"BEGIN PRIVATE KEY\"")]
     KeyFormat,
     /// The key belongs to none of the authorities.
     #[error("not the key of an authority that the cluster trusts")]
     ForeignKey,
     /// `rcgen` would drop a part of the authority's name.
     #[error(
-        "the authority's name has a part such as DC or OU twice: issue the certificate with OpenSSL (docs/operating/scaling.md)"
+        "the authority's name has a part such as DC or OU twice: issue the certificate with the tool that made the authority, or replace that (docs/operating/rotation.md)"
     )]
     RepeatedName,
     /// Generating the key or signing the certificate failed.
@@ -63,6 +70,8 @@ pub struct Issued {
 pub struct CertificateAuthority {
     cluster_id: String,
     cert_pem: String,
+    /// The certificate that belongs to the key.
+    own: CertificateDer<'static>,
     issuer: Issuer<'static, KeyPair>,
 }
 
@@ -72,12 +81,41 @@ impl CertificateAuthority {
     /// # Errors
     /// `cluster_id` is invalid.
     pub fn new(cluster_id: &str) -> Result<CertificateAuthority, CertificateError> {
+        Self::self_signed(
+            cluster_id,
+            authority_params(cluster_id)?,
+            KeyPair::generate()?,
+        )
+    }
+
+    /// Creates an authority with a new key, the given validity, and a name that no other one has.
+    ///
+    /// # Errors
+    /// `cluster_id` is invalid.
+    pub fn new_valid(
+        cluster_id: &str,
+        validity: Validity,
+    ) -> Result<CertificateAuthority, CertificateError> {
         let key = KeyPair::generate()?;
-        let params = authority_params(cluster_id)?;
-        let cert_pem = params.self_signed(&key)?.pem();
+        // A revocation list names its authority only by this.
+        let tag = HEXLOWER.encode(&Sha256::digest(key.public_key_raw())[..6]);
+        let named = params(&format!("Quorate authority {tag}"), validity);
+        let mut params = authority_params(cluster_id)?;
+        params.distinguished_name = named.distinguished_name;
+        (params.not_before, params.not_after) = (named.not_before, named.not_after);
+        Self::self_signed(cluster_id, params, key)
+    }
+
+    fn self_signed(
+        cluster_id: &str,
+        params: CertificateParams,
+        key: KeyPair,
+    ) -> Result<CertificateAuthority, CertificateError> {
+        let own = params.self_signed(&key)?;
         Ok(CertificateAuthority {
             cluster_id: cluster_id.to_owned(),
-            cert_pem,
+            cert_pem: own.pem(),
+            own: own.der().clone(),
             issuer: Issuer::new(params, key),
         })
     }
@@ -101,6 +139,7 @@ impl CertificateAuthority {
         Ok(CertificateAuthority {
             issuer: Issuer::from_ca_cert_der(&own, key)?,
             cert_pem: ca_pem.to_owned(),
+            own,
             cluster_id: cluster_id.to_owned(),
         })
     }
@@ -113,6 +152,11 @@ impl CertificateAuthority {
     /// The authority's own certificate, with any others that it was read with.
     pub fn cert_pem(&self) -> &str {
         &self.cert_pem
+    }
+
+    /// Whether this authority has signed the certificate. It has signed its own.
+    pub fn has_issued(&self, certificate: &Certificate) -> bool {
+        certificate.is_signed_by(&self.own)
     }
 
     /// The authority's private key.

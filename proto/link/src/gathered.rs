@@ -29,7 +29,6 @@ impl<S> Gathered<S> {
         }
     }
 
-    #[cfg(test)]
     pub(crate) fn get_ref(&self) -> &S {
         &self.stream
     }

@@ -3,7 +3,7 @@
 //! * [`tls`] and [`client`]: TLS 1.3 for listeners and for outgoing connections.
 //! * [`rotation`]: certificates that are replaced while a process runs.
 //! * [`identity`]: a peer's role, read from its certificate and nothing else; [`operator`]: what operators may do.
-//! * [`certs`]: a certificate authority for development.
+//! * [`certs`]: a certificate authority: it issues, renews and revokes certificates.
 //! * [`concurrency`]: how many calls a process serves at once.
 //! * [`aging`]: connections that end after some time, so that clients spread over new servers.
 //! * [`shares`]: places that clients share, such as connections, so that one address cannot take all of them.

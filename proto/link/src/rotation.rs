@@ -1,7 +1,7 @@
 //! Certificates that are replaced while a process runs.
 //!
 //! Every new connection, incoming or outgoing, uses the newest certificate and authorities. Open connections keep those with
-//! which they were opened. Files that other processes would not accept are not used: the process keeps what it has, and
+//! which they were opened, unless the client's certificate is revoked. Files that other processes would not accept are not used: the process keeps what it has, and
 //! reports why.
 
 mod metrics;
@@ -96,7 +96,7 @@ impl Certificates {
         let state = CertificateState::of(material)?;
         // Not an error: some peers may not need the missing name, and a process that has run with this certificate must start again.
         if let Err(error) = verify_as_server(material, &role, unix_time(state.valid_from_ms)) {
-            tracing::warn!("{error}; issue it again as docs/operating/install.md describes");
+            tracing::warn!("{error}; issue it again with `quorate pki issue`");
         }
         Ok(Arc::new(Certificates {
             state: watch::Sender::new(state),

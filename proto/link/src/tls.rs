@@ -6,6 +6,8 @@
 //! as terminals do, they can resume a TLS session with a ticket. The server stores nothing for that: the ticket contains
 //! the session, encrypted with a key that only this process has. Another gateway makes a full handshake instead. A
 //! resumed connection has the client certificate of the first one, or none, and the certificate is checked again.
+//!
+//! A client's certificate is refused if a revocation list among the authorities names it. Its open connections are closed.
 
 use std::{
     fmt, io,
@@ -21,7 +23,7 @@ use std::{
 
 use futures_util::task::AtomicWaker;
 use rustls::{
-    HandshakeKind, RootCertStore, ServerConfig, ServerConnection,
+    CertificateError, HandshakeKind, RootCertStore, ServerConfig, ServerConnection,
     crypto::CryptoProvider,
     pki_types::{CertificateDer, PrivateKeyDer, UnixTime, pem::PemObject as _},
     server::{NoServerSessionStorage, WebPkiClientVerifier, danger::ClientCertVerifier},
@@ -30,12 +32,13 @@ use rustls::{
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
     net::TcpStream,
-    sync::watch,
+    sync::{oneshot, watch},
 };
 use tonic::transport::server::Connected;
 use zeroize::Zeroizing;
 
 use crate::{
+    certs::Trust,
     env::{BoxFuture, Clock, Env},
     gathered::Gathered,
     identity::{Identity, IdentityError, Role, role_of},
@@ -49,7 +52,7 @@ pub(crate) const ALPN_HTTP2: &[u8] = b"h2";
 /// The certificates and private key of one process, in PEM.
 #[derive(Clone, PartialEq, Eq)]
 pub struct TlsMaterial {
-    /// The trusted authorities, one or more. The system's trust store is not used.
+    /// The trusted authorities, one or more, and their revocation lists. The system's trust store is not used.
     pub ca_pem: Vec<u8>,
     /// This process's certificate, followed by any intermediate certificates.
     pub cert_pem: Vec<u8>,
@@ -89,7 +92,7 @@ pub enum TlsError {
     #[error("other processes would not accept the certificate: {0}")]
     Unaccepted(rustls::Error),
     /// Client certificates cannot be verified with these authorities.
-    #[error("client certificates cannot be verified with this authority")]
+    #[error("client certificates cannot be verified with this authority: {0}")]
     Verifier(#[source] rustls::client::VerifierBuilderError),
     /// The system returned no random numbers for the key of session tickets.
     #[error("cannot create a key for TLS session tickets")]
@@ -203,7 +206,10 @@ impl ServerSettings {
         env: &Env,
     ) -> Result<ServerSettings, TlsError> {
         let roots = TlsMaterial::roots(&material.ca_pem)?;
-        let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider());
+        let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider())
+            .with_crls(Trust::revocation_lists(&material.ca_pem)?)
+            // An authority that has revoked nothing has no list.
+            .allow_unknown_revocation_status();
         let verifier = match client_auth {
             ClientAuth::Required => verifier,
             ClientAuth::Optional => verifier.allow_unauthenticated(),
@@ -283,7 +289,11 @@ impl ResumedClients {
             Some(HandshakeKind::Resumed) => session.peer_certificates(),
             _ => None,
         };
-        let Some((own, intermediates)) = certificates.and_then(<[_]>::split_first) else {
+        self.verify(certificates.unwrap_or_default())
+    }
+
+    fn verify(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
+        let Some((own, intermediates)) = chain.split_first() else {
             return Ok(());
         };
         let now = self.time.current_time();
@@ -381,6 +391,8 @@ pub struct TlsStream {
     peer: PeerInfo,
     /// Counts towards `connections_max` until the connection closes.
     _share: Share,
+    /// Ends the task that waits for a revocation, when it is dropped.
+    revocation_watch: Option<oneshot::Sender<()>>,
 }
 
 impl TlsStream {
@@ -403,7 +415,38 @@ impl TlsStream {
             stream: Gathered::new(stream),
             peer,
             _share: share,
+            revocation_watch: None,
         }
+    }
+
+    /// Closes this connection as soon as newer settings revoke the client's certificate.
+    pub(crate) fn until_revoked(
+        mut self,
+        mut settings: watch::Receiver<ServerSettings>,
+        env: &Env,
+    ) -> TlsStream {
+        let (_, session) = self.stream.get_ref().get_ref();
+        let Some(chain) = session.peer_certificates().map(<[_]>::to_vec) else {
+            return self;
+        };
+        let (open, closed) = oneshot::channel();
+        self.revocation_watch = Some(open);
+        let peer = self.peer.clone();
+        let watch = async move {
+            let revoked = rustls::Error::InvalidCertificate(CertificateError::Revoked);
+            let revokes = |it: &ServerSettings| it.resumed.verify(&chain) == Err(revoked.clone());
+            let is_revoked = tokio::select! {
+                biased;
+                _ = closed => false,
+                found = settings.wait_for(revokes) => found.is_ok(),
+            };
+            if is_revoked {
+                tracing::warn!(address = ?peer.address, "closing a connection: its certificate is revoked");
+                peer.disconnect();
+            }
+        };
+        drop(env.spawn("revocation", watch));
+        self
     }
 }
 

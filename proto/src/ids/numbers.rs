@@ -181,7 +181,9 @@ impl fmt::Display for SiteType {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum SiteTypeError {
     /// The text is not two ASCII digits.
-    #[error("a site type has two digits, such as \"01\"")]
+    #[error(
+        "a site type has two digits, such as \"01\" for a pharmacy, \"02\" for a post office or \"03\" for a mart"
+    )]
     NotTwoDigits,
     /// The number is not between 1 and 99.
     #[error("a site type is a number from 1 to 99")]

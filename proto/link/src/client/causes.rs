@@ -64,6 +64,7 @@ fn ours(alert: AlertDescription) -> Option<&'static str> {
         AlertDescription::CertificateExpired => {
             Some("it has expired or is not valid yet; renew it, or correct the peer's clock")
         }
+        AlertDescription::CertificateRevoked => Some("it is revoked; ask for a new one"),
         AlertDescription::UnknownCA | AlertDescription::DecryptError => Some(
             "its authority is not in the peer's `ca` file; add the authority there, or use a certificate of that cluster",
         ),

@@ -16,7 +16,7 @@ use tokio_rustls::TlsConnector;
 
 use super::*;
 use crate::{
-    certs::{CertificateAuthority, NODE_SERVER_NAME, Validity},
+    certs::{Certificate, CertificateAuthority, NODE_SERVER_NAME, Trust, Validity},
     env::{BoxFuture, Clock},
 };
 
@@ -253,4 +253,64 @@ fn a_warning_names_the_day_for_30_days() {
     assert_eq!(warnings(0), ["the certificate expired on 2021-01-01"]);
     let both = state.warnings(state.authority_expires_ms - DAY_MS);
     assert_eq!(both[1], "the certificate authority expires on 2120-01-01");
+}
+
+/// The authority and the operator's certificate were made with another tool, as before there was `quorate pki`.
+#[tokio::test]
+async fn a_revoked_certificate_loses_its_open_connection_and_opens_no_other() {
+    let ca_pem = include_str!("../../tests/by_hand/ca.pem");
+    let ca_key = include_str!("../../tests/by_hand/ca.key");
+    let authority = CertificateAuthority::from_pem("demo", ca_pem, ca_key).unwrap();
+    let night = TlsMaterial {
+        ca_pem: ca_pem.into(),
+        cert_pem: include_bytes!("../../tests/by_hand/operator.pem").into(),
+        key_pem: include_bytes!("../../tests/by_hand/operator.key")
+            .to_vec()
+            .into(),
+    };
+    let [night_client, day_client] =
+        [&night, &material(&authority, &Role::operator("day"))].map(|it| {
+            let role = it.role("demo").unwrap();
+            Certificates::new(it, role, "demo", ClientAuth::Required, &Env::system()).unwrap()
+        });
+    let own = material(&authority, &NODE);
+    let server = certificates(&own);
+    let open = async |client: &Certificates| {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let socket = TcpStream::connect(listener.local_addr().unwrap());
+        let mut incoming = pin!(server.server().incoming(listener));
+        let connector = TlsConnector::from(client.client().config());
+        let name = ServerName::try_from(NODE_SERVER_NAME).unwrap();
+        let mut stream = connector
+            .connect(name, socket.await.unwrap())
+            .await
+            .unwrap();
+        stream.write_all(b"?").await.unwrap();
+        let mut accepted = incoming.next().await.unwrap().unwrap();
+        accepted.read_u8().await.unwrap();
+        (stream, accepted)
+    };
+    let (_night_end, mut of_night) = open(&night_client).await;
+    let (mut day_end, mut of_day) = open(&day_client).await;
+
+    let mut trust = Trust::from_pem(ca_pem.as_bytes()).unwrap();
+    let certificate = Certificate::from_pem(&night.cert_pem).unwrap();
+    trust
+        .revoke(&certificate, &authority, Env::system().unix_ms())
+        .unwrap();
+    let ca_pem = trust.pem().into_bytes();
+    server.replace(Ok(TlsMaterial { ca_pem, ..own }));
+    assert_eq!(server.state().refused, None);
+
+    let closed = Env::system()
+        .timeout(Duration::from_secs(60), of_night.read_u8())
+        .await;
+    assert_eq!(
+        closed.unwrap().unwrap_err().kind(),
+        std::io::ErrorKind::ConnectionAborted
+    );
+    day_end.write_all(b"!").await.unwrap();
+    assert_eq!(of_day.read_u8().await.unwrap(), b'!');
+    assert!(!connects(&night_client, &server).await);
+    assert!(connects(&day_client, &server).await);
 }

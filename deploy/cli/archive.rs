@@ -24,7 +24,7 @@ pub(crate) struct ArchiveArgs {
     #[arg(value_name = "PLACE")]
     place: PathBuf,
 
-    /// The file with their key: 64 hexadecimal digits, as `openssl rand -hex 32` prints them. Without it, no
+    /// The file with their key: 64 hexadecimal digits, as `quorate pki key new` writes them. Without it, no
     /// backup can be read: keep a copy in another place
     #[arg(long, value_name = "FILE")]
     key: PathBuf,

@@ -10,10 +10,15 @@ use crate::{
         args::{PersonArgs, SaleArgs},
         console::ConsoleArgs,
         demo::DemoArgs,
+        deploy::DeployArgs,
         gateway::GatewayArgs,
+        init::InitArgs,
+        install::InstallArgs,
         load::LoadArgs,
         migrate::MigrateCommand,
         node::NodeArgs,
+        open::OpenArgs,
+        pki::PkiArgs,
         replay::ReplayArgs,
         restore::RestoreArgs,
         sale::{SellArgs, VoidArgs},
@@ -38,6 +43,16 @@ pub(crate) struct Cli {
 pub(crate) enum Command {
     /// Start a whole cluster of real processes on this machine
     Demo(DemoArgs),
+    /// Write the authority, the secrets and a bundle for each machine of a new cluster, from an inventory
+    Init(InitArgs),
+    /// Install each machine's bundle over SSH, and start or reload its services
+    Deploy(DeployArgs),
+    /// Install one bundle on this machine, and start or reload its services
+    Install(InstallArgs),
+    /// Found the cluster, and give it its program, its sites and a first terminal
+    Open(OpenArgs),
+    /// Issue, renew, list and revoke certificates; replace the authority and the gateways' keys
+    Pki(PkiArgs),
     /// Run one node
     Node(NodeArgs),
     /// Run one gateway
@@ -86,8 +101,10 @@ const SERVER_LOG: &str = "info,h2=error,openraft=warn,openraft::core=error,openr
 
 /// Whether these arguments start a node or a gateway, judged without parsing them. A file named `node` can mislead it.
 pub(crate) fn names_a_server(arguments: impl Iterator<Item = OsString>) -> bool {
-    // `admin` has a subcommand `node`.
-    let mut words = arguments.skip(1).take_while(|word| word != "admin");
+    // `admin` has a subcommand `node`, and `pki` an argument.
+    let mut words = arguments
+        .skip(1)
+        .take_while(|word| word != "admin" && word != "pki");
     words.any(|word| word == "node" || word == "gateway")
 }
 

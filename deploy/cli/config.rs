@@ -4,11 +4,13 @@
 //! unknown keys are errors; every error names the file and, if possible, the line; paths in a file are relative to that
 //! file.
 
+pub(crate) mod address;
 pub(crate) mod cluster;
 pub(crate) mod context;
 mod error;
 mod file;
 pub(crate) mod gateway;
+pub(crate) mod inventory;
 pub(crate) mod join_token;
 pub(crate) mod keys;
 pub(crate) mod node;
@@ -17,4 +19,4 @@ pub(crate) mod reload;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use file::{Loaded, load};
+pub(crate) use file::{Loaded, load, parse_toml};

@@ -8,6 +8,7 @@
 mod archive;
 mod audit_chain;
 mod cli;
+mod cluster_dir;
 mod commands;
 mod config;
 mod context;
@@ -32,6 +33,7 @@ use cli::{Cli, Command};
 use commands::{
     admin, console, demo, gateway, load, migrate, node, replay, restore, sale, stock, terminal,
 };
+use commands::{deploy, init, install, open, pki};
 use context::CliContext;
 use exit::{Exit, Failure};
 use ui::output::Output;
@@ -74,6 +76,11 @@ async fn run(cli: Cli, output: Output, env: Env) -> Result<Exit, Failure> {
     let context = || CliContext::new(&common, output, env.clone());
     match command {
         Command::Demo(args) => demo::run(args, output, env).await,
+        Command::Init(args) => init::run(&args, output, &env),
+        Command::Deploy(args) => deploy::run(&args, output),
+        Command::Install(args) => install::run(&args, output, &env),
+        Command::Open(args) => open::run(args, &common, output, env.clone()).await,
+        Command::Pki(args) => pki::run(args, &common, output, &env).await,
         Command::Node(args) => node::run(args, output, env).await,
         Command::Gateway(args) => gateway::run(args, output, env).await,
         Command::Check(args) => sale::check(args, &context()?).await,

@@ -28,3 +28,13 @@ pub(crate) fn read(path: &Path) -> Result<SitesFile, Failure> {
     }
     Ok(file)
 }
+
+/// As [`read`], but a bad row is an error.
+pub(crate) fn read_whole(path: &Path) -> Result<SitesFile, Failure> {
+    let file = read(path)?;
+    let Some(row) = file.bad_rows.first() else {
+        return Ok(file);
+    };
+    let what = format!("{}:{}: {}", path.display(), row.line, row.fault);
+    Err(Failure::usage(what).next(format!("invalid rows in all: {}", file.bad_rows.len())))
+}

@@ -11,6 +11,7 @@ mod damage;
 mod demo;
 mod devices;
 mod failover;
+mod founding;
 mod gateways;
 mod identity;
 mod lost_shard;

@@ -50,7 +50,6 @@ fn a_program_is_written() -> anyhow::Result<()> {
 
 #[test]
 fn a_rule_is_changed() -> anyhow::Result<()> {
-    need("openssl")?;
     follow("docs/policy/change-a-rule.md")
 }
 

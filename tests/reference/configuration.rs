@@ -16,7 +16,13 @@ struct File {
     purpose: &'static str,
 }
 
-const FILES: [File; 4] = [
+const FILES: [File; 5] = [
+    File {
+        name: "inventory",
+        root: "InventoryFile",
+        constants: &[],
+        purpose: "The machines of a new cluster: `quorate init inventory.toml` writes all other files from it.",
+    },
     File {
         name: "cluster",
         root: "ClusterFile",

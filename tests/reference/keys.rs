@@ -149,6 +149,8 @@ impl Table<'_> {
             ("bool", ..) => "boolean",
             ("PathBuf", ..) => "path",
             ("SocketAddr", ..) => "`IP:port` string",
+            ("IpAddr", ..) => "IP address string",
+            ("Table", ..) => "section",
             ("Timestamp", ..) => "RFC 3339 string",
             ("u8" | "u16" | "u32" | "u64" | "usize" | "i64", ..) => "integer",
             ("NonZeroU16" | "NonZeroU32" | "NonZeroU64", ..) => "positive integer",

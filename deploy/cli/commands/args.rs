@@ -2,9 +2,12 @@
 
 use std::io::{self, IsTerminal as _};
 
-use clap::Args;
+use clap::{
+    Args,
+    builder::{PossibleValuesParser, TypedValueParser},
+};
 use quorate_client::{NationalId, Proxy, RecordedSale, SaleRequest, new_request_id};
-use quorate_link::Env;
+use quorate_link::{Env, OperatorRole};
 use quorate_proto::ids::{GroundId, ProductId, ProgramId, RequestId};
 use zeroize::Zeroizing;
 
@@ -199,6 +202,12 @@ impl NewRequest {
     pub(crate) fn id(self, env: &Env) -> RequestId {
         self.request_id.unwrap_or_else(|| new_request_id(env))
     }
+}
+
+/// Parses the name of an operator's role.
+pub(crate) fn role_parser() -> impl TypedValueParser<Value = OperatorRole> {
+    let names = PossibleValuesParser::new(OperatorRole::ALL.map(OperatorRole::name));
+    names.map(|name| OperatorRole::parse(&name).expect("it is the name of a role"))
 }
 
 #[cfg(test)]

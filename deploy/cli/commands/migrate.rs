@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Subcommand, builder::PossibleValuesParser, builder::TypedValueParser as _};
+use clap::{Args, Subcommand};
 use quorate_link::OperatorRole;
 use quorate_node::{
     DISK_FORMAT,
@@ -11,6 +11,7 @@ use quorate_node::{
 use serde_json::json;
 
 use crate::{
+    commands::args::role_parser,
     exit::{Exit, Failure},
     migration::{self, Authority},
     ui::output::{Output, Painter, Style, table, thousands},
@@ -61,11 +62,6 @@ pub(crate) struct OperatorArgs {
     /// What the operator may do [default: everything, as before]
     #[arg(long, value_name = "ROLE,…", value_delimiter = ',', value_parser = role_parser())]
     roles: Vec<OperatorRole>,
-}
-
-fn role_parser() -> impl clap::builder::TypedValueParser<Value = OperatorRole> {
-    let names = PossibleValuesParser::new(OperatorRole::ALL.map(OperatorRole::name));
-    names.map(|name| OperatorRole::parse(&name).expect("it is the name of a role"))
 }
 
 pub(crate) async fn run(command: MigrateCommand, output: Output) -> Result<Exit, Failure> {

@@ -21,8 +21,8 @@ pub(crate) struct NodeArgs {
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
 
-    /// Form a new cluster with the other initial nodes; they wait for each other. If the cluster exists,
-    /// a node with an empty disk joins it as a replacement, as it does without this option
+    /// Found a new cluster with the other initial nodes, without waiting for `quorate open`. Only for the first start: nodes
+    /// that have all lost their disks would found an empty one. If the cluster exists, the node joins it
     #[arg(long)]
     bootstrap: bool,
 

@@ -48,7 +48,7 @@ pub(crate) fn load<T: DeserializeOwned>(path: &Path) -> Result<Loaded<T>, Config
     })
 }
 
-pub(super) fn parse_toml<T: DeserializeOwned>(path: &Path, text: &str) -> Result<T, ConfigError> {
+pub(crate) fn parse_toml<T: DeserializeOwned>(path: &Path, text: &str) -> Result<T, ConfigError> {
     toml::from_str(text).map_err(|error| {
         let line = error.span().map(|span| line_of(text, span.start));
         ConfigError::syntax(path, line, error.message())

@@ -4,7 +4,7 @@
 
 use std::{
     fs, io,
-    net::SocketAddr,
+    net::{SocketAddr, TcpListener},
     path::{Path, PathBuf},
 };
 
@@ -14,6 +14,7 @@ use zeroize::{Zeroize as _, Zeroizing};
 use super::{
     cluster::{ClusterFile, NodeEntry},
     file,
+    inventory::{NODE_METRICS_PORT, NODE_PORT},
     keys::{self, TlsFiles},
     node::NodeFile,
 };
@@ -27,6 +28,9 @@ pub(crate) struct JoinToken {
     pub(crate) listen: SocketAddr,
     pub(crate) advertise: String,
     pub(crate) zone: String,
+    /// Absent unless the operator names it, because nodes of earlier releases refuse a token that has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) metrics_listen: Option<SocketAddr>,
     pub(crate) data_dir: PathBuf,
     pub(crate) seeds: Vec<NodeEntry>,
     /// The contents of `cluster.toml`.
@@ -90,7 +94,9 @@ impl JoinToken {
             listen: self.listen,
             advertise: self.advertise,
             zone: self.zone,
-            metrics_listen: None,
+            metrics_listen: self
+                .metrics_listen
+                .or_else(|| usual_metrics_address(self.listen)),
             data_dir: self.data_dir,
             snapshot_mib_per_second: None,
             log_keep_seconds: None,
@@ -112,6 +118,17 @@ impl JoinToken {
         }
         create(config, &to_toml(&node)?)
     }
+}
+
+/// As far above the node's port as with the usual ports. `None` if it is in use: the node must start all the same.
+fn usual_metrics_address(listen: SocketAddr) -> Option<SocketAddr> {
+    let port = listen.port().checked_add(NODE_METRICS_PORT - NODE_PORT);
+    let address = port.map(|port| SocketAddr::new(listen.ip(), port));
+    let address = address.filter(|address| TcpListener::bind(address).is_ok());
+    if address.is_none() {
+        tracing::warn!("the usual port for metrics is not free: set `metrics_listen` in node.toml");
+    }
+    address
 }
 
 fn to_toml(value: &impl Serialize) -> Result<Zeroizing<String>, Failure> {

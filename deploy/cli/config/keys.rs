@@ -94,7 +94,7 @@ pub(crate) fn read_public_key(path: &Path) -> Result<[u8; 32], ConfigError> {
 fn no_key(path: &Path) -> ConfigError {
     ConfigError::Invalid {
         path: path.to_owned(),
-        message: "a key is 64 hexadecimal digits, as `openssl rand -hex 32` prints them".to_owned(),
+        message: "a key is 64 hexadecimal digits, as `quorate pki key new` writes them".to_owned(),
     }
 }
 

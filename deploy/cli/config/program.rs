@@ -286,7 +286,6 @@ pub(crate) fn load(path: &Path) -> Result<Program, ConfigError> {
 ///
 /// # Errors
 /// Names the file, and the line or the rule.
-#[cfg(test)]
 pub(crate) fn parse(path: &Path, text: &str) -> Result<Program, ConfigError> {
     Ok(ProgramInFile::parse(path, text)?.replacing(None))
 }

@@ -19,6 +19,7 @@ use super::{
     layout::{CLUSTER_ID, Layout, ProcessId},
 };
 use crate::{
+    cluster_dir::secrets::random_key,
     config::{
         cluster::{ClusterFile, NodeEntry, PurposeName},
         context::{ContextFile, OperatorEntry, TerminalEntry},
@@ -106,12 +107,6 @@ fn secrets(layout: &Layout, env: &Env) -> Result<(), Failure> {
         keys::write_key(&path, &key).map_err(|error| cannot_write(&path, &error))?;
     }
     Ok(())
-}
-
-fn random_key(env: &Env) -> Zeroizing<[u8; 32]> {
-    let mut key = Zeroizing::new([0; 32]);
-    env.random.fill(key.as_mut_slice());
-    key
 }
 
 fn cluster(layout: &Layout) -> ClusterFile {

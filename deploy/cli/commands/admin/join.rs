@@ -2,15 +2,14 @@
 
 use std::{
     mem,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+    net::SocketAddr,
     path::{Path, PathBuf},
 };
 
 use clap::{Args, builder::NonEmptyStringValueParser};
 use http::uri::Authority;
-use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 use quorate_client::AdminClient;
-use quorate_link::{Role, certs::CertificateAuthority};
+use quorate_link::Role;
 use quorate_node::ClusterConfig;
 use quorate_proto::{
     admin::{GetStatusRequest, GetStatusResponse},
@@ -19,11 +18,12 @@ use quorate_proto::{
 use serde_json::json;
 
 use crate::{
+    cluster_dir::authority,
     config::{
         self,
+        address::bind_address,
         cluster::{ClusterFile, NodeEntry},
         join_token::{JoinToken, TlsTexts},
-        keys,
     },
     context::CliContext,
     exit::{Exit, Failure},
@@ -74,6 +74,10 @@ struct TokenArgs {
     /// Where the new machine keeps its data, relative to its configuration
     #[arg(long, value_name = "DIR", default_value = "data")]
     data_dir: PathBuf,
+
+    /// Where the new node serves metrics and probes [default: 90 ports above its own, if that is free]
+    #[arg(long, value_name = "IP:PORT")]
+    metrics_listen: Option<SocketAddr>,
 
     /// For how many days the node's certificate is valid
     #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u16).range(2..))]
@@ -149,6 +153,7 @@ fn write_token(
         cluster: cluster_file(&args.cluster, status)?,
         tls: issue(&args, &status.cluster_id, context)?,
         data_dir: args.data_dir,
+        metrics_listen: args.metrics_listen,
     };
     let path = args
         .token
@@ -187,26 +192,10 @@ fn cluster_file(path: &Path, status: &GetStatusResponse) -> Result<ClusterFile, 
 
 fn issue(args: &TokenArgs, cluster_id: &str, context: &CliContext) -> Result<TlsTexts, Failure> {
     let ca = String::from_utf8_lossy(&context.file.ca_pem()?).into_owned();
-    let key = keys::read_secret(&args.authority_key)?;
-    let unusable = |error| Failure::usage(format!("{}: {error}", args.authority_key.display()));
-    let authority = CertificateAuthority::from_pem(cluster_id, &ca, &String::from_utf8_lossy(&key))
-        .map_err(unusable)?;
-
-    let now = Timestamp::from_millisecond(context.env.wall_time().machine_ms).unwrap_or_default();
-    let in_days = |days: i64| {
-        let day = TimeZone::UTC.to_datetime(now + SignedDuration::from_hours(24 * days));
-        (
-            day.year().into(),
-            day.month().unsigned_abs(),
-            day.day().unsigned_abs(),
-        )
-    };
-    // From yesterday, because the clocks of the nodes may be behind this one.
-    let validity = (in_days(-1), in_days(args.days.into()));
+    let authority = authority::with_key(cluster_id, &ca, &args.authority_key)?;
+    let validity = authority::valid_for(args.days, &context.env);
     let role = Role::Node(NodeId(args.node.into()));
-    let mut issued = authority
-        .issue_valid(&role, &[], validity)
-        .map_err(unusable)?;
+    let mut issued = authority.issue_valid(&role, &[], validity)?;
     Ok(TlsTexts {
         ca,
         cert: issued.cert_pem,
@@ -226,16 +215,7 @@ fn address(text: &str) -> Result<Authority, &'static str> {
 
 /// The port on every interface, unless the address is one of loopback.
 fn listen_address(address: &Authority) -> SocketAddr {
-    let ip = match address
-        .as_str()
-        .parse()
-        .map(|address: SocketAddr| address.ip())
-    {
-        Ok(ip) if ip.is_loopback() => ip,
-        Ok(IpAddr::V6(_)) => Ipv6Addr::UNSPECIFIED.into(),
-        _ if address.host() == "localhost" => Ipv4Addr::LOCALHOST.into(),
-        _ => Ipv4Addr::UNSPECIFIED.into(),
-    };
+    let ip = bind_address(address.host());
     SocketAddr::new(ip, address.port_u16().expect("`address` requires a port"))
 }
 

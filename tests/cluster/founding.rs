@@ -1,0 +1,279 @@
+//! The life of a cluster from an inventory, on loopback: founding, operators, a new authority and keys, lost disks, a restore.
+
+use std::{
+    fs::{self, File},
+    io::Write as _,
+    os::unix::fs::PermissionsExt as _,
+    process::{Child, Command, Stdio},
+    time::Duration,
+};
+
+use anyhow::{Context as _, Result, ensure};
+use quorate_harness::{citizens, cluster};
+use quorate_link::Env;
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::{PROGRAM, demo::free_port_base};
+
+/// Each process: its machine, and its command.
+const PROCESSES: [(&str, &str); 4] = [
+    ("a", "node"),
+    ("b", "node"),
+    ("c", "node"),
+    ("a", "gateway"),
+];
+
+/// Stands in for `ssh -- HOST sudo -n quorate install -`. A machine is a directory with the name of its host.
+const LOGIN: &str = "#!/bin/sh\nhost=$2\nshift 5\nexec \"$PROGRAM\" \"$@\" --to \"$host\"\n";
+
+const PATIENCE: Duration = Duration::from_secs(120);
+
+#[tokio::test]
+async fn a_cluster_is_founded_once_and_managed_from_its_directory() -> Result<()> {
+    let env = Env::system();
+    let _turn = cluster::take_turn(&env).await?;
+    let mut site = Site::new(free_port_base(&env)?, env)?;
+    site.write_inventory("first")?;
+    site.run(0, "init inventory.toml")?;
+    site.run(0, "deploy --ssh ./login")?;
+    site.start()?;
+    site.until(5, "admin status --timeout 1s", "has not found the cluster")
+        .await?;
+    ensure!(site.run(0, "open")?["was_open"] == false);
+    site.sell(0)?;
+    ensure!(site.run(0, "open")?["was_open"] == true);
+
+    an_operator_is_revoked(&site).await?;
+    the_authority_and_keys_are_replaced(&site).await?;
+    site.run(0, "pki key new backup.key")?;
+    site.run(0, "admin backup create backups --key backup.key")?;
+
+    site.lose_disks()?;
+    site.start()?;
+    site.until(5, "open --wait 2s --timeout 1s", "is not founded again")
+        .await?;
+    site.until(5, "admin status --timeout 1s", "has not found the cluster")
+        .await?;
+
+    site.lose_disks()?;
+    site.write_inventory("second")?;
+    site.run(
+        0,
+        "init inventory.toml --dir second --restoring quorate-cluster",
+    )?;
+    site.run(1, "deploy --ssh ./login --dir second")?;
+    site.run(0, "deploy --ssh ./login --dir second --replace")?;
+    site.start()?;
+    site.run(0, "open --dir second")?;
+    site.run(
+        0,
+        "restore backups --key backup.key --config second/context.toml",
+    )?;
+    // The terminal is as it was, and the person has had their ration.
+    site.sell(3)
+}
+
+async fn an_operator_is_revoked(site: &Site) -> Result<()> {
+    const STATUS: &str = "admin status --timeout 3s --context night/context.toml";
+    site.run(0, "pki issue operator night --roles auditor --out night")?;
+    site.until(0, STATUS, "").await?;
+    site.run(0, "pki renew night/operator.pem")?;
+    let revoked = site.run(0, "pki revoke night")?;
+    ensure!(
+        revoked["certificates"].as_array().map(Vec::len) == Some(2),
+        "{revoked}"
+    );
+    site.deploy()?;
+    site.until(5, STATUS, "it is revoked").await?;
+    site.run(2, "pki renew night/operator.pem")?;
+    site.run(2, "pki revoke nobody")?;
+    ensure!(site.run(0, "pki list night/operator.pem")?["certificates"][0]["state"] == "revoked");
+    site.run(0, "admin status").map(drop)
+}
+
+async fn the_authority_and_keys_are_replaced(site: &Site) -> Result<()> {
+    let public_key = || site.run(0, "pki key sealing a/sealing-keys");
+    let old_key = public_key()?;
+    site.run(0, "pki authority add")?;
+    site.run(2, "pki authority add")?;
+    site.run(2, "pki authority retire")?;
+    site.run(0, "pki key add sealing-keys")?;
+    site.run(0, "pki key add pepper")?;
+    site.deploy()?;
+    ensure!(public_key()? == old_key);
+    site.until(2, "pki key retire pepper", "still needs")
+        .await?;
+
+    site.run(0, "pki renew --new-key")?;
+    site.run(0, "pki key promote sealing-keys")?;
+    site.deploy()?;
+    site.run(0, "pki authority retire")?;
+    site.run(0, "pki key retire sealing-keys")?;
+    site.run(2, "pki key retire sealing-keys")?;
+    site.deploy()?;
+    ensure!(public_key()? != old_key);
+    // The operator and the terminal trust only the new authority.
+    site.until(0, "admin status", "").await?;
+    site.sell(3)
+}
+
+/// The operator's directory, and the machines below it.
+struct Site {
+    place: TempDir,
+    port_base: u16,
+    processes: Vec<Child>,
+    env: Env,
+}
+
+impl Site {
+    fn new(port_base: u16, env: Env) -> Result<Self> {
+        let place = tempfile::tempdir()?;
+        let login = place.path().join("login");
+        fs::write(&login, LOGIN)?;
+        fs::set_permissions(login, fs::Permissions::from_mode(0o700))?;
+        Ok(Self {
+            place,
+            port_base,
+            processes: Vec::new(),
+            env,
+        })
+    }
+
+    fn write_inventory(&self, cluster_id: &str) -> Result<()> {
+        let mut text = format!(
+            "cluster_id = '{cluster_id}'\npopulation = 1000\nshards = 1\nprogram = 'mask'\ndata_dir = 'data'\n\
+             first_site = {{ code = '11000001', name = 'First', address = 'Here', type = '01' }}\n"
+        );
+        let (gateway, gateway_metrics) = (self.port_base, self.port_base + 50);
+        for (number, name) in (1..).zip(["a", "b", "c"]) {
+            let roles = if name == "a" {
+                "'node', 'gateway'"
+            } else {
+                "'node'"
+            };
+            let (node, node_metrics) =
+                (self.port_base + 100 + number, self.port_base + 110 + number);
+            text += &format!(
+                "[[machine]]\nname = '{name}'\nssh = '{name}'\nzone = '{name}'\naddress = '127.0.0.1'\nroles = [{roles}]\n\
+                 ports = {{ node = {node}, node_metrics = {node_metrics}, gateway = {gateway}, gateway_metrics = {gateway_metrics} }}\n"
+            );
+        }
+        Ok(fs::write(self.place.path().join("inventory.toml"), text)?)
+    }
+
+    fn command(&self, arguments: &str) -> Command {
+        let mut command = Command::new(PROGRAM);
+        command
+            .current_dir(self.place.path())
+            .env("PROGRAM", PROGRAM)
+            .env("QUORATE_CONTEXT", "quorate-cluster/context.toml")
+            .env_remove("QUORATE_DIR")
+            .args(arguments.split(' '))
+            .arg("--output=json");
+        command
+    }
+
+    /// The command's JSON, if it ends with `code`.
+    fn run(&self, code: i32, arguments: &str) -> Result<Value> {
+        let ended = self.command(arguments).output()?;
+        let printed = if ended.stdout.is_empty() {
+            &ended.stderr
+        } else {
+            &ended.stdout
+        };
+        let printed = String::from_utf8_lossy(printed);
+        ensure!(
+            ended.status.code() == Some(code),
+            "`{arguments}`: {}: {printed}",
+            ended.status
+        );
+        Ok(serde_json::from_str(
+            printed.lines().last().context("no output")?,
+        )?)
+    }
+
+    /// Repeats a command until it ends with `code` and prints `words`.
+    async fn until(&self, code: i32, arguments: &str, words: &str) -> Result<()> {
+        let give_up = self.env.monotonic() + PATIENCE;
+        loop {
+            let ended = self.run(code, arguments).map(|json| json.to_string());
+            if ended.as_ref().is_ok_and(|text| text.contains(words)) {
+                return Ok(());
+            }
+            ensure!(
+                self.env.monotonic() < give_up,
+                "`{arguments}` never said {words:?}: {ended:?}"
+            );
+            self.env.sleep(Duration::from_millis(100)).await;
+        }
+    }
+
+    /// Sells one person's whole ration at the first terminal.
+    fn sell(&self, code: i32) -> Result<()> {
+        let mut command = self.command(
+            "sell - --qty 2 --timeout 60s --context quorate-cluster/terminal/context.toml",
+        );
+        let mut child = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()?;
+        writeln!(
+            child.stdin.take().context("a pipe")?,
+            "{}",
+            citizens::number(1)
+        )?;
+        let ended = child.wait_with_output()?;
+        ensure!(ended.status.code() == Some(code), "{ended:?}");
+        Ok(())
+    }
+
+    fn start(&mut self) -> Result<()> {
+        for (machine, kind) in PROCESSES {
+            let log = File::create(self.place.path().join(format!("{machine}-{kind}.log")))?;
+            let arguments = format!(
+                "{kind} --config {machine}/{kind}.toml --parent {}",
+                std::process::id()
+            );
+            let child = self
+                .command(&arguments)
+                .stdout(Stdio::null())
+                .stderr(log)
+                .spawn()?;
+            self.processes.push(child);
+        }
+        Ok(())
+    }
+
+    fn deploy(&self) -> Result<()> {
+        self.run(0, "deploy --ssh ./login")?;
+        let mut processes = self.processes.iter();
+        Ok(processes.try_for_each(|child| kill_process(Pid::from_child(child), Signal::HUP))?)
+    }
+
+    fn lose_disks(&mut self) -> Result<()> {
+        self.kill();
+        for (machine, _) in PROCESSES {
+            let data = self.place.path().join(machine).join("data");
+            if data.exists() {
+                fs::remove_dir_all(data)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn kill(&mut self) {
+        for mut child in self.processes.drain(..) {
+            let _ended_before = child.kill();
+            let _reaped = child.wait();
+        }
+    }
+}
+
+impl Drop for Site {
+    fn drop(&mut self) {
+        self.kill();
+    }
+}

@@ -1,0 +1,104 @@
+{{/* The labels that select the pods of a component. Takes `root` and `component`. */}}
+{{- define "quorate.selector" -}}
+app.kubernetes.io/name: quorate
+app.kubernetes.io/instance: {{ .root.Release.Name | quote }}
+app.kubernetes.io/component: {{ .component }}
+{{- end }}
+
+{{/* The labels of every object. Takes the same. */}}
+{{- define "quorate.labels" -}}
+{{ include "quorate.selector" . }}
+app.kubernetes.io/managed-by: {{ .root.Release.Service }}
+helm.sh/chart: {{ printf "%s-%s" .root.Chart.Name .root.Chart.Version | replace "+" "_" }}
+{{- end }}
+
+{{/*
+What the pods of all components share. Also takes `name`, the component's `values`, its `command`, and its `ports` by name.
+The component is also the name of its configuration file.
+*/}}
+{{- define "quorate.pod" -}}
+{{- $image := .root.Values.image -}}
+automountServiceAccountToken: false
+# Their variables would start with QUORATE_, as the program's own do.
+enableServiceLinks: false
+securityContext: {{- toYaml .root.Values.podSecurityContext | nindent 2 }}
+{{- with $image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- with .values.nodeSelector }}
+nodeSelector: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .values.tolerations }}
+tolerations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+volumes:
+  - name: bundle
+    secret:
+      secretName: {{ quote .name }}
+      # 0440. The program refuses a secret that other users can read.
+      defaultMode: 288
+containers:
+  - name: quorate
+    image: {{ printf "%s:%s" $image.repository ($image.tag | default .root.Chart.AppVersion) | quote }}
+    imagePullPolicy: {{ $image.pullPolicy }}
+    args: [{{ .command }}, --config, /etc/quorate/{{ .component }}.toml]
+    {{- with .values.env }}
+    env:
+      {{- range $name, $value := . }}
+      - { name: {{ quote $name }}, value: {{ quote $value }} }
+      {{- end }}
+    {{- end }}
+    ports:
+      {{- range $name, $port := .ports }}
+      - { name: {{ $name }}, containerPort: {{ $port }} }
+      {{- end }}
+    livenessProbe:
+      httpGet: { path: /live, port: metrics }
+      periodSeconds: 10
+      timeoutSeconds: 5
+      # A minute: restarting a process that is only overloaded would add to the load of the others.
+      failureThreshold: 6
+    readinessProbe:
+      httpGet: { path: /ready, port: metrics }
+      periodSeconds: 2
+      timeoutSeconds: 2
+      # Longer than an election.
+      failureThreshold: 3
+    {{- if eq .command "gateway" }}
+    # A gateway keeps accepting connections until the load balancers have dropped it.
+    lifecycle:
+      preStop:
+        sleep: { seconds: 5 }
+    {{- end }}
+    resources: {{- toYaml .values.resources | nindent 6 }}
+    securityContext:
+      allowPrivilegeEscalation: false
+      readOnlyRootFilesystem: true
+      capabilities: { drop: [ALL] }
+    terminationMessagePolicy: FallbackToLogsOnError
+    volumeMounts:
+      # The whole directory, so that renewed certificates reach the running process.
+      - { name: bundle, mountPath: /etc/quorate, readOnly: true }
+      {{- if eq .command "node" }}
+      - { name: data, mountPath: /var/lib/quorate }
+      {{- end }}
+{{- end }}
+
+{{/* Lets evictions take one pod of a component at a time. Takes `root`, `component` and `name`. */}}
+{{- define "quorate.disruptionBudget" -}}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ quote .name }}
+  labels: {{- include "quorate.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- include "quorate.selector" . | nindent 6 }}
+{{- end }}

@@ -1,0 +1,90 @@
+# Every name below is that of a machine in the inventory of `quorate init`. The chart reads the machine's bundle from the Secret of
+# that name, and gives the name to its Service. It creates no secrets.
+
+image:
+  # Required: where you have pushed the image of `make image`.
+  repository: ""
+  # Default: the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # Names of Secrets.
+  pullSecrets: []
+
+# The label of Kubernetes' nodes whose values are the zones of the inventory.
+zoneLabel: topology.kubernetes.io/zone
+
+# A platform that assigns users itself needs null for runAsUser, runAsGroup and fsGroup.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  # Lets the process read its Secret, which belongs to root, and write to its volume.
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+
+node:
+  # Required: at least three, each as {name: quorate-node-1, zone: zone-a}.
+  machines: []
+  # Kubernetes refuses to change these after the installation. To grow a volume, edit its claim.
+  storage:
+    size: 50Gi
+    # Default: the cluster's default class. It must create volumes in the zone of their pod (WaitForFirstConsumer).
+    className: ""
+  # The caches follow the limit of memory, and the threads that of the processor, if there is one.
+  resources:
+    requests: { cpu: "1", memory: 6Gi }
+    limits: { memory: 6Gi }
+  # Variables of the environment, such as QUORATE_LOG.
+  env: {}
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+
+# For terminals and operators.
+gateway:
+  name: quorate-gateway
+  replicas: 3
+  service:
+    # A load balancer must pass TCP through: the gateway ends TLS itself.
+    type: ClusterIP
+    port: 7400
+    annotations: {}
+  # Adds the Service NAME-tills, with port 7470, for an ingress with TLS. The bundle needs [tills] on that port.
+  tills: false
+  resources:
+    requests: { cpu: "1", memory: 2Gi }
+    limits: { memory: 2Gi }
+  env: {}
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+
+# For the public. It serves plain HTTP, so put an ingress in front.
+publicGateway:
+  enabled: false
+  name: quorate-public
+  replicas: 2
+  service:
+    type: ClusterIP
+    port: 7480
+    annotations: {}
+  resources:
+    requests: { cpu: 250m, memory: 512Mi }
+    limits: { memory: 512Mi }
+  env: {}
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+
+# Objects for the Prometheus Operator.
+monitoring:
+  podMonitor: false
+  prometheusRule: false
+  interval: 5s
+  # The labels by which your Prometheus selects them.
+  labels: {}

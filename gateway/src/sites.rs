@@ -226,6 +226,11 @@ impl Snapshot {
         read(&self.shown).clone()
     }
 
+    /// All sites, also the closed ones, in no order.
+    pub(crate) fn sites(&self) -> Vec<Arc<Site>> {
+        read(&self.sites).values().cloned().collect()
+    }
+
     /// The newest index of all sites.
     pub(crate) fn index(&self) -> Arc<SiteIndex> {
         read(&self.index).clone()

@@ -18,6 +18,7 @@ mod permissions;
 mod program;
 mod report;
 mod sessions;
+mod site_list;
 mod sites;
 mod status;
 mod upgrade;
@@ -43,14 +44,14 @@ use quorate_proto::{
         ListAuditRequest, ListAuditResponse, ListChangesRequest, ListChangesResponse,
         ListCitizenSalesRequest, ListCitizenSalesResponse, ListDevicesRequest, ListDevicesResponse,
         ListOperationsRequest, ListOperationsResponse, ListProgramsRequest, ListProgramsResponse,
-        ListSessionLimitsRequest, ListSessionLimitsResponse, PutProgramRequest, PutProgramResponse,
-        ReplacePepperRequest, ReplacePepperResponse, ReportDailyRequest, ReportDailyResponse,
-        ReportOverQuotaRequest, ReportOverQuotaResponse, RequireApprovalRequest,
-        RequireApprovalResponse, RestoreBackupRequest, RestoreBackupResponse, RetirePepperRequest,
-        RetirePepperResponse, ReviewLargeSaleRequest, ReviewLargeSaleResponse, RevokeDeviceRequest,
-        RevokeDeviceResponse, SetClockBackRequest, SetClockBackResponse, StartOperationRequest,
-        StartOperationResponse, SuspendSiteRequest, SuspendSiteResponse, VerifyRequest,
-        VerifyResponse, admin_server::Admin,
+        ListSessionLimitsRequest, ListSessionLimitsResponse, ListSitesRequest, ListSitesResponse,
+        PutProgramRequest, PutProgramResponse, ReplacePepperRequest, ReplacePepperResponse,
+        ReportDailyRequest, ReportDailyResponse, ReportOverQuotaRequest, ReportOverQuotaResponse,
+        RequireApprovalRequest, RequireApprovalResponse, RestoreBackupRequest,
+        RestoreBackupResponse, RetirePepperRequest, RetirePepperResponse, ReviewLargeSaleRequest,
+        ReviewLargeSaleResponse, RevokeDeviceRequest, RevokeDeviceResponse, SetClockBackRequest,
+        SetClockBackResponse, StartOperationRequest, StartOperationResponse, SuspendSiteRequest,
+        SuspendSiteResponse, VerifyRequest, VerifyResponse, admin_server::Admin,
     },
     admin::{FoundClusterRequest, FoundClusterResponse},
     audit::{OperatorAction, POSITION, pseudonym},
@@ -217,6 +218,20 @@ impl Admin for Services {
         let admitted = call.record(&self.shared, "a list of sites").await?;
         let responses = sites::import(self.shared.clone(), batches, admitted);
         Ok(Response::new(Box::pin(responses)))
+    }
+
+    type ListSitesStream = BoxStream<'static, Result<ListSitesResponse, Status>>;
+
+    async fn list_sites(
+        &self,
+        request: Request<ListSitesRequest>,
+    ) -> Result<Response<Self::ListSitesStream>, Status> {
+        let admitted = self.admit_reader(&request)?;
+        let map = self.shared.shard_map(admitted.deadline).await?;
+        Ok(Response::new(Box::pin(site_list::list(
+            &self.shared,
+            &map,
+        )?)))
     }
 
     async fn enroll_device(

@@ -1,4 +1,6 @@
-//! `quorate admin sites`: imports, suspends, closes and resumes sites.
+//! `quorate admin sites`: lists, imports, suspends, closes and resumes sites.
+
+mod list;
 
 use std::path::{Path, PathBuf};
 
@@ -27,6 +29,8 @@ const BAD_ROWS_LISTED: usize = 20;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SitesCommand {
+    /// List all sites, also suspended and closed ones
+    List(list::ListArgs),
     /// Add or replace sites. Ends with exit code 2 if a row had to be left out
     Import {
         /// CSV with the columns addr, code, latitude, longitude, name, type
@@ -53,6 +57,7 @@ pub(crate) struct SiteArgs {
 
 pub(crate) async fn run(command: SitesCommand, context: &CliContext) -> Result<Exit, Failure> {
     match command {
+        SitesCommand::List(args) => list::run(args, context).await,
         SitesCommand::Import { file, strict: _ } => import(&file, context).await,
         SitesCommand::Suspend(args) => set(args.site, Status::Suspended, context).await,
         SitesCommand::Close(args) => set(args.site, Status::Closed, context).await,

@@ -37,6 +37,15 @@ impl Admin for Gateway {
         Ok(Response::new(Box::pin(until_error(answers))))
     }
 
+    type ListSitesStream = futures_util::stream::Empty<Result<admin::ListSitesResponse, Status>>;
+
+    async fn list_sites(
+        &self,
+        _: Request<admin::ListSitesRequest>,
+    ) -> Result<Response<Self::ListSitesStream>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn get_status(
         &self,
         _: Request<admin::GetStatusRequest>,

@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand, parser::ValueSource};
 
 use crate::{
     commands::{
@@ -11,10 +11,12 @@ use crate::{
         console::ConsoleArgs,
         demo::DemoArgs,
         deploy::DeployArgs,
+        doctor::DoctorArgs,
         gateway::GatewayArgs,
         init::InitArgs,
         install::InstallArgs,
         load::LoadArgs,
+        manual::{CompletionsArgs, ManArgs},
         migrate::MigrateCommand,
         node::NodeArgs,
         open::OpenArgs,
@@ -57,6 +59,8 @@ pub(crate) enum Command {
     Node(NodeArgs),
     /// Run one gateway
     Gateway(GatewayArgs),
+    /// Check a configuration and this machine before a start; ends with exit code 6 if a check fails
+    Doctor(DoctorArgs),
     /// Ask whether a person may take some more; records nothing
     #[command(after_help = EXIT_CODES_HELP)]
     Check(SaleArgs),
@@ -91,6 +95,24 @@ pub(crate) enum Command {
     /// Replay recorded stock levels through a cluster, and compare
     #[command(after_help = EXIT_CODES_HELP)]
     Replay(ReplayArgs),
+    /// Print the script with which a shell completes commands and options
+    Completions(CompletionsArgs),
+    /// Print the version
+    Version,
+    /// Write the man pages
+    #[command(hide = true)]
+    Man(ManArgs),
+}
+
+impl Cli {
+    /// Parses the command line of this process, and ends it if that is wrong.
+    pub(crate) fn read() -> Self {
+        let matches = Self::command().get_matches();
+        let mut cli = Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+        cli.common.is_context_typed =
+            matches.value_source("context") == Some(ValueSource::CommandLine);
+        cli
+    }
 }
 
 /// The log filter of servers. A node reports an unreachable peer and a lost majority once itself; openraft would repeat it for
@@ -156,8 +178,6 @@ impl Command {
 
 #[cfg(test)]
 mod tests {
-    use clap::CommandFactory as _;
-
     use super::*;
 
     #[test]

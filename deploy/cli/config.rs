@@ -16,6 +16,7 @@ pub(crate) mod keys;
 pub(crate) mod node;
 pub(crate) mod program;
 pub(crate) mod reload;
+pub(crate) mod server;
 #[cfg(test)]
 mod tests;
 

@@ -39,6 +39,10 @@ pub(crate) struct CommonOptions {
     #[arg(long, global = true, help_heading = COMMON, value_name = "FILE", env = "QUORATE_CONTEXT")]
     context: Option<PathBuf>,
 
+    /// Whether `context` is from the command line, and not from the environment.
+    #[arg(skip)]
+    pub(crate) is_context_typed: bool,
+
     /// How long to wait for an answer, retries included, such as 500ms or 10s; reports, audits and verify get at least 5m
     #[arg(long, global = true, help_heading = COMMON, value_name = "TIME", default_value = "10s", value_parser = time::parse_span)]
     pub(crate) timeout: Span,
@@ -53,6 +57,13 @@ pub(crate) struct CommonOptions {
         hide_env_values = true
     )]
     pub(crate) log: Option<String>,
+}
+
+impl CommonOptions {
+    /// The context, if the command line itself names one.
+    pub(crate) fn typed_context(&self) -> Option<&Path> {
+        self.context.as_deref().filter(|_| self.is_context_typed)
+    }
 }
 
 /// What every command needs that calls a cluster.

@@ -12,6 +12,7 @@ mod cluster_dir;
 mod commands;
 mod config;
 mod context;
+mod doctor;
 mod exit;
 mod local_cluster;
 mod migration;
@@ -25,13 +26,14 @@ mod streams;
 mod synthetic;
 mod ui;
 
-use clap::Parser as _;
+use clap::CommandFactory as _;
 use futures_util::FutureExt as _;
 use quorate_link::Env;
 
 use cli::{Cli, Command};
 use commands::{
-    admin, console, demo, gateway, load, migrate, node, replay, restore, sale, stock, terminal,
+    admin, console, demo, gateway, load, manual, migrate, node, replay, restore, sale, stock,
+    terminal,
 };
 use commands::{deploy, init, install, open, pki};
 use context::CliContext;
@@ -46,7 +48,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 fn main() {
     // First, because parsing the arguments takes milliseconds.
     let mut ready = process::survive_signals(cli::names_a_server(std::env::args_os()));
-    let cli = Cli::parse();
+    let cli = Cli::read();
     let env = Env::system();
     let output = Output::new(cli.common.output, process::plain_output());
     let log = cli.common.log.as_deref();
@@ -83,6 +85,7 @@ async fn run(cli: Cli, output: Output, env: Env) -> Result<Exit, Failure> {
         Command::Pki(args) => pki::run(args, &common, output, &env).await,
         Command::Node(args) => node::run(args, output, env).await,
         Command::Gateway(args) => gateway::run(args, output, env).await,
+        Command::Doctor(args) => commands::doctor::run(args, output, &env).await,
         Command::Check(args) => sale::check(args, &context()?).await,
         Command::Sell(args) => sale::sell(args, &context()?).await,
         Command::Terminal(command) => terminal::run(command, &context()?).await,
@@ -95,5 +98,8 @@ async fn run(cli: Cli, output: Output, env: Env) -> Result<Exit, Failure> {
         Command::Migrate(command) => migrate::run(command, output).await,
         Command::Load(args) => load::run(*args, &context()?).await,
         Command::Replay(args) => replay::run(args, &common, output, env.clone()).await,
+        Command::Completions(args) => manual::completions(args, Cli::command(), output),
+        Command::Version => manual::version(&Cli::command(), output),
+        Command::Man(args) => manual::man(&args, Cli::command()),
     }
 }

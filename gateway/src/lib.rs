@@ -27,6 +27,7 @@ mod lockout;
 mod metrics;
 mod nodes;
 mod parse;
+pub mod preflight;
 mod public;
 mod quota;
 mod readiness;
@@ -48,5 +49,6 @@ pub use limits::{
 };
 #[doc(hidden)]
 pub use metrics::metric_registry;
+pub use parse::without_ids;
 pub use run::{Listening, run};
 pub use sites::region::region_of;

@@ -106,7 +106,7 @@ pub(crate) fn required_line(field: &str, text: &str, bytes_max: usize) -> Result
 }
 
 /// Hides what looks like a national ID in a text that is recorded before it is checked.
-pub(crate) fn without_ids(mut text: &str) -> String {
+pub fn without_ids(mut text: &str) -> String {
     let mut hidden = String::new();
     while let Some(id) = find_id(text) {
         hidden.extend([&text[..id.start], "[ID]"]);

@@ -6,21 +6,21 @@ use futures_util::{
     FutureExt as _,
     future::{BoxFuture, try_join3},
 };
-use quorate_link::{Certificates, ClientAuth, Env, ServerLimits, TaskHandle, monitoring};
+use quorate_link::{Env, ServerLimits, TaskHandle, monitoring};
 use tokio::{net::TcpListener, sync::oneshot};
 
 use crate::{
     GatewayError,
     admission::Admission,
     auth::Auth,
-    config::{GatewayConfig, TerminalsConfig, check, check_role},
+    config::{GatewayConfig, TerminalsConfig},
     directory::Directory,
     dispatch::Dispatcher,
     http::http1,
     lockout::Lockout,
     metrics::{LastBackup, Metrics, Monitor},
     nodes::{self, GrpcDial, Nodes},
-    public,
+    preflight, public,
     quota::{Lookups, PaperSales},
     readiness::{NotReady, Readiness},
     service::{self, Shared},
@@ -63,14 +63,7 @@ async fn run_until(
     ready: oneshot::Sender<Listening>,
     shutdown: BoxFuture<'static, ()>,
 ) -> Result<(), GatewayError> {
-    check(&config)?;
-    let certificates = Certificates::new(
-        &config.tls.first,
-        check_role(&config)?,
-        &config.cluster_id,
-        ClientAuth::Optional,
-        &env,
-    )?;
+    let certificates = preflight::certificates(&config, &env)?;
     let public = config.public;
     let limits = ServerLimits {
         connections_max: config.connections_max,

@@ -24,6 +24,7 @@ mod metrics;
 pub mod migrate;
 mod monitor;
 mod placement;
+pub mod preflight;
 mod raft;
 mod readiness;
 mod run;

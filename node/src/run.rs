@@ -7,16 +7,15 @@ use std::sync::Arc;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use quorate_link::env::Env;
-use quorate_link::identity::Role;
 use quorate_link::monitoring;
-use quorate_link::rotation::Certificates;
-use quorate_link::tls::{ClientAuth, TlsError};
+use quorate_link::tls::TlsError;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
 use crate::config::{ClusterConfigError, NodeConfig};
 use crate::failure::StartError;
 use crate::monitor::Monitor;
+use crate::preflight;
 use crate::running::{NodeParts, RunningNode};
 use crate::shard::{Upkeep, run_majority_watch};
 use crate::storage::{
@@ -116,13 +115,7 @@ async fn run_until(
 ) -> Result<(), NodeError> {
     config.cluster.validate()?;
     let env = config.cluster.with_cluster_clock(env);
-    let certificates = Certificates::new(
-        &config.tls.first,
-        Role::Node(config.node_id),
-        &config.cluster.cluster_id,
-        ClientAuth::Required,
-        &env,
-    )?;
+    let certificates = preflight::certificates(&config, &env)?;
     check_owner(&config.data_dir)?;
     // Before the lock, which writes to the directory.
     format::check(&config.data_dir)?;
@@ -231,7 +224,7 @@ fn upkeep(config: &NodeConfig) -> Upkeep {
     }
 }
 
-fn check_owner(dir: &Path) -> Result<(), NodeError> {
+pub(crate) fn check_owner(dir: &Path) -> Result<(), NodeError> {
     owner::check(dir).map_err(|foreign| NodeError::Owner {
         dir: dir.to_owned(),
         user: foreign.user,

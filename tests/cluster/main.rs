@@ -10,6 +10,7 @@ mod chaos;
 mod damage;
 mod demo;
 mod devices;
+mod diagnosis;
 mod failover;
 mod founding;
 mod gateways;

@@ -15,6 +15,7 @@ mod sales;
 mod sessions;
 mod sites;
 mod status;
+mod support_bundle;
 mod upgrade;
 mod verify;
 mod voucher;
@@ -36,7 +37,7 @@ pub(crate) enum AdminCommand {
     Status(status::StatusArgs),
     /// Show whose calls each gateway serves and rejects, by type of site
     Admission,
-    /// Add, replace, drain, return or remove a node
+    /// List, add, replace, drain, return or remove a node
     #[command(subcommand)]
     Node(operations::NodeCommand),
     /// Split a shard, or move one of its replicas or its leadership
@@ -45,7 +46,7 @@ pub(crate) enum AdminCommand {
     /// Give every node its share of the replicas; starts by itself when a new node joins
     Balance(operations::StartArgs),
     /// Changes of the cluster that take a while
-    #[command(subcommand, visible_alias = "ops")]
+    #[command(subcommand, visible_aliases = ["ops", "operation"])]
     Operations(operations::OperationsCommand),
     /// Upgrades: when the nodes use what only the new build can read
     #[command(subcommand)]
@@ -54,13 +55,13 @@ pub(crate) enum AdminCommand {
     #[command(subcommand)]
     Pepper(pepper::PepperCommand),
     /// Sales sites
-    #[command(subcommand)]
+    #[command(subcommand, visible_alias = "site")]
     Sites(sites::SitesCommand),
     /// Terminals that are logged in at the same time
     #[command(subcommand)]
     Sessions(sessions::SessionsCommand),
     /// Devices at sites
-    #[command(subcommand)]
+    #[command(subcommand, visible_alias = "devices")]
     Device(device::DeviceCommand),
     /// Ration programs and their rules
     #[command(subcommand)]
@@ -91,6 +92,8 @@ pub(crate) enum AdminCommand {
     /// Compare all replicas, and recount every sale
     #[command(after_help = EXIT_CODES_HELP)]
     Verify,
+    /// Collect what a maintainer needs to find a fault, without national IDs or secrets; works while the cluster is down
+    SupportBundle(support_bundle::SupportBundleArgs),
 }
 
 /// Calls `context` only if the command needs a cluster.
@@ -135,6 +138,9 @@ async fn dispatch(
         AdminCommand::Audit(command) => audit::run(command, &context()?).await,
         AdminCommand::Clock(command) => clock::run(command, &context()?).await,
         AdminCommand::Backup(command) => backup::run(command, output, env, context).await,
+        AdminCommand::SupportBundle(args) => {
+            support_bundle::run(args, context(), output, env).await
+        }
         AdminCommand::Verify => verify::run(&context()?).await,
     }
 }

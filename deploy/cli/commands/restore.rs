@@ -51,10 +51,10 @@ pub(crate) struct RestoreArgs {
     #[command(flatten)]
     archive: ArchiveArgs,
 
-    /// The context file of the new cluster. It must be empty, and have another cluster id. It is not taken from the
-    /// environment, so that a backup never goes to the cluster in use
+    /// The context file of the new cluster, which --context can name too. The cluster must be empty, and have another cluster
+    /// id. It is not taken from the environment, so that a backup never goes to the cluster in use
     #[arg(long, value_name = "FILE")]
-    config: PathBuf,
+    config: Option<PathBuf>,
 
     /// The name of the backup [default: the newest]
     #[arg(long, value_name = "NAME")]
@@ -71,8 +71,13 @@ pub(crate) async fn run(
     output: Output,
     env: Env,
 ) -> Result<Exit, Failure> {
+    let path = args.config.as_deref().or(common.typed_context());
+    let path = path.ok_or_else(|| {
+        Failure::usage("the new cluster is not named, and a restore ignores QUORATE_CONTEXT")
+            .next("name its context with --context")
+    })?;
     let archive = args.archive.open(&env)?;
-    let context = CliContext::from_file(&args.config, common.timeout, output, env)?;
+    let context = CliContext::from_file(path, common.timeout, output, env)?;
     let backup = match args.at {
         Some(at) => archive.backup_at(at.as_millisecond()).await?,
         None => archive.backup(args.backup.as_deref()).await?,

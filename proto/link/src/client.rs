@@ -6,6 +6,7 @@
 mod acceptance;
 mod causes;
 mod connector;
+mod greeting;
 mod names;
 
 use std::{sync::Arc, time::Duration};

@@ -124,6 +124,14 @@ impl Certificates {
         self.state.borrow().clone()
     }
 
+    /// Checks files as other processes would now, and uses them.
+    ///
+    /// # Errors
+    /// Some would refuse them, for example because they have expired or lack a name. Nothing is changed.
+    pub fn verify(&self, material: &TlsMaterial) -> Result<CertificateState, TlsError> {
+        self.use_material(material)
+    }
+
     /// Uses each change, and logs a warning once a day while there is a reason. Never returns.
     pub async fn follow(self: Arc<Self>, changes: BoxStream<'static, Result<TlsMaterial, String>>) {
         let mut changes = changes.chain(stream::pending());

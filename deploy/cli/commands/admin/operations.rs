@@ -15,7 +15,7 @@ use quorate_proto::{
     ring::RingRange,
 };
 
-use super::join;
+use super::{join, status};
 use crate::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -41,11 +41,14 @@ pub(crate) struct StartArgs {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum NodeCommand {
+    /// Show the nodes; the same as `quorate admin status`
+    List(status::StatusArgs),
     /// Write the join token of a new node; started with it, the node gets its share of the replicas
     Add(join::AddArgs),
     /// Write the join token of a machine that takes the place of a failed node
     Replace(join::ReplaceArgs),
-    /// Move everything that a node leads and has to other nodes; afterwards it can be stopped
+    /// Move everything that a node leads and has to other nodes; afterwards it can be stopped. A restart needs no drain
+    #[command(visible_alias = "decommission")]
     Drain(NodeArgs),
     /// Give a drained node its share of the replicas again
     Return(NodeArgs),
@@ -129,6 +132,7 @@ pub(crate) enum OperationsCommand {
 pub(crate) async fn node(command: NodeCommand, context: &CliContext) -> Result<Exit, Failure> {
     let node = |args: NodeArgs| NodeId(args.node);
     let (kind, args) = match command {
+        NodeCommand::List(args) => return status::run(&args, context).await,
         NodeCommand::Add(args) => return join::add(args, context).await,
         NodeCommand::Replace(args) => return join::replace(args, context).await,
         NodeCommand::Drain(args) => (OperationKind::DrainNode { node: node(args) }, args),

@@ -1,0 +1,54 @@
+//! `quorate completions`, `man` and `version`: what the program says about itself.
+
+use std::{fs, path::PathBuf};
+
+use clap::{Args, Command};
+use clap_complete::Shell;
+use serde_json::json;
+
+use crate::{
+    exit::{Exit, Failure},
+    ui::output::Output,
+};
+
+#[derive(Args, Clone, Copy, Debug)]
+pub(crate) struct CompletionsArgs {
+    /// The shell that reads the script
+    #[arg(value_enum)]
+    shell: Shell,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ManArgs {
+    /// Where the pages are written
+    directory: PathBuf,
+}
+
+pub(crate) fn completions(
+    args: CompletionsArgs,
+    mut program: Command,
+    output: Output,
+) -> Result<Exit, Failure> {
+    let (name, mut script) = (program.get_name().to_owned(), Vec::new());
+    clap_complete::generate(args.shell, &mut program, name, &mut script);
+    let script = String::from_utf8_lossy(&script).into_owned();
+    let value = json!({ "shell": args.shell.to_string(), "script": script });
+    output.print(&value, |_| script)?;
+    Ok(Exit::Ok)
+}
+
+pub(crate) fn man(args: &ManArgs, program: Command) -> Result<Exit, Failure> {
+    let directory = &args.directory;
+    fs::create_dir_all(directory)
+        .and_then(|()| clap_mangen::generate_to(program, directory))
+        .map_err(|error| {
+            Failure::usage(format!("cannot write to {}: {error}", directory.display()))
+        })?;
+    Ok(Exit::Ok)
+}
+
+pub(crate) fn version(program: &Command, output: Output) -> Result<Exit, Failure> {
+    let value = json!({ "version": program.get_version() });
+    output.print(&value, |_| program.render_version())?;
+    Ok(Exit::Ok)
+}

@@ -508,10 +508,12 @@ impl Admission {
             },
             served_total: calls.served_total,
             rejected_total: calls.rejected_total,
+            ..SiteTypeAdmission::default()
         });
         GetAdmissionResponse {
             places,
             site_types: site_types.collect(),
+            ..GetAdmissionResponse::default()
         }
     }
 

@@ -3,12 +3,14 @@
 //! A call is received by `service`, checked by `admission`, `auth`, `quota` and `parse`, and sent by `dispatch` to the
 //! leader of its shard over the connections in `nodes`. `directory` knows the newest cluster view, and `sites` the state
 //! of every site. The public API (`public`) answers from these two only, and no call depends on it.
+//! `activity` keeps the history of calls for operators.
 //!
 //! A write that may have been recorded is never reported as not done, and every caller gets an answer by its deadline.
 //! Gateways store nothing: run any number with the same keys.
 
 #![forbid(unsafe_code)]
 
+mod activity;
 mod admission;
 mod answers;
 mod auth;

@@ -544,6 +544,58 @@ pub(crate) const PROPOSAL_TIME_MIN: Duration = Duration::from_millis(250);
 /// Time for a node to report its status before it counts as unknown.
 pub(crate) const NODE_STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// How often a gateway reads its counters and reports to the nodes, milliseconds.
+pub(crate) const ACTIVITY_INTERVAL_MS: u32 = 1000;
+
+/// The time whose calls count as recent. The operators' contract names it.
+pub(crate) const RECENT_TIME: Duration = Duration::from_secs(10);
+
+/// A gateway whose last report is older counts as gone.
+pub(crate) const REPORT_SILENCE_MAX: Duration = Duration::from_secs(5);
+
+/// Pause before a gateway offers its reports again to a node that has refused them, as one of an earlier release does.
+pub(crate) const REPORT_REFUSED_PAUSE: Duration = Duration::from_secs(30);
+
+/// Last calls of tills that a gateway reports to a node in a second, on average. With more tills it reports them less often.
+pub(crate) const TILLS_REPORTED_PER_SECOND: usize = 1000;
+
+/// Tills in one report. At about 110 bytes at most, they fit in a node's limit together with the whole history of calls.
+pub(crate) const TILLS_PER_REPORT_MAX: usize = 4000;
+
+/// Parts of the table of tills, each with a lock of its own. A till's first call waits only while one part is read.
+pub(crate) const TILL_TABLE_PARTS: usize = 64;
+
+/// A till is quiet if it has not called for this long, seconds, unless the operator names another time.
+pub(crate) const QUIET_AFTER_SECONDS_DEFAULT: u32 = 15 * 60;
+
+/// The history of calls that an operator gets without naming a span, seconds.
+pub(crate) const ACTIVITY_SPAN_SECONDS_DEFAULT: u32 = 3600;
+
+/// Steps into which that span is divided: about one for every three pixels of a chart.
+pub(crate) const ACTIVITY_STEPS_MAX: u32 = 120;
+
+/// How long a gateway that is gone counts as a problem. After that it is assumed to be retired, and is only listed.
+pub(crate) const GONE_GATEWAY_PROBLEM_TIME: Duration = Duration::from_secs(3600);
+
+/// A gateway process replaces one of the same name that is gone if it started at most this long before that one's last report.
+/// In a rolling update both run for a moment.
+pub(crate) const GATEWAY_OVERLAP_MAX: Duration = Duration::from_secs(60);
+
+/// Fewer unsuccessful calls than this are no problem: a change of leader loses one or two.
+pub(crate) const PROBLEM_CALLS_MIN: u64 = 3;
+
+/// Neither is a smaller share of the recent calls, percent.
+pub(crate) const PROBLEM_CALLS_PERCENT_MIN: u64 = 5;
+
+/// If the last calls have failed and no other has come since, sales count as stopped for this long.
+pub(crate) const LAST_FAILURE_PROBLEM_TIME: Duration = Duration::from_secs(600);
+
+/// Calls are slow if one in a hundred takes longer: a clerk notices it.
+pub(crate) const SLOW_CALL: Duration = Duration::from_secs(1);
+
+/// Stock is behind if a sale has not reached its site after this long.
+pub(crate) const STOCK_DELAY_MAX: Duration = Duration::from_secs(60);
+
 /// Time for a shard to take an operator's write before the system shard keeps it instead: longer than an election.
 pub(crate) const DEFER_AFTER: Duration = Duration::from_secs(3);
 

@@ -401,6 +401,7 @@ mod tests {
             directory: directory.clone(),
             snapshot: snapshot.clone(),
             sends_commands: true,
+            activity: None,
             dial: Arc::new(GrpcDial { tls }),
             reach: nodes::Reach::default(),
             env: env.clone(),

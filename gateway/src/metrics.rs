@@ -18,7 +18,7 @@ use quorate_link::{
     CertificateState,
     monitoring::{Page, label},
 };
-use quorate_proto::{admin::GetAdmissionResponse, ids::NodeId, v1};
+use quorate_proto::{admin::GetAdmissionResponse, ids::NodeId, internal::CallTally, v1};
 
 pub(crate) use backups::LastBackup;
 pub(crate) use calls::CallEnd;
@@ -76,6 +76,16 @@ impl Metrics {
             slip_rejections: Tally::of(v1::SlipRejection::as_str_name),
             lookups_refused: Counter::default(),
             key_files_refused: Gauge::default(),
+        }
+    }
+
+    /// The checks and sales since the start, for the history that operators see.
+    pub(crate) fn tally(&self) -> CallTally {
+        let is_denial = |reason| reason != 0;
+        CallTally {
+            sales: self.sale_verdicts.sum(|reason| reason == 0),
+            denials: self.sale_verdicts.sum(is_denial) + self.check_verdicts.sum(is_denial),
+            ..self.calls.tally()
         }
     }
 

@@ -1,5 +1,5 @@
 //! Connections to nodes: one for each node of the newest view. Over it go a stream of commands, a stream of cluster
-//! events, the site feed, and single calls for operators.
+//! events, the site feed, this gateway's reports, and single calls for operators.
 //!
 //! A node that leaves the view loses its connection, and commands in progress there are lost. Which node to use is
 //! decided by `route`, and when to try again by `retry`.
@@ -13,6 +13,7 @@ mod grpc;
 pub(crate) mod pipeline;
 mod propose;
 mod reach;
+mod reports;
 mod seeds;
 mod sites;
 
@@ -34,7 +35,7 @@ pub(crate) use dial::{NodeCallError, SystemError};
 pub(crate) use grpc::GrpcDial;
 pub(crate) use reach::Reach;
 
-use crate::{directory::Directory, limits, sites::Snapshot};
+use crate::{activity::Activity, directory::Directory, limits, sites::Snapshot};
 use connection::{Connected, Contact};
 use dial::{Dial, NodeConnection};
 use pipeline::Pipeline;
@@ -48,6 +49,8 @@ pub(crate) struct Context {
     pub(crate) dial: Arc<dyn Dial>,
     /// False in a public gateway: nodes accept no commands from it.
     pub(crate) sends_commands: bool,
+    /// What is reported to every node. `None` in a public gateway.
+    pub(crate) activity: Option<Arc<Activity>>,
     pub(crate) reach: Reach,
     pub(crate) env: Env,
 }

@@ -11,6 +11,7 @@ use tokio::{net::TcpListener, sync::oneshot};
 
 use crate::{
     GatewayError,
+    activity::Activity,
     admission::Admission,
     auth::Auth,
     config::{GatewayConfig, TerminalsConfig},
@@ -79,6 +80,7 @@ async fn run_until(
 
     let directory = Arc::new(Directory::new(&config.cluster_id));
     let snapshot = Arc::new(Snapshot::new(env.clone(), public.as_ref()));
+    let activity = terminals.map(|address| Activity::new(&config.name, address, env.clone()));
     let nodes = Nodes::new(nodes::Context {
         cluster_id: config.cluster_id.clone(),
         directory: directory.clone(),
@@ -87,6 +89,7 @@ async fn run_until(
             tls: certificates.client(),
         }),
         sends_commands: config.terminals.is_some(),
+        activity: activity.clone(),
         reach: nodes::Reach::default(),
         env: env.clone(),
     });
@@ -98,8 +101,8 @@ async fn run_until(
     let metrics = Arc::new(Metrics::new());
     let readiness = Readiness::new(Err(NotReady::NoView), env.clone());
     let mut tasks = Vec::new();
-    let shared = match config.terminals {
-        Some(terminals) => {
+    let shared = match config.terminals.zip(activity) {
+        Some((terminals, activity)) => {
             let (snapshot, metrics) = (snapshot.clone(), metrics.clone());
             let (shards, readiness) = (dispatcher.clone(), readiness.clone());
             let shared = shared(
@@ -109,7 +112,14 @@ async fn run_until(
                 snapshot,
                 metrics,
                 readiness,
+                activity,
             )?;
+            let sampling = shared.activity.clone().run(
+                shared.metrics.clone(),
+                shared.admission.clone(),
+                shared.readiness.clone(),
+            );
+            tasks.push(env.spawn("activity", sampling));
             let (auth, metrics) = (shared.auth.clone(), shared.metrics.clone());
             let rotation = auth.follow_keys(terminals.keys.changes, metrics);
             tasks.push(env.spawn("keys", rotation));
@@ -191,9 +201,11 @@ fn shared(
     snapshot: Arc<Snapshot>,
     metrics: Arc<Metrics>,
     readiness: Arc<Readiness>,
+    activity: Arc<Activity>,
 ) -> Result<Shared, GatewayError> {
     let env = shards.env.clone();
     Ok(Shared {
+        activity,
         auth: Arc::new(Auth::new(
             config,
             cluster_id,

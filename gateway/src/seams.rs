@@ -64,6 +64,7 @@ impl Dispatch {
             snapshot: Arc::new(Snapshot::new(env.clone(), None)),
             dial,
             sends_commands: true,
+            activity: None,
             reach: nodes::Reach::default(),
             env: env.clone(),
         });

@@ -34,6 +34,7 @@ use tonic::{Request, Status};
 pub(crate) use server::serve;
 
 use crate::{
+    activity::Activity,
     admission::{self, Admission},
     answers::Reader,
     auth::{Auth, Person, Session},
@@ -50,6 +51,7 @@ use crate::{
 
 /// What all services use.
 pub(crate) struct Shared {
+    pub(crate) activity: Arc<Activity>,
     pub(crate) auth: Arc<Auth>,
     pub(crate) admission: Arc<Admission>,
     pub(crate) lookups: Lookups,

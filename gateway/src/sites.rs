@@ -126,6 +126,30 @@ impl Snapshot {
         site.is_some_and(|site| site.state().revoked_keys.contains(&key))
     }
 
+    /// The site with this code, even if it is closed.
+    pub(crate) fn site(&self, code: &SiteCode) -> Option<Arc<Site>> {
+        read(&self.sites).get(code).cloned()
+    }
+
+    /// Every site, closed ones too.
+    pub(crate) fn sites(&self) -> Vec<Arc<Site>> {
+        read(&self.sites).values().cloned().collect()
+    }
+
+    /// The time of the ledger, which in a trial is not real time, Unix milliseconds. Real time until a node has sent its own.
+    pub(crate) fn now_ms(&self) -> i64 {
+        let feeds = read(&self.feeds);
+        let newest = feeds.values().max_by_key(|feed| feed.received_at);
+        newest.map_or_else(
+            || self.env.unix_ms(),
+            |feed| {
+                let since = self.env.monotonic().saturating_sub(feed.received_at);
+                let since_ms = i64::try_from(since.as_millis()).unwrap_or(i64::MAX);
+                feed.sent_at_ms.saturating_add(since_ms)
+            },
+        )
+    }
+
     /// When all sites of the shard were last known, by the monotonic clock; `None`: never, or the shard no longer has this site.
     pub(crate) fn complete_at(&self, shard: ShardId, site: SiteKey) -> Option<Duration> {
         let feed = *read(&self.feeds).get(&shard)?;

@@ -91,6 +91,11 @@ impl Health {
         self.state().space.map(|space| space.free)
     }
 
+    /// The size of the disk, bytes; `None` if it is not known.
+    pub(crate) fn capacity_bytes(&self) -> Option<u64> {
+        self.state().space.map(|space| space.capacity)
+    }
+
     /// One sentence for each fault that an operator has to remedy.
     pub(crate) fn faults(&self) -> Vec<String> {
         let (state, now) = (self.state(), self.env.monotonic());

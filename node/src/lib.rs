@@ -4,7 +4,8 @@
 //! replicates it, `quorate_core` decides it, and `storage` writes the result. Modules depend on each other only in this
 //! order. `links` sends messages to other nodes, `clock` compares the nodes' clocks, `health` judges this node and
 //! `contacts` the others, `system` follows the cluster view and its `version`, and `placement` creates and moves replicas.
-//! `monitor` reads `metrics` and `readiness` for scrapes and probes. [`migrate`] converts the disks of an earlier format.
+//! `monitor` reads `metrics` and `readiness` for scrapes and probes. `gateways` keeps what gateways report.
+//! [`migrate`] converts the disks of an earlier format.
 //!
 //! The node reads no files outside its data directory and no environment variables, and has no global state. Clock,
 //! random generator, task spawner and certificates are passed in; [`seams`] lists what a simulator replaces.
@@ -17,6 +18,7 @@ mod clock;
 mod config;
 mod contacts;
 mod failure;
+mod gateways;
 mod health;
 mod limits;
 mod links;

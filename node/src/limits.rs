@@ -258,6 +258,19 @@ pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Largest request that only names a cluster, a shard or a log entry, bytes.
 pub(crate) const QUESTION_BYTES_MAX: usize = 1024;
 
+/// Largest report of a gateway, bytes: its whole history of calls, or some thousand tills.
+pub(crate) const GATEWAY_REPORT_BYTES_MAX: usize = 1 << 20;
+
+/// Largest summary in such a report, bytes. Those of all gateways are part of the node's status.
+pub(crate) const GATEWAY_SUMMARY_BYTES_MAX: usize = 4 << 10;
+
+/// Gateway processes whose reports a node keeps, and names of gateways that it lists. Beyond that, it forgets the one that has
+/// been gone longest.
+pub(crate) const GATEWAYS_KEPT_MAX: usize = 128;
+
+/// How often a node forgets the gateways and tills that it has kept long enough.
+pub(crate) const GATEWAY_SWEEP_INTERVAL: Duration = Duration::from_secs(60);
+
 /// Size of a request's headers, as HTTP/2 counts it. Gateways and nodes send about 300 bytes.
 pub(crate) const HEADER_BYTES_MAX: u32 = 4096;
 

@@ -6,7 +6,7 @@
 //!   [`outcome`], [`query`], [`counts`], [`cluster`], [`operation`], [`deferred`]; [`encoding`] says how it is stored and
 //!   sent.
 //! - [`id_scheme`], the schemes of national IDs; [`audit`], the log of what operators did; [`backup`]; [`version`], the
-//!   cluster versions that a build supports.
+//!   cluster versions that a build supports; [`activity`], the calls that gateways count.
 //! - [`ids`], the hash [`ring`] and the [`shard_map`]; the signed bytes of a [`slip`]; the error table in [`status`];
 //!   texts for a [`spreadsheet`].
 //!
@@ -14,6 +14,7 @@
 
 #![forbid(unsafe_code)]
 
+pub mod activity;
 mod answers;
 pub mod audit;
 pub mod backup;

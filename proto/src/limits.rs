@@ -118,3 +118,19 @@ pub const RULE_LIMIT_MAX: u32 = 1_000_000;
 
 /// Longest time zone name, bytes; the longest of the IANA database has 32.
 pub const TIME_ZONE_BYTES_MAX: usize = 64;
+
+/// The shortest step in the history of calls, milliseconds: an outage of half a minute is visible.
+pub const ACTIVITY_STEP_MS: u32 = 10_000;
+
+/// How long gateways and nodes keep the history of calls, and nodes remember a gateway that is gone: a morning of sales. It takes
+/// about half a megabyte for each gateway.
+pub const ACTIVITY_KEPT: std::time::Duration = std::time::Duration::from_secs(6 * 3600);
+
+/// How long the last call of a till is remembered: one that sold yesterday and does not start today is listed as quiet.
+pub const TILL_KEPT: std::time::Duration = std::time::Duration::from_secs(24 * 3600);
+
+/// Tills whose last call a gateway or a node remembers, at about 200 bytes each. Further ones sell, but are not counted.
+pub const TILLS_MAX: usize = 1 << 17;
+
+/// Quiet tills in one list. With more, the cause is not at the tills.
+pub const QUIET_TILLS_LISTED_MAX: u32 = 1000;

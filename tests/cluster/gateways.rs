@@ -9,6 +9,7 @@ use quorate_client::{
     AdminClient, DeviceKey, SessionError, Terminal, TerminalIdentity, new_request_id,
 };
 use quorate_harness::{
+    cli::Cli,
     cluster::{Cluster, ClusterOptions, SITES},
     history::{Call, Reply, Verdict},
     judge::judge,
@@ -17,7 +18,14 @@ use quorate_harness::{
     workload::{Workload, WorkloadOptions},
 };
 
-use quorate_proto::{ids::DeviceId, status::ErrorReason};
+use quorate_proto::{
+    admin::{
+        GatewayState, GatewayStatus, GetActivityRequest, GetStatusResponse, Problem, ProblemKind,
+        Selling,
+    },
+    ids::DeviceId,
+    status::ErrorReason,
+};
 
 use crate::PROGRAM;
 
@@ -252,6 +260,62 @@ fn a_load_frees_the_places_of_its_terminals_and_shows_in_the_admission() {
             admission["unanswered"][0]["address"] == cluster.gateway_addresses()[1],
             "{admission}"
         );
+        Ok(())
+    });
+}
+
+/// As behind a load balancer, the operator reaches only one of the gateways.
+#[test]
+fn one_gateway_answers_for_all_and_for_those_that_are_gone() {
+    with_cluster(two_gateways(), async |cluster| {
+        let context = fs::read_to_string(cluster.context())?;
+        let cli_at = |name: &str, left_out: usize| {
+            let addresses = cluster.gateway_addresses();
+            let path = cluster.path(name);
+            fs::write(
+                &path,
+                context.replace(&addresses[left_out], &addresses[1 - left_out]),
+            )?;
+            anyhow::Ok(Cli::new(cluster.program(), &path))
+        };
+        let (first, second) = (cli_at("first.toml", 1)?, cli_at("second.toml", 0)?);
+        second.run(0, &["load", "--count", "10"])?;
+        let sales = async |cluster: &Cluster| {
+            let request = GetActivityRequest::default();
+            let operator = cluster.operator().ok()?;
+            let activity = operator.call(request, AdminClient::get_activity, SALES_TIME_MAX);
+            let activity = activity.await.ok()?;
+            let steps = activity.steps.iter().filter_map(|step| step.calls);
+            Some((
+                steps.map(|calls| calls.sales).sum(),
+                activity.today[0].sales,
+            ))
+        };
+        let are_counted = async |_: &GetStatusResponse| sales(cluster).await == Some((10_u64, 10));
+        cluster.await_status("ten sales", are_counted).await?;
+        let admission = first.run(0, &["admin", "admission"])?;
+        let other = &admission["gateways"][2];
+        ensure!(other["site_types"][1]["site_type"] == "01", "{admission}");
+
+        cluster.gateways[1].kill();
+        let is_gone = |problem: &Problem| problem.kind() == ProblemKind::GatewayGone;
+        let has_gone = async |status: &GetStatusResponse| status.problems.iter().any(is_gone);
+        let status = cluster.await_status("a gateway is gone", has_gone).await?;
+        ensure!(status.selling() == Selling::Yes, "{status:?}");
+        let listed = first.run(0, &["admin", "gateways"])?;
+        ensure!(
+            listed["gateways"][1]["state"] == "GATEWAY_STATE_GONE",
+            "{listed}"
+        );
+
+        cluster.gateways[1].start(&[])?;
+        let is_back = async |status: &GetStatusResponse| {
+            let states = status.gateways.iter().map(GatewayStatus::state);
+            states.eq([GatewayState::Ready; 2]) && sales(cluster).await == Some((10, 10))
+        };
+        cluster
+            .await_status("it is back, and its sales are kept", is_back)
+            .await?;
         Ok(())
     });
 }

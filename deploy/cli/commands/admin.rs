@@ -5,6 +5,7 @@ mod audit;
 mod backup;
 mod clock;
 mod device;
+mod gateways;
 mod join;
 mod majority;
 mod operations;
@@ -37,6 +38,8 @@ pub(crate) enum AdminCommand {
     Status(status::StatusArgs),
     /// Show whose calls each gateway serves and rejects, by type of site
     Admission,
+    /// List all gateways, also those behind a load balancer and those that are gone
+    Gateways,
     /// List, add, replace, drain, return or remove a node
     #[command(subcommand)]
     Node(operations::NodeCommand),
@@ -120,6 +123,7 @@ async fn dispatch(
     match command {
         AdminCommand::Status(args) => status::run(&args, &context()?).await,
         AdminCommand::Admission => admission::run(&context()?).await,
+        AdminCommand::Gateways => gateways::run(&context()?).await,
         AdminCommand::Node(command) => operations::node(command, &context()?).await,
         AdminCommand::Shard(command) => operations::shard(command, &context()?).await,
         AdminCommand::Balance(args) => operations::balance(args, &context()?).await,

@@ -23,6 +23,7 @@ use super::{
     open_calls::{OpenCall, OpenCalls, Owner, network_of},
 };
 use crate::{
+    activity::Tills,
     auth::{Auth, Session},
     errors, limits,
     lockout::Lockout,
@@ -44,6 +45,7 @@ pub(crate) struct Gate {
     /// Calls of [`WAIT_FOR_CAPACITY`]. There can be one for each terminal, and they must not take the places of sales.
     pub(crate) waits: Arc<OpenCalls>,
     pub(crate) lockout: Arc<Lockout>,
+    pub(crate) tills: Arc<Tills>,
     pub(crate) readiness: Arc<Readiness>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) env: Env,
@@ -131,6 +133,10 @@ impl Gate {
 
     fn identify(&self, request: &Request<Body>) -> (Owner, Result<Session, Status>) {
         let session = self.auth.session(request.headers());
+        if let Ok(session) = &session {
+            let till = (session.site.code, session.device);
+            self.tills.note_call(till, self.env.monotonic());
+        }
         let peer = request.extensions().get::<PeerInfo>();
         let is_login = kind_of(request.uri().path()) == Some(Kind::Login);
         let has_certificate = peer.is_some_and(PeerInfo::has_certificate);
@@ -361,6 +367,7 @@ mod tests {
             admission: Admission::new(env.clone()),
             open_calls: OpenCalls::new(env.clone()),
             waits: OpenCalls::new(env.clone()),
+            tills: Arc::default(),
             lockout: Arc::new(Lockout::new(
                 directory,
                 Arc::new(Snapshot::new(env.clone(), None)),

@@ -15,7 +15,13 @@ use quorate_link::{
     Env,
     monitoring::{Distribution, Histogram, Labels, label},
 };
-use quorate_proto::{FILE_DESCRIPTOR_SET, ids::SiteType, status::ErrorReason};
+use quorate_proto::{
+    FILE_DESCRIPTOR_SET,
+    activity::{LATENCY_BOUNDS_US, latency_bucket},
+    ids::SiteType,
+    internal::CallTally,
+    status::ErrorReason,
+};
 
 use super::tally::{SITE_TYPES, index_of, site_type_label};
 use crate::limits;
@@ -23,6 +29,11 @@ use crate::limits;
 const TERMINALS: &str = "quorate.v1";
 const OPERATORS: &str = "quorate.admin.v1";
 const RECORD: &str = "/quorate.v1.Ration/Record";
+const CHECK: &str = "/quorate.v1.Ration/Check";
+const LOGIN: [&str; 2] = [
+    "/quorate.v1.Sessions/GetChallenge",
+    "/quorate.v1.Sessions/OpenSession",
+];
 
 /// The values of the label `result` of sales.
 const SALE_RESULTS: [&str; 5] = ["decided", "invalid", "rejected", "failed", "unknown"];
@@ -135,6 +146,35 @@ impl Calls {
             let ends = CallEnd::all().filter(|end| end.sale_result() == result);
             (label("result", result), ends.map(count).sum())
         })
+    }
+
+    /// Checks and sales by how they have ended, without their verdicts. Of callers without a session, only logins that found no
+    /// shard count.
+    pub(super) fn tally(&self) -> CallTally {
+        let rows = |path: &str| self.methods[path].used_rows();
+        let unavailable = CallEnd::Failed(Some(ErrorReason::ShardUnavailable));
+        let logins = LOGIN.into_iter().flat_map(rows);
+        let mut tally = CallTally {
+            failed: logins.map(|(_, row)| row.count(unavailable)).sum(),
+            latencies: vec![0; LATENCY_BOUNDS_US.len()],
+            ..CallTally::default()
+        };
+        let calls = [CHECK, RECORD].into_iter().flat_map(rows);
+        for (_, row) in calls.filter(|(site_type, _)| *site_type != 0) {
+            for end in CallEnd::all() {
+                *match end.sale_result() {
+                    "decided" => &mut tally.answered,
+                    "rejected" => &mut tally.rejected,
+                    "invalid" => &mut tally.invalid,
+                    _ => &mut tally.failed,
+                } += row.count(end);
+            }
+            for (seconds, count) in row.durations.read().buckets {
+                let bound = Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX);
+                tally.latencies[latency_bucket(bound)] += count;
+            }
+        }
+        tally
     }
 
     /// For callers without a session, and for every type of site that has called.

@@ -46,6 +46,12 @@ impl Tally {
         }
     }
 
+    /// The sum of the values whose number meets a condition.
+    pub(super) fn sum(&self, is_counted: fn(i32) -> bool) -> u64 {
+        let counted = self.0.iter().filter(|value| is_counted(value.number));
+        counted.map(|value| value.count.load(Relaxed)).sum()
+    }
+
     pub(super) fn series(&self, name: &'static str) -> Vec<(Labels, u64)> {
         let series = |value: &Count| (label(name, value.name), value.count.load(Relaxed));
         self.0.iter().map(series).collect()

@@ -11,8 +11,8 @@ use quorate_proto::{
     encoding,
     ids::{NodeId, ReplicaId, ShardId},
     internal::{
-        AuditStockRequest, AuditStockResponse, CopyShardRequest, DigestRequest, DigestResponse,
-        SnapshotFrame, StatusRequest, StatusResponse,
+        ActivityRequest, ActivityResponse, AuditStockRequest, AuditStockResponse, CopyShardRequest,
+        DigestRequest, DigestResponse, SnapshotFrame, StatusRequest, StatusResponse,
     },
 };
 
@@ -44,6 +44,17 @@ impl Nodes {
             self.set_silent(node, None);
         }
         Ok(status)
+    }
+
+    /// The sum of what all gateways have reported to a node.
+    pub(crate) async fn activity(
+        &self,
+        node: NodeId,
+        request: ActivityRequest,
+        time_limit: Duration,
+    ) -> Result<ActivityResponse, NodeCallError> {
+        let activity = self.connected(node)?.activity(request, time_limit);
+        self.in_time(time_limit, activity).await
     }
 
     /// What the node's replica of a shard holds at `log_index`; waits until it has applied that entry.

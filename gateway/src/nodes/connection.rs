@@ -34,7 +34,7 @@ use super::{
     events::{Events, EventsEnd, Report},
     founding::Kinship,
     pipeline::{Generation, Pipeline},
-    sites,
+    reports, sites,
 };
 use crate::limits;
 
@@ -184,7 +184,9 @@ async fn serve(
     let streams = pin!(try_join(events, commands));
     // Independent of sales: if the site feed ends, it is opened again over the same connection.
     let sites = pin!(sites::follow(context, node, connection));
-    match select(streams, sites).await {
+    let reports = pin!(reports::send(context, connection));
+    let beside = select(sites, reports).map(|ended| ended.factor_first().0);
+    match select(streams, beside).await {
         Either::Left((Ok((never, _)), _)) | Either::Right((never, _)) => match never {},
         Either::Left((Err(end), _)) => end,
     }

@@ -7,9 +7,10 @@ use quorate_link::env::BoxFuture;
 use quorate_proto::{
     ids::NodeId,
     internal::{
-        AuditStockRequest, AuditStockResponse, ClusterEvent, CommandFrame, CopyShardRequest,
-        DigestRequest, DigestResponse, ProposeSystemRequest, ProposeSystemResponse, ReplyFrame,
-        SiteFrame, SnapshotFrame, StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest,
+        ActivityRequest, ActivityResponse, AuditStockRequest, AuditStockResponse, ClusterEvent,
+        CommandFrame, CopyShardRequest, DigestRequest, DigestResponse, GatewayReport,
+        ProposeSystemRequest, ProposeSystemResponse, ReplyFrame, SiteFrame, SnapshotFrame,
+        StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest,
     },
 };
 
@@ -140,6 +141,29 @@ pub trait NodeConnection: Send + Sync + 'static {
         request: StatusRequest,
         time_limit: Duration,
     ) -> BoxFuture<'static, Result<StatusResponse, NodeCallError>>;
+
+    /// Sends reports until they end or the connection is lost. By default there is nowhere to send them.
+    ///
+    /// # Errors
+    /// See [`NodeCallError`].
+    fn report_activity(
+        &self,
+        _reports: BoxStream<'static, GatewayReport>,
+    ) -> BoxFuture<'static, Result<(), NodeCallError>> {
+        Box::pin(std::future::pending())
+    }
+
+    /// The sum of what all gateways have reported to the node. By default it is not asked.
+    ///
+    /// # Errors
+    /// See [`NodeCallError`].
+    fn activity(
+        &self,
+        _request: ActivityRequest,
+        _time_limit: Duration,
+    ) -> BoxFuture<'static, Result<ActivityResponse, NodeCallError>> {
+        Box::pin(std::future::ready(Err(NodeCallError::NotConnected)))
+    }
 
     /// What a replica holds at a log index.
     ///

@@ -18,10 +18,11 @@ use quorate_link::{
 use quorate_proto::{
     ids::NodeId,
     internal::{
-        AllowFoundingRequest, AuditStockRequest, AuditStockResponse, ClusterEvent, CommandFrame,
-        CopyShardRequest, DigestRequest, DigestResponse, ProposeSystemRequest,
-        ProposeSystemResponse, ReplyFrame, SiteFrame, SnapshotFrame, StatusRequest, StatusResponse,
-        WatchRequest, WatchSitesRequest, cluster_client::ClusterClient, shard_client::ShardClient,
+        ActivityRequest, ActivityResponse, AllowFoundingRequest, AuditStockRequest,
+        AuditStockResponse, ClusterEvent, CommandFrame, CopyShardRequest, DigestRequest,
+        DigestResponse, GatewayReport, ProposeSystemRequest, ProposeSystemResponse, ReplyFrame,
+        SiteFrame, SnapshotFrame, StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest,
+        cluster_client::ClusterClient, shard_client::ShardClient,
     },
     status::{ErrorReason, reason_of},
 };
@@ -69,12 +70,12 @@ impl GrpcConnection {
 }
 
 /// A named type: for an anonymous one the compiler cannot prove that the future is `Send`.
-struct Commands(BoxStream<'static, CommandFrame>);
+struct Outgoing<T>(BoxStream<'static, T>);
 
-impl Stream for Commands {
-    type Item = CommandFrame;
+impl<T> Stream for Outgoing<T> {
+    type Item = T;
 
-    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<CommandFrame>> {
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<T>> {
         self.0.poll_next_unpin(cx)
     }
 }
@@ -102,7 +103,7 @@ impl NodeConnection for GrpcConnection {
     ) -> BoxFuture<'static, Result<Incoming<ReplyFrame>, LinkError>> {
         let mut client = ShardClient::new(self.channel.clone())
             .max_decoding_message_size(limits::REPLY_FRAME_BYTES_MAX);
-        async move { opened(client.exchange(Commands(commands)).await) }.boxed()
+        async move { opened(client.exchange(Outgoing(commands)).await) }.boxed()
     }
 
     fn watch(
@@ -160,6 +161,23 @@ impl NodeConnection for GrpcConnection {
     ) -> BoxFuture<'static, Result<StatusResponse, NodeCallError>> {
         let mut client = self.cluster();
         async move { answer(client.status(timed(request, time_limit)).await) }.boxed()
+    }
+
+    fn report_activity(
+        &self,
+        reports: BoxStream<'static, GatewayReport>,
+    ) -> BoxFuture<'static, Result<(), NodeCallError>> {
+        let mut client = self.cluster();
+        async move { answer(client.report_activity(Outgoing(reports)).await).map(drop) }.boxed()
+    }
+
+    fn activity(
+        &self,
+        request: ActivityRequest,
+        time_limit: Duration,
+    ) -> BoxFuture<'static, Result<ActivityResponse, NodeCallError>> {
+        let mut client = self.cluster();
+        async move { answer(client.activity(timed(request, time_limit)).await) }.boxed()
     }
 
     fn digest(

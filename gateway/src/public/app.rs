@@ -97,16 +97,7 @@ impl App {
 
     /// The time of the ledger, Unix milliseconds. A trial can run on its own clock, which only its nodes know.
     pub(super) fn now_ms(&self) -> i64 {
-        let feeds = self.snapshot.feeds();
-        let newest = feeds.values().max_by_key(|feed| feed.received_at);
-        newest.map_or_else(
-            || self.env.unix_ms(),
-            |feed| {
-                let since = self.env.monotonic().saturating_sub(feed.received_at);
-                let since_ms = i64::try_from(since.as_millis()).unwrap_or(i64::MAX);
-                feed.sent_at_ms.saturating_add(since_ms)
-            },
-        )
+        self.snapshot.now_ms()
     }
 
     /// How old the data is.

@@ -1,9 +1,10 @@
 //! What operators call.
 //!
 //! Each call needs a role (`permissions`), and is in the audit log before it does anything. Exempt are calls that show no
-//! sales and change nothing, such as the status: they must work while no shard does. While the shard of the log is lost, the
+//! sales, or only totals of the whole cluster, and change nothing, such as the status: they must work while no shard does. While the shard of the log is lost, the
 //! system shard keeps the entries (`deferred`).
 
+mod activity;
 mod audit;
 mod backup;
 mod changes;
@@ -35,15 +36,16 @@ use quorate_proto::{
         ApproveChangeResponse, CancelOperationRequest, CancelOperationResponse, CopyShardsRequest,
         CopyShardsResponse, CorrectSaleRequest, CorrectSaleResponse, DiscardChangeRequest,
         DiscardChangeResponse, EnrollDeviceRequest, EnrollDeviceResponse, FinishUpgradeRequest,
-        FinishUpgradeResponse, ForgetSessionsRequest, ForgetSessionsResponse, GetAdmissionRequest,
-        GetAdmissionResponse, GetPeppersRequest, GetPeppersResponse, GetShadowCountsRequest,
-        GetShadowCountsResponse, GetStatusRequest, GetStatusResponse, GetUpgradeRequest,
-        GetUpgradeResponse, HoldUpgradeRequest, HoldUpgradeResponse, ImportSitesRequest,
-        ImportSitesResponse, IssueEnrollmentCodeRequest, IssueEnrollmentCodeResponse,
-        IssueVouchersRequest, IssueVouchersResponse, LimitSessionsRequest, LimitSessionsResponse,
-        ListAuditRequest, ListAuditResponse, ListChangesRequest, ListChangesResponse,
-        ListCitizenSalesRequest, ListCitizenSalesResponse, ListDevicesRequest, ListDevicesResponse,
-        ListOperationsRequest, ListOperationsResponse, ListProgramsRequest, ListProgramsResponse,
+        FinishUpgradeResponse, ForgetSessionsRequest, ForgetSessionsResponse, GetActivityRequest,
+        GetActivityResponse, GetAdmissionRequest, GetAdmissionResponse, GetPeppersRequest,
+        GetPeppersResponse, GetShadowCountsRequest, GetShadowCountsResponse, GetStatusRequest,
+        GetStatusResponse, GetUpgradeRequest, GetUpgradeResponse, HoldUpgradeRequest,
+        HoldUpgradeResponse, ImportSitesRequest, ImportSitesResponse, IssueEnrollmentCodeRequest,
+        IssueEnrollmentCodeResponse, IssueVouchersRequest, IssueVouchersResponse,
+        LimitSessionsRequest, LimitSessionsResponse, ListAuditRequest, ListAuditResponse,
+        ListChangesRequest, ListChangesResponse, ListCitizenSalesRequest, ListCitizenSalesResponse,
+        ListDevicesRequest, ListDevicesResponse, ListOperationsRequest, ListOperationsResponse,
+        ListProgramsRequest, ListProgramsResponse, ListQuietTillsRequest, ListQuietTillsResponse,
         ListSessionLimitsRequest, ListSessionLimitsResponse, ListSitesRequest, ListSitesResponse,
         PutProgramRequest, PutProgramResponse, ReplacePepperRequest, ReplacePepperResponse,
         ReportDailyRequest, ReportDailyResponse, ReportOverQuotaRequest, ReportOverQuotaResponse,
@@ -698,7 +700,30 @@ impl Admin for Services {
         request: Request<GetAdmissionRequest>,
     ) -> Result<Response<GetAdmissionResponse>, Status> {
         let _admitted = self.admit_reader(&request)?;
-        Ok(Response::new(self.shared.admission.counts()))
+        let counts = self.shared.admission.counts();
+        Ok(Response::new(self.shared.activity.completed(counts)))
+    }
+
+    async fn get_activity(
+        &self,
+        request: Request<GetActivityRequest>,
+    ) -> Result<Response<GetActivityResponse>, Status> {
+        let admitted = self.admit_reader(&request)?;
+        let map = self.shared.shard_map(admitted.deadline).await?;
+        let response = activity::get(&self.shared, &map, request.get_ref(), admitted.deadline);
+        Ok(Response::new(response.await?))
+    }
+
+    async fn list_quiet_tills(
+        &self,
+        request: Request<ListQuietTillsRequest>,
+    ) -> Result<Response<ListQuietTillsResponse>, Status> {
+        let call = self.admit(&request, &permissions::LIST_QUIET_TILLS).await?;
+        let admitted = call.record(&self.shared, "all sites").await?;
+        let map = self.shared.shard_map(admitted.deadline).await?;
+        let response =
+            activity::quiet_tills(&self.shared, &map, request.get_ref(), admitted.deadline);
+        Ok(Response::new(response.await))
     }
 
     async fn get_peppers(

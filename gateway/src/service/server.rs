@@ -75,6 +75,7 @@ pub(crate) async fn serve(
         open_calls,
         waits,
         lockout: shared.lockout.clone(),
+        tills: shared.activity.tills.clone(),
         readiness: shared.readiness.clone(),
         metrics: shared.metrics.clone(),
         env: env.clone(),

@@ -72,6 +72,7 @@ pub(crate) async fn serve(
         open_calls: OpenCalls::new(env.clone()),
         waits: OpenCalls::new(env.clone()),
         lockout: shared.lockout.clone(),
+        tills: shared.activity.tills.clone(),
         readiness: shared.readiness.clone(),
         metrics: shared.metrics.clone(),
         env: env.clone(),

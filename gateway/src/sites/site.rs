@@ -146,6 +146,13 @@ impl State {
         }
     }
 
+    /// Whether nothing is left of any of the `counted` products; `None`: the site has reported none of them.
+    pub(crate) fn is_sold_out(&self, counted: impl Fn(ProductId) -> bool) -> Option<bool> {
+        let stocks = self.products.iter().filter(|(id, _)| counted(*id));
+        let levels = stocks.filter_map(|(_, stock)| stock.level);
+        levels.map(|level| level == Level::Empty).min()
+    }
+
     /// Every product that the site has or had.
     pub(crate) fn products(&self) -> &[(ProductId, Stock)] {
         &self.products

@@ -81,7 +81,8 @@ fn denied(result: &Result<(), Status>) -> Option<ErrorReason> {
 }
 
 /// Methods for every operator: they show no sales and change nothing. They are not in the audit log.
-const FOR_ALL_OPERATORS: [&str; 9] = [
+const FOR_ALL_OPERATORS: [&str; 10] = [
+    "GetActivity",
     "GetAdmission",
     "GetPeppers",
     "GetStatus",

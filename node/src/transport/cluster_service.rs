@@ -7,22 +7,25 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::stream::{BoxStream, iter};
 use quorate_core::ledger;
+use quorate_link::identity::{Role, peer_role};
 use quorate_link::rotation::CertificateState;
 use quorate_proto::cluster::SystemOutcome;
 use quorate_proto::encoding::{self, DecodeError};
 use quorate_proto::ids::{NodeId, ShardId};
 use quorate_proto::internal::cluster_server::Cluster;
 use quorate_proto::internal::{
-    AllowFoundingRequest, AllowFoundingResponse, AuditStockRequest, AuditStockResponse,
-    CertificateReport, ClockReport, ClusterEvent, CopyShardRequest, DeliverStockRequest,
-    DeliverStockResponse, DigestRequest, DigestResponse, ProposeForNodeRequest,
-    ProposeSystemRequest, ProposeSystemResponse, ReplicaReport, SiteFrame, SnapshotFrame,
-    StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest,
+    ActivityRequest, ActivityResponse, AllowFoundingRequest, AllowFoundingResponse,
+    AuditStockRequest, AuditStockResponse, CertificateReport, ClockReport, ClusterEvent,
+    CopyShardRequest, DeliverStockRequest, DeliverStockResponse, DigestRequest, DigestResponse,
+    GatewayReport, ProposeForNodeRequest, ProposeSystemRequest, ProposeSystemResponse,
+    ReplicaReport, ReportActivityResponse, SiteFrame, SnapshotFrame, StatusRequest, StatusResponse,
+    WatchRequest, WatchSitesRequest,
 };
 use quorate_proto::status::{ErrorReason, to_status};
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response, Status, Streaming};
 
 use super::server::Services;
+use super::streams::until_lost;
 use crate::calls::SystemError;
 use crate::clock::{ClockState, shard_clock_fault};
 use crate::limits;
@@ -146,11 +149,28 @@ impl Cluster for Services {
         request: Request<WatchRequest>,
     ) -> Result<Response<Self::WatchStream>, Status> {
         self.check_cluster(&request.get_ref().cluster_id)?;
-        let events = match self.calling_node(&request) {
-            Ok(_) => self.node.watch_for_node(),
-            Err(_) => self.node.watch_for_gateway(),
+        let events = match peer_role(&request, &self.node.system.cluster_id)? {
+            Role::Node(_) => self.node.watch_for_node(),
+            role => self.gateways.listing(role, self.node.watch_for_gateway()),
         };
         Ok(Response::new(events.map(Ok).boxed()))
+    }
+
+    async fn report_activity(
+        &self,
+        request: Request<Streaming<GatewayReport>>,
+    ) -> Result<Response<ReportActivityResponse>, Status> {
+        let role = peer_role(&request, &self.node.system.cluster_id)?;
+        let reports = until_lost(request.into_inner());
+        self.gateways.receive(role, reports).await;
+        Ok(Response::new(ReportActivityResponse {}))
+    }
+
+    async fn activity(
+        &self,
+        request: Request<ActivityRequest>,
+    ) -> Result<Response<ActivityResponse>, Status> {
+        Ok(Response::new(self.gateways.activity(request.get_ref())))
     }
 
     async fn propose_system(
@@ -205,7 +225,10 @@ impl Cluster for Services {
             release: env!("CARGO_PKG_VERSION").to_owned(),
             faults: health.faults(),
             disk_hangs: health.condition().disk_hangs,
+            disk_full: health.condition().disk_full,
             disk_free_bytes: health.free_bytes().unwrap_or(0),
+            disk_capacity_bytes: health.capacity_bytes().unwrap_or(0),
+            gateways: self.gateways.sightings(),
         }))
     }
 

@@ -50,6 +50,8 @@ enum Kind {
     Question,
     /// Of the service `Cluster`, with commands.
     Change,
+    /// Of the service `Cluster`, with the reports of a gateway.
+    Report,
 }
 
 /// The kind of a method, and who may call it.
@@ -64,6 +66,8 @@ fn method(path: &str) -> Option<(Kind, &'static [&'static str])> {
         "Cluster/Status" | "Cluster/Digest" | "Cluster/AuditStock" | "Cluster/CopyShard" => {
             (Kind::Question, &[GATEWAY])
         }
+        "Cluster/Activity" => (Kind::Question, &[GATEWAY]),
+        "Cluster/ReportActivity" => (Kind::Report, &[GATEWAY]),
         "Cluster/ProposeSystem" | "Cluster/AllowFounding" => (Kind::Change, &[GATEWAY]),
         "Cluster/ProposeForNode" | "Cluster/DeliverStock" => (Kind::Change, &[NODE]),
         _ => return None,
@@ -146,6 +150,9 @@ impl Gate {
                 .call(request),
             Kind::Watch | Kind::Question => ClusterServer::from_arc(services)
                 .max_decoding_message_size(limits::QUESTION_BYTES_MAX)
+                .call(request),
+            Kind::Report => ClusterServer::from_arc(services)
+                .max_decoding_message_size(limits::GATEWAY_REPORT_BYTES_MAX)
                 .call(request),
             Kind::Change => ClusterServer::from_arc(services)
                 .max_decoding_message_size(limits::PEER_MESSAGE_BYTES_MAX)

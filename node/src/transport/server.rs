@@ -22,6 +22,7 @@ use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::gate::Gate;
 use super::streams::until_lost;
+use crate::gateways::Gateways;
 use crate::limits;
 use crate::raft::SnapshotRefused;
 use crate::running::RunningNode;
@@ -34,7 +35,11 @@ pub(crate) async fn serve(
     shutdown: impl Future<Output = ()>,
 ) -> Result<(), tonic::transport::Error> {
     let incoming = certificates.server().incoming(listener);
-    let gate = Gate::new(Services { node, certificates });
+    let gate = Gate::new(Services {
+        gateways: Gateways::new(node.env.clone()),
+        node,
+        certificates,
+    });
     let server = Server::builder()
         .initial_stream_window_size(1 << 20)
         .initial_connection_window_size(4 << 20)
@@ -53,6 +58,7 @@ pub(crate) async fn serve(
 pub(super) struct Services {
     pub(super) node: Arc<RunningNode>,
     pub(super) certificates: Arc<Certificates>,
+    pub(super) gateways: Arc<Gateways>,
 }
 
 impl Services {

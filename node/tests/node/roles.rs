@@ -9,9 +9,9 @@ use quorate_proto::internal::cluster_client::ClusterClient;
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::shard_client::ShardClient;
 use quorate_proto::internal::{
-    AuditStockRequest, CallBackRequest, DeliverStockRequest, DigestRequest, IdentifyRequest,
-    PeerFrame, ProposeForNodeRequest, ProposeSystemRequest, StatusRequest, WatchRequest,
-    WatchSitesRequest,
+    ActivityRequest, AuditStockRequest, CallBackRequest, DeliverStockRequest, DigestRequest,
+    IdentifyRequest, PeerFrame, ProposeForNodeRequest, ProposeSystemRequest, StatusRequest,
+    WatchRequest, WatchSitesRequest,
 };
 use quorate_proto::status::{ErrorReason, reason_of};
 use quorate_proto::version::SupportedVersions;
@@ -63,6 +63,14 @@ async fn allowed(cluster: &Cluster, role: &Role) -> Vec<&'static str> {
                     .propose_for_node(ProposeForNodeRequest::default())
                     .await,
             ),
+        ),
+        (
+            "Activity",
+            refused(calls.activity(ActivityRequest::default()).await),
+        ),
+        (
+            "ReportActivity",
+            refused(calls.report_activity(tokio_stream::empty()).await),
         ),
         ("Status", refused(calls.status(StatusRequest {}).await)),
         (
@@ -136,6 +144,8 @@ async fn each_role_may_only_make_its_own_calls() {
         "Watch",
         "WatchSites",
         "ProposeSystem",
+        "Activity",
+        "ReportActivity",
         "Status",
         "Digest",
         "AuditStock",

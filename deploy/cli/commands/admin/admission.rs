@@ -4,9 +4,12 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_client::{AdminClient, Operator};
-use quorate_proto::admin::{GetAdmissionRequest, GetAdmissionResponse, SiteTypeAdmission};
+use quorate_proto::admin::{
+    GatewayStatus, GetAdmissionRequest, GetAdmissionResponse, GetStatusRequest, SiteTypeAdmission,
+};
 use serde::Serialize;
 
+use super::gateways::recent_per_second;
 use crate::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -21,7 +24,7 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Serialize)]
 struct Report {
-    /// Those that answered.
+    /// Those that answered, then those that have only reported to the nodes.
     gateways: Vec<Gateway>,
     unanswered: Vec<Unanswered>,
 }
@@ -34,7 +37,10 @@ struct Unanswered {
 
 #[derive(Debug, Serialize)]
 struct Gateway {
+    /// As in the context; for one that it does not name, where that listens.
     address: String,
+    /// Empty if it is of an earlier release.
+    name: String,
     /// Calls that it serves at once.
     places: u32,
     site_types: Vec<Calls>,
@@ -74,12 +80,53 @@ pub(crate) async fn run(context: &CliContext) -> Result<Exit, Failure> {
     if let Some(failure) = last_failure.filter(|_| gateways.is_empty()) {
         return Err(failure);
     }
+    let others = reported(context, &gateways).await;
+    gateways.extend(others);
     let report = Report {
         gateways,
         unanswered,
     };
     context.output.print(&report, |_| render(&report))?;
     Ok(Exit::Ok)
+}
+
+/// The gateways that were not `asked`, such as the others behind a load balancer. Empty if the status does not arrive in time.
+async fn reported(context: &CliContext, asked: &[Gateway]) -> Vec<Gateway> {
+    let Ok(operator) = context.operator() else {
+        return Vec::new();
+    };
+    let time_limit = context.time_limit.min(ANSWER_TIME_MAX);
+    let status = operator.call(GetStatusRequest {}, AdminClient::get_status, time_limit);
+    not_asked(status.await.unwrap_or_default().gateways, asked)
+}
+
+/// Gateways may share a name: each one that was asked stands for one of them, the one that has answered the status first.
+fn not_asked(mut all: Vec<GatewayStatus>, asked: &[Gateway]) -> Vec<Gateway> {
+    all.retain(|gateway| gateway.admission.is_some());
+    all.sort_by_key(|gateway| !gateway.answering);
+    for gateway in asked {
+        if let Some(index) = all.iter().position(|it| it.name == gateway.name) {
+            all.remove(index);
+        }
+    }
+    let from_report = |gateway: GatewayStatus| {
+        let admission = gateway.admission.unwrap_or_default();
+        let site_types = admission.site_types.into_iter().map(|calls| Calls {
+            serving: calls.serving,
+            guaranteed: calls.guaranteed,
+            served_per_second: recent_per_second(calls.served_recently).round() as u64,
+            rejected_per_second: recent_per_second(calls.rejected_recently).round() as u64,
+            rejected_total: calls.rejected_total,
+            site_type: calls.site_type,
+        });
+        Gateway {
+            address: gateway.address,
+            name: gateway.name,
+            places: admission.places,
+            site_types: site_types.collect(),
+        }
+    };
+    all.into_iter().map(from_report).collect()
 }
 
 async fn measure(
@@ -98,6 +145,7 @@ async fn measure(
     let site_types = now.site_types.iter();
     Ok(Gateway {
         address: address.to_owned(),
+        name: now.gateway.clone(),
         places: now.places,
         site_types: site_types.map(|it| since(&before, it, time)).collect(),
     })
@@ -127,7 +175,11 @@ fn render(report: &Report) -> String {
             true => "no terminal has called yet".to_owned(),
             false => calls_table(&gateway.site_types),
         };
-        format!("gateway {address} serves up to {places} calls at once\n\n{calls}")
+        let name = match &*gateway.name {
+            "" => String::new(),
+            name => format!(" ({name})"),
+        };
+        format!("gateway {address}{name} serves up to {places} calls at once\n\n{calls}")
     });
     let unanswered = report.unanswered.iter();
     let unanswered = unanswered.map(|it| format!("gateway {}: {}", it.address, it.error));
@@ -174,6 +226,7 @@ mod tests {
         let before = GetAdmissionResponse {
             places: 128,
             site_types: vec![calls("01", 1000, 50)],
+            ..GetAdmissionResponse::default()
         };
         let rates = |now| {
             let calls = since(&before, &now, Duration::from_secs(2));

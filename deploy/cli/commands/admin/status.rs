@@ -1,9 +1,9 @@
-//! `quorate admin status`: shows nodes, shards, replicas and programs.
+//! `quorate admin status`: shows whether the cluster sells, its problems, and its nodes, shards, replicas and programs.
 
 use clap::Args;
 use quorate_client::AdminClient;
 use quorate_proto::admin::{
-    GetStatusRequest, GetStatusResponse, Health, ReplicaStatus, ShardStatus,
+    GetStatusRequest, GetStatusResponse, Health, Problem, ReplicaStatus, Selling, ShardStatus,
 };
 
 use super::majority;
@@ -73,7 +73,41 @@ fn render(status: &GetStatusResponse, painter: Painter) -> String {
         Some(summary) => format!("{headline}\n{summary}"),
         None => headline,
     };
-    [headline, nodes(status), shards(status), programs(status)].join("\n\n")
+    let headline = match &*status.founding {
+        "" => headline,
+        founding => format!("{headline}\nfounding {founding}"),
+    };
+    let tables = [nodes(status), shards(status), programs(status)];
+    let parts = [headline].into_iter().chain(selling(status, painter));
+    parts.chain(tables).collect::<Vec<_>>().join("\n\n")
+}
+
+/// Whether people can buy, and each problem. `None` if the gateway is of an earlier release.
+fn selling(status: &GetStatusResponse, painter: Painter) -> Option<String> {
+    let (style, verdict) = match status.selling() {
+        Selling::Unspecified => return None,
+        Selling::Yes if status.problems.is_empty() => (Style::Good, "people can buy"),
+        Selling::Yes => (Style::Warning, "people can buy, but:"),
+        Selling::Partly => (Style::Bad, "some people cannot buy:"),
+        Selling::Unknown => (Style::Bad, "people probably cannot buy:"),
+        Selling::No => (Style::Bad, "nobody can buy:"),
+    };
+    let lines = [painter.paint(style, verdict)].into_iter();
+    Some(
+        lines
+            .chain(status.problems.iter().map(problem))
+            .collect::<Vec<_>>()
+            .join("\n"),
+    )
+}
+
+fn problem(problem: &Problem) -> String {
+    let remedy = match &*problem.remedy {
+        "" => String::new(),
+        remedy => format!("\n  next: {remedy}"),
+    };
+    let (detail, anchor) = (&problem.detail, problem.runbook.to_lowercase());
+    format!("- {detail}{remedy}\n  runbook: docs/operating/runbooks.md#{anchor}")
 }
 
 /// Explains an `unknown` cluster whose only fault is silent nodes, each of which makes all its shards `unknown` too.
@@ -288,6 +322,25 @@ mod tests {
         let mut of_earlier_release = status(Health::Unknown, &[]);
         of_earlier_release.shards[1].leader_node = 0;
         assert_eq!(verdict(&of_earlier_release), Exit::Unavailable);
+    }
+
+    #[test]
+    fn a_problem_is_shown_with_its_remedy_and_runbook() {
+        let status = GetStatusResponse {
+            founding: "00c0ffee".to_owned(),
+            selling: Selling::Yes.into(),
+            problems: vec![Problem {
+                detail: "node 2 does not answer".to_owned(),
+                remedy: "start it".to_owned(),
+                runbook: "QuorateNodeDown".to_owned(),
+                ..Problem::default()
+            }],
+            ..GetStatusResponse::default()
+        };
+        let text = render(&status, Output::new(Format::Table, true).painter());
+        let expected = "\nfounding 00c0ffee\n\npeople can buy, but:\n- node 2 does not answer\n  next: start it\n  \
+                        runbook: docs/operating/runbooks.md#quoratenodedown\n";
+        assert!(text.contains(expected), "{text}");
     }
 
     #[test]

@@ -209,6 +209,20 @@ impl Admin for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn get_activity(
+        &self,
+        _: Request<admin::GetActivityRequest>,
+    ) -> Result<Response<admin::GetActivityResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn list_quiet_tills(
+        &self,
+        _: Request<admin::ListQuietTillsRequest>,
+    ) -> Result<Response<admin::ListQuietTillsResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn get_upgrade(
         &self,
         _: Request<admin::GetUpgradeRequest>,

@@ -34,6 +34,8 @@ pub(super) const ENROLL_DEVICE: Permission = permission("enroll-device", &[Regis
 pub(super) const ISSUE_ENROLLMENT_CODE: Permission =
     permission("issue-enrollment-code", &[Registrar]);
 pub(super) const LIST_DEVICES: Permission = permission("list-devices", &[Auditor, Registrar]);
+pub(super) const LIST_QUIET_TILLS: Permission =
+    permission("list-quiet-tills", &[Auditor, Registrar]);
 pub(super) const REVOKE_DEVICE: Permission = permission("revoke-device", &[Registrar]);
 pub(super) const ACCEPT_DEVICE_SLIPS: Permission = permission("accept-device-slips", &[Registrar]);
 pub(super) const FORGET_SESSIONS: Permission = permission("forget-sessions", &[Registrar]);

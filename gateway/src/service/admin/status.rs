@@ -2,6 +2,9 @@
 //! so is everything that only it could report. A shard that has lost its majority is bad, unless no node answers at all: then
 //! the fault may be this gateway's.
 
+mod gateways;
+mod problems;
+
 use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::future::join_all;
@@ -15,14 +18,36 @@ use quorate_proto::{
     time::timestamp,
 };
 
-use crate::{limits, nodes::NodeCallError, service::Shared};
+use crate::{limits, nodes::NodeCallError, service::Shared, sites::Snapshot};
+use gateways::Gateways;
+
+const UNRESPONSIVE: &str = "the system shard counts it as unresponsive";
+const WITHOUT_DISK: &str =
+    "it has started without its disk: mount that again, or wait until its replicas are refilled";
 
 /// The report of each node of the view.
 type Reports = BTreeMap<NodeId, Result<StatusResponse, NodeCallError>>;
 
 pub(super) async fn get(shared: &Shared, map: &ShardMap, deadline: Duration) -> GetStatusResponse {
     let nodes = map.nodes().map(|info| info.id);
-    assemble(map, &reports(shared, nodes, deadline).await)
+    let reports = reports(shared, nodes, deadline).await;
+    let mut status = assemble(map, &reports);
+    let now_ms = shared.env().unix_ms();
+    let gateways = Gateways::of(shared.activity.sighting(), &reports, now_ms);
+    status.problems = problems::find(&problems::Evidence {
+        map,
+        reports: &reports,
+        status: &status,
+        gateways: &gateways,
+        has_no_open_site: has_no_open_site(&shared.snapshot, map),
+        ledger_ms: shared.snapshot.now_ms(),
+    });
+    status.set_selling(problems::selling(&status.problems));
+    status.recent = Some(gateways.recent.counts());
+    status.last_sale_age_ms = gateways.last_sale_age_ms;
+    status.other_gateways_unknown = gateways.others_unknown;
+    status.gateways = gateways.list;
+    status
 }
 
 /// The state of the system shard alone.
@@ -32,15 +57,26 @@ pub(super) async fn of_system(shared: &Shared, map: &ShardMap, deadline: Duratio
     shard_status(map.view(), map.system(), &reports)
 }
 
-/// Calls these nodes at once. Silent ones leave time for the answer to reach the caller before its deadline.
+/// False as long as some sites are not known.
+fn has_no_open_site(snapshot: &Snapshot, map: &ShardMap) -> bool {
+    let feeds = snapshot.feeds();
+    let is_known = |info: &ShardInfo| feeds.get(&info.shard).is_some_and(|feed| feed.is_complete);
+    map.shards().iter().all(is_known) && snapshot.sites().iter().all(|site| site.state().suspended)
+}
+
+/// How long to wait for a node. Silent ones leave time for the answer to reach the caller before its deadline.
+pub(super) fn time_for_nodes(shared: &Shared, deadline: Duration) -> Duration {
+    limits::NODE_STATUS_TIMEOUT.min(deadline.saturating_sub(shared.env().monotonic()) * 3 / 4)
+}
+
+/// Calls these nodes at once.
 async fn reports(
     shared: &Shared,
     nodes: impl Iterator<Item = NodeId>,
     deadline: Duration,
 ) -> Reports {
     let (known, env) = (&shared.shards.nodes, shared.env());
-    let time_limit =
-        limits::NODE_STATUS_TIMEOUT.min(deadline.saturating_sub(env.monotonic()) * 3 / 4);
+    let time_limit = time_for_nodes(shared, deadline);
     let call = |node: NodeId| async move {
         let report = env.timeout(time_limit, known.status(node)).await;
         (node, report.unwrap_or(Err(NodeCallError::TimedOut)))
@@ -91,6 +127,7 @@ fn assemble(map: &ShardMap, reports: &Reports) -> GetStatusResponse {
         shards_without_leader: stopped,
         nodes,
         shards,
+        ..GetStatusResponse::default()
     }
 }
 
@@ -135,15 +172,13 @@ fn with_findings(mut node: NodeStatus, view: &ClusterView) -> NodeStatus {
     let id = NodeId(node.node_id);
     let mut details = vec![node.detail.clone()];
     if view.unresponsive.contains(&id) {
-        details.push("the system shard counts it as unresponsive".to_owned());
+        details.push(UNRESPONSIVE.to_owned());
         if node.health() == Health::Ok {
             node.set_health(Health::Bad);
         }
     }
     if view.absent.iter().any(|absent| absent.node == id) {
-        details.push(
-            "it has started without its disk: mount that again, or wait until its replicas are refilled".to_owned(),
-        );
+        details.push(WITHOUT_DISK.to_owned());
     }
     details.retain(|detail| !detail.is_empty());
     node.detail = details.join("; ");
@@ -191,6 +226,7 @@ fn node_status(
         memory_bytes: report.memory_bytes,
         written_bytes: report.written_bytes,
         disk_free_bytes: report.disk_free_bytes,
+        disk_capacity_bytes: report.disk_capacity_bytes,
         release: report.release.clone(),
         certificate_expires_at: certificate.map(|it| timestamp(it.expires_ms)),
         authority_expires_at: certificate.map(|it| timestamp(it.authority_expires_ms)),

@@ -17,12 +17,13 @@ use quorate_proto::{
     encoding::{decode, encode},
     ids::{FoundingId, NodeId, ProductId, RuleId, SiteCode, SiteType},
     internal::{
-        AuditStockRequest, AuditStockResponse, ClusterEvent, CommandFrame, CopyShardRequest,
-        DeliverStockRequest, DeliverStockResponse, DigestRequest, DigestResponse, Leadership,
-        ProposeForNodeRequest, ProposeSystemRequest, ProposeSystemResponse, QueryReply, Refusal,
-        ReplyFrame, ShardCommand, ShardReply, SiteFrame, SnapshotFrame, StatusRequest,
-        StatusResponse, WatchRequest, WatchSitesRequest, WriteReply, cluster_server, refusal::Kind,
-        shard_command, shard_reply, shard_server,
+        ActivityRequest, ActivityResponse, AuditStockRequest, AuditStockResponse, ClusterEvent,
+        CommandFrame, CopyShardRequest, DeliverStockRequest, DeliverStockResponse, DigestRequest,
+        DigestResponse, GatewayReport, Leadership, ProposeForNodeRequest, ProposeSystemRequest,
+        ProposeSystemResponse, QueryReply, Refusal, ReplyFrame, ReportActivityResponse,
+        ShardCommand, ShardReply, SiteFrame, SnapshotFrame, StatusRequest, StatusResponse,
+        WatchRequest, WatchSitesRequest, WriteReply, cluster_server, refusal::Kind, shard_command,
+        shard_reply, shard_server,
     },
     outcome::{
         CommandError, CommandErrorKind, Outcome, PutDeviceOutcome, PutSitesOutcome, RecordOutcome,
@@ -664,6 +665,20 @@ impl cluster_server::Cluster for State {
         &self,
         _: Request<ProposeForNodeRequest>,
     ) -> Result<Response<ProposeSystemResponse>, Status> {
+        Err(not_scripted())
+    }
+
+    async fn report_activity(
+        &self,
+        _: Request<Streaming<GatewayReport>>,
+    ) -> Result<Response<ReportActivityResponse>, Status> {
+        Err(not_scripted())
+    }
+
+    async fn activity(
+        &self,
+        _: Request<ActivityRequest>,
+    ) -> Result<Response<ActivityResponse>, Status> {
         Err(not_scripted())
     }
 

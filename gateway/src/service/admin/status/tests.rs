@@ -9,7 +9,7 @@ use quorate_proto::{
 };
 
 /// Every node runs a replica of the system shard and of two shards; node 1 leads them all.
-fn healthy() -> Reports {
+pub(super) fn healthy() -> Reports {
     let report = |node: u64| {
         let replica = |shard| ReplicaReport {
             shard,
@@ -38,7 +38,7 @@ fn healthy() -> Reports {
         .collect()
 }
 
-fn replica(reports: &mut Reports, node: u64, shard: u32) -> &mut ReplicaReport {
+pub(super) fn replica(reports: &mut Reports, node: u64, shard: u32) -> &mut ReplicaReport {
     let report = reports.get_mut(&NodeId(node)).unwrap().as_mut().unwrap();
     let mut replicas = report.replicas.iter_mut();
     replicas.find(|replica| replica.shard == shard).unwrap()
@@ -120,7 +120,7 @@ fn a_lost_majority_is_bad_unless_no_node_answers() {
     }
 }
 
-fn report(reports: &mut Reports, node: u64) -> &mut StatusResponse {
+pub(super) fn report(reports: &mut Reports, node: u64) -> &mut StatusResponse {
     reports.get_mut(&NodeId(node)).unwrap().as_mut().unwrap()
 }
 

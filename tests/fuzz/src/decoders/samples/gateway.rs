@@ -180,7 +180,10 @@ fn reports() -> Vec<Vec<u8>> {
         memory_bytes: 1 << 30,
         faults: vec!["the disk hangs".to_owned()],
         disk_hangs: true,
+        disk_full: false,
         disk_free_bytes: 1 << 34,
+        disk_capacity_bytes: 1 << 36,
+        gateways: Vec::new(),
         written_bytes: 1 << 40,
         replicas: vec![internal::ReplicaReport {
             shard: 1,

@@ -1,0 +1,100 @@
+//! `quorate admin gateways`: every gateway that the nodes know.
+
+use std::time::Duration;
+
+use jiff::{SignedDuration, tz::TimeZone};
+use quorate_client::AdminClient;
+use quorate_proto::admin::{
+    CallCounts, GatewayState, GatewayStatus, GetStatusRequest, GetStatusResponse,
+};
+use serde_json::json;
+
+use crate::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{
+        json,
+        output::{enum_word, table},
+        time,
+    },
+};
+
+/// The time whose calls the contract calls recent.
+const RECENT: Duration = Duration::from_secs(10);
+
+pub(crate) async fn run(context: &CliContext) -> Result<Exit, Failure> {
+    let status = context
+        .admin(GetStatusRequest {}, AdminClient::get_status)
+        .await?;
+    if status.gateways.is_empty() {
+        let what = "the gateway that answers is of an earlier release, and lists no gateways";
+        return Err(Failure::new(Exit::Unavailable, what)
+            .next("upgrade it, or ask those of the context with `quorate admin admission`"));
+    }
+    let list = json!({
+        "gateways": status.gateways.iter().map(json::value).collect::<Vec<_>>(),
+        "other_gateways_unknown": status.other_gateways_unknown,
+    });
+    context
+        .output
+        .print(&list, |_| render(&status, &context.time_zone))?;
+    Ok(Exit::Ok)
+}
+
+/// The rate of so many recent calls.
+pub(super) fn recent_per_second(calls: u64) -> f64 {
+    calls as f64 / RECENT.as_secs_f64()
+}
+
+fn render(status: &GetStatusResponse, zone: &TimeZone) -> String {
+    let head = [
+        "gateway",
+        "state",
+        "release",
+        "address",
+        "started",
+        "sales/s",
+        "rejected/s",
+        "failed/s",
+        "p99 ms",
+        "",
+    ];
+    let rows = status.gateways.iter().map(|gateway| {
+        let figure = |of: fn(CallCounts) -> f64| {
+            let figure = gateway.recent.map(of);
+            figure.map_or_else(|| "-".to_owned(), |figure| format!("{figure:.1}"))
+        };
+        [
+            gateway.name.clone(),
+            enum_word(gateway.state().as_str_name(), "GATEWAY_STATE_"),
+            gateway.release.clone(),
+            gateway.address.clone(),
+            time::short(gateway.started_at, zone),
+            figure(|calls| recent_per_second(calls.sales)),
+            figure(|calls| recent_per_second(calls.rejected)),
+            figure(|calls| recent_per_second(calls.failed)),
+            figure(|calls| calls.latency_p99_us as f64 / 1000.0),
+            note(gateway),
+        ]
+    });
+    let gateways = table(head, &[5, 6, 7, 8], rows);
+    if status.other_gateways_unknown {
+        format!(
+            "{gateways}\n\nother gateways are unknown: no node answers, or all are of an earlier release"
+        )
+    } else {
+        gateways
+    }
+}
+
+fn note(gateway: &GatewayStatus) -> String {
+    match gateway.state() {
+        GatewayState::Gone => {
+            let seconds = i64::try_from(gateway.gone_ms / 1000).unwrap_or(i64::MAX);
+            format!("last seen {:#} ago", SignedDuration::from_secs(seconds))
+        }
+        GatewayState::Connected if gateway.public => "serves only the public".to_owned(),
+        GatewayState::Connected => "of an earlier release: it reports nothing".to_owned(),
+        _ => gateway.detail.clone(),
+    }
+}

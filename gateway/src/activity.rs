@@ -1,0 +1,177 @@
+//! What this gateway has served over the last hours, and its reports about that to the nodes.
+//!
+//! The calls are those that the metrics count: a task reads the counters once a second. Every node gets the result, so that any
+//! gateway can answer for all of them, also behind a load balancer and for those that are gone. Nothing is stored on a disk.
+
+mod samples;
+mod tills;
+
+use std::{
+    net::SocketAddr,
+    ops::Range,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use futures_util::{
+    StreamExt as _,
+    stream::{self, BoxStream},
+};
+use quorate_link::Env;
+use quorate_proto::{
+    activity::{self, step_start_ms},
+    admin::GetAdmissionResponse,
+    internal::{CallStep, GatewayReport, GatewaySighting, GatewaySummary},
+    limits::ACTIVITY_STEP_MS,
+};
+use tokio::sync::watch;
+
+pub(crate) use tills::Tills;
+
+use crate::{
+    admission::Admission,
+    limits,
+    metrics::Metrics,
+    readiness::{NotReady, Readiness},
+};
+use samples::{Sample, Samples};
+
+/// The calls and tills of one gateway process.
+pub(crate) struct Activity {
+    pub(crate) tills: Arc<Tills>,
+    name: String,
+    /// Changes with every sample.
+    summary: watch::Sender<GatewaySummary>,
+    samples: Mutex<Samples>,
+    env: Env,
+}
+
+/// How far one stream of reports has come.
+struct Reported {
+    /// Steps that start earlier were sent, and are complete. Unix milliseconds.
+    steps_ms: i64,
+    /// When tills were last sent, by the monotonic clock.
+    tills_at: Option<Duration>,
+}
+
+impl Activity {
+    /// `address`: where the gateway listens for terminals.
+    pub(crate) fn new(name: &str, address: SocketAddr, env: Env) -> Arc<Activity> {
+        let summary = GatewaySummary {
+            process: env.random_u64(),
+            release: env!("CARGO_PKG_VERSION").to_owned(),
+            address: address.to_string(),
+            started_ms: env.unix_ms(),
+            not_ready: NotReady::NoView.to_string(),
+            ..GatewaySummary::default()
+        };
+        Arc::new(Activity {
+            tills: Arc::default(),
+            name: name.to_owned(),
+            summary: watch::Sender::new(summary),
+            samples: Mutex::new(Samples::new(env.monotonic())),
+            env,
+        })
+    }
+
+    /// Takes a sample at every full second, and whenever the readiness changes. Never returns.
+    pub(crate) async fn run(
+        self: Arc<Self>,
+        metrics: Arc<Metrics>,
+        admission: Arc<Admission>,
+        readiness: Arc<Readiness>,
+    ) {
+        let mut states = readiness.subscribe();
+        loop {
+            let state = *states.borrow_and_update();
+            let (now, now_ms) = (self.env.monotonic(), self.env.unix_ms());
+            let sample = Sample {
+                at: now,
+                calls: metrics.tally(),
+                admission: admission.counts(),
+            };
+            self.summary.send_modify(|summary| {
+                summary.not_ready = state.err().map(|why| why.to_string()).unwrap_or_default();
+                self.samples().add(sample, now_ms, summary);
+            });
+            self.tills.sweep(now);
+            let interval_ms = limits::ACTIVITY_INTERVAL_MS;
+            let next_ms = step_start_ms(now_ms, interval_ms) + i64::from(interval_ms);
+            let pause = Duration::from_millis(next_ms.abs_diff(now_ms));
+            let _ = self.env.timeout(pause, states.changed()).await;
+        }
+    }
+
+    /// The reports for one node: first everything, then the changes after each sample.
+    pub(crate) fn reports(self: Arc<Self>) -> BoxStream<'static, GatewayReport> {
+        let mut summaries = self.summary.subscribe();
+        summaries.mark_changed();
+        let reported = Reported {
+            steps_ms: i64::MIN,
+            tills_at: None,
+        };
+        let start = (self, summaries, reported);
+        let reports = stream::unfold(start, |(this, mut summaries, mut reported)| async move {
+            summaries.changed().await.ok()?;
+            let reports = this.next_reports(&mut reported);
+            Some((stream::iter(reports), (this, summaries, reported)))
+        });
+        reports.flatten().boxed()
+    }
+
+    /// This gateway as a node would list it.
+    pub(crate) fn sighting(&self) -> GatewaySighting {
+        GatewaySighting {
+            name: self.name.clone(),
+            connected: true,
+            summary: Some(self.summary.borrow().clone()),
+            ..GatewaySighting::default()
+        }
+    }
+
+    /// The calls at this gateway alone; see [`activity::sum`].
+    pub(crate) fn steps(&self, span_ms: Range<i64>, step_ms: u32) -> Vec<CallStep> {
+        activity::sum([&self.samples().history], span_ms, step_ms)
+    }
+
+    /// Adds this gateway's name and its recent calls.
+    pub(crate) fn completed(&self, counts: GetAdmissionResponse) -> GetAdmissionResponse {
+        GetAdmissionResponse {
+            gateway: self.name.clone(),
+            ..self.samples().with_recent(counts)
+        }
+    }
+
+    fn next_reports(&self, reported: &mut Reported) -> Vec<GatewayReport> {
+        let now = self.env.monotonic();
+        // The next sample may still belong to the step before the present one.
+        let open_ms =
+            step_start_ms(self.env.unix_ms(), ACTIVITY_STEP_MS) - i64::from(ACTIVITY_STEP_MS);
+        // The clock may have been set back.
+        let first_ms = std::mem::replace(&mut reported.steps_ms, open_ms).min(open_ms);
+        let summary = Some(self.summary.borrow().clone());
+        let steps = self.samples().history.since(first_ms).cloned().collect();
+        let mut reports = vec![GatewayReport {
+            summary,
+            steps,
+            tills: Vec::new(),
+        }];
+        let pause =
+            Duration::from_secs((self.tills.count() / limits::TILLS_REPORTED_PER_SECOND) as u64);
+        if reported.tills_at.is_none_or(|at| now >= at + pause) {
+            let since = reported.tills_at.replace(now).unwrap_or_default();
+            let contacts = self.tills.contacts(since, now);
+            let parts = contacts.chunks(limits::TILLS_PER_REPORT_MAX);
+            reports.extend(parts.map(|tills| GatewayReport {
+                tills: tills.to_vec(),
+                ..GatewayReport::default()
+            }));
+        }
+        reports
+    }
+
+    fn samples(&self) -> MutexGuard<'_, Samples> {
+        // No code panics while it holds the lock.
+        self.samples.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,133 @@
+//! When each till has last called this gateway.
+
+use std::{
+    collections::HashMap,
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
+    sync::{
+        PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
+    time::Duration,
+};
+
+use quorate_proto::{
+    ids::{DeviceId, SiteCode},
+    internal::TillContact,
+    limits::{TILL_KEPT, TILLS_MAX},
+};
+
+use crate::limits::TILL_TABLE_PARTS;
+
+type Till = (SiteCode, DeviceId);
+
+/// Seconds of monotonic time, by till.
+type Part = HashMap<Till, AtomicU64>;
+
+/// The last calls of at most [`TILLS_MAX`] tills. Only a till's first call allocates memory or takes an exclusive lock.
+pub(crate) struct Tills {
+    parts: [RwLock<Part>; TILL_TABLE_PARTS],
+}
+
+impl Default for Tills {
+    fn default() -> Tills {
+        Tills {
+            parts: std::array::from_fn(|_| RwLock::default()),
+        }
+    }
+}
+
+impl Tills {
+    /// `now` is by the monotonic clock, here and below.
+    pub(crate) fn note_call(&self, till: Till, now: Duration) {
+        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(till);
+        let part = &self.parts[hash as usize % TILL_TABLE_PARTS];
+        let has_room = |tills: &Part| tills.len() < TILLS_MAX / TILL_TABLE_PARTS;
+        let tills = read(part);
+        if let Some(called_at) = tills.get(&till) {
+            called_at.store(now.as_secs(), Relaxed);
+        } else if has_room(&tills) {
+            drop(tills);
+            let mut tills = write(part);
+            if has_room(&tills) {
+                tills.insert(till, now.as_secs().into());
+            }
+        }
+    }
+
+    /// The tills that have called in the second of `since`, or later.
+    pub(super) fn contacts(&self, since: Duration, now: Duration) -> Vec<TillContact> {
+        let mut contacts = Vec::new();
+        for part in &self.parts {
+            for ((site, device), called_at) in read(part).iter() {
+                let called_at = called_at.load(Relaxed);
+                if called_at >= since.as_secs() {
+                    let quiet_seconds = now.as_secs().saturating_sub(called_at);
+                    contacts.push(TillContact {
+                        site_code: site.to_string(),
+                        device_id: device.to_string(),
+                        quiet_seconds: u32::try_from(quiet_seconds).unwrap_or(u32::MAX),
+                    });
+                }
+            }
+        }
+        contacts
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.parts.iter().map(|part| read(part).len()).sum()
+    }
+
+    /// Forgets the tills whose last call is older than [`TILL_KEPT`], in one part of the table each second.
+    pub(super) fn sweep(&self, now: Duration) {
+        let part = &self.parts[now.as_secs() as usize % TILL_TABLE_PARTS];
+        let oldest = now.saturating_sub(TILL_KEPT).as_secs();
+        if read(part).values().any(|at| at.load(Relaxed) < oldest) {
+            write(part).retain(|_, at| at.load(Relaxed) >= oldest);
+        }
+    }
+}
+
+// No code panics while it holds one of these locks.
+
+fn read(part: &RwLock<Part>) -> RwLockReadGuard<'_, Part> {
+    part.read().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn write(part: &RwLock<Part>) -> RwLockWriteGuard<'_, Part> {
+    part.write().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    fn till(number: usize) -> Till {
+        ("S1".parse().unwrap(), number.to_string().parse().unwrap())
+    }
+
+    #[test]
+    fn only_tills_that_have_called_since_are_reported() {
+        let tills = Tills::default();
+        tills.note_call(till(1), SECOND);
+        tills.note_call(till(2), SECOND);
+        tills.note_call(till(2), SECOND * 5);
+        let [contact] = &tills.contacts(SECOND * 5, SECOND * 8)[..] else {
+            panic!("one till has called since");
+        };
+        assert_eq!((&*contact.device_id, contact.quiet_seconds), ("2", 3));
+    }
+
+    #[test]
+    fn the_table_is_bounded_and_forgets_tills_after_a_day() {
+        let tills = Tills::default();
+        (0..TILLS_MAX + 5000).for_each(|number| tills.note_call(till(number), SECOND));
+        assert!((TILLS_MAX * 9 / 10..=TILLS_MAX).contains(&tills.count()));
+        tills.note_call(till(0), TILL_KEPT);
+        (2..2 + TILL_TABLE_PARTS as u32).for_each(|at| tills.sweep(TILL_KEPT + SECOND * at));
+        assert_eq!(tills.count(), 1);
+    }
+}

@@ -1,0 +1,383 @@
+//! Whether the cluster sells, and the problems that an operator should act on, each with its runbook.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use quorate_proto::{
+    admin::{
+        GatewayState, GatewayStatus, GetStatusResponse, Health, NodeStatus, Problem,
+        ProblemKind as Kind, Selling, ShardStatus,
+    },
+    ids::{NodeId, ShardId},
+    internal::StatusResponse,
+    program::{Program, WindowKind},
+    shard_map::ShardMap,
+};
+
+use super::{Reports, UNRESPONSIVE, WITHOUT_DISK, gateways::Gateways};
+use crate::limits;
+
+/// What the problems are found in.
+pub(super) struct Evidence<'a> {
+    pub(super) map: &'a ShardMap,
+    pub(super) reports: &'a Reports,
+    /// Its nodes and shards.
+    pub(super) status: &'a GetStatusResponse,
+    pub(super) gateways: &'a Gateways,
+    pub(super) has_no_open_site: bool,
+    /// The time of the ledger, Unix milliseconds.
+    pub(super) ledger_ms: i64,
+}
+
+/// The worst first.
+pub(super) fn find(evidence: &Evidence) -> Vec<Problem> {
+    let mut found = Found::default();
+    if evidence.reports.values().all(Result::is_err) {
+        found
+            .add(
+                Kind::NoNodeAnswers,
+                "QuorateGatewayCannotSell",
+                "no node answers this gateway",
+            )
+            .limits(Selling::Unknown)
+            .remedy("check that the nodes run, and the network between them and the gateway");
+        return found.0;
+    }
+    found.in_content(evidence);
+    found.in_stopped_shards(evidence);
+    found.in_calls(evidence.gateways);
+    for node in &evidence.status.nodes {
+        found.in_node(node, evidence);
+    }
+    found.in_gateways(evidence.gateways);
+    found.in_led_shards(evidence);
+    found
+        .0
+        .sort_by_key(|problem| std::cmp::Reverse(problem.selling()));
+    found.0
+}
+
+/// Whether people can buy in spite of these problems.
+pub(super) fn selling(problems: &[Problem]) -> Selling {
+    let each = problems.iter().map(Problem::selling);
+    each.max().unwrap_or(Selling::Yes)
+}
+
+#[derive(Default)]
+struct Found(Vec<Problem>);
+
+/// A problem that was just added. By default, people can buy in spite of it.
+struct Added<'a>(&'a mut Problem);
+
+impl Added<'_> {
+    fn limits(self, selling: Selling) -> Self {
+        self.0.set_selling(selling);
+        self
+    }
+
+    fn remedy(self, remedy: impl Into<String>) {
+        self.0.remedy = remedy.into();
+    }
+}
+
+impl Found {
+    fn add(&mut self, kind: Kind, runbook: &str, detail: impl Into<String>) -> Added<'_> {
+        let index = self.0.len();
+        self.0.push(Problem {
+            kind: kind.into(),
+            selling: Selling::Yes.into(),
+            detail: detail.into(),
+            remedy: String::new(),
+            runbook: runbook.to_owned(),
+        });
+        Added(&mut self.0[index])
+    }
+
+    /// What a sound cluster needs in order to sell.
+    fn in_content(&mut self, evidence: &Evidence) {
+        if evidence.status.being_restored {
+            let detail = "a backup is being restored, and nobody can buy before it is complete";
+            self.add(Kind::Restoring, "RestoreUnderWay", detail)
+                .limits(Selling::No)
+                .remedy("wait for `quorate restore`; if it has ended, run it again");
+            return;
+        }
+        let mut programs = evidence.map.programs().iter();
+        if !programs.any(|program| is_open(program, evidence.ledger_ms)) {
+            self.add(
+                Kind::NoProgramInForce,
+                "NoProgramInForce",
+                "no program has a rule that allows sales now",
+            )
+            .limits(Selling::No)
+            .remedy("apply one with `quorate admin program apply`");
+        }
+        if evidence.has_no_open_site {
+            self.add(
+                Kind::NoSiteOpen,
+                "NoSiteOpen",
+                "there is no site that may sell",
+            )
+            .limits(Selling::No)
+            .remedy("add sites with `quorate admin sites import`, or resume suspended ones");
+        }
+    }
+
+    fn in_stopped_shards(&mut self, Evidence { map, status, .. }: &Evidence) {
+        let stopped = status.shards.iter();
+        let stopped = stopped.filter(|it| status.shards_without_leader.contains(&it.shard));
+        let (system, data): (Vec<_>, Vec<_>) =
+            stopped.partition(|it| it.shard == ShardId::SYSTEM.get());
+        if !data.is_empty() {
+            let (lost, all) = (data.len(), map.shards().len());
+            let widths = data
+                .iter()
+                .map(|it| u128::from(it.range_last - it.range_first) + 1);
+            let percent = (100 * widths.sum::<u128>()).div_ceil(1 << 64);
+            let (selling, who) = if lost == all {
+                (Selling::No, "nobody can buy".to_owned())
+            } else {
+                (
+                    Selling::Partly,
+                    format!("about {percent}% of people cannot buy"),
+                )
+            };
+            let detail = format!("no leader for {lost} of {all} shards: {who}");
+            self.add(
+                Kind::ShardWithoutLeader,
+                "QuorateShardWithoutLeader",
+                detail,
+            )
+            .limits(selling)
+            .remedy(remedy_for(&data));
+        } else if !system.is_empty() {
+            let detail = "the system shard has no leader: programs and nodes cannot be changed";
+            self.add(
+                Kind::SystemShardWithoutLeader,
+                "QuorateShardWithoutLeader",
+                detail,
+            )
+            .remedy(remedy_for(&system));
+        }
+    }
+
+    fn in_calls(&mut self, gateways: &Gateways) {
+        let (calls, total) = (gateways.recent.counts(), gateways.recent.total());
+        let are_many = |count: u64| {
+            count >= limits::PROBLEM_CALLS_MIN
+                && count.saturating_mul(100)
+                    >= total.saturating_mul(limits::PROBLEM_CALLS_PERCENT_MIN)
+        };
+        // Checks may get their answers although every sale fails.
+        let selling =
+            if calls.sales == 0 && calls.failed.saturating_add(calls.rejected) >= total / 3 {
+                Selling::No
+            } else {
+                Selling::Partly
+            };
+        let seconds = limits::RECENT_TIME.as_secs();
+        let of_all = |count: u64| format!("{count} of {total} calls in the last {seconds} s");
+        if are_many(calls.failed) {
+            let detail = format!("{} have failed", of_all(calls.failed));
+            self.add(Kind::CallsFailing, "QuorateSalesFailing", detail)
+                .limits(selling);
+        } else if gateways.failures_in_a_row >= limits::PROBLEM_CALLS_MIN {
+            let detail = format!(
+                "the last {} calls have failed, and none has succeeded since",
+                gateways.failures_in_a_row
+            );
+            self.add(Kind::CallsFailing, "QuorateSalesFailing", detail)
+                .limits(Selling::No)
+                .remedy("try a check at a till, or with `quorate check`");
+        }
+        if are_many(calls.rejected) {
+            let detail = format!(
+                "{} were rejected because of overload",
+                of_all(calls.rejected)
+            );
+            self.add(Kind::CallsRejected, "QuorateSalesRejected", detail)
+                .limits(selling)
+                .remedy("see whose they are with `quorate admin admission`");
+        }
+        if calls.answered == 0 && are_many(calls.invalid) {
+            let detail = format!(
+                "{} were invalid, and none got a verdict",
+                of_all(calls.invalid)
+            );
+            self.add(Kind::CallsInvalid, "CallsInvalid", detail)
+                .limits(Selling::Partly)
+                .remedy("read the error at a till");
+        }
+        if Duration::from_micros(calls.latency_p99_us) > limits::SLOW_CALL
+            && total >= limits::PROBLEM_CALLS_MIN
+        {
+            let detail = format!(
+                "one call in a hundred takes {} ms or longer",
+                calls.latency_p99_us / 1000
+            );
+            self.add(Kind::CallsSlow, "QuorateSalesSlow", detail);
+        }
+    }
+
+    fn in_gateways(
+        &mut self,
+        Gateways {
+            list,
+            others_unknown,
+            ..
+        }: &Gateways,
+    ) {
+        let may_sell = |it: &GatewayStatus| {
+            !it.public && matches!(it.state(), GatewayState::Ready | GatewayState::Connected)
+        };
+        let selling = match (list.iter().any(may_sell), others_unknown) {
+            (true, _) => Selling::Yes,
+            (false, true) => Selling::Unknown,
+            (false, false) => Selling::No,
+        };
+        for gateway in list {
+            let (name, gone_for) = (&gateway.name, Duration::from_millis(gateway.gone_ms));
+            match gateway.state() {
+                GatewayState::NotReady => {
+                    let detail = format!("gateway {name} cannot sell: {}", gateway.detail);
+                    self.add(Kind::GatewayNotReady, "QuorateGatewayCannotSell", detail)
+                        .limits(selling);
+                }
+                GatewayState::Gone if gone_for < limits::GONE_GATEWAY_PROBLEM_TIME => {
+                    self.add(
+                        Kind::GatewayGone,
+                        "QuorateGatewayDown",
+                        format!("gateway {name} is gone"),
+                    )
+                    .remedy("start it again; if it runs, check its network");
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn in_node(&mut self, node: &NodeStatus, Evidence { map, reports, .. }: &Evidence) {
+        let (id, view) = (NodeId(node.node_id), map.view());
+        let name = format!("node {}", node.node_id);
+        let Some(Ok(report)) = reports.get(&id) else {
+            // One that was drained may be switched off.
+            if !node.drained || node.replicas > 0 {
+                let detail = format!(
+                    "{name} at {} does not answer: {}",
+                    node.address, node.detail
+                );
+                self.add(Kind::NodeSilent, "QuorateNodeDown", detail).remedy(format!(
+                    "start it again, and stop no other node; if its disk is lost, run `quorate admin node replace {}`",
+                    node.node_id
+                ));
+            }
+            return;
+        };
+        let mut add = |kind, runbook, detail: &str| {
+            if !detail.is_empty() {
+                self.add(kind, runbook, format!("{name}: {detail}"));
+            }
+        };
+        let (kind, runbook) = fault_of(report);
+        add(kind, runbook, &report.faults.join("; "));
+        if let Some(replica) = report.replicas.iter().find(|it| !it.failure.is_empty()) {
+            let detail = format!("shard {}: {}", replica.shard, replica.failure);
+            add(Kind::NodeFault, "QuorateReplicaClosed", &detail);
+        }
+        if let Some(clock) = &report.clock {
+            add(Kind::ClockWrong, "QuorateClockWrong", &clock.detail);
+        }
+        if let Some(certificate) = &report.certificate {
+            add(
+                Kind::Certificate,
+                "QuorateCertificateExpiresSoon",
+                &certificate.detail,
+            );
+        }
+        if view.unresponsive.contains(&id) {
+            add(Kind::NodeFault, "QuorateNodeUnresponsive", UNRESPONSIVE);
+        }
+        if view.absent.iter().any(|absent| absent.node == id) {
+            add(Kind::NodeFault, "QuorateNodeDiskReplaced", WITHOUT_DISK);
+        }
+    }
+
+    /// The faults of shards that have a leader. Each kind is one problem, however many shards have it.
+    fn in_led_shards(
+        &mut self,
+        Evidence {
+            status, reports, ..
+        }: &Evidence,
+    ) {
+        let replicas = reports.values().flatten().flat_map(|node| &node.replicas);
+        let ahead: Vec<_> = replicas.filter(|it| !it.clock_fault.is_empty()).collect();
+        if let Some(replica) = ahead.first() {
+            self.add(Kind::ClockWrong, "QuorateClockWrong", &replica.clock_fault);
+        }
+        let led = status.shards.iter();
+        let led = led.filter(|it| !status.shards_without_leader.contains(&it.shard));
+        // A silent node is a problem of its own, and leaves its shards unknown.
+        let mut short = led.clone().filter(|shard| {
+            shard.health() == Health::Bad && !ahead.iter().any(|it| it.shard == shard.shard)
+        });
+        if let Some(first) = short.next() {
+            let detail = match short.count() {
+                0 => format!("shard {} {}", first.shard, first.detail),
+                more => format!(
+                    "shard {} {}; {more} more lack a replica",
+                    first.shard, first.detail
+                ),
+            };
+            self.add(Kind::ReplicasMissing, "QuorateReplicasMissing", detail)
+                .remedy("stop no node until the replicas are complete");
+        }
+        let delay = Duration::from_millis(led.map(|it| it.outbox_lag_ms).max().unwrap_or(0));
+        if delay > limits::STOCK_DELAY_MAX {
+            let detail = format!(
+                "sales of {} s ago are not in their sites' stock yet",
+                delay.as_secs()
+            );
+            self.add(Kind::StockBehind, "QuorateStockDelayed", detail);
+        }
+    }
+}
+
+/// The kind and the runbook of the worst of a node's `faults`.
+fn fault_of(report: &StatusResponse) -> (Kind, &'static str) {
+    if report.disk_hangs {
+        (Kind::DiskHangs, "QuorateDiskHangs")
+    } else if report.disk_full {
+        (Kind::DiskFull, "QuorateDiskNearlyFull")
+    } else {
+        (Kind::NodeFault, "QuorateNodeAddressWrong")
+    }
+}
+
+/// Whether the rule in force allows anybody to buy.
+fn is_open(program: &Program, now_ms: i64) -> bool {
+    let now = Timestamp::from_millisecond(now_ms).unwrap_or_default();
+    let today = program.zone().to_datetime(now).date();
+    let rule = program.rule_at(now_ms).filter(|rule| !rule.closed);
+    rule.is_some_and(|rule| match rule.window {
+        WindowKind::FixedDates { first, last } => (first..=last).contains(&today),
+        WindowKind::CalendarWeek | WindowKind::RollingDays(_) => true,
+    })
+}
+
+/// What brings these shards without a leader back.
+fn remedy_for(shards: &[&ShardStatus]) -> String {
+    let replicas = shards.iter().flat_map(|shard| &shard.replicas);
+    let lost = replicas.filter(|replica| replica.health() != Health::Ok);
+    let mut nodes: Vec<u64> = lost.map(|replica| replica.node_id).collect();
+    nodes.sort_unstable();
+    nodes.dedup();
+    let nodes: Vec<_> = nodes.iter().map(|node| format!("node {node}")).collect();
+    if nodes.is_empty() {
+        return "wait a few seconds for an election, then check the network between the nodes"
+            .to_owned();
+    }
+    format!("bring back {}", nodes.join(", "))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,172 @@
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use quorate_proto::{
+    internal::CallTally,
+    program::{Rule, sample},
+};
+
+use super::{
+    super::{
+        assemble,
+        tests::{healthy, replica, report},
+    },
+    *,
+};
+use crate::{directory::tests::view_with_programs, nodes::NodeCallError};
+
+/// Three nodes, two shards, one gateway, and a rule that is in force.
+struct Case {
+    reports: Reports,
+    gateways: Gateways,
+    rule: Rule,
+    is_being_restored: bool,
+    has_no_open_site: bool,
+}
+
+impl Case {
+    fn kill(&mut self, node: u64) {
+        self.reports
+            .insert(NodeId(node), Err(NodeCallError::NotConnected));
+    }
+
+    fn add_gateway(&mut self, state: GatewayState, gone_ms: u64) {
+        self.gateways.list.push(GatewayStatus {
+            state: state.into(),
+            gone_ms,
+            ..GatewayStatus::default()
+        });
+    }
+
+    fn calls(&mut self, [sales, answered, rejected, failed, invalid]: [u64; 5]) {
+        self.gateways.recent = CallTally {
+            sales,
+            answered,
+            rejected,
+            failed,
+            invalid,
+            ..CallTally::default()
+        };
+    }
+}
+
+fn problems_after(change: fn(&mut Case)) -> Vec<Problem> {
+    let mut case = Case {
+        reports: healthy(),
+        gateways: Gateways::default(),
+        rule: sample::rule("r1", 0, 2),
+        is_being_restored: false,
+        has_no_open_site: false,
+    };
+    case.add_gateway(GatewayState::Ready, 0);
+    change(&mut case);
+    let program = Program::new(sample::draft(vec![case.rule])).unwrap();
+    let map = view_with_programs(7, "demo", 2, vec![program]);
+    let mut status = assemble(&map, &case.reports);
+    status.being_restored = case.is_being_restored;
+    find(&Evidence {
+        map: &map,
+        reports: &case.reports,
+        status: &status,
+        gateways: &case.gateways,
+        has_no_open_site: case.has_no_open_site,
+        ledger_ms: 1_000_000,
+    })
+}
+
+#[test]
+fn each_fault_is_a_problem_and_decides_whether_we_sell() {
+    use Kind::*;
+    use Selling::{No, Partly, Unknown, Yes};
+    type Row = (fn(&mut Case), Selling, &'static [Kind]);
+    let rows: [Row; 24] = [
+        (|_| {}, Yes, &[]),
+        (|it| it.kill(3), Yes, &[NodeSilent]),
+        (
+            |it| (1..=2).for_each(|node| it.kill(node)),
+            No,
+            &[ShardWithoutLeader, NodeSilent, NodeSilent],
+        ),
+        (
+            |it| (1..=3).for_each(|node| it.kill(node)),
+            Unknown,
+            &[NoNodeAnswers],
+        ),
+        (
+            |it| replica(&mut it.reports, 1, 2).is_leader = false,
+            Partly,
+            &[ShardWithoutLeader],
+        ),
+        (
+            |it| replica(&mut it.reports, 1, 0).is_leader = false,
+            Yes,
+            &[SystemShardWithoutLeader],
+        ),
+        (
+            |it| replica(&mut it.reports, 3, 2).is_voter = false,
+            Yes,
+            &[ReplicasMissing],
+        ),
+        (
+            |it| replica(&mut it.reports, 1, 2).outbox_lag_ms = 90_000,
+            Yes,
+            &[StockBehind],
+        ),
+        (
+            |it| replica(&mut it.reports, 1, 2).clock_fault = "ahead".to_owned(),
+            Yes,
+            &[ClockWrong],
+        ),
+        (
+            |it| {
+                let node = report(&mut it.reports, 2);
+                (node.disk_full, node.faults) = (true, vec!["full".to_owned()]);
+            },
+            Yes,
+            &[DiskFull],
+        ),
+        (|it| it.is_being_restored = true, No, &[Restoring]),
+        (|it| it.rule.closed = true, No, &[NoProgramInForce]),
+        (
+            |it| it.rule = sample::rule("later", 86_400_000, 2),
+            No,
+            &[NoProgramInForce],
+        ),
+        (|it| it.has_no_open_site = true, No, &[NoSiteOpen]),
+        (
+            |it| it.add_gateway(GatewayState::Gone, 5_000),
+            Yes,
+            &[GatewayGone],
+        ),
+        (|it| it.add_gateway(GatewayState::Gone, 5_000_000), Yes, &[]),
+        (
+            |it| it.add_gateway(GatewayState::NotReady, 0),
+            Yes,
+            &[GatewayNotReady],
+        ),
+        (
+            |it| it.gateways.list[0].set_state(GatewayState::NotReady),
+            No,
+            &[GatewayNotReady],
+        ),
+        (|it| it.calls([500, 1000, 2, 10, 50]), Yes, &[]),
+        (|it| it.calls([0, 12, 0, 10, 0]), No, &[CallsFailing]),
+        (|it| it.calls([40, 80, 0, 20, 0]), Partly, &[CallsFailing]),
+        (|it| it.calls([40, 80, 20, 0, 0]), Partly, &[CallsRejected]),
+        (|it| it.calls([0, 0, 0, 0, 20]), Partly, &[CallsInvalid]),
+        (|it| it.gateways.failures_in_a_row = 3, No, &[CallsFailing]),
+    ];
+    for (row, (change, sells, kinds)) in rows.into_iter().enumerate() {
+        let problems = problems_after(change);
+        let found: Vec<_> = problems.iter().map(Problem::kind).collect();
+        assert_eq!((selling(&problems), &*found), (sells, kinds), "row {row}");
+    }
+}
+
+#[test]
+fn a_lost_shard_says_how_many_people_cannot_buy() {
+    let problems = problems_after(|it| replica(&mut it.reports, 1, 2).is_leader = false);
+    assert_eq!(
+        problems[0].detail,
+        "no leader for 1 of 2 shards: about 50% of people cannot buy"
+    );
+}

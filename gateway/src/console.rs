@@ -33,11 +33,18 @@ use crate::{
     limits,
 };
 
-const FILES: [File; 8] = [
+const FILES: [File; 15] = [
     file!("/", "console/index.html"),
     file!("/console.css", "shared/look.css", "console/console.css"),
     file!("/icon.svg", "shared/icon.svg"),
     file!("/app.js", "console/app.js"),
+    file!("/activity.js", "console/activity.js"),
+    file!("/chart.js", "console/chart.js"),
+    file!("/fleet.js", "console/fleet.js"),
+    file!("/format.js", "console/format.js"),
+    file!("/headline.js", "console/headline.js"),
+    file!("/runbook.js", "console/runbook.js"),
+    file!("/verdict.js", "console/verdict.js"),
     file!("/change.js", "console/change.js"),
     file!("/calls.js", "console/calls.js"),
     file!("/words.js", "console/words.js"),

@@ -45,6 +45,7 @@ fn the_pages_work_in_a_browser() -> anyhow::Result<()> {
         let status = browser_script(&file)?
             .env("QUORATE", PROGRAM)
             .env("QUORATE_CONTEXT", directory.join("context.toml"))
+            .env("QUORATE_PORT_BASE", free_port_base(&env)?.to_string())
             .env("QUORATE_PUBLIC", address(50))
             .env("QUORATE_TILLS", address(151))
             .env("QUORATE_GATEWAY_PID", gateway.as_raw_nonzero().to_string())

@@ -1,8 +1,8 @@
-// A demo in a temporary directory, for screenshots and measurements.
+// A demo in a temporary directory, for screenshots, measurements, and tests that kill its processes.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -15,6 +15,7 @@ export function startDemo(options = []) {
   const command = ["--output=json", "demo", "--dir", data, `--port-base=${portBase}`, ...options];
   const child = spawn(process.env.QUORATE, command, { stdio: ["ignore", "pipe", "inherit"] });
   const ended = once(child, "exit");
+  let processes;
   return {
     /** Waits until it is ready, makes it the cluster of all commands, and returns the addresses of its pages. */
     async ready() {
@@ -22,9 +23,20 @@ export function startDemo(options = []) {
         const event = JSON.parse(line);
         if (event.ready !== "demo") continue;
         process.env.QUORATE_CONTEXT = event.context;
+        processes = event.processes;
         return event.pages;
       }
       throw new Error("the demo has not started");
+    },
+    /** Kills one of its processes, such as "node-2". */
+    kill: (name) => process.kill(processes[name], "SIGKILL"),
+    /** Writes a context that names only one gateway, from 1, and returns its path. */
+    contextAt(gateway) {
+      const path = join(data, `gateway-${gateway}.toml`);
+      const context = readFileSync(join(data, "context.toml"), "utf8");
+      const address = context.match(/^gateways = .*/m)[0].match(/"[^"]+"/g)[gateway - 1];
+      writeFileSync(path, context.replace(/^gateways = .*/m, `gateways = [${address}]`));
+      return path;
     },
     async end() {
       child.kill("SIGINT");

@@ -43,9 +43,6 @@ try {
   const pages = await demo.ready();
 
   const desktop = { viewport: { width: 1280, height: 800 } };
-  // Open from the beginning, so that its lines show the sales.
-  const overview = await open({ ...desktop, locale: "en-US" });
-  await overview.goto(pages.console);
 
   let customers = 0;
   for (const [site, count, notice] of trades) {
@@ -71,7 +68,6 @@ try {
     }
     await till.context().close();
   }
-  await picture(overview, "console");
 
   const nearby = "/?q=%EB%B3%B4%EA%B8%B0%EC%97%AD";
   const phone = { viewport: { width: 390, height: 844 }, deviceScaleFactor: 2 };

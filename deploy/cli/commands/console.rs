@@ -5,6 +5,7 @@
 
 mod audit_log;
 mod overview;
+mod runbooks;
 mod sites;
 
 use std::{io, sync::Arc};
@@ -118,6 +119,9 @@ impl Desk {
             "sites" => return self.sites(&request).await,
             "audit" => return self.audit().await,
             "ListDevices" => return self.call(request, AdminClient::list_devices).await,
+            "GetActivity" => return self.call(request, AdminClient::get_activity).await,
+            "ListQuietTills" => return self.call(request, AdminClient::list_quiet_tills).await,
+            "runbooks" => return Ok(runbooks::sections()),
             "plan" => {
                 let request = json!({ "kind": request["kind"], "dry_run": true });
                 return self.call(request, AdminClient::start_operation).await;

@@ -1,8 +1,12 @@
 // The operator's page: the cluster as it is now, and what an operator can change.
 
 import { html, render, signal } from "./libraries.js";
-import { admission, call, follow, overview, problem, waits } from "./calls.js";
+import { Charts, Figures } from "./activity.js";
+import { call, follow, overview, tryTo, verdict, waits } from "./calls.js";
 import { Button, Dialog } from "./change.js";
+import { Disks, Gateways, Tills } from "./fleet.js";
+import { clock, gibibytes, number, perSecond, time, Wide } from "./format.js";
+import { Headline, Problems } from "./headline.js";
 import { isKorean, words } from "./words.js";
 
 /** Log entries by which a replica may lag before it is shown as behind. */
@@ -14,50 +18,6 @@ const WIDE_COLUMNS_MAX = 24;
 /** With more data shards, a column stands for several. */
 const SINGLE_SHARDS_MAX = 64;
 const SHARDS_PER_COLUMN = 8;
-
-const [whole, tenths] = [0, 1].map((digits) => new Intl.NumberFormat(isKorean ? "ko" : "en", { maximumFractionDigits: digits }));
-const number = (value) => (value < 10 ? tenths : whole).format(value);
-/** In the program's time zone, whatever this machine's is. */
-const time = (at) => {
-  const { time_zone: timeZone } = overview.value;
-  return new Date(at).toLocaleString(isKorean ? "ko" : "en", { dateStyle: "short", timeStyle: "medium", hour12: false, timeZone });
-};
-const gibibytes = (bytes) => `${number(bytes / 2 ** 30)} GiB`;
-
-/** What may be wider than the screen, under the heading `of` its section. */
-const Wide = ({ of, children }) => html`<div class="scrolls" tabindex="0" role="group" aria-labelledby=${of}>${children}</div>`;
-
-/** A line of the last rates. */
-function Line({ values }) {
-  const most = Math.max(...values, 1);
-  const points = values.map((value, at) => `${at},${20 - (18 * value) / most}`);
-  return html`<svg class="line" viewBox="0 0 ${Math.max(1, values.length - 1)} 21" preserveAspectRatio="none" aria-hidden="true"><polyline points=${points.join(" ")} /></svg>`;
-}
-
-function Figures() {
-  const { status } = overview.value;
-  const { siteTypes } = admission.value;
-  const sum = (name) => {
-    const lengths = siteTypes.map((one) => one[name].length);
-    return Array.from({ length: Math.max(0, ...lengths) }, (_, at) =>
-      siteTypes.reduce((all, one) => all + (one[name].at(at - Math.max(...lengths)) ?? 0), 0),
-    );
-  };
-  const [served, rejected] = [sum("served"), sum("rejected")];
-  const pending = status.shards.reduce((all, shard) => all + shard.outbox_pending, 0);
-  const healthy = status.nodes.filter((node) => node.health === "HEALTH_OK").length;
-  const rate = (values) => html`${number(values.at(-1) ?? 0)} <small>${words.perSecond}</small>`;
-  const figures = [
-    [words.served, rate(served), html`<${Line} values=${served} />`],
-    [words.rejected, rate(rejected), html`<${Line} values=${rejected} />`],
-    [words.waiting, number(siteTypes.reduce((all, one) => all + one.waiting, 0))],
-    [words.toStock, number(pending)],
-    [words.nodes, `${healthy} / ${status.nodes.length}`],
-  ];
-  return html`<dl class="figures">${figures.map(
-    ([name, value, line]) => html`<div><dt>${name}</dt><dd><span>${value}</span>${line}</dd></div>`,
-  )}</dl>`;
-}
 
 const symbols = { leads: "●", follows: "○", behind: "◐", copying: "+", bad: "!", unheard: "?" };
 
@@ -148,13 +108,14 @@ function Shards() {
     <td class="number">${node.leaders}</td><td class="number">${gibibytes(node.memory_bytes)}</td>
     ${allowsChanges && html`<td><${NodeButtons} node=${node} /></td>`}
   </tr>`;
+  const toStock = status.shards.reduce((all, shard) => all + shard.outbox_pending, 0);
   const isDense = columns.length > WIDE_COLUMNS_MAX;
   const heading = ({ first, name }, at) =>
     html`<th scope="col" class="shard" aria-label=${name}>${(!isDense || at % 8 === 0) && first}</th>`;
   const faults = [...status.nodes, ...status.shards].filter((one) => one.detail);
   const named = (one) => (one.address ? `${words.node} ${one.node_id}` : `${words.shard} ${one.shard}`);
   return html`<section class="wide" aria-labelledby="shards">
-    <div class="title"><h2 id="shards">${words.shards}</h2><p class="soft">${hint}</p>
+    <div class="title"><h2 id="shards">${words.shards}</h2><p class="soft">${hint} ${words.toStock}: ${number(toStock)}</p>
       <${Button} text=${words.double} change=${operation(status.cluster_id, { split_until: 2 * countDataShards(status.shards) })} />
       <${Button} text=${words.balance} change=${operation(status.cluster_id, { balance: {} })} /></div>
     <${Wide} of="shards"><table class="shards ${isDense ? "dense" : ""}">
@@ -201,25 +162,36 @@ function Operations() {
   </section>`;
 }
 
+const counts = ["serving", "waiting", "guaranteed", "served_recently", "rejected_recently"];
+
+/** Adds up what the gateways report, by type of site. The last type is empty, for logins. */
+function total(gateways) {
+  const byType = new Map();
+  for (const one of gateways.flatMap((gateway) => gateway.site_types)) {
+    const sum = byType.get(one.site_type) ?? { type: one.site_type, ...Object.fromEntries(counts.map((name) => [name, 0])) };
+    for (const name of counts) sum[name] += one[name];
+    byType.set(one.site_type, sum);
+  }
+  return [...byType.values()].sort((a, b) => Number(!a.type) - Number(!b.type) || a.type.localeCompare(b.type));
+}
+
 function Admission() {
-  const { places, siteTypes } = admission.value;
-  const missing = overview.value.gateways - overview.value.admission.length;
+  const reported = overview.value.status.gateways.flatMap((gateway) => gateway.admission ?? []);
+  const [places, siteTypes] = [reported.reduce((sum, gateway) => sum + gateway.places, 0), total(reported)];
   const share = (value) => (100 * Math.min(value, places)) / Math.max(places, 1);
   const row = (one) => html`<tr key=${one.type}>
     <th scope="row">${words.siteType[one.type] ?? one.type}</th>
-    <td class="number">${number(one.served.at(-1))}</td>
-    <td class="number">${number(one.rejected.at(-1))}</td>
+    <td class="number">${number(perSecond(one.served_recently))}</td>
+    <td class="number">${number(perSecond(one.rejected_recently))}</td>
     <td class="number">${one.waiting}</td>
     <td><svg class="use" viewBox="0 0 100 8" preserveAspectRatio="none" role="img" aria-label=${words.use(one.serving, places, one.guaranteed)}>
       <rect width="100" height="8" /><rect class="used" width=${share(one.serving)} height="8" /><rect class="mark" x=${share(one.guaranteed) - 1} width="1" height="8" />
     </svg></td>
-    <td><${Line} values=${one.served} /></td>
   </tr>`;
   return html`<section aria-labelledby="admission"><h2 id="admission">${words.admission}</h2><p>${words.admissionHint}</p>
-    ${missing > 0 && html`<p>${words.gatewaysMissing(missing)}</p>`}
     <${Wide} of="admission"><table>
       <thead><tr><td></td><th scope="col" class="number">${words.served} <small>${words.perSecond}</small></th>
-        <th scope="col" class="number">${words.rejected} <small>${words.perSecond}</small></th><th scope="col" class="number">${words.waiting}</th><td></td><td></td></tr></thead>
+        <th scope="col" class="number">${words.rejected} <small>${words.perSecond}</small></th><th scope="col" class="number">${words.waiting}</th><td></td></tr></thead>
       <tbody>${siteTypes.map(row)}</tbody>
     </table><//>
   </section>`;
@@ -258,16 +230,6 @@ const found = signal({ text: "", sites: [] });
 /** The site whose devices are shown, and these. */
 const devices = signal(null);
 const siteProblem = signal("");
-
-/** Runs a search, and says why it failed. */
-async function tryTo(load, problemOf) {
-  problemOf.value = "";
-  try {
-    await load();
-  } catch (error) {
-    problemOf.value = error.message;
-  }
-}
 
 async function search() {
   const text = query.value.trim();
@@ -395,10 +357,11 @@ function Audit() {
 function App() {
   const state = overview.value;
   return html`<header><img src="/icon.svg" alt="" width="26" height="26" /><h1>${state?.status.cluster_id ?? "Quorate"}</h1>
-      ${state && html`<span class=${state.status.health}>${words.health[state.status.health]}</span> <span lang="en">${state.status.detail}</span>`}
-      ${state && !state.allows_changes && html`<span class="soft">${words.onlyShows}</span>`}</header>
-    <main><p role="alert" class="wide">${problem.value}</p>
-      ${state && html`<${Figures} /><${Shards} /><${Operations} /><${Admission} /><${Programs} /><${Sites} /><${Audit} />`}</main>
+      ${state && !state.allows_changes && html`<span class="soft">${words.onlyShows}</span>`}
+      ${state && html`<span class="soft updated">${words.updated(clock(state.receivedAt, true))}</span>`}</header>
+    <main class=${verdict.value.isCurrent ? "" : "stale"}><${Headline} /><${Problems} />
+      ${state && html`<${Figures} /><${Charts} /><div class="fleet"><${Gateways} /><${Disks} /><${Tills} /></div>
+        <${Shards} /><${Operations} /><${Admission} /><${Programs} /><${Sites} /><${Audit} />`}</main>
     <${Dialog} />`;
 }
 

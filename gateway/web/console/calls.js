@@ -1,19 +1,30 @@
 // Calls to `quorate console`, which makes them as the operator, and the state of the cluster.
 
 import { signal } from "./libraries.js";
+import { judge } from "./verdict.js";
 import { words } from "./words.js";
 
 /** How often the cluster is looked at, milliseconds. */
 const INTERVAL = 2000;
-/** Rates that a line shows. */
-const HISTORY = 60;
+/** How often its history is. */
+const ACTIVITY_INTERVAL = 10_000;
+/** An older answer says nothing about the present. */
+const ANSWER_AGE_MAX = 8000;
+/** The spans of the charts, seconds. */
+export const SPANS = [300, 900, 3600, 21_600];
+/** The times after which a till can count as quiet, seconds. */
+export const QUIET_TIMES = [60, 300, 900, 3600];
 
 /** The newest answer about the whole cluster; null: there was none yet. */
 export const overview = signal(null);
-/** Why the cluster could not be looked at; empty if it could. */
-export const problem = signal("");
-/** By type of site, with the last type empty for logins: what all gateways serve, and the rates of the last two minutes. */
-export const admission = signal({ places: 0, siteTypes: [] });
+/** Whether the cluster sells, and its problems. */
+export const verdict = signal(judge(null, null, false));
+/** The newest answer about the last hours, with its `span` in seconds; null: there is none. */
+export const activity = signal(null);
+/** Why there is none. */
+export const activityProblem = signal("");
+/** The text of each runbook, by name. They are loaded at once, because the console may have ended when they are needed. */
+export const runbooks = signal({});
 /** By number of operation: for how many `seconds` this page has seen it wait for the same thing. */
 export const waits = signal(new Map());
 
@@ -38,42 +49,32 @@ export async function call(method, request = {}) {
     headers: { "content-type": "application/json", authorization: await authorization },
     body: JSON.stringify({ method, request }),
   }).catch(() => null);
-  if (!response) throw new Error(words.consoleEnded);
-  if (response.status === 403) throw new Error(words.noAccess);
+  if (!response) throw new Error(words.consoleEnded, { cause: "console" });
+  if (response.status === 403) throw new Error(words.noAccess, { cause: "console" });
   const { answer, error } = await response.json();
-  if (error) throw new Error([error.message, error.next].filter(Boolean).join("; "));
+  if (error) throw new Error([error.message, error.next].filter(Boolean).join("; "), { cause: "cluster" });
   return answer;
 }
 
-const counts = ["serving", "waiting", "guaranteed", "served_total", "rejected_total"];
-
-/** Adds up what the gateways answer. */
-function total(gateways) {
-  const byType = new Map();
-  for (const one of gateways.flatMap((gateway) => gateway.site_types)) {
-    const sum = byType.get(one.site_type) ?? { type: one.site_type, ...Object.fromEntries(counts.map((name) => [name, 0])) };
-    for (const name of counts) sum[name] += one[name];
-    byType.set(one.site_type, sum);
+/** Runs `load`, and says why it failed. */
+export async function tryTo(load, problemOf) {
+  try {
+    await load();
+    problemOf.value = "";
+  } catch (error) {
+    problemOf.value = error.message;
   }
-  return [...byType.values()].sort((a, b) => Number(!a.type) - Number(!b.type) || a.type.localeCompare(b.type));
 }
 
-let readAt = 0;
-
-function learn(gateways) {
-  const seconds = (performance.now() - readAt) / 1000;
-  readAt = performance.now();
-  const before = admission.value.siteTypes;
-  // The first answer has no rate. A total falls when a gateway starts again.
-  const rate = (now, past, name) => (past ? Math.max(0, now[name] - past[name]) / seconds : 0);
-  const siteTypes = total(gateways).map((now) => {
-    const past = before.find((one) => one.type === now.type);
-    const served = [...(past?.served ?? []), rate(now, past, "served_total")].slice(-HISTORY);
-    const rejected = [...(past?.rejected ?? []), rate(now, past, "rejected_total")].slice(-HISTORY);
-    return { ...now, served, rejected };
-  });
-  admission.value = { places: gateways.reduce((sum, gateway) => sum + gateway.places, 0), siteTypes };
+/** One of several numbers, which this browser remembers. */
+function choice(name, numbers, usual) {
+  const chosen = signal(numbers.find((one) => String(one) === localStorage.getItem(name)) ?? usual);
+  chosen.subscribe((value) => localStorage.setItem(name, value));
+  return chosen;
 }
+
+export const span = choice("span", SPANS, 3600);
+export const quietAfter = choice("quiet", QUIET_TIMES, 900);
 
 /** The cluster does not report when a wait began, so it counts from the first answer that shows it. */
 function timeWaits(operations) {
@@ -87,20 +88,47 @@ function timeWaits(operations) {
   waits.value = new Map(operations.map(timed));
 }
 
+/** Why the last look at the cluster has failed; null if it has not. */
+let failure = null;
+/** When the last answer arrived, or the page was opened. Unlike `performance.now()`, this clock runs while a laptop sleeps. */
+let answeredAt = Date.now();
+
+function judgeAgain() {
+  const next = judge(overview.value, failure, Math.abs(Date.now() - answeredAt) > ANSWER_AGE_MAX);
+  if (JSON.stringify(next) !== JSON.stringify(verdict.value)) verdict.value = next;
+}
+
 export async function refresh() {
   try {
     const answer = await call("overview");
-    learn(answer.admission);
     timeWaits(answer.operations);
-    overview.value = answer;
-    problem.value = "";
+    [failure, answeredAt] = [null, Date.now()];
+    overview.value = { ...answer, receivedAt: answeredAt };
   } catch (error) {
-    problem.value = error.message;
+    failure = error;
   }
+  judgeAgain();
 }
 
+/** If it fails, the charts keep what they show. */
+export const refreshActivity = () =>
+  tryTo(async () => {
+    const request = { span_seconds: span.value, quiet_after_seconds: quietAfter.value };
+    const answer = await call("GetActivity", request);
+    const isWanted = request.span_seconds === span.value && request.quiet_after_seconds === quietAfter.value;
+    if (isWanted) activity.value = { ...answer, span: request.span_seconds };
+  }, activityProblem);
+
 /** Looks at the cluster as long as somebody looks at the page. */
-export async function follow() {
-  if (!document.hidden) await refresh();
-  setTimeout(follow, INTERVAL);
+export function follow() {
+  const repeat = async (look, interval) => {
+    if (!document.hidden) await look();
+    setTimeout(() => repeat(look, interval), interval);
+  };
+  repeat(refresh, INTERVAL);
+  repeat(refreshActivity, ACTIVITY_INTERVAL);
+  // Without it, the headline would stay as it is while a call hangs.
+  setInterval(judgeAgain, 1000);
+  document.addEventListener("visibilitychange", () => document.hidden || Promise.all([refresh(), refreshActivity()]));
+  call("runbooks").then((texts) => (runbooks.value = texts), () => {});
 }

@@ -23,9 +23,15 @@ use crate::{
 /// A gateway that does not answer in this time is left out.
 const GATEWAY_TIME_MAX: Duration = Duration::from_secs(2);
 
+/// If none answers in this time, the page says so. A gateway waits two seconds for a silent node.
+const OVERVIEW_TIME_MAX: Duration = Duration::from_secs(4);
+
 impl Desk {
     pub(super) async fn overview(&self) -> Result<Value, Failure> {
-        let (operator, time_limit) = (&self.operator, self.context.time_limit);
+        let (operator, time_limit) = (
+            &self.operator,
+            self.context.time_limit.min(OVERVIEW_TIME_MAX),
+        );
         let admission = self.at_each_gateway.iter().map(|gateway| {
             let method = AdminClient::get_admission;
             gateway.call(GetAdmissionRequest {}, method, GATEWAY_TIME_MAX)
@@ -49,6 +55,9 @@ impl Desk {
         let changes = changes?;
         let pending = changes.changes.iter();
         let pending = pending.map(|change| with_differences(change, &programs));
+        let addresses = self.context.file.value.gateways.iter().zip(&admission);
+        let unanswered =
+            addresses.filter_map(|(address, answer)| answer.is_err().then_some(address));
         let admission = admission.iter().flatten().map(json::value);
         Ok(json!({
             "status": json::value(&status?),
@@ -58,6 +67,7 @@ impl Desk {
             "approval_required": changes.approval_required,
             "admission": admission.collect::<Vec<_>>(),
             "gateways": self.at_each_gateway.len(),
+            "unanswered": unanswered.collect::<Vec<_>>(),
             "allows_changes": self.allows_changes,
             "time_zone": self.context.file.value.time_zone,
         }))

@@ -1,0 +1,101 @@
+// Decides the headline. It is green only if a current answer shows recent sales and no problem.
+
+/** With no sale for longer, the cluster is only ready to sell. Milliseconds. */
+const SALE_AGE_MAX = 60_000;
+
+/**
+ * A `quorate.admin.v1.Problem`, or one that only the console can see.
+ * @typedef {{ kind: string, selling: string, detail: string, remedy: string, runbook: string }} Problem
+ */
+
+/**
+ * The parts of a `quorate.admin.v1.GetStatusResponse` that decide.
+ * @typedef {object} Status
+ * @property {string} selling
+ * @property {Problem[]} problems
+ * @property {number} [last_sale_age_ms]
+ * @property {boolean} being_restored
+ * @property {{ shard: number, leader_node: number }[]} shards
+ */
+
+/**
+ * @typedef {object} Verdict
+ * @property {"good" | "idle" | "warning" | "stopped" | "unknown"} level
+ * @property {string} headline its name in `words.headline`
+ * @property {Problem[]} problems the worst first
+ * @property {boolean} isCurrent whether the rest of the page shows the present
+ * @property {string} [error] why the console itself does not answer
+ */
+
+/**
+ * @param {{ status: Status, unanswered: string[] } | null} overview the last answer
+ * @param {Error | null} failure why a later call has failed
+ * @param {boolean} isOld whether that answer is too old, or there has been none for too long
+ * @returns {Verdict}
+ */
+export function judge(overview, failure, isOld) {
+  if (failure?.cause === "cluster") {
+    const problems = [problem("noGateway", "SELLING_UNKNOWN", failure.message, "QuorateGatewayDown")];
+    return { level: "stopped", headline: "probablyNot", problems, isCurrent: false };
+  }
+  if (failure || isOld || !overview) {
+    const headline = failure || isOld ? "unknown" : "loading";
+    return { level: "unknown", headline, problems: [], isCurrent: false, error: failure?.message };
+  }
+  const { status, unanswered } = overview;
+  const reported = status.selling === "SELLING_UNSPECIFIED" ? ofEarlierRelease(status) : status.problems;
+  const problems = [...reported, ...silentAddresses(unanswered, reported)];
+  const [level, headline] = headlineOf(status, problems);
+  return { level, headline, problems, isCurrent: true };
+}
+
+/**
+ * @param {Status} status
+ * @param {Problem[]} problems
+ * @returns {[Verdict["level"], string]}
+ */
+function headlineOf(status, problems) {
+  const selling = problems[0]?.selling ?? "SELLING_YES";
+  if (selling === "SELLING_NO") return ["stopped", "stopped"];
+  if (selling === "SELLING_PARTLY") return ["stopped", "partly"];
+  if (selling !== "SELLING_YES") return ["stopped", "probablyNot"];
+  if (status.selling === "SELLING_UNSPECIFIED") return ["warning", "probably"];
+  const hasSold = (status.last_sale_age_ms ?? Number.POSITIVE_INFINITY) <= SALE_AGE_MAX;
+  if (problems.length > 0) return ["warning", hasSold ? "sellingWarned" : "readyWarned"];
+  return hasSold ? ["good", "selling"] : ["idle", "ready"];
+}
+
+/**
+ * A gateway of an earlier release names no problems.
+ * @param {Status} status
+ */
+function ofEarlierRelease({ being_restored: isRestoring, shards }) {
+  const data = shards.filter(({ shard }) => shard !== 0);
+  const lost = data.filter((shard) => !shard.leader_node).length;
+  const selling = lost === data.length ? "SELLING_NO" : "SELLING_PARTLY";
+  const leaderless = problem(
+    "PROBLEM_KIND_SHARD_WITHOUT_LEADER",
+    selling,
+    `${lost} / ${data.length}`,
+    "QuorateShardWithoutLeader",
+  );
+  return [
+    ...(isRestoring ? [problem("PROBLEM_KIND_RESTORING", "SELLING_NO", "", "RestoreUnderWay")] : []),
+    ...(lost > 0 ? [leaderless] : []),
+    problem("earlierRelease", "SELLING_YES", "", ""),
+  ];
+}
+
+/**
+ * Addresses of the context that do not answer, unless as many gateways are reported as gone.
+ * @param {string[]} addresses
+ * @param {Problem[]} reported
+ */
+function silentAddresses(addresses, reported) {
+  const gone = reported.filter(({ kind }) => kind === "PROBLEM_KIND_GATEWAY_GONE");
+  if (addresses.length <= gone.length) return [];
+  return [problem("silentAddress", "SELLING_YES", addresses.join(", "), "QuorateGatewayDown")];
+}
+
+/** @type {(kind: string, selling: string, detail: string, runbook: string) => Problem} */
+const problem = (kind, selling, detail, runbook) => ({ kind, selling, detail, remedy: "", runbook });

@@ -131,11 +131,6 @@ impl Snapshot {
         read(&self.sites).get(code).cloned()
     }
 
-    /// Every site, closed ones too.
-    pub(crate) fn sites(&self) -> Vec<Arc<Site>> {
-        read(&self.sites).values().cloned().collect()
-    }
-
     /// The time of the ledger, which in a trial is not real time, Unix milliseconds. Real time until a node has sent its own.
     pub(crate) fn now_ms(&self) -> i64 {
         let feeds = read(&self.feeds);

@@ -85,6 +85,6 @@ publicGateway:
 monitoring:
   podMonitor: false
   prometheusRule: false
-  interval: 5s
+  interval: 15s
   # The labels by which your Prometheus selects them.
   labels: {}

@@ -85,7 +85,7 @@ def check_lost_node(cluster):
     node = container("node-1")
     run("podman", "kill", node)
     cluster.sell(PEOPLE[1])
-    wait_until("an alert names the node", lambda: "node-1:7591" in query('ALERTS{alertname="QuorateNodeDown"}'))
+    wait_until("its alert is pending", lambda: "node-1:7591" in query('ALERTS{alertname="QuorateNodeDown"}'))
     run("podman", "start", node)
     cluster.verify()
     passed("sales go on while a container is killed, and its node catches up")

@@ -83,15 +83,18 @@ class Machine:
         return self.run(f"systemctl show --value --property {key} {name}")
 
 
-def cargo_install(packages):
-    """Reuses the checkout's RocksDB and dependencies, which cargo compiles for a user. The checkout's program stays as it is."""
+def cargo_install(root):
+    """Reuses the checkout's RocksDB and a copy of its compiled dependencies, all of which cargo compiles for a user."""
     config = ROOT / ".cargo/config.toml"
     variables = tomllib.loads(config.read_text())["env"] if config.exists() else {}
-    if target := os.environ.get("CARGO_TARGET_DIR"):
-        variables |= {"CARGO_BUILD_BUILD_DIR": target, "CARGO_TARGET_DIR": str(packages / "target")}
-    command = ["cargo", "install", "--locked", "--git", ROOT.as_uri(), "--root", packages / "cargo", "quorate"]
-    command += shlex.split(os.environ.get("CARGO_INSTALL_FLAGS", ""))
-    run(*command, cwd=packages, env=os.environ | variables, stderr=None, timeout=None)
+    built = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")) / "release"
+    with tempfile.TemporaryDirectory() as target:
+        if built.exists():
+            # Without our own crates: cargo would take them for up to date, whatever commit they are of.
+            shutil.copytree(built, Path(target) / "release", ignore=shutil.ignore_patterns("*quorate*", "incremental"))
+        command = ["cargo", "install", "--locked", "--git", ROOT.as_uri(), "--root", root, "--target-dir", target, "quorate"]
+        command += shlex.split(os.environ.get("CARGO_INSTALL_FLAGS", ""))
+        run(*command, cwd=target, env=os.environ | variables, stderr=None, timeout=None)
 
 
 def check_files(machine, prefix):
@@ -174,7 +177,7 @@ def main():
     with_cargo = os.environ.get("CARGO_INSTALL") == "yes"
     with tempfile.TemporaryDirectory() as downloads:
         if with_cargo:
-            cargo_install(Path(downloads))
+            cargo_install(Path(downloads) / "cargo")
         with sandbox() as scratch:
             media = shutil.copytree(downloads, scratch / "media")
             media.chmod(0o755)

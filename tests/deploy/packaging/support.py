@@ -152,7 +152,7 @@ class Cluster:
 
     def sell(self, person, code=0):
         """Sells a whole ration."""
-        answer = run(*self.command("terminal/context.toml", "sell", "--qty", 2), input=person, code=code)
+        answer = run(*self.command("terminal/context.toml", "sell", "-", "--qty", 2), input=person, code=code)
         assert ("DENIED" if code else "GRANTED") in answer, answer
 
     def wait_until_healthy(self):

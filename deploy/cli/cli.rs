@@ -29,6 +29,8 @@ use crate::{
     },
     context::CommonOptions,
     exit::EXIT_CODES_HELP,
+    log_format::LogFormat,
+    ui::output::Format,
 };
 
 /// A ration ledger: may this person take N more of this today, here?
@@ -128,6 +130,21 @@ pub(crate) fn names_a_server(arguments: impl Iterator<Item = OsString>) -> bool 
         .skip(1)
         .take_while(|word| word != "admin" && word != "pki");
     words.any(|word| word == "node" || word == "gateway")
+}
+
+impl Cli {
+    /// How results are printed. A collector reads both streams of a server, so a log in JSON makes its results JSON too.
+    pub(crate) fn output_format(&self) -> Format {
+        match (&self.command, self.common.log_format) {
+            (Command::Node(_) | Command::Gateway(_), LogFormat::Json) => Format::Json,
+            _ => self.common.output,
+        }
+    }
+
+    /// Whether a failure is printed as a line of the log. With `--output json`, it has the shape of that.
+    pub(crate) fn logs_failure(&self) -> bool {
+        self.common.log_format == LogFormat::Json && self.common.output != Format::Json
+    }
 }
 
 impl Command {

@@ -15,9 +15,11 @@ pub(crate) mod join_token;
 pub(crate) mod keys;
 pub(crate) mod node;
 pub(crate) mod program;
+mod proxies;
 pub(crate) mod reload;
 pub(crate) mod server;
 #[cfg(test)]
 mod tests;
+pub(crate) mod traces;
 
 pub(crate) use file::{Loaded, load, parse_toml};

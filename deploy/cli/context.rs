@@ -17,6 +17,7 @@ use crate::{
         context::{ContextFile, DEMO_CONTEXT},
     },
     exit::Failure,
+    log_format::LogFormat,
     ui::{
         output::{Format, Output},
         time::{self, Span},
@@ -57,6 +58,10 @@ pub(crate) struct CommonOptions {
         hide_env_values = true
     )]
     pub(crate) log: Option<String>,
+
+    /// How the log and a final error are written
+    #[arg(long, global = true, help_heading = COMMON, value_name = "FORMAT", value_enum, default_value_t, env = "QUORATE_LOG_FORMAT", hide_env_values = true)]
+    pub(crate) log_format: LogFormat,
 }
 
 impl CommonOptions {

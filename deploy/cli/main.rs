@@ -15,6 +15,7 @@ mod context;
 mod doctor;
 mod exit;
 mod local_cluster;
+mod log_format;
 mod migration;
 mod process;
 #[cfg(test)]
@@ -24,10 +25,12 @@ mod resources;
 mod sites_file;
 mod streams;
 mod synthetic;
+mod traces;
 mod ui;
 
 use clap::CommandFactory as _;
 use futures_util::FutureExt as _;
+use quorate_client::with_traceparent;
 use quorate_link::Env;
 
 use cli::{Cli, Command};
@@ -50,12 +53,17 @@ fn main() {
     let mut ready = process::survive_signals(cli::names_a_server(std::env::args_os()));
     let cli = Cli::read();
     let env = Env::system();
-    let output = Output::new(cli.common.output, process::plain_output());
-    let log = cli.common.log.as_deref();
+    let output = Output::new(cli.output_format(), process::plain_output());
+    let log = cli
+        .common
+        .log
+        .as_deref()
+        .unwrap_or(cli.command.default_log());
+    let (log_format, logs_failure) = (cli.common.log_format, cli.logs_failure());
     if cli.command.serves() {
-        ready = ready.and_then(|()| streams::detach(&env));
+        ready = ready.and_then(|()| streams::detach(log_format, &env));
     }
-    ready = ready.and_then(|()| process::log_to_stderr(log.unwrap_or(cli.command.default_log())));
+    ready = ready.and_then(|()| process::log_to_stderr(log, log_format));
     if cli.command.writes_private_files() {
         process::keep_files_private();
     }
@@ -65,9 +73,16 @@ fn main() {
     // Without the box, every command is compiled three times: once for each way in which a runtime can poll it.
     let ended = ready
         .and_then(|()| process::runtime(cli.command.threads()))
-        .and_then(|runtime| runtime.block_on(run(cli, output, env).boxed_local()));
+        .and_then(|runtime| {
+            let command = run(cli, output, env).boxed_local();
+            runtime.block_on(with_traceparent(process::traceparent(), command))
+        });
     let exit = ended.unwrap_or_else(|failure| {
-        output.print_failure(&failure);
+        if logs_failure {
+            streams::print_error(&log_format::failure_line(&failure));
+        } else {
+            output.print_failure(&failure);
+        }
         failure.exit
     });
     process::end(exit)

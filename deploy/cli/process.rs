@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use quorate_link::trace::TraceParent;
 use rustix::{
     fs::Mode,
     process::{
@@ -22,6 +23,7 @@ use tracing_subscriber::EnvFilter;
 
 use crate::{
     exit::{Exit, Failure},
+    log_format::LogFormat,
     streams,
 };
 
@@ -41,18 +43,36 @@ pub(crate) fn variables() -> impl Iterator<Item = (String, String)> {
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
 }
 
+/// The trace in `TRACEPARENT`, which the calls of a terminal continue. An invalid one must not prevent a sale.
+pub(crate) fn traceparent() -> Option<TraceParent> {
+    let (_, text) = variables().find(|(name, text)| name == "TRACEPARENT" && !text.is_empty())?;
+    let parsed = text.parse::<TraceParent>();
+    parsed
+        .inspect_err(|error| tracing::warn!("TRACEPARENT is ignored: {error}"))
+        .ok()
+}
+
 /// Logs to stderr.
-pub(crate) fn log_to_stderr(filter: &str) -> Result<(), Failure> {
+pub(crate) fn log_to_stderr(filter: &str, format: LogFormat) -> Result<(), Failure> {
     let filter: EnvFilter = filter
         .parse()
         .map_err(|error| Failure::usage(format!("--log {filter:?} is no filter: {error}")))?;
-    tracing_subscriber::fmt()
+    let log = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(streams::log())
         // They are printed with `eprintln!`, which panics if stderr is closed or full.
-        .log_internal_errors(false)
-        .with_ansi(io::stderr().is_terminal() && !plain_output())
-        .init();
+        .log_internal_errors(false);
+    match format {
+        LogFormat::Text => log
+            .with_ansi(io::stderr().is_terminal() && !plain_output())
+            .init(),
+        LogFormat::Json => log
+            .json()
+            .flatten_event(true)
+            .with_current_span(false)
+            .with_span_list(false)
+            .init(),
+    }
     Ok(())
 }
 

@@ -14,9 +14,10 @@ use std::{
 };
 
 use quorate_link::{Env, log::LogQueue};
+use tracing::Level;
 use tracing_subscriber::fmt::writer::BoxMakeWriter;
 
-use crate::exit::Failure;
+use crate::{exit::Failure, log_format::LogFormat};
 
 /// Set in servers. The streams belong to the process, and the panic hook needs them too.
 static QUEUES: OnceLock<Queues> = OnceLock::new();
@@ -27,11 +28,12 @@ struct Queues {
 }
 
 /// From now on, lines that a stream does not take are dropped. That includes the messages of panics.
-pub(crate) fn detach(env: &Env) -> Result<(), Failure> {
+pub(crate) fn detach(format: LogFormat, env: &Env) -> Result<(), Failure> {
     // With a descriptor of its own, a stalled thread holds no lock of the standard library.
     let queue = |stream: BorrowedFd<'_>| {
         let file = stream.try_clone_to_owned().map(File::from);
-        file.and_then(|file| LogQueue::start(file, env))
+        let warning = move |text: &str| format.line(Level::WARN, text);
+        file.and_then(|file| LogQueue::start_with_format(file, warning, env))
             .map_err(|error| Failure::unexpected(format!("cannot start the log: {error}")))
     };
     let queues = Queues {
@@ -39,7 +41,7 @@ pub(crate) fn detach(env: &Env) -> Result<(), Failure> {
         stderr: queue(io::stderr().as_fd())?,
     };
     QUEUES.get_or_init(|| queues);
-    panic::set_hook(Box::new(report_panic));
+    panic::set_hook(Box::new(move |panic| report_panic(panic, format)));
     Ok(())
 }
 
@@ -84,14 +86,14 @@ fn send(queue: &LogQueue, line: &str) {
     queue.drain();
 }
 
-fn report_panic(panic: &PanicHookInfo<'_>) {
+fn report_panic(panic: &PanicHookInfo<'_>, format: LogFormat) {
     let thread = thread::current();
     let mut text = format!("thread '{}' {panic}", thread.name().unwrap_or("<unnamed>"));
     let backtrace = Backtrace::capture();
     if backtrace.status() == BacktraceStatus::Captured {
         text = format!("{text}\n{backtrace}");
     }
-    print_error(&text);
+    print_error(&format.line(Level::ERROR, &text));
 }
 
 #[cfg(test)]
@@ -107,7 +109,7 @@ mod tests {
         const LINES: usize = 2_000;
         if crate::process::variables().any(|(name, _)| name == IS_CHILD) {
             crate::process::forbid_core_dumps().expect("a limit can be lowered");
-            detach(&Env::system()).expect("threads can be started");
+            detach(LogFormat::Text, &Env::system()).expect("threads can be started");
             let queues = QUEUES.get().expect("they are detached");
             (0..LINES).for_each(|_| queues.stderr.push(b"a line\n".into()));
             let _caught = panic::catch_unwind(|| panic!("the last words"));

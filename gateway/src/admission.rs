@@ -19,9 +19,11 @@ mod guard;
 mod holders;
 mod lists;
 mod message;
+mod metadata;
 mod open_calls;
 mod queue;
 mod returns;
+mod traces;
 
 use std::{
     collections::BTreeMap,
@@ -36,7 +38,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, oneshot};
 use tonic::{Request, Status, transport::server::Connected as _};
 
 pub(crate) use deadline::{OPERATOR, TERMINAL, TimeLimits, has_passed, time_for_answer};
-pub(crate) use guard::{Gate, TillAddress, with_reason};
+pub(crate) use guard::{ClientAddress, Gate, with_reason};
 pub(crate) use open_calls::OpenCalls;
 pub(crate) use queue::{Caller, Kind};
 

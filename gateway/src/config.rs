@@ -1,5 +1,6 @@
 //! The configuration of a gateway process, and its validation.
 
+mod proxies;
 mod public_api;
 
 use std::{fmt, mem::discriminant, net::SocketAddr, time::Duration};
@@ -7,9 +8,11 @@ use std::{fmt, mem::discriminant, net::SocketAddr, time::Duration};
 use quorate_link::{
     Reloadable, Role, TlsMaterial,
     identity::{is_cluster_id, is_peer_name},
+    trace::Tracer,
 };
 use zeroize::Zeroizing;
 
+pub use proxies::ProxiesConfig;
 pub use public_api::{Landmark, MapTiles, PublicConfig};
 
 use crate::{GatewayError, limits};
@@ -33,6 +36,10 @@ pub struct GatewayConfig {
     /// Its certificate and the cluster's authorities. The certificate's role is `gateway`, or `public` if `terminals` is
     /// `None`.
     pub tls: Reloadable<TlsMaterial>,
+    /// Whom its listeners believe about the addresses of clients.
+    pub proxies: ProxiesConfig,
+    /// Samples and traces the calls of terminals.
+    pub tracer: Tracer,
 }
 
 /// What a gateway needs to serve terminals and operators.

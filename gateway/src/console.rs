@@ -19,7 +19,7 @@ use http::{
     header::{AUTHORIZATION, CONTENT_TYPE, HOST, ORIGIN},
 };
 use http_body_util::{BodyExt as _, Limited};
-use quorate_link::Env;
+use quorate_link::{Env, proxies::Listener};
 use sha2::{Digest as _, Sha256};
 use tokio::net::TcpListener;
 
@@ -109,6 +109,7 @@ impl Console {
             async move { web::respond(answer(&access, &calls, request).await) }.boxed()
         });
         let connections_max = limits::CONSOLE_CONNECTIONS_MAX;
+        let listener = Listener::new(listener, Arc::default(), env.clone());
         http1::serve(handler, listener, connections_max, env, shutdown).await;
     }
 }

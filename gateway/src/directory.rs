@@ -151,6 +151,10 @@ impl Directory {
         }
     }
 
+    pub(crate) fn cluster_id(&self) -> &str {
+        &self.cluster_id
+    }
+
     /// Applies an update. Returns whether anything changed.
     pub(crate) fn apply(&self, update: ClusterUpdate) -> bool {
         if let Some(view) = &update.view

@@ -11,7 +11,10 @@ use std::{sync::Arc, time::Duration};
 use bytes::Bytes;
 use futures_util::future::{Either, select};
 use minicbor::Decode;
-use quorate_link::Env;
+use quorate_link::{
+    Env,
+    trace::{Span, SpanKind, Value},
+};
 use quorate_proto::{
     command::GatewayCommand,
     encoding::{self, DecodeError},
@@ -246,6 +249,9 @@ impl Dispatcher {
         let Some(pipeline) = self.nodes.pipeline(route.node) else {
             return Tried::Failed(Attempt::NoRoute, None);
         };
+        let mut span = Span::in_current("call node", SpanKind::Client);
+        span.set("quorate.node", Value::Number(route.node.get()));
+        span.set("quorate.shard", Value::Number(route.shard.get().into()));
         let outgoing = Outgoing {
             shard: route.shard,
             epoch: route.epoch,
@@ -253,16 +259,21 @@ impl Dispatcher {
             any_replica: decider == Decider::AnyReplica,
             deadline,
             body: body.clone(),
+            trace_context: span.context().into(),
         };
-        let waiting = match pipeline.submit(outgoing) {
-            Ok(waiting) => waiting,
-            Err(SubmitError::Closed) => return Tried::Failed(Attempt::NoRoute, None),
-            Err(SubmitError::Full) => return Tried::Failed(Attempt::QueueFull, None),
+        let reply = match pipeline.submit(outgoing) {
+            Ok(waiting) => self.wait(&route, &pipeline, waiting, deadline).await,
+            Err(SubmitError::Closed) => Err(Attempt::NoRoute),
+            Err(SubmitError::Full) => Err(Attempt::QueueFull),
         };
-        match self.wait(&route, &pipeline, waiting, deadline).await {
+        let tried = match reply {
             Ok(reply) => read_reply(reply, &route),
             Err(attempt) => Tried::Failed(attempt, None),
+        };
+        if let Tried::Failed(attempt, _) = &tried {
+            span.fail(attempt.describe());
         }
+        tried
     }
 
     /// Waits for the reply, the deadline, or another leader, whichever comes first.

@@ -6,6 +6,15 @@ pub(crate) mod gzip;
 pub(crate) mod http1;
 pub(crate) mod web;
 
+use http::{HeaderValue, Response};
+
+/// Asks a proxy to pass each part of a stream on at once. nginx would wait until its buffer is full.
+pub(crate) fn unbuffered<B>(mut response: Response<B>) -> Response<B> {
+    let headers = response.headers_mut();
+    headers.insert("x-accel-buffering", HeaderValue::from_static("no"));
+    response
+}
+
 /// The headers of a test's request.
 #[cfg(test)]
 pub(crate) fn headers(list: &[(&'static str, &str)]) -> http::HeaderMap {

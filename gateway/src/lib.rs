@@ -16,6 +16,7 @@ mod answers;
 mod auth;
 mod config;
 pub mod console;
+mod contract;
 #[doc(hidden)]
 pub mod decoders;
 mod directory;
@@ -42,7 +43,8 @@ mod sites;
 
 pub use auth::{korean_check_digit, pepper_name};
 pub use config::{
-    GatewayConfig, Landmark, MapTiles, PublicConfig, RotatingKeys, TerminalsConfig, TillsConfig,
+    GatewayConfig, Landmark, MapTiles, ProxiesConfig, PublicConfig, RotatingKeys, TerminalsConfig,
+    TillsConfig,
 };
 pub use gateway_error::GatewayError;
 pub use limits::{

@@ -171,6 +171,10 @@ pub(crate) const STREAMS_PER_CONNECTION_MAX: u32 = 256;
 /// 700 bytes, half of them the session token. In memory they can take six times as much.
 pub(crate) const HEADER_BYTES_MAX: u32 = 4096;
 
+/// Up to this size, larger headers are read, so that their call can be rejected with a reason. They are dropped at once. gRPC's own
+/// libraries accept no more.
+pub(crate) const HEADER_BYTES_READ_MAX: u32 = 16 << 10;
+
 /// Calls from their first byte until their answer was taken, 25 KiB of headers each in the worst case: as many as there
 /// may be uploads of slips, and as many again.
 pub(crate) const OPEN_CALLS_MAX: usize = 16_384;

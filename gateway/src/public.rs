@@ -27,8 +27,7 @@ use std::{
 };
 
 use futures_util::FutureExt as _;
-use quorate_link::Env;
-use tokio::net::TcpListener;
+use quorate_link::{Env, proxies::Listener};
 
 use crate::{
     config::PublicConfig,
@@ -57,7 +56,7 @@ pub(crate) async fn serve(
     snapshot: Arc<Snapshot>,
     share: Option<TimeShare>,
     env: Env,
-    listener: TcpListener,
+    listener: Listener,
     shutdown: impl Future<Output = ()> + Send,
 ) {
     let connections_max = config.connections_max;

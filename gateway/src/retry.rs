@@ -46,6 +46,25 @@ pub(crate) enum Attempt {
     },
 }
 
+impl Attempt {
+    /// For traces.
+    pub(crate) fn describe(self) -> &'static str {
+        match self {
+            Attempt::NoRoute => "no connection to the leader",
+            Attempt::QueueFull => "the gateway's queue for the node is full",
+            Attempt::NotLeader { .. } => "the node does not lead the shard",
+            Attempt::WrongShard => "wrong shard",
+            Attempt::Busy => "the node is busy",
+            Attempt::DeadlinePassed => "the deadline has passed",
+            Attempt::OutcomeUnknown => "the outcome is unknown",
+            Attempt::Malformed => "the node cannot decode the command",
+            Attempt::Lost { .. } => "the connection was lost",
+            Attempt::Superseded { .. } => "another leader was elected",
+            Attempt::Silent { .. } => "no reply in time",
+        }
+    }
+}
+
 /// What to do after an attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Next {

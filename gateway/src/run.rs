@@ -6,7 +6,11 @@ use futures_util::{
     FutureExt as _,
     future::{BoxFuture, try_join3},
 };
-use quorate_link::{Env, ServerLimits, TaskHandle, monitoring};
+use quorate_link::{
+    Env, ServerLimits, TaskHandle, monitoring,
+    proxies::{Listener, Proxies},
+    trace::Tracer,
+};
 use tokio::{net::TcpListener, sync::oneshot};
 
 use crate::{
@@ -107,12 +111,12 @@ async fn run_until(
             let (shards, readiness) = (dispatcher.clone(), readiness.clone());
             let shared = shared(
                 &terminals,
-                config.cluster_id,
                 shards,
                 snapshot,
                 metrics,
                 readiness,
                 activity,
+                config.tracer,
             )?;
             let sampling = shared.activity.clone().run(
                 shared.metrics.clone(),
@@ -165,6 +169,13 @@ async fn run_until(
     let _ = ready.send(listening);
     let shutdown = shutdown.map(move |()| readiness.stop()).shared();
     let shared = shared.map(Arc::new);
+    let behind = |listener, trusted, section| {
+        Listener::new(listener, Proxies::new(trusted, section), env.clone())
+    };
+    let tills_listener = tills_listener.map(|it| behind(it, config.proxies.tills, "proxies.tills"));
+    let public_listener =
+        public_listener.map(|it| behind(it, config.proxies.public, "proxies.public"));
+    let proxies = Proxies::new(config.proxies.terminals, "proxies.terminals");
     let serve_tills = async {
         if let Some((shared, listener)) = shared.clone().zip(tills_listener) {
             service::till::serve(shared, listener, shutdown.clone()).await;
@@ -175,7 +186,7 @@ async fn run_until(
         let Some((shared, listener)) = shared.clone().zip(terminal_listener) else {
             return Ok(());
         };
-        let server = certificates.server().with_limits(limits);
+        let server = certificates.server().with_limits(limits).behind(proxies);
         let served = service::serve(shared, server, listener, shutdown.clone()).await;
         served.map_err(|error| GatewayError::Serve(Box::new(error)))
     };
@@ -196,19 +207,19 @@ async fn run_until(
 /// What the services for terminals and operators need.
 fn shared(
     config: &TerminalsConfig,
-    cluster_id: String,
     shards: Dispatcher,
     snapshot: Arc<Snapshot>,
     metrics: Arc<Metrics>,
     readiness: Arc<Readiness>,
     activity: Arc<Activity>,
+    tracer: Tracer,
 ) -> Result<Shared, GatewayError> {
     let env = shards.env.clone();
     Ok(Shared {
         activity,
         auth: Arc::new(Auth::new(
             config,
-            cluster_id,
+            shards.directory.cluster_id().to_owned(),
             shards.directory.clone(),
             env.clone(),
         )?),
@@ -225,6 +236,7 @@ fn shared(
         purchases_in_full: config.purchases_in_full,
         shards,
         snapshot,
+        tracer,
     })
 }
 

@@ -17,7 +17,7 @@ pub(crate) mod till;
 use std::{sync::Arc, time::Duration};
 
 use jiff::tz::TimeZone;
-use quorate_link::{ClearId, Env};
+use quorate_link::{ClearId, Env, trace::Tracer};
 use quorate_proto::{
     command::GatewayCommand,
     ids::{CitizenKey, ProgramId, RequestId, SiteCode},
@@ -64,6 +64,7 @@ pub(crate) struct Shared {
     /// login.
     pub(crate) snapshot: Arc<Snapshot>,
     pub(crate) lockout: Arc<Lockout>,
+    pub(crate) tracer: Tracer,
     pub(crate) readiness: Arc<Readiness>,
 }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use data_encoding::HEXLOWER;
 use quorate_core::limits::{REPLICAS, SHARDS_MAX};
 use quorate_core::system::first_hosts;
-use quorate_link::{CLOCK_SPEED_MAX, Env, Reloadable, SetClock, tls::TlsMaterial};
+use quorate_link::{CLOCK_SPEED_MAX, Env, Reloadable, SetClock, tls::TlsMaterial, trace::Tracer};
 use quorate_proto::ids::NodeId;
 use quorate_proto::version::SupportedVersions;
 use sha2::{Digest as _, Sha256};
@@ -202,6 +202,8 @@ pub struct NodeConfig {
     pub bootstrap: bool,
     /// Certificate, key and certificate authorities.
     pub tls: Reloadable<TlsMaterial>,
+    /// Traces the calls that gateways have sampled.
+    pub tracer: Tracer,
     /// Sizes of the database's buffers.
     pub storage: StorageTuning,
     /// Limit for all snapshots that this node sends, together; `None` for 32 MiB per second.

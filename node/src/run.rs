@@ -176,6 +176,7 @@ async fn run_until(
         engine,
         calls: Arc::new(calls),
         addresses,
+        tracer: config.tracer.clone(),
         upkeep: upkeep(&config),
         env: env.clone(),
     })

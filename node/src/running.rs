@@ -8,6 +8,7 @@ use std::sync::Arc;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use quorate_link::env::{Env, TaskHandle};
+use quorate_link::trace::Tracer;
 use quorate_proto::cluster::NodeInfo;
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::NodeProcess;
@@ -62,6 +63,8 @@ pub struct NodeParts {
     pub calls: Arc<dyn Calls>,
     /// The other nodes' addresses. The node updates them from the cluster view.
     pub addresses: Arc<AddressBook>,
+    /// Traces the calls that gateways have sampled.
+    pub tracer: Tracer,
     /// Settings for flushing, purging and snapshots.
     pub upkeep: Upkeep,
     /// Clock, random generator and task spawner. The clock is that of the cluster.
@@ -83,6 +86,7 @@ pub struct RunningNode {
     /// Limits the shards that are copied for backups at the same time.
     pub(crate) backups: Arc<Semaphore>,
     pub(crate) usage: ProcessUsage,
+    pub(crate) tracer: Tracer,
     /// Whether this node may found the cluster.
     may_found: watch::Sender<bool>,
     queue: LogQueue,
@@ -179,6 +183,7 @@ impl RunningNode {
             incoming_snapshots: Semaphore::new(limits::INCOMING_SNAPSHOTS_MAX),
             backups: Arc::new(Semaphore::new(limits::COPIES_MAX)),
             usage: ProcessUsage::open(),
+            tracer: parts.tracer.clone(),
             may_found: watch::Sender::new(parts.founding),
             queue,
             committer: Mutex::new(committer),

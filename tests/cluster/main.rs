@@ -31,6 +31,7 @@ mod stock;
 mod storm;
 mod surroundings;
 mod tour;
+mod traces;
 mod upgrade;
 mod wire;
 

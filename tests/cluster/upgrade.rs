@@ -139,6 +139,7 @@ fn config_of(cluster: &Cluster, node: u64) -> anyhow::Result<NodeConfig> {
         storage: StorageTuning::default(),
         snapshot_bytes_per_second: None,
         log_keep_time: None,
+        tracer: Default::default(),
         supported: SupportedVersions {
             last: NEXT_VERSION,
             ..SUPPORTED

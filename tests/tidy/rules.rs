@@ -34,6 +34,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
             "gateway/src/parse",
             "gateway/src/service",
             "gateway/client/",
+            "deploy/cli/traces.rs",
             "tests/",
         ],
     },
@@ -72,6 +73,26 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     ForeignCrate {
         name: "hpke",
         places: &["proto/link/"],
+    },
+    ForeignCrate {
+        name: "ppp",
+        places: &["proto/link/src/proxies/"],
+    },
+    ForeignCrate {
+        name: "ipnet",
+        places: &["proto/link/src/proxies/"],
+    },
+    ForeignCrate {
+        name: "opentelemetry",
+        places: &["deploy/cli/traces.rs"],
+    },
+    ForeignCrate {
+        name: "opentelemetry_sdk",
+        places: &["deploy/cli/traces.rs"],
+    },
+    ForeignCrate {
+        name: "opentelemetry_otlp",
+        places: &["deploy/cli/traces.rs"],
     },
     ForeignCrate {
         name: "chacha20poly1305",

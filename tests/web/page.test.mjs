@@ -129,6 +129,13 @@ test("the large map opens and closes with the keyboard", async () => {
   await close();
 });
 
+test("requests for tiles name the page's origin, and not the visitor's place", async () => {
+  const { page, close } = await open(shops);
+  const [tile] = await Promise.all([page.waitForRequest("**/map/*/*/*.svg"), page.locator(".map .open").click()]);
+  assert.equal((await tile.allHeaders()).referer, `${address}/`);
+  await close();
+});
+
 test("the large map names the level if there is no number", async () => {
   const { page, close } = await open(shops, { locale: "ko-KR" });
   const site = { name: "약국", address: "서울", latitude: 37.571, longitude: 126.978, level: "few", available: null };

@@ -31,6 +31,8 @@ const browser = await launch();
 
 async function open(options) {
   const context = await browser.newContext(options);
+  // As for a till that is installed as an app.
+  await context.addInitScript(() => (navigator.storage.persist = async () => true));
   return context.newPage();
 }
 

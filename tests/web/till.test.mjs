@@ -73,6 +73,22 @@ test("later loads need no network, and neither an update nor its interruption lo
   await page.context().close();
 });
 
+test("a till warns for as long as its browser may delete its records", async () => {
+  const page = await open({ serviceWorkers: "block", locale: "en-US" });
+  await page.addInitScript(() => (navigator.storage.persist = async () => globalThis.isInstalled === true));
+  const warning = page.locator("aside .warning", { hasText: "the browser may delete its records" });
+  await enrol(page, site);
+  await warning.waitFor();
+  await page.reload();
+  await warning.waitFor();
+  await page.evaluate(() => {
+    globalThis.isInstalled = true;
+    dispatchEvent(new Event("appinstalled"));
+  });
+  await warning.waitFor({ state: "detached" });
+  await page.context().close();
+});
+
 test("a wrong code is reported as wrong", async () => {
   const page = await open({ serviceWorkers: "block", locale: "en-US" });
   await openWithCode(page, site);

@@ -20,6 +20,7 @@ use crate::{
     },
     exit::{Exit, Failure},
     process, resources,
+    traces::{self, Service},
     ui::output::{Output, Style},
 };
 
@@ -47,6 +48,12 @@ pub(crate) async fn run(args: GatewayArgs, output: Output, env: Env) -> Result<E
     let file = Arc::new(config::load::<GatewayFile>(&args.config)?);
     let mut config = file.to_config(args.role)?;
     fit_memory(&mut config, &file.value);
+    let service = Service {
+        name: "quorate-gateway",
+        cluster_id: config.cluster_id.clone(),
+        instance: config.name.clone(),
+    };
+    config.tracer = traces::start(file.traces()?, service, &env)?;
     let certificates = {
         let file = file.clone();
         move || file.value.tls.read(&file)

@@ -12,6 +12,7 @@ use crate::{
     config::{self, join_token::JoinToken, node::NodeFile, reload::follow_files},
     exit::{Exit, Failure},
     process, resources,
+    traces::{self, Service},
     ui::output::{Output, Style},
 };
 
@@ -48,6 +49,12 @@ pub(crate) async fn run(args: NodeArgs, output: Output, env: Env) -> Result<Exit
     }
     let file = config::load::<NodeFile>(&args.config)?;
     let mut config = file.to_config(args.bootstrap)?;
+    let service = Service {
+        name: "quorate-node",
+        cluster_id: config.cluster.cluster_id.clone(),
+        instance: config.node_id.to_string(),
+    };
+    config.tracer = traces::start(file.traces()?, service, &env)?;
     let certificates = move || file.value.tls.read(&file);
     follow_files(&mut config.tls, certificates, &env)?;
     if let Err(few) = process::raise_open_files(OPEN_FILES) {

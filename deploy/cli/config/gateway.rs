@@ -14,6 +14,7 @@ use quorate_gateway::{
     CONNECTIONS_DEFAULT, GatewayConfig, LOOKUPS_PER_MINUTE_DEFAULT, Landmark, MapTiles,
     PAPER_SALES_PER_DAY_DEFAULT, PublicConfig, RotatingKeys, TerminalsConfig, TillsConfig,
 };
+use quorate_link::trace::Tracer;
 use quorate_proto::ids::ProductId;
 use serde::{Deserialize, Serialize};
 
@@ -21,6 +22,8 @@ use super::{
     error::ConfigError,
     file::Loaded,
     keys::{self, TlsFiles},
+    proxies::ProxiesFile,
+    traces::GatewayTracesFile,
 };
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -72,6 +75,12 @@ pub(crate) struct GatewayFile {
     /// The public API and its page. Default: not served.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) public: Option<PublicFile>,
+    /// The load balancers and reverse proxies that each listener believes about the addresses of its clients.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) proxies: Option<ProxiesFile>,
+    /// Traces of the calls of terminals. Default: off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) traces: Option<GatewayTracesFile>,
 }
 
 /// The clients of a gateway.
@@ -173,6 +182,9 @@ impl Loaded<GatewayFile> {
         let terminals = (role != RoleName::Public).then(|| self.terminals());
         let public = file.public.as_ref().filter(|_| role != RoleName::Terminals);
         let public = public.map(|public| self.public(public));
+        let proxies = file.proxies.clone().unwrap_or_default().to_config();
+        // Only checked here: `quorate gateway` starts the tracer.
+        self.traces()?;
         Ok(GatewayConfig {
             cluster_id: file.cluster_id.clone(),
             name: file.name.clone(),
@@ -182,6 +194,8 @@ impl Loaded<GatewayFile> {
             connections_max: file.connections_max.unwrap_or(CONNECTIONS_DEFAULT),
             seeds: file.seeds.clone(),
             tls: file.tls.read(self)?.into(),
+            proxies: proxies.map_err(|error| self.invalid(error))?,
+            tracer: Tracer::default(),
         })
     }
 

@@ -102,6 +102,7 @@ impl JoinToken {
             log_keep_seconds: None,
             caches: None,
             seeds: self.seeds,
+            traces: None,
             tls: TlsFiles {
                 ca: "ca.pem".into(),
                 cert: "node.pem".into(),

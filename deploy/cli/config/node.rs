@@ -8,6 +8,7 @@ use std::{
 };
 
 use quorate_core::version::SUPPORTED;
+use quorate_link::trace::Tracer;
 use quorate_node::{NodeConfig, StorageTuning};
 use quorate_proto::ids::NodeId;
 use serde::{Deserialize, Serialize};
@@ -17,6 +18,7 @@ use super::{
     error::ConfigError,
     file::{self, Loaded},
     keys::TlsFiles,
+    traces::NodeTracesFile,
 };
 use crate::resources;
 
@@ -56,6 +58,9 @@ pub(crate) struct NodeFile {
     pub(crate) caches: Option<CachesFile>,
     /// Its certificate. The files can be replaced while it runs.
     pub(crate) tls: TlsFiles,
+    /// Its spans of the calls that gateways have sampled. Default: off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) traces: Option<NodeTracesFile>,
 }
 
 /// The caches and write buffers of a node.
@@ -98,6 +103,8 @@ impl Loaded<NodeFile> {
     pub(crate) fn to_config(&self, bootstrap: bool) -> Result<NodeConfig, ConfigError> {
         let file = &self.value;
         let cluster = file::load::<ClusterFile>(&self.resolve(&file.cluster))?.value;
+        // Only checked here: `quorate node` starts the tracer.
+        self.traces()?;
         Ok(NodeConfig {
             cluster: cluster.into(),
             node_id: NodeId::new(file.node_id),
@@ -124,6 +131,7 @@ impl Loaded<NodeFile> {
                 .log_keep_seconds
                 .map(|seconds| Duration::from_secs(seconds.into())),
             supported: SUPPORTED,
+            tracer: Tracer::default(),
         })
     }
 }

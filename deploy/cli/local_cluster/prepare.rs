@@ -145,6 +145,7 @@ fn node(layout: &Layout, who: ProcessId, ca: &CertificateAuthority) -> Result<()
         caches: None,
         seeds: Vec::new(),
         tls,
+        traces: None,
     };
     write_toml(&layout.config_file(who), "One node.", &file)
 }
@@ -191,6 +192,8 @@ pub(super) fn gateway_file(layout: &Layout, who: ProcessId, tls: TlsFiles) -> Ga
             landmarks: Some(Path::new("..").join(LANDMARKS_FILE)),
             map: None,
         }),
+        proxies: None,
+        traces: None,
     }
 }
 

@@ -73,6 +73,7 @@ mod sale;
 mod session;
 mod slip;
 mod terminal;
+mod trace;
 mod turn;
 
 pub use connection::{Connection, ConnectionOptions, OpenError};
@@ -85,6 +86,7 @@ pub use national_id::{IdShapeError, NationalId};
 pub use operator::Operator;
 pub use pages::Pages;
 pub use paper_list_key::PaperListKey;
+pub use quorate_link::trace::TraceParent;
 pub use restore::Restore;
 pub use rpc::{
     AdminClient, RationClient, Rpc, ServiceClient, SessionsClient, StockClient, WriteAnswer,
@@ -93,3 +95,4 @@ pub use sale::{Proxy, RecordedSale, SaleRequest};
 pub use session::TerminalIdentity;
 pub use slip::{NotASlip, PaperSale, SignedSlip};
 pub use terminal::{Terminal, new_request_id};
+pub use trace::with_traceparent;

@@ -23,6 +23,7 @@ use crate::{
     rpc::{self, RationClient, Rpc, ServiceClient, WriteAnswer},
     sale::{RecordedSale, SaleRequest},
     session::{SessionKeeper, TerminalIdentity, timed},
+    trace::add_traceparent,
     turn::Turn,
 };
 
@@ -285,6 +286,7 @@ impl Terminal {
             let attempt = |channel, left| {
                 let mut request = timed(message.clone(), left);
                 session.authorize(&mut request);
+                add_traceparent(&mut request);
                 attempt(channel, request).inspect_err(|status| {
                     self.turn.attempt_failed(status, &self.connection, &session);
                 })

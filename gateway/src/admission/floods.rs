@@ -49,8 +49,8 @@ impl Floods {
         Floods { counts, env }
     }
 
-    /// Begins a call. One without a peer is a till's, and waits while its owner has made too many. It came over HTTP/1, so its
-    /// connection carries no other call meanwhile.
+    /// Begins a call. One without a peer is a till's or was forwarded by a proxy, and waits while its owner has made too
+    /// many. Pausing its connection would delay other clients.
     pub(super) async fn count(&self, owner: Owner, peer: Option<PeerInfo>) -> Counted<'_> {
         if peer.is_none() {
             let wait = self.counts().wait(owner, self.env.monotonic());

@@ -10,9 +10,12 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{FutureExt as _, future::BoxFuture};
+use futures_util::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
 use http::{Request, Response};
-use quorate_link::{Env, PeerInfo};
+use quorate_link::{
+    Env, PeerInfo,
+    trace::{Span, SpanKind, Tracer},
+};
 use quorate_proto::status::{ErrorReason, reason_of};
 use tonic::{Code, Status, body::Body};
 use tower::Service;
@@ -20,7 +23,9 @@ use tower::Service;
 use super::{
     Admission, Caller, Kind, Permit, deadline,
     message::{self, Limit, Timed},
+    metadata,
     open_calls::{OpenCall, OpenCalls, Owner, network_of},
+    traces,
 };
 use crate::{
     activity::Tills,
@@ -46,14 +51,16 @@ pub(crate) struct Gate {
     pub(crate) waits: Arc<OpenCalls>,
     pub(crate) lockout: Arc<Lockout>,
     pub(crate) tills: Arc<Tills>,
+    pub(crate) tracer: Tracer,
     pub(crate) readiness: Arc<Readiness>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) env: Env,
 }
 
-/// Where a till's call comes from. It is an extension of the request, as [`PeerInfo`] is for other calls.
+/// Where a call comes from whose connection may carry those of other clients: a till's, or one that a proxy has forwarded. It is an
+/// extension of the request, and takes precedence over [`PeerInfo`].
 #[derive(Clone, Copy)]
-pub(crate) struct TillAddress(pub(crate) IpAddr);
+pub(crate) struct ClientAddress(pub(crate) IpAddr);
 
 /// A call that may go on to its service.
 struct Admitted {
@@ -88,14 +95,15 @@ where
         self.service.poll_ready(cx)
     }
 
-    fn call(&mut self, request: Request<Body>) -> Self::Future {
+    fn call(&mut self, mut request: Request<Body>) -> Self::Future {
         let Guard { mut service, gate } = self.clone();
-        async move {
-            let (owner, session) = gate.identify(&request);
+        let peer = own_connection(&mut request);
+        let (owner, session) = gate.identify(&request);
+        let span = gate.trace(&request, owner);
+        let answer = span.around(async move {
             let site_type = session.as_ref().ok().map(|it| it.site.site_type);
             let calls = &gate.metrics.calls;
             let meter = calls.start(request.uri().path(), site_type, &gate.env);
-            let peer = request.extensions().get::<PeerInfo>().cloned();
             let counted = gate.admission.floods.count(owner, peer).await;
             let Admitted {
                 request,
@@ -119,8 +127,10 @@ where
             }
             meter.finish(end_of(&response));
             Ok(call.answer(response))
-        }
-        .boxed()
+        });
+        answer
+            .inspect_ok(|response| traces::end(span, response))
+            .boxed()
     }
 }
 
@@ -150,12 +160,28 @@ impl Gate {
         (owner, session)
     }
 
+    /// Only sales and look-ups with a valid session are traced, so that unauthenticated callers cannot use up the samples.
+    fn trace(&self, request: &Request<Body>, owner: Owner) -> Span {
+        let is_traced = self.tracer.is_on()
+            && matches!(owner, Owner::Device(..))
+            && matches!(
+                kind_of(request.uri().path()),
+                Some(Kind::Sale | Kind::Check)
+            );
+        if is_traced {
+            traces::begin(&self.tracer, request)
+        } else {
+            Span::default()
+        }
+    }
+
     async fn admit(
         &self,
         request: Request<Body>,
         owner: Owner,
         session: Result<Session, Status>,
     ) -> Result<Admitted, Status> {
+        metadata::check(&request)?;
         let headers = request.headers();
         let timeout = headers
             .get(deadline::HEADER)
@@ -192,6 +218,7 @@ impl Gate {
             Some(caller) => {
                 let time = time_left.min(limits::MESSAGE_TIMEOUT);
                 let body = message::receive(body, time, &self.env).await?;
+                let _waiting = Span::in_current("admission queue", SpanKind::Internal);
                 let permit = self.admission.admit(caller, time_left).await?;
                 (body, Some(permit))
             }
@@ -240,11 +267,21 @@ impl Gate {
     }
 }
 
+/// The connection of a call, if it is the caller's own. If a proxy has forwarded the call, notes its client in the request instead.
+fn own_connection(request: &mut Request<Body>) -> Option<PeerInfo> {
+    let peer = request.extensions().get::<PeerInfo>()?;
+    let Some(client) = peer.forwarded_client(request.headers()) else {
+        return Some(peer.clone());
+    };
+    request.extensions_mut().insert(ClientAddress(client));
+    None
+}
+
 /// The connections of a till count as one.
 fn address_of(request: &Request<Body>) -> Option<SocketAddr> {
     let extensions = request.extensions();
-    match extensions.get::<TillAddress>() {
-        Some(TillAddress(address)) => Some((*address, 0).into()),
+    match extensions.get::<ClientAddress>() {
+        Some(ClientAddress(address)) => Some((*address, 0).into()),
         None => extensions.get::<PeerInfo>()?.address(),
     }
 }
@@ -375,6 +412,7 @@ mod tests {
             )),
             readiness: Readiness::new(Ok(()), env.clone()),
             metrics: Arc::new(Metrics::new()),
+            tracer: Tracer::default(),
             env,
         }
     }
@@ -412,7 +450,9 @@ mod tests {
         let owner = |address: [u8; 4]| {
             let mut request = Request::new(Body::empty());
             *request.uri_mut() = "/quorate.v1.Sessions/GetChallenge".parse().unwrap();
-            request.extensions_mut().insert(TillAddress(address.into()));
+            request
+                .extensions_mut()
+                .insert(ClientAddress(address.into()));
             gate.identify(&request).0
         };
         assert_eq!(owner([192, 0, 2, 1]), owner([192, 0, 2, 2]));

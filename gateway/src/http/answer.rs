@@ -2,7 +2,7 @@
 
 use http::{
     HeaderMap, HeaderName, HeaderValue, StatusCode,
-    header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER},
+    header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER, VARY},
 };
 
 use crate::limits;
@@ -45,6 +45,16 @@ impl Answer {
     pub(crate) fn with(mut self, name: HeaderName, value: HeaderValue) -> Answer {
         self.headers.insert(name, value);
         self
+    }
+
+    /// Tells caches that a request with another value of this header may get another answer.
+    pub(crate) fn varies_by(self, header: &'static str) -> Answer {
+        // In one line: some caches read only the last of several.
+        let all = match self.headers.get(VARY) {
+            Some(others) => [others.as_bytes(), b", ", header.as_bytes()].concat(),
+            None => header.into(),
+        };
+        self.with(VARY, all.try_into().expect("names of headers are ASCII"))
     }
 
     /// For data that can change with the next sale: caches may keep it for a second.

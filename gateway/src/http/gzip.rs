@@ -5,7 +5,7 @@ use std::io::Write as _;
 use flate2::{Compression, write::GzEncoder};
 use http::{
     HeaderMap, HeaderValue,
-    header::{ACCEPT_ENCODING, CONTENT_ENCODING, VARY},
+    header::{ACCEPT_ENCODING, CONTENT_ENCODING},
 };
 
 use super::answer::Answer;
@@ -13,12 +13,9 @@ use crate::limits;
 
 /// `answer`, compressed if that is worth it and the client accepts it.
 pub(crate) fn compress(answer: Answer, request: &HeaderMap) -> Answer {
-    if answer.body.len() < limits::PUBLIC_COMPRESSED_BYTES_MIN {
-        return answer;
-    }
-    // Caches keep both forms.
-    let answer = answer.with(VARY, HeaderValue::from_static("Accept, Accept-Encoding"));
-    if !accepts_gzip(request) {
+    // Short answers too: a `304 Not Modified` replaces the headers of a long one in a cache.
+    let answer = answer.varies_by("Accept-Encoding");
+    if answer.body.len() < limits::PUBLIC_COMPRESSED_BYTES_MIN || !accepts_gzip(request) {
         return answer;
     }
     // The fastest level: the others save little and take several times as long.

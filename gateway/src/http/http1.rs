@@ -4,6 +4,7 @@
 //! its answer too slowly is disconnected. When the gateway stops, requests in progress have [`limits::DRAIN_TIMEOUT`] to
 //! finish.
 
+mod peer;
 mod time_share;
 mod write_timeout;
 
@@ -14,14 +15,17 @@ use std::{
 use bytes::Bytes;
 use futures_util::{
     FutureExt as _,
-    future::{BoxFuture, Either, select},
+    future::{BoxFuture, Either, ready, select},
 };
-use http::{Request, Response};
+use http::{
+    HeaderValue, Request, Response, StatusCode,
+    header::{CONNECTION, RETRY_AFTER},
+};
 use hyper::{body::Body, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use quorate_link::{Env, Shares};
+use quorate_link::{Env, Shares, proxies::Listener};
 use tokio::{
-    net::{TcpListener, TcpStream},
+    net::TcpStream,
     sync::{Semaphore, watch},
 };
 
@@ -29,6 +33,7 @@ pub(crate) use hyper::body::Incoming;
 pub(crate) use time_share::TimeShare;
 
 use crate::limits;
+use peer::Peer;
 use write_timeout::WriteTimeout;
 
 /// What answers a client's requests.
@@ -38,12 +43,12 @@ pub(crate) type Handler<B> =
 /// Serves until `shutdown`, then drains.
 pub(crate) async fn serve<B>(
     handler: Handler<B>,
-    listener: TcpListener,
+    listener: Listener,
     connections_max: usize,
     env: Env,
     shutdown: impl Future<Output = ()>,
 ) where
-    B: Body<Data = Bytes> + Send + 'static,
+    B: Body<Data = Bytes> + Default + Send + 'static,
     B::Error: Into<Box<dyn Error + Send + Sync>>,
 {
     let connections = Arc::new(Semaphore::new(connections_max));
@@ -67,13 +72,13 @@ pub(crate) async fn serve<B>(
 
 async fn accept_loop<B>(
     handler: Handler<B>,
-    listener: TcpListener,
+    mut listener: Listener,
     connections: Arc<Semaphore>,
     env: &Env,
     stopping: watch::Receiver<()>,
 ) -> Infallible
 where
-    B: Body<Data = Bytes> + Send + 'static,
+    B: Body<Data = Bytes> + Default + Send + 'static,
     B::Error: Into<Box<dyn Error + Send + Sync>>,
 {
     let shares = Shares::new(connections.available_permits());
@@ -91,43 +96,44 @@ where
             tracing::debug!(%address, "too many connections; closed");
             continue;
         };
-        let Some(share) = shares.take(address.ip(), 1) else {
+        let Some(peer) = Peer::admit(address.ip(), listener.proxies(), &shares) else {
             tracing::debug!(%address, "too many connections from this network; closed");
             continue;
         };
-        let client = address.ip();
-        let connection = serve_connection(
-            handler.clone(),
-            client,
-            socket,
-            env.clone(),
-            stopping.clone(),
-        );
+        let connection =
+            serve_connection(handler.clone(), peer, socket, env.clone(), stopping.clone());
         drop(env.spawn("browser-connection", async move {
             if let Err(error) = connection.await {
                 tracing::debug!(%address, %error, "connection ended");
             }
-            drop((permit, share));
+            drop(permit);
         }));
     }
 }
 
 async fn serve_connection<B>(
     handler: Handler<B>,
-    client: IpAddr,
+    peer: Peer,
     socket: TcpStream,
     env: Env,
     mut stopping: watch::Receiver<()>,
 ) -> Result<(), ConnectionError>
 where
-    B: Body<Data = Bytes> + Send + 'static,
+    B: Body<Data = Bytes> + Default + Send + 'static,
     B::Error: Into<Box<dyn Error + Send + Sync>>,
 {
     // Answers are written whole; waiting to fill a segment only adds delay.
     socket.set_nodelay(true)?;
+    peer.proxies
+        .warn_of_header(&socket, peer.address, &env)
+        .await;
     let io = TokioIo::new(WriteTimeout::new(socket, env));
     let service = service_fn(move |request: Request<Incoming>| {
-        handler(client, request).map(Ok::<_, Infallible>)
+        let response = match peer.admit_request(request.headers()) {
+            Some(client) => handler(client, request),
+            None => ready(too_many_requests()).boxed(),
+        };
+        response.map(Ok::<_, Infallible>)
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
@@ -144,6 +150,16 @@ where
             Ok(connection.await?)
         }
     }
+}
+
+/// If the connection were closed without an answer, the proxy would count that as a failure of the gateway.
+fn too_many_requests<B: Default>() -> Response<B> {
+    let mut response = Response::default();
+    *response.status_mut() = StatusCode::TOO_MANY_REQUESTS;
+    let headers = response.headers_mut();
+    headers.insert(RETRY_AFTER, limits::PUBLIC_RETRY_AFTER_SECONDS.into());
+    headers.insert(CONNECTION, HeaderValue::from_static("close"));
+    response
 }
 
 /// Why a connection ended early. Clients cause this, so it is logged at debug level only.

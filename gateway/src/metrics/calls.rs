@@ -9,14 +9,11 @@ use std::{
     time::Duration,
 };
 
-use prost::Message as _;
-use prost_types::FileDescriptorSet;
 use quorate_link::{
     Env,
     monitoring::{Distribution, Histogram, Labels, label},
 };
 use quorate_proto::{
-    FILE_DESCRIPTOR_SET,
     activity::{LATENCY_BOUNDS_US, latency_bucket},
     ids::SiteType,
     internal::CallTally,
@@ -24,7 +21,7 @@ use quorate_proto::{
 };
 
 use super::tally::{SITE_TYPES, index_of, site_type_label};
-use crate::limits;
+use crate::{contract, limits};
 
 const TERMINALS: &str = "quorate.v1";
 const OPERATORS: &str = "quorate.admin.v1";
@@ -81,22 +78,14 @@ pub(crate) struct CallMeter<'c> {
 
 impl Calls {
     pub(super) fn new() -> Calls {
-        let contract = FileDescriptorSet::decode(FILE_DESCRIPTOR_SET);
-        let contract = contract.expect("the descriptors of the contract are valid");
         let mut methods = BTreeMap::new();
-        for file in &contract.file {
-            let rows = match file.package() {
+        for method in contract::METHODS.iter() {
+            let rows = match &*method.package {
                 TERMINALS => SITE_TYPES,
                 OPERATORS => 1,
                 _ => continue,
             };
-            for service in &file.service {
-                for method in &service.method {
-                    let name = format!("{}/{}", service.name(), method.name());
-                    let path = format!("/{}.{name}", file.package());
-                    methods.insert(path, Method::new(name, rows));
-                }
-            }
+            methods.insert(method.path.clone(), Method::new(method.name.clone(), rows));
         }
         let other = Method::new("other".to_owned(), 1);
         Calls { methods, other }

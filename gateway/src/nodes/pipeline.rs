@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use bytes::Bytes;
 use quorate_proto::{
     ids::{Epoch, ShardId},
     internal::{CommandFrame, ShardCommand, ShardReply, shard_command, shard_reply},
@@ -49,6 +50,8 @@ pub(crate) struct Outgoing {
     /// By the monotonic clock.
     pub(crate) deadline: Duration,
     pub(crate) body: shard_command::Body,
+    /// Empty unless the call is traced.
+    pub(crate) trace_context: Bytes,
 }
 
 impl Outgoing {
@@ -323,6 +326,7 @@ impl State {
                 body: Some(command.body),
                 policy_version: command.policy_version,
                 any_replica: command.any_replica,
+                trace_context: command.trace_context,
             });
             let in_flight = InFlight {
                 shard: command.shard,

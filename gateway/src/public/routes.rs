@@ -26,7 +26,7 @@ pub(super) fn respond<B>(app: &Arc<App>, client: IpAddr, request: &Request<B>) -
     }
     let answer = match path {
         v1::deltas::PATH => return v1::deltas::respond(app, client, query, headers),
-        v1::sites::PATH => v1::sites::answer(app, query, headers),
+        v1::sites::PATH => v1::sites::answer(app, query, headers).varies_by("Accept"),
         v1::status::PATH => v1::status::answer(app, query),
         v1::today::PATH => v1::today::answer(app, query),
         openapi::PATH => openapi::answer(),

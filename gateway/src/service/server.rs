@@ -76,6 +76,7 @@ pub(crate) async fn serve(
         waits,
         lockout: shared.lockout.clone(),
         tills: shared.activity.tills.clone(),
+        tracer: shared.tracer.clone(),
         readiness: shared.readiness.clone(),
         metrics: shared.metrics.clone(),
         env: env.clone(),
@@ -103,7 +104,7 @@ pub(crate) async fn serve(
             .http2_keepalive_interval(Some(limits::KEEPALIVE_INTERVAL))
             .http2_keepalive_timeout(Some(limits::KEEPALIVE_TIMEOUT))
             .max_concurrent_streams(limits::STREAMS_PER_CONNECTION_MAX)
-            .http2_max_header_list_size(limits::HEADER_BYTES_MAX)
+            .http2_max_header_list_size(limits::HEADER_BYTES_READ_MAX)
             .initial_connection_window_size(limits::PUBLIC_CONNECTION_WINDOW_BYTES)
             .initial_stream_window_size(limits::PUBLIC_STREAM_WINDOW_BYTES)
             .add_service(ration.clone())

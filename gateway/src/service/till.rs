@@ -12,6 +12,7 @@ use futures_util::FutureExt as _;
 use http::{HeaderMap, Request, StatusCode, header::CONTENT_TYPE};
 use prost::Message as _;
 use prost_types::FileDescriptorSet;
+use quorate_link::proxies::Listener;
 use quorate_proto::{
     FILE_DESCRIPTOR_SET,
     v1::{
@@ -19,18 +20,18 @@ use quorate_proto::{
         stock_server::StockServer,
     },
 };
-use tokio::net::TcpListener;
 use tonic::{body::Body, service::Routes};
 use tonic_web::GrpcWebLayer;
 use tower::{Layer as _, Service as _};
 
 use super::{Services, Shared};
 use crate::{
-    admission::{Gate, OpenCalls, TillAddress},
+    admission::{ClientAddress, Gate, OpenCalls},
     http::{
         answer::Answer,
         gzip,
         http1::{self, Handler, Incoming, TimeShare},
+        unbuffered,
         web::{self, File, file},
     },
     limits,
@@ -62,7 +63,7 @@ const CONTRACT: &str = "/contract.bin";
 /// Serves until `shutdown`, then finishes the requests in progress.
 pub(crate) async fn serve(
     shared: Arc<Shared>,
-    listener: TcpListener,
+    listener: Listener,
     shutdown: impl Future<Output = ()>,
 ) {
     let env = shared.env().clone();
@@ -73,6 +74,7 @@ pub(crate) async fn serve(
         waits: OpenCalls::new(env.clone()),
         lockout: shared.lockout.clone(),
         tills: shared.activity.tills.clone(),
+        tracer: shared.tracer.clone(),
         readiness: shared.readiness.clone(),
         metrics: shared.metrics.clone(),
         env: env.clone(),
@@ -89,11 +91,11 @@ pub(crate) async fn serve(
     let share = Arc::new(TimeShare::new(env.clone()));
     let handler: Handler<Body> = Arc::new(move |client, mut request: Request<Incoming>| {
         if is_call(request.headers()) {
-            request.extensions_mut().insert(TillAddress(client));
+            request.extensions_mut().insert(ClientAddress(client));
             let mut calls = calls.clone();
             let answered = async move { calls.call(request.map(Body::new)).await };
             return answered
-                .map(|answer| answer.unwrap_or_else(|never| match never {}))
+                .map(|answer| unbuffered(answer.unwrap_or_else(|never| match never {})))
                 .boxed();
         }
         let (share, contract) = (share.clone(), contract.clone());

@@ -12,10 +12,13 @@ use quorate_proto::{
     status::{ErrorReason, reason_of},
     v1::{WaitForCapacityRequest, ration_client::RationClient},
 };
-use tonic::{Status, transport::Channel};
+use tonic::{Request, Status, transport::Channel};
 use tonic_health::pb::{HealthCheckRequest, health_client::HealthClient};
 
-use crate::support::{TestCluster, check, node::Reply, with_authorization};
+use crate::{
+    proxies::loopback,
+    support::{TestCluster, check, node::Reply, with_authorization},
+};
 
 /// Calls that are not served, and that a network may make at once.
 const CALLS_AT_ONCE: u32 = 10_000;
@@ -38,7 +41,9 @@ impl StoppableClock {
             stopped_at: OnceLock::new(),
         });
         cluster.env.clock = clock.clone();
-        cluster.change_gateway().await;
+        cluster
+            .change_gateway_with(|config| config.proxies.terminals.forwarded_for = loopback())
+            .await;
         cluster.env = clock.running.clone();
         clock
     }
@@ -132,4 +137,30 @@ async fn a_flood_is_not_read_any_further_and_operators_still_are() {
     let anew = async { call(&cluster.channel().await).await };
     assert!(env.timeout(patience, anew).await.is_err());
     call(&cluster.channel_as(Role::operator("kim")).await).await;
+}
+
+#[tokio::test]
+async fn a_flood_through_a_proxy_delays_no_other_client_of_its_connection() {
+    let mut cluster = TestCluster::start().await;
+    StoppableClock::install(&mut cluster).await.stop();
+    let proxy = HealthClient::new(cluster.channel().await);
+    let forward = async |client: &str| {
+        let mut request = Request::new(HealthCheckRequest::default());
+        request
+            .metadata_mut()
+            .insert("x-forwarded-for", client.parse().unwrap());
+        proxy.clone().check(request).await.unwrap();
+    };
+    for _ in 0..=CALLS_AT_ONCE {
+        forward("192.0.2.1").await;
+    }
+    let patience = Duration::from_millis(200);
+    assert!(
+        cluster
+            .env
+            .timeout(patience, forward("192.0.2.1"))
+            .await
+            .is_err()
+    );
+    forward("198.51.100.1").await;
 }

@@ -14,6 +14,7 @@ mod nodes;
 mod operators;
 mod people;
 mod pepper;
+mod proxies;
 mod public;
 mod readiness;
 mod reports;

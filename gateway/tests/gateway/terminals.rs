@@ -428,6 +428,37 @@ async fn a_request_with_hundreds_of_headers_is_refused() {
     terminal.client.record(usual).await.unwrap();
 }
 
+#[tokio::test]
+async fn compression_and_large_metadata_are_rejected_with_a_reason() {
+    let cluster = TestCluster::start().await;
+    let mut terminal = cluster.ration().await;
+    let mut record_with = async |name: &'static str, value: &str| {
+        let mut request = terminal.request(record(REQUEST_ID));
+        request.metadata_mut().insert(name, value.parse().unwrap());
+        terminal.client.record(request).await
+    };
+    let compressed = record_with("grpc-encoding", "gzip").await.unwrap_err();
+    assert_eq!(reason_of(&compressed), Some(ErrorReason::InvalidField));
+    assert_eq!(
+        metadata_of(&compressed, METADATA_FIELD).unwrap(),
+        "grpc-encoding"
+    );
+    assert_eq!(
+        compressed.metadata().get("grpc-accept-encoding").unwrap(),
+        "identity"
+    );
+    for bytes in [4 << 10, 15 << 10] {
+        let large = record_with("baggage", &"a".repeat(bytes))
+            .await
+            .unwrap_err();
+        assert_eq!(reason_of(&large), Some(ErrorReason::MessageTooLarge));
+        assert!(large.message().contains("metadata"), "{large}");
+    }
+    assert!(cluster.node(1).commands().is_empty());
+    record_with("grpc-encoding", "identity").await.unwrap();
+    record_with("baggage", &"a".repeat(3 << 10)).await.unwrap();
+}
+
 /// Current Python packages and older graphical tools know only this version.
 #[tokio::test]
 async fn reflection_serves_the_older_version_too() {

@@ -54,7 +54,8 @@ export async function show(small, opener) {
   const view = map(ground, { attributionControl: false, zoomControl: false, minZoom: 11, maxZoom: 18 });
   const centre = place.split(",").map(Number);
   view.setView(centre, 16);
-  tileLayer(tiles, { maxNativeZoom: 17 }).addTo(view);
+  // Tile servers refuse requests without a Referer. The rest of the page's address says where its visitor is.
+  tileLayer(tiles, { maxNativeZoom: 17, referrerPolicy: "origin" }).addTo(view);
   circleMarker(centre, { radius: 8, color: "#fff", weight: 3, fillColor: "#256ef4", fillOpacity: 1 }).addTo(view);
   const note = document.createElement("p");
   note.className = "source";

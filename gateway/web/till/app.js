@@ -1,7 +1,7 @@
 // The till: type a whole ID and the answer is there; Enter sells. Without a connection it sells on slips.
 
 import { html, render, signal } from "./libraries.js";
-import { Enrol } from "./enrol.js";
+import { Enrol, isKept } from "./enrol.js";
 import { aheadOfGatewayMs, call, handIn, ownKeys, refusal } from "./gateway.js";
 import { clean, hasLetters, hidden, idAtEnd, isBeginning, nameOf, printed, whole } from "./id.js";
 import * as journal from "./journal.js";
@@ -782,6 +782,7 @@ function Tasks() {
 
 const Problems = () =>
   html`${refused.value && html`<p class="warning">${explain(refused.value)}</p>`}
+    ${isKept.value === false && html`<p class="warning">${words.kept[1]}</p>`}
     ${rejections.value.map((rejection) => html`<p class="warning">${words.paper}: ${words.rejections[rejection]}</p>`)}
     <${Misdated} />`;
 

@@ -18,8 +18,15 @@ async function find(check, test) {
   check.value = await test().catch(() => false);
 }
 
+/** Whether the browser has agreed never to delete the key and the slips by itself. */
+export const isKept = checks.kept;
+
+// Browsers agree once the page is installed or used often, so each start asks again.
+const askToKeep = () => find(isKept, () => navigator.storage.persist());
+askToKeep();
+addEventListener("appinstalled", askToKeep);
+
 find(checks.offline, () => navigator.serviceWorker.ready.then(() => true));
-find(checks.kept, () => navigator.storage.persist());
 find(checks.key, async () => {
   const { privateKey } = await ownKeys();
   const taken = await crypto.subtle.exportKey("pkcs8", privateKey).catch(() => null);

@@ -3,6 +3,7 @@
 //! There are no retries or queues here: a proposal is submitted once, and the caller handles the result.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -84,6 +85,8 @@ pub(crate) enum Proposed {
         term: u64,
         index: u64,
         outcome: Applied,
+        /// When it was applied. Monotonic time.
+        during: Range<Duration>,
     },
     /// It is not in the log and never will be.
     NotLeader(Option<NodeId>),
@@ -462,7 +465,8 @@ fn proposed(result: ClientWriteResult<TypeConfig>) -> Proposed {
         Ok(response) => Proposed::Applied {
             term: response.log_id.leader_id.term,
             index: response.log_id.index,
-            outcome: response.data,
+            outcome: response.data.applied,
+            during: response.data.during,
         },
         Err(ClientWriteError::ForwardToLeader(forward)) => {
             Proposed::NotLeader(forward.leader_node.map(MemberAddress::node))

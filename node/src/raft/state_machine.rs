@@ -24,7 +24,7 @@ use super::replica_state::ReplicaState;
 use super::snapshot::{SnapshotData, install, meta_of};
 use super::split;
 use super::types::{
-    Applied, LogId, Proposal, Snapshot, SnapshotMeta, StoredMembership, TypeConfig,
+    Applied, LogId, Proposal, Response, Snapshot, SnapshotMeta, StoredMembership, TypeConfig,
 };
 use crate::limits;
 use crate::storage::{StateView, StorageError};
@@ -62,6 +62,7 @@ impl StateMachine {
         &self,
         chunk: Vec<Result<EntryResponder<TypeConfig>, io::Error>>,
     ) -> io::Result<()> {
+        let began_at = self.state.env.monotonic();
         let view = StateView(&*self.state.engine);
         let mut overlay = Overlay::new(&view);
         let mut point = self.state.point();
@@ -100,8 +101,10 @@ impl StateMachine {
         if has_split {
             self.ranges_changed.notify_one();
         }
+        let during = began_at..self.state.env.monotonic();
         for (responder, applied) in replies {
-            responder.send(applied);
+            let during = during.clone();
+            responder.send(Response { applied, during });
         }
         Ok(())
     }

@@ -1,6 +1,8 @@
 //! The types that openraft is configured with.
 
 use std::fmt;
+use std::ops::Range;
+use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::OptionalSend;
@@ -18,7 +20,7 @@ pub(crate) struct TypeConfig;
 
 impl openraft::RaftTypeConfig for TypeConfig {
     type D = Proposal;
-    type R = Applied;
+    type R = Response;
     /// A replica id: unique per group, never reused.
     type NodeId = u64;
     type Node = MemberAddress;
@@ -75,6 +77,14 @@ impl MemberAddress {
     pub(crate) fn node(self) -> NodeId {
         NodeId::new(self.0)
     }
+}
+
+/// What the proposer of an entry is told.
+#[derive(Debug)]
+pub(crate) struct Response {
+    pub(super) applied: Applied,
+    /// When this replica applied the entry, together with others. Monotonic time.
+    pub(super) during: Range<Duration>,
 }
 
 /// The result of applying one entry.

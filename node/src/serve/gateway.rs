@@ -35,6 +35,7 @@ impl RunningNode {
         let replicas = Arc::clone(&self.replicas);
         let admission = Arc::clone(&self.admission);
         let system = Arc::clone(&self.system);
+        let tracer = self.tracer.clone();
         self.env.spawn("gateway stream", async move {
             let stream = system.health.add_gateway();
             let mut awaited = 0;
@@ -52,6 +53,7 @@ impl RunningNode {
                 }
                 let policy_version = system.policy_version();
                 for command in frame.commands {
+                    let span = tracer.follow("decide", &command.trace_context);
                     let Ok(permit) = Arc::clone(&outstanding).acquire_owned().await else {
                         return;
                     };
@@ -63,6 +65,7 @@ impl RunningNode {
                     let reply = ReplyTo::Gateway {
                         correlation: command.correlation,
                         replies: replies.clone(),
+                        span,
                         permit,
                         place,
                     };

@@ -95,9 +95,12 @@ async fn propose(
         let replies = batch.into_iter().map(|pending| pending.reply);
         return refuse_all(replies, refusal::Kind::NotLeader, None);
     };
-    let Some((proposal, replies)) = checked(batch, group.cluster_version(), time_ms) else {
+    let Some((proposal, mut replies)) = checked(batch, group.cluster_version(), time_ms) else {
         return;
     };
+    for span in replies.iter_mut().filter_map(ReplyTo::span) {
+        span.step_until("queue", now);
+    }
     let pending = group.submit(proposal).await;
     env.spawn("proposal", answer_when_decided(pending, replies, slot));
 }
@@ -148,7 +151,11 @@ fn checked(
     }
 }
 
-async fn answer_when_decided(pending: Pending, replies: Vec<ReplyTo>, slot: OwnedSemaphorePermit) {
+async fn answer_when_decided(
+    pending: Pending,
+    mut replies: Vec<ReplyTo>,
+    slot: OwnedSemaphorePermit,
+) {
     let proposed = pending.outcome().await;
     drop(slot);
     match proposed {
@@ -156,7 +163,14 @@ async fn answer_when_decided(pending: Pending, replies: Vec<ReplyTo>, slot: Owne
             term,
             index,
             outcome: Applied::Ledger(outcomes),
-        } => answer_all(replies, outcomes, term, index),
+            during,
+        } => {
+            for span in replies.iter_mut().filter_map(ReplyTo::span) {
+                span.step_until("sync", during.start);
+                span.step_until("apply", during.end);
+            }
+            answer_all(replies, outcomes, term, index);
+        }
         Proposed::Applied { .. } | Proposed::Unknown => {
             refuse_all(replies, refusal::Kind::OutcomeUnknown, None);
         }

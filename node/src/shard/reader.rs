@@ -29,11 +29,20 @@ pub(super) async fn run_reader(
         if queue.recv_many(&mut queries, limits::QUERY_BATCH_MAX).await == 0 {
             return;
         }
+        end_step(&mut queries, "queue");
         let mut confirmed = group.linearize().await;
         if confirmed.is_ok() && !precondition.ensure().await {
             confirmed = Err(ReadRefused(None));
         }
+        end_step(&mut queries, "confirm leadership");
         answer_or_refuse(&group, queries, confirmed, &system);
+    }
+}
+
+/// Records a step in the spans of the queries that are traced.
+fn end_step(queries: &mut [PendingQuery], name: &'static str) {
+    for span in queries.iter_mut().filter_map(|query| query.reply.span()) {
+        span.step(name);
     }
 }
 

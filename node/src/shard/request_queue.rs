@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate_link::trace::Span;
 use quorate_proto::command::Command;
 use quorate_proto::ids::{Epoch, NodeId};
 use quorate_proto::internal::{Refusal, ShardReply, refusal, shard_reply};
@@ -22,6 +23,8 @@ pub(crate) enum ReplyTo {
         correlation: u64,
         /// Has room for every outstanding command, so sending never waits.
         replies: mpsc::Sender<QueuedReply>,
+        /// Ends with the reply.
+        span: Span,
         /// From a semaphore with the capacity of `replies`.
         permit: OwnedSemaphorePermit,
         /// Free again once the reply is sent.
@@ -32,15 +35,28 @@ pub(crate) enum ReplyTo {
 }
 
 impl ReplyTo {
+    /// The span of a gateway's command or query; `None` for one of this node.
+    pub(crate) fn span(&mut self) -> Option<&mut Span> {
+        match self {
+            Self::Gateway { span, .. } => Some(span),
+            Self::Local(_) => None,
+        }
+    }
+
     /// Sends the reply.
     pub(crate) fn answer(self, body: shard_reply::Body) {
         match self {
             Self::Gateway {
                 correlation,
                 replies,
+                mut span,
                 permit,
                 place,
             } => {
+                if let shard_reply::Body::Refusal(refusal) = &body {
+                    span.fail(refusal.kind().as_str_name());
+                }
+                drop(span);
                 drop(place);
                 let reply = ShardReply {
                     correlation,

@@ -109,6 +109,7 @@ impl Cluster {
                 snapshot_bytes_per_second: None,
                 log_keep_time: None,
                 supported: SUPPORTED,
+                tracer: Default::default(),
             };
             let (ready, is_ready) = oneshot::channel();
             let (running, stopped) = oneshot::channel::<()>();
@@ -331,6 +332,7 @@ pub(crate) fn shard_command(
     ShardCommand {
         policy_version: 0,
         any_replica: false,
+        trace_context: Vec::new().into(),
         correlation,
         shard: shard.get(),
         epoch: 0,

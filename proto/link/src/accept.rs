@@ -22,6 +22,7 @@ use crate::{
     env::Env,
     handshakes::{Handshakes, Place},
     limits,
+    proxies::Listener,
     shares::{Network, Shares},
     tls::{ServerLimits, ServerSettings, TlsServer, TlsStream},
 };
@@ -54,15 +55,17 @@ async fn accept_loop(server: TlsServer, listener: TcpListener, sender: mpsc::Sen
                 handshakes_max,
                 handshake_timeout,
             },
+        proxies,
         env,
     } = server;
+    let mut listener = Listener::new(listener, proxies.clone(), env.clone());
     let handshakes = Handshakes::new(handshakes_max, env.clone());
     let connections = Shares::new(connections_max);
     loop {
         let accepted = tokio::select! {
             biased;
             () = sender.closed() => return,
-            accepted = accept(&listener, &handshakes, &sender) => accepted,
+            accepted = accept(&mut listener, &handshakes, &sender) => accepted,
         };
         let (socket, address, place) = match accepted {
             Ok(accepted) => accepted,
@@ -79,10 +82,12 @@ async fn accept_loop(server: TlsServer, listener: TcpListener, sender: mpsc::Sen
         };
         let handshake = {
             let (settings, sender, env) = (settings.clone(), sender.clone(), env.clone());
+            let proxies = proxies.clone();
             async move {
                 let outcome = {
                     let handshake = async {
                         first_bytes(&env, &socket, &place).await?;
+                        proxies.warn_of_header(&socket, address.ip(), &env).await;
                         let settings = settings.borrow().clone();
                         tls_handshake(settings, socket).await
                     };
@@ -97,7 +102,8 @@ async fn accept_loop(server: TlsServer, listener: TcpListener, sender: mpsc::Sen
                 match outcome {
                     // Sending fails only after the stream was dropped; the connection is then closed.
                     Ok(stream) => {
-                        let stream = TlsStream::new(stream, share).until_revoked(settings, &env);
+                        let stream = TlsStream::new(stream, address, proxies, share);
+                        let stream = stream.until_revoked(settings, &env);
                         let _ = sender.send(stream).await;
                     }
                     Err(error) => tracing::debug!(%address, %error, "TLS handshake failed"),
@@ -113,7 +119,7 @@ async fn accept_loop(server: TlsServer, listener: TcpListener, sender: mpsc::Sen
 /// Connections that the server has no time for stay with the operating system, where they cost nothing. If all handshakes
 /// began at once, none would end before its client gives up.
 async fn accept(
-    listener: &TcpListener,
+    listener: &mut Listener,
     handshakes: &Arc<Handshakes>,
     accepted: &mpsc::Sender<TlsStream>,
 ) -> io::Result<(TcpStream, SocketAddr, Place)> {

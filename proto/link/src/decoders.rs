@@ -2,11 +2,15 @@
 //!
 //! None of them may panic or allocate memory out of proportion to its input.
 
+use futures_util::FutureExt as _;
 use quorate_proto::ids::RequestId;
+use tonic::codegen::http::{HeaderMap, HeaderValue};
 
 use crate::{
     identity::role_of,
+    proxies::{forwarded_for, header},
     sealing::{SealingSecret, unpack},
+    trace::TraceParent,
 };
 
 /// A decoder's name, and a function that runs it and drops the result.
@@ -22,6 +26,19 @@ pub const ALL: &[Decoder] = &[
     }),
     ("link-packed-id", |text| {
         is_packed(text);
+    }),
+    ("link-proxy-header", |mut bytes| {
+        header::read(&mut bytes).now_or_never();
+    }),
+    ("link-forwarded-for", |line| {
+        let line = HeaderValue::from_bytes(line).ok();
+        let headers = HeaderMap::from_iter(line.map(|line| (forwarded_for::NAME.clone(), line)));
+        forwarded_for::client(&headers, |address| address.is_loopback());
+    }),
+    ("link-traceparent", |text| {
+        if let Ok(parent) = String::from_utf8_lossy(text).parse::<TraceParent>() {
+            assert_eq!(parent.to_string().parse(), Ok(parent));
+        }
     }),
 ];
 

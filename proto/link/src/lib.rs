@@ -7,6 +7,8 @@
 //! * [`concurrency`]: how many calls a process serves at once.
 //! * [`aging`]: connections that end after some time, so that clients spread over new servers.
 //! * [`shares`]: places that clients share, such as connections, so that one address cannot take all of them.
+//! * [`proxies`]: the addresses of clients behind load balancers.
+//! * [`trace`]: how long the steps of sampled calls took.
 //! * [`log`]: a log that never stops or blocks the process.
 //! * [`monitoring`]: the server for metrics and probes.
 //! * [`sealing`]: encryption of national IDs on offline slips.
@@ -32,11 +34,13 @@ pub mod limits;
 pub mod log;
 pub mod monitoring;
 pub mod operator;
+pub mod proxies;
 pub mod rotation;
 pub mod sealing;
 mod set_clock;
 pub mod shares;
 pub mod tls;
+pub mod trace;
 
 pub use client::{ChannelOptions, ConnectError, TlsClient};
 pub use concurrency::{ConcurrencyLimit, Started};

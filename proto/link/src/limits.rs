@@ -49,6 +49,19 @@ pub const ACCEPTED_QUEUE_MAX: usize = 64;
 /// accept loop would spin.
 pub const ACCEPT_BACKOFF: Duration = Duration::from_millis(20);
 
+/// Longest header of the PROXY protocol, bytes. Its addresses take at most 232; the rest is for extensions, which are skipped.
+pub const PROXY_HEADER_BYTES_MAX: usize = 4096;
+
+/// Time for a proxy to send that header: enough for a lost packet to be sent again.
+pub const PROXY_HEADER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Connections of one listener that wait for that header, each an open file. If there are so many and all are silent for
+/// [`SILENCE_MAX`], they are closed.
+pub const PROXY_HEADERS_AWAITED_MAX: usize = 128;
+
+/// Peers of one listener that are named in the log for the same mistake in forwarding. Anybody can send such headers.
+pub const PROXY_WARNINGS_MAX: usize = 16;
+
 /// TLS session tickets that a client keeps. All gateways have the same name, so they share these, and the newest is used
 /// first. A terminal has one or two connections.
 pub const TICKETS_KEPT_MAX: usize = 8;
@@ -81,6 +94,21 @@ pub const METRICS_ACCEPT_PAUSE: Duration = Duration::from_secs(1);
 /// Different causes that are logged while one peer cannot be reached. An outage has two or three, such as a lost connection, a
 /// refused one, and an expired certificate.
 pub const CAUSES_LOGGED_MAX: usize = 8;
+
+/// Spans that wait to be exported, about 300 bytes each. Further ones are dropped.
+pub const SPANS_QUEUED_MAX: usize = 8192;
+
+/// Spans in one message to their receiver, which then has about 400 KiB. Receivers usually accept 4 MiB.
+pub const SPANS_PER_EXPORT_MAX: usize = 2048;
+
+/// Pause between two such messages. With [`SPANS_PER_EXPORT_MAX`], it bounds the processor time of exports.
+pub const SPAN_EXPORT_PAUSE: Duration = Duration::from_millis(200);
+
+/// Time for the receiver to accept a message, connecting included. Afterwards its spans are dropped.
+pub const SPAN_EXPORT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Least time between two warnings about dropped spans.
+pub const SPAN_WARNING_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Operators are warned this long before a certificate expires: enough to have an authority replaced everywhere.
 pub const EXPIRY_WARNING: Duration = Duration::from_secs(30 * 24 * 3600);

@@ -53,9 +53,21 @@ impl LogQueue {
     /// # Errors
     /// The thread cannot be created.
     pub fn start(destination: impl Write + Send + 'static, env: &Env) -> io::Result<Arc<Self>> {
+        Self::start_with_format(destination, str::to_owned, env)
+    }
+
+    /// As [`LogQueue::start`]. `format` turns the queue's own warning about dropped lines into a line of this log.
+    ///
+    /// # Errors
+    /// The thread cannot be created.
+    pub fn start_with_format(
+        destination: impl Write + Send + 'static,
+        format: impl Fn(&str) -> String + Send + 'static,
+        env: &Env,
+    ) -> io::Result<Arc<Self>> {
         let queue = Arc::new(Self::default());
         let source = Arc::clone(&queue);
-        env.spawn_blocking("log", async move { source.write_to(destination) })?;
+        env.spawn_blocking("log", async move { source.write_to(destination, format) })?;
         Ok(queue)
     }
 
@@ -83,14 +95,15 @@ impl LogQueue {
         state.is_stalled |= wait.timed_out();
     }
 
-    fn write_to(&self, mut destination: impl Write) {
+    fn write_to(&self, mut destination: impl Write, format: impl Fn(&str) -> String) {
         loop {
             let (line, mut unreported) = self.take();
             if unreported > 0 {
+                let notice = format(&format!(
+                    "{unreported} log lines were dropped: their destination was slow, full or closed"
+                ));
                 // The line break ends a line that was written in part.
-                let notice = format!(
-                    "\n{unreported} log lines were dropped: their destination was slow, full or closed\n"
-                );
+                let notice = format!("\n{notice}\n");
                 if destination.write_all(notice.as_bytes()).is_ok() {
                     unreported = 0;
                 }

@@ -91,6 +91,14 @@ impl Shares {
     }
 }
 
+impl Share {
+    /// Whether it counts for the network of this address.
+    #[must_use]
+    pub fn is_of(&self, address: IpAddr) -> bool {
+        self.network == Network::of(address)
+    }
+}
+
 impl Drop for Share {
     fn drop(&mut self) {
         let mut taken = self.shares.taken();

@@ -11,7 +11,7 @@
 
 use std::{
     fmt, io,
-    net::SocketAddr,
+    net::{IpAddr, SocketAddr},
     pin::Pin,
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
@@ -34,7 +34,7 @@ use tokio::{
     net::TcpStream,
     sync::{oneshot, watch},
 };
-use tonic::transport::server::Connected;
+use tonic::{codegen::http::HeaderMap, transport::server::Connected};
 use zeroize::Zeroizing;
 
 use crate::{
@@ -43,6 +43,7 @@ use crate::{
     gathered::Gathered,
     identity::{Identity, IdentityError, Role, role_of},
     limits,
+    proxies::Proxies,
     shares::Share,
 };
 
@@ -243,6 +244,7 @@ pub struct TlsServer {
     /// Each handshake uses the newest.
     pub(crate) settings: watch::Receiver<ServerSettings>,
     pub(crate) limits: ServerLimits,
+    pub(crate) proxies: Arc<Proxies>,
     pub(crate) env: Env,
 }
 
@@ -265,6 +267,7 @@ impl TlsServer {
         TlsServer {
             settings,
             limits: ServerLimits::default(),
+            proxies: Arc::default(),
             env: env.clone(),
         }
     }
@@ -272,6 +275,11 @@ impl TlsServer {
     /// The same server with other limits.
     pub fn with_limits(self, limits: ServerLimits) -> TlsServer {
         TlsServer { limits, ..self }
+    }
+
+    /// The same server behind these proxies.
+    pub fn behind(self, proxies: Arc<Proxies>) -> TlsServer {
+        TlsServer { proxies, ..self }
     }
 }
 
@@ -308,6 +316,7 @@ impl ResumedClients {
 #[derive(Clone, Debug)]
 pub struct PeerInfo {
     address: Option<SocketAddr>,
+    proxies: Arc<Proxies>,
     reading: Arc<Reading>,
     identity: Option<Arc<Result<Identity, IdentityError>>>,
 }
@@ -368,9 +377,14 @@ impl PeerInfo {
         }
     }
 
-    /// The peer's address.
+    /// The peer's address; behind a proxy with the PROXY protocol, that of its client.
     pub fn address(&self) -> Option<SocketAddr> {
         self.address
+    }
+
+    /// The client of a request with these headers, if the peer is a proxy that ends TLS; see [`Proxies::forwarded_client`].
+    pub fn forwarded_client(&self, headers: &HeaderMap) -> Option<IpAddr> {
+        self.proxies.forwarded_client(self.address?.ip(), headers)
     }
 
     /// Whether the peer has a certificate of a trusted authority.
@@ -398,16 +412,19 @@ pub struct TlsStream {
 impl TlsStream {
     pub(crate) fn new(
         stream: tokio_rustls::server::TlsStream<TcpStream>,
+        address: SocketAddr,
+        proxies: Arc<Proxies>,
         share: Share,
     ) -> TlsStream {
-        let (socket, session) = stream.get_ref();
+        let (_, session) = stream.get_ref();
         // Parse the certificate once per connection instead of once per request.
         let identity = session
             .peer_certificates()
             .and_then(<[_]>::first)
             .map(|certificate| Arc::new(Identity::read(certificate)));
         let peer = PeerInfo {
-            address: socket.peer_addr().ok(),
+            address: Some(address),
+            proxies,
             reading: Arc::default(),
             identity,
         };

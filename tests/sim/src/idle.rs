@@ -197,6 +197,7 @@ fn start(
         calls: Arc::new(calls),
         addresses,
         upkeep: Upkeep::default(),
+        tracer: Default::default(),
         env: env.clone(),
     };
     let (sender, started) = oneshot::channel();

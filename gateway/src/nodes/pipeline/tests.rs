@@ -20,6 +20,7 @@ fn command() -> Outgoing {
         epoch: Epoch(7),
         policy_version: 2,
         any_replica: false,
+        trace_context: Bytes::new(),
         deadline: DEADLINE,
         body: shard_command::Body::Query(Bytes::from_static(&[0; 100])),
     }

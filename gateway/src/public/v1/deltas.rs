@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use http::{
     HeaderMap, HeaderValue, Response, StatusCode,
-    header::{CACHE_CONTROL, CONTENT_TYPE},
+    header::{CACHE_CONTROL, CONTENT_TYPE, VARY},
 };
 use http_body_util::{BodyExt as _, StreamBody};
 use hyper::body::Frame;
@@ -19,6 +19,7 @@ use super::{
     rows,
 };
 use crate::{
+    http::unbuffered,
     limits,
     public::{
         app::App,
@@ -87,8 +88,9 @@ pub(in crate::public) fn respond(
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/event-stream"));
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    headers.insert(VARY, HeaderValue::from_static("Last-Event-ID"));
     response::allow_every_origin(headers);
-    response
+    unbuffered(response)
 }
 
 /// Where the stream starts; `None`: with the next change.

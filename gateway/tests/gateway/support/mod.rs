@@ -406,6 +406,8 @@ pub(crate) fn gateway_config(
         connections_max: 1024,
         seeds,
         tls: authority.material(&issued).into(),
+        proxies: Default::default(),
+        tracer: Default::default(),
     }
 }
 

@@ -170,6 +170,7 @@ impl Cluster {
             calls,
             addresses,
             upkeep: self.plan().upkeep,
+            tracer: Default::default(),
             env,
         }
     }

@@ -99,6 +99,7 @@ pub(crate) fn start_with(
         },
         env: env.clone(),
         cluster,
+        tracer: Default::default(),
     };
     let slot = Slot::default();
     let started = Arc::clone(&slot);

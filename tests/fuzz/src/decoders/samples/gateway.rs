@@ -45,6 +45,15 @@ pub(super) fn of(name: &str) -> Vec<Vec<u8>> {
             .encode_to_vec(),
         ],
         "gateway-import" => vec![import().encode_to_vec()],
+        "link-proxy-header" => vec![
+            text("PROXY TCP4 192.0.2.7 10.0.0.1 4711 7400\r\n"),
+            text("PROXY TCP6 2001:db8::7 2001:db8::1 4711 7400\r\n"),
+            [&b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c"[..], &[7; 12]].concat(),
+        ],
+        "link-forwarded-for" => vec![text("192.0.2.7, [2001:db8::7]:4711, 127.0.0.1")],
+        "link-traceparent" => vec![text(
+            "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01",
+        )],
         "gateway-deadline" => ["4900m", "30S", "99999999H", "0n"].map(text).to_vec(),
         "gateway-node-replies" => vec![replies().encode_to_vec()],
         "gateway-node-reports" => reports(),

@@ -84,6 +84,12 @@ mutants: deps ## show that the simulation finds deliberate bugs; BUG=stale-read 
 	@program=$$(tests/mutants/build.sh quorate-sim) && exec $$program \
 		$(or $(SEED),$(SEEDS)) --bugs $(or $(BUG),all) $(if $(VERBOSE),--verbose) $(SIM_FLAGS)
 
+.PHONY: test-proxies
+test-proxies: $(if $(PROGRAM),,build) ## run deploy/proxies with Debian's HAProxy and nginx, which must be installed
+	@haproxy=$$(.ci/need haproxy) && nginx=$$(.ci/need nginx) && openssl=$$(.ci/need openssl) && web=$$(.ci/need browser) \
+		&& QUORATE=$(abspath $(or $(PROGRAM),$(QUORATE))) HAPROXY=$$haproxy NGINX=$$nginx OPENSSL=$$openssl QUORATE_WEB=$$web \
+		exec node --test-reporter=spec tests/deploy/proxies.test.mjs
+
 .PHONY: planted-breaks record-release
 planted-breaks: deps ## show that each gate of the releases fails on deliberate breaks
 	@tests/released/gates/plant.sh

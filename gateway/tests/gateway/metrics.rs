@@ -1,6 +1,9 @@
 //! Calls, verdicts, logins and slips are counted.
 
+use std::net::TcpListener;
+
 use futures_util::StreamExt as _;
+use quorate_gateway::TillsConfig;
 use quorate_proto::v1::{HandInSlipsRequest, Slip, ration_client::RationClient};
 
 use crate::{
@@ -47,6 +50,24 @@ async fn calls_and_their_results_are_counted() {
         let line = format!("\nquorate_gateway_{line}\n");
         assert!(metrics.contains(&line), "{line} is missing:\n{metrics}");
     }
+}
+
+#[tokio::test]
+async fn the_calls_of_browser_tills_are_counted() {
+    let listen = TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr());
+    let listen = listen.unwrap();
+    let cluster = TestCluster::start_with(1, |config| {
+        config.terminals.as_mut().unwrap().tills = Some(TillsConfig {
+            listen,
+            behind_tls_proxy: false,
+        });
+    });
+    let cluster = cluster.await;
+    let header = "Content-Type: application/grpc-web+proto\r\n";
+    request(listen, "POST", "/quorate.v1.Ration/Record", header).await;
+    let metrics = get(cluster.metrics, "/metrics").await.body;
+    let line = r#"quorate_gateway_calls_total{method="Ration/Record",site_type="none"} 1"#;
+    assert!(metrics.contains(line), "{metrics}");
 }
 
 #[tokio::test]

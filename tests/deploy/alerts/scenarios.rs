@@ -133,7 +133,6 @@ pub(crate) const SCENARIOS: [Scenario; 13] = [
         expected: &["QuorateLogLinesDropped"],
         tolerated: &[],
     },
-    // Last, because the node stays on a directory that cannot be filled up.
     Scenario {
         name: "missing-volume",
         description: "a node starts without its volume, and is refilled",
@@ -222,22 +221,25 @@ impl Active {
         testbed: &mut Testbed,
         rng: &mut StdRng,
     ) -> anyhow::Result<()> {
-        let env = testbed.env();
-        let restarted = match self {
-            Self::Chaos(fault) => return faults::heal(testbed, fault, rng).await.map(drop),
+        let (env, cluster) = (testbed.env(), &mut testbed.cluster);
+        match self {
+            Self::Chaos(fault) => faults::heal(testbed, fault, rng).await.map(drop),
             Self::Cut => {
                 testbed.links.heal();
-                return Ok(());
+                Ok(())
             }
-            Self::DeadLog => &mut testbed.cluster.gateways[0],
-            // Once all its replicas are refilled, the node goes on with the new directory.
+            Self::DeadLog => {
+                cluster.gateways[0].stop(&env).await?;
+                cluster.gateways[0].start(&[])
+            }
+            // As the runbook says for a node whose replicas were all replaced.
             Self::MissingVolume => {
-                testbed.cluster.await_whole().await?;
-                testbed.cluster.node(UNMOUNTED_NODE.into())
+                cluster.await_whole().await?;
+                cluster.node(UNMOUNTED_NODE.into()).stop(&env).await?;
+                cluster.move_to_volume(UNMOUNTED_NODE)?;
+                cluster.node(UNMOUNTED_NODE.into()).start(&[])
             }
-        };
-        restarted.stop(&env).await?;
-        restarted.start(&[])
+        }
     }
 }
 

@@ -54,6 +54,30 @@ impl Cluster {
         self.files.write_node(&directory, &settings)
     }
 
+    /// Ends a [`Mistake::MissingVolume`] of a stopped node: what it has written without its volume replaces the data there.
+    ///
+    /// # Errors
+    /// The files cannot be copied.
+    pub fn move_to_volume(&self, id: u16) -> anyhow::Result<()> {
+        let directory = self.path(&format!("node-{id}"));
+        let volume = directory.join(DATA_DIRECTORY);
+        for entry in fs::read_dir(&volume)? {
+            let path = entry?.path();
+            if path.is_dir() {
+                fs::remove_dir_all(path)?;
+            } else {
+                fs::remove_file(path)?;
+            }
+        }
+        let written = directory.join(UNMOUNTED_DIRECTORY).join(".");
+        let copied = Command::new("cp")
+            .arg("-a")
+            .args([written, volume])
+            .status();
+        ensure!(copied?.success(), "cannot copy the data of node {id}");
+        self.configure(id, None)
+    }
+
     /// Copies the disk and the certificate of a node that is stopped or frozen. Returns a process, not started yet, that
     /// runs the copy at another address. It replaces an earlier copy.
     ///

@@ -60,7 +60,7 @@ fixture: deps ## record what a release stores and answers: make fixture COMMIT=9
 		--program "$$program" tests/released/$(FIXTURE)
 
 # With PROGRAM=path, these targets use that program and build none.
-.PHONY: package image test-deploy test-package test-container test-helm
+.PHONY: package image test-deploy test-package test-container test-helm test-install
 package: $(if $(PROGRAM),,build) ## write a .deb and a .tar.gz into dist, or into PACKAGE_DIR
 	@deploy/package/build.sh $(or $(PROGRAM),$(QUORATE)) $(or $(PACKAGE_DIR),dist)
 
@@ -73,7 +73,7 @@ export CARGO_INSTALL ?= $(if $(PROGRAM),no,yes)
 test-deploy: $(if $(PROGRAM),,build) ## as root: test the packages, the image, the chart, the install page, the alerts and the proxies
 	@tests/deploy/all.sh $(or $(PROGRAM),$(QUORATE))
 
-test-package test-container test-helm: test-%: $(if $(PROGRAM),,build)
+test-package test-container test-helm test-install: test-%: $(if $(PROGRAM),,build)
 	@python3 -B tests/deploy/packaging/$*.py $(or $(PROGRAM),$(QUORATE))
 
 sim: deps ## simulate a cluster: SEEDS=0..10000 runs many seeds, SEED=7 replays one (VERBOSE=1 prints its log)

@@ -29,6 +29,7 @@ const PROCESSES: [(&str, &str); 4] = [
 const LOGIN: &str = "#!/bin/sh\nhost=$2\nshift 5\nexec \"$PROGRAM\" \"$@\" --to \"$host\"\n";
 
 const PATIENCE: Duration = Duration::from_secs(120);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 #[tokio::test]
 async fn a_cluster_is_founded_once_and_managed_from_its_directory() -> Result<()> {
@@ -41,6 +42,8 @@ async fn a_cluster_is_founded_once_and_managed_from_its_directory() -> Result<()
     site.start()?;
     site.until(5, "admin status --timeout 1s", "has not found the cluster")
         .await?;
+    site.directory_of("reader", "auditor")?;
+    site.until(2, "open --dir reader", "ROLE_REQUIRED").await?;
     ensure!(site.run(0, "open")?["was_open"] == false);
     site.sell(0)?;
     ensure!(site.run(0, "open")?["was_open"] == true);
@@ -50,9 +53,10 @@ async fn a_cluster_is_founded_once_and_managed_from_its_directory() -> Result<()
     site.run(0, "pki key new backup.key")?;
     site.run(0, "admin backup create backups --key backup.key")?;
 
+    a_gateway_that_knows_the_cluster_founds_no_other(&mut site).await?;
     site.lose_disks()?;
     site.start()?;
-    site.until(5, "open --wait 2s --timeout 1s", "is not founded again")
+    site.until(5, "open --wait 1s --timeout 1s", "is not founded again")
         .await?;
     site.until(5, "admin status --timeout 1s", "has not found the cluster")
         .await?;
@@ -117,6 +121,26 @@ async fn the_authority_and_keys_are_replaced(site: &Site) -> Result<()> {
     // The operator and the terminal trust only the new authority.
     site.until(0, "admin status", "").await?;
     site.sell(3)
+}
+
+async fn a_gateway_that_knows_the_cluster_founds_no_other(site: &mut Site) -> Result<()> {
+    let gateway = site.processes.pop().context("the gateway is the last")?;
+    let restarted = site
+        .lose_disks()
+        .and_then(|()| site.start_some(&PROCESSES[..3]));
+    site.processes.push(gateway);
+    restarted?;
+    let log = || fs::read_to_string(site.place.path().join("a-node.log"));
+    let give_up = site.env.monotonic() + PATIENCE;
+    while !log()?.contains("serving") {
+        ensure!(site.env.monotonic() < give_up, "{}", log()?);
+        site.env.sleep(POLL_INTERVAL).await;
+    }
+    site.directory_of("forgetful", "cluster")?;
+    site.until(5, "open --dir forgetful --wait 1s --timeout 1s", "leaders")
+        .await?;
+    ensure!(!log()?.contains("allowed founding"), "{}", log()?);
+    Ok(())
 }
 
 /// The operator's directory, and the machines below it.
@@ -206,7 +230,7 @@ impl Site {
                 self.env.monotonic() < give_up,
                 "`{arguments}` never said {words:?}: {ended:?}"
             );
-            self.env.sleep(Duration::from_millis(100)).await;
+            self.env.sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -230,8 +254,23 @@ impl Site {
         Ok(())
     }
 
+    /// Writes a directory from which a new operator can run `open`, and which has founded nothing.
+    fn directory_of(&self, operator: &str, role: &str) -> Result<()> {
+        self.run(
+            0,
+            &format!("pki issue operator {operator} --roles {role} --out {operator}"),
+        )?;
+        let cluster = |directory| self.place.path().join(directory).join("cluster.toml");
+        fs::copy(cluster("quorate-cluster"), cluster(operator))?;
+        Ok(())
+    }
+
     fn start(&mut self) -> Result<()> {
-        for (machine, kind) in PROCESSES {
+        self.start_some(&PROCESSES)
+    }
+
+    fn start_some(&mut self, processes: &[(&str, &str)]) -> Result<()> {
+        for (machine, kind) in processes {
             let log = File::create(self.place.path().join(format!("{machine}-{kind}.log")))?;
             let arguments = format!(
                 "{kind} --config {machine}/{kind}.toml --parent {}",

@@ -8,6 +8,8 @@ Usage: python3 tests/deploy/packaging/install.py PROGRAM
 
 import json
 import re
+import shlex
+import subprocess
 import tomllib
 
 from package import Machine
@@ -28,7 +30,24 @@ def blocks(language):
 def as_user(machine, script, **options):
     """Runs a script in the user's home directory."""
     command = machine.command(f"cd ~{USER}\n{script}", USER)
-    return run(*command[:2], "--interactive", *command[2:], **options)
+    return run(*command[:2], f"--interactive={'input' in options}", *command[2:], **options)
+
+
+def at_terminal(machine, line, answer):
+    """Types a command into a terminal, and the answer if it asks for an ID. Returns what it has printed."""
+    command = machine.command(f"cd ~{USER}; timeout 600 script -qec {shlex.quote(line)} /dev/null", USER)
+    command.insert(2, "--interactive")
+    printed = b""
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as process:
+        while part := process.stdout.read(4096):
+            printed += part
+            if printed.endswith(b"ID: "):
+                # The program turns the echo off after it has asked.
+                machine.wait_until("stty -F /dev/$(ps -o tty= -C quorate) | grep -w -- -echo")
+                process.stdin.write(f"{answer}\r".encode())
+    text = re.sub(r"\x1b\[[0-9;]*m|\r", "", printed.decode()).strip()
+    assert process.returncode == 0, f"{line}: exit code {process.returncode}\n{text}"
+    return text
 
 
 def prepare(desk, servers):
@@ -37,7 +56,7 @@ def prepare(desk, servers):
     for machine in [desk, *servers.values()]:
         machine.run(f"printf '{hosts}' >> /etc/hosts; useradd --create-home --shell /bin/bash {USER}")
         machine.run(f"echo '{USER} ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/{USER}; cp /media/*.deb ~{USER}")
-    key = as_user(desk, "mkdir -m 700 .ssh; ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519 < /dev/null; cat .ssh/id_ed25519.pub")
+    key = as_user(desk, "mkdir -m 700 .ssh; ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519; cat .ssh/id_ed25519.pub")
     for host, machine in servers.items():
         as_user(machine, "mkdir -m 700 .ssh; cat > .ssh/authorized_keys", input=key)
         host_key = machine.run("cat /etc/ssh/ssh_host_ed25519_key.pub")
@@ -78,10 +97,10 @@ def check(quorate, debian, media):
     commands = scripts["found"].splitlines()
     for command in commands:
         assert not re.search(r"[;&|`]|\$\(", command), f"several commands count as one: {command}"
-        printed = as_user(desk, command, input=PEOPLE[0])
+        printed = at_terminal(desk, command, PEOPLE[0])
         print(f"$ {command}\n{printed}\n", flush=True)
-    assert printed.startswith("GRANTED"), printed
-    as_user(desk, f"{commands[-1]} --qty 2", input=PEOPLE[0], code=DENIED)
+    assert "GRANTED" in printed, printed
+    as_user(desk, f"{commands[-1]} - --qty 2", input=PEOPLE[0], code=DENIED)
     assert len(commands) <= COMMANDS_MAX and len(files) <= FILES_MAX
     passed(f"to the first sale: {len(commands)} commands, {len(files)} hand-written file")
 

@@ -7,7 +7,7 @@
 #   PACKAGE_MAINTAINER   the maintainer of the .deb, as `Name <address>`
 #   SOURCE_DATE_EPOCH    the time of all files (default: that of the last commit)
 set -euo pipefail
-shopt -s inherit_errexit extglob
+shopt -s inherit_errexit
 umask 022
 
 if [ $# -ne 2 ]; then
@@ -49,7 +49,7 @@ stage() {
   "$program" completions fish | put "$dir/share/fish/vendor_completions.d/quorate.fish"
   "$program" completions zsh | put "$dir/share/zsh/site-functions/_quorate"
 
-  cp -r deploy/@(programs|config|monitoring|proxies) "$dir/share/quorate"
+  cp -r deploy/{programs,config,monitoring,proxies} "$dir/share/quorate"
   rm "$dir"/share/quorate/config/*.service
   cp -r README.md CHANGELOG.md LICENSE docs "$dir/share/doc/quorate"
   chmod -R u=rwX,go=rX "$dir"

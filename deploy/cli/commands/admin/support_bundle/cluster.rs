@@ -1,4 +1,4 @@
-//! What the cluster says about itself. These calls need no role, and show no sales.
+//! What the cluster says about itself. These calls need no role, and show no person's sales.
 
 use futures_util::{
     FutureExt as _,
@@ -7,8 +7,9 @@ use futures_util::{
 use prost::Name;
 use quorate_client::{AdminClient, Rpc};
 use quorate_proto::admin::{
-    GetAdmissionRequest, GetPeppersRequest, GetStatusRequest, GetUpgradeRequest,
-    ListChangesRequest, ListOperationsRequest, ListProgramsRequest, ListSessionLimitsRequest,
+    GetActivityRequest, GetAdmissionRequest, GetPeppersRequest, GetStatusRequest,
+    GetUpgradeRequest, ListChangesRequest, ListOperationsRequest, ListProgramsRequest,
+    ListSessionLimitsRequest,
 };
 
 use super::Part;
@@ -25,6 +26,12 @@ pub(super) async fn parts(context: Result<CliContext, Failure>) -> Vec<Part> {
             "status",
             GetStatusRequest {},
             AdminClient::get_status,
+        ),
+        ask(
+            context,
+            "activity",
+            GetActivityRequest::default(),
+            AdminClient::get_activity,
         ),
         ask(
             context,

@@ -7,23 +7,22 @@ import { startDemo } from "./demo.mjs";
 
 const [folder] = process.argv.slice(2);
 
-/** Loads that overlap: seconds until the next one starts, arrivals a second, and seconds that it lasts. */
+/** Loads that overlap. Each starts `pause` seconds before the next. Where there are few people, they come again and are denied. */
 const waves = [
-  [50, 10, 600],
-  [40, 8, 600],
-  [40, 14, 110],
-  [130, 6, 600],
-  [45, 9, 600],
+  { pause: 40, rate: 5, seconds: 600, people: 10_000 },
+  { pause: 30, rate: 2, seconds: 600, people: 60 },
+  { pause: 40, rate: 3, seconds: 600, people: 10_000 },
+  { pause: 110, rate: 4, seconds: 70, people: 10_000 },
+  { pause: 85, rate: 2, seconds: 600, people: 10_000 },
 ];
 
 const demo = startDemo(["--gateways=2"]);
 const browser = await launch();
 const loads = [];
 
-/** Two units each from a small population, so that some people come twice and are denied. */
-function startLoad(rate, seconds) {
-  const people = ["--seed=1", `--first-citizen=${loads.length * 100_000}`, `--citizens=${rate * 150}`, "--qty=2"];
-  const options = ["load", `--rate=${rate}`, `--duration=${seconds}s`, "--timeout=3s", ...people];
+function startLoad({ rate, seconds, people }) {
+  const who = ["--seed=1", `--first-citizen=${loads.length * 10_000}`, `--citizens=${people}`, "--qty=2"];
+  const options = ["load", `--rate=${rate}`, `--duration=${seconds}s`, "--timeout=3s", ...who];
   loads.push(spawn(process.env.QUORATE, options, { stdio: "ignore" }));
 }
 
@@ -35,9 +34,9 @@ try {
     await page.screenshot({ path: `${folder}/${name}.png` });
     console.log(`${folder}/${name}.png`);
   };
-  for (const [pause, rate, seconds] of waves) {
-    startLoad(rate, seconds);
-    await sleep(1000 * pause);
+  for (const wave of waves) {
+    startLoad(wave);
+    await sleep(1000 * wave.pause);
   }
   await page.goto(pages.console);
   await page.getByRole("button", { name: "5 min", exact: true }).click();

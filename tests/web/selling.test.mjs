@@ -141,7 +141,7 @@ test("with one dead node we sell, with a warning and its runbook", async () => {
   demo.kill("node-3");
   sell(1);
   await says("warning", "We are selling, with a warning");
-  await opensRunbook("A node does not answer", "QuorateNodeDown");
+  await opensRunbook("A node is down", "QuorateNodeDown");
   assert.deepEqual(await barriers(page), []);
 });
 

@@ -66,7 +66,7 @@ function diskRow(node) {
     <rect width="100" height="8" /><rect class="used" width=${used} height="8" /></svg>`;
   const free = node.disk_free_bytes || used >= 0 ? words.free(gibibytes(node.disk_free_bytes)) : words.notKnown;
   return html`<tr key=${node.node_id}><th scope="row">${words.node} ${node.node_id}</th><td>${used >= 0 && bar}</td>
-    <td class="number">${used >= 0 && `${Math.round(used)}%`}<small>${free}</small></td></tr>`;
+    <td class="number">${free}<small>${used >= 0 && words.ofDisk(gibibytes(node.disk_capacity_bytes))}</small></td></tr>`;
 }
 
 /** The fullest first. */

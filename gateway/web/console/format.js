@@ -19,7 +19,7 @@ const relative = new Intl.RelativeTimeFormat(language, { style: "short" });
 export const number = (value) => (value < 10 ? tenths : whole).format(value);
 
 /** @param {number} value on an axis */
-export const shortNumber = (value) => compact.format(value);
+export const shortNumber = (value) => (value < 10_000 ? whole : compact).format(value);
 
 /** @param {number} calls in the recent seconds */
 export const perSecond = (calls) => calls / RECENT_SECONDS;

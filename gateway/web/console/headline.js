@@ -58,8 +58,8 @@ export function Problems() {
     const text = runbooks.value[runbook];
     return html`<li key=${key}>
       <p><strong class=${level}><${Sign} level=${level} /><span class="unseen">${effect}: </span>${textOf(words.problem, kind)}</strong>
-        ${detail && html` · <span lang="en">${inline(detail)}</span>`}</p>
-      ${remedy && html`<p class="soft">${words.next}: <span lang="en">${inline(remedy)}</span></p>`}
+        ${detail && html` · <span lang="en">${inline(detail)}</span>`}
+        ${remedy && html`<span class="soft next">${words.next}: <span lang="en">${inline(remedy)}</span></span>`}</p>
       ${
         runbook &&
         html`<details><summary>${words.runbook}</summary>

@@ -87,13 +87,12 @@ function ofEarlierRelease({ being_restored: isRestoring, shards }) {
 }
 
 /**
- * Addresses of the context that do not answer, unless as many gateways are reported as gone.
+ * Addresses of the context that do not answer, unless a gateway that is gone explains them.
  * @param {string[]} addresses
  * @param {Problem[]} reported
  */
 function silentAddresses(addresses, reported) {
-  const gone = reported.filter(({ kind }) => kind === "PROBLEM_KIND_GATEWAY_GONE");
-  if (addresses.length <= gone.length) return [];
+  if (addresses.length === 0 || reported.some(({ kind }) => kind === "PROBLEM_KIND_GATEWAY_GONE")) return [];
   return [problem("silentAddress", "SELLING_YES", addresses.join(", "), "QuorateGatewayDown")];
 }
 

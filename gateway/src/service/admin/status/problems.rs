@@ -1,13 +1,14 @@
 //! Whether the cluster sells, and the problems that an operator should act on, each with its runbook.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use jiff::Timestamp;
 use quorate_proto::{
     admin::{
-        GatewayState, GatewayStatus, GetStatusResponse, Health, NodeStatus, Problem,
-        ProblemKind as Kind, Selling, ShardStatus,
+        GatewayState, GatewayStatus, GetStatusResponse, Health, Problem, ProblemKind as Kind,
+        Selling, ShardStatus,
     },
+    cluster::ClusterView,
     ids::{NodeId, ShardId},
     internal::StatusResponse,
     program::{Program, WindowKind},
@@ -46,8 +47,11 @@ pub(super) fn find(evidence: &Evidence) -> Vec<Problem> {
     found.in_content(evidence);
     found.in_stopped_shards(evidence);
     found.in_calls(evidence.gateways);
-    for node in &evidence.status.nodes {
-        found.in_node(node, evidence);
+    found.in_silent_nodes(evidence.status);
+    for (id, report) in evidence.reports {
+        if let Ok(report) = report {
+            found.in_node(*id, report, evidence.map.view());
+        }
     }
     found.in_gateways(evidence.gateways);
     found.in_led_shards(evidence);
@@ -209,7 +213,7 @@ impl Found {
                 .remedy("read the error at a till");
         }
         if Duration::from_micros(calls.latency_p99_us) > limits::SLOW_CALL
-            && total >= limits::PROBLEM_CALLS_MIN
+            && calls.answered >= limits::PROBLEM_CALLS_MIN
         {
             let detail = format!(
                 "one call in a hundred takes {} ms or longer",
@@ -235,47 +239,71 @@ impl Found {
             (false, true) => Selling::Unknown,
             (false, false) => Selling::No,
         };
-        for gateway in list {
-            let (name, gone_for) = (&gateway.name, Duration::from_millis(gateway.gone_ms));
-            match gateway.state() {
-                GatewayState::NotReady => {
-                    let detail = format!("gateway {name} cannot sell: {}", gateway.detail);
-                    self.add(Kind::GatewayNotReady, "QuorateGatewayCannotSell", detail)
-                        .limits(selling);
-                }
-                GatewayState::Gone if gone_for < limits::GONE_GATEWAY_PROBLEM_TIME => {
-                    self.add(
-                        Kind::GatewayGone,
-                        "QuorateGatewayDown",
-                        format!("gateway {name} is gone"),
-                    )
-                    .remedy("start it again; if it runs, check its network");
-                }
-                _ => {}
-            }
+        let mut not_ready = BTreeMap::<&str, Vec<&str>>::new();
+        for gateway in list
+            .iter()
+            .filter(|it| it.state() == GatewayState::NotReady)
+        {
+            not_ready
+                .entry(&gateway.detail)
+                .or_default()
+                .push(&gateway.name);
+        }
+        for (why, names) in not_ready {
+            let detail = format!("no sales at {}: {why}", listed(names));
+            self.add(Kind::GatewayNotReady, "QuorateGatewayCannotSell", detail)
+                .limits(selling);
+        }
+        let mut gone = list
+            .iter()
+            .filter(|it| {
+                it.state() == GatewayState::Gone
+                    && Duration::from_millis(it.gone_ms) < limits::GONE_GATEWAY_PROBLEM_TIME
+            })
+            .peekable();
+        if gone.peek().is_some() {
+            let detail = format!(
+                "no node has contact with {}",
+                listed(gone.map(|it| &*it.name))
+            );
+            self.add(Kind::GatewayGone, "QuorateGatewayDown", detail)
+                .remedy("start the gateway again; if it runs, check its network");
         }
     }
 
-    fn in_node(&mut self, node: &NodeStatus, Evidence { map, reports, .. }: &Evidence) {
-        let (id, view) = (NodeId(node.node_id), map.view());
-        let name = format!("node {}", node.node_id);
-        let Some(Ok(report)) = reports.get(&id) else {
-            // One that was drained may be switched off.
-            if !node.drained || node.replicas > 0 {
-                let detail = format!(
-                    "{name} at {} does not answer: {}",
-                    node.address, node.detail
-                );
-                self.add(Kind::NodeSilent, "QuorateNodeDown", detail).remedy(format!(
-                    "start it again, and stop no other node; if its disk is lost, run `quorate admin node replace {}`",
-                    node.node_id
-                ));
+    fn in_silent_nodes(&mut self, status: &GetStatusResponse) {
+        let silent = status
+            .nodes
+            .iter()
+            .filter(|node| node.health() == Health::Unknown);
+        // One that was drained may be switched off.
+        let silent: Vec<_> = silent
+            .filter(|node| !node.drained || node.replicas > 0)
+            .collect();
+        let remedy = match silent[..] {
+            [] => return,
+            // A new disk cannot join a shard without a majority.
+            _ if !status.shards_without_leader.is_empty() => {
+                "start each with its own disk".to_owned()
             }
-            return;
+            [node] => format!(
+                "start it, and stop no other node; if its machine is lost, run `quorate admin node replace {}`",
+                node.node_id
+            ),
+            _ => "start them, and stop no other node".to_owned(),
         };
+        let names = silent
+            .iter()
+            .map(|node| format!("node {} ({})", node.node_id, node.address));
+        let detail = format!("no answer from {}", listed(names));
+        self.add(Kind::NodeSilent, "QuorateNodeDown", detail)
+            .remedy(remedy);
+    }
+
+    fn in_node(&mut self, id: NodeId, report: &StatusResponse, view: &ClusterView) {
         let mut add = |kind, runbook, detail: &str| {
             if !detail.is_empty() {
-                self.add(kind, runbook, format!("{name}: {detail}"));
+                self.add(kind, runbook, format!("node {}: {detail}", id.get()));
             }
         };
         let (kind, runbook) = fault_of(report);
@@ -371,12 +399,19 @@ fn remedy_for(shards: &[&ShardStatus]) -> String {
     let mut nodes: Vec<u64> = lost.map(|replica| replica.node_id).collect();
     nodes.sort_unstable();
     nodes.dedup();
-    let nodes: Vec<_> = nodes.iter().map(|node| format!("node {node}")).collect();
     if nodes.is_empty() {
         return "wait a few seconds for an election, then check the network between the nodes"
             .to_owned();
     }
-    format!("bring back {}", nodes.join(", "))
+    format!(
+        "bring back {}",
+        listed(nodes.iter().map(|node| format!("node {node}")))
+    )
+}
+
+fn listed(names: impl IntoIterator<Item = impl Into<String>>) -> String {
+    let names: Vec<String> = names.into_iter().map(Into::into).collect();
+    names.join(", ")
 }
 
 #[cfg(test)]

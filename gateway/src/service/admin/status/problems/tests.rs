@@ -84,7 +84,7 @@ fn each_fault_is_a_problem_and_decides_whether_we_sell() {
         (
             |it| (1..=2).for_each(|node| it.kill(node)),
             No,
-            &[ShardWithoutLeader, NodeSilent, NodeSilent],
+            &[ShardWithoutLeader, NodeSilent],
         ),
         (
             |it| (1..=3).for_each(|node| it.kill(node)),
@@ -169,4 +169,14 @@ fn a_lost_shard_says_how_many_people_cannot_buy() {
         problems[0].detail,
         "no leader for 1 of 2 shards: about 50% of people cannot buy"
     );
+}
+
+#[test]
+fn a_node_is_to_be_replaced_only_while_its_shards_have_a_majority() {
+    let advises_it =
+        |problems: Vec<Problem>| problems.iter().any(|it| it.remedy.contains("node replace"));
+    assert!(advises_it(problems_after(|it| it.kill(3))));
+    assert!(!advises_it(problems_after(
+        |it| (1..=2).for_each(|node| it.kill(node))
+    )));
 }

@@ -42,7 +42,7 @@ function salesNow() {
 function latency() {
   const { recent } = overview.value.status;
   if (!recent) return UNKNOWN;
-  if (recent.latency_p99_us === 0) return ["–", words.noCalls];
+  if (recent.answered === 0) return ["–", words.noCalls];
   return [milliseconds(recent.latency_p99_us), words.median(milliseconds(recent.latency_p50_us))];
 }
 
@@ -96,12 +96,12 @@ export function Figures() {
 }
 
 /**
- * Milliseconds for a latency, otherwise calls a minute.
+ * Milliseconds for a latency, otherwise calls a minute. Calls that all fail at once have no latency to show.
  * @param {Step} step
  * @param {string} name
  */
 function valueIn({ calls, observed_ms: observed }, name) {
-  if (name.startsWith("latency")) return calls[name] > 0 ? calls[name] / 1000 : null;
+  if (name.startsWith("latency")) return calls.answered > 0 ? calls[name] / 1000 : null;
   return observed < OBSERVED_MS_MIN ? null : (60_000 * calls[name]) / observed;
 }
 

@@ -1,6 +1,6 @@
 //! A node that is not what the cluster knows, because of its disk or its address, costs no ration and no shard.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, fs, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use quorate_client::{SaleRequest, new_request_id};
@@ -113,6 +113,34 @@ fn a_clone_stops_and_leaves_the_original_its_address() {
         assert!(names_the_cause, "{log}");
         cluster.await_own_address(1).await?;
         cluster.await_whole().await?;
+        assert_eq!(sell(cluster, &people, 1).await?, people.len());
+        Ok(())
+    });
+}
+
+#[test]
+fn an_empty_machine_waits_while_a_shard_needs_the_node_that_it_would_replace() {
+    with_cluster(options(), async |cluster| {
+        let people = citizen_of_each_shard(cluster, 0).await?;
+        cluster.node(1).freeze()?;
+        let env = cluster.env.clone();
+        cluster.node(1).frozen(&env, TIME_MAX).await?;
+        let mut empty = cluster.clone_node(1)?;
+        cluster.node(1).thaw()?;
+        fs::remove_dir_all(cluster.path("clone/data"))?;
+
+        cluster.node(3).kill();
+        let is_reported =
+            async |status: &GetStatusResponse| status.nodes[2].detail.contains("unresponsive");
+        cluster
+            .await_status("node 3 is unresponsive", is_reported)
+            .await?;
+        empty.start(&[])?;
+        let waits = async |_: &GetStatusResponse| empty.log().contains("which a shard needs");
+        cluster
+            .await_status("the empty machine waits", waits)
+            .await?;
+        cluster.await_own_address(1).await?;
         assert_eq!(sell(cluster, &people, 1).await?, people.len());
         Ok(())
     });

@@ -5,7 +5,7 @@
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use quorate_proto::cluster::NodeInfo;
+use quorate_proto::cluster::{ClusterView, NodeInfo};
 use quorate_proto::ids::{ClusterVersion, NodeId};
 use quorate_proto::internal::NodeProcess;
 
@@ -19,6 +19,8 @@ pub(super) enum Found {
     This,
     /// Another process with a copy of this disk, at this node's address or at the one in the view.
     Copy { address: String },
+    /// The machine that this one is to replace, at the address in the view, while a shard needs it for its majority.
+    Needed { address: String },
     /// A process with another disk.
     OtherDisk,
     /// Nothing.
@@ -33,8 +35,17 @@ pub(super) async fn check(node: &NodeInfo, round: usize, system: &System) -> Fou
     let listed = view.as_ref().and_then(|map| map.node(node.id));
     if let Some(listed) = listed.filter(|listed| listed.address != node.address) {
         let found = system.identify(node.id, listed.address.clone()).await;
-        if let copy @ Found::Copy { .. } = judge(found, &listed.address, system) {
-            return copy;
+        let is_needed = || {
+            view.as_ref()
+                .is_some_and(|map| is_needed(listed, node, map.view()))
+        };
+        match judge(found, &listed.address, system) {
+            copy @ Found::Copy { .. } => return copy,
+            Found::OtherDisk if is_needed() => {
+                let address = listed.address.clone();
+                return Found::Needed { address };
+            }
+            _ => {}
         }
     }
     let found = ask_witnesses(&node.address, round, system).await;
@@ -45,6 +56,20 @@ pub(super) async fn check(node: &NodeInfo, round: usize, system: &System) -> Fou
         return judge(found, &node.address, system);
     }
     found
+}
+
+/// Whether a shard would lose its majority if the new disk of `node` took the place of the `listed` one.
+fn is_needed(listed: &NodeInfo, node: &NodeInfo, view: &ClusterView) -> bool {
+    let is_new =
+        listed.incarnation != node.incarnation && !view.is_absent_disk(node.id, node.incarnation);
+    let is_left = |other: NodeId| other != node.id && !view.unresponsive.contains(&other);
+    let mut hosted = view
+        .shards
+        .iter()
+        .filter(|info| info.replica_on(node.id).is_some());
+    is_new
+        && hosted
+            .any(|info| !info.has_majority(is_left) || info.refilling_elsewhere(node.id).is_some())
 }
 
 /// The first process that a witness finds, or else why they find none.

@@ -89,7 +89,7 @@ impl Registration<'_> {
             let may_register = match &found {
                 Found::This => true,
                 Found::Nothing { .. } | Found::NoWitness => is_listed && !self.is_correction,
-                Found::Copy { .. } | Found::OtherDisk => false,
+                Found::Copy { .. } | Found::Needed { .. } | Found::OtherDisk => false,
             };
             self.report_address(&found);
             if may_register && registered.is_none() {
@@ -129,6 +129,13 @@ impl Registration<'_> {
             Found::This => None,
             Found::Nothing { why } => Some(why.as_str()),
             Found::OtherDisk => Some("another machine answers there in this node's name"),
+            Found::Needed { address } => {
+                return self.report(format!(
+                    "node {} is running at {address} with its data, which a shard needs because another replica is missing; this \
+                     machine takes its place only when that is back. To add a node, use `quorate admin node add`",
+                    self.node.id
+                ));
+            }
             Found::Copy { .. } | Found::NoWitness => return,
         };
         let fault = why.map(|why| {

@@ -12,6 +12,7 @@ use quorate_link::{
     trace::Tracer,
 };
 use tokio::{net::TcpListener, sync::oneshot};
+use tracing::field::display;
 
 use crate::{
     GatewayError,
@@ -164,7 +165,14 @@ async fn run_until(
         public: public_address,
         metrics: metrics_address,
     };
-    tracing::info!(name = config.name, ?listening, "gateway listening");
+    tracing::info!(
+        name = config.name,
+        terminals = listening.terminals.map(display),
+        tills = listening.tills.map(display),
+        public = listening.public.map(display),
+        metrics = listening.metrics.map(display),
+        "gateway listening"
+    );
     // The receiver may be gone.
     let _ = ready.send(listening);
     let shutdown = shutdown.map(move |()| readiness.stop()).shared();

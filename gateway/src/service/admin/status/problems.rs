@@ -172,10 +172,14 @@ impl Found {
                 && count.saturating_mul(100)
                     >= total.saturating_mul(limits::PROBLEM_CALLS_PERCENT_MIN)
         };
+        // The few calls that fail may all be those of the lost shards' people.
+        let mut known = self.0.iter();
+        let lost_shards = known.find(|it| it.kind() == Kind::ShardWithoutLeader);
+        let worst = lost_shards.map_or(Selling::No, Problem::selling);
         // Checks may get their answers although every sale fails.
         let selling =
             if calls.sales == 0 && calls.failed.saturating_add(calls.rejected) >= total / 3 {
-                Selling::No
+                worst
             } else {
                 Selling::Partly
             };
@@ -191,7 +195,7 @@ impl Found {
                 gateways.failures_in_a_row
             );
             self.add(Kind::CallsFailing, "QuorateSalesFailing", detail)
-                .limits(Selling::No)
+                .limits(worst)
                 .remedy("try a check at a till, or with `quorate check`");
         }
         if are_many(calls.rejected) {

@@ -172,6 +172,15 @@ fn a_lost_shard_says_how_many_people_cannot_buy() {
 }
 
 #[test]
+fn calls_that_fail_beside_a_lost_shard_do_not_mean_that_nobody_can_buy() {
+    let problems = problems_after(|it| {
+        replica(&mut it.reports, 1, 2).is_leader = false;
+        it.gateways.failures_in_a_row = 3;
+    });
+    assert_eq!(selling(&problems), Selling::Partly);
+}
+
+#[test]
 fn a_node_is_to_be_replaced_only_while_its_shards_have_a_majority() {
     let advises_it =
         |problems: Vec<Problem>| problems.iter().any(|it| it.remedy.contains("node replace"));

@@ -131,6 +131,9 @@ impl Failure {
                 "is the clock of this machine right? If so, the gateway needs a new certificate"
                     .to_owned()
             }
+            (None, None) if outage.message.contains("it is revoked") => {
+                "`quorate pki issue` makes one".to_owned()
+            }
             (None, None) => "is the cluster running, and is this the right context?".to_owned(),
             (Some(_), None) => "try again".to_owned(),
         })

@@ -12,11 +12,16 @@ use serde_json::Value;
 
 use crate::PROGRAM;
 
+/// Without it, root would check as the user of an installed package.
+fn user() -> anyhow::Result<String> {
+    let id = Command::new("id").arg("-u").output()?.stdout;
+    Ok(String::from_utf8(id)?.trim().to_owned())
+}
+
 /// The findings for one configuration, each as `check verdict: detail`.
 fn doctor(cluster: &Cluster, code: i32, config: &str) -> anyhow::Result<String> {
-    let user = String::from_utf8(Command::new("id").arg("-u").output()?.stdout)?;
     let config = cluster.path(config).display().to_string();
-    let arguments = ["doctor", "--user", user.trim(), "--config", &config];
+    let arguments = ["doctor", "--user", &user()?, "--config", &config];
     let report = cluster.cli().run(code, &arguments)?;
     let findings = report["processes"][0]["findings"]
         .as_array()
@@ -54,6 +59,18 @@ fn the_doctor_passes_a_sound_process_and_names_each_mistake() {
         cluster.node(1).kill();
         let found = doctor(cluster, 0, "node-2/node.toml")?;
         ensure!(found.contains("no node listens there yet"), "{found}");
+        let both = ["node-1/node.toml", "gateway-1/gateway.toml"]
+            .map(|it| cluster.path(it).display().to_string());
+        let arguments = [
+            "doctor",
+            "--user",
+            &user()?,
+            "--config",
+            &both[0],
+            "--config",
+            &both[1],
+        ];
+        cluster.cli().run(0, &arguments)?;
         let squatter = TcpListener::bind(cluster.node_listens_at(1))?;
         let found = doctor(cluster, 6, "node-1/node.toml")?;
         ensure!(found.contains("ports failed: `listen`"), "{found}");

@@ -10,9 +10,9 @@ use std::{
 
 use super::{Check, Finding, Verdict};
 
-/// The ports of the processes that were examined. They stay taken, so that a second use of one fails.
+/// The addresses of the processes that were examined, of which no other may use one.
 #[derive(Default)]
-pub(super) struct Ports(Vec<TcpListener>);
+pub(super) struct Ports(Vec<SocketAddr>);
 
 impl Ports {
     /// `listeners`: keys of the file `config`, with their values.
@@ -25,11 +25,14 @@ impl Ports {
             let detail = format!("process {process} runs with this configuration, and has them");
             return vec![Check::Ports.found(Verdict::Ok, detail)];
         }
+        // Only during this check: a gateway's seed may be among them.
+        let mut taken: Vec<TcpListener> = self.0.iter().flat_map(TcpListener::bind).collect();
         let listeners = listeners.iter();
         let listeners = listeners.filter_map(|(key, address)| Some((key, (*address)?)));
         let bind = |(key, address)| match TcpListener::bind(address) {
             Ok(listener) => {
-                self.0.push(listener);
+                taken.push(listener);
+                self.0.push(address);
                 Check::Ports.found(Verdict::Ok, format!("{address} is free"))
             }
             Err(error) => {

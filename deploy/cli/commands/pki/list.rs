@@ -108,7 +108,9 @@ pub(super) fn as_table(certificates: &[Listed]) -> String {
             it.holder.replace(char::is_control, " "),
             it.expires_at.strftime("%Y-%m-%d").to_string(),
             it.state.to_owned(),
-            it.file.clone().unwrap_or_else(|| "-".to_owned()),
+            it.file
+                .clone()
+                .unwrap_or_else(|| "none here: renewed, or kept elsewhere".to_owned()),
         ]
     });
     table(["holder", "expires", "state", "file"], &[], rows)

@@ -12,7 +12,6 @@ use quorate_link::{
     trace::Tracer,
 };
 use tokio::{net::TcpListener, sync::oneshot};
-use tracing::field::display;
 
 use crate::{
     GatewayError,

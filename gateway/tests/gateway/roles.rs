@@ -81,7 +81,7 @@ fn denied(result: &Result<(), Status>) -> Option<ErrorReason> {
 }
 
 /// Methods for every operator: they show no sales and change nothing. They are not in the audit log.
-const FOR_ALL_OPERATORS: [&str; 10] = [
+const FOR_ALL_OPERATORS: [&str; 11] = [
     "GetActivity",
     "GetAdmission",
     "GetPeppers",
@@ -91,6 +91,7 @@ const FOR_ALL_OPERATORS: [&str; 10] = [
     "ListOperations",
     "ListPrograms",
     "ListSessionLimits",
+    "ListSites",
     "Verify",
 ];
 
@@ -116,6 +117,11 @@ async fn an_operator_needs_a_role_and_leaves_an_entry() {
             }
         }
         let audited = cluster.node(1).audited();
+        // It is for a cluster that has no audit log yet.
+        if method == "FoundCluster" {
+            assert_eq!((&*admitted, audited.len()), (&["cluster"][..], before));
+            continue;
+        }
         let (refusals, entries): (Vec<_>, Vec<_>) = audited[before..]
             .iter()
             .partition(|it| it.action == "refused");

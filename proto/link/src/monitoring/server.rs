@@ -34,7 +34,6 @@ use crate::{
 
 const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 const PROMETHEUS_TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
-const PLAIN: &str = "text/plain; charset=utf-8";
 
 /// A node or a gateway. No method may wait for a disk or for the network.
 pub trait Monitored: Send + Sync + 'static {
@@ -123,7 +122,11 @@ async fn serve_connection(socket: TcpStream, process: &dyn Monitored) {
 }
 
 fn respond(request: &Request<Incoming>, process: &dyn Monitored) -> Response<String> {
-    let plain = |status, text: &str| response(status, PLAIN, format!("{text}\n"));
+    let plain = |status, text: &str| {
+        let mut response = Response::new(format!("{text}\n"));
+        *response.status_mut() = status;
+        response
+    };
     let reads = matches!(*request.method(), Method::GET | Method::HEAD);
     // HAProxy probes with OPTIONS by default.
     let probes = reads || request.method() == Method::OPTIONS;
@@ -149,15 +152,14 @@ fn respond(request: &Request<Incoming>, process: &dyn Monitored) -> Response<Str
 fn metrics(page: &Page, headers: &HeaderMap) -> Response<String> {
     let accepted = headers.get(ACCEPT).and_then(|it| it.to_str().ok());
     if accepted.is_some_and(|it| it.contains("text/plain") && !it.contains("openmetrics")) {
-        response(StatusCode::OK, PROMETHEUS_TEXT, page.prometheus_text())
+        typed(PROMETHEUS_TEXT, page.prometheus_text())
     } else {
-        response(StatusCode::OK, OPENMETRICS, page.openmetrics())
+        typed(OPENMETRICS, page.openmetrics())
     }
 }
 
-fn response(status: StatusCode, content_type: &'static str, body: String) -> Response<String> {
+fn typed(content_type: &'static str, body: String) -> Response<String> {
     let mut response = Response::new(body);
-    *response.status_mut() = status;
     let content_type = HeaderValue::from_static(content_type);
     response.headers_mut().insert(CONTENT_TYPE, content_type);
     response

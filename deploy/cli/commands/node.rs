@@ -60,14 +60,15 @@ pub(crate) async fn run(args: NodeArgs, output: Output, env: Env) -> Result<Exit
     if let Err(few) = process::raise_open_files(OPEN_FILES) {
         tracing::warn!("{few}; it stops if the database cannot open a table");
     }
-    log_resources(&config.storage);
-    let (node_id, listen) = (config.node_id, config.listen);
+    let (node_id, listen, caches) = (config.node_id, config.listen, config.storage);
     let (ready, is_ready) = oneshot::channel();
     let announcement = async {
         // The node failed before it was ready: `run` returns the error.
         let Ok(()) = is_ready.await else {
             return Ok(());
         };
+        // A start that fails prints only its error.
+        log_resources(&caches);
         // Not earlier: the node has to open its own statistics first.
         process::hide_memory(args.parent)?;
         let line = json!({

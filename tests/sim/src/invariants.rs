@@ -214,6 +214,35 @@ impl Invariants {
         committed.answered(&*self.shared.disks, members, shard, index, term, found);
     }
 
+    /// Notes that a row on the disk of a node is about to be damaged. What the node has acknowledged of it may still be on its way.
+    pub fn disk_damaged(&self, node: ProcessId, disk: u64) {
+        let mut state = self.lock();
+        for (shard, replica) in state.identity.on(node, disk) {
+            let held = self.held(
+                state.acknowledged.held(shard, replica),
+                node,
+                shard,
+                replica,
+            );
+            state
+                .members
+                .entry(shard)
+                .or_default()
+                .damaged(replica, held);
+        }
+    }
+
+    /// The last entry that a replica has synced. A leader counts its own sync without sending an acknowledgement.
+    fn held(&self, acknowledged: u64, node: ProcessId, shard: ShardId, replica: u64) -> u64 {
+        let (disks, mut held) = (&self.shared.disks, acknowledged);
+        while disks.has(node, shard, replica)
+            && disks.entry(node, shard, held + 1) != OnDisk::Missing
+        {
+            held += 1;
+        }
+        held
+    }
+
     /// Notes that a node gets another disk: a new one, or one that it had before. Call it while it still has the last one.
     pub fn disk_replaced(&self, node: ProcessId, disk: u64) {
         let mut state = self.lock();
@@ -224,14 +253,7 @@ impl Invariants {
             ..
         } = &mut *state;
         for (shard, replica) in identity.lost(node, disk) {
-            let disks = &self.shared.disks;
-            let mut held = acknowledged.held(shard, replica);
-            // A leader counts its own sync without sending an acknowledgement.
-            while disks.has(node, shard, replica)
-                && disks.entry(node, shard, held + 1) != OnDisk::Missing
-            {
-                held += 1;
-            }
+            let held = self.held(acknowledged.held(shard, replica), node, shard, replica);
             members.entry(shard).or_default().lost(replica, held);
         }
         for (shard, replica) in identity.on(node, disk) {

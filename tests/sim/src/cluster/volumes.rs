@@ -34,6 +34,14 @@ impl Cluster {
         }
     }
 
+    /// Flips a bit in the row that `choice` selects, on the disk of a node that is down.
+    pub fn damage_disk(&self, process: ProcessId, choice: u64) {
+        if let Some(node) = self.lock().nodes.get(&process) {
+            self.parts.invariants.disk_damaged(process, node.disk);
+        }
+        self.disk(process).flip_bit(choice);
+    }
+
     /// Gives a node that is down an empty disk. In half of the cases it is started as a founder from then on.
     pub fn replace_disk(&self, process: ProcessId) {
         self.unmount_volume(process);

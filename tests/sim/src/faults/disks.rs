@@ -73,7 +73,7 @@ impl FaultInjector {
         if is_damaged {
             self.cluster.hold_restarts(victim, true);
             self.cluster.stop(victim, StopKind::PowerCut).await;
-            self.cluster.disk(victim).flip_bit(fault.choice);
+            self.cluster.damage_disk(victim, fault.choice);
             self.cluster.start(victim).await;
             self.env.sleep(fault.lasts).await;
         }

@@ -26,6 +26,8 @@ pub(super) struct Members {
     nodes: BTreeMap<u64, ProcessId>,
     /// Replicas on lost disks, and the index up to which they had their log. They count until they are replaced.
     lost: BTreeMap<u64, u64>,
+    /// Replicas on damaged disks, and the index up to which they had their log before.
+    damaged: BTreeMap<u64, u64>,
 }
 
 impl Members {
@@ -62,6 +64,11 @@ impl Members {
         self.lost.entry(replica).or_insert(held);
     }
 
+    /// Notes that the disk of a replica was damaged, which had its log up to this index.
+    pub(super) fn damaged(&mut self, replica: u64, held: u64) {
+        self.damaged.insert(replica, held);
+    }
+
     /// Notes that the disk of a replica is in its node again.
     pub(super) fn returned(&mut self, replica: u64) {
         self.lost.remove(&replica);
@@ -87,6 +94,13 @@ impl Members {
         index: u64,
         term: Option<u64>,
     ) -> bool {
+        if self
+            .damaged
+            .get(&replica)
+            .is_some_and(|held| index <= *held)
+        {
+            return true;
+        }
         if let Some(held) = self.lost.get(&replica) {
             return index <= *held;
         }

@@ -166,6 +166,7 @@ pub(crate) fn site_sale(listed: ListedSale, in_full: bool) -> v1::SiteSale {
         kind: v1::SaleKind::from(sale.kind).into(),
         voided_at: sale.voided_at_ms.map(timestamp),
         over_by: if in_full { sale.over_by } else { 0 },
+        program: sale.program.to_string(),
     }
 }
 

@@ -339,7 +339,10 @@ mod tests {
 
     #[test]
     fn an_invalid_id_is_reported_by_field() {
-        let status = invalid_id("citizen", NationalIdError::KoreanLength);
+        let status = invalid_id(
+            "citizen",
+            quorate_proto::national_id::IdFault::KoreanLength.into(),
+        );
         assert_eq!(reason_of(&status), Some(ErrorReason::InvalidCitizenId));
         let field = metadata_of(&status, METADATA_FIELD);
         assert_eq!(field.as_deref(), Some("citizen.number"));

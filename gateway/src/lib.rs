@@ -36,6 +36,7 @@ mod quota;
 mod readiness;
 mod retry;
 mod route;
+mod rule_periods;
 mod run;
 pub mod seams;
 mod service;

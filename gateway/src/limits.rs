@@ -117,6 +117,10 @@ pub(crate) const SLIP_PAUSE: Duration = Duration::from_millis(100);
 
 // Look-ups of people.
 
+/// Days for which a terminal gets the rules in advance. Slips of a longer outage are recorded too, but the terminal no longer knows
+/// whose day it is.
+pub(crate) const RULE_DAYS: usize = 14;
+
 /// People that a device may look up without selling to them, on average. A busy shop serves one customer in ten seconds
 /// or so, and serves most of those whom it looks up.
 pub const LOOKUPS_PER_MINUTE_DEFAULT: u32 = 60;

@@ -5,17 +5,15 @@ pub(crate) mod sites;
 pub(crate) mod slip;
 pub(crate) mod stock;
 
-use std::ops::Range;
-
 use quorate_proto::{
-    ids::{DeviceId, ProductId, ProgramId, RequestId, SiteCode, TextError},
+    ids::{ClusterVersion, DeviceId, ProductId, ProgramId, RequestId, SiteCode, TextError},
     program::Program,
     sale::{Goods, contract::GoodsError},
     shard_map::ShardMap,
     status::ErrorReason,
+    text::{self, find_id},
 };
 use tonic::Status;
-use unicode_width::UnicodeWidthChar as _;
 
 use crate::errors;
 
@@ -58,18 +56,18 @@ pub(crate) fn program<'m>(map: &'m ShardMap, id: &str) -> Result<&'m Program, St
 }
 
 /// The program that is meant where none is named.
-pub(crate) fn first_program(map: &ShardMap) -> Result<&Program, Status> {
-    map.programs().first().ok_or_else(|| {
+pub(crate) fn default_program(map: &ShardMap) -> Result<&Program, Status> {
+    map.view().default_program().ok_or_else(|| {
         let message = "there is no program yet; an operator has to add one";
         errors::plain(ErrorReason::UnknownProgram, message)
     })
 }
 
-/// A product of any program; if none is named, the first one of the first program.
+/// A product of any program; if none is named, the first one of the default program.
 pub(crate) fn product(map: &ShardMap, text: &str) -> Result<ProductId, Status> {
-    let first = first_program(map)?;
+    let default = default_program(map)?;
     if text.is_empty() {
-        return Ok(first.first_product());
+        return Ok(default.first_product());
     }
     let product = ProductId::parse(text)
         .map_err(|error| errors::invalid("product", format!("a product's id {error}")))?;
@@ -79,30 +77,32 @@ pub(crate) fn product(map: &ShardMap, text: &str) -> Result<ProductId, Status> {
     }
 }
 
-/// Checks that a text is one line of at most `bytes_max` bytes, without a national ID. It may be empty.
-pub(crate) fn line(field: &str, text: &str, bytes_max: usize) -> Result<(), Status> {
-    let must = if text.len() > bytes_max {
-        format!("must not be longer than {bytes_max} bytes")
-    } else if text.chars().any(char::is_control) {
-        "must not contain control characters".to_owned()
-    } else if find_id(text).is_some() {
-        "must not contain a number that looks like a national ID".to_owned()
-    } else {
-        return Ok(());
-    };
-    Err(errors::invalid(field, format!("{} {must}", named(field))))
+/// Refuses what the cluster cannot do before its upgrade to `needed` is finished.
+pub(crate) fn require_version(
+    map: &ShardMap,
+    needed: ClusterVersion,
+    field: &str,
+) -> Result<(), Status> {
+    let version = map.view().cluster_version;
+    if version < needed {
+        let why = format!(
+            "this needs cluster version {needed}, and the cluster is at {version}: an operator must finish the upgrade"
+        );
+        return Err(errors::invalid(field, why));
+    }
+    Ok(())
+}
+
+/// A text as it is stored, if it passes [`text::line`]. It may be empty.
+pub(crate) fn line(field: &str, text: &str, bytes_max: usize) -> Result<String, Status> {
+    let line = text::line(text, bytes_max);
+    line.map_err(|fault| errors::invalid(field, format!("{} {fault}", named(field))))
 }
 
 /// As [`line`], but the text must not be blank.
-pub(crate) fn required_line(field: &str, text: &str, bytes_max: usize) -> Result<(), Status> {
-    line(field, text, bytes_max)?;
-    match text.trim().is_empty() {
-        true => Err(errors::invalid(
-            field,
-            format!("{} is required", named(field)),
-        )),
-        false => Ok(()),
-    }
+pub(crate) fn required_line(field: &str, text: &str, bytes_max: usize) -> Result<String, Status> {
+    let line = text::required_line(text, bytes_max);
+    line.map_err(|fault| errors::invalid(field, format!("{} {fault}", named(field))))
 }
 
 /// Hides what looks like a national ID in a text that is recorded before it is checked.
@@ -125,43 +125,6 @@ where
         true => id,
         false => Id::try_from("hidden-id").expect("ids may have letters and hyphens"),
     }
-}
-
-/// The first bytes of a text that have the shape of a Korean or Taiwanese ID: scanners type into any field that is open.
-fn find_id(text: &str) -> Option<Range<usize>> {
-    // `0` is a digit of any script, `A` a letter, and `-` any other character.
-    const IDS: [&str; 5] = [
-        "000000-0000000",
-        "000000---0000000",
-        "00-00-00-0000000",
-        "0000000000000",
-        "A000000000-",
-    ];
-    // Most texts end here, without an allocation.
-    text.find(char::is_numeric)?;
-    let visible = text.char_indices().filter(|(_, it)| it.width() != Some(0));
-    let (starts, characters): (Vec<usize>, Vec<char>) = visible.unzip();
-    let words = characters.split(|it| !it.is_ascii_alphabetic() && !it.is_numeric());
-    let shapes = words.flat_map(|word| {
-        // The end of a UUID, ring positions and digests can have many digits in a row.
-        let is_hash = (word.len() == 12 || word.len().is_multiple_of(16))
-            && word.iter().all(char::is_ascii_hexdigit);
-        let shape = move |it: &char| {
-            if it.is_numeric() && !is_hash {
-                '0'
-            } else {
-                'A'
-            }
-        };
-        word.iter().map(shape).chain(['-'])
-    });
-    let shape: String = shapes.collect();
-    let byte_at = |index: usize| starts.get(index).copied().unwrap_or(text.len());
-    let found = IDS.iter().filter_map(|id| {
-        let start = shape.find(id)?;
-        Some(byte_at(start)..byte_at(start + id.trim_end_matches('-').len()))
-    });
-    found.min_by_key(|id| id.start)
 }
 
 /// A field in words: "the case number" for `case_number`, "the name" for `sites[3].name`.
@@ -205,7 +168,11 @@ mod tests {
             "000\u{200b}101-900\u{fe0f}0001",
             "00-01-01-9000001",
         ];
-        for id in korean.into_iter().chain(["A100000000", "a100000000"]) {
+        for id in
+            korean
+                .into_iter()
+                .chain(["A100000000", "a100000000", "Ａ100000000", "AC00000003"])
+        {
             for text in [
                 "[ID]",
                 "customer [ID] called",
@@ -217,7 +184,7 @@ mod tests {
                 assert_eq!(without_ids(&reason), text);
             }
         }
-        let harmless = "person 0001019000001abc, sale 0190a000-0000-7000-8000-abc100000000, call 010-0000-0000";
+        let harmless = "person 0001019000001abc, sale 0190a000-0000-7000-8000-abc100000000, call 010-0000-0000, case AC00000001";
         assert_eq!(without_ids(harmless), harmless);
     }
 }

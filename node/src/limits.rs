@@ -230,6 +230,15 @@ pub(crate) const BATCHES_IN_FLIGHT_MAX: usize = 2;
 /// Queries answered with one linearizable read.
 pub(crate) const QUERY_BATCH_MAX: usize = 512;
 
+/// How long a leader sums up denied checks before it proposes the counts. This much is lost if it fails.
+pub(crate) const CHECK_COUNT_DELAY: Duration = Duration::from_secs(10);
+
+/// Rows of such counts, by region and type of site, at which it proposes them at once. They fit easily in one log entry.
+pub(crate) const CHECK_COUNT_ROWS: usize = 256;
+
+/// How long a report waits for these counts to be applied. Checks of the same shard wait with it.
+pub(crate) const CHECK_COUNT_WAIT_MAX: Duration = Duration::from_millis(500);
+
 /// How long a leader may take to confirm its leadership.
 pub(crate) const LINEARIZE_TIMEOUT: Duration = Duration::from_secs(2);
 

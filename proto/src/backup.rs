@@ -9,6 +9,7 @@ use crate::{
     counts::ShardTotals,
     deferred::Deferred,
     encoding::added_list,
+    ids::ProgramId,
     pepper::Peppers,
     program::Program,
 };
@@ -105,6 +106,9 @@ pub struct ClusterSettings {
     /// See [`ClusterView::deferred`].
     #[cbor(n(4), with = "added_list", has_nil)]
     pub deferred: Vec<Deferred>,
+    /// See [`ClusterView::chosen_default`].
+    #[n(5)]
+    pub chosen_default: Option<ProgramId>,
 }
 
 impl From<&ClusterView> for ClusterSettings {
@@ -116,6 +120,7 @@ impl From<&ClusterView> for ClusterSettings {
             approval_required: view.approval_required,
             peppers: view.peppers,
             deferred: view.deferred.clone(),
+            chosen_default: view.chosen_default,
         }
     }
 }

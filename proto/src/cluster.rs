@@ -11,7 +11,7 @@ use crate::{
     command::Split,
     deferred::Deferred,
     encoding::added_list,
-    ids::{ClusterVersion, Epoch, FoundingId, NodeId, ReplicaId, ShardId, SiteType},
+    ids::{ClusterVersion, Epoch, FoundingId, NodeId, ProgramId, ReplicaId, ShardId, SiteType},
     operation::Operation,
     pepper::Peppers,
     program::Program,
@@ -48,7 +48,7 @@ pub struct ClusterView {
     /// Whether a second operator must approve each [`ProtectedChange`].
     #[n(7)]
     pub approval_required: bool,
-    /// By number; at most one for each program, and one more.
+    /// By number; at most one for each program and each setting.
     #[n(8)]
     pub pending_changes: Vec<PendingChange>,
     /// By number: those that are under way, and the last ones that have ended.
@@ -87,6 +87,9 @@ pub struct ClusterView {
     /// Writes that wait for their shards, oldest first. Gateways are sent only the revocations.
     #[cbor(n(20), with = "added_list", has_nil)]
     pub deferred: Vec<Deferred>,
+    /// See [`Self::default_program`]. `None` until a program is added or chosen in [`ClusterVersion::THIRD`].
+    #[n(21)]
+    pub chosen_default: Option<ProgramId>,
 }
 
 /// A replica on a disk that its node has started without. If the disk returns, the replica has its place again.
@@ -126,6 +129,14 @@ pub struct VersionOfView {
 }
 
 impl ClusterView {
+    /// The program that is meant where none is named; `None`: there is no program. Until one is chosen, it is the first by id.
+    #[must_use]
+    pub fn default_program(&self) -> Option<&Program> {
+        let is_chosen = |program: &&Program| Some(program.id()) == self.chosen_default;
+        let chosen = self.programs.iter().find(is_chosen);
+        chosen.or(self.programs.first())
+    }
+
     /// Whether a replica on this node has yet to get its data or its vote. Until then, the disk that it replaces may be needed.
     #[must_use]
     pub fn is_refilling(&self, node: NodeId) -> bool {

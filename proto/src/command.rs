@@ -9,6 +9,7 @@ use minicbor::{Decode, Encode};
 use crate::{
     audit::OperatorAction,
     backup::{Restore, RestoreStep, StoredRow},
+    counts::DeniedChecks,
     encoding::{DecodeError, field},
     ids::{CitizenKey, DeviceId, Epoch, ProgramId, RequestId, RingPosition, ShardId, SiteCode},
     limits,
@@ -18,7 +19,7 @@ use crate::{
     ring::RingRange,
     sale::{Claims, Correction, SaleRequest, VoidBy},
     site::{RevocationOrder, SiteProfile},
-    stock::{DeliveredRow, StockChange, StockChangeKind},
+    stock::{DeliveredRow, StockAdjustment, StockChange, StockChangeKind},
 };
 
 pub use from_gateway::GatewayCommand;
@@ -165,6 +166,9 @@ pub enum CommandBody {
     /// Gives the upper part of the range to a new shard.
     #[n(24)]
     Split(#[n(0)] Split),
+    /// Adds the checks that the leader has denied lately to the counts for reports.
+    #[n(25)]
+    CountChecks(#[n(0)] DeniedChecks),
 }
 
 /// Gives the upper part of a shard's range to a new shard with replicas on the same nodes.
@@ -470,8 +474,9 @@ fn check_change(change: &StockChangeKind) -> Result<(), DecodeError> {
         StockChangeKind::Received(_, 0) => {
             Err(DecodeError::invalid("quantity", "must be 1 or more"))
         }
-        StockChangeKind::Adjusted(_, adjustment)
-            if !(1..=limits::STOCK_QUANTITY_MAX).contains(&adjustment.delta.unsigned_abs()) =>
+        StockChangeKind::Adjusted(_, StockAdjustment { delta, .. })
+        | StockChangeKind::HeldChanged(_, delta)
+            if !(1..=limits::STOCK_QUANTITY_MAX).contains(&delta.unsigned_abs()) =>
         {
             let why = format!(
                 "must not be 0 or beyond {} units",

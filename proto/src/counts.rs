@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use minicbor::{Decode, Encode};
 
 use crate::{
-    ids::{ProductId, RuleId, ShardId, SiteCode, SiteKey, SiteType},
+    ids::{ProductId, ProgramId, RuleId, ShardId, SiteCode, SiteKey, SiteType},
     program::Program,
     sale::{DenialReason, Sale, SaleKind},
     site::Region,
@@ -79,12 +79,15 @@ pub struct DayCounts {
     /// Units of them.
     #[n(6)]
     pub voided_units: u64,
-    /// Denied sales.
+    /// Denied sales, and people whom a check turned away.
     #[n(7)]
     pub denials: ReasonCounts,
     /// Recorded sales and slips whose ID has a wrong check digit.
     #[n(8)]
     pub id_mismatches: u64,
+    /// Of the denials, those of checks; `None`: there were none.
+    #[n(9)]
+    pub denied_checks: Option<u64>,
 }
 
 impl DayCounts {
@@ -121,6 +124,9 @@ impl DayCounts {
         self.voided_units += more.voided_units;
         self.denials.add(&more.denials);
         self.id_mismatches += more.id_mismatches;
+        if let Some(checks) = more.denied_checks {
+            *self.denied_checks.get_or_insert(0) += checks;
+        }
     }
 }
 
@@ -138,10 +144,10 @@ pub struct DayKey {
     pub region: Region,
 }
 
-/// What a shadow rule would have decided about the sales that were decided online while it was in shadow.
+/// What a shadow rule would have decided about the online sales and the denied checks while it was in shadow.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct ShadowCounts {
-    /// Sales decided.
+    /// Sales and checks decided.
     #[n(0)]
     pub evaluated: u64,
     /// Granted, but it would have denied them.
@@ -153,6 +159,16 @@ pub struct ShadowCounts {
 }
 
 impl ShadowCounts {
+    /// Counts one decision: why the rule in force denied it, and why the shadow rule would have.
+    pub fn add_decision(&mut self, denied: Option<DenialReason>, in_shadow: Option<DenialReason>) {
+        self.evaluated += 1;
+        match (denied, in_shadow) {
+            (None, Some(reason)) => self.would_deny.add_one(reason),
+            (Some(_), None) => self.would_grant += 1,
+            (None, None) | (Some(_), Some(_)) => {}
+        }
+    }
+
     /// Adds other counts.
     pub fn add(&mut self, more: &Self) {
         self.evaluated += more.evaluated;
@@ -170,6 +186,17 @@ pub struct ShadowRow {
     /// Since the rule was added.
     #[n(1)]
     pub counts: ShadowCounts,
+}
+
+/// People whom checks turned away, summed up. Nothing in it names a person or a site.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct DeniedChecks {
+    /// Why they were turned away.
+    #[n(0)]
+    pub days: BTreeMap<(ProgramId, DayKey), ReasonCounts>,
+    /// What the shadow rules would have decided.
+    #[n(1)]
+    pub shadows: BTreeMap<(ProgramId, RuleId), ShadowCounts>,
 }
 
 /// Units sold at one site.

@@ -5,7 +5,8 @@
 //! - Vocabulary, each defined once with its encoding: [`sale`], [`site`], [`stock`], [`program`], [`command`],
 //!   [`outcome`], [`query`], [`counts`], [`cluster`], [`operation`], [`deferred`]; [`encoding`] says how it is stored and
 //!   sent.
-//! - [`id_scheme`], the schemes of national IDs; [`audit`], the log of what operators did; [`backup`]; [`version`], the
+//! - [`id_scheme`], the schemes of national IDs, and [`national_id`], how their numbers are read; [`text`], the check of
+//!   what people write; [`audit`], the log of what operators did; [`backup`]; [`version`], the
 //!   cluster versions that a build supports; [`activity`], the calls that gateways count.
 //! - [`ids`], the hash [`ring`] and the [`shard_map`]; the signed bytes of a [`slip`]; the error table in [`status`];
 //!   texts for a [`spreadsheet`].
@@ -27,6 +28,7 @@ pub mod encoding;
 pub mod id_scheme;
 pub mod ids;
 pub mod limits;
+pub mod national_id;
 pub mod operation;
 pub mod outcome;
 pub mod pepper;
@@ -41,6 +43,7 @@ pub mod slip;
 pub mod spreadsheet;
 pub mod status;
 pub mod stock;
+pub mod text;
 pub mod time;
 pub mod version;
 

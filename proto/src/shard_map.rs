@@ -63,6 +63,14 @@ impl ShardMap {
         &self.view.programs
     }
 
+    /// All programs: the default, then the others by id.
+    pub fn programs_default_first(&self) -> impl Iterator<Item = &Program> {
+        let default = self.view.default_program();
+        let is_other = move |it: &&Program| Some(it.id()) != default.map(Program::id);
+        let others = self.programs().iter().filter(is_other);
+        default.into_iter().chain(others)
+    }
+
     /// The program with this id.
     #[must_use]
     pub fn program(&self, id: &ProgramId) -> Option<&Program> {

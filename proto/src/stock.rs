@@ -113,6 +113,9 @@ pub enum StockChangeKind {
     /// A line for the public; empty removes it.
     #[n(4)]
     Notice(#[cbor(n(0), decode_with = "field::text::<_, {limits::STOCK_TEXT_BYTES_MAX}>")] String),
+    /// More or fewer units are reserved by number tickets: not 0. The result stays within 0 and the largest quantity.
+    #[n(5)]
+    HeldChanged(#[n(0)] ProductId, #[n(1)] i32),
 }
 
 impl StockChangeKind {
@@ -123,6 +126,7 @@ impl StockChangeKind {
             Self::Received(product, _)
             | Self::Adjusted(product, _)
             | Self::Held(product, _)
+            | Self::HeldChanged(product, _)
             | Self::SalesStopped(product, _) => Some(*product),
             Self::Notice(_) => None,
         }

@@ -48,6 +48,7 @@ impl Raw {
         let list = ListSalesRequest {
             citizen: Some(citizen(&citizens::number(CITIZEN))),
             program: RATION.to_owned(),
+            for_paper_list: false,
         };
         Ok(self
             .ration()

@@ -78,6 +78,7 @@ async fn refusals(
     let list = v1::ListSalesRequest {
         citizen: person(),
         program: program(),
+        for_paper_list: false,
     };
     let receive = v1::ReceiveStockRequest {
         request_id: id(),

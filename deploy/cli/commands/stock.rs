@@ -259,6 +259,7 @@ async fn sales(
 ) -> Result<Exit, Failure> {
     let request = ListSiteSalesRequest {
         date: date.map_or_else(String::new, |date| date.to_string()),
+        program: String::new(),
     };
     let method = StockClient::list_site_sales;
     let terminal = context.terminal()?;

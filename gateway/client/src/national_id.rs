@@ -5,15 +5,12 @@
 
 use std::fmt;
 
-use jiff::{Timestamp, civil::Date, tz::Offset};
 use quorate_proto::{
     id_scheme::{IdScheme, VOUCHER_CHARACTERS},
+    national_id::{self, IdFault, Reading},
     v1,
 };
 use zeroize::Zeroizing;
-
-/// Korea's clock, hours ahead of UTC.
-const KOREA_UTC_OFFSET_HOURS: i8 = 9;
 
 /// A national ID. Cannot be printed; wiped when dropped.
 #[derive(Clone)]
@@ -26,13 +23,13 @@ pub struct NationalId {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum IdShapeError {
     /// Too short or too long.
-    #[error("the number has {digits} digits, with or without a hyphen after the sixth")]
+    #[error("the number must have {digits} characters, not counting spaces and hyphens")]
     Length {
         /// How many it must have.
         digits: usize,
     },
-    /// Something other than digits.
-    #[error("the number may hold digits only, and a hyphen after the sixth")]
+    /// A letter in place of a digit, or the like.
+    #[error("the number has a character that does not belong there")]
     Character,
     /// The calendar has no such day.
     #[error("the first seven digits name an impossible date of birth")]
@@ -55,13 +52,15 @@ impl NationalId {
     /// The scheme of Korean resident registration numbers.
     pub const KR_RRN: &'static str = "KR-RRN";
 
-    /// A number as written on the card.
+    /// A number as it was typed or scanned. It is [normalized](national_id::normalize) if its scheme is known here.
     #[must_use]
     pub fn new(scheme: impl Into<String>, number: impl Into<String>) -> Self {
-        Self {
-            scheme: scheme.into(),
-            number: Zeroizing::new(number.into()),
-        }
+        let (scheme, typed) = (scheme.into(), Zeroizing::new(number.into()));
+        let number = match scheme.parse::<IdScheme>() {
+            Ok(_) => national_id::normalize(&typed),
+            Err(_) => typed,
+        };
+        Self { scheme, number }
     }
 
     pub(crate) fn scheme(&self) -> &str {
@@ -99,15 +98,36 @@ impl NationalId {
     /// # Errors
     /// See [`IdShapeError`].
     pub fn check_shape(&self, now_ms: i64) -> Result<(), IdShapeError> {
-        let number = self.number().as_bytes();
-        if number.is_empty() {
+        self.read(now_ms).map(drop)
+    }
+
+    /// What the number says at this instant (Unix milliseconds): the year of birth, the last digit, and whether the check digit
+    /// fits. `None`: the scheme is not known here.
+    ///
+    /// # Errors
+    /// See [`IdShapeError`].
+    pub fn read(&self, now_ms: i64) -> Result<Option<Reading>, IdShapeError> {
+        if self.number.is_empty() {
             return Err(IdShapeError::Empty);
         }
-        match self.scheme() {
-            Self::KR_RRN => korean(number, now_ms),
-            scheme if scheme == IdScheme::Voucher.name() => voucher(number),
-            _ => Ok(()),
-        }
+        let Ok(scheme) = self.scheme.parse() else {
+            return Ok(None);
+        };
+        let reading = national_id::read(scheme, &self.number, now_ms);
+        reading.map(Some).map_err(|fault| match fault {
+            IdFault::KoreanLength => IdShapeError::Length {
+                digits: national_id::KOREAN_DIGITS,
+            },
+            IdFault::TaiwaneseShape if self.number.len() != national_id::TAIWANESE_CHARACTERS => {
+                IdShapeError::Length {
+                    digits: national_id::TAIWANESE_CHARACTERS,
+                }
+            }
+            IdFault::KoreanCharacter | IdFault::TaiwaneseShape => IdShapeError::Character,
+            IdFault::ImpossibleDate => IdShapeError::ImpossibleDate,
+            IdFault::FutureDate => IdShapeError::FutureDate,
+            IdFault::VoucherShape => IdShapeError::Voucher,
+        })
     }
 }
 
@@ -116,49 +136,6 @@ impl fmt::Debug for NationalId {
         f.debug_struct("NationalId")
             .field("scheme", &self.scheme)
             .finish_non_exhaustive()
-    }
-}
-
-fn voucher(number: &[u8]) -> Result<(), IdShapeError> {
-    let characters = || number.iter().filter(|byte| **byte != b'-');
-    let fits =
-        characters().all(u8::is_ascii_alphanumeric) && characters().count() == VOUCHER_CHARACTERS;
-    fits.then_some(()).ok_or(IdShapeError::Voucher)
-}
-
-fn korean(number: &[u8], now_ms: i64) -> Result<(), IdShapeError> {
-    const DIGITS: usize = 13;
-    let digit = |at: usize| {
-        let byte = match number.len() {
-            DIGITS => number.get(at),
-            _ => number.get(if at < 6 { at } else { at + 1 }),
-        };
-        byte.filter(|byte| byte.is_ascii_digit())
-            .map(|byte| i16::from(byte - b'0'))
-            .ok_or(IdShapeError::Character)
-    };
-    match number.len() {
-        DIGITS => {}
-        14 if number[6] == b'-' => {}
-        14 => return Err(IdShapeError::Character),
-        _ => return Err(IdShapeError::Length { digits: DIGITS }),
-    }
-    for at in 0..DIGITS {
-        digit(at)?;
-    }
-    let pair = |at: usize| Ok::<i16, IdShapeError>(digit(at)? * 10 + digit(at + 1)?);
-    let century = match digit(6)? {
-        9 | 0 => 1800,
-        1 | 2 | 5 | 6 => 1900,
-        _ => 2000,
-    };
-    let birth = Date::new(century + pair(0)?, pair(2)? as i8, pair(4)? as i8)
-        .map_err(|_| IdShapeError::ImpossibleDate)?;
-    let now = Timestamp::from_millisecond(now_ms).unwrap_or(Timestamp::UNIX_EPOCH);
-    let today = Offset::constant(KOREA_UTC_OFFSET_HOURS).to_datetime(now);
-    match birth > today.date() {
-        true => Err(IdShapeError::FutureDate),
-        false => Ok(()),
     }
 }
 
@@ -186,9 +163,9 @@ mod tests {
             ("200315-3000000", Ok(())),
             ("000229-3000000", Ok(())),
             ("", Err(E::Empty)),
-            ("900101-123456", Err(E::Character)),
+            ("900101-123456", Err(E::Length { digits: 13 })),
             ("90010112345", Err(E::Length { digits: 13 })),
-            ("9001011-234568", Err(E::Character)),
+            ("900101 – 1234568\r", Ok(())),
             ("900101-12345x8", Err(E::Character)),
             ("901301-1234568", Err(E::ImpossibleDate)),
             ("000229-1000000", Err(E::ImpossibleDate)),
@@ -207,7 +184,9 @@ mod tests {
             let id = NationalId::new("VOUCHER", number);
             assert_eq!(id.check_shape(NOW), expected, "{number}");
         }
-        let other = NationalId::new("TW-NID", "A1");
+        let short = NationalId::new("TW-NID", "A1").check_shape(NOW);
+        assert_eq!(short, Err(E::Length { digits: 10 }));
+        let other = NationalId::new("JP-MYNUMBER", "A1");
         assert_eq!(other.check_shape(NOW), Ok(()));
     }
 }

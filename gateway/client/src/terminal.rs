@@ -175,6 +175,7 @@ impl Terminal {
         time_limit: Duration,
     ) -> Result<v1::ListSalesResponse, ReadError> {
         let request = v1::ListSalesRequest {
+            for_paper_list: false,
             citizen: Some(citizen.to_message()),
             program: program.to_string(),
         };

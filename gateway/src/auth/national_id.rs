@@ -1,23 +1,22 @@
 //! National IDs: parsed, turned into a key, and overwritten.
 //!
 //! [`NationalId`] is the only type that contains an ID. It cannot be printed, copied or serialized, and its memory and
-//! the text it was parsed from are overwritten when it is dropped. No error repeats any part of the ID. Each scheme has
-//! a module, which parses its format and derives the [`Claims`] that rules may use.
+//! the text it was parsed from are overwritten when it is dropped. No error repeats any part of the ID. [`national_id`] reads
+//! the numbers; vouchers also need the gateways' keys.
 
-mod korea;
-mod taiwan;
 mod voucher;
 
 use hmac::Mac as _;
 use quorate_proto::{
     id_scheme::{IdScheme, UnknownIdScheme},
     ids::CitizenKey,
+    national_id::{self, IdFault},
     sale::Claims,
 };
 use zeroize::Zeroizing;
 
 use super::mac::{self, KeyedMac};
-pub use korea::check_digit as korean_check_digit;
+pub use national_id::korean_check_digit;
 pub(crate) use voucher::Vouchers;
 
 /// A well-formed national ID.
@@ -27,9 +26,7 @@ pub(crate) struct NationalId {
     canonical: Zeroizing<Vec<u8>>,
     /// What rules may use.
     pub(crate) claims: Claims,
-    /// Whether the check digit is right, where the scheme has one. A mismatch is a reason to read the card again, not
-    /// to refuse the sale: Korean numbers issued since October 2020 have no check digit and cannot be distinguished
-    /// from older ones.
+    /// See [`national_id::Reading::check_digit_fits`].
     pub(crate) checksum_matches: bool,
 }
 
@@ -40,24 +37,9 @@ pub(crate) enum NationalIdError {
     /// Not supported.
     #[error(transparent)]
     Scheme(UnknownIdScheme),
-    /// Not 13 characters, or 14 with the hyphen.
-    #[error("the number must have 13 digits, with or without a hyphen after the sixth")]
-    KoreanLength,
-    /// A character is not a digit, or the hyphen is elsewhere.
-    #[error("the number may hold digits only, and a hyphen after the sixth")]
-    KoreanCharacter,
-    /// There is no such date.
-    #[error("the number's first seven digits name an impossible date of birth")]
-    ImpossibleDate,
-    /// The date of birth is later than today in Korea.
-    #[error("the number's first seven digits name a date of birth in the future")]
-    FutureDate,
-    /// Another shape.
-    #[error("the number must be one letter and nine digits")]
-    TaiwaneseShape,
-    /// Another shape.
-    #[error("a voucher has 20 letters and digits, with or without hyphens")]
-    VoucherShape,
+    /// Not a number of its scheme.
+    #[error(transparent)]
+    Number(#[from] IdFault),
     /// Another shape, at a gateway without voucher keys.
     #[error("a voucher has 6 to 32 letters and digits")]
     UnsignedVoucherShape,
@@ -77,7 +59,7 @@ impl NationalIdError {
 }
 
 impl NationalId {
-    /// Parses an ID as it is printed on the card. The text is overwritten when this returns.
+    /// Parses an ID as it was typed. The text is overwritten when this returns.
     ///
     /// # Errors
     /// Names the problem and never repeats the ID.
@@ -87,11 +69,18 @@ impl NationalId {
         now_unix_ms: i64,
         vouchers: &Vouchers,
     ) -> Result<NationalId, NationalIdError> {
-        match scheme.parse().map_err(NationalIdError::Scheme)? {
-            IdScheme::KrRrn => korea::parse(number.as_bytes(), now_unix_ms),
-            IdScheme::TwNid => taiwan::parse(number.as_bytes()),
-            IdScheme::Voucher => vouchers.parse(number.as_bytes()),
+        let scheme = scheme.parse().map_err(NationalIdError::Scheme)?;
+        let number = national_id::normalize(&number);
+        if scheme == IdScheme::Voucher {
+            return vouchers.parse(number.as_bytes());
         }
+        let reading = national_id::read(scheme, &number, now_unix_ms)?;
+        Ok(NationalId {
+            scheme,
+            canonical: Zeroizing::new(number.as_bytes().to_vec()),
+            claims: reading.claims,
+            checksum_matches: reading.check_digit_fits,
+        })
     }
 }
 
@@ -164,7 +153,10 @@ mod tests {
         let unknown = NationalIdError::Scheme(UnknownIdScheme);
         assert_eq!(foreign.err(), Some(unknown));
         assert_eq!(unknown.field(), "scheme");
-        assert_eq!(NationalIdError::FutureDate.field(), "number");
+        assert_eq!(
+            NationalIdError::Number(IdFault::FutureDate).field(),
+            "number"
+        );
     }
 
     #[test]
@@ -174,6 +166,7 @@ mod tests {
         };
         let one = key(7, "KR-RRN", "9001011234568");
         assert_eq!(one, key(7, "KR-RRN", "900101-1234568"));
+        assert_eq!(one, key(7, "KR-RRN", " ９００１０１ – 1234568\r"));
         assert_ne!(one, key(7, "KR-RRN", "900101-1234567"));
         assert_ne!(one, key(8, "KR-RRN", "900101-1234568"));
 

@@ -29,11 +29,11 @@ fn profile(index: usize, site: admin::Site) -> Result<SiteProfile, Status> {
         .map_err(|error| wrong("code", format!("a site's code {error}")))?;
     let site_type =
         SiteType::parse(&site.site_type).map_err(|error| wrong("site_type", error.to_string()))?;
-    required_line(&path("name"), &site.name, limits::SITE_NAME_BYTES_MAX)?;
-    required_line(&path("address"), &site.address, SITE_TEXT_BYTES_MAX)?;
+    let name = required_line(&path("name"), &site.name, limits::SITE_NAME_BYTES_MAX)?;
+    let address = required_line(&path("address"), &site.address, SITE_TEXT_BYTES_MAX)?;
     // It may be empty: some real addresses name no province.
-    line(&path("region"), &site.region, REGION_BYTES_MAX)?;
-    let region = Region::new(&site.region).expect("its length was checked");
+    let region = line(&path("region"), &site.region, REGION_BYTES_MAX)?;
+    let region = Region::new(&region).expect("its length was checked");
     let coordinates = match (site.latitude, site.longitude) {
         (None, None) => None,
         (Some(latitude), Some(longitude)) => {
@@ -52,8 +52,8 @@ fn profile(index: usize, site: admin::Site) -> Result<SiteProfile, Status> {
     };
     Ok(SiteProfile {
         code,
-        name: site.name,
-        address: site.address,
+        name,
+        address,
         site_type,
         region,
         coordinates,

@@ -2,17 +2,20 @@
 
 use jiff::tz::TimeZone;
 use quorate_proto::{
-    ids::RequestId,
+    ids::{ClusterVersion, RequestId},
     limits::{STOCK_QUANTITY_MAX, STOCK_TEXT_BYTES_MAX},
     query::TimeRange,
     shard_map::ShardMap,
     status::ErrorReason,
     stock::{AdjustmentReason, StockAdjustment, StockChangeKind},
-    v1::{AdjustStockRequest, ReceiveStockRequest, SetHeldRequest, SetNoticeRequest},
+    v1::{
+        AdjustStockRequest, ChangeHeldRequest, ReceiveStockRequest, SetHeldRequest,
+        SetNoticeRequest,
+    },
 };
 use tonic::Status;
 
-use super::{dates, line, product, request_id};
+use super::{dates, line, product, request_id, require_version};
 use crate::errors;
 
 pub(crate) fn received(
@@ -41,10 +44,7 @@ pub(crate) fn adjusted(
 ) -> Result<(RequestId, StockChangeKind), Status> {
     let request_id = request_id("request_id", &message.request_id)?;
     let product = product(map, &message.product)?;
-    if !(1..=STOCK_QUANTITY_MAX).contains(&message.delta.unsigned_abs()) {
-        let text = "the change must be -1,000,000 to 1,000,000 and not 0";
-        return Err(errors::invalid("delta", text));
-    }
+    let delta = delta(message.delta)?;
     let reason = u32::try_from(message.reason).ok();
     let reason = reason
         .and_then(AdjustmentReason::from_number)
@@ -52,15 +52,15 @@ pub(crate) fn adjusted(
             let text = "a reason is required: counted, damaged, returned, transferred or other";
             errors::invalid("reason", text)
         })?;
-    line("note", &message.note, STOCK_TEXT_BYTES_MAX)?;
-    if reason == AdjustmentReason::Other && message.note.trim().is_empty() {
+    let note = line("note", &message.note, STOCK_TEXT_BYTES_MAX)?;
+    if reason == AdjustmentReason::Other && note.trim().is_empty() {
         let text = "a note is required where the reason is OTHER";
         return Err(errors::invalid("note", text));
     }
     let adjustment = StockAdjustment {
-        delta: message.delta,
+        delta,
         reason,
-        note: message.note,
+        note,
     };
     Ok((request_id, StockChangeKind::Adjusted(product, adjustment)))
 }
@@ -77,6 +77,25 @@ pub(crate) fn held(
     Ok((request_id, StockChangeKind::Held(product, message.held)))
 }
 
+pub(crate) fn held_changed(
+    message: ChangeHeldRequest,
+    map: &ShardMap,
+) -> Result<(RequestId, StockChangeKind), Status> {
+    let request_id = request_id("request_id", &message.request_id)?;
+    let product = product(map, &message.product)?;
+    let change = StockChangeKind::HeldChanged(product, delta(message.delta)?);
+    require_version(map, ClusterVersion::THIRD, "delta")?;
+    Ok((request_id, change))
+}
+
+fn delta(units: i32) -> Result<i32, Status> {
+    if !(1..=STOCK_QUANTITY_MAX).contains(&units.unsigned_abs()) {
+        let text = "the change must be -1,000,000 to 1,000,000 and not 0";
+        return Err(errors::invalid("delta", text));
+    }
+    Ok(units)
+}
+
 pub(crate) fn stopped(
     id: &str,
     product_id: &str,
@@ -90,17 +109,8 @@ pub(crate) fn stopped(
 
 pub(crate) fn notice(message: SetNoticeRequest) -> Result<(RequestId, StockChangeKind), Status> {
     let request_id = request_id("request_id", &message.request_id)?;
-    line("notice", &message.notice, STOCK_TEXT_BYTES_MAX)?;
-    if message.notice.contains(sets_direction) {
-        let why = "the notice must not contain characters that set the direction of text";
-        return Err(errors::invalid("notice", why));
-    }
-    Ok((request_id, StockChangeKind::Notice(message.notice)))
-}
-
-/// Unicode's embeddings, overrides and isolates. They can reverse what an app shows after the notice.
-fn sets_direction(character: char) -> bool {
-    matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+    let notice = line("notice", &message.notice, STOCK_TEXT_BYTES_MAX)?;
+    Ok((request_id, StockChangeKind::Notice(notice)))
 }
 
 /// The first instant of a day and that of the next, Unix milliseconds. Only the sales of today and yesterday, by the

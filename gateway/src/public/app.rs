@@ -51,8 +51,8 @@ impl App {
     /// How stock is shown if a request names no product; `None`: there is no program yet.
     pub(super) fn shown(&self) -> Option<Shown> {
         let view = self.directory.view()?;
-        let first = || view.programs().first().map(Program::first_product);
-        self.shown_as(self.product.or_else(first)?)
+        let default = || view.view().default_program().map(Program::first_product);
+        self.shown_as(self.product.or_else(default)?)
     }
 
     /// How this product's stock is shown; `None`: no program has it.
@@ -72,7 +72,7 @@ impl App {
     /// Every product and its name.
     pub(super) fn products(&self) -> Vec<(ProductId, String)> {
         let view = self.directory.view();
-        let programs = view.iter().flat_map(|view| view.programs());
+        let programs = view.iter().flat_map(|view| view.programs_default_first());
         let products = programs.flat_map(|program| match program.products() {
             [] => vec![(program.first_product(), program.id().to_string())],
             products => {
@@ -89,7 +89,7 @@ impl App {
 
     fn with_program<T>(&self, product: ProductId, read: impl FnOnce(&Program) -> T) -> Option<T> {
         let view = self.directory.view()?;
-        let mut programs = view.programs().iter();
+        let mut programs = view.programs_default_first();
         programs
             .find(|program| program.has_product(product))
             .map(read)

@@ -52,8 +52,9 @@ use quorate_proto::{
         RequireApprovalRequest, RequireApprovalResponse, RestoreBackupRequest,
         RestoreBackupResponse, RetirePepperRequest, RetirePepperResponse, ReviewLargeSaleRequest,
         ReviewLargeSaleResponse, RevokeDeviceRequest, RevokeDeviceResponse, SetClockBackRequest,
-        SetClockBackResponse, StartOperationRequest, StartOperationResponse, SuspendSiteRequest,
-        SuspendSiteResponse, VerifyRequest, VerifyResponse, admin_server::Admin,
+        SetClockBackResponse, SetDefaultProgramRequest, SetDefaultProgramResponse,
+        StartOperationRequest, StartOperationResponse, SuspendSiteRequest, SuspendSiteResponse,
+        VerifyRequest, VerifyResponse, admin_server::Admin,
     },
     admin::{FoundClusterRequest, FoundClusterResponse},
     audit::{OperatorAction, POSITION, pseudonym},
@@ -357,6 +358,19 @@ impl Admin for Services {
             .await?;
         changes::discard(&self.shared, number, admitted.deadline).await?;
         Ok(Response::new(DiscardChangeResponse {}))
+    }
+
+    async fn set_default_program(
+        &self,
+        request: Request<SetDefaultProgramRequest>,
+    ) -> Result<Response<SetDefaultProgramResponse>, Status> {
+        let call = self
+            .admit(&request, &permissions::SET_DEFAULT_PROGRAM)
+            .await?;
+        let id = &request.get_ref().program;
+        let admitted = call.record(&self.shared, &format!("program {id}")).await?;
+        let response = program::set_default(&self.shared, id, &admitted).await?;
+        Ok(Response::new(response))
     }
 
     async fn require_approval(

@@ -17,7 +17,9 @@ use quorate_proto::{
 use tonic::{Request, Response, Status};
 
 use super::Services;
-use crate::{answers, auth::take_id, dispatch::Answered, errors, parse, quota::LookupKind};
+use crate::{
+    answers, auth::take_id, dispatch::Answered, errors, parse, quota::LookupKind, rule_periods,
+};
 
 #[tonic::async_trait]
 impl Ration for Services {
@@ -189,6 +191,24 @@ impl Ration for Services {
             incomplete: !sales.answer.next.is_empty(),
             position: Some(sales.position),
             warnings: person.warnings.into_iter().map(i32::from).collect(),
+        }))
+    }
+
+    async fn get_rules(
+        &self,
+        request: Request<v1::GetRulesRequest>,
+    ) -> Result<Response<v1::GetRulesResponse>, Status> {
+        let shared = &*self.shared;
+        let call = shared.terminal_call(&request).await?;
+        let site = call.session.site;
+        let map = shared.shard_map(call.deadline).await?;
+        let program = parse::program(&map, &request.get_ref().program)?;
+        // Only shards know the time of the ledger.
+        let found = super::stock::find(shared, site.code, call.deadline).await?;
+        let now_ms = found.answer.now_ms;
+        Ok(Response::new(v1::GetRulesResponse {
+            periods: rule_periods::from_today(program, site.site_type, now_ms),
+            read_at: Some(timestamp(now_ms)),
         }))
     }
 

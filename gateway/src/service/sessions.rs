@@ -180,7 +180,7 @@ fn proxy_grounds(program: &Program) -> Vec<String> {
 impl Shared {
     fn programs(&self) -> Vec<ProgramSummary> {
         let map = self.shards.directory.view();
-        let programs = map.iter().flat_map(|map| map.programs());
+        let programs = map.iter().flat_map(|map| map.programs_default_first());
         let product = |product: &Product| ProductSummary {
             id: product.id.to_string(),
             name: product.name.clone(),

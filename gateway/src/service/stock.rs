@@ -14,9 +14,10 @@ use quorate_proto::{
     shard_map::ShardMap,
     stock::{ListedSale, StockChange, StockChangeKind},
     v1::{
-        AdjustStockRequest, GetStockRequest, GetStockResponse, ListSiteSalesRequest,
-        ListSiteSalesResponse, ReceiveStockRequest, ResumeSalesRequest, SetHeldRequest,
-        SetNoticeRequest, SetNoticeResponse, StockResponse, StopSalesRequest, stock_server::Stock,
+        AdjustStockRequest, ChangeHeldRequest, GetStockRequest, GetStockResponse,
+        ListSiteSalesRequest, ListSiteSalesResponse, ReceiveStockRequest, ResumeSalesRequest,
+        SetHeldRequest, SetNoticeRequest, SetNoticeResponse, StockResponse, StopSalesRequest,
+        stock_server::Stock,
     },
 };
 use tonic::{Request, Response, Status};
@@ -62,7 +63,7 @@ impl Services {
 }
 
 /// The site as its shard knows it now.
-async fn find(
+pub(super) async fn find(
     shared: &Shared,
     site_code: SiteCode,
     deadline: Duration,
@@ -92,6 +93,14 @@ impl Stock for Services {
         request: Request<SetHeldRequest>,
     ) -> Result<Response<StockResponse>, Status> {
         self.change_product(request, parse::stock::held).await
+    }
+
+    async fn change_held(
+        &self,
+        request: Request<ChangeHeldRequest>,
+    ) -> Result<Response<StockResponse>, Status> {
+        self.change_product(request, parse::stock::held_changed)
+            .await
     }
 
     async fn stop_sales(
@@ -149,7 +158,10 @@ impl Stock for Services {
         let place = shared.admission.admit_list(&session)?;
         let site_code = session.site.code;
         let map = shared.shard_map(deadline).await?;
-        let zone = parse::first_program(&map)?.zone();
+        let zone = match request.get_ref().program.as_str() {
+            "" => parse::default_program(&map)?.zone(),
+            id => parse::program(&map, id)?.zone(),
+        };
         let found = find(&shared, site_code, deadline).await?.answer;
         if found.site.is_none() {
             return Err(errors::site_unknown());

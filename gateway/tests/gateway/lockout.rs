@@ -147,6 +147,7 @@ async fn refusals(cluster: &TestCluster, token: &str) -> Vec<Option<ErrorReason>
         call!(ration.list_sales(ListSalesRequest {
             citizen: citizen(CITIZEN),
             program: "mask".into(),
+            for_paper_list: false,
         })),
         call!(ration.wait_for_capacity(WaitForCapacityRequest {})),
         call!(stock.receive_stock(ReceiveStockRequest {

@@ -101,6 +101,7 @@ async fn a_device_that_looks_up_too_many_people_is_refused_until_later() {
     let request = terminal.request(ListSalesRequest {
         citizen: check().citizen,
         program: "mask".into(),
+        for_paper_list: false,
     });
     let status = terminal.client.list_sales(request).await.unwrap_err();
     assert!(is_refused(&status), "{status:?}");

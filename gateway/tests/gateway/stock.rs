@@ -301,7 +301,10 @@ async fn sales_of_a_day_are_streamed_page_by_page() {
         ("2020-03-11", MIDNIGHT_MS),
         ("2020-03-10", MIDNIGHT_MS - DAY_MS),
     ] {
-        let list = ListSiteSalesRequest { date: date.into() };
+        let list = ListSiteSalesRequest {
+            date: date.into(),
+            program: String::new(),
+        };
         let request = terminal.request(list);
         let answers = terminal.client.list_site_sales(request).await.unwrap();
         let mut answers = answers.into_inner();
@@ -326,7 +329,10 @@ async fn sales_of_a_day_are_streamed_page_by_page() {
         assert_eq!((*sold, page.rows_max), (day, 500), "{date}");
     }
     for date in ["2020-03-09", "2020-03-12", "today"] {
-        let list = ListSiteSalesRequest { date: date.into() };
+        let list = ListSiteSalesRequest {
+            date: date.into(),
+            program: String::new(),
+        };
         let request = terminal.request(list);
         let status = terminal.client.list_site_sales(request).await.unwrap_err();
         assert_eq!(reason_of(&status), Some(ErrorReason::InvalidField));

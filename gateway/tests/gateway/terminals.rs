@@ -79,6 +79,7 @@ async fn terminals_sell_check_void_and_list() {
     let list = ListSalesRequest {
         citizen: citizen(CITIZEN),
         program: "mask".into(),
+        for_paper_list: false,
     };
     let request = terminal.request(list);
     let response = terminal.client.list_sales(request).await.unwrap();

@@ -11,6 +11,7 @@ mod answer;
 mod audit;
 mod batch;
 mod calendar;
+mod check_counter;
 mod clock;
 mod decide;
 mod deliver;
@@ -40,12 +41,13 @@ mod void;
 
 pub use answer::Answerer;
 pub use batch::apply_batch;
+pub use check_counter::CheckCounter;
 pub use deliver::outbox_rows;
 pub use explain::{Explanation, Situation, explain};
 pub use import::citizen_rows;
 pub use record::{
-    CitizenRecord, ClockCorrection, CountedSession, DayUnits, Denial, OlderSales, RestoredBackup,
-    RevokedKey, ShardFacts, SiteSessions, StockJournal, UnconfirmedSlip, Watermark,
+    CitizenRecord, ClockCorrection, CountedSession, DayUnits, Denial, EarlyVoid, OlderSales,
+    RestoredBackup, RevokedKey, ShardFacts, SiteSessions, StockJournal, UnconfirmedSlip, Watermark,
 };
 pub use rows::{facts, program_versions, programs};
 pub use sites::{site_keys, site_state};

@@ -49,6 +49,13 @@ pub const DAY_COUNTS_KEPT_DAYS: i64 = 400;
 /// rarely denied this often in five weeks, and the record is read and written with every sale.
 pub const DENIALS_KEPT_MAX: usize = 64;
 
+/// Voids that arrived before their sale, kept in one record; then the oldest is dropped. A sale is delayed by seconds at most.
+pub const EARLY_VOIDS_KEPT_MAX: usize = 8;
+
+/// A shard's leader remembers at least this many of the last people whom it has turned away, so that each counts once a day at a
+/// site. Repeats come within minutes; it takes up to half a megabyte.
+pub const DENIED_VISITS_REMEMBERED: usize = 8192;
+
 /// Sales that one citizen record holds, voided ones included; the oldest beyond that get rows of their own. The record
 /// is read and written with every sale and stays below about 20 KiB, whatever a client sells, voids or uploads. A person
 /// rarely buys more often in five weeks. Answers that list the sales of a window list those in the record only.

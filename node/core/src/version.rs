@@ -9,6 +9,7 @@ use quorate_proto::{
     command::{Batch, CommandBody},
     encoding::DecodeError,
     ids::ClusterVersion,
+    stock::StockChangeKind,
     version::SupportedVersions,
 };
 
@@ -17,7 +18,7 @@ use crate::codec::{self, Stored};
 /// The cluster versions that this build supports.
 pub const SUPPORTED: SupportedVersions = SupportedVersions {
     first: ClusterVersion::FIRST,
-    last: ClusterVersion::SECOND,
+    last: ClusterVersion::THIRD,
 };
 
 /// What a log entry contains.
@@ -30,30 +31,49 @@ pub trait Logged: Stored {
 
 impl Logged for Batch {
     fn since(&self) -> ClusterVersion {
-        second_if(self.commands.iter().any(|command| {
-            matches!(&command.body, CommandBody::PutProgram(program) if program.zone_rules().is_some())
-        }))
+        let versions = self.commands.iter().map(|command| match &command.body {
+            CommandBody::CountChecks(_) => ClusterVersion::THIRD,
+            CommandBody::ChangeStock { change, .. }
+                if matches!(change.kind, StockChangeKind::HeldChanged(..)) =>
+            {
+                ClusterVersion::THIRD
+            }
+            CommandBody::PutProgram(program) => second_if(program.zone_rules().is_some()),
+            _ => ClusterVersion::FIRST,
+        });
+        versions.max().unwrap_or(ClusterVersion::FIRST)
     }
 }
 
 impl Logged for SystemCommand {
     fn since(&self) -> ClusterVersion {
-        second_if(match self {
+        match self {
             Self::NameFounding { .. }
             | Self::UpdateZoneRules { .. }
             | Self::NodesUnresponsive { .. }
-            | Self::DeferredWritten { .. }
-            | Self::ChangeSetting(SettingChange::Defer { .. }) => true,
-            Self::ChangeSetting(SettingChange::Protected {
-                change: ProtectedChange::Program { program, .. },
-                ..
-            }) => program.zone_rules().is_some(),
-            Self::ChangeSetting(SettingChange::FinishRestore { settings, .. }) => {
-                let mut programs = settings.programs.iter();
-                !settings.deferred.is_empty() || programs.any(|it| it.zone_rules().is_some())
-            }
-            _ => false,
-        })
+            | Self::DeferredWritten { .. } => ClusterVersion::SECOND,
+            Self::ChangeSetting(change) => setting_since(change),
+            _ => ClusterVersion::FIRST,
+        }
+    }
+}
+
+fn setting_since(change: &SettingChange) -> ClusterVersion {
+    match change {
+        SettingChange::Defer { .. } => ClusterVersion::SECOND,
+        SettingChange::Protected { change, .. } => match change {
+            ProtectedChange::Program { program, .. } => second_if(program.zone_rules().is_some()),
+            ProtectedChange::RequireApproval { .. } => ClusterVersion::FIRST,
+            ProtectedChange::DefaultProgram { .. } => ClusterVersion::THIRD,
+        },
+        SettingChange::FinishRestore { settings, .. } if settings.chosen_default.is_some() => {
+            ClusterVersion::THIRD
+        }
+        SettingChange::FinishRestore { settings, .. } => {
+            let mut programs = settings.programs.iter();
+            second_if(!settings.deferred.is_empty() || programs.any(|it| it.zone_rules().is_some()))
+        }
+        _ => ClusterVersion::FIRST,
     }
 }
 

@@ -1,10 +1,12 @@
 //! The replicas on this node, the request queues of their shards, and the tasks that serve them.
 //!
 //! `replica_set` opens the replicas, which `hosted` lists on the disk. Each shard has a `request_queue`: `proposer`
-//! turns queued commands into log entries, and `reader` answers queued queries. `outbox_relay` delivers sales to the
+//! turns queued commands into log entries, and `reader` answers queued queries; `denied_checks` counts
+//! those that turn people away. `outbox_relay` delivers sales to the
 //! shards of their sites, and `flusher` makes applied state durable. `heartbeats` keeps the leadership of all groups, and
 //! `handover` gives it to other nodes. `majority` reports shards that have none.
 
+mod denied_checks;
 mod flusher;
 mod handover;
 mod heartbeats;

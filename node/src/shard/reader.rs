@@ -3,13 +3,16 @@
 //! All queries that wait at the same time share one read: leadership is confirmed once for all of them.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use quorate_core::ledger::Answerer;
+use quorate_core::ledger::{Answerer, CheckCounter};
 use quorate_proto::encoding;
-use quorate_proto::ids::{Epoch, ShardId};
+use quorate_proto::ids::{ClusterVersion, Epoch, ShardId};
 use quorate_proto::internal::{QueryReply, refusal, shard_reply};
+use quorate_proto::query::Query;
 use tokio::sync::mpsc;
 
+use super::denied_checks::PendingCounts;
 use super::policy::Precondition;
 use super::replica_set::ReplicaSet;
 use super::request_queue::PendingQuery;
@@ -21,21 +24,40 @@ use crate::system::System;
 pub(super) async fn run_reader(
     group: Arc<Group>,
     mut queue: mpsc::Receiver<PendingQuery>,
+    mut counts: PendingCounts,
     system: Arc<System>,
     mut precondition: impl Precondition,
 ) {
+    let env = &system.env;
     loop {
         let mut queries = Vec::new();
-        if queue.recv_many(&mut queries, limits::QUERY_BATCH_MAX).await == 0 {
-            return;
+        let mut next = async || queue.recv_many(&mut queries, limits::QUERY_BATCH_MAX).await;
+        let received = match counts.time_left(env.monotonic()) {
+            None => Some(next().await),
+            Some(Duration::ZERO) => None,
+            Some(time_left) => env.timeout(time_left, next()).await.ok(),
+        };
+        match received {
+            Some(0) => return,
+            Some(_) => end_step(&mut queries, "queue"),
+            None => {
+                drop(counts.propose(env));
+                continue;
+            }
         }
-        end_step(&mut queries, "queue");
+        let reads_counts =
+            |it: &PendingQuery| matches!(it.query, Query::Daily { .. } | Query::Shadow { .. });
+        if queries.iter().any(reads_counts) {
+            counts.propose(env).await;
+        }
         let mut confirmed = group.linearize().await;
         if confirmed.is_ok() && !precondition.ensure().await {
             confirmed = Err(ReadRefused(None));
         }
         end_step(&mut queries, "confirm leadership");
-        answer_or_refuse(&group, queries, confirmed, &system);
+        let can_count = group.cluster_version() >= ClusterVersion::THIRD;
+        let counter = can_count.then_some(&mut counts.counter);
+        answer_or_refuse(&group, queries, confirmed, counter, &system);
     }
 }
 
@@ -49,7 +71,7 @@ fn end_step(queries: &mut [PendingQuery], name: &'static str) {
 /// Answers a query from what this replica has applied, which may be less than its shard has committed.
 pub(crate) fn answer_unconfirmed(replicas: &ReplicaSet, shard: ShardId, query: PendingQuery) {
     match replicas.group(shard) {
-        Some(group) => answer_or_refuse(&group, vec![query], Ok(()), &replicas.system),
+        Some(group) => answer_or_refuse(&group, vec![query], Ok(()), None, &replicas.system),
         None => query.reply.refuse(refusal::Kind::WrongShard, None),
     }
 }
@@ -58,11 +80,12 @@ fn answer_or_refuse(
     group: &Group,
     mut queries: Vec<PendingQuery>,
     confirmed: Result<(), ReadRefused>,
+    counter: Option<&mut CheckCounter>,
     system: &System,
 ) {
     // A check depends on the time as a sale does.
     let time = confirmed.and_then(|()| system.clock.unix_ms().map_err(|_| ReadRefused(None)));
-    let answered = time.and_then(|now_ms| answer_all(group, &mut queries, now_ms, system));
+    let answered = time.and_then(|now_ms| answer_all(group, &mut queries, now_ms, counter, system));
     if let Err(ReadRefused(leader)) = answered {
         for query in queries {
             query.reply.refuse(refusal::Kind::NotLeader, leader);
@@ -75,13 +98,17 @@ fn answer_all(
     group: &Group,
     queries: &mut Vec<PendingQuery>,
     now_ms: i64,
+    counter: Option<&mut CheckCounter>,
     system: &System,
 ) -> Result<(), ReadRefused> {
     let now = system.env.monotonic();
     let shard = group.shard();
     let answered = group.state().read(|state, applied| {
         let (term, log_index) = applied.map_or((0, 0), |id| (id.leader_id.term, id.index));
-        let mut answerer = Answerer::new(state, shard);
+        let mut answerer = Answerer::new(state, shard).map(|answerer| match counter {
+            Some(counter) => answerer.counting(counter),
+            None => answerer,
+        });
         for pending in queries.drain(..) {
             if pending.deadline <= now {
                 pending.reply.refuse(refusal::Kind::DeadlinePassed, None);

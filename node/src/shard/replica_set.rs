@@ -12,6 +12,7 @@ use quorate_proto::ids::{NodeId, ReplicaId, ShardId};
 use quorate_proto::ring::RingRange;
 use tokio::sync::{Semaphore, oneshot, watch};
 
+use super::denied_checks::PendingCounts;
 use super::handover::hand_over_all;
 use super::hosted::{self, Hosted};
 use super::policy::{CatchUp, CurrentPolicy};
@@ -229,6 +230,7 @@ impl ReplicaSet {
         let reader = run_reader(
             Arc::clone(&group),
             queries,
+            PendingCounts::new(requests.commands()),
             Arc::clone(&self.system),
             policy(),
         );

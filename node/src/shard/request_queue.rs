@@ -134,6 +134,11 @@ impl RequestQueue {
         )
     }
 
+    /// The queue of commands alone. Unlike a clone of both, it does not keep the reader running.
+    pub(super) fn commands(&self) -> mpsc::Sender<PendingCommand> {
+        self.commands.clone()
+    }
+
     /// Queues a command. Refuses it at once if the queue is full.
     pub(crate) fn submit_command(&self, command: PendingCommand) {
         if let Err(error) = self.commands.try_send(command) {

@@ -8,7 +8,7 @@ use super::NodeInfo;
 use crate::{
     backup::{BackupId, ClusterSettings},
     deferred::DeferredWrite,
-    ids::{Epoch, FoundingId, NodeId, ReplicaId, ShardId, SiteType},
+    ids::{Epoch, FoundingId, NodeId, ProgramId, ReplicaId, ShardId, SiteType},
     operation::{OperationKind, Plan},
     pepper::PepperName,
     program::{Program, ZoneRules},
@@ -193,6 +193,13 @@ pub enum ProtectedChange {
         /// Whether one is required.
         #[n(0)]
         required: bool,
+    },
+    /// Chooses the [default program](super::ClusterView::default_program).
+    #[n(2)]
+    DefaultProgram {
+        /// It must exist.
+        #[n(0)]
+        program: ProgramId,
     },
 }
 

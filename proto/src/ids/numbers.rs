@@ -87,6 +87,9 @@ impl ClusterVersion {
     /// Adds the founding id, absent disks, unresponsive nodes, deferred writes and the time zone rules of programs. Old rules
     /// and old revoked devices can be dropped.
     pub const SECOND: Self = Self(2);
+
+    /// Adds the default program, counts of denied checks, voids that arrive before their sale, and relative changes of held units.
+    pub const THIRD: Self = Self(3);
 }
 
 impl PepperEpoch {

@@ -1,6 +1,6 @@
 //! One dated version of a program's rule. Its values are checked when the [`super::Program`] is made.
 
-use jiff::civil::Date;
+use jiff::{ToSpan as _, civil::Date};
 use minicbor::{Decode, Encode};
 
 use crate::ids::{GroundId, RuleId, SiteType};
@@ -83,6 +83,21 @@ pub enum WindowKind {
         #[cbor(n(1), with = "date")]
         last: Date,
     },
+}
+
+impl WindowKind {
+    /// The first day of the window that contains a day; `None`: no window does.
+    #[must_use]
+    pub fn first_day(self, day: Date) -> Option<Date> {
+        let days_before = match self {
+            Self::CalendarWeek => i64::from(day.weekday().to_monday_zero_offset()),
+            Self::RollingDays(days) => i64::from(days) - 1,
+            Self::FixedDates { first, last } => {
+                return (first..=last).contains(&day).then_some(first);
+            }
+        };
+        day.checked_sub(days_before.days()).ok()
+    }
 }
 
 /// Years of birth, inclusive; `None`: open.

@@ -108,6 +108,7 @@ pub(crate) async fn wrong_products_and_proxies(raw: &Raw, cluster: &Cluster) -> 
     let list = ListSalesRequest {
         citizen: Some(citizen(&citizens::number(CITIZEN))),
         program: RATION.to_owned(),
+        for_paper_list: false,
     };
     let sales = raw.ration().list_sales(raw.request(list)).await?;
     let sales = sales.into_inner().purchases;

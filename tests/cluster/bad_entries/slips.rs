@@ -237,6 +237,7 @@ async fn sold_to(raw: &Raw, person: u64) -> anyhow::Result<Vec<u32>> {
     let list = ListSalesRequest {
         citizen: Some(citizen(&citizens::number(person))),
         program: RATION.to_owned(),
+        for_paper_list: false,
     };
     let sales = raw.ration().list_sales(raw.request(list)).await?;
     let sales = sales.into_inner().purchases;

@@ -220,6 +220,7 @@ pub(crate) async fn wrong_dates(raw: &Raw, cluster: &Cluster) -> anyhow::Result<
     let ask = async |date: &str| {
         let list = ListSiteSalesRequest {
             date: date.to_owned(),
+            program: String::new(),
         };
         let mut sales = client(raw)
             .list_site_sales(raw.request(list))

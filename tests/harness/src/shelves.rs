@@ -169,6 +169,7 @@ async fn shelf(terminal: &Terminal) -> anyhow::Result<Shelf> {
     for date in [today - 1.day(), today] {
         let request = ListSiteSalesRequest {
             date: date.to_string(),
+            program: String::new(),
         };
         let method = StockClient::list_site_sales;
         let mut pages = terminal.pages(request, method, CALL_TIME_MAX).await?;

@@ -125,6 +125,7 @@ mod tests {
             operator: "kim".to_owned(),
             program: Some(read(&text.replace("limit: 2", "limit: 3"))),
             immediate: false,
+            becomes_default: false,
         };
         let shown = with_differences(&change, &[read(text)]);
         assert_eq!(shown["program"], "mask");

@@ -303,6 +303,13 @@ impl Ration for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn get_rules(
+        &self,
+        _: Request<v1::GetRulesRequest>,
+    ) -> Result<Response<v1::GetRulesResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn wait_for_capacity(
         &self,
         request: Request<v1::WaitForCapacityRequest>,

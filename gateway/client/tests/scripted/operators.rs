@@ -181,6 +181,13 @@ impl Admin for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn set_default_program(
+        &self,
+        _: Request<admin::SetDefaultProgramRequest>,
+    ) -> Result<Response<admin::SetDefaultProgramResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn start_operation(
         &self,
         _: Request<admin::StartOperationRequest>,

@@ -67,6 +67,13 @@ impl Stock for Gateway {
         Ok(changed(sent.request_id, stock))
     }
 
+    async fn change_held(
+        &self,
+        _: Request<v1::ChangeHeldRequest>,
+    ) -> Result<Response<v1::StockResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn stop_sales(
         &self,
         request: Request<v1::StopSalesRequest>,

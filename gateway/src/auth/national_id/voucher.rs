@@ -17,6 +17,7 @@ use hmac::Mac as _;
 use quorate_link::Random;
 use quorate_proto::{
     id_scheme::{IdScheme, VOUCHER_CHARACTERS},
+    national_id::IdFault,
     sale::Claims,
 };
 use zeroize::Zeroizing;
@@ -92,10 +93,10 @@ impl Vouchers {
         let mut characters = text.iter().filter(|byte| **byte != b'-');
         for slot in number.iter_mut() {
             let read = characters.next().and_then(|byte| digit(*byte));
-            *slot = read.ok_or(NationalIdError::VoucherShape)?;
+            *slot = read.ok_or(IdFault::VoucherShape)?;
         }
         if characters.next().is_some() {
-            return Err(NationalIdError::VoucherShape);
+            return Err(IdFault::VoucherShape.into());
         }
         let (serial, given) = number.split_at(SERIAL);
         // Compares all characters, so that the time does not tell how many are right.
@@ -224,7 +225,11 @@ mod tests {
             "교환권교환권1",
         ] {
             let error = vouchers().parse(text.as_bytes()).err();
-            assert_eq!(error, Some(NationalIdError::VoucherShape), "{text:?}");
+            assert_eq!(
+                error,
+                Some(NationalIdError::Number(IdFault::VoucherShape)),
+                "{text:?}"
+            );
         }
     }
 }

@@ -17,7 +17,11 @@ pub(super) fn list(map: &ShardMap) -> ListChangesResponse {
     let view = map.view();
     ListChangesResponse {
         approval_required: view.approval_required,
-        changes: view.pending_changes.iter().map(pending).collect(),
+        changes: view
+            .pending_changes
+            .iter()
+            .map(|it| pending(it, map))
+            .collect(),
     }
 }
 
@@ -95,11 +99,14 @@ fn as_submitted(change: &ProtectedChange) -> ProtectedChange {
     change
 }
 
-fn pending(pending: &cluster::PendingChange) -> PendingChange {
+fn pending(pending: &cluster::PendingChange, map: &ShardMap) -> PendingChange {
     let (program, immediate) = match &pending.change {
         ProtectedChange::Program {
             program, immediate, ..
         } => (Some(Program::from(program)), *immediate),
+        ProtectedChange::DefaultProgram { program } => {
+            (map.program(program).map(Program::from), false)
+        }
         ProtectedChange::RequireApproval { .. } => (None, false),
     };
     PendingChange {
@@ -107,6 +114,7 @@ fn pending(pending: &cluster::PendingChange) -> PendingChange {
         operator: pending.operator.clone(),
         program,
         immediate,
+        becomes_default: matches!(pending.change, ProtectedChange::DefaultProgram { .. }),
     }
 }
 

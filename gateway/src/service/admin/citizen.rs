@@ -132,8 +132,9 @@ fn correction(
     case_number: String,
     admitted: &Admitted,
 ) -> Result<Correction, Status> {
-    parse::required_line("reason", &reason, limits::CORRECTION_TEXT_BYTES_MAX)?;
-    parse::required_line("case_number", &case_number, limits::CASE_NUMBER_BYTES_MAX)?;
+    let reason = parse::required_line("reason", &reason, limits::CORRECTION_TEXT_BYTES_MAX)?;
+    let case_number =
+        parse::required_line("case_number", &case_number, limits::CASE_NUMBER_BYTES_MAX)?;
     Ok(Correction {
         case_number,
         reason,

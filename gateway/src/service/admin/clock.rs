@@ -27,7 +27,7 @@ pub(super) async fn set_back(
         return Err(errors::invalid("shard", message));
     }
     let reason = request.reason;
-    parse::required_line("reason", &reason, CORRECTION_TEXT_BYTES_MAX)?;
+    let reason = parse::required_line("reason", &reason, CORRECTION_TEXT_BYTES_MAX)?;
     let command = GatewayCommand::SetClockBack(SetClockBack {
         operator: admitted.operator.clone(),
         reason,

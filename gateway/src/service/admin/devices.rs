@@ -201,7 +201,7 @@ pub(super) fn order(
     reason: String,
     admitted: &Admitted,
 ) -> Result<RevocationOrder, Status> {
-    parse::required_line(field, &reason, CORRECTION_TEXT_BYTES_MAX)?;
+    let reason = parse::required_line(field, &reason, CORRECTION_TEXT_BYTES_MAX)?;
     let operator = admitted.operator.clone();
     Ok(RevocationOrder { operator, reason })
 }

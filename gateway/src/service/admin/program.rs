@@ -6,11 +6,11 @@ use futures_util::{StreamExt as _, stream};
 use quorate_proto::{
     admin::{
         self, GetShadowCountsRequest, GetShadowCountsResponse, ListProgramsResponse,
-        PutProgramRequest, PutProgramResponse,
+        PutProgramRequest, PutProgramResponse, SetDefaultProgramResponse,
     },
     cluster::{ProtectedChange, SettingChange, SystemOutcome},
     counts::{ShadowCounts, ShadowRow},
-    ids::RuleId,
+    ids::{ClusterVersion, RuleId},
     program::Program,
     query::Query,
     shard_map::ShardMap,
@@ -56,6 +56,29 @@ pub(super) async fn put(
         unchanged: version == version_before && awaits_approval == 0,
         awaits_approval,
     })
+}
+
+/// Chooses the program that is meant where none is named.
+pub(super) async fn set_default(
+    shared: &Shared,
+    id: &str,
+    admitted: &Admitted,
+) -> Result<SetDefaultProgramResponse, Status> {
+    let before = shared.shard_map(admitted.deadline).await?;
+    let program = parse::program(&before, id)?.id();
+    parse::require_version(&before, ClusterVersion::THIRD, "program")?;
+    let change = ProtectedChange::DefaultProgram { program };
+    let map = changes::propose_protected(shared, &change, "program", admitted).await?;
+    Ok(SetDefaultProgramResponse {
+        previous: default_id(&before),
+        awaits_approval: changes::awaited(&map, &change),
+    })
+}
+
+/// Empty if there is no program.
+fn default_id(map: &ShardMap) -> String {
+    let default = map.view().default_program();
+    default.map(|it| it.id().to_string()).unwrap_or_default()
 }
 
 /// Sends a command to the system shard, and waits for the view that contains its change. If the command is refused, the
@@ -105,6 +128,7 @@ pub(super) async fn decide(
 pub(super) fn list(map: &ShardMap) -> ListProgramsResponse {
     ListProgramsResponse {
         programs: map.programs().iter().map(admin::Program::from).collect(),
+        default_program: default_id(map),
     }
 }
 

@@ -12,7 +12,7 @@ use quorate_proto::{
 use super::{
     calendar::Calendar,
     judge::{self, Bought},
-    record::{CitizenRecord, Denial},
+    record::{CitizenRecord, Denial, EarlyVoid},
     rows::{self, KnownProgram},
 };
 use crate::{error::CoreError, limits, state::StateReader};
@@ -189,6 +189,23 @@ impl Account {
         }
     }
 
+    /// Whether this site has tried to undo the sale before it arrived.
+    pub(super) fn was_voided_early(&self, sale: RequestId, site: SiteCode) -> bool {
+        let mut voids = self.record.early_voids.iter().flatten();
+        voids.any(|it| {
+            (it.sale_request_id, it.site_code) == (sale, site) && self.is_recent(it.decided_at_ms)
+        })
+    }
+
+    /// Adds a void that has arrived before its sale; the oldest goes when there are too many.
+    pub(super) fn add_early_void(&mut self, void: EarlyVoid) {
+        let voids = self.record.early_voids.get_or_insert_default();
+        voids.push(void);
+        if voids.len() > limits::EARLY_VOIDS_KEPT_MAX {
+            voids.remove(0);
+        }
+    }
+
     /// Removes a denial: the sale was made anyway.
     pub(super) fn remove_denial(&mut self, index: usize) {
         self.record.denials.remove(index);
@@ -260,6 +277,10 @@ impl Account {
     /// lists it.
     pub(super) fn retire(&mut self, known: &KnownProgram) -> Result<Retired, CoreError> {
         let deleted_ms = self.deleted_ms();
+        self.record.early_voids.take_if(|voids| {
+            voids.retain(|void| void.decided_at_ms > deleted_ms);
+            voids.is_empty()
+        });
         let denials = &mut self.record.denials;
         let old_denials = denials.partition_point(|denial| denial.decided_at_ms <= deleted_ms);
         denials.drain(..old_denials);

@@ -15,6 +15,7 @@ use quorate_proto::{
 
 use super::{
     account::Account,
+    check_counter::CheckCounter,
     decide::{Decision, decide, recorded_goods},
     errors::{Undecided, answered, check_owner, check_site, unknown_program},
     history,
@@ -34,6 +35,7 @@ pub struct Answerer<'v> {
     facts: ShardFacts,
     /// `None`: this shard does not have it.
     programs: BTreeMap<ProgramId, Option<Rc<KnownProgram>>>,
+    checks: Option<&'v mut CheckCounter>,
 }
 
 impl<'v> Answerer<'v> {
@@ -47,7 +49,17 @@ impl<'v> Answerer<'v> {
             shard,
             facts: rows::facts(state, shard)?,
             programs: BTreeMap::new(),
+            checks: None,
         })
+    }
+
+    /// Counts denied checks from now on.
+    #[must_use]
+    pub fn counting(self, checks: &'v mut CheckCounter) -> Self {
+        Self {
+            checks: Some(checks),
+            ..self
+        }
     }
 
     /// The generation of the shard's range.
@@ -71,7 +83,11 @@ impl<'v> Answerer<'v> {
             Query::Check(sale) => {
                 let (account, known) = self.open(&sale.citizen, &sale.program, now_ms)?;
                 recorded_goods(&known.program, sale.goods)?;
-                let decided = decide(&account, &account.bought(), &known, &Asked::from(sale))?;
+                let bought = account.bought();
+                let decided = decide(&account, &bought, &known, &Asked::from(sale))?;
+                if let Some(checks) = &mut self.checks {
+                    checks.count(sale, &known, &bought, &decided)?;
+                }
                 Answer::Check(verdict(account, &decided))
             }
             Query::Sales {

@@ -78,6 +78,10 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
         CommandBody::Split(command) => split::split(step, *command),
         CommandBody::FollowPeppers(peppers) => pepper::follow(step, *peppers),
         CommandBody::CopyRecord(command) => pepper::copy(step, command),
+        CommandBody::CountChecks(denied) => {
+            step.tallies.add_checks(denied);
+            Ok(Outcome::Done)
+        }
         CommandBody::UnlistSlip(command) => unconfirmed::unlist(step, command),
     }
 }

@@ -114,6 +114,7 @@ pub(super) fn copy(step: &mut Step<'_, '_>, command: &CopyRecord) -> Result<Outc
             Part::Record(frozen) => {
                 record.sales = frozen.sales.into_iter().map(copied).collect();
                 record.denials = frozen.denials;
+                record.early_voids = frozen.early_voids;
             }
             Part::OlderSale(sale) => {
                 let older = record.older.get_or_insert_default();

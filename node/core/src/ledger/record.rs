@@ -40,6 +40,23 @@ pub struct CitizenRecord {
     /// Set while only a part of what the person has under the previous pepper has been copied: where the next page starts.
     #[n(3)]
     pub copying_after: Option<ByteVec>,
+    /// The last [`limits::EARLY_VOIDS_KEPT_MAX`], oldest first; never empty.
+    #[n(4)]
+    pub early_voids: Option<Vec<EarlyVoid>>,
+}
+
+/// A site's attempt to undo a sale that the shard did not know. If the sale was only delayed, it must not be granted any more.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct EarlyVoid {
+    /// The sale.
+    #[n(0)]
+    pub sale_request_id: RequestId,
+    /// The site.
+    #[n(1)]
+    pub site_code: SiteCode,
+    /// Unix milliseconds.
+    #[n(2)]
+    pub decided_at_ms: i64,
 }
 
 /// What a record knows of the sales that have rows of their own.

@@ -36,6 +36,9 @@ pub(super) fn record(step: &mut Step<'_, '_>, command: &RecordSale) -> Result<Ou
             undone_at_ms: undone_at_ms(&account, earlier),
         }));
     }
+    if account.was_voided_early(*request_id, sale.site.code) {
+        return Err(conflict("a sale that was undone before it arrived").into());
+    }
     let asked = Asked::from(sale);
     let bought = account.bought();
     let decision = decide(&account, &bought, &known, &asked)?;

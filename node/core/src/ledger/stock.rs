@@ -87,6 +87,10 @@ fn apply(stock: &mut StockRecord, kind: &StockChangeKind, now_ms: i64) {
         }
         StockChangeKind::Adjusted(_, adjustment) => stock.adjusted += i64::from(adjustment.delta),
         StockChangeKind::Held(_, held) => stock.held = *held,
+        StockChangeKind::HeldChanged(_, delta) => {
+            let held = stock.held.saturating_add_signed(*delta);
+            stock.held = held.min(limits::STOCK_QUANTITY_MAX);
+        }
         StockChangeKind::SalesStopped(_, stopped) => stock.sales_stopped = *stopped,
         StockChangeKind::Notice(_) => {}
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_proto::{
-    counts::{DayCounts, DayKey, ShadowCounts},
+    counts::{DayCounts, DayKey, DeniedChecks, ShadowCounts},
     ids::{ProgramId, RuleId, ShardId},
     sale::SaleSite,
     time::date_number,
@@ -31,11 +31,7 @@ impl Tallies {
         at_ms: i64,
         site: &SaleSite,
     ) -> Result<&mut DayCounts, CoreError> {
-        let key = DayKey {
-            date: date_number(known.calendar.day(at_ms)?.date),
-            site_type: site.site_type,
-            region: site.region,
-        };
+        let key = day_key(known, at_ms, site)?;
         Ok(self.days.entry((known.program.id(), key)).or_default())
     }
 
@@ -47,19 +43,19 @@ impl Tallies {
         bought: &[Bought],
         decision: &Decision<'_>,
     ) -> Result<(), CoreError> {
-        let at_ms = decision.decided_at_ms;
-        for rule in known.program.shadows_at(at_ms) {
-            let judged = judge::judge_by(Some(rule), known, asked, bought, at_ms)?;
-            let counts = self.shadows.entry((known.program.id(), rule.id));
-            let counts = counts.or_default();
-            counts.evaluated += 1;
-            match (decision.result, judged.denied) {
-                (Ok(_), Some(reason)) => counts.would_deny.add_one(reason),
-                (Err(_), None) => counts.would_grant += 1,
-                (Ok(_), None) | (Err(_), Some(_)) => {}
-            }
+        count_shadows(&mut self.shadows, known, asked, bought, decision)
+    }
+
+    /// Adds what a leader has counted in its memory.
+    pub(super) fn add_checks(&mut self, denied: &DeniedChecks) {
+        for (key, reasons) in &denied.days {
+            let day = self.days.entry(*key).or_default();
+            day.denials.add(reasons);
+            *day.denied_checks.get_or_insert(0) += reasons.sum();
         }
-        Ok(())
+        for (key, counts) in &denied.shadows {
+            self.shadows.entry(*key).or_default().add(counts);
+        }
     }
 
     /// Adds the sums to the stored counts. The first sale of a day deletes the days that are too old.
@@ -76,4 +72,34 @@ impl Tallies {
         }
         Ok(())
     }
+}
+
+/// The day that holds the instant, at sites of the same type and region.
+pub(super) fn day_key(
+    known: &KnownProgram,
+    at_ms: i64,
+    site: &SaleSite,
+) -> Result<DayKey, CoreError> {
+    Ok(DayKey {
+        date: date_number(known.calendar.day(at_ms)?.date),
+        site_type: site.site_type,
+        region: site.region,
+    })
+}
+
+/// Adds to `counts` what each shadow rule would have decided instead of the rule in force.
+pub(super) fn count_shadows(
+    counts: &mut BTreeMap<(ProgramId, RuleId), ShadowCounts>,
+    known: &KnownProgram,
+    asked: &Asked,
+    bought: &[Bought],
+    decision: &Decision<'_>,
+) -> Result<(), CoreError> {
+    let at_ms = decision.decided_at_ms;
+    for rule in known.program.shadows_at(at_ms) {
+        let judged = judge::judge_by(Some(rule), known, asked, bought, at_ms)?;
+        let of_rule = counts.entry((known.program.id(), rule.id)).or_default();
+        of_rule.add_decision(decision.result.err(), judged.denied);
+    }
+    Ok(())
 }

@@ -2,6 +2,7 @@
 
 use quorate_proto::{
     command::VoidSale,
+    ids::ClusterVersion,
     outcome::{Outcome, VoidOutcome},
     sale::{Sale, SaleKind, VoidAttempt, VoidBy, VoidRefusal},
 };
@@ -10,13 +11,15 @@ use super::{
     account::{Account, Known},
     calendar::Calendar,
     errors::{Undecided, conflict, unknown_program},
+    record::EarlyVoid,
     step::Step,
 };
 use crate::{error::CoreError, keys, limits};
 
 /// Undoes a sale, or refuses to, or repeats the answer to the same request.
 ///
-/// The attempt is kept with the sale. An attempt that names no known sale is not kept: deciding it again is safe.
+/// The attempt is kept with the sale. If a site names an unknown sale, that sale may still be on its way, so its id is kept
+/// instead. Deciding such an attempt again is safe: it undoes a slip that has arrived meanwhile.
 pub(super) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcome, Undecided> {
     step.check_person(&command.citizen, &command.program)?;
     let known = step.program(&command.program)?;
@@ -28,11 +31,25 @@ pub(super) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcom
         return repeat(&account, command, earlier);
     }
     let at_ms = account.void_decision_ms();
-    let Some(Known::Sale { index }) = account.known(command.sale_request_id) else {
+    let sale_request_id = command.sale_request_id;
+    let named = account.known(sale_request_id);
+    let Some(Known::Sale { index }) = named else {
+        let remaining = account.remaining(&known, command.claims, at_ms)?;
+        if let (None, VoidBy::Site(site_code)) = (named, &command.by)
+            && step.facts.version >= ClusterVersion::THIRD
+            && !account.was_voided_early(sale_request_id, *site_code)
+        {
+            account.add_early_void(EarlyVoid {
+                sale_request_id,
+                site_code: *site_code,
+                decided_at_ms: at_ms,
+            });
+            step.store_account(key, account, &known)?;
+        }
         return Ok(Outcome::Void(VoidOutcome {
             refused: Some(VoidRefusal::SaleNotFound),
             quantity: 0,
-            remaining: account.remaining(&known, command.claims, at_ms)?,
+            remaining,
             decided_at_ms: at_ms,
             repeated: false,
         }));

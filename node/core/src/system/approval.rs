@@ -33,7 +33,7 @@ pub(super) fn propose(
             )),
         };
     }
-    let same_target = |it: &&PendingChange| program_of(&it.change) == program_of(change);
+    let same_target = |it: &&PendingChange| target(&it.change) == target(change);
     if let Some(pending) = view.pending_changes.iter().find(same_target) {
         return Err(format!(
             "change {} by {} awaits approval: approve or discard it first",
@@ -93,6 +93,7 @@ fn make(mut view: ClusterView, change: &ProtectedChange, at_ms: i64) -> Decided 
             };
             programs::put(view, program, *expected_version, Some(proposed))
         }
+        ProtectedChange::DefaultProgram { program } => programs::choose_default(view, *program),
         ProtectedChange::RequireApproval { required } => {
             if view.approval_required == *required {
                 return Ok(None);
@@ -103,9 +104,18 @@ fn make(mut view: ClusterView, change: &ProtectedChange, at_ms: i64) -> Decided 
     }
 }
 
-fn program_of(change: &ProtectedChange) -> Option<ProgramId> {
+/// What a change is about. Each has at most one pending change.
+#[derive(PartialEq)]
+enum Target {
+    Program(ProgramId),
+    Approval,
+    DefaultProgram,
+}
+
+fn target(change: &ProtectedChange) -> Target {
     match change {
-        ProtectedChange::Program { program, .. } => Some(program.id()),
-        ProtectedChange::RequireApproval { .. } => None,
+        ProtectedChange::Program { program, .. } => Target::Program(program.id()),
+        ProtectedChange::RequireApproval { .. } => Target::Approval,
+        ProtectedChange::DefaultProgram { .. } => Target::DefaultProgram,
     }
 }

@@ -64,6 +64,7 @@ pub(super) fn first_view(
         absent: Vec::new(),
         unresponsive: Vec::new(),
         deferred: Vec::new(),
+        chosen_default: None,
     })
 }
 

@@ -3,7 +3,7 @@
 use jiff::{Timestamp, civil::Date};
 use quorate_proto::{
     cluster::ClusterView,
-    ids::ClusterVersion,
+    ids::{ClusterVersion, ProgramId},
     program::{Program, Rule, RuleState, ZoneRules},
 };
 
@@ -68,10 +68,26 @@ pub(super) fn put(
             return Err(format!("a cluster has at most {most} programs"));
         }
         None => {
+            if view.cluster_version >= ClusterVersion::THIRD {
+                // Otherwise a new program whose id sorts first would become the default.
+                view.chosen_default = Some(view.default_program().unwrap_or(&newer).id());
+            }
             view.programs.push(newer);
             view.programs.sort_by_key(Program::id);
         }
     }
+    Ok(Some(view))
+}
+
+/// Makes a program the default.
+pub(super) fn choose_default(mut view: ClusterView, id: ProgramId) -> Decided {
+    if !view.programs.iter().any(|program| program.id() == id) {
+        return Err(format!("there is no program \"{id}\""));
+    }
+    if view.default_program().map(Program::id) == Some(id) {
+        return Ok(None);
+    }
+    view.chosen_default = Some(id);
     Ok(Some(view))
 }
 

@@ -58,6 +58,7 @@ pub(super) fn finish(
     let limits = &settings.session_limits;
     view.session_limits = (!limits.is_empty()).then(|| limits.clone());
     view.approval_required = settings.approval_required;
+    view.chosen_default = settings.chosen_default.or(view.chosen_default);
     view.peppers = settings.peppers;
     for kept in &settings.deferred {
         deferred::push(&mut view, kept.write.clone(), kept.at_ms);

@@ -498,6 +498,7 @@ pub(crate) fn citizen_record() -> CitizenRecord {
             }],
             checked: Some(request(8)),
         }),
+        early_voids: None,
     }
 }
 
@@ -672,6 +673,7 @@ pub(crate) fn day_counts() -> DayCounts {
         voided_units: 7,
         denials: reason_counts(),
         id_mismatches: 8,
+        denied_checks: None,
     }
 }
 
@@ -1070,6 +1072,7 @@ pub(crate) fn system_commands() -> Vec<(&'static str, SystemCommand)> {
             session_limits: Vec::new(),
             approval_required: true,
             peppers: view().peppers,
+            chosen_default: None,
         },
     });
     let (name, proposed_at_ms) = (common::peppers(2).current, NINE_MS);

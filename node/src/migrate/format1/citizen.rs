@@ -10,6 +10,7 @@ use super::stored;
 /// The record may hold more sales than a stored one may.
 pub(super) fn record(old: stored::CitizenRecord) -> Result<CitizenRecord, DecodeError> {
     Ok(CitizenRecord {
+        early_voids: None,
         sales: each(old.sales, sale)?,
         denials: each(old.denials, denial)?,
         older: None,

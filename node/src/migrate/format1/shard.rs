@@ -43,6 +43,7 @@ fn totals(old: stored::ShardTotals) -> Result<ShardTotals, DecodeError> {
 
 pub(super) fn day_counts(old: stored::DayCounts) -> Result<DayCounts, DecodeError> {
     Ok(DayCounts {
+        denied_checks: None,
         online_sales: old.online_sales,
         online_units: old.online_units,
         paper_sales: old.paper_sales,

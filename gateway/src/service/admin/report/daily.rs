@@ -193,6 +193,7 @@ fn message((key, counts): (DayKey, DayCounts)) -> DailyCounts {
         voided_units: counts.voided_units,
         denials: answers::denial_counts(&counts.denials),
         id_mismatches: counts.id_mismatches,
+        denied_checks: counts.denied_checks.unwrap_or(0),
     }
 }
 

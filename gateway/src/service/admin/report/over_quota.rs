@@ -120,6 +120,7 @@ fn message((site, listed): (Option<SiteProfile>, ListedSale)) -> OverQuotaSale {
         request_id: listed.request_id.to_string(),
         voided_at: sale.voided_at_ms.map(timestamp),
         awaits_confirmation: listed.awaits_confirmation,
+        program: listed.sale.program.to_string(),
         ..site.unwrap_or_default()
     }
 }

@@ -21,6 +21,7 @@ fn finish(backup: BackupId) -> SystemCommand {
         session_limits: Vec::new(),
         approval_required: true,
         peppers: Some(Peppers::first(PepperName(1))),
+        chosen_default: None,
     };
     SystemCommand::ChangeSetting(SettingChange::FinishRestore { backup, settings })
 }

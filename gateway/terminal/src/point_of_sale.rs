@@ -4,9 +4,9 @@
 //!
 //! Invariant: a sale has one request id. If the outcome of the online sale is unknown, the slip has the same id: if the
 //! sale was recorded, the slip is a duplicate; if not, the slip records it. A request that a gateway refused as wrong
-//! is never sold on paper.
+//! is never sold on paper, and nothing is once a gateway has said that the device is revoked.
 
-use std::time::Duration;
+use std::{sync::OnceLock, time::Duration};
 
 use quorate_client::{IdShapeError, PaperSale, SaleRequest, SessionError, SignedSlip, WriteError};
 use quorate_link::{Env, SealError, SealingKey};
@@ -77,6 +77,8 @@ pub struct PointOfSale<O> {
     journal: SharedJournal,
     /// Used until the first login brings a key.
     first_key: Option<SealingKey>,
+    /// The error that said that the device is revoked. A revoked key is never accepted again.
+    revocation: OnceLock<WriteError>,
     env: Env,
 }
 
@@ -87,6 +89,7 @@ impl<O: Online> PointOfSale<O> {
             online,
             journal,
             first_key,
+            revocation: OnceLock::new(),
             env,
         }
     }
@@ -142,6 +145,9 @@ impl<O: Online> PointOfSale<O> {
         };
         let Some(maybe_recorded) = no_answer(&error) else {
             self.end_outage();
+            if is_revocation(&error) {
+                self.revocation.get_or_init(|| error.clone());
+            }
             return Err(SellError::Refused(error));
         };
         let receipt = self.sell_on_paper(request_id, sale, error.to_string(), maybe_recorded)?;
@@ -201,6 +207,9 @@ impl<O: Online> PointOfSale<O> {
         cause: String,
         maybe_recorded: bool,
     ) -> Result<PaperReceipt, SellError> {
+        if let Some(revocation) = self.revocation.get() {
+            return Err(SellError::Refused(revocation.clone()));
+        }
         let mut journal = self.journal.lock();
         let slips = journal.slips();
         let clock = slips.clock();
@@ -285,6 +294,14 @@ fn no_answer(error: &WriteError) -> Option<bool> {
         | WriteError::Unavailable(_) => Some(false),
         WriteError::OutcomeUnknown { .. } => Some(true),
     }
+}
+
+fn is_revocation(error: &WriteError) -> bool {
+    matches!(
+        error,
+        WriteError::Rejected(rejection) | WriteError::Session(SessionError::Rejected(rejection))
+            if rejection.reason == Some(ErrorReason::DeviceRevoked)
+    )
 }
 
 /// Whether no gateway could be reached. One that is overloaded or has lost its shards did answer.

@@ -24,6 +24,7 @@ use crate::{
         replay::ReplayArgs,
         restore::RestoreArgs,
         sale::{SellArgs, VoidArgs},
+        sandbox::SandboxArgs,
         stock::StockCommand,
         terminal::TerminalCommand,
     },
@@ -97,6 +98,8 @@ pub(crate) enum Command {
     /// Replay recorded stock levels through a cluster, and compare
     #[command(after_help = EXIT_CODES_HELP)]
     Replay(ReplayArgs),
+    /// Play faults against a terminal, and report which rules of the protocol it keeps; ends with exit code 6 unless it keeps all
+    Sandbox(SandboxArgs),
     /// Print the script with which a shell completes commands and options
     Completions(CompletionsArgs),
     /// Print the version
@@ -125,10 +128,10 @@ const SERVER_LOG: &str = "info,h2=error,openraft=warn,openraft::core=error,openr
 
 /// Whether these arguments start a node or a gateway, judged without parsing them. A file named `node` can mislead it.
 pub(crate) fn names_a_server(arguments: impl Iterator<Item = OsString>) -> bool {
-    // `admin` has a subcommand `node`, and `pki` an argument.
+    // `admin` has a subcommand `node`, `pki` an argument, and `sandbox` may start Node.js.
     let mut words = arguments
         .skip(1)
-        .take_while(|word| word != "admin" && word != "pki");
+        .take_while(|word| word != "admin" && word != "pki" && word != "sandbox");
     words.any(|word| word == "node" || word == "gateway")
 }
 
@@ -188,6 +191,7 @@ impl Command {
                 | Self::Gateway(_)
                 | Self::Migrate(MigrateCommand::Disks(_))
                 | Self::Replay(_)
+                | Self::Sandbox(_)
                 | Self::Terminal(_)
         )
     }
@@ -228,6 +232,7 @@ mod tests {
         assert!(is_server("quorate node --config node.toml"));
         assert!(is_server("quorate -o json gateway --config admin"));
         assert!(!is_server("quorate admin node drain 3 --watch"));
+        assert!(!is_server("quorate sandbox -- node till.js"));
         assert!(!is_server("node demo"));
     }
 

@@ -18,5 +18,6 @@ pub(crate) mod pki;
 pub(crate) mod replay;
 pub(crate) mod restore;
 pub(crate) mod sale;
+pub(crate) mod sandbox;
 pub(crate) mod stock;
 pub(crate) mod terminal;

@@ -1,4 +1,4 @@
-//! A whole cluster of real processes on this machine, in one directory: what `quorate demo` and `quorate replay` run.
+//! A whole cluster of real processes on this machine, in one directory: what `quorate demo`, `replay` and `sandbox` run.
 //!
 //! Invariants: no child process outlives this one; the cluster is founded once.
 

@@ -113,6 +113,7 @@ async fn run(cli: Cli, output: Output, env: Env) -> Result<Exit, Failure> {
         Command::Migrate(command) => migrate::run(command, output).await,
         Command::Load(args) => load::run(*args, &context()?).await,
         Command::Replay(args) => replay::run(args, &common, output, env.clone()).await,
+        Command::Sandbox(args) => commands::sandbox::run(args, output, env).await,
         Command::Completions(args) => manual::completions(args, Cli::command(), output),
         Command::Version => manual::version(&Cli::command(), output),
         Command::Man(args) => manual::man(&args, Cli::command()),

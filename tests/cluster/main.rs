@@ -26,6 +26,7 @@ mod replacement;
 mod replay;
 mod rotation;
 mod rules;
+mod sandbox;
 mod scaling;
 mod stock;
 mod storm;

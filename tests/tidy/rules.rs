@@ -34,6 +34,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
             "gateway/src/parse",
             "gateway/src/service",
             "gateway/client/",
+            "deploy/cli/commands/sandbox/front",
             "deploy/cli/traces.rs",
             "tests/",
         ],

@@ -80,6 +80,11 @@ impl Ended {
         }
     }
 
+    /// The failure of a command that needs every process.
+    pub(crate) fn failure(&self) -> Failure {
+        Failure::unexpected(format!("{} {}", self.who.name(), self.how)).next(self.log.join(" | "))
+    }
+
     /// Whether it is a node that an operator has removed from the cluster. It cannot be started again.
     pub(crate) fn was_removed(&self) -> bool {
         self.log

@@ -62,8 +62,7 @@ pub(crate) fn take(root: &Path, fresh: bool) -> Result<File, Failure> {
 /// # Errors
 /// The directory has a cluster of another shape than the arguments ask for.
 pub(crate) fn shape(root: &Path, args: &ShapeArgs, now_ms: i64) -> Result<(Shape, bool), Failure> {
-    let path = root.join(SHAPE_FILE);
-    if !path.exists() {
+    let Some(shape) = stored_shape(root)? else {
         let usual = Shape::default();
         let shape = Shape {
             nodes: args.nodes.unwrap_or(usual.nodes),
@@ -76,13 +75,11 @@ pub(crate) fn shape(root: &Path, args: &ShapeArgs, now_ms: i64) -> Result<(Shape
                 started_real_ms: now_ms,
                 speed: args.speed.unwrap_or(1),
             }),
+            ..usual
         };
-        let text = toml::to_string(&shape)
-            .map_err(|error| Failure::unexpected(format!("cannot write TOML: {error}")))?;
-        fs::write(&path, text).map_err(|error| cannot_write(&path, &error))?;
+        write_shape(root, &shape)?;
         return Ok((shape, true));
-    }
-    let shape = config::load::<Shape>(&path)?.value;
+    };
     let program = args.program.map(ProgramName::id);
     let clock = args.clock.map(|clock| clock.to_string());
     let (clock_there, speed) = match shape.clock {
@@ -97,6 +94,20 @@ pub(crate) fn shape(root: &Path, args: &ShapeArgs, now_ms: i64) -> Result<(Shape
     unchanged(root, "--port-base", args.port_base, shape.port_base)?;
     unchanged(root, "--speed", args.speed, speed)?;
     Ok((shape, false))
+}
+
+/// The shape of the directory's cluster, if it has one.
+pub(crate) fn stored_shape(root: &Path) -> Result<Option<Shape>, Failure> {
+    let path = root.join(SHAPE_FILE);
+    let stored = path.exists().then(|| config::load::<Shape>(&path));
+    Ok(stored.transpose()?.map(|file| file.value))
+}
+
+pub(crate) fn write_shape(root: &Path, shape: &Shape) -> Result<(), Failure> {
+    let path = root.join(SHAPE_FILE);
+    let text = toml::to_string(shape)
+        .map_err(|error| Failure::unexpected(format!("cannot write TOML: {error}")))?;
+    fs::write(&path, text).map_err(|error| cannot_write(&path, &error))
 }
 
 /// Refuses another value of an option than the directory was made with.

@@ -67,6 +67,9 @@ pub(crate) struct Shape {
     /// `None`: real time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) clock: Option<ClockEntry>,
+    /// Whether its gateways limit look-ups and paper sales, and hide the details of purchases at other sites, as in production.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_production_limits: bool,
 }
 
 impl Default for Shape {
@@ -78,6 +81,7 @@ impl Default for Shape {
             port_base: 7400,
             program: ProgramName::default(),
             clock: None,
+            has_production_limits: false,
         }
     }
 }

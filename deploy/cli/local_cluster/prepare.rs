@@ -1,7 +1,11 @@
 //! Writes the files of a new local cluster: configuration, certificates, secrets, keys. The context file, which makes the
 //! directory usable, is the last.
 
-use std::{fs, num::NonZeroU16, path::Path};
+use std::{
+    fs,
+    num::NonZeroU16,
+    path::{Path, PathBuf},
+};
 
 use quorate_client::DeviceKey;
 use quorate_link::{
@@ -35,6 +39,9 @@ pub(super) const DATA_DIR: &str = "data";
 
 /// The places that the public page finds, relative to the cluster's directory.
 pub(super) const LANDMARKS_FILE: &str = "landmarks.csv";
+
+/// The gateways' secret key for slips, relative to the cluster's directory.
+pub(crate) const SEALING_KEYS_FILE: &str = "secrets/sealing-keys";
 
 /// All nodes and their clients share one machine.
 const SNAPSHOT_MIB_PER_SECOND: NonZeroU16 = NonZeroU16::new(4).expect("not zero");
@@ -96,7 +103,7 @@ fn secrets(layout: &Layout, env: &Env) -> Result<(), Failure> {
     for (path, key) in [
         (layout.path("secrets/pepper"), random_key(env)),
         (layout.path("secrets/token-keys"), random_key(env)),
-        (layout.path("secrets/sealing-keys"), sealing),
+        (layout.path(SEALING_KEYS_FILE), sealing),
         (layout.path("secrets/voucher-keys"), random_key(env)),
         (layout.path("terminal/sealing.pub"), Zeroizing::new(public)),
         (
@@ -157,6 +164,7 @@ fn gateway(layout: &Layout, who: ProcessId, ca: &CertificateAuthority) -> Result
 }
 
 pub(super) fn gateway_file(layout: &Layout, who: ProcessId, tls: TlsFiles) -> GatewayFile {
+    let is_for_load = !layout.shape.has_production_limits;
     GatewayFile {
         cluster_id: CLUSTER_ID.to_owned(),
         name: who.name(),
@@ -167,10 +175,10 @@ pub(super) fn gateway_file(layout: &Layout, who: ProcessId, tls: TlsFiles) -> Ga
         seeds: layout.nodes().map(|node| layout.address(node)).collect(),
         session_lifetime_seconds: 12 * 3600,
         // `quorate load` has few terminals at high rates.
-        lookups_per_minute: Some(quorate_gateway::LOOKUPS_PER_MINUTE_MAX),
-        paper_sales_per_day: Some(quorate_gateway::PAPER_SALES_PER_DAY_MAX),
+        lookups_per_minute: is_for_load.then_some(quorate_gateway::LOOKUPS_PER_MINUTE_MAX),
+        paper_sales_per_day: is_for_load.then_some(quorate_gateway::PAPER_SALES_PER_DAY_MAX),
         // `quorate load --history` needs the request id of every sale.
-        purchases_in_full: true,
+        purchases_in_full: is_for_load,
         tls,
         secrets: Some(SecretFiles {
             pepper: "../secrets/pepper".into(),
@@ -203,6 +211,36 @@ pub(super) fn write_gateway(path: &Path, file: &GatewayFile) -> Result<(), Failu
 
 pub(super) fn write_landmarks(root: &Path) -> Result<(), Failure> {
     write(&root.join(LANDMARKS_FILE), example::LANDMARKS)
+}
+
+/// Writes a context for the terminal alone, which calls these gateways, and returns its path. Its directory has every file that
+/// it names.
+pub(crate) fn terminal_context(layout: &Layout, gateways: Vec<String>) -> Result<PathBuf, Failure> {
+    let (path, ca) = (
+        layout.path("terminal/context.toml"),
+        layout.path("terminal/ca.pem"),
+    );
+    fs::copy(layout.path("ca/ca.pem"), &ca).map_err(|error| cannot_write(&ca, &error))?;
+    let file = ContextFile {
+        gateways,
+        public: Vec::new(),
+        ca: "ca.pem".into(),
+        terminal: Some(TerminalEntry {
+            site: example::SITE.to_owned(),
+            device: example::DEVICE.to_owned(),
+            key: "device.key".into(),
+            sealing_key: Some("sealing.pub".into()),
+            journal: Some("slips.journal".into()),
+        }),
+        operator: None,
+        ..context(layout)
+    };
+    write_toml(
+        &path,
+        "The gateways and the identity of one terminal.",
+        &file,
+    )?;
+    Ok(path)
 }
 
 fn context(layout: &Layout) -> ContextFile {

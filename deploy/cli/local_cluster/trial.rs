@@ -95,9 +95,7 @@ impl Trial {
 
     /// Completes when one of its processes ends.
     pub(crate) async fn failure(&mut self) -> Failure {
-        let ended = self.children.next_end().await;
-        Failure::unexpected(format!("{} {}", ended.who.name(), ended.how))
-            .next(ended.log.join(" | "))
+        self.children.next_end().await.failure()
     }
 
     /// Ends every process and removes the directory.

@@ -21,5 +21,6 @@ pub(crate) mod server;
 #[cfg(test)]
 mod tests;
 pub(crate) mod traces;
+mod wording;
 
-pub(crate) use file::{Loaded, load, parse_toml};
+pub(crate) use file::{Loaded, decode, load, parse_toml};

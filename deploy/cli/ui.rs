@@ -2,6 +2,7 @@
 
 pub(crate) mod hidden_input;
 pub(crate) mod json;
+pub(crate) mod moment;
 pub(crate) mod output;
 pub(crate) mod program_text;
 pub(crate) mod progress;

@@ -10,14 +10,14 @@ products:
     name: Mask
 
 rules:
-  # Two in seven days. Odd digits: Monday, Wednesday and Friday. Even digits: Tuesday, Thursday and Saturday.
-  # Everybody: Sunday.
+  # One purchase of at most two in seven days. Odd digits: Monday, Wednesday and Friday. Even digits: Tuesday, Thursday and
+  # Saturday. Everybody: Sunday.
   - id: "2020-02-06"
     from: 2020-02-06T00:00
     limit: 2
     largest_sale: 2
     window: {rolling_days: 7}
-    visit: split
+    visit: single
     rotation: &odd_and_even
       digit: id
       days:
@@ -35,17 +35,17 @@ rules:
     limit: 3
     largest_sale: 3
     window: {rolling_days: 7}
-    visit: split
+    visit: single
     rotation: *odd_and_even
     proxies: *card
 
-  # Nine in fourteen days, on any day.
+  # One purchase of at most nine in fourteen days, on any day.
   - id: "2020-04-09"
     from: 2020-04-09T00:00
     limit: 9
     largest_sale: 9
     window: {rolling_days: 14}
-    visit: split
+    visit: single
     proxies: *card
 
   # The ration has ended.

@@ -21,6 +21,7 @@ mod monitoring;
 mod other_languages;
 mod page;
 mod paper;
+mod programs;
 mod public;
 mod replacement;
 mod replay;

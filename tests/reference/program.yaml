@@ -30,6 +30,7 @@ rules:
     limit: 10
     largest_sale: 10
     window: {rolling_days: 14}
+    proxies: []
     state: shadow
 
   - id: end

@@ -94,8 +94,9 @@ fn parse<T: DeserializeOwned>(
     origin: &Path,
     name: &str,
 ) -> Result<Option<T>, Failure> {
-    let text = files.get(name).map(String::from_utf8_lossy);
-    let parsed = text.map(|text| config::parse_toml(&origin.join(name), &text));
+    let path = origin.join(name);
+    let text = files.get(name).map(|bytes| config::decode(&path, bytes));
+    let parsed = text.map(|text| config::parse_toml(&path, &text?));
     Ok(parsed.transpose()?)
 }
 

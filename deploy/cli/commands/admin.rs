@@ -31,6 +31,8 @@ use crate::{
     ui::output::Output,
 };
 
+pub(crate) use program::Stored;
+
 #[derive(Debug, Subcommand)]
 pub(crate) enum AdminCommand {
     /// Show nodes, shards, leaders, replicas and their lag

@@ -36,6 +36,7 @@ use quorate_proto::{
 };
 
 use crate::{
+    commands::admin::Stored,
     context::{CliContext, CommonOptions},
     exit::{Exit, Failure},
     local_cluster::trial::Trial,
@@ -177,6 +178,10 @@ async fn replay(
 ) -> Result<Exit, Failure> {
     let public = context.public_address()?;
     let program = context.program(None)?;
+    ensure_default(program, context).await?;
+    context
+        .output
+        .print_progress(&format!("selling program {program}"));
     let began = context.env.monotonic();
     let plan = plan::plan(transitions);
     let terminals = log_in(profiles, &context.operator()?, context).await?;
@@ -214,6 +219,19 @@ async fn replay(
         true => Exit::Ok,
         false => Exit::Difference,
     })
+}
+
+/// The API of 2020, with which the record is compared, shows the stock of the default program.
+async fn ensure_default(program: ProgramId, context: &CliContext) -> Result<(), Failure> {
+    match Stored::read(context).await?.default {
+        Some(default) if default != program => {
+            let what = format!(
+                "a replay needs the default program, {default}, but the context names {program}"
+            );
+            Err(Failure::usage(what).next("leave --running out"))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Imports the sites and logs a new device in at each.

@@ -7,6 +7,7 @@ use std::{
 
 use thiserror::Error;
 
+use super::wording;
 use crate::exit::Failure;
 
 /// Largest distance of a mistyped key from the suggested one, in edits for each three characters.
@@ -42,7 +43,7 @@ impl ConfigError {
             return Self::Syntax {
                 path,
                 line,
-                message: message.trim().to_owned(),
+                message: wording::plain(message.trim()),
             };
         };
         let mut quoted = names.split('`').skip(1).step_by(2).map(str::to_owned);

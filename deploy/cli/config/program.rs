@@ -3,25 +3,24 @@
 //! Invariant: a program that is returned here has passed the cluster's validation, so that the cluster refuses it only for
 //! its instants.
 
-use std::{fs, path::Path};
+use std::path::Path;
 
-use jiff::{
-    civil::{Date, DateTime},
-    tz::TimeZoneDatabase,
-};
-use quorate_proto::{
-    id_scheme::{IdScheme, UnknownIdScheme},
-    ids::{GroundId, ProductId, ProgramId, RuleId, SiteType},
-    program::{
-        BirthYearLimit, BirthYears, Digits, Product, Program, ProgramDraft, ProxyGround, Rotation,
-        RotationDigit, Rule, RuleState, WindowKind,
-    },
-};
+use quorate_proto::program::Program;
 use serde::Deserialize;
 
 use super::error::ConfigError;
 
+mod doubts;
+mod draft;
+mod in_file;
+mod lines;
+mod remark;
+mod starts;
 mod syntax;
+
+pub(crate) use doubts::{YEARS_OF_BIRTH, gives_birth_year, gives_last_digit};
+pub(crate) use in_file::ProgramInFile;
+pub(crate) use remark::Warning;
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -62,7 +61,8 @@ struct ProductEntry {
 struct RuleEntry {
     /// Names this version in every verdict: at most 32 letters, digits, '-' and '.'.
     id: String,
-    /// When it comes into force, in the program's time zone, such as "2020-03-09T00:00".
+    /// When it comes into force, in the program's time zone, such as "2020-03-09T00:00". An offset such as "+00:00"
+    /// counts, with a warning if it is not that of the time zone.
     from: String,
     /// Units that a person may take in one window, 1 to `RULE_LIMIT_MAX`. Required unless the rule is closed.
     limit: Option<u32>,
@@ -217,247 +217,30 @@ struct ProxyEntry {
     note: String,
 }
 
-/// A valid program from a file, which may leave its schemes of IDs to the cluster.
-pub(crate) struct ProgramInFile {
-    program: Program,
-    names_id_schemes: bool,
-}
-
-impl ProgramInFile {
-    /// Reads and validates a file.
-    ///
-    /// # Errors
-    /// Names the file, and the line or the rule.
-    pub(crate) fn load(path: &Path) -> Result<Self, ConfigError> {
-        let text = fs::read_to_string(path).map_err(|source| ConfigError::Read {
-            path: path.to_owned(),
-            source,
-        })?;
-        Self::parse(path, &text)
-    }
-
-    fn parse(path: &Path, text: &str) -> Result<Self, ConfigError> {
-        let file: ProgramFile =
-            serde_saphyr::from_str(text).map_err(|error| syntax::error(path, &error))?;
-        Ok(Self {
-            names_id_schemes: file.id_schemes.is_some(),
-            program: to_program(file).map_err(|message| ConfigError::Invalid {
-                path: path.to_owned(),
-                message,
-            })?,
-        })
-    }
-
-    pub(crate) fn id(&self) -> ProgramId {
-        self.program.id()
-    }
-
-    /// Whether the result of [`Self::replacing`] depends on its argument.
-    pub(crate) const fn needs_stored_version(&self) -> bool {
-        !self.names_id_schemes
-    }
-
-    /// The program as the successor of the `stored` version; `None`: it is new.
-    pub(crate) fn replacing(self, stored: Option<&Program>) -> Program {
-        if self.names_id_schemes {
-            return self.program;
-        }
-        let mut draft = self.program.to_draft();
-        draft.id_schemes = Program::implied_id_schemes(stored).to_vec();
-        if draft.id_schemes.len() > 1 {
-            tracing::warn!(
-                "program {} has no `id_schemes`, so a person has one ration for each kind of ID: add a line such as `id_schemes: [KR-RRN]`",
-                draft.id
-            );
-        }
-        Program::new(draft).expect("the schemes are those of a valid program")
-    }
-}
-
-/// Reads and validates a program that does not replace another.
+/// Reads and validates a program that does not replace another, and logs its warnings.
 ///
 /// # Errors
-/// Names the file, and the line or the rule.
+/// Names the file, the line and the rule.
 pub(crate) fn load(path: &Path) -> Result<Program, ConfigError> {
-    Ok(ProgramInFile::load(path)?.replacing(None))
+    let file = ProgramInFile::load(path)?;
+    for warning in file.warnings() {
+        tracing::warn!("{warning}");
+    }
+    Ok(file.program().clone())
 }
 
 /// Reads the text of a program file.
 ///
 /// # Errors
-/// Names the file, and the line or the rule.
+/// Names the file, the line and the rule.
 pub(crate) fn parse(path: &Path, text: &str) -> Result<Program, ConfigError> {
-    Ok(ProgramInFile::parse(path, text)?.replacing(None))
+    Ok(ProgramInFile::parse(path, text)?.program().clone())
 }
 
-const LOWER_CASE_ID: &str = "use lower-case letters, digits and '-'";
-
-fn to_program(file: ProgramFile) -> Result<Program, String> {
-    let zone = TimeZoneDatabase::bundled()
-        .get(&file.time_zone)
-        .map_err(|_| {
-            format!(
-                "`time_zone`: {:?} is no IANA time zone, such as \"Asia/Seoul\"",
-                file.time_zone
-            )
-        })?;
-    let schemes: Result<Vec<IdScheme>, UnknownIdScheme> = match &file.id_schemes {
-        Some(names) => names.iter().map(|name| name.parse()).collect(),
-        None => Ok(IdScheme::IMPLIED.to_vec()),
-    };
-    let products = file.products.into_iter().map(|product| {
-        Ok(Product {
-            id: ProductId::parse(&product.id).map_err(|error| {
-                format!("product {:?}: the id {error}; {LOWER_CASE_ID}", product.id)
-            })?,
-            name: product.name,
-        })
-    });
-    let rules = file.rules.into_iter().map(|entry| {
-        let id = entry.id.clone();
-        rule(entry, &zone).map_err(|why| format!("rule {id}: {why}"))
-    });
-    let draft = ProgramDraft {
-        zone_rules: None,
-        id: ProgramId::parse(&file.id)
-            .map_err(|error| format!("`id`: {error}; {LOWER_CASE_ID}"))?,
-        products: products.collect::<Result<_, String>>()?,
-        holidays: file
-            .holidays
-            .iter()
-            .map(|text| date("holidays", text))
-            .collect::<Result<_, _>>()?,
-        rules: rules.collect::<Result<_, String>>()?,
-        id_schemes: schemes.map_err(|error| format!("`id_schemes`: {error}"))?,
-        time_zone: file.time_zone,
-        version: 0,
-    };
-    Program::new(draft).map_err(|error| error.to_string())
-}
-
-fn rule(entry: RuleEntry, zone: &jiff::tz::TimeZone) -> Result<Rule, String> {
-    let from: DateTime = entry.from.parse().map_err(|_| {
-        format!(
-            "`from`: {:?} is no existing day and time, written as 2020-03-09T00:00",
-            entry.from
-        )
-    })?;
-    let from = zone
-        .to_timestamp(from)
-        .map_err(|_| "`from` is outside the calendar".to_owned())?;
-    let needed = |name: &str| format!("`{name}` is missing");
-    let open = !entry.closed;
-    let number = |number: Option<u32>, name: &str| match number {
-        None if open => Err(needed(name)),
-        number => Ok(number.unwrap_or_default()),
-    };
-    let limits = entry.limits.iter().map(|other| {
-        Ok(BirthYearLimit {
-            born: years(&other.born)?,
-            limit: other.limit,
-        })
-    });
-    let site_types = entry.site_types.iter().map(|text| {
-        SiteType::parse(text).map_err(|error| format!("`site_types`: {error}, not {text:?}"))
-    });
-    let proxies = entry.proxies.into_iter().map(|proxy| {
-        Ok(ProxyGround {
-            id: GroundId::parse(&proxy.ground).map_err(|error| {
-                format!("proxy ground {:?} {error}; {LOWER_CASE_ID}", proxy.ground)
-            })?,
-            born: proxy
-                .born
-                .as_deref()
-                .map_or(Ok(BirthYears::default()), years)?,
-            note: proxy.note,
-        })
-    });
-    Ok(Rule {
-        id: RuleId::parse(&entry.id)
-            .map_err(|error| format!("the id {error}; use letters, digits, '-' and '.'"))?,
-        effective_from_ms: from.as_millisecond(),
-        limit: number(entry.limit, "limit")?,
-        sale_quantity_max: number(entry.largest_sale, "largest_sale")?,
-        window: match entry.window {
-            Some(window) => window_kind(&window)?,
-            None if open => return Err(needed("window")),
-            None => WindowKind::CalendarWeek,
-        },
-        birth_year_limits: limits.collect::<Result<_, String>>()?,
-        rotation: entry.rotation.as_ref().map(rotation).transpose()?,
-        single_visit: entry.visit == Visit::Single,
-        site_types: site_types.collect::<Result<_, String>>()?,
-        proxies: proxies.collect::<Result<_, String>>()?,
-        proxy_either_day: entry.proxy_day == ProxyDay::Either,
-        state: match entry.state {
-            State::Active => RuleState::Active,
-            State::Shadow => RuleState::Shadow,
-            State::Withdrawn => RuleState::Withdrawn,
-        },
-        closed: entry.closed,
-    })
-}
-
-fn window_kind(window: &WindowEntry) -> Result<WindowKind, String> {
-    Ok(match window {
-        WindowEntry::CalendarWeek => WindowKind::CalendarWeek,
-        WindowEntry::RollingDays(days) => WindowKind::RollingDays(*days),
-        WindowEntry::Dates(dates) => WindowKind::FixedDates {
-            first: date("window", &dates.first)?,
-            last: date("window", &dates.last)?,
-        },
-    })
-}
-
-fn rotation(entry: &RotationEntry) -> Result<Rotation, String> {
-    let days = &entry.days;
-    let listed = [
-        &days.mon, &days.tue, &days.wed, &days.thu, &days.fri, &days.sat, &days.sun,
-    ];
-    let mut digits = [Digits::ALL; 7];
-    for (slot, listed) in digits.iter_mut().zip(listed) {
-        if let Some(listed) = listed {
-            *slot = Digits::new(listed.iter().copied()).ok_or_else(|| {
-                "`rotation`: a day lists one or more of the digits 0 to 9, each once".to_owned()
-            })?;
-        }
-    }
-    Ok(Rotation {
-        digit: match entry.digit {
-            DigitEntry::BirthYear => RotationDigit::BirthYear,
-            DigitEntry::Id => RotationDigit::Id,
-        },
-        days: digits,
-        holidays_open: entry.holidays_open,
-    })
-}
-
-/// "2002..", "..1940", "2002..2009" or "1987".
-fn years(text: &str) -> Result<BirthYears, String> {
-    let wrong = || format!("`born`: {text:?} is not written as 2002.., ..1940, 2002..2009 or 1987");
-    let year = |part: &str| match part {
-        "" => Ok(None),
-        part => match part.parse::<u16>() {
-            Ok(year @ 1..) => Ok(Some(year)),
-            _ => Err(wrong()),
-        },
-    };
-    match text.split_once("..") {
-        Some((first, last)) => Ok(BirthYears {
-            first: year(first)?,
-            last: year(last)?,
-        }),
-        None if text.is_empty() => Err(wrong()),
-        None => Ok(BirthYears {
-            first: year(text)?,
-            last: year(text)?,
-        }),
-    }
-}
-
-fn date(field: &str, text: &str) -> Result<Date, String> {
-    text.parse()
-        .map_err(|_| format!("`{field}`: {text:?} is no date such as 2020-05-05"))
+/// The warnings about a program that has no file.
+pub(crate) fn warnings(program: &Program) -> Vec<Warning> {
+    let doubts = doubts::of(program).into_iter();
+    doubts.map(|doubt| Warning::new(doubt.message)).collect()
 }
 
 #[cfg(test)]
@@ -465,3 +248,6 @@ mod tests;
 
 #[cfg(test)]
 mod oracle;
+
+#[cfg(test)]
+mod warning_tests;

@@ -54,7 +54,7 @@ fn missing_and_mistyped_values_are_named_with_their_line() {
     let text = "cluster_id = \"demo\"\nshards = \"many\"\ninitial_nodes = []\n";
     let text_of_error = error_of::<ClusterFile>("cluster.toml", text);
     assert!(
-        text_of_error.starts_with("cluster.toml:2: "),
+        text_of_error.starts_with("cluster.toml:2: expected a whole number"),
         "{text_of_error}"
     );
     let text_of_error = error_of::<ClusterFile>("cluster.toml", "shards = 8\ninitial_nodes = []\n");
@@ -157,6 +157,35 @@ fn a_configured_cache_keeps_its_size_with_little_memory() {
     assert_eq!(unknown_memory, StorageTuning::default());
     let error = error_of::<CachesFile>("node.toml", "log_buffer_mib = 0");
     assert!(error.starts_with("node.toml:1: "), "{error}");
+}
+
+#[test]
+fn a_file_is_read_as_windows_saves_it() {
+    let decode =
+        |bytes: &[u8]| super::decode(Path::new("p.yaml"), bytes).map_err(|it| it.to_string());
+    let wide = "\u{feff}a\r\n가".encode_utf16().flat_map(u16::to_le_bytes);
+    for bytes in [
+        "\u{feff}a\r\n가\x1a".as_bytes(),
+        &wide.collect::<Vec<_>>(),
+        b"a\r\n\xb0\xa1",
+    ] {
+        assert_eq!(decode(bytes).as_deref(), Ok("a\n가"));
+    }
+    let error = decode(b"a\ncaf\xe9\n").unwrap_err();
+    assert!(
+        error.starts_with("p.yaml:2: this is no text in UTF-8"),
+        "{error}"
+    );
+}
+
+#[test]
+fn a_huge_file_is_refused_unread() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    file.as_file().set_len(5 << 30).unwrap();
+    let of_toml = super::load::<NodeFile>(file.path()).map(drop).unwrap_err();
+    for error in [of_toml, program::load(file.path()).unwrap_err()] {
+        assert!(error.to_string().contains("larger than 4 MiB"), "{error}");
+    }
 }
 
 #[test]

@@ -74,6 +74,10 @@ fn section(program: &Program, rule: &Rule) -> Section {
             born => format!("{} (born {})", proxy.id, years(born)),
         })
         .collect();
+    let noted = rule.proxies.iter().filter(|proxy| !proxy.note.is_empty());
+    let notes: Vec<_> = noted
+        .map(|proxy| format!("{}: {}", proxy.id, proxy.note))
+        .collect();
     let rotation = rule.rotation.as_ref();
     Section {
         name: format!("rule {}", rule.id),
@@ -91,6 +95,7 @@ fn section(program: &Program, rule: &Rule) -> Section {
             ("rotation", rotation.map_or_else(String::new, whose_day)),
             ("site types", types.join(", ")),
             ("proxies", proxies.join(", ")),
+            ("proxy notes", notes.join("; ")),
             (
                 "proxy day",
                 if rule.proxy_either_day {
@@ -152,7 +157,8 @@ fn whose_day(rotation: &Rotation) -> String {
     format!("by {digit}: {}{holidays}", days.join(", "))
 }
 
-fn years(born: BirthYears) -> String {
+/// As a file has them: "2002..", "..1940", "2002..2009" or "1987".
+pub(crate) fn years(born: BirthYears) -> String {
     let year = |year: Option<u16>| year.map_or_else(String::new, |year| year.to_string());
     match (born.first, born.last) {
         (Some(first), Some(last)) if first == last => first.to_string(),
@@ -183,6 +189,8 @@ mod tests {
             differences(Some(&before), &after),
             ["~ rule 2020-06-18: limit \"10\" → \"12\""]
         );
+        let noted = read(&KR.replacen("the disability card", "any card", 1));
+        assert!(differences(Some(&before), &noted)[0].contains("any card"));
         let new = differences(None, &after);
         assert_eq!(new[0], "+ program kr-mask-2020");
         assert!(new.contains(&"+ rule 2020-06-18".to_owned()));

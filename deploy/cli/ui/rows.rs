@@ -72,6 +72,8 @@ pub(crate) struct Rows<W: Write> {
     layout: Layout<W>,
     zone: TimeZone,
     painter: Painter,
+    /// A name and a value that all rows share.
+    subject: Option<(&'static str, String)>,
     printed: usize,
     /// The reader has closed the pipe.
     closed: bool,
@@ -108,28 +110,43 @@ impl<W: Write> Rows<W> {
             },
             zone: zone.clone(),
             painter,
+            subject: None,
             printed: 0,
             closed: false,
         }
+    }
+
+    /// Names what all rows are about: above the table, in the last column of the CSV, and in a field of each JSON object.
+    pub(crate) fn about(self, name: &'static str, value: String) -> Self {
+        let subject = Some((name, value));
+        Self { subject, ..self }
     }
 
     /// Prints a row, and the header before the first one. False: the reader has closed the pipe.
     pub(crate) fn print<R: Row>(&mut self, row: &R) -> Result<bool, Failure> {
         let first = self.printed == 0;
         self.printed += 1;
+        let subject = self.subject.as_ref();
         let written = match &mut self.layout {
             Layout::Table(writer) => {
+                let title =
+                    subject.map_or_else(String::new, |(name, value)| format!("{name} {value}\n"));
                 let head = match first {
-                    true => self.painter.paint(Style::Strong, &header(R::COLUMNS)) + "\n",
+                    true => title + &self.painter.paint(Style::Strong, &header(R::COLUMNS)) + "\n",
                     false => String::new(),
                 };
                 let cells = row.cells(&self.zone);
                 writeln!(writer, "{head}{}", line(R::COLUMNS, &cells))
             }
-            Layout::Csv(writer) => write_csv(writer, row, first, &self.zone),
+            Layout::Csv(writer) => write_csv(writer, row, first, subject, &self.zone),
             Layout::Json(writer) => {
                 let before = if first { "[" } else { ",\n" };
-                write!(writer, "{before}{}", json::text(row))
+                let mut object = json::text(row);
+                if let Some((name, value)) = subject {
+                    let field = format!(",\"{name}\":{}", serde_json::json!(value));
+                    object.insert_str(object.len() - "}".len(), &field);
+                }
+                write!(writer, "{before}{object}")
             }
         };
         self.judge(written)?;
@@ -151,9 +168,7 @@ impl<W: Write> Rows<W> {
         let written = match &mut self.layout {
             Layout::Table(writer) if empty => writeln!(writer, "{nothing}"),
             Layout::Table(_) => Ok(()),
-            Layout::Csv(writer) if empty => writer
-                .write_record(R::csv_header().split(','))
-                .map_err(cause),
+            Layout::Csv(writer) if empty => write_csv_header::<R, W>(writer, self.subject.as_ref()),
             Layout::Csv(_) => Ok(()),
             Layout::Json(writer) => writeln!(writer, "{}", if empty { "[]" } else { "]" }),
         };
@@ -177,17 +192,27 @@ fn write_csv<R: Row, W: Write>(
     writer: &mut csv::Writer<W>,
     row: &R,
     first: bool,
+    subject: Option<&(&str, String)>,
     zone: &TimeZone,
 ) -> io::Result<()> {
     if first {
-        let header = R::csv_header();
-        writer.write_record(header.split(',')).map_err(cause)?;
+        write_csv_header::<R, W>(writer, subject)?;
     }
-    let fields = row.csv(zone);
+    let mut fields = row.csv(zone);
+    fields.extend(subject.map(|(_, value)| value.clone()));
     let fields = fields
         .iter()
         .map(|text| spreadsheet::field(text).into_owned());
     writer.write_record(fields).map_err(cause)
+}
+
+fn write_csv_header<R: Row, W: Write>(
+    writer: &mut csv::Writer<W>,
+    subject: Option<&(&str, String)>,
+) -> io::Result<()> {
+    let header = R::csv_header();
+    let names = header.split(',').chain(subject.map(|(name, _)| *name));
+    writer.write_record(names).map_err(cause)
 }
 
 /// The error itself: the library's conversion hides which kind it is.

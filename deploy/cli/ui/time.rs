@@ -2,18 +2,36 @@
 
 use std::time::Duration;
 
-use jiff::{SignedDuration, Timestamp, civil::Date, tz::TimeZone};
+use jiff::{
+    SpanRelativeTo, Timestamp,
+    civil::{Date, Time},
+    tz::TimeZone,
+};
 use prost_types::Timestamp as Instant;
-use quorate_proto::time::instant;
+use quorate_files::written;
+use quorate_proto::{text::narrow, time::instant};
 
 /// A span of time given on the command line.
 pub(crate) type Span = Duration;
 
-/// Parses "500ms", "10s", "1m 30s", "2h".
+/// Korean units of time, and those that the library reads.
+const KOREAN_UNITS: [(&str, &str); 4] = [("시간", "h"), ("분", "m"), ("초", "s"), ("일", "d")];
+
+/// Parses "500ms", "10s", "1m 30s", "2 hours", "1d", "10초". A day has 24 hours.
 pub(crate) fn parse_span(text: &str) -> Result<Span, String> {
-    let span: SignedDuration = text
-        .parse()
-        .map_err(|_| "a time is written as 500ms, 10s, 5m or 2h".to_owned())?;
+    let text = KOREAN_UNITS
+        .iter()
+        .fold(plain(text), |text, (korean, unit)| {
+            text.replace(korean, unit)
+        });
+    if text.parse::<u32>().is_ok() {
+        return Err(format!("add a unit, as in {text}s or {text}m"));
+    }
+    let span = text.parse::<jiff::Span>();
+    let span = span
+        .and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()))
+        .or_else(|_| text.parse())
+        .map_err(|_| "a time is written as 500ms, 10s, 5m, 2h or 1d".to_owned())?;
     match Duration::try_from(span) {
         Ok(span) if !span.is_zero() => Ok(span),
         _ => Err("a time must be longer than 0".to_owned()),
@@ -22,16 +40,24 @@ pub(crate) fn parse_span(text: &str) -> Result<Span, String> {
 
 /// Parses "2020-03-09T10:00+09:00".
 pub(crate) fn parse_instant(text: &str) -> Result<Timestamp, String> {
-    text.parse()
+    plain(text)
+        .parse()
         .map_err(|_| "an instant is written with its offset, as 2020-03-09T10:00+09:00".to_owned())
 }
 
-/// Parses "2020-03-11".
+/// Parses "2020-03-11", and the other forms that tables may have.
 pub(crate) fn parse_date(text: &str) -> Result<Date, &'static str> {
-    let date: Result<Date, _> = text.parse();
-    // The library accepts other forms as well.
-    let date = date.ok().filter(|date| date.to_string() == text);
-    date.ok_or("a date is written as 2020-03-11")
+    written::date(&plain(text)).ok_or("a date is written as 2020-03-11")
+}
+
+/// Parses "15:05", and the other forms that tables may have.
+pub(super) fn parse_time_of_day(text: &str) -> Option<Time> {
+    written::time(&plain(text))
+}
+
+/// Without the spaces around it, and with narrow digits.
+fn plain(text: &str) -> String {
+    text.trim().chars().map(narrow).collect()
 }
 
 /// Monday 16 March 2020, 00:00 (Asia/Seoul).
@@ -74,7 +100,13 @@ mod tests {
         assert_eq!(parse_span("500ms"), Ok(Duration::from_millis(500)));
         assert_eq!(parse_span("10s"), Ok(Duration::from_secs(10)));
         assert_eq!(parse_span("1m 30s"), Ok(Duration::from_secs(90)));
-        for text in ["", "10", "-5s", "0s", "soon"] {
+        assert_eq!(parse_span("１분 30초"), Ok(Duration::from_secs(90)));
+        assert_eq!(parse_span("1d"), Ok(Duration::from_secs(86_400)));
+        assert_eq!(
+            parse_span("10").unwrap_err(),
+            "add a unit, as in 10s or 10m"
+        );
+        for text in ["", "1 month", "-5s", "0s", "soon"] {
             assert!(parse_span(text).is_err(), "{text:?}");
         }
     }
@@ -89,15 +121,17 @@ mod tests {
     }
 
     #[test]
-    fn dates_have_one_form() {
-        assert!(parse_date("2020-03-11").is_ok());
-        for wrong in [
+    fn a_date_is_read_if_it_can_mean_only_one_day() {
+        for text in [
+            "2020-03-11",
             "2020-3-11",
-            "11.3.2020",
-            "2020-03-11T00:00",
-            "today",
-            "2020-02-30",
+            "2020. 3. 11.",
+            "2020년 3월 11일",
+            "20200311",
         ] {
+            assert_eq!(parse_date(text), Ok(Date::constant(2020, 3, 11)), "{text}");
+        }
+        for wrong in ["11.3.2020", "2020-03-11T10:00", "today", "2020-02-30"] {
             assert!(parse_date(wrong).is_err(), "{wrong}");
         }
     }

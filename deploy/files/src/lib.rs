@@ -17,5 +17,6 @@ pub mod paper_list;
 pub mod record;
 pub mod sites;
 mod table;
+pub mod written;
 
 pub use table::TableError;

@@ -135,7 +135,7 @@ fn fields(line: &str, separator: char) -> Result<StringRecord, &'static str> {
 }
 
 /// The encoding that most lines have; UTF-8 if that is not clear.
-fn encoding_of(bytes: &[u8]) -> &'static Encoding {
+pub(crate) fn encoding_of(bytes: &[u8]) -> &'static Encoding {
     if let Some((encoding, _)) = Encoding::for_bom(bytes) {
         return encoding;
     }

@@ -198,9 +198,10 @@ function Admission() {
 }
 
 function Programs() {
-  const { status, rules, changes, approval_required: isApprovalRequired } = overview.value;
+  const { status, rules, changes, default_program: defaultProgram, approval_required: isApprovalRequired } = overview.value;
   const pending = (one) => {
-    const lines = [...(one.differences ?? [words.liftsApproval]), ...(one.immediate ? [words.immediate] : [])];
+    const effects = one.becomes_default ? [words.becomesDefault(one.program, defaultProgram)] : one.differences;
+    const lines = [...(effects ?? [words.liftsApproval]), ...(one.immediate ? [words.immediate] : [])];
     const title = words.pending(one.number, one.operator);
     const change = (text, method, plan) => {
       const asked = { title: `${text}: ${title}`, name: `change-${one.number}`, plan, method, request: () => ({ number: one.number }) };
@@ -216,7 +217,8 @@ function Programs() {
   return html`<section aria-labelledby="programs"><h2 id="programs">${words.programs}</h2>
     <${Wide} of="programs"><table><thead><tr><th scope="col">${words.program}</th><th scope="col">${words.version}</th><th scope="col">${words.inForce}</th></tr></thead>
       <tbody>${status.programs.map(
-        (one) => html`<tr><th scope="row">${one.program}</th><td>${one.version}</td><td>${one.shards_current} / ${one.shards_total}</td></tr>`,
+        (one) => html`<tr><th scope="row">${one.program === defaultProgram ? words.defaultProgram(one.program) : one.program}</th>
+          <td>${one.version}</td><td>${one.shards_current} / ${one.shards_total}</td></tr>`,
       )}</tbody></table><//>
     ${rules.map(rule)}
     <p>${isApprovalRequired ? words.approvalRequired : words.approvalNotRequired} ${changes.length === 0 && words.noChanges}</p>

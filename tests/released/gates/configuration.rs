@@ -224,20 +224,24 @@ impl Survey<'_> {
 
     fn verdict(&self, message: &str) -> Verdict {
         let mut quoted = message.split('`').skip(1).step_by(2).map(str::to_owned);
-        // Only errors of the parser have a line number.
+        // Only errors of the parser have a line number, and those in a program. Of these, a sample meets the time zone's first.
         let after_name = message.split(&format!("{}:", self.file)).nth(1);
-        if message.contains("missing field") {
+        // Release B has serde's words.
+        let says = |ours: &str, serdes: &str| message.contains(ours) || message.contains(serdes);
+        if says("missing key", "missing field") {
             Verdict::Missing(quoted.next().unwrap_or_default())
-        } else if message.contains("duplicate field") {
+        } else if says("duplicate key", "duplicate field") {
             Verdict::Duplicate
         } else if message.contains("unknown key") {
             Verdict::UnknownKey(quoted.skip(1).collect())
-        } else if message.contains("unknown variant") {
-            // TOML's errors quote the names, YAML's do not.
+        } else if says("unknown value", "unknown variant") {
+            // The names may be quoted.
             let list = message.split("expected ").nth(1).unwrap_or_default();
             let words = list.trim_start_matches("one of ").split([' ', ',', '`']);
             let names = words.filter(|word| !["", "or"].contains(word));
             Verdict::UnknownValue(names.map(str::to_owned).collect())
+        } else if message.contains("is no IANA time zone") {
+            Verdict::Parsed
         } else if after_name.is_some_and(|rest| rest.starts_with(|it: char| it.is_ascii_digit())) {
             Verdict::Refused
         } else {

@@ -4,33 +4,42 @@ mod apply;
 mod approval;
 mod change;
 mod counts;
+mod default;
 mod explain;
+mod stored;
+mod warnings;
 
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
-use jiff::Timestamp;
-use quorate_client::AdminClient;
 use quorate_proto::{
-    admin::{self, ListProgramsRequest, ListProgramsResponse},
+    admin,
     ids::{ProgramId, RuleId},
     program::Program,
 };
 use serde_json::json;
 
+use self::{apply::Put, warnings::Warnings};
 use crate::{
-    config::{self, program::ProgramInFile},
+    config::{
+        self,
+        program::{ProgramInFile, Warning},
+    },
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
     ui::{
+        json,
+        moment::Moment,
         output::{self, Output, Style},
-        program_text, time,
+        program_text,
     },
 };
 
+pub(crate) use stored::Stored;
+
 #[derive(Debug, Subcommand)]
 pub(crate) enum ProgramCommand {
-    /// Validate a program file without a cluster
+    /// Validate a program file without a cluster, and warn of probable mistakes
     Validate(FileArgs),
     /// Put a program, or more rules of it, in force
     #[command(after_help = EXIT_CODES_HELP)]
@@ -43,6 +52,12 @@ pub(crate) enum ProgramCommand {
     },
     /// List the programs of the cluster
     List,
+    /// Show or change the program that tills, terminals and the public get if they name none
+    #[command(after_help = EXIT_CODES_HELP)]
+    Default {
+        /// The new default [default: show the present one]
+        program: Option<ProgramId>,
+    },
     /// Show a program with all its rules
     Show(NamedArgs),
     /// Show what applying a file would change
@@ -58,9 +73,9 @@ pub(crate) enum ProgramCommand {
         program: ProgramId,
         /// The rule version
         rule: RuleId,
-        /// From this instant on, as 2020-06-18T00:00+09:00 [default: the rule's own]
-        #[arg(long, value_parser = time::parse_instant)]
-        at: Option<Timestamp>,
+        /// From this time on, as 2020-06-18T00:00 in the program's time zone or 2020-06-18T00:00+09:00 [default: the rule's own]
+        #[arg(long, value_parser = Moment::parse)]
+        at: Option<Moment>,
         /// Change decisions at once, shard by shard
         #[arg(long)]
         now: bool,
@@ -100,52 +115,28 @@ pub(crate) async fn run(
 ) -> Result<Exit, Failure> {
     match command {
         ProgramCommand::Validate(args) => validate(&args.file, output),
-        ProgramCommand::Apply { file, now } => {
-            let context = context()?;
-            let file = ProgramInFile::load(&file)?;
-            let current = if file.needs_stored_version() {
-                find(file.id(), &context).await?
-            } else {
-                None
-            };
-            apply::apply(&file.replacing(current.as_ref()), 0, now, &context).await
-        }
+        ProgramCommand::Apply { file, now } => apply_file(&file, now, &context()?).await,
         ProgramCommand::List => list(&context()?).await,
-        ProgramCommand::Show(args) => show(&stored(args.program, &context()?).await?, output),
+        ProgramCommand::Default { program: None } => default::show(&context()?).await,
+        ProgramCommand::Default { program: Some(id) } => default::set(id, &context()?).await,
+        ProgramCommand::Show(args) => {
+            show(Stored::read(&context()?).await?.get(args.program)?, output)
+        }
         ProgramCommand::Diff(args) => diff(&args.file, &context()?).await,
-        ProgramCommand::Explain(args) => {
-            let program = match args.program {
-                Some(id) => stored(id, &context()?).await?,
-                None => args.program_in_file()?,
-            };
-            explain::run(&args, &program, output)
-        }
-        ProgramCommand::Shadow(args) => {
-            let context = context()?;
-            let file = ProgramInFile::load(&args.file)?;
-            let current = stored(file.id(), &context).await?;
-            let wanted = file.replacing(Some(&current));
-            let wanted = wanted.without_rules_dropped_from(&current, context.env.unix_ms());
-            let changed = change::with_shadows(&current, &wanted)?;
-            apply::apply(&changed, current.version(), false, &context).await
-        }
+        ProgramCommand::Explain(args) => match args.program {
+            Some(id) => {
+                explain::of_stored(&args, Stored::read(&context()?).await?.get(id)?, output)
+            }
+            None => explain::of_file(&args, output),
+        },
+        ProgramCommand::Shadow(args) => shadow(&args.file, &context()?).await,
         ProgramCommand::Activate {
             program,
             rule,
             at,
             now,
-        } => {
-            let context = context()?;
-            let current = stored(program, &context).await?;
-            let changed = change::activated(&current, rule, at.map(Timestamp::as_millisecond))?;
-            apply::apply(&changed, current.version(), now, &context).await
-        }
-        ProgramCommand::Rollback(args) => {
-            let context = context()?;
-            let current = stored(args.program, &context).await?;
-            let changed = change::rolled_back(&current)?;
-            apply::apply(&changed, current.version(), true, &context).await
-        }
+        } => activate(program, rule, at, now, &context()?).await,
+        ProgramCommand::Rollback(args) => rollback(args.program, &context()?).await,
         ProgramCommand::ShadowCounts(args) => counts::run(args.program, &context()?).await,
         ProgramCommand::Changes => approval::list(&context()?).await,
         ProgramCommand::Approve(args) => approval::approve(args, &context()?).await,
@@ -155,58 +146,127 @@ pub(crate) async fn run(
 }
 
 fn validate(file: &Path, output: Output) -> Result<Exit, Failure> {
-    let program = config::program::load(file)?;
-    output.print_message(&admin::Program::from(&program), |painter| {
-        let headline = format!("{} is valid: {} rules", program.id(), program.rules().len());
-        painter.paint(Style::Good, &headline)
+    let file = ProgramInFile::load(file)?;
+    let (program, warnings) = (file.program(), Warnings::show(file.warnings(), output));
+    let result = warnings.added_to(json::value(&admin::Program::from(program)));
+    output.print(&result, |painter| {
+        let rules = counted(program.rules().len(), "rule");
+        let headline = format!("{} is valid: {rules}", program.id());
+        match warnings.count() {
+            0 => painter.paint(Style::Good, &headline),
+            count => {
+                let headline = format!("{headline}, {}", counted(count, "warning"));
+                painter.paint(Style::Warning, &headline)
+            }
+        }
     })?;
     Ok(Exit::Ok)
 }
 
-/// The programs of the cluster.
-async fn listed(context: &CliContext) -> Result<ListProgramsResponse, Failure> {
-    let method = AdminClient::list_programs;
-    context.admin(ListProgramsRequest {}, method).await
+fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
-/// A program of the cluster; `None`: there is none of that id.
-async fn find(id: ProgramId, context: &CliContext) -> Result<Option<Program>, Failure> {
-    let mut programs = listed(context).await?.programs.into_iter();
-    let Some(found) = programs.find(|program| program.id == id.as_str()) else {
-        return Ok(None);
-    };
-    let version = found.version;
-    match Program::try_from(found) {
-        Ok(program) => Ok(Some(program.with_version(version))),
-        Err(error) => Err(Failure::unexpected(format!(
-            "cannot read the cluster's program: {error}"
-        ))
-        .next("use a quorate of the gateway's version")),
+/// The time of the cluster, which may have a clock of its own; Unix milliseconds.
+fn now_ms(context: &CliContext) -> i64 {
+    match context.file.value.clock {
+        Some(clock) => context.env.on_set_clock(clock.into()).unix_ms(),
+        None => context.env.unix_ms(),
     }
 }
 
-/// A program of the cluster.
-async fn stored(id: ProgramId, context: &CliContext) -> Result<Program, Failure> {
-    find(id, context).await?.ok_or_else(|| {
-        Failure::usage(format!("there is no program {id}"))
-            .next("list them with `quorate admin program list`, or apply a file")
-    })
+/// A file as the cluster's next version of its program, and the cluster's programs.
+async fn successor(path: &Path, context: &CliContext) -> Result<(ProgramInFile, Stored), Failure> {
+    let file = ProgramInFile::load(path)?;
+    let (stored, now_ms) = (Stored::read(context).await?, now_ms(context));
+    let mut file = file.among(&stored.programs, now_ms);
+    if let Some(current) = stored.find(file.program().id()) {
+        file.question_as_successor(current, now_ms);
+    }
+    Ok((file, stored))
+}
+
+async fn apply_file(path: &Path, immediate: bool, context: &CliContext) -> Result<Exit, Failure> {
+    let (file, stored) = successor(path, context).await?;
+    let put = Put {
+        program: file.program(),
+        expected_version: 0,
+        immediate,
+    };
+    put.apply(&stored, file.warnings(), context).await
+}
+
+async fn shadow(path: &Path, context: &CliContext) -> Result<Exit, Failure> {
+    let file = ProgramInFile::load(path)?;
+    let (stored, now_ms) = (Stored::read(context).await?, now_ms(context));
+    let file = file.among(&stored.programs, now_ms);
+    let current = stored.get(file.program().id())?;
+    let wanted = file.program().without_rules_dropped_from(current, now_ms);
+    let changed = change::with_shadows(current, &wanted)?;
+    let differences = program_text::differences(Some(current), &wanted);
+    let left_out = differences
+        .iter()
+        .filter_map(|line| line.strip_prefix("~ "));
+    let mut warnings = file.warnings();
+    warnings.extend(left_out.map(|change| {
+        Warning::new(format!(
+            "`shadow` only adds rules, and leaves out this change: {change}"
+        ))
+    }));
+    let put = Put::replacing(current, &changed, false);
+    put.apply(&stored, warnings, context).await
+}
+
+async fn activate(
+    id: ProgramId,
+    rule: RuleId,
+    at: Option<Moment>,
+    immediate: bool,
+    context: &CliContext,
+) -> Result<Exit, Failure> {
+    let stored = Stored::read(context).await?;
+    let current = stored.get(id)?;
+    let instant = at.as_ref().map(|at| at.instant(current.zone()));
+    let instant = instant.transpose().map_err(Failure::usage)?;
+    let changed = change::activated(current, rule, instant.map(|at| at.as_millisecond()))?;
+    let ambiguity = at.and_then(|at| at.ambiguity(current.zone()));
+    let mut warnings = config::program::warnings(&changed);
+    warnings.extend(ambiguity.map(Warning::new));
+    let put = Put::replacing(current, &changed, immediate);
+    put.apply(&stored, warnings, context).await
+}
+
+async fn rollback(id: ProgramId, context: &CliContext) -> Result<Exit, Failure> {
+    let stored = Stored::read(context).await?;
+    let current = stored.get(id)?;
+    let changed = change::rolled_back(current)?;
+    let put = Put::replacing(current, &changed, true);
+    put.apply(&stored, Vec::new(), context).await
 }
 
 async fn list(context: &CliContext) -> Result<Exit, Failure> {
-    let answer = listed(context).await?;
+    let answer = stored::listed(context).await?;
     context.output.print_message(&answer, |_| {
         let rows = answer.programs.iter().map(|program| {
             let newest = program.rules.last();
+            let is_default = program.id == answer.default_program;
             [
                 program.id.clone(),
                 program.version.to_string(),
                 program.time_zone.clone(),
                 program.rules.len().to_string(),
                 newest.map_or_else(String::new, |rule| rule.id.clone()),
+                if is_default { "yes" } else { "" }.to_owned(),
             ]
         });
-        let head = ["program", "version", "time zone", "rules", "newest rule"];
+        let head = [
+            "program",
+            "version",
+            "time zone",
+            "rules",
+            "newest rule",
+            "default",
+        ];
         output::table(head, &[1, 3], rows)
     })?;
     Ok(Exit::Ok)
@@ -225,14 +285,15 @@ fn show(program: &Program, output: Output) -> Result<Exit, Failure> {
 }
 
 async fn diff(file: &Path, context: &CliContext) -> Result<Exit, Failure> {
-    let file = ProgramInFile::load(file)?;
-    let current = find(file.id(), context).await?;
-    let mut wanted = file.replacing(current.as_ref());
-    if let Some(current) = &current {
-        wanted = wanted.without_rules_dropped_from(current, context.env.unix_ms());
+    let (file, stored) = successor(file, context).await?;
+    let warnings = Warnings::show(file.warnings(), context.output);
+    let mut wanted = file.program().clone();
+    let current = stored.find(wanted.id());
+    if let Some(current) = current {
+        wanted = wanted.without_rules_dropped_from(current, now_ms(context));
     }
-    let lines = program_text::differences(current.as_ref(), &wanted);
-    let result = json!({ "program": wanted.id().to_string(), "changes": lines });
+    let lines = program_text::differences(current, &wanted);
+    let result = warnings.added_to(json!({ "program": wanted.id().to_string(), "changes": lines }));
     context.output.print(&result, |painter| {
         if lines.is_empty() {
             return format!("{}: nothing would change", wanted.id());

@@ -3,6 +3,8 @@
 mod daily;
 mod over_quota;
 
+use std::io::Stdout;
+
 use clap::{Args, Subcommand};
 use jiff::civil::Date;
 use quorate_client::{AdminError, Pages};
@@ -20,7 +22,7 @@ use crate::{
 pub(crate) enum ReportCommand {
     /// Paper sales that exceeded the ration: where, when, by how much
     #[command(after_help = EXIT_CODES_HELP)]
-    OverQuota(ReportArgs),
+    OverQuota(over_quota::OverQuotaArgs),
     /// Sales and refusals by day, region and kind of site
     #[command(after_help = EXIT_CODES_HELP)]
     Daily(daily::DailyArgs),
@@ -43,6 +45,10 @@ pub(crate) struct ReportArgs {
 }
 
 impl ReportArgs {
+    fn output(&self, context: &CliContext) -> Rows<Stdout> {
+        Rows::to_stdout(context.output, self.format, &context.time_zone)
+    }
+
     fn check(&self) -> Result<(), Failure> {
         match (self.from, self.to) {
             (Some(from), Some(to)) if from > to => Err(Failure::usage(format!(
@@ -64,12 +70,10 @@ pub(crate) async fn run(command: ReportCommand, context: &CliContext) -> Result<
 /// Prints each page as it arrives. `nothing` replaces a table without rows.
 async fn print<Page, R: Row>(
     mut pages: Pages<Page, AdminError>,
-    rows: fn(Page) -> Vec<R>,
-    args: &ReportArgs,
-    context: &CliContext,
+    rows: impl Fn(Page) -> Vec<R>,
+    mut out: Rows<Stdout>,
     nothing: &str,
 ) -> Result<Exit, Failure> {
-    let mut out = Rows::to_stdout(context.output, args.format, &context.time_zone);
     while let Some(page) = pages.next().await.map_err(incomplete)? {
         for row in rows(page) {
             if !out.print(&row)? {

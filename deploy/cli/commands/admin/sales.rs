@@ -82,7 +82,8 @@ pub(super) async fn history(args: PersonArgs, context: &CliContext) -> Result<Ex
     purchases.sort_by_key(|sale| Reverse(instant(sale.sold_at)));
     let sales = ListCitizenSalesResponse { purchases };
     context.output.print_message(&sales, |painter| {
-        show::purchases_or_none(&sales.purchases, &context.time_zone, painter)
+        let purchases = show::purchases_or_none(&sales.purchases, &context.time_zone, painter);
+        format!("program {program}\n{purchases}")
     })?;
     Ok(Exit::Ok)
 }

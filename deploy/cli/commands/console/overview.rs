@@ -51,7 +51,8 @@ impl Desk {
             ),
             join_all(admission),
         );
-        let programs = programs?.programs;
+        let listed = programs?;
+        let programs = listed.programs;
         let changes = changes?;
         let pending = changes.changes.iter();
         let pending = pending.map(|change| with_differences(change, &programs));
@@ -63,6 +64,7 @@ impl Desk {
             "status": json::value(&status?),
             "operations": json::value(&operations?)["operations"],
             "rules": programs.iter().flat_map(rules).collect::<Vec<_>>(),
+            "default_program": listed.default_program,
             "changes": pending.collect::<Vec<_>>(),
             "approval_required": changes.approval_required,
             "admission": admission.collect::<Vec<_>>(),
@@ -101,6 +103,7 @@ fn with_differences(change: &PendingChange, programs: &[admin::Program]) -> Valu
         // Null: approval would no longer be required.
         "program": change.program.as_ref().map(|program| &program.id),
         "differences": differences,
+        "becomes_default": change.becomes_default,
     })
 }
 
@@ -133,6 +136,11 @@ mod tests {
             shown["differences"],
             json!(["~ rule a: limit \"2\" → \"3\""])
         );
+        let default = PendingChange {
+            becomes_default: true,
+            ..change.clone()
+        };
+        assert_eq!(with_differences(&default, &[])["becomes_default"], true);
         let lift = PendingChange {
             program: None,
             ..change

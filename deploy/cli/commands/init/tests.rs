@@ -109,7 +109,7 @@ fn a_bad_inventory_is_explained_and_leaves_nothing() {
     let node = "roles = [\"node\"]";
     for (old, new, words) in [
         (node, "roles = [\"gateway\"]", "and there are 2"),
-        (node, "roles = [\"nodes\"]", "unknown variant `nodes`"),
+        (node, "roles = [\"nodes\"]", "unknown value `nodes`"),
         (node, "roles = []", "`roles` is empty"),
         ("population", "populaton", "did you mean `population`?"),
         ("52_000_000", "0", "`population` is 0"),

@@ -50,7 +50,7 @@ pub(super) struct Testbed {
     connections: Vec<Connection>,
     population: Population,
     first_person: u64,
-    program: ProgramId,
+    pub(super) program: ProgramId,
     /// For one call, retries included.
     pub(super) time_limit: Span,
     /// Finished calls.

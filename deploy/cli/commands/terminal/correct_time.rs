@@ -3,7 +3,6 @@
 //! Only such a slip can be changed: its rejection means that the sale is not recorded.
 
 use clap::Args;
-use jiff::civil::DateTime;
 use quorate_proto::{time::timestamp, v1::SlipRejection};
 use serde_json::json;
 
@@ -11,7 +10,7 @@ use super::open;
 use crate::{
     context::CliContext,
     exit::{Exit, Failure},
-    ui::{output::Style, time},
+    ui::{moment::Moment, output::Style, time},
 };
 
 #[derive(Args, Debug)]
@@ -21,16 +20,18 @@ pub(crate) struct CorrectTimeArgs {
     sequence: u64,
 
     /// When the sale was made, in the program's time zone, such as 2020-03-11T09:05
-    #[arg(value_name = "TIME")]
-    sold_at: DateTime,
+    #[arg(value_name = "TIME", value_parser = Moment::parse)]
+    sold_at: Moment,
 }
 
 pub(super) fn run(args: CorrectTimeArgs, context: &CliContext) -> Result<Exit, Failure> {
     let sequence = args.sequence;
     let zone = &context.time_zone;
-    let sold_at = args.sold_at.to_zoned(zone.clone());
-    let sold_at = sold_at.map_err(|_| Failure::usage("there is no such day and time"))?;
-    let sold_at_ms = sold_at.timestamp().as_millisecond();
+    let sold_at = args.sold_at.instant(zone).map_err(Failure::usage)?;
+    if let Some(ambiguity) = args.sold_at.ambiguity(zone) {
+        tracing::warn!("{ambiguity}");
+    }
+    let sold_at_ms = sold_at.as_millisecond();
     let identity = context.file.terminal()?;
     let journal = open::journal(context)?;
     let mut journal = journal.lock();
@@ -70,7 +71,7 @@ pub(super) fn run(args: CorrectTimeArgs, context: &CliContext) -> Result<Exit, F
     let corrected = entry.slip.sold_at(sold_at_ms, &identity);
     let replaced = journal.replace_slip(corrected);
     replaced.map_err(|error| Failure::unexpected(error.to_string()))?;
-    let value = json!({ "slip": sequence, "sold_at": sold_at.timestamp().to_string() });
+    let value = json!({ "slip": sequence, "sold_at": sold_at.to_string() });
     context.output.print(&value, |painter| {
         let at = time::short(timestamp(sold_at_ms), zone);
         let text = format!("slip {sequence} was sold on {at}");

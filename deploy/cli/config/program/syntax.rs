@@ -16,6 +16,39 @@ pub(super) fn error(path: &Path, error: &Error) -> ConfigError {
             let valid = expected.iter().map(|key| (*key).to_owned()).collect();
             return ConfigError::unknown_key(path, line, field.clone(), valid);
         }
+        Error::AliasError { error, .. } => return self::error(path, error),
+        Error::SerdeUnknownVariant {
+            variant, expected, ..
+        } => format!(
+            "unknown value `{variant}`; expected one of `{}`",
+            expected.join("`, `")
+        ),
+        Error::DuplicateMappingKey { key, .. } => format!(
+            "the key `{}` is written twice; a new rule begins with `- id:`",
+            key.as_deref().unwrap_or_default()
+        ),
+        Error::NullIntoString { .. } => "a value is missing here".to_owned(),
+        Error::Eof { .. } => {
+            "the file ends too early; a program has `id`, `time_zone` and `rules`".to_owned()
+        }
+        Error::MultipleDocuments { .. } => {
+            "a file has one program; remove the line `---` and what follows it".to_owned()
+        }
+        Error::UnknownAnchor { .. } => {
+            "a name after `*` needs the same name after `&` further up".to_owned()
+        }
+        Error::ExpectedMappingEndAfterEnumVariantValue { .. }
+        | Error::ExternallyTaggedEnumExpectedScalarOrMapping { .. }
+        | Error::ExpectedStringKeyForExternallyTaggedEnum { .. }
+        | Error::UnexpectedValueForUnitEnumVariant { .. } => {
+            "expected a single choice, such as `calendar-week` or `{rolling_days: 7}`".to_owned()
+        }
+        Error::Budget { .. }
+        | Error::AliasReplayLimitExceeded { .. }
+        | Error::AliasExpansionLimitExceeded { .. }
+        | Error::AliasReplayStackDepthExceeded { .. } => {
+            "it has too many values, aliases or levels for a program".to_owned()
+        }
         no_yaml @ Error::ExternalMessage { .. } => format!(
             "{}; look for a missing space, comma, bracket or brace in this line or the one before",
             wording(no_yaml)
@@ -45,7 +78,7 @@ fn expectation(error: &Error) -> Option<&'static str> {
         return None;
     };
     Some(match *kind {
-        "u8" => "a number of days, as in {rolling_days: 7}",
+        "u8" => "a number of days from 1 to 31, as in {rolling_days: 7}",
         "u32" => "a whole number without a unit, as in `limit: 1000` or `mon: [1, 6]`",
         "boolean" => "true or false",
         "string scalar" => "a single value",

@@ -1,6 +1,8 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-use super::*;
+use quorate_proto::{id_scheme::IdScheme, program::BirthYears};
+
+use super::{draft::years, *};
 
 const KR: &str = include_str!("../../../programs/kr-mask-2020.yaml");
 const TW: &str = include_str!("../../../programs/tw-mask-2020.yaml");
@@ -23,6 +25,13 @@ fn the_shipped_programs_are_valid() {
 }
 
 #[test]
+fn taiwan_allows_one_purchase_in_a_window() {
+    let program = read(TW).unwrap();
+    let mut open = program.rules().iter().filter(|rule| !rule.closed);
+    assert!(open.all(|rule| rule.single_visit));
+}
+
+#[test]
 fn errors_name_the_file_the_line_and_the_nearest_key() {
     let broken = |from: &str, to: &str| read(&SAMPLE.replacen(from, to, 1)).unwrap_err();
     let mistyped = broken("largest_sale: 2", "largest_sales: 2");
@@ -42,7 +51,7 @@ fn errors_name_the_file_the_line_and_the_nearest_key() {
         (
             "limit: 2",
             "limit: 2\n    limit: 3",
-            "key `limit` is not allowed",
+            "key `limit` is written twice",
         ),
         ("limit: 2", "limit: 2\n    closed: soon", "true or false"),
         ("limit: 2", "limit: 2\n    limits: [2]", "keys with values"),
@@ -50,11 +59,27 @@ fn errors_name_the_file_the_line_and_the_nearest_key() {
         ("limit: 2", "limit:2", "look for a missing space"),
         ("[KR-RRN]", "KR-RRN", "a list in brackets"),
         ("id: mask", "id: Mask", "use lower-case letters"),
-        ("    limit: 2\n", "", "rule 2020-03-09: `limit` is missing"),
+        (
+            "    limit: 2\n",
+            "",
+            "p.yaml:12: rule 2020-03-09: `limit` is missing",
+        ),
         ("Asia/Seoul", "Asia/Nowhere", "`time_zone`"),
         ("[KR-RRN]", "[KR-SSN]", "`id_schemes`"),
         ("2020-03-09T00:00", "9 March", "`from`: \"9 March\" is no"),
-        ("limit: 2", "limit: 0", "rule 2020-03-09: the limit"),
+        (
+            "limit: 2",
+            "limit: 0",
+            "p.yaml:15: rule 2020-03-09: the limit",
+        ),
+        ("2020-04-27T", "2020-03-08T", "p.yaml:23: rule 2020-04-27"),
+        (
+            "visit: split",
+            "visit: often",
+            "unknown value `often`; expected one of `single`, `split`",
+        ),
+        ("id: mask", "id:", "p.yaml:5: a value is missing"),
+        ("id: mask", "", "missing key `id`"),
         ("visit: split", "visit: [", "p.yaml:"),
         (
             "window: calendar-week",
@@ -74,8 +99,11 @@ fn a_file_without_id_schemes_never_widens_the_stored_ones() {
     let stored = parse(path, named).unwrap();
     let unnamed = named.replace("id_schemes:", "# id_schemes:");
     let file = || ProgramInFile::parse(path, &unnamed).unwrap();
-    assert_eq!(file().replacing(Some(&stored)), stored);
-    assert_eq!(file().replacing(None).id_schemes(), IdScheme::IMPLIED);
+    assert_eq!(
+        file().among(std::slice::from_ref(&stored), 0).program(),
+        &stored
+    );
+    assert_eq!(file().program().id_schemes(), IdScheme::IMPLIED);
 }
 
 #[test]

@@ -212,6 +212,13 @@ fn not_their_day(rotation: &Rotation, asked: &Asked, date: Date) -> String {
     let theirs = (0..7)
         .filter(|day| rotation.days[*day] != Digits::ALL && rotation.days[*day].contains(digit));
     let theirs: Vec<_> = theirs.map(|day| WEEKDAYS[day]).collect();
+    let theirs = if !theirs.is_empty() {
+        theirs.join(", ")
+    } else if rotation.days.contains(&Digits::ALL) {
+        "only the days that are open to all".to_owned()
+    } else {
+        "no weekday".to_owned()
+    };
     let (whose, person) = match rotation.digit {
         RotationDigit::BirthYear => (
             "born in years ending in",
@@ -223,10 +230,9 @@ fn not_their_day(rotation: &Rotation, asked: &Asked, date: Date) -> String {
         RotationDigit::Id => ("whose ID ends in", format!("this one ends in {digit}")),
     };
     format!(
-        "rotation: on {} persons {whose} {}; {person} → {}",
+        "rotation: on {} persons {whose} {}; {person} → {theirs}",
         WEEKDAYS[weekday],
         digits(rotation.days[weekday]),
-        theirs.join(", ")
     )
 }
 

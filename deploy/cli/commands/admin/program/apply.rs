@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
-use quorate_client::AdminClient;
+use quorate_client::{AdminClient, Operator};
 use quorate_proto::{
     admin::{GetStatusRequest, ProgramStatus, PutProgramRequest},
+    ids::ProgramId,
     program::Program,
 };
 
-use super::approval::awaits;
+use super::{approval::awaits, stored::Stored, warnings::Warnings};
 use crate::{
+    config::program::Warning,
     context::CliContext,
     exit::{Exit, Failure},
     ui::{json, output::Style, progress},
@@ -18,29 +20,95 @@ use crate::{
 /// How often the status is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Puts the program. `expected_version`: the version that the change is based on; 0: any.
-pub(super) async fn apply(
-    program: &Program,
-    expected_version: u64,
-    immediate: bool,
-    context: &CliContext,
-) -> Result<Exit, Failure> {
-    let operator = context.operator()?;
-    let request = PutProgramRequest {
-        program: Some(program.into()),
-        expected_version,
-        immediate,
-    };
-    let put = operator.change(request, AdminClient::put_program, context.time_limit);
-    let put = put.await?;
-    if put.awaits_approval != 0 {
-        context.output.print_message(&put, |painter| {
-            painter.paint(Style::Warning, &awaits(put.awaits_approval))
-        })?;
-        return Ok(Exit::Ok);
+/// A program for the cluster.
+pub(super) struct Put<'a> {
+    pub(super) program: &'a Program,
+    /// The version that the change is based on; 0: any.
+    pub(super) expected_version: u64,
+    pub(super) immediate: bool,
+}
+
+impl<'a> Put<'a> {
+    /// Is refused if the cluster no longer has the `current` version.
+    pub(super) fn replacing(current: &Program, program: &'a Program, immediate: bool) -> Self {
+        Self {
+            program,
+            expected_version: current.version(),
+            immediate,
+        }
     }
 
-    let id = program.id().to_string();
+    /// Shows the warnings, and puts the program. `before`: the programs that the cluster has.
+    pub(super) async fn apply(
+        self,
+        before: &Stored,
+        warnings: Vec<Warning>,
+        context: &CliContext,
+    ) -> Result<Exit, Failure> {
+        let mut warnings = Warnings::show(warnings, context.output);
+        let (id, operator) = (self.program.id(), context.operator()?);
+        let request = PutProgramRequest {
+            program: Some(self.program.into()),
+            expected_version: self.expected_version,
+            immediate: self.immediate,
+        };
+        let put = operator.change(request, AdminClient::put_program, context.time_limit);
+        let put = put.await?;
+        if put.awaits_approval != 0 {
+            let result = warnings.added_to(json::value(&put));
+            context.output.print(&result, |painter| {
+                painter.paint(Style::Warning, &awaits(put.awaits_approval))
+            })?;
+            return Ok(Exit::Ok);
+        }
+
+        let status = await_shards(id.as_str(), put.version, &operator, context).await?;
+        let is_new = before.find(id).is_none();
+        let mut default = before.default;
+        if is_new {
+            default = Stored::read(context).await?.default;
+            if let Some(former) = before.default.filter(|_| default == Some(id)) {
+                warnings.add(taken_over(id, former));
+            }
+        }
+        let mut result = warnings.added_to(json::value(&status));
+        result["unchanged"] = put.unchanged.into();
+        result["default_program"] = default.map(|id| id.to_string()).into();
+        context.output.print(&result, |painter| {
+            let version = put.version;
+            let headline = if put.unchanged {
+                format!("program {id} is as it was: version {version}")
+            } else {
+                format!("program {id} has version {version}")
+            };
+            let shards = format!("{} of {}", status.shards_current, status.shards_total);
+            let mut text = painter.paint(Style::Good, &headline);
+            text += &format!("\n  {shards} shards have version {version}");
+            if let Some(default) = default.filter(|default| is_new && *default != id) {
+                text += &format!(
+                    "\n  it is a new program; {default} stays the default until `quorate admin program default {id}`"
+                );
+            }
+            text
+        })?;
+        Ok(Exit::Ok)
+    }
+}
+
+fn taken_over(id: ProgramId, former: ProgramId) -> Warning {
+    Warning::new(format!(
+        "{id} has replaced {former} as the default program: before cluster version 3, that is the first by id. Finish the \
+         upgrade, and run `quorate admin program default {former}`"
+    ))
+}
+
+/// Waits until every shard has this version.
+async fn await_shards(
+    id: &str,
+    version: u64,
+    operator: &Operator,
+    context: &CliContext,
+) -> Result<ProgramStatus, Failure> {
     let until = context.env.monotonic() + context.time_limit;
     let bar = progress::counter("shards", 0, context.output);
     let status = loop {
@@ -48,7 +116,7 @@ pub(super) async fn apply(
         let status = operator.call(GetStatusRequest {}, method, context.time_limit);
         let status = status.await?;
         let found = status.programs.into_iter().find(|p| p.program == id);
-        let status = found.filter(|found| found.version >= put.version);
+        let status = found.filter(|found| found.version >= version);
         if let Some(status) = &status {
             bar.set_length(status.shards_total.into());
             bar.set_position(status.shards_current.into());
@@ -57,27 +125,13 @@ pub(super) async fn apply(
             Some(status) if status.shards_current == status.shards_total => break status,
             status if context.env.monotonic() >= until => {
                 bar.finish_and_clear();
-                return Err(incomplete(&id, put.version, status.as_ref()));
+                return Err(incomplete(id, version, status.as_ref()));
             }
             _ => context.env.sleep(POLL_INTERVAL).await,
         }
     };
     bar.finish_and_clear();
-    let mut result = json::value(&status);
-    result["unchanged"] = put.unchanged.into();
-    context.output.print(&result, |painter| {
-        let shards = format!("{} of {}", status.shards_current, status.shards_total);
-        let headline = match put.unchanged {
-            true => format!("program {id} is as it was: version {}", put.version),
-            false => format!("program {id} has version {}", put.version),
-        };
-        format!(
-            "{}\n  {shards} shards have version {}",
-            painter.paint(Style::Good, &headline),
-            put.version
-        )
-    })?;
-    Ok(Exit::Ok)
+    Ok(status)
 }
 
 fn incomplete(id: &str, version: u64, status: Option<&ProgramStatus>) -> Failure {

@@ -10,8 +10,9 @@ use quorate_proto::{
     program::Program,
 };
 
-use super::find;
+use super::stored::Stored;
 use crate::{
+    config,
     context::CliContext,
     exit::{Exit, Failure},
     ui::{output::Style, program_text},
@@ -36,9 +37,10 @@ pub(crate) enum ApprovalCommand {
 pub(super) async fn list(context: &CliContext) -> Result<Exit, Failure> {
     let method = AdminClient::list_changes;
     let answer = context.admin(ListChangesRequest {}, method).await?;
+    let stored = Stored::read(context).await?;
     let mut texts = Vec::new();
     for change in &answer.changes {
-        texts.push(description(change, context).await?);
+        texts.push(description(change, &stored)?);
     }
     context.output.print_message(&answer, |painter| {
         let rule = match answer.approval_required {
@@ -57,17 +59,23 @@ pub(super) async fn list(context: &CliContext) -> Result<Exit, Failure> {
     Ok(Exit::Ok)
 }
 
-async fn description(change: &PendingChange, context: &CliContext) -> Result<String, Failure> {
+fn description(change: &PendingChange, stored: &Stored) -> Result<String, Failure> {
     let Some(program) = &change.program else {
         return Ok("one operator may change programs again".to_owned());
     };
+    if change.becomes_default {
+        let present = stored.default.map_or_else(String::new, |id| id.to_string());
+        let wanted = &program.id;
+        return Ok(format!("~ default program: {present:?} → {wanted:?}"));
+    }
     let wanted = Program::try_from(program.clone()).map_err(|error| {
         Failure::unexpected(format!("cannot read the changed program: {error}"))
             .next("use a quorate of the gateway's version")
     })?;
-    let current = find(wanted.id(), context).await?;
     let mut lines = vec![format!("program {}", wanted.id())];
-    lines.extend(program_text::differences(current.as_ref(), &wanted));
+    lines.extend(program_text::differences(stored.find(wanted.id()), &wanted));
+    let warnings = config::program::warnings(&wanted).into_iter();
+    lines.extend(warnings.map(|warning| format!("warning: {warning}")));
     if change.immediate {
         lines.push("at once, shard by shard".to_owned());
     }

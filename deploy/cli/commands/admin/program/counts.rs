@@ -45,7 +45,12 @@ pub(super) async fn run(program: ProgramId, context: &CliContext) -> Result<Exit
         };
         match counts.rules.is_empty() {
             true => format!("no shadow rule of {program} was counted, in {shards}"),
-            false => format!("{table}\n{}", painter.paint(style, &shards)),
+            false => {
+                let scope = format!(
+                    "program {program}: online sales, and people whom a check turned away; {shards}"
+                );
+                format!("{table}\n{}", painter.paint(style, &scope))
+            }
         }
     })?;
     // A sum without every shard is not the answer.

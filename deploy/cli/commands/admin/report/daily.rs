@@ -43,7 +43,8 @@ pub(super) async fn run(args: DailyArgs, context: &CliContext) -> Result<Exit, F
     let operator = context.operator()?;
     let pages = operator.pages(request, method, time_limit).await?;
     let nothing = format!("nothing was sold or refused in the program {program}");
-    print(pages, |page| page.days, &args, context, &nothing).await
+    let out = args.output(context).about("program", program.to_string());
+    print(pages, |page| page.days, out, &nothing).await
 }
 
 fn denied(day: &DailyCounts) -> u64 {
@@ -64,7 +65,8 @@ impl Row for DailyCounts {
         number("wrong ID", 8),
         number("undone", 6),
         number("denied", 8),
-        text("why", 0),
+        text("why", 30),
+        number("by check", 8),
     ];
 
     /// One column for each reason, so that every day has the same columns.
@@ -75,7 +77,7 @@ impl Row for DailyCounts {
         for reason in DenialReason::all() {
             header.push_str(&format!(",denied_{}", reason.short_name().to_lowercase()));
         }
-        header
+        header + ",denied_checks"
     }
 
     fn cells(&self, _: &TimeZone) -> Vec<String> {
@@ -100,6 +102,7 @@ impl Row for DailyCounts {
             self.voids.to_string(),
             denied(self).to_string(),
             show::denials(&self.denials),
+            self.denied_checks.to_string(),
         ]
     }
 
@@ -125,7 +128,10 @@ impl Row for DailyCounts {
             let found = self.denials.iter().find(|denials| denials.reason == name);
             found.map_or(0, |denials| denials.count)
         });
-        let counts = counts.into_iter().chain(by_reason);
+        let counts = counts
+            .into_iter()
+            .chain(by_reason)
+            .chain([self.denied_checks]);
         cells.extend(counts.map(|count| count.to_string()));
         cells
     }
@@ -151,6 +157,7 @@ mod tests {
             paper_sales: 1,
             paper_units: 2,
             id_mismatches: 7,
+            denied_checks: 5,
             denials: denials.collect(),
             ..DailyCounts::default()
         };
@@ -171,6 +178,7 @@ mod tests {
             (of("denied"), of("paper_units"), of("id_mismatches")),
             (&*denied.to_string(), "2", "7")
         );
+        assert_eq!(of("denied_checks"), "5");
         let shown = day.cells(&TimeZone::UTC);
         assert_eq!(
             (shown.len(), &*shown[7]),

@@ -2,16 +2,22 @@
 
 use std::time::Duration;
 
+use clap::Args;
 use jiff::{civil::Date, tz::TimeZone};
 use prost_types::Timestamp;
 use quorate_client::{AdminClient, Operator};
 use quorate_proto::{
-    admin::{GetStatusRequest, OverQuotaSale, ReportOverQuotaRequest, ShardStatus},
+    admin::{
+        GetStatusRequest, OverQuotaSale, ReportOverQuotaRequest, ReportOverQuotaResponse,
+        ShardStatus,
+    },
+    ids::ProgramId,
     time::timestamp,
 };
 
 use super::{ReportArgs, print};
 use crate::{
+    commands::admin::Stored,
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
@@ -25,8 +31,22 @@ const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(5);
 /// Between two checks of the outboxes.
 const CATCH_UP_PAUSE: Duration = Duration::from_millis(50);
 
-pub(super) async fn run(args: ReportArgs, context: &CliContext) -> Result<Exit, Failure> {
+#[derive(Args, Debug)]
+pub(crate) struct OverQuotaArgs {
+    #[command(flatten)]
+    report: ReportArgs,
+
+    /// Only the sales of this program [default: those of all]
+    #[arg(long, value_name = "ID")]
+    program: Option<ProgramId>,
+}
+
+pub(super) async fn run(args: OverQuotaArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let (program, args) = (args.program, args.report);
     args.check()?;
+    if let Some(program) = program {
+        Stored::read(context).await?.get(program)?;
+    }
     let from = args.from.map(|from| midnight(from, &context.time_zone));
     let to = args
         .to
@@ -40,7 +60,12 @@ pub(super) async fn run(args: ReportArgs, context: &CliContext) -> Result<Exit, 
     let method = AdminClient::report_over_quota;
     let pages = operator.pages(request, method, context.full_read_time_limit());
     let nothing = "no paper sale exceeded the ration";
-    print(pages.await?, |page| page.sales, &args, context, nothing).await
+    // A gateway of an earlier release names no program.
+    let is_wanted = |sale: &OverQuotaSale| {
+        program.is_none_or(|id| sale.program.is_empty() || sale.program == id.as_str())
+    };
+    let sales = |page: ReportOverQuotaResponse| page.sales.into_iter().filter(is_wanted).collect();
+    print(pages.await?, sales, args.output(context), nothing).await
 }
 
 /// Waits until the slips that were uploaded before now have reached their sites, which list them.
@@ -98,10 +123,11 @@ impl Row for OverQuotaSale {
         number("over by", 7),
         text("undone", 24),
         text("request", 36),
+        text("program", 0),
     ];
 
     fn csv_header() -> String {
-        "sold_at,site_code,site_name,site_type,region,product,quantity,over_by,voided_at,request_id,awaits_confirmation"
+        "sold_at,site_code,site_name,site_type,region,product,quantity,over_by,voided_at,request_id,awaits_confirmation,program"
             .to_owned()
     }
 
@@ -119,6 +145,7 @@ impl Row for OverQuotaSale {
                 false => time::short(self.voided_at, zone),
             },
             self.request_id.clone(),
+            self.program.clone(),
         ]
     }
 
@@ -135,6 +162,7 @@ impl Row for OverQuotaSale {
             time::rfc3339(self.voided_at, zone),
             self.request_id.clone(),
             self.awaits_confirmation.to_string(),
+            self.program.clone(),
         ]
     }
 }

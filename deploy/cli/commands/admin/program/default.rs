@@ -1,0 +1,74 @@
+//! Shows and changes the default program: that of tills, terminals and the public where they name none.
+
+use quorate_client::AdminClient;
+use quorate_proto::{admin::SetDefaultProgramRequest, ids::ProgramId};
+use serde_json::json;
+
+use super::{approval::awaits, stored::Stored, warnings::Warnings};
+use crate::{
+    config::program::Warning,
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{json, output::Style},
+};
+
+pub(super) async fn show(context: &CliContext) -> Result<Exit, Failure> {
+    let default = Stored::read(context).await?.default;
+    let result = json!({ "default_program": default.map(|id| id.to_string()) });
+    context.output.print(&result, |_| match default {
+        Some(id) => format!(
+            "the default program is {id}{}",
+            other_in_context(id, context)
+        ),
+        None => "there is no program; the first that is applied becomes the default".to_owned(),
+    })?;
+    Ok(Exit::Ok)
+}
+
+pub(super) async fn set(id: ProgramId, context: &CliContext) -> Result<Exit, Failure> {
+    let stored = Stored::read(context).await?;
+    let rule = stored.get(id)?.rule_at(super::now_ms(context));
+    let closed = rule.is_none_or(|rule| rule.closed).then(|| {
+        Warning::new(format!(
+            "program {id} has no open rule now, so tills that follow the default can sell nothing"
+        ))
+    });
+    let warnings = Warnings::show(closed, context.output);
+    let request = SetDefaultProgramRequest {
+        program: id.to_string(),
+    };
+    let answer = context
+        .change(request, AdminClient::set_default_program)
+        .await?;
+    let mut result = warnings.added_to(json::value(&answer));
+    result["default_program"] = match answer.awaits_approval {
+        0 => id.as_str().into(),
+        _ => answer.previous.as_str().into(),
+    };
+    context.output.print(&result, |painter| {
+        if answer.awaits_approval != 0 {
+            return painter.paint(Style::Warning, &awaits(answer.awaits_approval));
+        }
+        let headline = if answer.previous == id.as_str() {
+            format!("the default program is {id} already")
+        } else {
+            format!(
+                "the default program is now {id}; it was {}",
+                answer.previous
+            )
+        };
+        painter.paint(Style::Good, &headline) + &other_in_context(id, context)
+    })?;
+    Ok(Exit::Ok)
+}
+
+/// A further line if the commands of this context use another program than the default.
+fn other_in_context(default: ProgramId, context: &CliContext) -> String {
+    match context.program(None) {
+        Ok(own) if own != default => {
+            let file = context.file.path.display();
+            format!("\n  commands without --program use {own}, as {file} says")
+        }
+        _ => String::new(),
+    }
+}

@@ -1,0 +1,57 @@
+//! The programs that a cluster has.
+
+use quorate_client::AdminClient;
+use quorate_proto::{
+    admin::{ListProgramsRequest, ListProgramsResponse},
+    ids::ProgramId,
+    program::Program,
+};
+
+use crate::{context::CliContext, exit::Failure};
+
+/// The programs of the cluster at one moment.
+pub(crate) struct Stored {
+    /// By id.
+    pub(super) programs: Vec<Program>,
+    /// `None`: there is no program.
+    pub(crate) default: Option<ProgramId>,
+}
+
+impl Stored {
+    pub(crate) async fn read(context: &CliContext) -> Result<Self, Failure> {
+        let listed = listed(context).await?;
+        let programs = listed.programs.into_iter().map(|program| {
+            let version = program.version;
+            let program = Program::try_from(program).map_err(|error| {
+                Failure::unexpected(format!("cannot read the cluster's program: {error}"))
+                    .next("use a quorate of the gateway's version")
+            })?;
+            Ok(program.with_version(version))
+        });
+        Ok(Self {
+            programs: programs.collect::<Result<_, Failure>>()?,
+            default: listed.default_program.parse().ok(),
+        })
+    }
+
+    pub(super) fn find(&self, id: ProgramId) -> Option<&Program> {
+        self.programs.iter().find(|program| program.id() == id)
+    }
+
+    pub(crate) fn get(&self, id: ProgramId) -> Result<&Program, Failure> {
+        self.find(id).ok_or_else(|| {
+            Failure::usage(format!("there is no program {id}"))
+                .next("list them with `quorate admin program list`, or apply a file")
+        })
+    }
+}
+
+/// The gateway's list. One of an earlier release names no default, and uses the first program.
+pub(super) async fn listed(context: &CliContext) -> Result<ListProgramsResponse, Failure> {
+    let method = AdminClient::list_programs;
+    let mut listed = context.admin(ListProgramsRequest {}, method).await?;
+    if let (true, Some(first)) = (listed.default_program.is_empty(), listed.programs.first()) {
+        listed.default_program.clone_from(&first.id);
+    }
+    Ok(listed)
+}

@@ -1,0 +1,119 @@
+//! What is wrong or doubtful in a program, and where.
+
+use std::{fmt, path::Path};
+
+use quorate_proto::program::{ProgramDraft, ProgramError, RuleError};
+use serde::Serialize;
+
+/// A fault or a doubt about one key of a program.
+#[derive(Clone, Debug)]
+pub(super) struct Remark {
+    /// The path of the key, such as `rules.0.from`.
+    pub(super) key: String,
+    pub(super) message: String,
+}
+
+impl Remark {
+    pub(super) fn new(key: impl Into<String>, message: impl Into<String>) -> Self {
+        Self {
+            key: key.into(),
+            message: message.into(),
+        }
+    }
+
+    /// A remark on a key of a rule as one on the program.
+    pub(super) fn in_rule(self, index: usize, id: impl fmt::Display) -> Self {
+        Self {
+            key: format!("rules.{index}.{}", self.key),
+            message: format!("rule {id}: {}", self.message),
+        }
+    }
+
+    /// Finds the key that an error of the cluster's validation is about.
+    pub(super) fn of_error(error: ProgramError, draft: &ProgramDraft) -> Self {
+        let rule_key = |id, key: &str| {
+            let index = draft.rules.iter().rposition(|rule| rule.id == id);
+            format!("rules.{}.{key}", index.unwrap_or_default())
+        };
+        let key = match error {
+            ProgramError::TimeZone | ProgramError::TimeZoneChanged => "time_zone".to_owned(),
+            ProgramError::IdSchemes => "id_schemes".to_owned(),
+            ProgramError::ProductCount | ProgramError::ProductRemoved { .. } => {
+                "products".to_owned()
+            }
+            ProgramError::FirstProductChanged => "products.0".to_owned(),
+            ProgramError::ProductTwice { product } | ProgramError::ProductName { product } => {
+                let index = draft.products.iter().rposition(|it| it.id == product);
+                format!("products.{}", index.unwrap_or_default())
+            }
+            ProgramError::HolidayCount => "holidays".to_owned(),
+            ProgramError::Holiday { date } => {
+                let index = draft.holidays.iter().rposition(|it| *it == date);
+                format!("holidays.{}", index.unwrap_or_default())
+            }
+            ProgramError::RuleCount | ProgramError::Removed { .. } => "rules".to_owned(),
+            ProgramError::Order { rule } => rule_key(rule, "from"),
+            ProgramError::Twice { rule } => rule_key(rule, "id"),
+            ProgramError::WindowChanged { rule } => rule_key(rule, "window"),
+            ProgramError::Rule { rule, error } => rule_key(rule, key_of(error)),
+        };
+        let advice = match error {
+            ProgramError::Rule {
+                error: RuleError::Limit,
+                ..
+            } => "; a rule that stops sales says `closed: true`",
+            _ => "",
+        };
+        Self::new(key, format!("{error}{advice}"))
+    }
+}
+
+const fn key_of(error: RuleError) -> &'static str {
+    match error {
+        RuleError::Limit => "limit",
+        RuleError::SaleQuantity => "largest_sale",
+        RuleError::Window => "window",
+        RuleError::BirthYearLimits => "limits",
+        RuleError::SiteTypes => "site_types",
+        RuleError::ProxyCount | RuleError::Proxy { .. } => "proxies",
+    }
+}
+
+/// Something that is valid, but probably not what its author meant.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Warning {
+    /// `None`: it is about a program of the cluster, or about an option.
+    file: Option<String>,
+    pub(super) line: Option<usize>,
+    message: String,
+}
+
+impl Warning {
+    /// A warning that has no place in a file.
+    pub(crate) fn new(message: impl Into<String>) -> Self {
+        Self {
+            file: None,
+            line: None,
+            message: message.into(),
+        }
+    }
+
+    pub(super) fn in_file(path: &Path, line: Option<usize>, message: String) -> Self {
+        Self {
+            file: Some(path.display().to_string()),
+            line,
+            message,
+        }
+    }
+}
+
+impl fmt::Display for Warning {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (&self.file, self.line) {
+            (Some(file), Some(line)) => write!(f, "{file}:{line}: ")?,
+            (Some(file), None) => write!(f, "{file}: ")?,
+            (None, _) => {}
+        }
+        f.write_str(&self.message)
+    }
+}

@@ -1,0 +1,180 @@
+//! Programs side by side on real clusters: the default, the warnings of `apply`, and what reports count.
+
+use std::{fs, process::Command};
+
+use anyhow::{Context as _, ensure};
+use quorate_harness::{
+    citizens,
+    cluster::{Cluster, ClusterOptions, PROGRAM as RATION},
+    with_cluster,
+};
+use quorate_proto::admin::GetStatusResponse;
+use serde_json::{Value, json};
+
+use crate::PROGRAM;
+
+/// Its id sorts before that of the cluster's first program.
+const FUEL: &str = "\
+id: fuel
+time_zone: Asia/Seoul
+id_schemes: [KR-RRN]
+products: [{id: petrol, name: Petrol}]
+rules:
+  - {id: one, from: 2020-03-01T00:00, limit: 1, largest_sale: 2, window: calendar-week}
+";
+
+fn on_a_monday() -> ClusterOptions {
+    let monday = "2020-03-09T10:00:00+09:00".parse();
+    ClusterOptions::new(PROGRAM).clock(monday.expect("the constant is a time"), 1)
+}
+
+/// Runs a command line that must succeed.
+fn run(cluster: &Cluster, line: &str) -> anyhow::Result<Value> {
+    cluster.cli().run(0, &Vec::from_iter(line.split(' ')))
+}
+
+/// What a command line that succeeds prints for people.
+fn shown(cluster: &Cluster, line: &str) -> anyhow::Result<String> {
+    let mut command = Command::new(PROGRAM);
+    command.args(["--timeout=1m", "--context"]);
+    let output = command
+        .arg(cluster.context())
+        .args(line.split(' '))
+        .output()?;
+    let said = String::from_utf8([output.stderr, output.stdout].concat())?;
+    ensure!(output.status.success(), "{line}: {said}");
+    Ok(said)
+}
+
+/// Saves a program, and returns the path of its file.
+fn saved(cluster: &Cluster, text: &str) -> anyhow::Result<String> {
+    let path = cluster.path("program.yaml");
+    fs::write(&path, text)?;
+    Ok(path.display().to_string())
+}
+
+fn default_program(cluster: &Cluster) -> anyhow::Result<Value> {
+    Ok(run(cluster, "admin program default")?["default_program"].take())
+}
+
+#[test]
+fn the_default_changes_only_when_an_operator_changes_it() {
+    with_cluster(on_a_monday(), async |cluster| {
+        let file = saved(cluster, FUEL)?;
+        let said = shown(cluster, &format!("admin program apply {file}"))?;
+        ensure!(said.contains("ration stays the default"), "{said}");
+        ensure!(default_program(cluster)? == RATION);
+
+        let changed = run(cluster, "admin program default fuel")?;
+        ensure!(changed["previous"] == RATION, "{changed}");
+        let list = shown(cluster, "admin program list")?;
+        let marked: Vec<_> = list.lines().filter(|line| line.ends_with("yes")).collect();
+        ensure!(marked.len() == 1 && marked[0].starts_with("fuel"), "{list}");
+
+        // A load replaces what it sold of its own program, which is no longer the default.
+        run(cluster, "load --count 3 --citizens 3 --connections 1")?;
+        let stock = run(cluster, "stock show")?;
+        let products = stock["products"].as_array().context("no products")?;
+        let received = products.iter().filter(|it| it["received"] != 0);
+        let received: Vec<_> = received.map(|it| &it["product"]).collect();
+        ensure!(received == [RATION], "{stock}");
+
+        saved(cluster, &FUEL.replace("id: fuel", "id: diesel"))?;
+        let third = run(cluster, &format!("admin program apply {file}"))?;
+        let warning = &third["warnings"][0];
+        let message = warning["message"].as_str().unwrap_or_default();
+        ensure!(message.contains("fuel has the product petrol"), "{third}");
+        ensure!(
+            warning["line"] == 4 && third["default_program"] == "fuel",
+            "{third}"
+        );
+
+        run(cluster, "admin program approval require")?;
+        let proposed = run(cluster, "admin program default diesel")?;
+        ensure!(proposed["awaits_approval"] != 0, "{proposed}");
+        let changes = shown(cluster, "admin program changes")?;
+        let expected = "~ default program: \"fuel\" → \"diesel\"";
+        ensure!(changes.contains(expected), "{changes}");
+        ensure!(default_program(cluster)? == "fuel");
+        Ok(())
+    });
+}
+
+#[test]
+fn people_whom_checks_turn_away_are_counted_once() {
+    with_cluster(on_a_monday(), async |cluster| {
+        let generous = "  - {id: two, from: 2020-03-02T00:00, limit: 2, largest_sale: 2, window: calendar-week, state: shadow}\n";
+        let file = saved(cluster, &format!("{FUEL}{generous}"))?;
+        run(cluster, &format!("admin program apply {file}"))?;
+        let cli = cluster.cli();
+        for person in (0..5).map(citizens::number) {
+            cli.run(0, &["sell", &person, "--program", "fuel", "--qty", "1"])?;
+            for _ in 0..2 {
+                cli.run(3, &["check", &person, "--program", "fuel", "--qty", "1"])?;
+            }
+        }
+        let daily = "admin report daily --program fuel";
+        let counted = async |_: &GetStatusResponse| {
+            run(cluster, daily).is_ok_and(|days| days[0]["denied_checks"].as_u64() >= Some(5))
+        };
+        cluster
+            .await_status("the checks are counted", counted)
+            .await?;
+
+        let day = run(cluster, daily)?[0].take();
+        let denials = json!([{ "reason": "DENIAL_REASON_OVER_LIMIT", "count": 5 }]);
+        ensure!(
+            day["online_sales"] == 5 && day["denials"] == denials,
+            "{day}"
+        );
+        ensure!(day["program"] == "fuel", "{day}");
+        let csv = shown(cluster, &format!("{daily} --format csv"))?;
+        ensure!(
+            csv.contains(",denied_checks,program\n") && csv.ends_with(",5,fuel\n"),
+            "{csv}"
+        );
+        let shadow = run(cluster, "admin program shadow-counts fuel")?["rules"][0].take();
+        ensure!(
+            shadow["evaluated"] == 10 && shadow["would_grant"] == 5,
+            "{shadow}"
+        );
+        Ok(())
+    });
+}
+
+#[test]
+fn rules_that_have_begun_do_not_change_by_a_new_reading() {
+    with_cluster(on_a_monday(), async |cluster| {
+        // Earlier releases stored the first file for the second.
+        let file = saved(cluster, FUEL)?;
+        let apply = format!("admin program apply {file}");
+        run(cluster, &apply)?;
+        saved(cluster, &FUEL.replace("T00:00", "T00:00+00:00"))?;
+        let again = run(cluster, &apply)?;
+        ensure!(
+            again["unchanged"] == true && again["warnings"][0]["line"] == 6,
+            "{again}"
+        );
+
+        // They shipped Taiwan's program with any number of purchases.
+        let taiwan = include_str!("../../deploy/programs/tw-mask-2020.yaml");
+        saved(cluster, &taiwan.replace("visit: single", "visit: split"))?;
+        run(cluster, &apply)?;
+        saved(cluster, taiwan)?;
+        let said = cluster
+            .cli()
+            .error(2, &["admin", "program", "apply", &file])?;
+        ensure!(said.contains("--now"), "{said}");
+        run(cluster, &format!("{apply} --now"))?;
+        // On Monday morning in Taipei, after a purchase on Friday.
+        let explain = "admin program explain --program tw-mask-2020 --site-type 01 \
+                       --at 2020-03-08T22:00-04:00 --bought 2020-03-06T10:00=1";
+        let explain = |digit| {
+            let words = explain.split(' ').chain(["--id-digit", digit]);
+            cluster.cli().run(3, &Vec::from_iter(words))
+        };
+        ensure!(explain("1")?["reason"] == "DENIAL_REASON_ALREADY_VISITED");
+        ensure!(explain("2")?["reason"] == "DENIAL_REASON_NOT_YOUR_DAY");
+        Ok(())
+    });
+}

@@ -1,4 +1,4 @@
-//! A terminal in Python, which has only `proto/` and `docs/terminals/` in common with this project.
+//! A terminal in Python, which has only `proto/` and `docs/terminals/` in common with this project, and the Python package.
 
 use std::{path::Path, process::Command};
 
@@ -8,11 +8,13 @@ use quorate_harness::{
     cluster::{Cluster, ClusterOptions},
     need, with_cluster,
 };
+use quorate_link::Env;
 use serde_json::Value;
 
-use crate::PROGRAM;
+use crate::{PROGRAM, demo::free_port_base};
 
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/python/terminal.py");
+const PACKAGE_TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/python/package");
 
 fn sells(python: &Path, cluster: &Cluster) -> anyhow::Result<()> {
     let output = Command::new(python)
@@ -54,4 +56,38 @@ fn a_terminal_in_python_sells_online_and_on_paper() -> anyhow::Result<()> {
         cluster.verify().await.map(|_| ())
     });
     Ok(())
+}
+
+/// Installs the wheel into a new environment, and runs pytest there, once with each list of arguments.
+fn test_the_wheel(runs: &[&[&str]]) -> anyhow::Result<()> {
+    let succeeds = |command: &mut Command| {
+        let status = command.current_dir(PACKAGE_TESTS).status()?;
+        ensure!(status.success(), "{command:?}: {status}");
+        Ok(())
+    };
+    let directory = tempfile::tempdir()?;
+    let environment = directory.path().join("environment");
+    let mut install = Command::new(need("python-package")?);
+    succeeds(install.arg("install_wheel.py").arg(&environment))?;
+    for arguments in runs {
+        let mut pytest = Command::new(environment.join("bin/python"));
+        pytest
+            .args(["-m", "pytest", "-p", "no:cacheprovider"])
+            .args(*arguments)
+            .env("QUORATE", PROGRAM)
+            .env("PORT_BASE", free_port_base(&Env::system())?.to_string());
+        succeeds(&mut pytest)?;
+    }
+    Ok(())
+}
+
+#[test]
+fn the_python_package_works_from_its_wheel() -> anyhow::Result<()> {
+    let without_clusters = ["--ignore=test_demo.py", "--ignore=test_sandbox.py"];
+    test_the_wheel(&[&without_clusters, &["test_demo.py"]])
+}
+
+#[test]
+fn the_python_package_passes_the_sandbox() -> anyhow::Result<()> {
+    test_the_wheel(&[&["test_sandbox.py"]])
 }

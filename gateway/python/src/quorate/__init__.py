@@ -1,0 +1,45 @@
+"""Terminals for the Quorate ration ledger; see docs/terminals/python.md.
+
+`PointOfSale` sells online or on paper. `Terminal` makes single calls. `quorate.v1` has the messages of the contract.
+"""
+
+from quorate._context import Context
+from quorate._enrollment import enroll
+from quorate._errors import (
+    ContextError,
+    InvalidIdError,
+    JournalError,
+    OutcomeUnknownError,
+    QuorateError,
+    RefusedError,
+    UnavailableError,
+)
+from quorate._hand_in import HandInReport
+from quorate._journal import SlipEntry, UndoEntry
+from quorate._national_id import NationalId
+from quorate._point_of_sale import PointOfSale
+from quorate._sale import Decision, Proxy, Sale
+from quorate._stock import Stock
+from quorate._terminal import Terminal
+
+__all__ = [
+    "Context",
+    "ContextError",
+    "Decision",
+    "HandInReport",
+    "InvalidIdError",
+    "JournalError",
+    "NationalId",
+    "OutcomeUnknownError",
+    "PointOfSale",
+    "Proxy",
+    "QuorateError",
+    "RefusedError",
+    "Sale",
+    "SlipEntry",
+    "Stock",
+    "Terminal",
+    "UnavailableError",
+    "UndoEntry",
+    "enroll",
+]

@@ -1,0 +1,150 @@
+"""The connection to the gateways: which one is called, how often a call is tried, and when.
+
+Invariants: a retry sends the same request, inside the deadline, and only if the budget pays for it; after OVERLOADED, no thread
+calls before the delay has passed; if any attempt may have been carried out, the `Call` says so.
+"""
+
+import itertools
+import logging
+import random
+import threading
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import TypeVar
+
+import grpc
+
+from quorate import _limits as limits
+from quorate._errors import UnavailableError
+from quorate._failure import Failure, judge
+
+Answer = TypeVar("Answer")
+
+_OPTIONS = (
+    # The name in the certificate of every gateway, whatever its address is.
+    ("grpc.ssl_target_name_override", "gateway.quorate.internal"),
+    # gRPC's own retries would hide attempts that may have been carried out.
+    ("grpc.enable_retries", 0),
+    ("grpc.enable_http_proxy", 0),
+    # A new channel dials at once, and does not inherit the backoff of an old one.
+    ("grpc.use_local_subchannel_pool", 1),
+    # Despite its name, this limits the time to connect.
+    ("grpc.min_reconnect_backoff_ms", int(limits.CONNECT_SECONDS * 1000)),
+)
+
+_log = logging.getLogger("quorate")
+
+
+@dataclass
+class Call:
+    """The state of one call, over all its attempts."""
+
+    deadline: float
+    """Monotonic time."""
+    attempt_seconds_max: float = limits.ATTEMPT_SECONDS_MAX
+    maybe_done: bool = False
+
+    @classmethod
+    def within(cls, seconds: float, attempt_seconds_max: float = limits.ATTEMPT_SECONDS_MAX) -> "Call":
+        return cls(time.monotonic() + seconds, attempt_seconds_max)
+
+    def seconds_left(self) -> float:
+        return self.deadline - time.monotonic()
+
+
+class Connection:
+    """A channel to one of the gateways. Nothing is dialled before the first call. Threads may share it."""
+
+    def __init__(self, gateways: Sequence[str], ca: bytes) -> None:
+        self._gateways = gateways
+        self._credentials = grpc.ssl_channel_credentials(ca)
+        self._lock = threading.Lock()
+        self._in_use = 0
+        self._channel: grpc.Channel | None = None
+        self._retries_saved = limits.RETRIES_SAVED_MAX
+        self._overloaded_until = 0.0
+
+    def call(self, call: Call, send: Callable[[grpc.Channel, float], Answer]) -> Answer:
+        """Calls `send`, with a channel and a timeout, until it returns. Raises the last error if it may not be tried again."""
+        with self._lock:
+            self._retries_saved = min(self._retries_saved + limits.RETRIES_PER_CALL, limits.RETRIES_SAVED_MAX)
+        attempts = itertools.count(1)
+        while True:
+            attempt = next(attempts)
+            has_untried = attempt < len(self._gateways)
+            self._wait_out_overload(call)
+            gateway, channel = self._current()
+            try:
+                return send(channel, _timeout(call, has_untried))
+            except grpc.RpcError as error:
+                failure = judge(error, gateway)
+            except ValueError:
+                if channel is self._channel:
+                    raise
+                # Another thread has closed the channel, and gRPC refused to start the call.
+                continue
+            call.maybe_done |= failure.maybe_done
+            self._note(failure, channel)
+            moves_on = failure.unreachable and has_untried
+            pause = 0.0 if moves_on else _pause(attempt, failure.retry_after)
+            # These attempts add nothing to the load of a cluster.
+            is_free = moves_on or (failure.unreachable and not failure.maybe_done)
+            has_time = pause + (0 if moves_on else limits.ATTEMPT_SECONDS_MIN) < call.seconds_left()
+            if not (failure.retryable and has_time and (is_free or self._pay_for_retry())):
+                raise failure.error
+            _log.debug("retrying in %.2f s: %s", pause, failure.error)
+            time.sleep(pause)
+
+    def close(self) -> None:
+        """Closes the channel. A later call opens a new one."""
+        with self._lock:
+            channel, self._channel = self._channel, None
+        if channel is not None:
+            channel.close()
+
+    def _current(self) -> tuple[str, grpc.Channel]:
+        with self._lock:
+            gateway = self._gateways[self._in_use]
+            if self._channel is None:
+                self._channel = grpc.secure_channel(f"dns:///{gateway}", self._credentials, _OPTIONS)
+            return gateway, self._channel
+
+    def _wait_out_overload(self, call: Call) -> None:
+        while (wait := self._overloaded_until - time.monotonic()) > 0:
+            if wait + limits.ATTEMPT_SECONDS_MIN > call.seconds_left():
+                raise UnavailableError("the gateways are overloaded", "OVERLOADED", wait)
+            time.sleep(wait)
+        if call.seconds_left() <= 0:
+            raise UnavailableError("no answer before the deadline")
+
+    def _note(self, failure: Failure, channel: grpc.Channel) -> None:
+        with self._lock:
+            if failure.error.reason == "OVERLOADED":
+                self._overloaded_until = max(self._overloaded_until, time.monotonic() + failure.retry_after)
+            # Another thread may have left this gateway already.
+            if not failure.unreachable or channel is not self._channel:
+                return
+            self._channel = None
+            self._in_use = (self._in_use + 1) % len(self._gateways)
+        _log.info("leaving the gateway: %s", failure.error)
+        channel.close()
+
+    def _pay_for_retry(self) -> bool:
+        with self._lock:
+            can_pay = self._retries_saved >= 1
+            if can_pay:
+                self._retries_saved -= 1
+            return can_pay
+
+
+def _timeout(call: Call, has_untried: bool) -> float:
+    """The time for one attempt. A silent gateway leaves time for the next one."""
+    left = call.seconds_left()
+    return min(left, call.attempt_seconds_max, max(left / 2, limits.CONNECT_SECONDS) if has_untried else left)
+
+
+def _pause(attempt: int, retry_after: float) -> float:
+    """The pause after a failed attempt. It is partly random, so that terminals that failed together do not return together."""
+    backoff = min(limits.BACKOFF_SECONDS_FIRST * 2.0 ** min(attempt - 1, 32), limits.BACKOFF_SECONDS_MAX)
+    return max(backoff * random.uniform(0.5, 1), retry_after * random.uniform(1, 1.25))

@@ -1,0 +1,61 @@
+"""Why a call has no answer. A denial is an answer, not an error. No error contains a national ID."""
+
+from typing import Literal
+from uuid import UUID
+
+
+class QuorateError(Exception):
+    """The base of all errors of this package."""
+
+
+class ContextError(QuorateError):
+    """The context file, or a file that it names, cannot be used."""
+
+
+class JournalError(QuorateError):
+    """The journal of slips cannot be opened, read or written."""
+
+
+class RefusedError(QuorateError):
+    """The request is wrong or not allowed. Nothing was recorded, and repeating it does not help.
+
+    `reason` is a name of docs/reference/errors.md, or the gRPC code if the gateway gave none. `field` names the invalid field.
+    """
+
+    def __init__(self, message: str, reason: str, field: str | None = None) -> None:
+        super().__init__(message)
+        self.reason = reason
+        self.field = field
+
+
+class InvalidIdError(RefusedError):
+    """The number cannot be a national ID of its scheme."""
+
+    def __init__(self, message: str, fault: Literal["shape", "impossible-date", "future-date"]) -> None:
+        super().__init__(message, "INVALID_CITIZEN_ID")
+        self.fault = fault
+
+
+class UnavailableError(QuorateError):
+    """There was no answer in time. Nothing was recorded.
+
+    `reason` is that of the last error, or `None` if no gateway was reached. `retry_after` is the delay in seconds that the
+    gateway asked for.
+    """
+
+    def __init__(self, message: str, reason: str | None = None, retry_after: float | None = None) -> None:
+        super().__init__(message)
+        self.reason = reason
+        self.retry_after = retry_after
+
+
+class OutcomeUnknownError(QuorateError):
+    """The request may have been recorded. Repeat it with `request_id`: that is safe, and returns the outcome.
+
+    `cause` is the last error.
+    """
+
+    def __init__(self, request_id: UUID, cause: RefusedError | UnavailableError) -> None:
+        super().__init__(f"it is unknown whether {request_id} was recorded: {cause}")
+        self.request_id = request_id
+        self.cause = cause

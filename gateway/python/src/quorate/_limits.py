@@ -1,0 +1,55 @@
+"""Every limit of this package, with its reason. Times are in seconds."""
+
+# The default time for a call, retries included. An election takes about a second and a half, and a customer is waiting.
+CALL_SECONDS = 4.0
+# The same if the last sale found no gateway: enough to connect and log in.
+CALL_SECONDS_IN_OUTAGE = 2.0
+# No attempt starts with less time: a late answer would leave its outcome unknown.
+ATTEMPT_SECONDS_MIN = 0.5
+# A working gateway answers within this time, so a longer call tries another one.
+ATTEMPT_SECONDS_MAX = 5.0
+# A gateway that lets a new connection wait for longer is treated as down.
+CONNECT_SECONDS = 2.0
+
+# The pause between attempts doubles from the first to the longest.
+BACKOFF_SECONDS_FIRST = 0.05
+BACKOFF_SECONDS_MAX = 1.0
+# Retries that can be saved up: enough for one terminal to get through an election, too few to matter to a cluster.
+RETRIES_SAVED_MAX = 10.0
+# However long an outage lasts, a terminal adds at most a tenth to its calls.
+RETRIES_PER_CALL = 0.1
+
+# The contract states how long a challenge lasts.
+CHALLENGE_SECONDS = 120
+# A session is renewed after this part of its time. In the rest, logins may fail without consequence.
+SESSION_PART_USED = 0.75
+# The most by which a renewal delays a call that could use the old session, and the pause after a renewal has failed.
+RENEWAL_SECONDS = 1.0
+RENEWAL_PAUSE_SECONDS = 20.0
+
+# After a sale has found no gateway, sales go on paper at once for this long. They are not checked, so the time is short.
+OUTAGE_BELIEVED_SECONDS = 15.0
+# Stored rules are read again at this age, because an operator can change them.
+RULES_FRESH_SECONDS = 3600.0
+# The most by which reading the rules delays a sale, and the pause after it has failed.
+RULES_SECONDS = 1.0
+RULES_PAUSE_SECONDS = 60.0
+
+# Slips in one stream. A crash causes at most this many repetitions.
+HAND_IN_BATCH = 100
+# The time that each slip adds to a call: enough for a slow mobile link.
+SLIP_SECONDS = 0.2
+# Finished slips and undos that a journal keeps for the clerk: more than the busiest day of one terminal.
+FINISHED_KEPT = 1000
+
+# A clock that differs from the ledger's by less is right: an answer can take several seconds.
+CLOCK_TOLERANCE_SECONDS = 10.0
+# How often the journal notes the time of an answer while the clock stays as it is. Not every sale is worth a write.
+CLOCK_NOTED_SECONDS = 3600.0
+# 1 January 2020, Unix time. A clock that shows less has lost its time.
+CLOCK_SECONDS_MIN = 1_577_836_800
+
+# What fits into every quantity of the contract, also a signed one. Gateways have lower limits.
+QUANTITY_MAX = 2**31 - 1
+# A context, a key or a list of authorities has a few kilobytes.
+FILE_BYTES_MAX = 1 << 20

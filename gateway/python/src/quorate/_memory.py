@@ -1,0 +1,79 @@
+"""What a point of sale remembers from its last answers, for the next outage.
+
+Invariant: noting something never fails. A sale that the ledger has granted stays granted if the disk is full.
+"""
+
+import json
+import logging
+import time
+from dataclasses import asdict
+
+from google.protobuf.timestamp_pb2 import Timestamp
+
+from quorate._clock import KnownClock
+from quorate._errors import JournalError
+from quorate._journal import Journal
+from quorate.v1.ration_pb2 import GetRulesResponse, OpenSessionResponse, RulePeriod
+
+_log = logging.getLogger("quorate")
+
+
+class Memory:
+    """The facts of a journal, with their types."""
+
+    def __init__(self, journal: Journal) -> None:
+        self._journal = journal
+        self._facts = journal.facts()
+
+    @property
+    def login(self) -> OpenSessionResponse | None:
+        """The programs and the sealing key of the last login."""
+        stored = self._facts.get("login")
+        return OpenSessionResponse.FromString(stored) if stored else None
+
+    def note_login(self, login: OpenSessionResponse | None) -> None:
+        if login is not None:
+            self._keep("login", OpenSessionResponse(programs=login.programs, sealing_key=login.sealing_key).SerializeToString())
+
+    @property
+    def clock(self) -> KnownClock | None:
+        stored = self._facts.get("clock")
+        return KnownClock(**json.loads(stored)) if stored else None
+
+    def now(self) -> float:
+        """The ledger's time as far as it is known, in Unix seconds."""
+        clock = self.clock
+        return clock.corrected(time.time()) if clock else time.time()
+
+    def note_time(self, answered_at: Timestamp) -> None:
+        """Compares the clocks. A slip that is dated last week would leave this week's ration untouched."""
+        known, clock = self.clock, KnownClock.of_answer(time.time(), answered_at.ToMilliseconds() / 1000)
+        if answered_at.seconds and (known is None or known.is_outdated_by(clock)):
+            if clock.ahead:
+                _log.warning("this machine's clock differs from the ledger's by %+d s; slips get the ledger's time", clock.ahead)
+            self._keep("clock", json.dumps(asdict(clock)).encode())
+
+    def rule(self, program: str, at: float) -> RulePeriod | None:
+        periods = GetRulesResponse.FromString(self._facts.get(f"rules/{program}", b"")).periods
+        return next((it for it in periods if it.start.ToMilliseconds() <= at * 1000 < it.end.ToMilliseconds()), None)
+
+    def note_rules(self, program: str, rules: GetRulesResponse) -> None:
+        self.note_time(rules.read_at)
+        self._keep(f"rules/{program}", GetRulesResponse(periods=rules.periods).SerializeToString())
+
+    @property
+    def ban(self) -> str:
+        """The reason for which the gateways do not let this device sell; empty if they do."""
+        return self._facts.get("ban", b"").decode()
+
+    def note_ban(self, reason: str) -> None:
+        self._keep("ban", reason.encode())
+
+    def _keep(self, name: str, value: bytes) -> None:
+        if self._facts.get(name, b"") == value:
+            return
+        self._facts[name] = value
+        try:
+            self._journal.keep_fact(name, value)
+        except JournalError as error:
+            _log.warning("cannot store `%s` for the next outage: %s", name, error)

@@ -1,0 +1,305 @@
+"""Selling: online if a gateway answers, and on paper if none does.
+
+Invariants: a sale has one request id, also on its slip; a request that a gateway has refused is never sold on paper; if the
+goods are not handed over although the sale may have been recorded, an undo is stored.
+"""
+
+import logging
+import threading
+import time
+from collections.abc import Callable
+from dataclasses import replace
+from datetime import UTC, datetime
+from functools import partial
+from os import PathLike
+from typing import Self, TypeVar
+from uuid import UUID, uuid4
+
+from quorate import _limits as limits
+from quorate._availability import Availability
+from quorate._context import Context
+from quorate._errors import JournalError, OutcomeUnknownError, QuorateError, RefusedError, UnavailableError
+from quorate._hand_in import HandInReport, hand_in
+from quorate._journal import Journal, SlipEntry, UndoEntry
+from quorate._memory import Memory
+from quorate._national_id import NationalId
+from quorate._offline_rule import denial
+from quorate._sale import Decision, Order, Proxy, Sale, national_id
+from quorate._signing import seal, sign_slip
+from quorate._terminal import Terminal
+from quorate.v1.ration_pb2 import RulePeriod, SealedCitizen, VoidRequest
+from quorate.v1.slips_pb2 import Slip
+
+Answer = TypeVar("Answer", bound=Decision)
+
+_log = logging.getLogger("quorate")
+
+
+class PointOfSale:
+    """A terminal with a journal of slips. It serves one customer at a time; another thread may call `hand_in` meanwhile.
+
+    It raises `JournalError` if another point of sale has the journal open.
+    """
+
+    def __init__(self, terminal: Terminal) -> None:
+        self.terminal = terminal
+        self._context = terminal.context
+        self._journal = Journal(self._context.journal)
+        self._memory = Memory(self._journal)
+        self._availability = Availability(self._memory)
+        self._counter = threading.Lock()
+        self._rules_due_at: dict[str, float] = {}
+
+    @classmethod
+    def open(cls, path: str | PathLike[str] | None = None, *, timeout: float = limits.CALL_SECONDS) -> Self:
+        """The point of sale of a context file; see `Context.load`. `timeout` is how long a customer waits for a gateway."""
+        return cls(Terminal(Context.load(path), timeout=timeout))
+
+    @property
+    def is_offline(self) -> bool:
+        """Whether no gateway answered a moment ago, so that the next sale goes on paper at once."""
+        return self._availability.is_offline
+
+    def check(
+        self,
+        citizen: NationalId | str,
+        quantity: int = 1,
+        *,
+        program: str | None = None,
+        product: str = "",
+        proxy: Proxy | None = None,
+    ) -> Decision:
+        """Whether the person may buy this now. Without a gateway, the stored rule decides, and there is no `verdict`."""
+        order = Order.of(self._context, citizen, quantity, program, product, proxy)
+        ask = partial(self.terminal.check, citizen, quantity, program=program, product=product, proxy=proxy)
+        with self._counter:
+            if (decision := self._online(ask, order.program)) is not None:
+                return decision
+            return Decision(reason=self._decide_offline(order), check_digit_fits=order.citizen.check_digit_fits)
+
+    def sell(
+        self,
+        citizen: NationalId | str,
+        quantity: int = 1,
+        *,
+        program: str | None = None,
+        product: str = "",
+        proxy: Proxy | None = None,
+        request_id: UUID | None = None,
+        override_stored_rule: bool = False,
+    ) -> Sale:
+        """Sells. Hand over the goods only if the result is `granted`: the sale is then in the ledger or in the journal.
+
+        Give a `request_id` that you have stored, to repeat a sale safely after a crash of your program.
+        `override_stored_rule`: the clerk has decided to sell on paper whatever the stored rule says. It has no effect online.
+        """
+        order = Order.of(self._context, citizen, quantity, program, product, proxy)
+        order = replace(order, overrides_stored_rule=override_stored_rule)
+        sale_id = request_id or uuid4()
+        ask = partial(self.terminal.sell, citizen, quantity, program=program, product=product, proxy=proxy, request_id=sale_id)
+        with self._counter:
+            if request_id and (earlier := self._earlier_sale(order, request_id)) is not None:
+                return earlier
+            try:
+                sale = self._online(ask, order.program)
+            except OutcomeUnknownError as unknown:
+                return self._resolve(order, unknown)
+            # The caller's id may have reached the ledger before a crash.
+            return self._sell_on_paper(order, sale_id, maybe_recorded=request_id is not None) if sale is None else sale
+
+    def undo(self, sale_id: UUID, citizen: NationalId | str | None = None, *, program: str | None = None) -> UndoEntry:
+        """Undoes a sale of today. One that was made online needs the buyer's ID again, and its program.
+
+        The decision is stored first. If the result is `waiting`, `hand_in` completes it.
+        """
+        with self._counter:
+            undo = self._journal.undo(sale_id)
+            if undo is None or not (undo.waiting or undo.undone):
+                if (entry := self._journal.slip(sale_id)) is not None:
+                    sealed = SealedCitizen(sealing_key_id=entry.slip.sealing_key_id, sealed=entry.slip.sealed_citizen)
+                    self._store_undo(sale_id, entry.slip.program, sealed)
+                elif citizen is not None:
+                    sealed = self._seal(national_id(self._context, citizen), sale_id)
+                    self._store_undo(sale_id, program or self._context.program, sealed)
+                else:
+                    raise RefusedError(
+                        "this sale has no slip in the journal, so its buyer's ID is needed", "INVALID_FIELD", "citizen"
+                    )
+        if self._stored_undo(sale_id).waiting and not self.is_offline:
+            self.hand_in()
+        return self._stored_undo(sale_id)
+
+    def hand_in(self) -> HandInReport:
+        """Sends each waiting slip and undo once. Call it regularly; with nothing waiting, it makes no call."""
+        report = hand_in(self.terminal, self._journal)
+        self._memory.note_login(self.terminal.last_login)
+        if isinstance(report.error, RefusedError):
+            self._availability.failed(report.error)
+        elif report.answers and report.error is None:
+            self._availability.reached()
+        return report
+
+    def prepare(self) -> None:
+        """Logs in, and stores the sealing key, the ledger's time and the rules of all programs. Call it when the shop opens."""
+        try:
+            login = self.terminal.log_in()
+            self._availability.accepted(None)
+            self._memory.note_login(login)
+            for program in login.programs:
+                self._read_rules(program.id, self.terminal.timeout)
+        except (RefusedError, UnavailableError) as error:
+            self._availability.failed(error)
+            raise
+
+    def rule(self, program: str | None = None) -> RulePeriod | None:
+        """The stored rule that is in force now. `None`: it is not known, and the clerk decides on sales on paper."""
+        return self._memory.rule(program or self._context.program, self._memory.now())
+
+    def slips(self) -> list[SlipEntry]:
+        """The slips that wait and the latest finished ones, oldest first."""
+        return self._journal.all_slips()
+
+    def undos(self) -> list[UndoEntry]:
+        """The undos that wait and the latest finished ones, oldest first."""
+        return self._journal.all_undos()
+
+    def correct_time(self, sale_id: UUID, sold_at: datetime) -> None:
+        """Gives a waiting slip its true time, if it was written with a wrong clock. `sold_at` needs a time zone."""
+        entry = self._journal.slip(sale_id)
+        if entry is None or not entry.waiting:
+            raise RefusedError("no slip with this request id waits", "INVALID_REQUEST_ID")
+        if sold_at.utcoffset() is None:
+            raise RefusedError("the time needs a time zone", "INVALID_FIELD", "sold_at")
+        entry.slip.sold_at.FromDatetime(sold_at)
+        entry.slip.ClearField("answered_at")
+        sign_slip(self._context.key, entry.slip)
+        self._journal.replace_slip(entry.slip)
+
+    def close(self) -> None:
+        """Closes the connection and the journal. Waiting slips stay in it."""
+        self.terminal.close()
+        self._journal.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _online(self, ask: Callable[..., Answer], program: str) -> Answer | None:
+        """Asks a gateway, and learns from the result. `None`: none answered, and nothing was recorded."""
+        if self.is_offline:
+            return None
+        try:
+            answer = ask(timeout=self._availability.timeout(self.terminal.timeout))
+        except OutcomeUnknownError as unknown:
+            self._availability.failed(unknown.cause)
+            raise
+        except (RefusedError, UnavailableError) as error:
+            self._availability.failed(error)
+            if isinstance(error, RefusedError):
+                raise
+            _log.warning("no answer from the gateways: %s", error)
+            return None
+        finally:
+            self._memory.note_login(self.terminal.last_login)
+        self._availability.accepted(answer.reason)
+        # A repeated answer has the time of the first one.
+        if isinstance(answer, Sale) and answer.verdict is not None and not answer.repeated:
+            self._memory.note_time(answer.verdict.decided_at)
+        self._refresh_rules(program)
+        return answer
+
+    def _refresh_rules(self, program: str) -> None:
+        if time.monotonic() >= self._rules_due_at.get(program, 0):
+            try:
+                self._read_rules(program, limits.RULES_SECONDS)
+            except (RefusedError, UnavailableError) as error:
+                _log.info("cannot read the rules of %s: %s", program, error)
+                self._rules_due_at[program] = time.monotonic() + limits.RULES_PAUSE_SECONDS
+
+    def _read_rules(self, program: str, timeout: float) -> None:
+        try:
+            self._memory.note_rules(program, self.terminal.rules(program, timeout=timeout))
+        except RefusedError as error:
+            # A gateway of an earlier release has no rules to give.
+            if error.reason != "UNIMPLEMENTED":
+                raise
+        self._rules_due_at[program] = time.monotonic() + limits.RULES_FRESH_SECONDS
+
+    def _earlier_sale(self, order: Order, sale_id: UUID) -> Sale | None:
+        """The result of a sale that the journal knows already."""
+        result = partial(Sale, check_digit_fits=order.citizen.check_digit_fits, request_id=sale_id, repeated=True)
+        if (undo := self._journal.undo(sale_id)) and (undo.waiting or undo.undone):
+            return result(reason="UNDONE")
+        if (entry := self._journal.slip(sale_id)) is None:
+            return None
+        if (entry.slip.program, entry.slip.product, entry.slip.quantity) != (order.program, order.product, order.quantity):
+            raise RefusedError("the request id belongs to another slip", "REQUEST_ID_CONFLICT")
+        return result(reason=None, on_paper=True)
+
+    def _resolve(self, order: Order, unknown: OutcomeUnknownError) -> Sale:
+        """Makes an unknown outcome certain: a slip records the sale, or else an undo removes it."""
+        try:
+            if isinstance(unknown.cause, RefusedError):
+                raise unknown.cause
+            sale = self._sell_on_paper(order, unknown.request_id, maybe_recorded=True)
+        except QuorateError:
+            self._abandon(order, unknown)
+            raise
+        if not sale.granted:
+            self._abandon(order, unknown)
+        return sale
+
+    def _abandon(self, order: Order, unknown: OutcomeUnknownError) -> None:
+        try:
+            self._store_undo(unknown.request_id, order.program, self._seal(order.citizen, unknown.request_id))
+        except (JournalError, UnavailableError) as error:
+            raise unknown from error
+
+    def _decide_offline(self, order: Order) -> str | None:
+        self._availability.require_paper_allowed()
+        now = self._memory.now()
+        # If the clock has lost its time, the clock is wrong and not the ID.
+        if now >= limits.CLOCK_SECONDS_MIN:
+            order.citizen.require_born(datetime.fromtimestamp(now, UTC))
+        return denial(order, self._memory.login, self._memory.rule(order.program, now))
+
+    def _sell_on_paper(self, order: Order, sale_id: UUID, *, maybe_recorded: bool) -> Sale:
+        result = partial(Sale, check_digit_fits=order.citizen.check_digit_fits, request_id=sale_id)
+        if reason := self._decide_offline(order):
+            return result(reason=reason)
+        sealed, clock, now = self._seal(order.citizen, sale_id), self._memory.clock, self._memory.now()
+        slip = Slip(
+            site_code=self._context.site,
+            device_id=self._context.device,
+            request_id=str(sale_id),
+            program=order.program,
+            product=order.product,
+            quantity=order.quantity,
+            proxy_ground=order.proxy_ground or "",
+            sealing_key_id=sealed.sealing_key_id,
+            sealed_citizen=sealed.sealed,
+        )
+        slip.sold_at.FromMilliseconds(round(now * 1000))
+        if clock:
+            slip.answered_at.FromMilliseconds(round(clock.answered_at * 1000))
+        self._journal.add_slip(slip, partial(sign_slip, self._context.key), maybe_recorded=maybe_recorded)
+        time_is_wrong = now < limits.CLOCK_SECONDS_MIN or (clock is not None and clock.is_too_early(now))
+        return result(reason=None, on_paper=True, time_is_wrong=time_is_wrong)
+
+    def _seal(self, citizen: NationalId, sale_id: UUID) -> SealedCitizen:
+        login = self._memory.login
+        key = (login.sealing_key.public_key if login else None) or self._context.sealing_key
+        if not key:
+            raise UnavailableError("this terminal has no sealing key yet: call `prepare` once, or set `terminal.sealing_key`")
+        return seal(citizen, sale_id, key)
+
+    def _store_undo(self, sale_id: UUID, program: str, sealed: SealedCitizen) -> None:
+        request = VoidRequest(request_id=str(uuid4()), sale_request_id=str(sale_id), program=program, sealed_citizen=sealed)
+        self._journal.add_undo(request)
+
+    def _stored_undo(self, sale_id: UUID) -> UndoEntry:
+        undo = self._journal.undo(sale_id)
+        assert undo is not None, "only old undos are removed"
+        return undo

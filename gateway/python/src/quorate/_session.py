@@ -1,0 +1,120 @@
+"""The session of one terminal: opened when it is first needed, and renewed before it ends.
+
+Invariants: at most one login is under way; a session that cannot be renewed is used until a gateway refuses it.
+"""
+
+import logging
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+
+import grpc
+
+from quorate import _limits as limits
+from quorate._connection import Answer, Call, Connection
+from quorate._context import Context
+from quorate._errors import RefusedError, UnavailableError
+from quorate._signing import sign_challenge
+from quorate.v1.ration_pb2 import GetChallengeRequest, OpenSessionRequest, OpenSessionResponse
+from quorate.v1.ration_pb2_grpc import SessionsStub
+
+Metadata = tuple[tuple[str, str], ...]
+
+_SESSION_OVER = {"SESSION_MISSING", "SESSION_EXPIRED", "SESSION_INVALID"}
+
+_log = logging.getLogger("quorate")
+
+
+@dataclass(eq=False, repr=False)
+class _Session:
+    token: str
+    renew_at: float
+    """Monotonic time."""
+
+
+class Sessions:
+    """Makes calls with a session. Threads may share it."""
+
+    def __init__(self, context: Context) -> None:
+        self.connection = Connection(context.gateways, context.ca)
+        self.last_login: OpenSessionResponse | None = None
+        """The answer to the last login, without its secrets."""
+        self._context = context
+        self._session: _Session | None = None
+        self._login_lock = threading.Lock()
+
+    def call(self, call: Call, send: Callable[[grpc.Channel, float, Metadata], Answer], *, for_slips: bool = False) -> Answer:
+        """As `Connection.call`. If a gateway refuses the session, logs in and repeats the call."""
+
+        def attempt(session: _Session) -> Answer:
+            metadata = (("authorization", f"Bearer {session.token}"),)
+            return self.connection.call(call, lambda channel, timeout: send(channel, timeout, metadata))
+
+        session = self._current(call.deadline, for_slips)
+        try:
+            return attempt(session)
+        except RefusedError as error:
+            if error.reason not in _SESSION_OVER:
+                raise
+        if self._session is session:
+            self._session = None
+        return attempt(self._current(call.deadline, for_slips))
+
+    def log_in(self, deadline: float, *, for_slips: bool = False) -> OpenSessionResponse:
+        """Opens a new session, and returns the answer without its secrets."""
+        with self._only_login(deadline):
+            return self._open(deadline, for_slips)[1]
+
+    def _current(self, deadline: float, for_slips: bool) -> _Session:
+        session = self._session
+        if session is None:
+            with self._only_login(deadline):
+                # Another thread may have logged in while this one waited.
+                return self._session or self._open(deadline, for_slips)[0]
+        now = time.monotonic()
+        if now < session.renew_at:
+            return session
+        # Other threads go on with the old session meanwhile, and so does this one if the login fails.
+        session.renew_at = now + limits.RENEWAL_PAUSE_SECONDS
+        deadline = min(deadline, now + limits.RENEWAL_SECONDS)
+        try:
+            with self._only_login(deadline):
+                return self._open(deadline, for_slips)[0]
+        except UnavailableError as error:
+            _log.info("the session is not renewed yet: %s", error)
+            return session
+
+    @contextmanager
+    def _only_login(self, deadline: float) -> Iterator[None]:
+        if not self._login_lock.acquire(timeout=max(deadline - time.monotonic(), 0)):
+            raise UnavailableError("no login before the deadline")
+        try:
+            yield
+        finally:
+            self._login_lock.release()
+
+    def _open(self, deadline: float, for_slips: bool) -> tuple[_Session, OpenSessionResponse]:
+        site, device = self._context.site, self._context.device
+        question = GetChallengeRequest(site_code=site, device_id=device)
+        challenge = self.connection.call(
+            Call(deadline), lambda channel, timeout: SessionsStub(channel).GetChallenge(question, timeout=timeout)
+        )
+        request = OpenSessionRequest(
+            site_code=site,
+            device_id=device,
+            challenge=challenge.challenge,
+            signature=sign_challenge(self._context.key, challenge.challenge),
+            for_slips=for_slips,
+        )
+        login = self.connection.call(
+            Call(deadline), lambda channel, timeout: SessionsStub(channel).OpenSession(request, timeout=timeout)
+        )
+        # Both times are the gateway's, so a wrong clock of this machine does not matter.
+        lifetime = login.expires_at.seconds - challenge.expires_at.seconds + limits.CHALLENGE_SECONDS
+        session = _Session(login.token, time.monotonic() + lifetime * limits.SESSION_PART_USED)
+        for secret in ("token", "paper_list_key", "previous_paper_list_key"):
+            login.ClearField(secret)
+        self._session, self.last_login = session, login
+        return session, login

@@ -1,0 +1,59 @@
+"""What a device signs and seals; see docs/terminals/protocol.md and docs/terminals/offline-sales.md."""
+
+import hashlib
+import struct
+from uuid import UUID
+
+from cryptography.hazmat.primitives import hpke
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PublicKey
+from google.protobuf.timestamp_pb2 import Timestamp
+
+from quorate._national_id import NationalId
+from quorate.v1.ration_pb2 import SealedCitizen
+from quorate.v1.slips_pb2 import Slip
+
+_HPKE = hpke.Suite(hpke.KEM.X25519, hpke.KDF.HKDF_SHA256, hpke.AEAD.CHACHA20_POLY1305)
+# Every ID is padded to this length, so that the length does not reveal its scheme.
+_SEALED_TEXT_BYTES = 96
+
+
+def sign_challenge(key: Ed25519PrivateKey, challenge: bytes) -> bytes:
+    """The signature with which a device logs in."""
+    return key.sign(b"quorate-session-v1" + challenge)
+
+
+def sign_slip(key: Ed25519PrivateKey, slip: Slip) -> None:
+    """Sets the signature of a slip."""
+    values = {
+        1: slip.site_code.encode(),
+        2: slip.device_id.encode(),
+        3: struct.pack(">Q", slip.sequence),
+        4: slip.request_id.encode(),
+        5: slip.program.encode(),
+        6: slip.product.encode(),
+        7: struct.pack(">I", slip.quantity),
+        8: _instant(slip.sold_at),
+        9: slip.proxy_ground.encode(),
+        10: slip.sealing_key_id.encode(),
+        11: slip.sealed_citizen,
+    }
+    if slip.HasField("answered_at"):
+        values[13] = _instant(slip.answered_at)
+    fields = (struct.pack(">BI", number, len(value)) + value for number, value in values.items())
+    slip.signature = key.sign(b"quorate-slip-v1" + b"".join(fields))
+
+
+def seal(citizen: NationalId, request_id: UUID, sealing_key: bytes) -> SealedCitizen:
+    """Encrypts an ID so that only a gateway can read it, and only for the sale with this request id."""
+    text = b"".join(bytes([len(part)]) + part.encode() for part in (citizen.scheme, citizen.number))
+    sealed = _HPKE.encrypt(
+        text.ljust(_SEALED_TEXT_BYTES, b"\0"),
+        X25519PublicKey.from_public_bytes(sealing_key),
+        info=b"quorate-slip-citizen-v1" + request_id.bytes,
+    )
+    return SealedCitizen(sealing_key_id=hashlib.sha256(sealing_key).digest()[:8].hex(), sealed=sealed)
+
+
+def _instant(at: Timestamp) -> bytes:
+    return struct.pack(">qi", at.seconds, at.nanos)

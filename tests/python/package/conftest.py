@@ -1,0 +1,66 @@
+"""Two scripted gateways, and terminals that call them."""
+
+from contextlib import contextmanager
+
+import pytest
+from scripted import CERTIFICATE, PORT_BASE, SEALING_KEY, Gateway
+
+import quorate
+from quorate import _limits as limits
+
+
+@pytest.fixture
+def gateways():
+    both = [Gateway(PORT_BASE + 10), Gateway(PORT_BASE + 11)]
+    yield both
+    for gateway in both:
+        gateway.stop()
+
+
+@pytest.fixture
+def gateway(gateways):
+    return gateways[0]
+
+
+@pytest.fixture
+def context(gateways, tmp_path):
+    (tmp_path / "ca.pem").write_bytes(CERTIFICATE)
+    (tmp_path / "sealing.key").write_text(SEALING_KEY.hex())
+    (tmp_path / "device.key").write_text("07" * 32 + "\n")
+    (tmp_path / "device.key").chmod(0o600)
+    path = tmp_path / "context.toml"
+    path.write_text(
+        f'gateways = {[it.address for it in gateways]}\nca = "ca.pem"\nprogram = "mask"\n'
+        '[terminal]\nsite = "1"\ndevice = "till-1"\nkey = "device.key"\nsealing_key = "sealing.key"\n'
+    )
+    return path
+
+
+@pytest.fixture
+def terminal(context):
+    with quorate.Terminal.open(context, timeout=30) as terminal:
+        yield terminal
+
+
+@pytest.fixture
+def till(context):
+    with quorate.PointOfSale.open(context, timeout=30) as till:
+        yield till
+
+
+@pytest.fixture
+def outage(gateways, monkeypatch):
+    """`with outage():` stops both gateways, and starts them again."""
+
+    @contextmanager
+    def stopped():
+        with monkeypatch.context() as patch:
+            # No time is left for a second round of attempts.
+            patch.setattr(limits, "ATTEMPT_SECONDS_MIN", 60)
+            for gateway in gateways:
+                gateway.stop()
+            yield
+        for gateway in gateways:
+            gateway.start()
+
+    return stopped

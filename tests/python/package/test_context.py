@@ -1,0 +1,56 @@
+"""Context files and enrollment."""
+
+import pytest
+from scripted import error
+
+import quorate
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_a_context_may_be_saved_on_windows(context, encoding, monkeypatch):
+    context.write_text(context.read_text(), encoding=encoding, newline="\r\n")
+    monkeypatch.setenv("QUORATE_CONTEXT", str(context))
+    loaded = quorate.Context.load()
+    assert (loaded.program, loaded.device, loaded.journal) == ("mask", "till-1", context.parent / "slips.journal.sqlite")
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "message"),
+    [
+        ("[terminal]", "", r"no \[terminal\]"),
+        ('site = "1"', "site = 1", "`terminal.site` must be a text"),
+        ('program = "mask"', "", "`program` is missing"),
+        ("mask", "Mask", "`program` must be 1 to 32 lower-case"),
+        ('"mask"', "mask", "line 3"),
+        ("127.0.0.1", "https://127.0.0.1", "`gateways` must be a list"),
+        ("ca.pem", "sealing.key", "not a certificate"),
+        ("device.key", "ca.pem", "64 hexadecimal digits"),
+        ("device.key", "gone.key", "gone.key: cannot be read"),
+    ],
+)
+def test_a_mistake_is_named(context, old, new, message):
+    context.write_text(context.read_text().replace(old, new))
+    with pytest.raises(quorate.ContextError, match=message):
+        quorate.Context.load(context)
+
+
+def test_a_key_that_others_can_read_is_refused(context):
+    (context.parent / "device.key").chmod(0o644)
+    with pytest.raises(quorate.ContextError, match="chmod 600"):
+        quorate.Context.load(context)
+
+
+def test_an_interrupted_enrollment_is_repeated_with_its_key(context, gateway):
+    def enroll():
+        return quorate.enroll(
+            "code\n", context.parent / "new", gateways=[gateway.address], ca=context.parent / "ca.pem", timeout=30
+        )
+
+    gateway.script["EnrollWithCode"] = [error("INTERNAL")]
+    with pytest.raises(quorate.UnavailableError):
+        enroll()
+    enrolled = quorate.Context.load(enroll())
+    assert (enrolled.device, enrolled.program) == ("till-2", "rice")
+    assert [it.public_key for it in gateway.requests("EnrollWithCode")] == [enrolled.key.public_key().public_bytes_raw()] * 2
+    with pytest.raises(quorate.ContextError, match="enrolled already"):
+        enroll()

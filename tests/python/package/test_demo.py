@@ -1,0 +1,130 @@
+"""The package and the examples of its manual, against `quorate demo`."""
+
+import json
+import os
+import re
+import signal
+import subprocess
+import time
+from contextlib import contextmanager
+from dataclasses import replace
+from uuid import uuid4
+
+import pytest
+from scripted import PORT_BASE, ROOT
+
+import quorate
+from quorate import _limits as limits
+from quorate.v1 import slips_pb2 as slips
+from quorate.v1 import stock_pb2 as stock
+
+
+class Demo:
+    def __init__(self, directory, processes):
+        self.directory = directory
+        self.context = quorate.Context.load(directory / "quorate-demo/context.toml")
+        self.gateways = [pid for name, pid in sorted(processes.items()) if name.startswith("gateway")]
+
+    def admin(self, *arguments):
+        command = [os.environ["QUORATE"], "--output=json", "--timeout=60s", "admin", *arguments]
+        return json.loads(subprocess.run(command, cwd=self.directory, stdout=subprocess.PIPE, check=True).stdout)
+
+
+@pytest.fixture(scope="module")
+def demo(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("demo")
+    command = [os.environ["QUORATE"], "--output=json", "demo", "--gateways=2", "--shards=2", f"--port-base={PORT_BASE}"]
+    with subprocess.Popen(command, cwd=directory, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True) as process:
+        try:
+            ready = next(line for line in map(json.loads, process.stdout) if line.get("ready") == "demo")
+            yield Demo(directory, ready["processes"])
+        finally:
+            process.send_signal(signal.SIGINT)
+            process.communicate()
+
+
+@pytest.fixture(autouse=True)
+def _the_demo_is_the_default(demo, monkeypatch):
+    monkeypatch.chdir(demo.directory)
+    monkeypatch.delenv("QUORATE_CONTEXT", raising=False)
+
+
+@contextmanager
+def frozen(pids):
+    for pid in pids:
+        os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        for pid in pids:
+            os.kill(pid, signal.SIGCONT)
+
+
+def units(terminal, citizen):
+    return sum(it.quantity for it in terminal.history(citizen).purchases if not it.HasField("voided_at"))
+
+
+def test_the_examples_of_the_manual_print_what_they_say(demo, capsys, monkeypatch):
+    # The examples use the default time limit, which a busy machine can exceed.
+    for function in (quorate.PointOfSale.open, quorate.Terminal.open, quorate.enroll):
+        monkeypatch.setitem(function.__kwdefaults__, "timeout", 60)
+    code = demo.admin("device", "code", "--site", demo.context.site)["code"]
+    examples = re.findall(r"```python\n(.*?)```", (ROOT / "docs/terminals/python.md").read_text(), re.DOTALL)
+    assert len(examples) >= 4
+    for example in examples:
+        exec(example.replace("127.0.0.1:7400", demo.context.gateways[0]), {"input": lambda _prompt: code})
+        assert capsys.readouterr().out.splitlines() == re.findall(r"print\(.*  # (.*)", example)
+
+
+def test_sales_voids_and_stock():
+    with quorate.Terminal.open(timeout=60) as terminal:
+        citizen = "990101-2970013"
+        sale = terminal.sell(citizen, 2)
+        assert sale.granted and sale.remaining == 0
+        assert terminal.sell(citizen, 2, request_id=sale.request_id).repeated
+        assert not terminal.check(citizen)
+        assert terminal.void(sale.request_id, citizen).voided
+        assert terminal.sell(citizen, 2, request_id=sale.request_id).reason == "UNDONE"
+        with pytest.raises(quorate.RefusedError) as raised:
+            terminal.check(citizen, program="none")
+        assert raised.value.reason == "UNKNOWN_PROGRAM"
+
+        received = terminal.stock.receive(10).received
+        assert terminal.stock.adjust(-3, stock.ADJUSTMENT_REASON_DAMAGED).adjusted == -3
+        assert (terminal.stock.set_held(4).held, terminal.stock.change_held(-1).held) == (4, 3)
+        assert terminal.stock.stop_sales().sales_stopped and not terminal.stock.resume_sales().sales_stopped
+        terminal.stock.set_notice("Tickets from 08:30")
+        site = terminal.stock.get()
+        assert (site.notice, site.products[0].received) == ("Tickets from 08:30", received)
+        deadline = time.monotonic() + 60
+        while str(sale.request_id) not in [it.request_id for it in terminal.stock.sales()]:
+            assert time.monotonic() < deadline, "the sale never reached the site's list"
+            time.sleep(0.1)
+
+
+def test_a_silent_gateway_is_left(demo):
+    with quorate.Terminal.open(timeout=60) as terminal:
+        terminal.log_in()
+        with frozen(demo.gateways[:1]):
+            assert terminal.sell("990101-5970013")
+        assert units(terminal, "990101-5970013") == 1
+
+
+def test_an_outage_loses_and_doubles_no_sale(demo, tmp_path, monkeypatch):
+    monkeypatch.setattr(limits, "OUTAGE_BELIEVED_SECONDS", 600)
+    context = replace(demo.context, journal=tmp_path / "journal", sealing_key=None)
+    in_flight, kept, withdrawn, voided, online = (f"70010{day}-1970011" for day in range(1, 6))
+    with quorate.PointOfSale(quorate.Terminal(context, timeout=60)) as till:
+        till.prepare()
+        online_sale = till.sell(online)
+        till.terminal.timeout = 1
+        with frozen(demo.gateways):
+            assert till.sell(in_flight).on_paper and till.sell(kept, 2).on_paper
+            assert till.sell(kept, 3).reason == "OVER_LIMIT"
+            assert till.undo(till.sell(withdrawn).request_id).undone
+            assert till.undo(till.sell(voided, request_id=uuid4()).request_id).waiting
+            assert till.undo(online_sale.request_id, online).waiting
+    with quorate.PointOfSale(quorate.Terminal(context, timeout=60)) as till:
+        assert any(till.hand_in().waiting == 0 for _ in range(10))
+        assert all(it.answer.outcome in (slips.SLIP_OUTCOME_ACCEPTED, slips.SLIP_OUTCOME_DUPLICATE) for it in till.slips())
+        assert [units(till.terminal, it) for it in (in_flight, kept, withdrawn, voided, online)] == [1, 2, 0, 0, 0]

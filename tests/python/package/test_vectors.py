@@ -1,0 +1,63 @@
+"""The vectors that all languages share."""
+
+import json
+from datetime import datetime
+from uuid import UUID
+
+import pytest
+from cryptography.hazmat.primitives import hpke
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey
+from scripted import ROOT
+
+from quorate import InvalidIdError, NationalId
+from quorate._signing import seal, sign_challenge, sign_slip
+from quorate.v1.slips_pb2 import Slip
+
+
+def vectors(name):
+    """Runs a test for each case, which also has the values that the cases share."""
+    shared = json.loads((ROOT / f"proto/vectors/{name}.json").read_text(encoding="utf-8"))
+    assert shared["cases"]
+    return pytest.mark.parametrize("case", [pytest.param(shared | case, id=case["note"]) for case in shared["cases"]])
+
+
+def device_key(case):
+    return Ed25519PrivateKey.from_private_bytes(bytes.fromhex(case["device_private_key"]))
+
+
+@vectors("ids")
+def test_ids(case):
+    assert NationalId.normalize(case["typed"]) == case["normalized"]
+    try:
+        read = NationalId(case["typed"], case["scheme"])
+        read.require_born(datetime.fromisoformat(case["now"]))
+        result = {"birth_year": read.birth_year, "id_digit": read.id_digit, "check_digit_fits": read.check_digit_fits}
+        shown = repr(read)
+    except InvalidIdError as error:
+        result, shown = {"fault": error.fault}, repr(error)
+    assert result == case["result"]
+    assert not case["normalized"] or case["normalized"][:6] not in shown
+
+
+@vectors("login")
+def test_login(case):
+    assert sign_challenge(device_key(case), bytes.fromhex(case["challenge"])).hex() == case["signature"]
+
+
+@vectors("slips")
+def test_slips(case):
+    slip = Slip(**case["slip"] | {"sealed_citizen": bytes.fromhex(case["slip"]["sealed_citizen"])})
+    sign_slip(device_key(case), slip)
+    assert slip.signature.hex() == case["signature"]
+
+
+@vectors("sealing")
+def test_sealing(case):
+    citizen = NationalId(case["number"], case["scheme"])
+    ours = seal(citizen, UUID(case["request_id"]), bytes.fromhex(case["gateway_public_key"]))
+    assert ours.sealing_key_id == case["sealing_key_id"]
+    suite = hpke.Suite(hpke.KEM.X25519, hpke.KDF.HKDF_SHA256, hpke.AEAD.CHACHA20_POLY1305)
+    key = X25519PrivateKey.from_private_bytes(bytes.fromhex(case["gateway_private_key"]))
+    for sealed in (bytes.fromhex(case["sealed"]), ours.sealed):
+        assert suite.decrypt(sealed, key, info=bytes.fromhex(case["info"])).hex() == case["plaintext"]

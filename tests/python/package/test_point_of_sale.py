@@ -73,6 +73,15 @@ def test_paper_does_not_evade_a_refusal(till, gateway, failure):
     assert not till.slips()
 
 
+def test_the_limit_on_lookups_lasts_until_a_customer_is_served(till, gateway):
+    gateway.script["Record"] = [error("TOO_MANY_LOOKUPS", 99), NO_LEADER]
+    for _ in range(2):
+        with pytest.raises(quorate.UnavailableError, match="too many people"):
+            till.sell(CITIZEN)
+    assert not till.sell(CITIZEN).on_paper
+    on_paper(till, gateway)
+
+
 def test_a_revocation_lasts_until_a_gateway_accepts_the_device(context, gateway, outage):
     gateway.script["Record"] = [error("DEVICE_REVOKED")]
     with quorate.PointOfSale.open(context, timeout=30) as till, pytest.raises(quorate.RefusedError):

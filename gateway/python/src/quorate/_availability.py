@@ -33,10 +33,15 @@ class Availability:
         """Notes that a gateway has answered."""
         self._outage_found_at = None
 
-    def accepted(self, denial: str | None) -> None:
-        """Notes that a gateway has accepted this device, and has granted or denied something."""
+    def accepted(self, denial: str | None = None) -> None:
+        """Notes that a gateway has accepted this device."""
         self.reached()
         self._memory.note_ban(denial if denial in _BANS else "")
+
+    def served(self, denial: str | None) -> None:
+        """Notes that a gateway has decided about a person, so the device has look-ups again."""
+        self.accepted(denial)
+        self._lookups_limited_until = 0.0
 
     def failed(self, error: RefusedError | UnavailableError) -> None:
         """Notes why a call has no answer."""

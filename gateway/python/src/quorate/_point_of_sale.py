@@ -143,7 +143,7 @@ class PointOfSale:
         """Logs in, and stores the sealing key, the ledger's time and the rules of all programs. Call it when the shop opens."""
         try:
             login = self.terminal.log_in()
-            self._availability.accepted(None)
+            self._availability.accepted()
             self._memory.note_login(login)
             for program in login.programs:
                 self._read_rules(program.id, self.terminal.timeout)
@@ -203,7 +203,7 @@ class PointOfSale:
             return None
         finally:
             self._memory.note_login(self.terminal.last_login)
-        self._availability.accepted(answer.reason)
+        self._availability.served(answer.reason)
         # A repeated answer has the time of the first one.
         if isinstance(answer, Sale) and answer.verdict is not None and not answer.repeated:
             self._memory.note_time(answer.verdict.decided_at)

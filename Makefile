@@ -47,6 +47,10 @@ test: deps ## run everything that CI runs: formatting, linters, all tests
 lint: ## lint and type-check scripts, and check the licences of crates; FIX=1 also formats
 	@.ci/lint $(if $(FIX),--fix)
 
+.PHONY: crates
+crates: ## package the crates for terminals into the target directory, and build each from its package
+	@cargo package --locked --target-dir $(CARGO_TARGET_DIR)/crates $(addprefix --package quorate-,proto link client terminal) $(CRATES_FLAGS)
+
 .PHONY: test-upgrade fixture
 test-upgrade: deps ## upgrade clusters of the last release under load, and return to it; OLD=PATH names its program
 	@cargo build --release --locked --workspace --bin quorate --bin quorate-upgrade

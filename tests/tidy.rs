@@ -1,5 +1,7 @@
 //! The project's conventions as tests. Each failure lists the violations and says how to fix them.
 
+#[path = "tidy/crates.rs"]
+mod crates;
 #[path = "tidy/docs.rs"]
 mod docs;
 #[path = "tidy/layers.rs"]

@@ -7,15 +7,14 @@ use std::{
 
 use clap::Args;
 use jiff::tz::TimeZone;
-use quorate_client::{AdminClient, Connection, ConnectionOptions, Operator, Rpc, Terminal};
+use quorate_client::{
+    AdminClient, Connection, ConnectionOptions, Context, Operator, Rpc, Terminal,
+};
 use quorate_link::{Env, TlsClient};
 use quorate_proto::ids::ProgramId;
 
 use crate::{
-    config::{
-        self, Loaded,
-        context::{ContextFile, DEMO_CONTEXT},
-    },
+    config::{self, context::DEMO_CONTEXT},
     exit::Failure,
     log_format::LogFormat,
     ui::{
@@ -73,7 +72,7 @@ impl CommonOptions {
 
 /// What every command needs that calls a cluster.
 pub(crate) struct CliContext {
-    pub(crate) file: Loaded<ContextFile>,
+    pub(crate) file: Context,
     pub(crate) time_zone: TimeZone,
     /// For one call, retries included.
     pub(crate) time_limit: Span,
@@ -94,7 +93,7 @@ impl CliContext {
         output: Output,
         env: Env,
     ) -> Result<Self, Failure> {
-        let file = config::load::<ContextFile>(path)?;
+        let file = config::context::load(path)?;
         Ok(Self {
             time_zone: file.time_zone()?,
             file,

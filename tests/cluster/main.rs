@@ -27,6 +27,7 @@ mod replacement;
 mod replay;
 mod rotation;
 mod rules;
+mod rust_client;
 mod sandbox;
 mod scaling;
 mod stock;

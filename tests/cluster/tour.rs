@@ -8,7 +8,6 @@
 
 mod json;
 mod page;
-mod rust_client;
 mod shell;
 
 use std::{
@@ -19,7 +18,7 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use quorate_harness::{citizens, cluster, need};
+use quorate_harness::{cluster, need};
 use quorate_link::Env;
 
 use crate::{
@@ -56,24 +55,6 @@ fn a_rule_is_changed() -> anyhow::Result<()> {
 #[test]
 fn reports_are_read() -> anyhow::Result<()> {
     follow("docs/policy/reports.md")
-}
-
-#[tokio::test]
-async fn the_example_of_the_rust_client_sells_one_ration() -> anyhow::Result<()> {
-    let source = include_str!("tour/rust_client.rs");
-    let (_module_docs, example) = source.split_once("\n\n").context("an example")?;
-    let page = include_str!("../../docs/terminals/rust-client.md");
-    ensure!(page.contains(example), "copy the example into the page");
-
-    let env = Env::system();
-    let _turn = cluster::take_turn(&env).await?;
-    let place = tempfile::tempdir()?;
-    let port_base = free_port_base(&env)?;
-    let demo = Demo::start(place.path(), port_base)?;
-    let (gateway, id) = (format!("127.0.0.1:{port_base}"), citizens::number(1));
-    ensure!(rust_client::sell(place.path(), &gateway, &id).await?);
-    ensure!(!rust_client::sell(place.path(), &gateway, &id).await?);
-    demo.end()
 }
 
 /// Runs the steps of a page in a new directory, on free ports.

@@ -18,9 +18,11 @@ use super::{
 /// The files in which the keys of `deploy/cli/config/{module}.rs` find their types and constants.
 pub(super) fn scope(module: &str, constants: &[&str]) -> Scope {
     let own = [format!("deploy/cli/config/{module}.rs")].into_iter();
+    let in_the_client = ["gateway/client/src/context/file.rs".to_owned()];
     let constants = constants.iter().map(|path| (*path).to_owned());
     Scope::of_files(
         own.chain(source::files_below("deploy/cli/config"))
+            .chain(in_the_client)
             .chain(constants),
     )
 }

@@ -41,7 +41,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "tonic_types",
-        places: &["proto/"],
+        places: &["proto/", "gateway/src/service/server.rs"],
     },
     ForeignCrate {
         name: "tonic_health",
@@ -151,7 +151,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "toml",
-        places: &["deploy/cli/", "tests/"],
+        places: &["deploy/cli/", "gateway/client/src/context.rs", "tests/"],
     },
     ForeignCrate {
         name: "csv",

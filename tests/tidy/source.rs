@@ -24,12 +24,12 @@ pub(crate) struct Finding {
 }
 
 impl SourceFile {
-    /// Whether the file contains only tests, benchmarks or code for them.
+    /// Whether the file contains only tests, benchmarks, examples or code for them.
     pub(crate) fn is_test(&self) -> bool {
         let name = self.path.rsplit('/').next().unwrap_or_default();
         self.path
             .split('/')
-            .any(|part| matches!(part, "tests" | "benches"))
+            .any(|part| matches!(part, "tests" | "benches" | "examples"))
             || name == "tests.rs"
             || name.ends_with("_tests.rs")
     }

@@ -2,8 +2,7 @@
 
 use std::{num::NonZeroU64, time::Duration};
 
-use jiff::Timestamp;
-use quorate_link::SetClock;
+pub(crate) use quorate_client::context::{ClockEntry, PurposeName};
 use quorate_node::{ClusterConfig, InitialNode, Purpose, ShardLimits};
 use quorate_proto::ids::NodeId;
 use serde::{Deserialize, Serialize};
@@ -67,7 +66,10 @@ impl From<ClusterFile> for ClusterConfig {
             cluster_id: file.cluster_id,
             shards: file.shards,
             initial_nodes: file.initial_nodes.into_iter().map(initial_node).collect(),
-            purpose: file.purpose.into(),
+            purpose: match file.purpose {
+                PurposeName::Production => Purpose::Production,
+                PurposeName::Trial => Purpose::Trial,
+            },
             clock: file.clock.map(Into::into),
         }
     }
@@ -89,48 +91,6 @@ impl ClusterFile {
         let minutes = self.replace_silent_nodes_minutes;
         let minutes = minutes.unwrap_or(REPLACE_SILENT_NODES_MINUTES);
         (minutes > 0).then(|| Duration::from_secs(60 * u64::from(minutes)))
-    }
-}
-
-/// The purpose of a cluster.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum PurposeName {
-    /// Real sales, in real time.
-    #[default]
-    Production,
-    /// A demo or a test: it may have a simulated clock.
-    Trial,
-}
-
-/// A clock that does not show real time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct ClockEntry {
-    /// The time that it shows first, such as "2020-03-09T10:00:00+09:00".
-    pub(crate) starts_at: Timestamp,
-    /// The real time at which it starts, Unix milliseconds.
-    pub(crate) started_real_ms: i64,
-    /// Its speed relative to real time, 1 to `CLOCK_SPEED_MAX`.
-    pub(crate) speed: u32,
-}
-
-impl From<PurposeName> for Purpose {
-    fn from(name: PurposeName) -> Self {
-        match name {
-            PurposeName::Production => Self::Production,
-            PurposeName::Trial => Self::Trial,
-        }
-    }
-}
-
-impl From<ClockEntry> for SetClock {
-    fn from(entry: ClockEntry) -> Self {
-        Self {
-            starts_at_ms: entry.starts_at.as_millisecond(),
-            started_real_ms: entry.started_real_ms,
-            speed: entry.speed,
-        }
     }
 }
 

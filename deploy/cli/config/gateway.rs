@@ -202,7 +202,7 @@ impl Loaded<GatewayFile> {
     /// The keys that may change.
     pub(crate) fn keys(&self) -> Result<RotatingKeys, ConfigError> {
         let secrets = self.secrets()?;
-        let read = |path: &PathBuf| keys::read_keys(&self.resolve(path));
+        let read = |path: &PathBuf| keys::read_keys(&self.resolve(path)).map_err(ConfigError::from);
         let (token_keys, voucher_keys) = match (
             &secrets.token_keys,
             &secrets.token_key,

@@ -141,6 +141,7 @@ fn the_sample_files_are_valid() {
     let program = program::parse(Path::new("program.yaml"), text).unwrap();
     let context: Loaded<ContextFile> =
         sample("context.toml", include_str!("../../config/context.toml"));
+    let context = quorate_client::Context::new(context.value, context.path);
     assert_eq!(context.program().unwrap(), program.id());
     context.time_zone().unwrap();
 }

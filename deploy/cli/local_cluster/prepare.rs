@@ -347,7 +347,7 @@ mod tests {
             .unwrap()
             .to_config(None)
             .unwrap();
-        let context = config::load::<ContextFile>(&layout.context_file()).unwrap();
+        let context = config::context::load(&layout.context_file()).unwrap();
         context.terminal().unwrap();
         context.operator().unwrap();
         context.program().unwrap();

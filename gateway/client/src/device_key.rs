@@ -9,6 +9,9 @@ use quorate_proto::ids::RequestId;
 use sha2::Sha256;
 use zeroize::Zeroizing;
 
+/// Prefix of the signed bytes, so that the signature of a login is valid for nothing else.
+const LOGIN_CONTEXT: &[u8] = b"quorate-session-v1";
+
 /// An Ed25519 key pair. Never printed; wiped when dropped.
 #[derive(Clone)]
 pub struct DeviceKey {
@@ -64,6 +67,12 @@ impl DeviceKey {
     #[must_use]
     pub fn request_id(&self, parts: &[&[u8]]) -> RequestId {
         derived_request_id(&self.seed(), parts)
+    }
+
+    /// The signature with which a device answers the challenge of a login.
+    #[must_use]
+    pub fn sign_challenge(&self, challenge: &[u8]) -> [u8; 64] {
+        self.sign(&[LOGIN_CONTEXT, challenge].concat())
     }
 
     pub(crate) fn sign(&self, message: &[u8]) -> [u8; 64] {

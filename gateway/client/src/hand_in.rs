@@ -36,6 +36,9 @@ impl Terminal {
     ) -> Result<(), ReadError> {
         let connection = self.connection();
         let env = connection.env();
+        // An upload waits after an overload like any call, but it is too long to keep its place in front of sales.
+        let turn = self.turn().wait(Deadline::after(env, patience), env).await;
+        drop(turn.map_err(Failed::into_read)?);
         let mut replaced = false;
         loop {
             let deadline = Deadline::after(env, patience);
@@ -43,6 +46,7 @@ impl Terminal {
                 .sessions()
                 .session_for_slips(connection, deadline)
                 .await;
+            let session = session.inspect_err(|error| self.turn().login_failed(error, env));
             let session = session.map_err(ReadError::Session)?;
             let (gateway, address, channel) = connection.channel();
             let address = address.to_owned();
@@ -73,8 +77,10 @@ impl Terminal {
                 Ok::<(), Status>(())
             };
             let Err(status) = streamed.await else {
+                self.turn().answered(env);
                 return Ok(());
             };
+            self.turn().attempt_failed(&status, connection, &session);
             let judged = Attempt::judge(&status);
             if judged.unreachable {
                 connection.leave(gateway);

@@ -11,47 +11,28 @@
 //!
 //! # A first sale
 //!
-//! An operator has enrolled the device's public key at its site, and has given it the certificate of the cluster's authority.
+//! With the [context file](context) of a demo. Without one, see [`Terminal::builder`].
 //!
 //! ```no_run
-//! use std::{fs, time::Duration};
+//! use quorate_client::{TIME_LIMIT, Terminal, block_on};
 //!
-//! use quorate_client::{
-//!     Connection, ConnectionOptions, DeviceKey, NationalId, SaleRequest, Terminal,
-//!     TerminalIdentity, WriteError, new_request_id,
-//! };
-//! use quorate_link::{Env, TlsClient};
-//! use quorate_proto::ids::{DeviceId, ProgramId, SiteCode};
-//!
-//! # async fn sell(seed: [u8; 32], number: &str) -> Result<(), Box<dyn std::error::Error>> {
-//! let env = Env::system();
-//! let tls = TlsClient::anonymous(&fs::read("ca.pem")?, &env)?;
-//! let gateways = ["gateway-1.example:7400".to_owned(), "gateway-2.example:7400".to_owned()];
-//! let connection = Connection::open(&gateways, &tls, ConnectionOptions::default(), env.clone())?;
-//! let identity = TerminalIdentity {
-//!     site: SiteCode::parse("11000001")?,
-//!     device: DeviceId::parse("till-1")?,
-//!     key: DeviceKey::from_seed(&seed),
-//! };
-//! let terminal = Terminal::new(connection, identity);
-//!
-//! let citizen = NationalId::new(NationalId::KR_RRN, number);
-//! let sale = SaleRequest::new(citizen, ProgramId::parse("mask")?, 2);
-//! // One id for the sale, however often it is sent.
-//! let request_id = new_request_id(&env);
-//! match terminal.record(request_id, &sale, Duration::from_secs(5)).await {
-//!     Ok(answer) if answer.is_granted() => println!("hand over the goods"),
-//!     Ok(answer) => println!("not granted: {:?}", answer.verdict),
-//!     Err(WriteError::OutcomeUnknown { .. }) => println!("send it again with the id {request_id}"),
-//!     Err(error) => println!("{error}"),
+//! fn main() -> Result<(), Box<dyn std::error::Error>> {
+//!     block_on(async {
+//!         let terminal = Terminal::from_context("quorate-demo/context.toml")?;
+//!         let sale = terminal.sale("850504-1991415", 2, TIME_LIMIT).await?;
+//!         let answer = terminal.record(terminal.new_request_id(), &sale, TIME_LIMIT).await?;
+//!         Ok(println!("hand over the goods: {}", answer.is_granted()))
+//!     })
 //! }
-//! # Ok(())
-//! # }
 //! ```
+//!
+//! After [`WriteError::OutcomeUnknown`], repeat [`Terminal::record`] with the request id in the error.
 
 #![forbid(unsafe_code)]
 
+mod builder;
 mod connection;
+pub mod context;
 mod deadline;
 #[doc(hidden)]
 pub mod decoders;
@@ -59,24 +40,30 @@ mod device_key;
 mod error;
 mod hand_in;
 mod import;
+pub mod key_file;
 mod line;
 mod national_id;
 mod operator;
 mod outcome;
 mod pages;
 mod paper_list_key;
+mod programs;
 pub mod public;
 mod restore;
 pub mod retry;
 mod rpc;
+mod runtime;
 mod sale;
 mod session;
 mod slip;
+mod stock;
 mod terminal;
 mod trace;
 mod turn;
 
+pub use builder::{EnrollError, TerminalBuilder};
 pub use connection::{Connection, ConnectionOptions, OpenError};
+pub use context::{Context, ContextError};
 pub use device_key::DeviceKey;
 pub use error::{
     AdminError, MalformedAnswer, Outage, ReadError, Rejection, SessionError, WriteError,
@@ -86,13 +73,20 @@ pub use national_id::{IdShapeError, NationalId};
 pub use operator::Operator;
 pub use pages::Pages;
 pub use paper_list_key::PaperListKey;
-pub use quorate_link::trace::TraceParent;
+pub use quorate_link::{self as link, Env, SealingKey, TlsClient, trace::TraceParent};
+pub use quorate_proto::{
+    self as proto,
+    ids::{DeviceId, GroundId, ProductId, ProgramId, RequestId, SiteCode},
+    status::ErrorReason,
+    v1,
+};
 pub use restore::Restore;
 pub use rpc::{
     AdminClient, RationClient, Rpc, ServiceClient, SessionsClient, StockClient, WriteAnswer,
 };
+pub use runtime::block_on;
 pub use sale::{Proxy, RecordedSale, SaleRequest};
 pub use session::TerminalIdentity;
 pub use slip::{NotASlip, PaperSale, SignedSlip};
-pub use terminal::{Terminal, new_request_id};
+pub use terminal::{TIME_LIMIT, Terminal, new_request_id};
 pub use trace::with_traceparent;

@@ -54,7 +54,11 @@ impl Attempt {
     pub(crate) fn session_over(&self) -> bool {
         matches!(
             self.reason,
-            Some(ErrorReason::SessionExpired | ErrorReason::SessionInvalid)
+            Some(
+                ErrorReason::SessionMissing
+                    | ErrorReason::SessionExpired
+                    | ErrorReason::SessionInvalid
+            )
         )
     }
 }

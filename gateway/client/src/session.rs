@@ -30,9 +30,6 @@ use crate::{
     rpc::{SessionsClient, unary},
 };
 
-/// Prefix of the signed bytes, so that the signature of a login is valid for nothing else.
-const SIGNATURE_CONTEXT: &[u8] = b"quorate-session-v1";
-
 /// A session is renewed after this part of its lifetime. In the rest of it, logins may fail without any consequence for
 /// sales.
 const LIFETIME_USED: f64 = 0.75;
@@ -83,6 +80,8 @@ pub(crate) struct SessionKeeper {
     sealing: RwLock<Option<SealingKey>>,
     /// The site's key for paper lists, from the last login.
     paper_lists: RwLock<Option<PaperListKey>>,
+    /// From the last login.
+    programs: RwLock<Vec<v1::ProgramSummary>>,
     login: Mutex<()>,
 }
 
@@ -106,6 +105,7 @@ impl SessionKeeper {
             current: RwLock::new(None),
             sealing: RwLock::new(None),
             paper_lists: RwLock::new(None),
+            programs: RwLock::default(),
             login: Mutex::new(()),
         }
     }
@@ -124,6 +124,24 @@ impl SessionKeeper {
     pub(crate) fn paper_list_key(&self) -> Option<PaperListKey> {
         let key = self.paper_lists.read();
         key.unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// The programs, from the last login.
+    pub(crate) fn programs(&self) -> Vec<v1::ProgramSummary> {
+        let programs = self.programs.read();
+        programs.unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Forgets the session and its programs, so that the next call logs in.
+    pub(crate) fn forget_login(&self) {
+        *self.current.write().unwrap_or_else(PoisonError::into_inner) = None;
+        let programs = self.programs.write();
+        programs.unwrap_or_else(PoisonError::into_inner).clear();
+    }
+
+    /// Whether a session is open and need not be renewed yet.
+    pub(crate) fn is_fresh(&self, env: &Env) -> bool {
+        self.used_until(|session| session.renew_at, env).is_some()
     }
 
     /// The session to use now; logs in if there is none or it is about to end.
@@ -237,7 +255,7 @@ impl SessionKeeper {
             .await
             .map_err(Failed::into_session)?
             .challenge;
-        let signature = key.sign(&[SIGNATURE_CONTEXT, &challenge].concat());
+        let signature = key.sign_challenge(&challenge);
         let request = v1::OpenSessionRequest {
             site_code,
             device_id,
@@ -260,6 +278,8 @@ impl SessionKeeper {
             let paper_lists = self.paper_lists.write();
             *paper_lists.unwrap_or_else(PoisonError::into_inner) = Some(key);
         }
+        let programs = self.programs.write();
+        *programs.unwrap_or_else(PoisonError::into_inner) = answer.programs.clone();
         accept(answer, connection.env()).map_err(SessionError::Malformed)
     }
 }

@@ -20,6 +20,7 @@ use crate::{
     national_id::NationalId,
     pages::Pages,
     paper_list_key::PaperListKey,
+    programs::SaleDefaults,
     rpc::{self, RationClient, Rpc, ServiceClient, WriteAnswer},
     sale::{RecordedSale, SaleRequest},
     session::{SessionKeeper, TerminalIdentity, timed},
@@ -27,12 +28,16 @@ use crate::{
     turn::Turn,
 };
 
+/// A time limit that suits a call at a counter, retries included. It outlasts the election of a leader.
+pub const TIME_LIMIT: Duration = Duration::from_secs(5);
+
 /// A device at a site. Cheap to clone; clones share the session.
 #[derive(Clone)]
 pub struct Terminal {
     connection: Connection,
     sessions: Arc<SessionKeeper>,
     turn: Arc<Turn>,
+    defaults: Arc<SaleDefaults>,
 }
 
 /// Why a call over a session was not answered.
@@ -49,6 +54,7 @@ impl Terminal {
             connection,
             sessions: Arc::new(SessionKeeper::new(identity)),
             turn: Arc::default(),
+            defaults: Arc::default(),
         }
     }
 
@@ -60,7 +66,21 @@ impl Terminal {
             connection,
             sessions: self.sessions.clone(),
             turn: Arc::default(),
+            defaults: self.defaults.clone(),
         }
+    }
+
+    pub(crate) fn with_defaults(self, defaults: SaleDefaults) -> Self {
+        let defaults = Arc::new(defaults);
+        Self { defaults, ..self }
+    }
+
+    pub(crate) fn defaults(&self) -> &SaleDefaults {
+        &self.defaults
+    }
+
+    pub(crate) const fn turn(&self) -> &Arc<Turn> {
+        &self.turn
     }
 
     pub(crate) const fn connection(&self) -> &Connection {
@@ -69,6 +89,18 @@ impl Terminal {
 
     pub(crate) fn sessions(&self) -> &SessionKeeper {
         &self.sessions
+    }
+
+    /// Its clock, randomness and tasks.
+    #[must_use]
+    pub fn env(&self) -> &Env {
+        self.connection.env()
+    }
+
+    /// An id for a new sale, void or change of stock. Every attempt at that request has the same one.
+    #[must_use]
+    pub fn new_request_id(&self) -> RequestId {
+        new_request_id(self.env())
     }
 
     /// The site at which it stands.
@@ -106,8 +138,15 @@ impl Terminal {
     /// # Errors
     /// See [`SessionError`].
     pub async fn log_in(&self, time_limit: Duration) -> Result<(), SessionError> {
-        let deadline = Deadline::after(self.connection.env(), time_limit);
-        let _session = self.sessions.session(&self.connection, deadline).await?;
+        let env = self.env();
+        if self.sessions.is_fresh(env) {
+            return Ok(());
+        }
+        let deadline = Deadline::after(env, time_limit);
+        let turn = self.turn.wait(deadline, env).await;
+        let _first_in_line = turn.map_err(Failed::into_session)?;
+        let session = self.sessions.session(&self.connection, deadline).await;
+        session.inspect_err(|error| self.turn.login_failed(error, env))?;
         Ok(())
     }
 

@@ -12,29 +12,21 @@
 //!
 //! # Selling through an outage
 //!
-//! The documentation of `quorate-client` shows how to make the `Terminal`.
+//! `examples/counter.rs` is a complete terminal.
 //!
 //! ```no_run
-//! use std::{path::Path, time::Duration};
+//! # async fn sell() -> Result<(), Box<dyn std::error::Error>> {
+//! use quorate_terminal::{PointOfSale, Sold, limits::ONLINE_PATIENCE};
 //!
-//! use quorate_client::{SaleRequest, Terminal, new_request_id};
-//! use quorate_link::Env;
-//! use quorate_terminal::{Journal, PointOfSale, SharedJournal, Sold, file::DiskFile, hand_in};
-//!
-//! # async fn sell(terminal: Terminal, sale: SaleRequest) -> Result<(), Box<dyn std::error::Error>> {
-//! let env = Env::system();
-//! let file = DiskFile::open(Path::new("till-1.journal"))?;
-//! let (journal, _recovery) = Journal::open(Box::new(file))?;
-//! let till = PointOfSale::new(terminal, SharedJournal::new(journal), None, env.clone());
-//!
-//! match till.sell(new_request_id(&env), &sale, Duration::from_secs(3)).await? {
-//!     Sold::Online(answer) => println!("granted: {}", answer.is_granted()),
-//!     Sold::OnPaper(receipt) => println!("slip {}, because {}", receipt.sequence, receipt.cause),
+//! let till = PointOfSale::from_context("quorate-demo/context.toml")?;
+//! let sale = till.online().sale("850504-1991415", 2, ONLINE_PATIENCE).await?;
+//! match till.sell(till.online().new_request_id(), &sale, ONLINE_PATIENCE).await? {
+//!     Sold::Online(answer) => println!("hand over the goods: {}", answer.is_granted()),
+//!     Sold::OnPaper(receipt) => println!("hand them over; this is slip {}", receipt.sequence),
 //! }
 //!
 //! // Repeat this until no slip waits. A slip that is uploaded twice is recorded once.
-//! let report = hand_in(till.online(), till.journal(), &env, || {}).await;
-//! println!("{} slips wait", report.waiting);
+//! println!("{} slips wait", till.hand_in().await.waiting);
 //! # Ok(())
 //! # }
 //! ```
@@ -50,6 +42,7 @@ mod hand_in;
 mod journal;
 pub mod limits;
 mod online;
+mod open;
 mod point_of_sale;
 mod record;
 mod slips;
@@ -58,6 +51,8 @@ pub use clock::KnownClock;
 pub use hand_in::{HandInReport, hand_in};
 pub use journal::{Journal, JournalError, Recovery, SharedJournal};
 pub use online::Online;
+pub use open::SetupError;
 pub use point_of_sale::{PaperReceipt, PointOfSale, SellError, Sold};
+pub use quorate_client as client;
 pub use record::Settled;
 pub use slips::{Entry, Slips};

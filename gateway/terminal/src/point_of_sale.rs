@@ -104,6 +104,11 @@ impl<O: Online> PointOfSale<O> {
         &self.online
     }
 
+    /// Uploads every waiting slip once; see [`hand_in`](crate::hand_in).
+    pub async fn hand_in(&self) -> crate::HandInReport {
+        crate::hand_in(&self.online, &self.journal, &self.env, || {}).await
+    }
+
     /// Whether the next sale goes on paper without a wait, because an attempt has just found no gateway.
     #[must_use]
     pub fn is_offline(&self) -> bool {

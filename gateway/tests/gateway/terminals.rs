@@ -412,6 +412,34 @@ async fn reflection_lists_exactly_the_public_services() {
     assert_eq!(names, expected);
 }
 
+/// Without them, tools such as grpcurl print the reason of an error as base64.
+#[tokio::test]
+async fn reflection_describes_the_details_of_errors() {
+    use tonic_reflection::pb::v1::{
+        ServerReflectionRequest, server_reflection_client::ServerReflectionClient,
+        server_reflection_request::MessageRequest, server_reflection_response::MessageResponse,
+    };
+    let cluster = TestCluster::start().await;
+    let mut client = ServerReflectionClient::new(cluster.channel().await);
+    for wanted in [
+        MessageRequest::FileContainingSymbol("google.rpc.ErrorInfo".to_owned()),
+        MessageRequest::FileContainingSymbol("google.rpc.RetryInfo".to_owned()),
+        MessageRequest::FileByFilename("google/protobuf/duration.proto".to_owned()),
+    ] {
+        let requests = futures_util::stream::iter([ServerReflectionRequest {
+            host: String::new(),
+            message_request: Some(wanted.clone()),
+        }]);
+        let answers = client.server_reflection_info(requests).await.unwrap();
+        let answer = answers.into_inner().message().await.unwrap().unwrap();
+        let found = answer.message_response;
+        assert!(
+            matches!(found, Some(MessageResponse::FileDescriptorResponse(_))),
+            "{wanted:?}: {found:?}"
+        );
+    }
+}
+
 /// Each takes a hundred times its size in memory, before anybody has logged in.
 #[tokio::test]
 async fn a_request_with_hundreds_of_headers_is_refused() {

@@ -345,6 +345,36 @@ async fn calls_that_waited_are_not_sent_after_the_first_of_them_was_rejected() {
 }
 
 #[tokio::test]
+async fn uploads_and_logins_wait_after_an_overload_too() {
+    let testbed = Testbed::new();
+    let overloaded = Act::RefuseFor(ErrorReason::Overloaded, HOUR);
+    let (gateway, address) = testbed.gateway(vec![], overloaded).await;
+    let terminal = testbed.terminal(std::slice::from_ref(&address));
+    record(&testbed, &terminal, TIME_LIMIT).await.1.unwrap_err();
+    let upload = terminal.hand_in(&[], TIME_LIMIT, |_, _| {}).await;
+    assert!(matches!(upload, Err(ReadError::Unavailable(outage)) if outage.attempts == 0));
+
+    gateway.delay_logins(HOUR);
+    let other = testbed.terminal(&[address]);
+    for _ in 0..3 {
+        other.log_in(TIME_LIMIT).await.unwrap_err();
+    }
+    assert_eq!(gateway.logins(), 2, "one of each terminal");
+}
+
+#[tokio::test]
+async fn a_terminal_without_a_program_asks_again_for_the_default() {
+    let testbed = Testbed::new();
+    let (gateway, address) = testbed.gateway(vec![], Act::Grant).await;
+    let terminal = testbed.terminal(&[address]);
+    for logins in 1..=2 {
+        let error = terminal.program(TIME_LIMIT).await.unwrap_err();
+        assert_eq!(error.to_string(), "the cluster has no program yet");
+        assert_eq!(gateway.logins(), logins);
+    }
+}
+
+#[tokio::test]
 async fn retries_stay_within_their_budget_during_an_outage() {
     let testbed = Testbed::new();
     let (gateway, address) = testbed

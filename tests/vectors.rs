@@ -1,0 +1,147 @@
+//! The vectors that terminals in other languages test against are what our own code computes.
+
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use std::sync::Arc;
+
+use data_encoding::HEXLOWER;
+use quorate_client::{
+    DeviceKey, NationalId, PaperSale, Proxy, SaleRequest, SignedSlip, TerminalIdentity,
+};
+use quorate_link::{Env, Random, SealingSecret};
+use quorate_proto::{ids::RequestId, slip::signed_bytes};
+use serde_json::Value;
+
+const LOGIN: &str = include_str!("../proto/vectors/login.json");
+const SEALING: &str = include_str!("../proto/vectors/sealing.json");
+const SLIPS: &str = include_str!("../proto/vectors/slips.json");
+
+#[test]
+fn logins_are_signed_as_in_the_vectors() {
+    let vectors = parse(LOGIN);
+    let key = device_key(&vectors);
+    for case in list(&vectors["cases"]) {
+        let signature = key.sign_challenge(&bytes(&case["challenge"]));
+        assert_eq!(signature[..], bytes(&case["signature"]), "{}", case["note"]);
+        let public = ed25519_dalek::VerifyingKey::from_bytes(&key.public()).unwrap();
+        let verified = public.verify_strict(&bytes(&case["signed_bytes"]), &signature.into());
+        assert!(verified.is_ok(), "{}", case["note"]);
+    }
+}
+
+#[test]
+fn ids_are_sealed_and_opened_as_in_the_vectors() {
+    let vectors = parse(SEALING);
+    let secret = SealingSecret::from_bytes(&key(&vectors["gateway_private_key"]));
+    let public = secret.public();
+    assert_eq!(*public.public(), key(&vectors["gateway_public_key"]));
+    assert_eq!(public.id(), vectors["sealing_key_id"]);
+    for case in list(&vectors["cases"]) {
+        let (scheme, number) = (text(&case["scheme"]), text(&case["number"]));
+        let sealed = bytes(&case["sealed"]);
+        let opened = secret.open(&sealed, request_id(case)).unwrap();
+        assert_eq!((&*opened.scheme, opened.number.as_str()), (scheme, number));
+        let again = public.seal(scheme, number, request_id(case), &sealing_env(case));
+        assert_eq!(again.unwrap(), sealed, "{}", case["note"]);
+    }
+    for case in list(&vectors["unreadable"]) {
+        let opened = secret.open(&bytes(&case["sealed"]), request_id(case));
+        assert!(opened.is_err(), "{}", case["note"]);
+    }
+}
+
+#[test]
+fn slips_are_written_as_in_the_vectors() {
+    let (vectors, sealing) = (parse(SLIPS), parse(SEALING));
+    let secret = SealingSecret::from_bytes(&key(&sealing["gateway_private_key"]));
+    for case in list(&vectors["cases"]) {
+        let slip = &case["slip"];
+        let mut people = list(&sealing["cases"]).iter();
+        let person = people
+            .find(|it| it["sealed"] == slip["sealed_citizen"])
+            .unwrap();
+        let ground = text(&slip["proxy_ground"]).parse().ok();
+        let paper = PaperSale {
+            request_id: request_id(slip),
+            sequence: slip["sequence"].as_u64().unwrap(),
+            sold_at_ms: unix_ms(&slip["sold_at"]).unwrap(),
+            answered_at_ms: unix_ms(&slip["answered_at"]),
+            sale: SaleRequest {
+                citizen: NationalId::new(text(&person["scheme"]), text(&person["number"])),
+                program: text(&slip["program"]).parse().unwrap(),
+                product: text(&slip["product"]).parse().ok(),
+                quantity: slip["quantity"].as_u64().unwrap().try_into().unwrap(),
+                proxy: ground.map(|ground| Proxy {
+                    ground,
+                    buyer: None,
+                }),
+            },
+        };
+        let identity = TerminalIdentity {
+            site: text(&slip["site_code"]).parse().unwrap(),
+            device: text(&slip["device_id"]).parse().unwrap(),
+            key: device_key(&vectors),
+        };
+        let written = SignedSlip::write(&paper, &identity, secret.public(), &sealing_env(person));
+        let written = written.unwrap().message().clone();
+        let note = &case["note"];
+        assert_eq!(written.sealing_key_id, slip["sealing_key_id"], "{note}");
+        assert_eq!(
+            signed_bytes(&written),
+            bytes(&case["signed_bytes"]),
+            "{note}"
+        );
+        assert_eq!(written.signature, bytes(&case["signature"]), "{note}");
+    }
+}
+
+/// Returns the same bytes whenever it is asked.
+struct Fixed([u8; 32]);
+
+impl Random for Fixed {
+    fn fill(&self, buffer: &mut [u8]) {
+        buffer.copy_from_slice(&self.0);
+    }
+}
+
+/// With it, sealing draws the ephemeral key of this case.
+fn sealing_env(case: &Value) -> Env {
+    Env {
+        random: Arc::new(Fixed(key(&case["ephemeral_ikm"]))),
+        ..Env::system()
+    }
+}
+
+fn device_key(vectors: &Value) -> DeviceKey {
+    let device = DeviceKey::from_seed(&key(&vectors["device_private_key"]));
+    assert_eq!(device.public(), key(&vectors["device_public_key"]));
+    device
+}
+
+fn parse(json: &str) -> Value {
+    serde_json::from_str(json).unwrap()
+}
+
+fn list(value: &Value) -> &[Value] {
+    value.as_array().filter(|list| !list.is_empty()).unwrap()
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap()
+}
+
+fn bytes(value: &Value) -> Vec<u8> {
+    HEXLOWER.decode(text(value).as_bytes()).unwrap()
+}
+
+fn key(value: &Value) -> [u8; 32] {
+    bytes(value).try_into().unwrap()
+}
+
+fn request_id(case: &Value) -> RequestId {
+    text(&case["request_id"]).parse().unwrap()
+}
+
+fn unix_ms(time: &Value) -> Option<i64> {
+    Some(time["seconds"].as_i64()? * 1000 + time["nanos"].as_i64()? / 1_000_000)
+}

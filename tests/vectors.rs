@@ -6,12 +6,14 @@ use std::sync::Arc;
 
 use data_encoding::HEXLOWER;
 use quorate_client::{
-    DeviceKey, NationalId, PaperSale, Proxy, SaleRequest, SignedSlip, TerminalIdentity,
+    DeviceKey, NationalId, PaperListKey, PaperSale, Proxy, SaleRequest, SignedSlip,
+    TerminalIdentity,
 };
 use quorate_link::{Env, Random, SealingSecret};
 use quorate_proto::{ids::RequestId, slip::signed_bytes};
 use serde_json::Value;
 
+const LIST_IDS: &str = include_str!("../proto/vectors/list-ids.json");
 const LOGIN: &str = include_str!("../proto/vectors/login.json");
 const SEALING: &str = include_str!("../proto/vectors/sealing.json");
 const SLIPS: &str = include_str!("../proto/vectors/slips.json");
@@ -92,6 +94,19 @@ fn slips_are_written_as_in_the_vectors() {
             "{note}"
         );
         assert_eq!(written.signature, bytes(&case["signature"]), "{note}");
+    }
+}
+
+#[test]
+fn lines_of_a_paper_list_get_the_request_ids_of_the_vectors() {
+    let vectors = parse(LIST_IDS);
+    let key = PaperListKey::from_bytes(&bytes(&vectors["paper_list_key"])).unwrap();
+    for case in list(&vectors["cases"]) {
+        let (site, content) = (text(&case["site_code"]), bytes(&case["content"]));
+        let nth = case["nth"].as_u64().unwrap().to_be_bytes();
+        let sold_at_ms = case["sold_at_ms"].as_i64().unwrap();
+        let derived = key.request_id(sold_at_ms, &[site.as_bytes(), &content, &nth]);
+        assert_eq!(derived, request_id(case), "{}", case["note"]);
     }
 }
 

@@ -23,7 +23,7 @@ use quorate_link::Env;
 
 use crate::{
     PROGRAM,
-    demo::{Demo, READY_TIME_MAX, free_port_base},
+    demo::{READY_TIME_MAX, free_port_base},
 };
 use page::{Step, Values};
 use shell::Shell;

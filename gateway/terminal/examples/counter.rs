@@ -15,7 +15,7 @@ use quorate_terminal::{
 
 type Till = PointOfSale<Terminal>;
 
-fn main() -> Result<(), Box<dyn Error>> {
+pub(crate) fn main() -> Result<(), Box<dyn Error>> {
     #[expect(clippy::disallowed_methods, reason = "a program reads its settings")]
     let context = env::var_os("QUORATE_CONTEXT").ok_or("set QUORATE_CONTEXT")?;
     block_on(async {

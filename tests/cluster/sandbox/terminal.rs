@@ -1,22 +1,22 @@
 //! A terminal for the sandbox, on our Rust libraries.
 
+#[path = "../../../gateway/terminal/examples/counter.rs"]
+mod counter;
+
 use std::{fs, io, path::Path, time::Duration};
 
 use anyhow::{Context as _, anyhow};
-use data_encoding::HEXLOWER;
 use quorate_client::{
-    Connection, ConnectionOptions, DeviceKey, NationalId, RationClient, ReadError, SaleRequest,
-    SignedSlip, Terminal, TerminalIdentity, WriteError, new_request_id,
+    Context, NationalId, RationClient, ReadError, SaleRequest, SignedSlip, Terminal,
+    TerminalIdentity, WriteError, block_on, new_request_id,
 };
-use quorate_link::{Env, SealingKey, TlsClient};
+use quorate_link::{Env, SealingKey};
 use quorate_proto::{
     ids::RequestId,
     status::{ErrorReason, reason_of},
     v1::{RecordRequest, RecordResponse, UploadSlipsResponse},
 };
-use quorate_terminal::{
-    Journal, Online, PointOfSale, SharedJournal, Sold, file::DiskFile, hand_in,
-};
+use quorate_terminal::{Online, PointOfSale, SharedJournal, Sold};
 use tonic::{Extensions, Request, Response, Status};
 
 /// Long enough for a busy machine to wait out the overload, and too short to wait for more look-ups.
@@ -24,6 +24,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Maker {
+    /// The example of `quorate-terminal`.
     Careful,
     /// Retries with a new request id, ignores the delay of an overload, loses its slips at a restart, and takes a
     /// revocation for an outage.
@@ -31,48 +32,25 @@ pub(super) enum Maker {
 }
 
 pub(super) fn run(maker: Maker, context: &Path) -> anyhow::Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
     // The test runner may have begun a line.
     println!();
-    runtime.block_on(async {
-        let directory = context.parent().context("a file is in a directory")?;
-        let terminal = connect(&fs::read_to_string(context)?.parse()?, directory)?;
-        let journal = directory.join("slips.journal");
-        match maker {
-            Maker::Careful => serve(terminal, &journal).await,
-            Maker::Careless => {
-                let _missing = fs::remove_file(&journal);
-                serve(Careless(terminal), &journal).await
-            }
-        }
-    })
+    match maker {
+        Maker::Careful => counter::main().map_err(|error| anyhow!("{error}")),
+        Maker::Careless => block_on(serve_carelessly(&Context::read(context)?)),
+    }
 }
 
-fn connect(context: &toml::Table, directory: &Path) -> anyhow::Result<Terminal> {
-    let text = |value: &toml::Value| value.as_str().unwrap_or_default().to_owned();
-    let (env, device) = (Env::system(), &context["terminal"]);
-    let gateways = context["gateways"].as_array().context("a list")?;
-    let gateways: Vec<_> = gateways.iter().map(text).collect();
-    let tls = TlsClient::anonymous(&fs::read(directory.join(text(&context["ca"])))?, &env)?;
-    let key = fs::read_to_string(directory.join(text(&device["key"])))?;
-    let seed = HEXLOWER.decode(key.trim().as_bytes())?.try_into();
-    let identity = TerminalIdentity {
-        site: text(&device["site"]).parse()?,
-        device: text(&device["device"]).parse()?,
-        key: DeviceKey::from_seed(&seed.map_err(|_| anyhow!("a key has 32 bytes"))?),
-    };
-    let connection = Connection::open(&gateways, &tls, ConnectionOptions::default(), env)?;
-    Ok(Terminal::new(connection, identity))
-}
-
-async fn serve(online: impl Online, journal: &Path) -> anyhow::Result<()> {
+async fn serve_carelessly(context: &Context) -> anyhow::Result<()> {
     let env = Env::system();
-    let (journal, _recovery) = Journal::open(Box::new(DiskFile::open(journal)?))?;
-    let till = PointOfSale::new(online, SharedJournal::new(journal), None, env.clone());
-    // The connections must be served while the terminal waits for a customer.
-    while let Some(line) = tokio::task::spawn_blocking(|| io::stdin().lines().next()).await? {
+    let _missing = fs::remove_file(context.journal()?);
+    let journal = SharedJournal::open(context.journal()?)?;
+    let till = PointOfSale::new(
+        Careless(context.open_terminal()?),
+        journal,
+        None,
+        env.clone(),
+    );
+    for line in io::stdin().lines() {
         let line = line?;
         let (id, quantity) = line.split_once(' ').context("an ID and a quantity")?;
         let citizen = NationalId::new(NationalId::KR_RRN, id);
@@ -87,7 +65,7 @@ async fn serve(online: impl Online, journal: &Path) -> anyhow::Result<()> {
         };
         println!("{}", if is_sold { "sold" } else { "refused" });
     }
-    hand_in(till.online(), till.journal(), &env, || ()).await;
+    till.hand_in().await;
     Ok(())
 }
 

@@ -1,6 +1,6 @@
 //! What `quorate open` puts into a new cluster: the program, the sites, and the first terminal.
 
-use std::path::Path;
+use std::{fs, path::Path};
 
 use quorate_client::{DeviceKey, NationalId};
 use quorate_files::sites::{self, COLUMNS};
@@ -12,7 +12,7 @@ use crate::{
     cluster_dir::{
         CONTEXT_FILE, PROGRAM_FILE, SITES_FILES, TERMINAL,
         authority::{self, TRUST_COPY},
-        files::Tree,
+        files::{self, Tree},
         secrets::{self, SEALING_PUBLIC_FILE, Secrets},
     },
     config::{
@@ -137,7 +137,7 @@ fn program(inventory: &Loaded<InventoryFile>) -> Result<(Program, Vec<u8>), Fail
 /// The file, if every row is valid.
 fn all_sites(path: &Path) -> Result<Vec<u8>, Failure> {
     sites_file::read_whole(path)?;
-    Ok(keys::read(path)?)
+    fs::read(path).map_err(|error| files::cannot_read(path, &error))
 }
 
 /// A file of sites with this one, and its terminal.

@@ -44,6 +44,7 @@ fn the_pages_work_in_a_browser() -> anyhow::Result<()> {
     for file in test_files(&tests)? {
         let status = browser_script(&file)?
             .env("QUORATE", PROGRAM)
+            .env("QUORATE_REPOSITORY", env!("CARGO_MANIFEST_DIR"))
             .env("QUORATE_CONTEXT", directory.join("context.toml"))
             .env("QUORATE_PORT_BASE", free_port_base(&env)?.to_string())
             .env("QUORATE_PUBLIC", address(50))

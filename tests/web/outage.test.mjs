@@ -10,7 +10,7 @@ import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { chromium } from "playwright-core";
 import { executable, quietFlags } from "./browser.mjs";
-import { customer, enrol, sell, tills } from "./till.mjs";
+import { customer, enrol, sell, tills, undo } from "./till.mjs";
 
 const { QUORATE, QUORATE_GATEWAY_CONFIG, QUORATE_GATEWAY_PID } = process.env;
 
@@ -110,12 +110,9 @@ test("a day without network: every sale is recorded once", { timeout: 600_000 },
   await sellTo(5210, 5211, "paper");
   await page.evaluate(() => globalThis.restoreClock());
   await sellTo(5211, 5410, "paper");
-  const rows = page.locator("aside li");
+  const rows = page.locator("aside li.own");
   assert.equal(await rows.count(), 420);
-  for (const row of [rows.first(), rows.last()]) {
-    await row.locator("button").click();
-    await row.locator("button").waitFor({ state: "detached" });
-  }
+  for (const row of [rows.first(), rows.last()]) await undo(page, row);
 
   start(QUORATE, ["gateway", "--config", QUORATE_GATEWAY_CONFIG]);
   // The till would try again within a minute. It does so at once if the browser reports a network.
@@ -138,6 +135,6 @@ test("a day without network: every sale is recorded once", { timeout: 600_000 },
   for (const file of files) {
     // Some databases of the browser have two bytes for each character.
     const text = readFileSync(join(file.parentPath ?? file.path, file.name), "latin1").replaceAll("\0", "");
-    assert.ok(!/850504-?120/.test(text), `${file.name} has an ID`);
+    assert.ok(!/850504-?125/.test(text), `${file.name} has an ID`);
   }
 });

@@ -1,6 +1,5 @@
 // A till in a browser, as a clerk uses it.
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { quorate } from "./browser.mjs";
 
 /** Such as http://localhost:7551. */
@@ -36,10 +35,21 @@ export async function scan(page, number) {
   await Promise.all([...number, "Enter"].map((key) => page.keyboard.press(key)));
 }
 
-/** As a clerk does: later than a scanner. */
-export async function enter(page) {
-  await sleep(50);
-  await page.keyboard.press("Enter");
+/** Sells, saves a form, or undoes a sale. */
+export const confirm = (page) => page.keyboard.press("F12");
+
+/** Fills in the form of a key, and saves it. The tills of earlier releases have the same button. */
+export async function submit(page, key, text) {
+  await page.keyboard.press(key);
+  await page.locator("aside form input").fill(text);
+  await page.locator("aside form button").first().click();
+}
+
+/** Undoes the sale of a row. The tills of earlier releases ask in a dialog. */
+export async function undo(page, row) {
+  await row.locator("button").first().click();
+  if (await page.locator(".task").isVisible()) await confirm(page);
+  await row.locator("button").first().waitFor({ state: "detached" });
 }
 
 /** The text of an element, as soon as it is there. A locator looks only at intervals, and slowly beside a list of 400 sales. */
@@ -53,13 +63,13 @@ const textOf = (page, selector) =>
   }, selector);
 
 /**
- * Sells what the customer may have; `answer` is "good", or "paper" without a connection. Then somebody who has bought here
- * before gets more only with a click.
+ * Sells what is offered, also if the till doubts it; `answer` is "good", or "paper" without a connection.
  */
 export async function sell(page, number, answer = "good") {
   await show(page, number);
   const label = await textOf(page, `.answer.${answer} .sell`);
-  if (label.endsWith("Enter")) await enter(page);
+  const key = label.match(/(Shift\+)?F12$/)?.[0];
+  if (key) await page.keyboard.press(key);
   else await page.locator(".sell").click();
   await textOf(page, `.answer.${answer}:not(:has(.sell))`);
 }
@@ -85,5 +95,9 @@ export const stopwatch = (page, type, selector) =>
     [type, selector],
   );
 
-/** A Korean number without a person: the month is real, so that the till accepts it. */
-export const customer = (number) => `8505041${String(200000 + number)}`;
+/** A Korean number without a person, with its check digit. */
+export function customer(number) {
+  const digits = `8505041${20000 + number}`;
+  const sum = [2, 3, 4, 5, 6, 7, 8, 9, 2, 3, 4, 5].reduce((sum, weight, place) => sum + weight * Number(digits[place]), 0);
+  return `${digits}${(11 - (sum % 11)) % 10}`;
+}

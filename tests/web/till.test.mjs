@@ -6,11 +6,11 @@ import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { barriers, launch, quorate, until, wordsOf } from "./browser.mjs";
-import { customer, enrol, enter, openWithCode, scan, sell, show, tills, type } from "./till.mjs";
+import { confirm, customer, enrol, openWithCode, scan, sell, show, submit, tills, type, undo } from "./till.mjs";
 
 const site = "11000004";
 /** What a till loads the first time, bytes. */
-const loadedMax = 90 * 1024;
+const loadedMax = 120 * 1024;
 
 let browser;
 before(async () => {
@@ -18,7 +18,7 @@ before(async () => {
 });
 after(() => browser.close());
 
-/** A page that asks nobody before it undoes a sale. Its errors fail the test. */
+/** A page that can be reloaded while slips wait. Its errors fail the test. */
 async function open(options = {}) {
   const context = await browser.newContext({ locale: "ko-KR", viewport: { width: 1280, height: 800 }, ...options });
   const page = await context.newPage();
@@ -104,11 +104,11 @@ test("a clerk sells and undoes with the keyboard", async () => {
   const before = await left(page);
   const field = page.locator("aside form input");
   await page.keyboard.press("F6");
-  await field.fill("-5");
-  await page.keyboard.press("Enter");
+  await field.fill("5o");
+  await confirm(page);
   // It was refused, and the field is still there.
   await field.fill("1,000");
-  await page.keyboard.press("Enter");
+  await confirm(page);
   await field.waitFor({ state: "detached" });
   await showsLeft(page, before + 1000);
 
@@ -118,17 +118,18 @@ test("a clerk sells and undoes with the keyboard", async () => {
   await scan(page, customer(1));
   await page.locator(".answer.good .sell").waitFor();
   assert.equal((await page.locator("#id").inputValue()).replace("-", ""), customer(1));
-  assert.equal(await page.locator("aside li").count(), 0);
-  await enter(page);
-  await page.locator("aside li").first().waitFor();
+  assert.equal(await page.locator("aside li.own").count(), 0);
+  await confirm(page);
+  await page.locator("aside li.own").first().waitFor();
   await show(page, customer(1));
   await page.locator(".answer.bad").waitFor();
   // The sale is undone, and not what the next customer has bought.
   await show(page, customer(2));
   await page.locator(".answer.good .sell").waitFor();
   await page.keyboard.press("F4");
+  await confirm(page);
   // The button is gone before the ledger has answered.
-  await page.locator("aside li", { hasText: "취소됨" }).waitFor();
+  await page.locator("aside li.own", { hasText: "취소됨" }).waitFor();
   assert.equal(quorate("check", customer(1)).remaining, 2);
   await page.context().close();
 });
@@ -137,15 +138,16 @@ test("wherever the focus is, keys are for the customer at the counter", async ()
   const page = await open();
   await enrol(page, site);
   const offer = page.locator(".answer.good .sell");
-  const undo = page.locator("aside li button");
+  const undo = page.locator("aside li.own button");
   const sellTo = async (number) => {
     await page.keyboard.type(customer(number));
     await offer.waitFor();
-    await enter(page);
+    await confirm(page);
     await offer.waitFor({ state: "detached" });
   };
   await sellTo(20);
   await undo.click();
+  await confirm(page);
   await undo.waitFor({ state: "detached" });
   assert.equal(await page.locator(".answer h1").innerText(), "다음 손님");
   await sellTo(21);
@@ -158,28 +160,24 @@ test("wherever the focus is, keys are for the customer at the counter", async ()
     await offer.waitFor();
     await page.keyboard.press("Escape");
   }
-  // A task that is not finished ends when the next customer comes.
+  // A task that is not finished waits while the next customer is served.
   const task = page.locator(".tasks button").first();
   await task.click();
   await task.click();
   await page.keyboard.type("5");
-  assert.equal(await page.locator("aside form input").inputValue(), "5");
-  await page.locator("main").click();
-  await page.locator("aside form").waitFor({ state: "detached" });
-  // Enter sells, and does not press the button that has the focus.
+  await page.locator(".answer").click();
   await page.keyboard.type(customer(22));
   await offer.waitFor();
-  await undo.focus();
-  await enter(page);
-  await page.locator("aside li").nth(2).waitFor();
-  await undo.first().focus();
-  await enter(page);
-  await page.waitForTimeout(500);
-  assert.equal(await undo.count(), 2);
-  // The clerk does not want to undo a sale after all.
-  page.removeAllListeners("dialog");
-  page.on("dialog", (dialog) => dialog.dismiss());
+  // A scanner's keys press no button, and do not answer the question before an undoing.
+  await offer.focus();
+  for (const key of ["Enter", "Space"]) await page.keyboard.press(key);
+  await page.getByText("아직 판매되지 않았습니다").waitFor();
+  await confirm(page);
+  await page.locator("aside li.own").nth(2).waitFor();
+  assert.equal(await page.locator("aside form input").inputValue(), "5");
   await undo.first().click();
+  await page.keyboard.press("Enter");
+  await page.getByText("아직 처리되지 않았습니다").waitFor();
   await sellTo(23);
   await undo.nth(2).waitFor();
   await page.context().close();
@@ -194,12 +192,87 @@ test("a sale whose answer was lost is recorded once", async () => {
   });
   await show(page, customer(3));
   await page.locator(".answer.good .sell").waitFor();
-  await enter(page);
+  await confirm(page);
   await page.locator(".answer.paper .sell").waitFor();
-  await enter(page);
+  await confirm(page);
   await page.locator(".state.good").waitFor();
   const { purchases } = quorate("history", customer(3));
   assert.deepEqual(purchases.map((purchase) => purchase.quantity), [2]);
+  await page.context().close();
+});
+
+test("a sale whose answer was lost is listed after a reload, and another till undoes one with the customer's ID", async () => {
+  const [page, other] = [await open({ serviceWorkers: "block" }), await open({ serviceWorkers: "block" })];
+  await enrol(page, "11000008");
+  await sell(page, customer(50));
+  await page.route("**/ListSiteSales", (route) => route.abort());
+  await page.route("**/Record", (route) => route.fetch().then(() => route.abort()));
+  await show(page, customer(51));
+  await page.locator(".answer.good .sell").waitFor();
+  await confirm(page);
+  await page.locator(".answer.paper .sell").waitFor();
+  await page.reload();
+  await undo(page, page.locator("aside li.own").first());
+  await page.locator("aside li.own", { hasText: "취소됨" }).waitFor();
+  assert.equal(quorate("check", customer(51)).remaining, 2);
+
+  await enrol(other, "11000008");
+  const undoWith = async (number) => {
+    await other.locator("aside li.foreign button").first().click();
+    await other.locator(".task input").fill(customer(number));
+    await confirm(other);
+  };
+  await undoWith(52);
+  await other.locator(".note", { hasText: "이 신분증으로 산 것이 아닙니다" }).waitFor();
+  await undoWith(50);
+  await until(() => quorate("check", customer(50)).remaining === 2, "the sale is not undone", 500);
+  await page.context().close();
+  await other.context().close();
+});
+
+test("goods, a count and tickets wait with the slips, also for a cluster that can only set the held units", async () => {
+  const page = await open({ serviceWorkers: "block" });
+  await page.addInitScript(() => (navigator.storage.persist = async () => false));
+  await enrol(page, "12000001");
+  const ledgerHas = async (expected) => {
+    await page.locator(".state.good").waitFor();
+    const read = () =>
+      page.evaluate(async () => {
+        const [{ onHand, held }] = (await (await import("/gateway.js")).call("Stock", "getStock", {})).products;
+        return `${onHand} ${held}`;
+      });
+    await until(async () => (await read()) === expected, `the ledger does not have ${expected}`);
+  };
+  await cut(page);
+  await submit(page, "F6", "200");
+  await submit(page, "F7", "10");
+  await page.getByText("번호표 몫 10개").waitFor();
+  for (const number of [53, 54]) await sell(page, customer(number), "paper");
+  await page.getByText("전표 2장이 이 브라우저에만").waitFor();
+  await submit(page, "Shift+F6", "20");
+  await showsLeft(page, 14);
+  const [question] = await Promise.all([page.waitForEvent("dialog"), page.reload()]);
+  assert.equal(question.type(), "beforeunload");
+  await showsLeft(page, 14);
+  await restore(page);
+  await ledgerHas("20 6");
+  const unimplemented = { "content-type": "application/grpc-web+proto", "grpc-status": "12" };
+  await page.route("**/ChangeHeld", (route) => route.fulfill({ headers: unimplemented }));
+  await undo(page, page.locator("aside li.own").first());
+  await ledgerHas("22 8");
+  await page.context().close();
+});
+
+test("the ID is hidden without a connection, too, and is shown to correct a digit", async () => {
+  const page = await open({ serviceWorkers: "block" });
+  await enrol(page, site);
+  await cut(page);
+  await type(page, customer(55));
+  await page.locator(".answer.paper .sell").waitFor();
+  assert.equal(await page.locator("#id + span").innerText(), "850504-1••••••");
+  for (const key of ["Home", ...Array(4).fill("ArrowRight"), "Backspace", "6", "Delete", "1"]) await page.keyboard.press(key);
+  assert.equal(await page.locator("#id").inputValue(), `850614-${customer(55).slice(6)}`);
+  assert.equal(await page.locator("#id + span").count(), 0);
   await page.context().close();
 });
 
@@ -214,20 +287,20 @@ test("a sale that fails after the clerk has turned to the next customer is not l
     await page.route("**/quorate.v1.Ration/Record", hold, { times: 1 });
     await show(page, customer(number));
     await offer.waitFor();
-    await enter(page);
+    await confirm(page);
     const route = await held;
     await show(page, customer(43));
     await offer.waitFor();
     return route;
   };
   await (await sellInHaste(41)).abort();
-  await page.locator("aside li", { hasText: "전표" }).waitFor();
+  await page.locator("aside li.own", { hasText: "전표" }).waitFor();
   await page.keyboard.press("Escape");
 
   const route = await sellInHaste(42);
   quorate("sell", customer(42), "--qty", "2");
-  const [dialog] = await Promise.all([page.waitForEvent("dialog"), route.continue()]);
-  assert.match(dialog.message(), /팔지 못했습니다: 1985년 5월생/);
+  await route.continue();
+  await page.locator(".note", { hasText: "팔지 못했습니다: 1985년 5월생" }).waitFor();
   await offer.waitFor();
   await page.locator(".state.good").waitFor();
   assert.equal(quorate("history", customer(41)).purchases.length, 1);
@@ -237,22 +310,18 @@ test("a sale that fails after the clerk has turned to the next customer is not l
 test("tickets and the notice are shown, and a card that is scanned into their form is the next customer's", async () => {
   const page = await open();
   await enrol(page, "11000010");
-  const submit = async (key, text) => {
-    await page.keyboard.press(key);
-    await page.locator("aside form input").fill(text);
-    await page.keyboard.press("Enter");
-  };
-  await submit("F7", "6");
+  await submit(page, "F7", "6");
   await page.getByText("번호표 몫 6개").waitFor();
-  await submit("F9", "13시부터");
+  await submit(page, "F9", "13시부터");
   await page.getByText("안내문: 13시부터").waitFor();
-  await submit("F9", `14시부터${customer(44)}`);
+  await page.keyboard.press("F9");
+  await page.locator("aside form input").fill(`14시부터${customer(44)}`);
   await page.locator(".answer.good .sell").waitFor();
   assert.ok(await page.getByText("안내문: 13시부터").isVisible());
   await page.context().close();
 });
 
-test("pressing Enter twice writes one slip", async () => {
+test("selling twice at once writes one slip", async () => {
   const page = await open({ serviceWorkers: "block" });
   await enrol(page, site);
   await cut(page);
@@ -262,7 +331,7 @@ test("pressing Enter twice writes one slip", async () => {
     button.click();
     button.click();
   });
-  await page.locator("aside li").first().waitFor();
+  await page.locator("aside li.own").first().waitFor();
   await page.waitForTimeout(500);
   assert.equal(await page.evaluate(async () => (await (await import("/journal.js")).waiting()).length), 1);
   await page.context().close();
@@ -320,7 +389,7 @@ test("a clock that falls back while the browser is closed gives no second ration
   assert.equal(quorate("history", customer(31)).purchases.length, 0);
   // The ledger does not know of the sale, but the till does. Its next answer tells the time.
   await show(page, customer(31));
-  await page.locator(".answer.good p", { hasText: "오늘 여기서 이미 2개 샀습니다" }).waitFor();
+  await page.locator(".answer.good", { hasText: "오늘 여기서 이미 2개 샀습니다" }).waitFor();
   await page.unroute("**/GetStock");
   await page.locator(".state.good").waitFor({ timeout: 90_000 });
   const { purchases } = quorate("history", customer(31));
@@ -337,7 +406,7 @@ test("a till knows the time before its first customer, and keeps its list when t
   await sell(page, bornLater);
   await page.clock.setSystemTime(Date.now());
   await page.reload();
-  await page.locator("aside li", { hasText: "2011" }).waitFor();
+  await page.locator("aside li.own", { hasText: "2011" }).waitFor();
   await page.context().close();
 });
 
@@ -365,7 +434,7 @@ test("the clerk corrects a slip that was written with a wrong clock", async () =
   await page.context().close();
 });
 
-test("without a connection, Enter sells nobody a second ration, and the stock is counted on", async () => {
+test("without a connection, F12 sells nobody a second ration, and the stock is counted on", async () => {
   const page = await open({ serviceWorkers: "block" });
   // No sale of another test changes the stock of this site.
   await enrol(page, "11000003");
@@ -375,11 +444,11 @@ test("without a connection, Enter sells nobody a second ration, and the stock is
   await cut(page);
   await show(page, customer(35));
   await page.getByText("오늘 여기서 이미 2개 샀습니다").waitFor();
-  await enter(page);
+  await confirm(page);
   await page.waitForTimeout(500);
-  assert.equal(await page.locator("aside li").count(), 1);
+  assert.equal(await page.locator("aside li.own").count(), 1);
   await page.locator(".answer.paper .sell").click();
-  await page.locator("aside li").nth(1).waitFor();
+  await page.locator("aside li.own").nth(1).waitFor();
   await page.reload();
   await showsLeft(page, first - 4);
   await restore(page);
@@ -389,7 +458,7 @@ test("without a connection, Enter sells nobody a second ration, and the stock is
   await page.context().close();
 });
 
-test("a revoked till keeps its slips, so that another can hand them in", async () => {
+test("a revoked till keeps its slips, so that another can hand them in, and registers again", async () => {
   const page = await open({ serviceWorkers: "block" });
   await enrol(page, site);
   const device = await page.evaluate(async () => (await import("/journal.js")).fact("device"));
@@ -412,14 +481,30 @@ test("a revoked till keeps its slips, so that another can hand them in", async (
   const other = await open({ serviceWorkers: "block" });
   await enrol(other, site);
   const handIn = async () => {
-    const answered = other.waitForEvent("dialog");
     await other.locator(".files input").setInputFiles(await file.path());
-    return (await answered).message();
+    const message = await other.locator(".note p").innerText();
+    await other.locator(".note button").click();
+    return message;
   };
   assert.match(await handIn(), /1장을 제출하지 못했습니다/);
   quorate("admin", "device", "accept-slips", "--site", site, "--device", device.deviceId);
   await until(async () => /모두 제출했습니다/.test(await handIn()), "the confirmed slips are not accepted", 1000);
   assert.equal(quorate("history", customer(10)).purchases.length, 1);
+
+  await cut(page);
+  await page.reload();
+  await refused.waitFor();
+  await restore(page);
+  const register = async (code) => {
+    await page.locator(".enrol input").fill(code);
+    await page.keyboard.press("Enter");
+  };
+  await register("11000005-0000-0000-0000");
+  await page.getByText("같은 판매처의 등록 번호").waitFor();
+  await register(quorate("admin", "device", "code", "--site", site).code);
+  await page.locator(".state.good").waitFor();
+  await sell(page, customer(11));
+  assert.deepEqual([10, 11].map((number) => quorate("history", customer(number)).purchases.length), [1, 1]);
   await page.context().close();
   await other.context().close();
 });
@@ -435,10 +520,10 @@ test("nothing is sold if a slip cannot be kept", async () => {
   });
   await show(page, customer(4));
   await page.locator(".answer.paper .sell").waitFor();
-  await enter(page);
+  await confirm(page);
   await page.locator(".answer.bad h1", { hasText: "팔지 못했습니다" }).waitFor();
   await page.getByText("디스크가 가득").waitFor();
-  assert.equal(await page.locator("aside li").count(), 0);
+  assert.equal(await page.locator("aside li.own").count(), 0);
   await page.context().close();
 });
 
@@ -479,16 +564,14 @@ test("it sells every product, for every ID that the program accepts", async () =
   for (const [at, id] of ["A123456789", voucher.toLowerCase(), customer(7)].entries()) {
     await field.fill("");
     await sell(page, id);
-    await page.locator("aside li", { hasText: names[at] }).waitFor();
+    await page.locator("aside li.own", { hasText: names[at] }).waitFor();
   }
   await page.keyboard.press("F2");
-  await page.keyboard.press("F6");
-  await page.locator("aside form input").fill("10");
-  await page.keyboard.press("Enter");
+  await submit(page, "F6", "10");
   await showsLeft(page, 10);
   await sell(page, customer(45));
-  await page.locator("aside li", { hasText: "소형" }).waitFor();
-  await page.keyboard.press("F2");
+  await page.locator("aside li.own", { hasText: "소형" }).waitFor();
+  await page.reload();
   await showsLeft(page, 8);
   apply(program);
   await page.context().close();

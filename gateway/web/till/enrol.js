@@ -1,10 +1,14 @@
 // Registers this browser as a till, and says whether it is ready for an outage.
 
 import { html, signal } from "./libraries.js";
+import { hasUnsent } from "./books.js";
 import { enrol, ownKeys, refusal } from "./gateway.js";
+import { narrow } from "./id.js";
+import { till } from "./store.js";
 import { words } from "./words.js";
 
 const code = signal(location.hash.slice(1));
+addEventListener("hashchange", () => (code.value = location.hash.slice(1)));
 const problem = signal("");
 
 /** What a till needs for an outage: true, false, or null while it is not known. */
@@ -33,17 +37,26 @@ find(checks.key, async () => {
   return taken === null;
 });
 
+/** A code is that of its site, and twelve more characters. */
+const isOfSite = (code, siteCode) => code.replaceAll("-", "").slice(0, -12).toUpperCase() === siteCode.replaceAll("-", "").toUpperCase();
+
 async function submit(event, enrolled) {
   event.preventDefault();
-  problem.value = "";
+  const [{ books }, entered] = [till.value, narrow(code.value).trim()];
+  // What waits must not be booked at another site.
+  problem.value = hasUnsent(books) && !isOfSite(entered, books.device.siteCode) ? words.enrolAtSameSite : "";
+  if (problem.value) return;
   try {
-    await enrol(code.value);
+    await enrol(entered);
   } catch (error) {
     const reason = refusal(error);
     const refusals = { ...words.refusals, INVALID_FIELD: words.enrolFailed };
     problem.value = reason === null ? words.noAnswer : (refusals[reason] ?? words.enrolFailed);
     return;
   }
+  // The code is used up.
+  code.value = "";
+  history.replaceState(null, "", "/");
   enrolled();
 }
 
@@ -53,9 +66,9 @@ export function Enrol({ enrolled }) {
     const { value } = checks[name];
     return html`<li class=${value === null ? "open" : value ? "good" : "not"}>${words[name][value === false ? 1 : 0]}</li>`;
   };
-  return html`<main class="enrol"><form onSubmit=${(event) => submit(event, enrolled)}>
+  return html`<form onSubmit=${(event) => submit(event, enrolled)}>
     <img src="/icon.svg" alt="" width="44" height="44" />
-    <h1>${words.enrolTitle}</h1>
+    <h1>${till.value.books.isRevoked ? words.enrolAgain : words.enrolTitle}</h1>
     <p id="hint">${words.enrolHint}</p>
     <input aria-label=${words.enrolCode} aria-describedby="hint" autocomplete="off" autocapitalize="characters" spellcheck=${false}
       autofocus value=${code.value} onInput=${(event) => (code.value = event.target.value)} />
@@ -64,5 +77,5 @@ export function Enrol({ enrolled }) {
       ${Object.keys(checks).map(check)}
     </ul>
     <button>${words.enrol}</button>
-  </form></main>`;
+  </form>`;
 }

@@ -31,13 +31,16 @@ export function refusal(error) {
   return reason === undefined || undecided.has(reason) ? null : reason;
 }
 
-async function makeKeys() {
-  const kept = await journal.fact("keys");
+/** Whether the gateway is of a release that lacks the method. */
+export const isUnimplemented = (error) => ConnectError.from(error).code === Code.Unimplemented;
+
+async function makeKeys(name, marking) {
+  const kept = await journal.fact(name);
   if (kept) return kept;
   const pair = await crypto.subtle.generateKey("Ed25519", false, ["sign", "verify"]);
-  const marking = await crypto.subtle.generateKey({ name: "HMAC", hash: "SHA-256" }, false, ["sign"]);
+  marking ??= await crypto.subtle.generateKey({ name: "HMAC", hash: "SHA-256" }, false, ["sign"]);
   const keys = { ...pair, marking };
-  await journal.setFact("keys", keys);
+  await journal.setFact(name, keys);
   return keys;
 }
 
@@ -47,14 +50,17 @@ let keys = null;
  * The keys of this browser: a pair that signs, and one that marks customers. They are kept before they are used: a code
  * works once.
  */
-export const ownKeys = () => (keys ??= makeKeys());
+export const ownKeys = () => (keys ??= makeKeys("keys"));
 
-/** Registers this browser's key with a code, and keeps what it is called. */
+/** Registers this browser's key with a code, and keeps what it is called. A revoked key is never accepted again. */
 export async function enrol(code) {
-  const keys = await ownKeys();
-  const publicKey = new Uint8Array(await crypto.subtle.exportKey("raw", keys.publicKey));
+  const present = await ownKeys();
+  const next = (await journal.fact("device")) ? await makeKeys("next keys", present.marking) : present;
+  const publicKey = new Uint8Array(await crypto.subtle.exportKey("raw", next.publicKey));
   const { siteCode, deviceId } = await (await service("Sessions")).enrollWithCode({ code, publicKey });
-  await journal.setFact("device", { siteCode, deviceId });
+  await journal.register({ siteCode, deviceId }, next);
+  keys = Promise.resolve(next);
+  session = null;
 }
 
 let session = null;
@@ -72,15 +78,17 @@ async function logIn() {
   const opened = await sessions.openSession(request, { timeoutMs: 5000 });
   const { sealingKey, siteName, programs, expiresAt } = opened;
   // Needed while no gateway answers.
-  const [program] = programs;
+  const all = programs.map(({ id, products, timeZone, proxyGrounds, idSchemes }) => {
+    // A program that lists no products has one, with its own id.
+    return { id, products: products.length > 0 ? products : [{ id }], timeZone, proxyGrounds, idSchemes };
+  });
+  const { id: program, ...ofDefault } = all[0];
   await journal.setFact("site", {
     name: siteName,
-    program: program.id,
-    // A program that lists no products has one, with its own id.
-    products: program.products.length > 0 ? program.products : [{ id: program.id }],
-    timeZone: program.timeZone,
-    proxyGrounds: program.proxyGrounds,
-    idSchemes: program.idSchemes,
+    programs: all,
+    // For the page of an earlier release, after a return to it.
+    program,
+    ...ofDefault,
     sealingKey: { id: sealingKey.id, publicKey: sealingKey.publicKey },
   });
   const now = Date.now();
@@ -111,6 +119,16 @@ function onHeader(header) {
 export async function call(name, method, request, timeoutMs = 5000) {
   const client = await service(name);
   return withSession((headers) => client[method](request, { headers, timeoutMs, onHeader }));
+}
+
+/** Today's sales of the site, in the time zone of this program. */
+export async function listSiteSales(program) {
+  const client = await service("Stock");
+  return withSession(async (headers) => {
+    const all = [];
+    for await (const { sales } of client.listSiteSales({ program }, { headers, timeoutMs: 10000 })) all.push(...sales);
+    return all;
+  });
 }
 
 /** Hands slips in, and calls `answered` for each answer. */

@@ -1,55 +1,156 @@
-// National IDs as a clerk types them. Their scheme is that of the first whole number. The gateway checks them again.
+// National IDs as a clerk types them, read as docs/terminals/ids.md says. The gateway checks them again.
 
-/** How many characters the numbers of each scheme have, and what they can begin with. */
+/** @import { Citizen, Reading } from "./types.js" */
+
+/**
+ * How many characters the numbers of each scheme have, and what they can begin with.
+ * @type {Record<string, { length: number, begins: RegExp }>}
+ */
 const shapes = {
-  "TW-NID": { length: 10, begins: /^([A-Z]\d*)?$/ },
+  "TW-NID": { length: 10, begins: /^([A-Z]([A-D\d]\d*)?)?$/ },
   "KR-RRN": { length: 13, begins: /^\d*$/ },
   VOUCHER: { length: 20, begins: /^[A-Z\d]*$/ },
 };
 
-/** Whether a number can begin with this clean text. */
-export const isBeginning = (text, schemes) => schemes.some((scheme) => shapes[scheme].begins.test(text));
+const INVISIBLE = /[\s\p{Cc}\u00ad\u200b-\u200f\u202a-\u202e\u2060\u2066-\u2069]/gu;
+/** With what Japanese and Korean keyboards give for them. */
+const DASHES = /[-\u2010-\u2015\u2212\u30fc\u3161\ufe58\ufe63]/g;
 
+/** By the seventh digit of a Korean number. */
+const CENTURIES = [1800, 1900, 1900, 2000, 2000, 1900, 1900, 2000, 2000, 1800];
+const KOREAN_WEIGHTS = [2, 3, 4, 5, 6, 7, 8, 9, 2, 3, 4, 5];
+/** Korean numbers that were issued from this day on end in random digits. */
+const NO_CHECK_DIGIT_FROM_MS = Date.UTC(2020, 9, 1);
+const KOREA_AHEAD_MS = 9 * 3600_000;
+
+/** The letters that stand for 10 to 35 in a Taiwanese number. */
+const TAIWANESE_LETTERS = "ABCDEFGHJKLMNPQRSTUVXYWZIO";
+const TAIWANESE_WEIGHTS = [1, 9, 8, 7, 6, 5, 4, 3, 2, 1, 1];
+
+/**
+ * With ASCII for full-width characters and Arabic digits.
+ * @param {string} text
+ */
+export const narrow = (text) =>
+  text
+    .replace(/[\uff01-\uff5e]/g, (wide) => String.fromCharCode(wide.charCodeAt(0) - 0xfee0))
+    .replace(/[\u0660-\u0669\u06f0-\u06f9]/g, (digit) => String(digit.charCodeAt(0) % 16))
+    .replaceAll("\u3000", " ");
+
+/** @param {string} text */
+export const visible = (text) => text.replace(INVISIBLE, "");
+
+/**
+ * Narrow, in upper case, and without dashes and what cannot be seen. Anything else stays, and makes the number invalid.
+ * @param {string} text
+ */
+export const normalize = (text) =>
+  visible(narrow(text))
+    .replace(DASHES, "")
+    .replace(/[a-z]/g, (letter) => letter.toUpperCase());
+
+/**
+ * Whether more characters can make a number of this normalized text.
+ * @param {string} text
+ * @param {string[]} schemes
+ */
+export const isBeginning = (text, schemes) =>
+  schemes.some((scheme) => text.length < shapes[scheme].length && shapes[scheme].begins.test(text));
+
+/** @param {string[]} schemes */
 export const hasLetters = (schemes) => isBeginning("A", schemes);
 
-/** Without hyphens, and without letters if no number has them. */
-export const clean = (text, schemes) => text.toUpperCase().replace(hasLetters(schemes) ? /[^A-Z\d]/g : /\D/g, "");
+/**
+ * The ID whose shape a normalized text has.
+ * @param {string} number
+ * @param {string[]} schemes
+ * @returns {Citizen | null}
+ */
+export function whole(number, schemes) {
+  const scheme = schemes.find((scheme) => number.length === shapes[scheme].length && shapes[scheme].begins.test(number));
+  return scheme ? { scheme, number } : null;
+}
 
-/** The whole number with which a clean text begins, and its scheme. Null: there is none yet. */
-export function whole(text, schemes) {
-  for (const [scheme, { length, begins }] of Object.entries(shapes)) {
-    const number = text.slice(0, length);
-    if (schemes.includes(scheme) && number.length === length && begins.test(number)) return { scheme, number };
+/**
+ * The ID with which any text ends, and the text before it. Words with spaces between them are no voucher.
+ * @param {string} text
+ * @param {string[]} schemes
+ */
+export function idAtEnd(text, schemes) {
+  for (let start = text.length - 1; start >= 0; start -= 1) {
+    const end = text.slice(start).trimEnd();
+    const id = whole(normalize(end), schemes);
+    if (id && !(id.scheme === "VOUCHER" && /\s/.test(end))) return { id, before: text.slice(0, start) };
   }
   return null;
 }
 
-/** The whole number with which any text ends, and its scheme. Undefined: there is none. */
-export function idAtEnd(text, schemes) {
-  const plain = text.trim().toUpperCase().replaceAll("-", "");
-  return schemes.map((scheme) => whole(plain.slice(-shapes[scheme].length), [scheme])).find(Boolean);
+/**
+ * What a whole number says. Null: its date of birth does not exist, or is in the future.
+ * @param {Citizen} id
+ * @param {number} nowMs
+ * @returns {Reading | null}
+ */
+export function read({ scheme, number }, nowMs) {
+  if (scheme === "KR-RRN") return readKorean(number, nowMs);
+  const isVoucher = scheme === "VOUCHER";
+  return {
+    birthYear: null,
+    idDigit: isVoucher ? null : Number(number.at(-1)),
+    checkDigitFits: isVoucher || hasTaiwaneseCheckDigit(number),
+    name: { ending: number.slice(-3) },
+  };
 }
 
-/** With dots for its last six characters. */
+/**
+ * Whether a check digit shows that these characters belong together.
+ * @param {Citizen} id
+ * @param {number} nowMs
+ */
+export const isCertain = (id, nowMs) => id.scheme !== "VOUCHER" && read(id, nowMs)?.checkDigitFits === true;
+
+/**
+ * @param {number[]} digits
+ * @param {number[]} weights
+ */
+const weighted = (digits, weights) => weights.reduce((sum, weight, at) => sum + weight * digits[at], 0);
+
+/**
+ * @param {string} number
+ * @param {number} nowMs
+ */
+function readKorean(number, nowMs) {
+  const digits = [...number].map(Number);
+  const [ofCentury, month, day] = [0, 2, 4].map((at) => Number(number.slice(at, at + 2)));
+  const year = CENTURIES[digits[6]] + ofCentury;
+  const born = new Date(Date.UTC(year, month - 1, day));
+  if (born.getUTCMonth() !== month - 1 || born.getUTCDate() !== day || born.getTime() > nowMs + KOREA_AHEAD_MS) return null;
+  const ofCitizen = (11 - (weighted(digits, KOREAN_WEIGHTS) % 11)) % 10;
+  const isForeign = digits[6] >= 5 && digits[6] <= 8;
+  const fits = digits[12] === ofCitizen || (isForeign && digits[12] === (ofCitizen + 2) % 10);
+  const checkDigitFits = fits || born.getTime() >= NO_CHECK_DIGIT_FROM_MS;
+  return { birthYear: year, idDigit: digits[12], checkDigitFits, name: { year, month } };
+}
+
+/** @param {string} number */
+function hasTaiwaneseCheckDigit(number) {
+  const [place, ...rest] = [...number].map((it) => (/\d/.test(it) ? Number(it) : 10 + TAIWANESE_LETTERS.indexOf(it)));
+  const digits = [Math.floor(place / 10), ...[place, ...rest].map((value) => value % 10)];
+  return weighted(digits, TAIWANESE_WEIGHTS) % 10 === 0;
+}
+
+/**
+ * With dots for its last six characters.
+ * @param {string} number
+ */
 export const hidden = (number) => number.slice(0, -6) + "•".repeat(6);
 
-/** With hyphens, as on the card. */
+/**
+ * With hyphens, as on the card.
+ * @param {string} text
+ * @param {string[]} schemes
+ */
 export function printed(text, schemes) {
   if (schemes.includes("KR-RRN") && /^\d*$/.test(text)) return text.replace(/^(\d{6})(\d)/, "$1-$2");
   return schemes.includes("VOUCHER") ? text.replace(/(.{5})(?=.)/g, "$1-") : text;
-}
-
-const centuries = [1800, 1900, 1900, 2000, 2000, 1900, 1900, 2000, 2000, 1800];
-
-/**
- * How the till names a customer: by the month of birth, or by the last characters if the number has no date.
- * @returns {{ year: number, month: number } | { ending: string } | null} null: there is no such date
- */
-export function nameOf({ scheme, number }, nowMs) {
-  if (scheme !== "KR-RRN") return { ending: number.slice(-3) };
-  const [year, month, day] = [0, 2, 4].map((at) => Number(number.slice(at, at + 2)));
-  const born = new Date(0);
-  born.setUTCFullYear(centuries[Number(number[6])] + year, month - 1, day);
-  const exists = born.getUTCMonth() === month - 1 && born.getUTCDate() === day && born.getTime() < nowMs;
-  return exists ? { year: born.getUTCFullYear(), month } : null;
 }

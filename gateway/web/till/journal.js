@@ -2,6 +2,10 @@
 //
 // It never holds a readable ID.
 
+import { isWaiting, ticketChange } from "./books.js";
+
+/** @import { Change, Sale, Slip } from "./types.js" */
+
 const done = (request) =>
   new Promise((resolve, reject) => {
     request.onsuccess = () => resolve(request.result);
@@ -18,6 +22,9 @@ const opened = (() => {
   return done(request);
 })();
 
+/** Counts the writes, so that a reader can tell whether it has seen the last. */
+export let version = 0;
+
 async function write(stores, change) {
   const transaction = (await opened).transaction(stores, "readwrite", { durability: "strict" });
   change(...stores.map((store) => transaction.objectStore(store)));
@@ -25,6 +32,7 @@ async function write(stores, change) {
     transaction.oncomplete = resolve;
     transaction.onabort = () => reject(transaction.error);
   });
+  version += 1;
 }
 
 const all = async (store) => done((await opened).transaction(store).objectStore(store).getAll());
@@ -34,17 +42,27 @@ export const fact = async (name) => done((await opened).transaction("facts").obj
 
 export const setFact = (name, value) => write(["facts"], (facts) => facts.put(value, name));
 
-/** Whether a sale is on a slip that has no final answer yet. */
-export const isWaiting = (sale) => sale.isPaper && sale.outcome === undefined;
+/** Keeps a new registration with its keys. At another site, the till forgets what it knew of the one before. */
+export async function register(device, keys) {
+  const isMoved = (await fact("device"))?.siteCode !== device.siteCode;
+  await write(["facts", "sales"], (facts, sales) => {
+    if (isMoved) sales.clear();
+    const outdated = ["next keys", "isRevoked", ...(isMoved ? ["site", "stock", "rules", "open change"] : [])];
+    for (const name of outdated) facts.delete(name);
+    facts.put(keys, "keys");
+    facts.put(device, "device");
+  });
+}
 
 /**
  * The sales of today in the program's time zone, newest first, and older ones that the ledger has answered for only today,
  * or not yet: these can be undone, too. Others are forgotten, because they say who bought here.
  * @param {number} nowMs
  * @param {number | null} answeredAtMs the ledger's time in an answer. Only this deletes sales: the machine's clock can jump.
+ * @param {string | undefined} timeZone
+ * @returns {Promise<Sale[]>}
  */
-export async function sales(nowMs, answeredAtMs) {
-  const timeZone = (await fact("site"))?.timeZone;
+export async function sales(nowMs, answeredAtMs, timeZone) {
   const { format: day } = new Intl.DateTimeFormat("en", { timeZone });
   const isOpen = (sale) => sale.undoId || isWaiting(sale);
   const isOver = (sale, atMs) => {
@@ -61,15 +79,60 @@ export async function sales(nowMs, answeredAtMs) {
 /** Sales that the clerk has undone, and the ledger has not yet. */
 export const beingUndone = async () => (await all("sales")).filter((sale) => sale.undoId);
 
-export const putSale = (sale) => write(["sales"], (sales) => sales.put(sale));
+/**
+ * Changes of the stock without an answer, oldest first.
+ * @returns {Promise<Change[]>}
+ */
+export const changes = async () => (await fact("changes")) ?? [];
 
-/** Slips without a final answer, oldest first. */
+function editChanges(facts, edit) {
+  const read = facts.get("changes");
+  read.onsuccess = () => facts.put(edit(read.result ?? []), "changes");
+}
+
+const withId = (change) => ({ ...change, request: { requestId: crypto.randomUUID(), ...change.request } });
+
+/** Gives a change its request id and keeps it. Returns all that wait. */
+export const addChange = (change) => write(["facts"], (facts) => editChanges(facts, (all) => [...all, withId(change)])).then(changes);
+
+/** Replaces a change, or removes it if `next` is null. Returns all that wait. */
+export function replaceChange(requestId, next) {
+  const replace = (all) => all.map((it) => (it.request.requestId === requestId ? next : it)).filter(Boolean);
+  return write(["facts"], (facts) => editChanges(facts, replace)).then(changes);
+}
+
+/** Every write of a sale passes here, so that its tickets are used up and given back exactly once. */
+function editSale(facts, sales, requestId, edit) {
+  const read = sales.get(requestId);
+  read.onsuccess = () => {
+    const sale = edit(read.result);
+    if (sale) sales.put(sale);
+    else sales.delete(requestId);
+    const change = ticketChange(read.result, sale);
+    if (change) editChanges(facts, (all) => [...all, withId(change)]);
+  };
+}
+
+/**
+ * Adds, changes or removes a sale. Returns the changes of the stock that wait.
+ * @param {string} requestId
+ * @param {(kept: Sale | undefined) => Sale | null} edit
+ */
+export async function changeSale(requestId, edit) {
+  await write(["facts", "sales"], (facts, sales) => editSale(facts, sales, requestId, edit));
+  return { changes: await changes() };
+}
+
+/**
+ * Slips without a final answer, oldest first.
+ * @returns {Promise<Slip[]>}
+ */
 export const waiting = async () => (await all("slips")).filter((slip) => slip.outcome === undefined);
 
 /**
  * Numbers a slip and keeps it with its sale. An IndexedDB transaction does not survive waiting for a signature, so a lock
  * keeps numbers unique.
- * @param {(sequence: number) => Promise<object>} make makes the signed slip
+ * @param {(sequence: number) => Promise<any>} make makes the signed slip
  * @param {object} sale
  */
 export const addSlip = (make, sale) =>
@@ -79,9 +142,9 @@ export const addSlip = (make, sale) =>
     await write(["facts", "slips", "sales"], (facts, slips, sales) => {
       facts.put(sequence, "sequence");
       slips.add(slip);
-      sales.put(sale);
+      editSale(facts, sales, sale.requestId, () => sale);
     });
-    return slip;
+    return { slip, changes: await changes() };
   });
 
 /** Replaces a slip that still waits. */

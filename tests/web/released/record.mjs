@@ -3,7 +3,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { launch, quorate } from "../browser.mjs";
-import { enrol, sell, show, tills } from "../till.mjs";
+import { enrol, sell, show, tills, undo } from "../till.mjs";
 import { customers, openPage, receive, reconnect, shown, slipsFile, startLine, tillFile, unansweredDelivery } from "./scene.mjs";
 import { keepKeys, readStorage } from "./storage.mjs";
 
@@ -19,11 +19,7 @@ async function newTill() {
   return { line, page };
 }
 
-async function undoLast(page) {
-  const button = page.locator("aside li").first().locator("button");
-  await button.click();
-  await button.waitFor({ state: "detached" });
-}
+const undoLast = (page) => undo(page, page.locator("aside li:not(.foreign)").first());
 
 /** The worker, and the files that it has kept, as the gateway serves them. */
 async function filesOf(page) {

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { createServer, request as forward } from "node:http";
 import { join } from "node:path";
-import { customer, tills } from "../till.mjs";
+import { submit, tills } from "../till.mjs";
 
 const { QUORATE_SCENE, QUORATE_CLOCK_OFFSET_MS } = process.env;
 
@@ -11,6 +11,9 @@ const { QUORATE_SCENE, QUORATE_CLOCK_OFFSET_MS } = process.env;
 export const tillFile = join(QUORATE_SCENE, "till/till.json");
 /** The slips that a second till has saved. */
 export const slipsFile = join(QUORATE_SCENE, "terminals/slips.json");
+
+/** As the fixtures have them: most of their check digits are wrong. */
+const customer = (number) => `8505041${200000 + number}`;
 
 /** Named by what happens to them. */
 export const customers = {
@@ -73,9 +76,7 @@ export async function reconnect(page, line) {
 
 /** Enters goods, and waits until the call has ended. */
 export async function receive(page, units) {
-  await page.keyboard.press("F6");
-  await page.locator("aside form input").fill(String(units));
-  await Promise.all([page.waitForResponse("**/ReceiveStock"), page.keyboard.press("Enter")]);
+  await Promise.all([page.waitForResponse("**/ReceiveStock"), submit(page, "F6", String(units))]);
 }
 
 /** What a till without a connection shows of its storage, without the words around it. */

@@ -64,9 +64,11 @@ test("today's page goes on with the storage of the release", { timeout: 400_000 
   assert.deepEqual(await shown(page), released.shown);
 
   await show(page, customers.waiting);
-  const offer = await page.locator(".answer.paper .sell").innerText();
-  assert.doesNotMatch(offer, /Enter/, "it knows a customer of today again");
+  await page.locator(".answer.paper .sell").waitFor();
+  assert.match(await page.locator(".answer").innerText(), /Has bought 2|이미 2개/, "it knows a customer of today again");
   await page.keyboard.press("Escape");
+  // The customer has no ticket: the release left the held units as they were.
+  await page.keyboard.press("Shift+F7");
   await sell(page, customers.new, "paper");
 
   await reconnect(page, line);
@@ -74,7 +76,8 @@ test("today's page goes on with the storage of the release", { timeout: 400_000 
   assert.deepEqual(units, [2], "the stored keys have encrypted and signed a new slip");
   for (const number of [customers.served, customers.settled, customers.waiting]) await isDenied(page, number);
   await receive(page, unansweredDelivery);
-  await Promise.all([page.waitForEvent("dialog"), page.locator(".files input").setInputFiles(slipsFile)]);
+  await page.locator(".files input").setInputFiles(slipsFile);
+  await page.locator(".note", { hasText: /All slips are handed in|모두 제출/ }).waitFor();
   for (const number of customers.inFile) await isDenied(page, number);
   await page.context().close();
 });

@@ -1,0 +1,250 @@
+// The events of the customer at the counter, from the first digit to the sale.
+
+import { catalogue, onSale } from "./books.js";
+import { EMPTY, edited, personIn } from "./entry.js";
+import { normalize, whole } from "./id.js";
+import { grounds, offerOf, quantities } from "./offer.js";
+
+/** @import { Answer, Change, Choices, Goods, Question, Sale, Slip, State, Step } from "./types.js" */
+
+/** @type {Choices} */
+const NO_CHOICES = { quantity: null, ground: "", buyer: "", hasTicket: true };
+
+/** A counter without a customer. */
+export const FREE = { entry: EMPTY, customer: null, choices: NO_CHOICES, sold: null };
+
+/** @param {State} state */
+export const schemesOf = ({ books }) => onSale(books).program.idSchemes;
+
+/**
+ * Whether the clerk has confirmed the sale, so that it can no longer change.
+ * @param {State} state
+ */
+export const isDecided = ({ customer }) => customer?.answer.kind === "selling" || Boolean(customer?.unsure);
+
+/**
+ * @param {State} state
+ * @param {{ value: string, caret: number }} field
+ * @returns {Step}
+ */
+export function typed(state, field) {
+  const entry = edited(state.entry, field, schemesOf(state), state.nowMs);
+  if (entry.text === state.entry.text) return { entry, isInTask: false };
+  return { ...FREE, entry, choices: isDecided(state) ? NO_CHOICES : state.choices, isInTask: false };
+}
+
+/** @param {State} state */
+export const revealed = ({ entry }) => ({ entry: { ...entry, isRevealed: true, isEnded: false } });
+
+/**
+ * @param {State} state
+ * @param {Partial<Choices>} choices
+ * @returns {Step}
+ */
+export const chosen = (state, choices) => (isDecided(state) ? {} : { choices: { ...state.choices, ...choices } });
+
+/**
+ * @param {State} state
+ * @param {number} by
+ */
+export function quantityChanged(state, by) {
+  const { quantity, most } = quantities(state);
+  return chosen(state, { quantity: Math.max(1, Math.min(quantity + by, most)) });
+}
+
+/** @param {State} state */
+export const ticketToggled = (state) => chosen(state, { hasTicket: !state.choices.hasTicket });
+
+/** @param {State} state */
+export function nextGround(state) {
+  const all = grounds(state);
+  return chosen(state, { ground: all[(all.indexOf(state.choices.ground) + 1) % all.length] });
+}
+
+/**
+ * @param {State} state
+ * @param {string} text
+ * @returns {Step}
+ */
+export function buyerTyped(state, text) {
+  const buyer = normalize(text);
+  return { ...chosen(state, { buyer }), effects: whole(buyer, schemesOf(state)) ? [{ type: "focusId" }] : [] };
+}
+
+/**
+ * @param {State} state
+ * @param {Goods} choice
+ * @returns {Step}
+ */
+export const goodsChosen = (state, choice) => ({ books: { ...state.books, choice }, effects: [{ type: "keepChoice", choice }] });
+
+/** @param {State} state */
+export function nextGoods(state) {
+  const [all, present] = [catalogue(state.books), onSale(state.books)];
+  const at = all.findIndex((it) => it.program === present.program && it.product === present.product);
+  const { program, product } = all[(at + 1) % all.length];
+  return all.length > 1 ? goodsChosen(state, { program: program.id, product: product.id }) : {};
+}
+
+/**
+ * Starts a check if the ID, the program or the buyer is not that of the last one. It follows every event.
+ * @param {State} state
+ * @returns {Step}
+ */
+export function checkIfNeeded(state) {
+  if (!state.books.site || isDecided(state)) return {};
+  const person = personIn(state.entry, schemesOf(state), state.nowMs);
+  if (!person) return { customer: null };
+  const question = questionOf(state, person.id);
+  // All products of a program share its ration.
+  const asked = JSON.stringify({ ...question, product: null });
+  if (asked === state.customer?.asked) return {};
+  const serial = state.checks + 1;
+  return {
+    checks: serial,
+    customer: { ...person, serial, asked, answer: { kind: "checking" } },
+    effects: [{ type: "check", serial, question }],
+  };
+}
+
+/**
+ * @param {State} state
+ * @param {Question["citizen"]} citizen
+ * @returns {Question}
+ */
+function questionOf({ books, choices }, citizen) {
+  const { program, product } = onSale(books);
+  const proxy = { ground: choices.ground, buyer: whole(choices.buyer, program.idSchemes) ?? undefined };
+  return { citizen, program: program.id, product: product.id, proxy: choices.ground ? proxy : undefined };
+}
+
+/**
+ * A check has an answer, or has taken too long. A late answer replaces the offer of a slip.
+ * @param {State} state
+ * @param {{ serial: number, mark: number, answer: Answer }} check
+ * @returns {Step}
+ */
+export function checked(state, { serial, mark, answer }) {
+  const { customer } = state;
+  const isOpen = customer?.serial === serial && !isDecided(state) && ["checking", "unanswered"].includes(customer.answer.kind);
+  return isOpen ? { customer: { ...customer, mark, answer } } : {};
+}
+
+/**
+ * The clerk confirms the offer.
+ * @param {State} state
+ * @param {{ overrules: boolean }} how
+ * @returns {Step}
+ */
+export function sell(state, { overrules }) {
+  const [{ customer }, offer] = [state, offerOf(state)];
+  if (!customer || !offer || (offer.isDoubtful && !overrules)) return {};
+  const { serial, unsure, mark, reading } = customer;
+  const question = questionOf(state, customer.id);
+  const sale = {
+    program: question.program,
+    product: question.product,
+    quantity: offer.quantity,
+    tickets: offer.tickets,
+    ground: state.choices.ground,
+    name: reading.name,
+    mark,
+    isPaper: customer.answer.kind === "unanswered",
+    soldAtMs: state.nowMs,
+  };
+  return {
+    customer: { ...customer, answer: { kind: "selling" } },
+    effects: [unsure ? { type: "writeSlip", serial, sale: unsure } : { type: "sell", serial, question, sale }],
+  };
+}
+
+/**
+ * A sale is about to go to the ledger. It is listed once that call has ended.
+ * @param {State} state
+ * @param {string} requestId
+ */
+export const sending = ({ beingSent }, requestId) => ({ beingSent: [...beingSent, requestId] });
+
+/**
+ * The state in which the call for a sale has ended.
+ * @param {State} state
+ * @param {Sale} sale
+ * @param {boolean} isListed
+ */
+function afterCall({ books, beingSent }, sale, isListed) {
+  const others = books.sales.filter((it) => it.requestId !== sale.requestId);
+  const sales = isListed ? [sale, ...others] : others;
+  return { books: { ...books, sales }, beingSent: beingSent.filter((it) => it !== sale.requestId) };
+}
+
+/**
+ * The ledger has granted a sale, or its slip is on the disk.
+ * @param {State} state
+ * @param {{ serial: number, sale: Sale, changes: Change[], slip?: Slip }} kept
+ * @returns {Step}
+ */
+export function sold(state, { serial, sale, changes, slip }) {
+  const { books, beingSent } = afterCall(state, sale, true);
+  const slips = slip ? [...books.slips.filter((it) => it.sequence !== slip.sequence), slip] : books.slips;
+  const isAtCounter = state.customer?.serial === serial || state.customer?.unsure?.requestId === sale.requestId;
+  return { books: { ...books, changes, slips }, beingSent, ...(isAtCounter && { ...FREE, sold: sale }) };
+}
+
+/**
+ * Nothing was recorded. If the next customer is on the screen already, a note names the one before.
+ * @param {State} state
+ * @param {{ serial: number, sale: Sale, answer: Answer }} failure
+ * @returns {Step}
+ */
+export function notSold(state, { serial, sale, answer }) {
+  const { customer, notes } = state;
+  const ended = afterCall(state, sale, sale.isUnsure === true);
+  if (customer?.serial === serial) return { ...ended, customer: { ...customer, answer } };
+  return { ...ended, notes: [...notes, { notSoldTo: sale.name, answer }] };
+}
+
+/**
+ * A sale may have been recorded.
+ * @param {State} state
+ * @param {{ serial: number, sale: Sale }} call
+ * @returns {Step}
+ */
+export function answerLost(state, { serial, sale }) {
+  const { customer } = state;
+  // A clerk who has turned to the next customer has handed the goods over.
+  if (customer?.serial !== serial) return { effects: [{ type: "writeSlip", serial, sale }] };
+  return { ...afterCall(state, sale, true), customer: { ...customer, unsure: sale, answer: { kind: "unanswered" } } };
+}
+
+/**
+ * The clerk says that the goods of a sale without an answer were handed over.
+ * @param {State} state
+ * @param {Sale} sale
+ * @returns {Step}
+ */
+export function handedOver(state, sale) {
+  if (state.beingSent.includes(sale.requestId) || state.books.isRevoked) return {};
+  if (state.customer?.unsure?.requestId === sale.requestId && offerOf(state)) return sell(state, { overrules: true });
+  return { ...sending(state, sale.requestId), effects: [{ type: "writeSlip", serial: 0, sale }] };
+}
+
+/**
+ * The ledger has undone a sale. An answer that counts it is out of date.
+ * @param {State} state
+ * @param {string} requestId
+ * @returns {Step}
+ */
+export function undone(state, requestId) {
+  const { customer } = state;
+  return customer && hasBought(state, requestId) ? { customer: { ...customer, asked: "" } } : {};
+}
+
+/**
+ * Whether the ledger has said that this sale was to the customer at the counter.
+ * @param {State} state
+ * @param {string} requestId
+ */
+export function hasBought({ customer }, requestId) {
+  const answer = customer?.answer;
+  return answer !== undefined && "verdict" in answer && answer.verdict.purchases.some((it) => it.requestId === requestId);
+}

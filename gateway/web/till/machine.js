@@ -1,0 +1,128 @@
+// The till as a state machine: an event gives the next state, and the work to do. It has no page, clock, storage or network.
+//
+// Invariant: only a function key or a button confirms anything. A scanner is a keyboard that can type any text and Enter at any
+// speed, so no pause tells it from a clerk.
+
+import { UNREAD } from "./books.js";
+import * as counter from "./counter.js";
+import * as tasks from "./tasks.js";
+
+/** @import { Books, Effect, Note, State, Step } from "./types.js" */
+
+export const CONFIRM_KEY = "F12";
+/** Confirms a sale although the till doubts it. */
+export const OVERRULE_KEY = "Shift+F12";
+export const TICKET_KEY = "Shift+F7";
+export const TASK_KEYS = { goodsIn: "F6", count: "Shift+F6", tickets: "F7", notice: "F9" };
+
+/** @type {State} */
+export const INITIAL = {
+  ...counter.FREE,
+  books: UNREAD,
+  nowMs: 0,
+  isOnline: true,
+  refused: null,
+  checks: 0,
+  beingSent: [],
+  task: null,
+  isInTask: false,
+  notes: [],
+};
+
+/** @type {Record<string, (state: State) => Step>} */
+const keys = {
+  Enter: ended,
+  Escape: escaped,
+  "+": (state) => counter.quantityChanged(state, 1),
+  "-": (state) => counter.quantityChanged(state, -1),
+  F2: counter.nextGoods,
+  F3: counter.nextGround,
+  F4: tasks.undoLastAsked,
+  F8: tasks.stoppedOrResumed,
+  [TASK_KEYS.goodsIn]: (state) => tasks.taskOpened(state, "goodsIn"),
+  [TASK_KEYS.count]: (state) => tasks.taskOpened(state, "count"),
+  [TASK_KEYS.tickets]: (state) => tasks.taskOpened(state, "tickets"),
+  [TASK_KEYS.notice]: (state) => tasks.taskOpened(state, "notice"),
+  [TICKET_KEY]: counter.ticketToggled,
+  [CONFIRM_KEY]: (state) => (state.isInTask ? tasks.taskConfirmed(state) : counter.sell(state, { overrules: false })),
+  [OVERRULE_KEY]: (state) => (state.isInTask ? {} : counter.sell(state, { overrules: true })),
+};
+
+/**
+ * The state after an event, and the work to do.
+ * @template Detail
+ * @param {State} state
+ * @param {number} machineMs the time by this machine's clock
+ * @param {(state: State, detail: Detail) => Step} event a function of this file, of counter.js or of tasks.js
+ * @param {Detail} detail
+ * @returns {{ state: State, effects: Effect[] }}
+ */
+export function update(state, machineMs, event, detail) {
+  /** @param {State} it */
+  const timed = (it) => ({ ...it, nowMs: machineMs - it.books.clock.aheadMs });
+  const { effects = [], ...changed } = event(timed(state), detail);
+  const next = timed({ ...state, ...changed });
+  const { effects: checks = [], ...checking } = counter.checkIfNeeded(next);
+  return { state: { ...next, ...checking }, effects: [...effects, ...checks] };
+}
+
+/**
+ * Whether a key is a command now, and not text. Within a number or a form, signs are text.
+ * @param {State} state
+ * @param {string} key
+ */
+export function isCommand({ isInTask, customer, entry }, key) {
+  if (key === "+" || key === "-") return !isInTask && (customer !== null || entry.text === "");
+  return Object.hasOwn(keys, key);
+}
+
+/**
+ * @param {State} state
+ * @param {string} key
+ */
+export const pressed = (state, key) => keys[key](state);
+
+/**
+ * Enter ends a number.
+ * @param {State} state
+ * @returns {Step}
+ */
+function ended(state) {
+  const { entry, task, isInTask } = state;
+  if (!task || !isInTask) return { entry: { ...entry, isEnded: true } };
+  return tasks.passCardOn(state, { isEnded: true }) ?? { task: { ...task, problem: "unconfirmed" } };
+}
+
+/**
+ * Escape ends one thing at a time.
+ * @param {State} state
+ * @returns {Step}
+ */
+function escaped({ isInTask, entry, task, notes }) {
+  if (isInTask || (task && !entry.text)) return tasks.taskClosed();
+  return { ...counter.FREE, notes: entry.text ? notes : notes.slice(1), effects: [{ type: "focusId" }] };
+}
+
+/**
+ * @param {State} state
+ * @param {Partial<Books>} books
+ */
+export const learned = (state, books) => ({ books: { ...state.books, ...books } });
+
+/**
+ * @param {State} _state
+ * @param {{ isOnline: boolean, refused?: string | null }} connection
+ */
+export const connectionChanged = (_state, connection) => connection;
+
+/**
+ * @param {State} state
+ * @param {string} text
+ */
+export const noted = ({ notes }, text) => ({ notes: [...notes.filter((it) => !("text" in it && it.text === text)), { text }] });
+
+/**
+ * @param {State} state
+ * @param {Note} note
+ */
+export const dismissed = ({ notes }, note) => ({ notes: notes.filter((it) => it !== note) });

@@ -1,0 +1,43 @@
+// Changes of the stock that the clerk has confirmed. They are in the journal first, and go out when there is a connection.
+
+import { onSale } from "./books.js";
+import * as journal from "./journal.js";
+import { learned, noted } from "./machine.js";
+import { dispatch, till } from "./store.js";
+import { refreshExactly, syncNow } from "./sync.js";
+import { corrections } from "./tasks.js";
+import { words } from "./words.js";
+
+/** @import { Change } from "./types.js" */
+
+/** @param {{ change: Change }} effect */
+export async function change({ change }) {
+  try {
+    const earlier = await sentByEarlierRelease(change);
+    dispatch(learned, { changes: await journal.addChange(earlier ?? change) });
+    if (earlier) await journal.setFact("open change", null);
+    syncNow();
+  } catch {
+    dispatch(noted, words.notKept);
+  }
+}
+
+/** @param {{ product: string, units: number }} effect */
+export async function count({ product, units }) {
+  // Another till may have sold since the stock was read.
+  if (till.value.isOnline) await refreshExactly();
+  for (const correction of corrections(till.value.books, product, units)) await change({ change: correction });
+}
+
+/**
+ * Earlier releases asked the clerk to enter a change again that had no answer. It must keep its request id.
+ * @param {Change} change
+ * @returns {Promise<Change | null>}
+ */
+async function sentByEarlierRelease({ method, request }) {
+  const open = await journal.fact("open change");
+  if (!open) return null;
+  const isFirst = request.product === onSale(till.value.books).program.products[0].id;
+  const isSame = open.content === JSON.stringify([method, isFirst ? { ...request, product: "" } : request]);
+  return isSame ? { method, request: { ...request, requestId: open.requestId }, wasSent: true } : null;
+}

@@ -1,0 +1,46 @@
+// Holds the state of the till, and runs the state machine.
+
+import * as journal from "./journal.js";
+import { signal } from "./libraries.js";
+import { INITIAL, learned, update } from "./machine.js";
+
+/** @import { Books, Effect, State, Step } from "./types.js" */
+
+/** The view is drawn again when its value changes. */
+export const till = /** @type {{ value: State }} */ (signal(INITIAL));
+
+/** @type {Record<string, (effect: any) => unknown>} */
+let workers = {};
+
+/**
+ * Says who does the work that the state machine asks for.
+ * @param {{ [Type in Effect["type"]]: (effect: Extract<Effect, { type: Type }>) => unknown }} all
+ */
+export function employ(all) {
+  workers = all;
+}
+
+/**
+ * @template [Detail=void]
+ * @param {(state: State, detail: Detail) => Step} event
+ * @param {Detail} [detail]
+ */
+export function dispatch(event, detail) {
+  const { state, effects } = update(till.value, Date.now(), event, /** @type {Detail} */ (detail));
+  till.value = state;
+  for (const effect of effects) workers[effect.type](effect);
+}
+
+/** The ledger's time as far as it is known, Unix milliseconds. */
+export const now = () => Date.now() - till.value.books.clock.aheadMs;
+
+/**
+ * Keeps a fact that is worth no sale: on a full disk, it lasts until the page is closed.
+ * @template {keyof Books} Name
+ * @param {Name} name
+ * @param {Books[Name]} value
+ */
+export function remember(name, value) {
+  dispatch(learned, { [name]: value });
+  journal.setFact(name, value).catch(() => {});
+}

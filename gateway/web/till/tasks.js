@@ -1,0 +1,156 @@
+// The events of the forms beside the counter: goods in, a count, tickets, the notice, and the undoing of a sale.
+
+import { lastSale, lookUp, onSale, shelf } from "./books.js";
+import { FREE, hasBought, schemesOf, typed } from "./counter.js";
+import { EMPTY, personIn } from "./entry.js";
+import { idAtEnd, isCertain, normalize } from "./id.js";
+import { readUnits, requiredLine, UNITS_MAX } from "./text.js";
+
+/** @import { Books, Change, Effect, Sale, State, Step, Task, TaskKind } from "./types.js" */
+
+/** `AdjustmentReason` of the contract. */
+const COUNTED = 1;
+const OTHER = 5;
+const NOTICE_BYTES_MAX = 200;
+
+/**
+ * @param {State} state
+ * @param {TaskKind} kind
+ * @returns {Step}
+ */
+export const taskOpened = ({ task }, kind) => ({ task: task?.kind === kind ? task : { kind, text: "" }, isInTask: true });
+
+/**
+ * @param {State} _state
+ * @param {Sale} sale
+ * @returns {Step}
+ */
+export const undoAsked = (_state, sale) => ({ task: { kind: "undo", text: "", sale }, isInTask: true });
+
+/** @param {State} state */
+export function undoLastAsked(state) {
+  const last = lastSale(state);
+  return last ? undoAsked(state, last) : {};
+}
+
+/** @returns {Step} */
+export const taskClosed = () => ({ task: null, isInTask: false, effects: [{ type: "focusId" }] });
+
+/**
+ * @param {State} state
+ * @param {boolean} isInTask
+ */
+export const focusMoved = ({ task }, isInTask) => ({ isInTask: isInTask && task !== null });
+
+/**
+ * Whether the clerk must enter the customer's ID: only the till that made a sale has it.
+ * @param {State} state
+ * @param {Sale} sale
+ */
+export const needsId = (state, sale) => sale.isForeign === true && !hasBought(state, sale.requestId);
+
+/**
+ * @param {State} state
+ * @param {string} text
+ * @returns {Step}
+ */
+export function drafted(state, text) {
+  if (!state.task) return {};
+  const task = { ...state.task, text, problem: undefined };
+  return passCardOn({ ...state, task }, { isEnded: false }) ?? { task };
+}
+
+/**
+ * A card that is scanned into a form is the next customer's. The form keeps what the clerk has written. Null: there is no card.
+ * @param {State} state
+ * @param {{ isEnded: boolean }} input
+ * @returns {Step | null}
+ */
+export function passCardOn(state, { isEnded }) {
+  const { task } = state;
+  const card = task && task.kind !== "undo" && idAtEnd(task.text, schemesOf(state));
+  if (!card || !(isEnded || isCertain(card.id, state.nowMs))) return null;
+  const { number } = card.id;
+  const counter = typed({ ...state, entry: EMPTY }, { value: number, caret: number.length });
+  return { ...counter, task: { ...task, text: card.before }, effects: [{ type: "focusId" }] };
+}
+
+/**
+ * The clerk confirms the form.
+ * @param {State} state
+ * @returns {Step}
+ */
+export function taskConfirmed(state) {
+  const { task, customer, sold } = state;
+  if (!task) return {};
+  const work = task.sale ? undoing(state, task, task.sale) : stockWork(task, onSale(state.books).product.id);
+  if (typeof work === "string") return { task: { ...task, problem: work }, isInTask: true };
+  const isOnScreen = task.sale && [sold?.requestId, customer?.unsure?.requestId].includes(task.sale.requestId);
+  return { ...(isOnScreen && FREE), task: null, isInTask: false, effects: [{ type: "focusId" }, work] };
+}
+
+/**
+ * @param {State} state
+ * @param {Task} task
+ * @param {Sale} sale
+ * @returns {Effect | string} the work, or the problem
+ */
+function undoing(state, { text }, sale) {
+  if (!sale.isForeign) return { type: "undo", sale };
+  // A gateway of an earlier release does not name the program.
+  const { program } = lookUp(state.books, sale) ?? onSale(state.books);
+  const entered = personIn({ ...EMPTY, text: normalize(text) }, program.idSchemes, state.nowMs);
+  const person = needsId(state, sale) ? entered : state.customer;
+  return person ? { type: "undo", sale: { ...sale, program: program.id, name: person.reading.name }, citizen: person.id } : "id";
+}
+
+/**
+ * @param {string} method
+ * @param {Change["request"]} request
+ * @returns {Effect}
+ */
+const changing = (method, request) => ({ type: "change", change: { method, request } });
+
+/**
+ * @param {Task} task
+ * @param {string} product
+ * @returns {Effect | string} the work, or the problem
+ */
+function stockWork({ kind, text }, product) {
+  if (kind === "notice") {
+    const { stored = "", fault } = requiredLine(text, NOTICE_BYTES_MAX);
+    return fault && fault !== "blank" ? fault : changing("setNotice", { notice: stored });
+  }
+  const units = readUnits(text);
+  if (units === null || (kind === "goodsIn" ? units === 0 : units < 0)) return "units";
+  if (kind === "count") return { type: "count", product, units };
+  if (kind === "tickets") return changing("setHeld", { product, held: units });
+  if (units > 0) return changing("receiveStock", { product, quantity: units });
+  return changing("adjustStock", { product, delta: units, reason: OTHER, note: "correction of received goods" });
+}
+
+/**
+ * @param {State} state
+ * @returns {Step}
+ */
+export function stoppedOrResumed({ books }) {
+  const product = onSale(books).product.id;
+  return { effects: [changing(shelf(books, product).isStopped ? "resumeSales" : "stopSales", { product })] };
+}
+
+/**
+ * The corrections after which the ledger has the counted units, once it also has the slips and changes that wait.
+ * @param {Books} books
+ * @param {string} product
+ * @param {number} units
+ */
+export function corrections(books, product, units) {
+  /** @type {Change[]} */
+  const changes = [];
+  for (let left = units - shelf(books, product).onHand; left !== 0; ) {
+    const delta = Math.sign(left) * Math.min(Math.abs(left), UNITS_MAX);
+    changes.push({ method: "adjustStock", request: { product, delta, reason: COUNTED } });
+    left -= delta;
+  }
+  return changes;
+}

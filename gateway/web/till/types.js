@@ -1,0 +1,191 @@
+// The shapes of what the till knows. Only the type checker reads this file.
+//
+// Sites, sales, slips and changes are stored in the browser: fields may be added, and a release must read those of earlier ones.
+// Times are Unix milliseconds by the ledger's clock.
+
+/**
+ * @typedef {{ scheme: string, number: string }} Citizen
+ * @typedef {{ year: number, month: number } | { ending: string }} Name How the till names a customer.
+ * @typedef {{ birthYear: number | null, idDigit: number | null, checkDigitFits: boolean, name: Name }} Reading
+ * @typedef {{ id: string, name?: string }} Product
+ * @typedef {{ id: string, products: Product[], timeZone: string, proxyGrounds: string[], idSchemes: string[] }} Program
+ * @typedef {{ name: string, programs: Program[], sealingKey: { id: string, publicKey: Uint8Array } }} Site
+ * @typedef {{ program: string, product: string }} Goods
+ * @typedef {{ seconds: bigint | number, nanos: number }} Timestamp
+ * @typedef {{ bornFirst: number, bornLast: number }} Born
+ */
+
+/**
+ * `RulePeriod` of the contract.
+ * @typedef {object} Period
+ * @property {Timestamp} start
+ * @property {Timestamp} end
+ * @property {string} ruleVersion
+ * @property {number} closed
+ * @property {number} limit
+ * @property {(Born & { limit: number })[]} birthYearLimits
+ * @property {number} largestSale
+ * @property {boolean} singleVisit
+ * @property {Timestamp} [windowStart]
+ * @property {{ ofBirthYear: boolean, digits: number[] }} [dayDigits]
+ * @property {(Born & { ground: string })[]} proxies
+ * @property {boolean} proxyEitherDay
+ */
+
+/**
+ * `Purchase`, `Verdict`, `SiteSale` and `ProductStock` of the contract.
+ * @typedef {{ requestId: string, quantity: number, soldAt: Timestamp, voidedAt?: Timestamp }} Recorded
+ * @typedef {Recorded & { ownSite: boolean, siteType: string }} Purchase
+ * @typedef {object} Verdict
+ * @property {number} decision
+ * @property {number} reason
+ * @property {number} remaining
+ * @property {number} limit
+ * @property {string} ruleVersion
+ * @property {Purchase[]} purchases
+ * @property {Timestamp} [windowStart]
+ * @property {Timestamp} [nextEligibleTime]
+ * @property {Timestamp} [decidedAt]
+ * @typedef {Recorded & Goods & { kind: number }} SiteSale
+ * @typedef {{ product: string, onHand: bigint | number, held: number, salesStopped: boolean }} ProductStock
+ */
+
+/**
+ * @typedef {object} Sale
+ * @property {string} requestId
+ * @property {string} program
+ * @property {string} product Empty: the program's first.
+ * @property {number} quantity
+ * @property {number} soldAtMs
+ * @property {boolean} isPaper
+ * @property {Name} [name] Missing if another till has served the customer.
+ * @property {number} [mark] Two bytes of a keyed hash of the ID.
+ * @property {{ sealingKeyId: string, sealed: Uint8Array }} [sealed] The ID, which only a gateway can read.
+ * @property {string} [ground] Why another person bought for the customer.
+ * @property {number} [tickets] Held units that it uses up.
+ * @property {boolean} [isUnsure] It was sent to the ledger, and there is no answer.
+ * @property {boolean} [isForeign] Another till of the site has made it.
+ * @property {number} [outcome] The final answer to its slip.
+ * @property {number} [answeredAtMs] When its slip or its undoing was answered.
+ * @property {string | null} [undoId] The request that undoes it, until that is answered.
+ * @property {boolean} [isUndone]
+ * @property {boolean} [isRefused] The ledger has refused to undo it.
+ */
+
+/**
+ * `Slip` of the contract, with how far the clock was thought to be ahead, and the last rejection.
+ * @typedef {object} Slip
+ * @property {string} deviceId
+ * @property {number} sequence
+ * @property {string} requestId
+ * @property {Timestamp} soldAt
+ * @property {Timestamp} [answeredAt]
+ * @property {number} clockAheadMs
+ * @property {number} [rejection]
+ */
+
+/**
+ * A call of the service `Stock`. In the journal, its request has an id.
+ * @typedef {object} Change
+ * @property {string} method
+ * @property {{ requestId?: string, product?: string, quantity?: number, delta?: number, held?: number, reason?: number,
+ *   note?: string, notice?: string }} request
+ * @property {boolean} [wasSent] An earlier release has sent it, without an answer.
+ */
+
+/**
+ * What answers have shown of this machine's clock.
+ * @typedef {object} Clock
+ * @property {number} aheadMs How far it is ahead of the ledger's.
+ * @property {number | null} answeredAtMs The ledger's time in an answer of the last hour of sales.
+ * @property {boolean} isAsGateway It agrees with the gateway's, so a difference comes from the clock of a trial.
+ */
+
+/**
+ * What the till knows apart from the customer at the counter. All but `siteSales` is in the journal.
+ * @typedef {object} Books
+ * @property {{ siteCode: string, deviceId: string } | null | undefined} device Null: not read yet. Undefined: not enrolled.
+ * @property {boolean} isRevoked
+ * @property {Site | undefined} site
+ * @property {Goods | null} choice What the clerk has chosen to sell. Null: the default.
+ * @property {Record<string, Period[]>} rules By program.
+ * @property {Record<string, { ruleVersion: string, limit: number }>} limits By program: the lowest that answers have shown.
+ * @property {Clock} clock
+ * @property {{ products: ProductStock[], notice: string } | undefined} stock
+ * @property {Sale[]} sales Newest first.
+ * @property {SiteSale[]} siteSales Today's sales of all tills.
+ * @property {Slip[]} slips Those that wait, oldest first.
+ * @property {Change[]} changes Those that wait, oldest first.
+ */
+
+/**
+ * @typedef {{ kind: "checking" | "selling" | "unanswered" } | { kind: "yes" | "no", verdict: Verdict }
+ *   | { kind: "failed", reason: string }} Answer
+ *
+ * @typedef {object} Customer
+ * @property {Citizen} id
+ * @property {Reading} reading
+ * @property {number} serial The number of the last check. Answers to earlier ones are ignored.
+ * @property {string} asked What that check has asked. Empty: there must be another one.
+ * @property {Answer} answer
+ * @property {number} [mark]
+ * @property {Sale} [unsure] The sale whose answer was lost.
+ */
+
+/**
+ * The ID field.
+ * @typedef {object} Entry
+ * @property {string} text Normalized.
+ * @property {number} caret Characters of `text` before it.
+ * @property {boolean} isEnded Enter was the last key.
+ * @property {boolean} isRevealed The clerk has moved the caret, and needs to see all digits.
+ */
+
+/**
+ * What the clerk has chosen for the next sale. Only that sale or Escape ends it.
+ * @typedef {{ quantity: number | null, ground: string, buyer: string, hasTicket: boolean }} Choices
+ */
+
+/**
+ * A form beside the counter. An undoing has its `sale`.
+ * @typedef {"goodsIn" | "count" | "tickets" | "notice" | "undo"} TaskKind
+ * @typedef {{ kind: TaskKind, text: string, problem?: string, sale?: Sale }} Task
+ */
+
+/**
+ * A message that stays until the clerk dismisses it.
+ * @typedef {{ text: string } | { notSoldTo: Name | undefined, answer: Answer }} Note
+ */
+
+/**
+ * @typedef {object} State
+ * @property {Books} books
+ * @property {number} nowMs
+ * @property {boolean} isOnline
+ * @property {string | null} refused Why the ledger refuses this till.
+ * @property {Entry} entry
+ * @property {Customer | null} customer
+ * @property {number} checks Checks so far.
+ * @property {Choices} choices
+ * @property {Sale | null} sold The sale that the screen reports.
+ * @property {string[]} beingSent Request ids of sales whose call has not ended.
+ * @property {Task | null} task
+ * @property {boolean} isInTask The keys are for the task, not for the customer.
+ * @property {Note[]} notes
+ */
+
+/**
+ * Work that the state machine asks for.
+ * @typedef {Goods & { citizen: Citizen, proxy?: { ground: string, buyer?: Citizen } }} Question
+ * @typedef {{ type: "check", serial: number, question: Question }
+ *   | { type: "sell", serial: number, question: Question, sale: Omit<Sale, "requestId"> }
+ *   | { type: "writeSlip", serial: number, sale: Sale }
+ *   | { type: "undo", sale: Sale, citizen?: Citizen }
+ *   | { type: "change", change: Change }
+ *   | { type: "count", product: string, units: number }
+ *   | { type: "keepChoice", choice: Goods }
+ *   | { type: "focusId" }} Effect
+ * @typedef {Partial<State> & { effects?: Effect[] }} Step What an event changes, and what must be done.
+ */
+
+export {};

@@ -1,0 +1,122 @@
+// The ID field, and what the clerk can choose for the sale.
+
+import { catalogue, onSale, shelf } from "./books.js";
+import { needsSetting } from "./clock.js";
+import * as counter from "./counter.js";
+import { shown } from "./entry.js";
+import { goodsName, html, wordFor } from "./format.js";
+import { hasLetters, hidden, whole } from "./id.js";
+import { focusId } from "./keyboard.js";
+import { TICKET_KEY } from "./machine.js";
+import { grounds, quantities } from "./offer.js";
+import { dispatch, till } from "./store.js";
+import { words } from "./words.js";
+
+/** @import { Entry as Field } from "./types.js" */
+
+/** @typedef {{ target: HTMLInputElement }} Edit */
+
+/** The field is written only when its state is new, and not while an input method composes a character in it. */
+let written = /** @type {Field | null} */ (null);
+let element = /** @type {HTMLInputElement | null} */ (null);
+let isComposing = false;
+
+const keyboard = () => (hasLetters(counter.schemesOf(till.value)) ? "text" : "numeric");
+
+export function Entry() {
+  const state = till.value;
+  const { value } = shown(state.entry, counter.schemesOf(state));
+  // The queue can see the screen. A doubtful number stays readable.
+  const isHidden = state.customer?.reading.checkDigitFits && !state.entry.isRevealed;
+  /** @param {KeyboardEvent} event */
+  const onKeyDown = ({ key }) => ["ArrowLeft", "Home"].includes(key) && reveal();
+  return html`<div class="entry">
+    <div class="number"><label for="id">${words.id}</label>
+      <input id="id" inputmode=${keyboard()} autocomplete="off" spellcheck=${false} ref=${(/** @type {any} */ field) => write(field)}
+        onInput=${onInput} oncompositionend=${onInput} onKeyDown=${onKeyDown} onPointerDown=${reveal} />
+      ${isHidden && html`<span aria-hidden="true">${hidden(value)}</span>`}</div>
+    <div class="quantity" role="group" aria-label=${words.quantity}>
+      <button aria-label=${words.fewer} onClick=${() => dispatch(counter.quantityChanged, -1)}>−</button>
+      <output>${quantities(state).quantity}</output>
+      <button aria-label=${words.more} onClick=${() => dispatch(counter.quantityChanged, 1)}>+</button>
+    </div>
+    <div class="choices"><${Goods} /><${Buyer} /><${Ticket} /></div>
+    ${needsSetting(state.books.clock) && html`<p class="warning">${words.wrongClock}</p>`}
+  </div>`;
+}
+
+/** The browser moves the caret, so the field must not be written. */
+function reveal() {
+  dispatch(counter.revealed);
+  written = till.value.entry;
+}
+
+/** @param {Edit & { isComposing?: boolean, inputType?: string }} event */
+function onInput(event) {
+  const { target } = event;
+  const caret = target.selectionEnd ?? target.value.length;
+  isComposing = event.isComposing === true;
+  dispatch(counter.typed, { value: target.value, caret });
+  write(target);
+  // A hyphen cannot be deleted, so Delete passes it.
+  const isAtHyphen = event.inputType === "deleteContentForward" && target.value[caret] === "-";
+  if (isAtHyphen) target.setSelectionRange(caret + 1, caret + 1);
+}
+
+/** @param {HTMLInputElement | null} field */
+function write(field) {
+  const { entry } = till.value;
+  if (!field || isComposing || (entry === written && field === element)) return;
+  if (field !== element) field.focus();
+  element = field;
+  written = entry;
+  const { value, caret } = shown(entry, counter.schemesOf(till.value));
+  field.value = value;
+  // After Enter, the next character begins a new number.
+  if (entry.isEnded) field.setSelectionRange(0, value.length);
+  else field.setSelectionRange(caret, caret);
+}
+
+function Goods() {
+  const { books } = till.value;
+  const [all, present] = [catalogue(books), onSale(books)];
+  if (all.length === 1) return html`<p class="goods">${words.product} <b>${goodsName(present)}</b></p>`;
+  /** @param {Edit} event */
+  const choose = ({ target }) => {
+    const { program, product } = all[Number(target.value)];
+    dispatch(counter.goodsChosen, { program: program.id, product: product.id });
+    focusId();
+  };
+  return html`<label class="goods">${words.product}<kbd>F2</kbd>
+    <select value=${all.findIndex((it) => it.product === present.product)} onChange=${choose}>
+      ${all.map((goods, at) => html`<option value=${at}>${goodsName(goods)}</option>`)}
+    </select></label>`;
+}
+
+function Buyer() {
+  const state = till.value;
+  const { ground, buyer } = state.choices;
+  const all = grounds(state);
+  if (all.length === 1) return null;
+  /** @param {Edit} event */
+  const choose = ({ target }) => {
+    dispatch(counter.chosen, { ground: target.value });
+    focusId();
+  };
+  /** @param {Edit} event */
+  const type = ({ target }) => dispatch(counter.buyerTyped, target.value);
+  const field = html`<label>${words.buyerId}<input class=${whole(buyer, counter.schemesOf(state)) ? "hidden" : ""}
+    inputmode=${keyboard()} autocomplete="off" value=${buyer} onInput=${type} /></label>`;
+  return html`<label>${words.buyer}<kbd>F3</kbd>
+      <select value=${ground} onChange=${choose}>
+        ${all.map((id) => html`<option value=${id}>${wordFor(words.grounds, id) ?? id}</option>`)}
+      </select></label>
+    ${ground && field}`;
+}
+
+function Ticket() {
+  const { books, choices } = till.value;
+  if (shelf(books, onSale(books).product.id).held === 0) return null;
+  return html`<button class="ticket" role="switch" aria-checked=${choices.hasTicket} onClick=${() => dispatch(counter.ticketToggled)}>
+    ${choices.hasTicket ? words.withTicket : words.withoutTicket}<kbd>${TICKET_KEY}</kbd></button>`;
+}

@@ -1,0 +1,62 @@
+// What the clerk must know or put right. Nothing here is a dialog of the browser, which a scanner's Enter would close.
+
+import { fromZone, isExplained, msOf, toZone } from "./clock.js";
+import { isClockKnown } from "./connection.js";
+import { isKept } from "./enrol.js";
+import { described, html, timeZone, wordFor } from "./format.js";
+import { focusId } from "./keyboard.js";
+import { dismissed, noted } from "./machine.js";
+import { canBeRedated, correctTime } from "./outbox.js";
+import { dispatch, now, till } from "./store.js";
+import { syncNow } from "./sync.js";
+import { explain, words } from "./words.js";
+
+/** @import { Note } from "./types.js" */
+
+export const Notes = () =>
+  till.value.notes.map(
+    (note) => html`<div class="note"><p role="alert">${textOf(note)}</p>
+      <button class="confirms" onClick=${() => dispatch(dismissed, note)}>${words.close}</button></div>`,
+  );
+
+/** @param {Note} note */
+function textOf(note) {
+  if ("text" in note) return note.text;
+  const { answer, notSoldTo } = note;
+  const why = "verdict" in answer ? words.reasons[answer.verdict.reason] : explain("reason" in answer ? answer.reason : null);
+  return `${words.notSold}: ${words.customer(notSoldTo)}. ${why}`;
+}
+
+export function Problems() {
+  const { books, refused } = till.value;
+  const rejections = new Set(books.slips.map((slip) => wordFor(words.rejections, slip.rejection)));
+  const warnings = [
+    refused && explain(refused),
+    isKept.value === false && words.kept[1],
+    isKept.value === false && books.slips.length > 0 && words.slipsAtRisk(books.slips.length),
+    books.slips.some((slip) => slip.deviceId !== books.device?.deviceId) && words.earlierSlips,
+    ...[...rejections].map((rejection) => rejection && `${words.paper}: ${rejection}`),
+  ];
+  return html`${warnings.filter(Boolean).map((warning) => html`<p class="warning">${warning}</p>`)}<${Misdated} />`;
+}
+
+/** Asks for the time of one slip after the other whose right time only the clerk can tell. */
+function Misdated() {
+  const { slips, sales, clock } = till.value.books;
+  const slip = slips.find((slip) => isClockKnown && canBeRedated(slip) && !isExplained(slip, clock));
+  const sale = sales.find((sale) => sale.requestId === slip?.requestId);
+  if (!slip || !sale) return null;
+  /** @param {Event & { target: HTMLFormElement }} event */
+  const submit = async (event) => {
+    event.preventDefault();
+    const soldAtMs = fromZone(String(new FormData(event.target).get("value")), timeZone());
+    if (soldAtMs > now()) return dispatch(noted, words.inFuture);
+    focusId();
+    await correctTime(slip.sequence, soldAtMs);
+    syncNow();
+  };
+  return html`<form class="misdated" key=${slip.sequence} onSubmit=${submit}>
+    <label>${words.soldWhen(described(sale))}
+      <input name="value" type="datetime-local" required defaultValue=${toZone(msOf(slip.soldAt), timeZone())} /></label>
+    <button class="confirms">${words.save}</button></form>`;
+}

@@ -1,0 +1,77 @@
+// The page of the till: it draws the state, and turns clicks into events.
+
+import { hasUnsent, lastSale } from "./books.js";
+import { Enrol } from "./enrol.js";
+import { described, html } from "./format.js";
+import { CONFIRM_KEY, noted } from "./machine.js";
+import { handInAll } from "./outbox.js";
+import * as saved from "./saved.js";
+import { dispatch, till } from "./store.js";
+import { Answer } from "./view-answer.js";
+import { Entry } from "./view-entry.js";
+import { Notes, Problems } from "./view-problems.js";
+import { Sales } from "./view-sales.js";
+import { Stock, Tasks } from "./view-stock.js";
+import { explain, isKorean, switchLanguage, words } from "./words.js";
+
+/** @param {{ enrolled: () => void }} props */
+export function App({ enrolled }) {
+  const { books, isOnline, refused } = till.value;
+  if (books.device === null) return null;
+  if (!books.device || (!books.site && books.isRevoked))
+    return html`<main class="enrol"><${Enrol} enrolled=${enrolled} /></main>`;
+  if (!books.site)
+    return html`<main class="enrol"><p>${isOnline && refused === null ? words.checking : explain(refused)}</p></main>`;
+  return html`<${Header} />
+    <main><${Notes} /><${Entry} /><${Answer} />
+      ${books.isRevoked && html`<section class="enrol again"><${Enrol} enrolled=${enrolled} /></section>`}</main>
+    <aside><${Stock} /><${Tasks} /><${Problems} /><${Sales} /></aside>
+    <${Footer} />`;
+}
+
+function Header() {
+  const { books, isOnline } = till.value;
+  const connection = isOnline ? words.connected : words.disconnected;
+  const state = [
+    books.isRevoked ? words.revoked : connection,
+    books.slips.length > 0 && words.slips(books.slips.length),
+    books.changes.length > 0 && words.changes(books.changes.length),
+  ];
+  const colour = isOnline && !hasUnsent(books) ? "good" : "paper";
+  return html`<header><img src="/icon.svg" alt="" width="26" height="26" /><strong>${books.site?.name}</strong>
+    <small>${books.device?.deviceId}</small>
+    <span class="state ${books.isRevoked ? "bad" : colour}">${state.filter(Boolean).join(" · ")}</span></header>`;
+}
+
+function Footer() {
+  const { slips } = till.value.books;
+  const last = lastSale(till.value);
+  const saveSlips = () => saved.download("slips.json", saved.write(slips));
+  return html`<footer>
+    <span><kbd>${CONFIRM_KEY}</kbd> ${words.confirm}</span><span><kbd>Esc</kbd> ${words.next}</span>
+    <span><kbd>+</kbd> <kbd>−</kbd> ${words.quantity}</span>
+    ${last && html`<span><kbd>F4</kbd> ${words.undo}: ${described(last)}</span>`}
+    <div class="files">
+      ${slips.length > 0 && html`<button onClick=${saveSlips}>${words.saveSlips}</button>`}
+      <label>${words.handInFile}<input type="file" accept=".json" onChange=${handInFile} /></label>
+    </div>
+    <button lang=${isKorean ? "en" : "ko"} onClick=${switchLanguage}>${words.otherLanguage}</button>
+  </footer>`;
+}
+
+/**
+ * Hands in what another till of this site has saved.
+ * @param {{ target: HTMLInputElement }} event
+ */
+async function handInFile({ target }) {
+  const text = target.files?.[0]?.text();
+  target.value = "";
+  if (!text) return;
+  const slips = await text.then(saved.read).catch(() => null);
+  if (!slips) return dispatch(noted, words.notSlips);
+  let open = slips.length;
+  await handInAll(slips, (_slip, _answer, isFinal) => {
+    if (isFinal) open -= 1;
+  }).catch(() => {});
+  dispatch(noted, open > 0 ? words.slipsLeft(open) : words.slipsDone);
+}

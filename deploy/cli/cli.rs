@@ -73,7 +73,7 @@ pub(crate) enum Command {
     /// Sell with or without a connection; upload paper sales
     #[command(subcommand, after_help = EXIT_CODES_HELP)]
     Terminal(TerminalCommand),
-    /// Undo a sale of this site, on its day
+    /// Undo a sale of this site, on its day, or a slip that waits on this terminal
     #[command(after_help = EXIT_CODES_HELP)]
     Void(VoidArgs),
     /// List what a person bought in the last 35 days

@@ -7,6 +7,7 @@ mod bad_input;
 mod bucket;
 mod cases;
 mod chaos;
+mod counter;
 mod damage;
 mod demo;
 mod devices;

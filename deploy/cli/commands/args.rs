@@ -1,6 +1,6 @@
 //! Arguments that several commands share: a person, a sale, a recorded sale, a request id.
 
-use std::io::{self, IsTerminal as _};
+use std::io::{self, BufRead as _, IsTerminal as _, Read as _};
 
 use clap::{
     Args,
@@ -22,6 +22,10 @@ pub(crate) struct CitizenArg {
     /// standard input. A context for production refuses it here, because it stays in the shell's history
     #[arg(value_name = "ID", allow_hyphen_values = true)]
     id: Option<Zeroizing<String>>,
+
+    /// What follows a space in an ID without quotes
+    #[arg(value_name = "REST", hide = true, allow_negative_numbers = true)]
+    rest_of_id: Vec<Zeroizing<String>>,
 }
 
 /// Never prints the ID.
@@ -37,7 +41,21 @@ impl CitizenArg {
         if given.is_none() && !io::stdin().is_terminal() {
             return Err(Failure::usage("whose ID?").next("write `-` to pass it on standard input"));
         }
-        read_id(given.unwrap_or("-"), "ID", context)
+        let parts = self.rest_of_id.iter().map(|part| part.as_str());
+        let parts: Vec<_> = [given.unwrap_or("-")].into_iter().chain(parts).collect();
+        read_id(&Zeroizing::new(parts.join(" ")), "ID", context)
+    }
+
+    pub(crate) const fn is_given(&self) -> bool {
+        self.id.is_some()
+    }
+
+    /// For a command that turns out not to need the ID: it is not asked for.
+    pub(crate) fn skip(self, context: &CliContext) -> Result<(), Failure> {
+        match self.id {
+            Some(id) if *id != "-" => accept_argument(context.file.value.purpose),
+            _ => Ok(()),
+        }
     }
 }
 
@@ -49,14 +67,48 @@ fn read_id(given: &str, question: &str, context: &CliContext) -> Result<National
         accept_argument(file.purpose)?;
         return Ok(NationalId::new(scheme, given));
     }
-    let failed = |error| Failure::usage(format!("cannot read the ID: {error}"));
-    let mut line = Zeroizing::new(String::new());
     if io::stdin().is_terminal() {
-        let asked = hidden_input::ask(question).map_err(failed)?;
-        line = asked.ok_or_else(|| Failure::usage("cancelled"))?;
-    } else {
-        io::stdin().read_line(&mut line).map_err(failed)?;
+        let ask = |question: &str| {
+            let asked = hidden_input::ask(question).map_err(unreadable)?;
+            id_of_line(&asked.ok_or_else(|| Failure::usage("cancelled"))?, scheme)
+        };
+        return ask_until_sure(question, context.env.unix_ms(), ask);
     }
+    let mut line = Zeroizing::new(String::new());
+    let mut input = io::stdin().lock().take(4 * ID_LINE_MAX as u64 + 4);
+    input.read_line(&mut line).map_err(unreadable)?;
+    id_of_line(&line, scheme)
+}
+
+/// Asks again while the check digit does not match. Some valid numbers have none, so the same number twice is accepted.
+fn ask_until_sure(
+    question: &str,
+    now_ms: i64,
+    mut ask: impl FnMut(&str) -> Result<NationalId, Failure>,
+) -> Result<NationalId, Failure> {
+    let number = |id: &NationalId| Zeroizing::new(id.to_message().number);
+    let mut id = ask(question)?;
+    while is_mistyped(&id, now_ms) {
+        let again = ask(&format!(
+            "The check digit does not match. Read the card again.\n{question}"
+        ))?;
+        if number(&again) == number(&id) {
+            break;
+        }
+        id = again;
+    }
+    Ok(id)
+}
+
+fn is_mistyped(id: &NationalId, now_ms: i64) -> bool {
+    matches!(id.read(now_ms), Ok(Some(reading)) if !reading.check_digit_fits)
+}
+
+fn unreadable(error: io::Error) -> Failure {
+    Failure::usage(format!("cannot read the ID: {error}"))
+}
+
+fn id_of_line(line: &str, scheme: &str) -> Result<NationalId, Failure> {
     let id = line.trim();
     if id.is_empty() || id.chars().count() > ID_LINE_MAX {
         return Err(Failure::usage("standard input holds no ID").next("write one ID per line"));
@@ -92,11 +144,11 @@ pub(crate) fn parse_quantity(text: &str) -> Result<u32, &'static str> {
 #[derive(Args, Debug)]
 pub(crate) struct PersonArgs {
     #[command(flatten)]
-    citizen: CitizenArg,
+    pub(super) citizen: CitizenArg,
 
-    /// The program [default: the context's]
+    /// The program [default: the context's, or the cluster's default]
     #[arg(long, value_name = "ID")]
-    program: Option<ProgramId>,
+    pub(super) program: Option<ProgramId>,
 }
 
 impl PersonArgs {
@@ -120,9 +172,9 @@ pub(crate) struct SaleArgs {
         allow_negative_numbers = true, value_parser = parse_quantity)]
     qty: u32,
 
-    /// The program [default: the context's]
+    /// The program [default: the context's, or the cluster's default]
     #[arg(long, value_name = "ID")]
-    program: Option<ProgramId>,
+    pub(super) program: Option<ProgramId>,
 
     /// The product [default: the program's first]
     #[arg(long, value_name = "ID")]
@@ -153,13 +205,32 @@ impl std::fmt::Debug for SaleArgs {
 }
 
 impl SaleArgs {
-    pub(crate) fn read(self, context: &CliContext) -> Result<SaleRequest, Failure> {
+    /// As [`Self::read`], with a warning before an ID that may be mistyped is recorded.
+    pub(crate) fn read_to_sell(
+        self,
+        program: ProgramId,
+        context: &CliContext,
+    ) -> Result<SaleRequest, Failure> {
+        let sale = self.read(program, context)?;
+        if is_mistyped(&sale.citizen, context.env.unix_ms()) {
+            context
+                .output
+                .print_progress("the ID's check digit does not match; selling all the same");
+        }
+        Ok(sale)
+    }
+
+    pub(crate) fn read(
+        self,
+        program: ProgramId,
+        context: &CliContext,
+    ) -> Result<SaleRequest, Failure> {
         let citizen = self.citizen.read(context)?;
         let buyer = self.buyer.map(|id| read_id(&id, "buyer's ID", context));
         let buyer = buyer.transpose()?;
         Ok(SaleRequest {
             citizen,
-            program: context.program(self.program)?,
+            program,
             product: self.product,
             quantity: self.qty,
             proxy: self.proxy.map(|ground| Proxy { ground, buyer }),
@@ -171,18 +242,26 @@ impl SaleArgs {
 #[derive(Args, Debug)]
 pub(crate) struct RecordedSaleArgs {
     #[command(flatten)]
-    person: PersonArgs,
+    pub(super) person: PersonArgs,
 
-    /// The request id of the sale, as the history lists it
+    /// The request id of the sale, as the history or the list of slips shows it
     #[arg(long, value_name = "UUID")]
-    sale: RequestId,
+    pub(super) sale: RequestId,
 }
 
 impl RecordedSaleArgs {
     pub(crate) fn read(self, context: &CliContext) -> Result<RecordedSale, Failure> {
-        let (citizen, program) = self.person.read(context)?;
+        let program = context.program(self.person.program)?;
+        self.read_under(program, context)
+    }
+
+    pub(crate) fn read_under(
+        self,
+        program: ProgramId,
+        context: &CliContext,
+    ) -> Result<RecordedSale, Failure> {
         Ok(RecordedSale {
-            citizen,
+            citizen: self.person.citizen.read(context)?,
             program,
             request_id: self.sale,
         })
@@ -213,6 +292,29 @@ pub(crate) fn role_parser() -> impl TypedValueParser<Value = OperatorRole> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_wrong_check_digit_is_asked_for_again() {
+        const NOW_MS: i64 = 1_584_241_200_000;
+        let (right, wrong, other) = ("9001011234568", "9001011234567", "9001011234566");
+        for typed in [
+            &[right][..],
+            &[wrong, right],
+            &[wrong, wrong],
+            &[wrong, other, other],
+        ] {
+            let mut lines = typed.iter();
+            let ask = |_: &str| {
+                id_of_line(
+                    lines.next().expect("no further question"),
+                    NationalId::KR_RRN,
+                )
+            };
+            let id = ask_until_sure("ID", NOW_MS, ask).expect("an ID");
+            assert_eq!(Some(&&*id.to_message().number), typed.last());
+            assert_eq!(lines.next(), None);
+        }
+    }
 
     #[test]
     fn only_a_trial_accepts_an_id_as_an_argument() {

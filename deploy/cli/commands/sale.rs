@@ -1,9 +1,18 @@
 //! `quorate check`, `sell`, `void` and `history`: the sales of the context's terminal.
 
 use clap::Args;
+use quorate_client::{ReadError, SaleRequest, SessionError, Terminal};
+use quorate_proto::v1::{RecordResponse, Warning};
+use quorate_terminal::KnownProgram;
+use serde_json::{Value, json};
 
 use crate::{
-    commands::args::{NewRequest, PersonArgs, RecordedSaleArgs, SaleArgs},
+    commands::{
+        args::{NewRequest, PersonArgs, RecordedSaleArgs, SaleArgs},
+        goods::{self, Goods},
+        terminal::{self, undo},
+        ticket::{Ticket, TicketArg},
+    },
     context::CliContext,
     exit::{Exit, Failure},
     ui::show,
@@ -13,6 +22,9 @@ use crate::{
 pub(crate) struct SellArgs {
     #[command(flatten)]
     sale: SaleArgs,
+
+    #[command(flatten)]
+    ticket: TicketArg,
 
     #[command(flatten)]
     request: NewRequest,
@@ -29,51 +41,133 @@ pub(crate) struct VoidArgs {
 
 /// Asks whether a sale would be granted.
 pub(crate) async fn check(args: SaleArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let sale = args.read(context)?;
     let terminal = context.terminal()?;
-    let verdict = terminal.check(&sale, context.time_limit).await?;
-    context.output.print_message(&verdict, |painter| {
-        show::check(&verdict, sale.quantity, &context.time_zone, painter)
+    let program = goods::program(args.program, &terminal, context).await?;
+    let sale = args.read(program, context)?;
+    let verdict = terminal.check(&sale, context.time_limit).await;
+    let verdict = verdict.map_err(|error| unanswered(error, &sale, context))?;
+    let goods = goods_of(&sale, &terminal);
+    context.output.print(&goods.with(&verdict), |painter| {
+        show::check(
+            &verdict,
+            sale.quantity,
+            goods.facts(),
+            &context.time_zone,
+            painter,
+        )
     })?;
     Ok(Exit::granted(verdict.is_granted()))
 }
 
+/// A check that no gateway answered, with what the stored rule says.
+fn unanswered(error: ReadError, sale: &SaleRequest, context: &CliContext) -> Failure {
+    let is_outage = matches!(
+        error,
+        ReadError::Unavailable(_) | ReadError::Session(SessionError::Unavailable(_))
+    );
+    let mut failure = Failure::from(error);
+    if is_outage {
+        let objections = terminal::review(sale, context).objections;
+        for objection in objections {
+            failure.what += &format!("; known without a gateway: {objection}");
+        }
+    }
+    failure
+}
+
 /// Decides and records a sale.
 pub(crate) async fn sell(args: SellArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let sale = args.sale.read(context)?;
-    let request_id = args.request.id(&context.env);
     let terminal = context.terminal()?;
+    let program = goods::program(args.sale.program, &terminal, context).await?;
+    let sale = args.sale.read_to_sell(program, context)?;
+    let request_id = args.request.id(&context.env);
     let answer = terminal.record(request_id, &sale, context.time_limit);
     let answer = answer.await?;
-    context.output.print_message(&answer, |painter| {
-        show::sale(&answer, sale.quantity, &context.time_zone, painter)
+    let ticket = args.ticket.of(request_id, &sale);
+    sold_online(&answer, &sale, ticket, json!({}), &terminal, context).await
+}
+
+/// Uses up the ticket of a granted sale, and prints the answer. `more` has further fields for JSON.
+pub(super) async fn sold_online(
+    answer: &RecordResponse,
+    sale: &SaleRequest,
+    ticket: Option<Ticket>,
+    more: Value,
+    terminal: &Terminal,
+    context: &CliContext,
+) -> Result<Exit, Failure> {
+    let goods = goods_of(sale, terminal);
+    let (mut value, mut details) = (goods.with(answer), goods.facts());
+    for (name, field) in more.as_object().into_iter().flatten() {
+        value[name] = field.clone();
+    }
+    if let Some(ticket) = ticket.filter(|_| answer.is_granted()) {
+        let used = ticket.use_up(goods, terminal, context).await;
+        value["ticket_used"] = json!(used.is_ok());
+        details.push(("ticket", used.unwrap_or_else(|advice| advice)));
+    }
+    let mistyped = i32::from(Warning::IdChecksumMismatch);
+    let is_mistyped = answer
+        .verdict
+        .as_ref()
+        .is_some_and(|it| it.warnings.contains(&mistyped));
+    if is_mistyped && answer.is_granted() {
+        let void = format!(
+            "quorate void --program {} --sale {}",
+            sale.program, answer.request_id
+        );
+        let advice = format!("run `{void}` with the ID as you typed it, then sell again");
+        details.insert(0, ("if mistyped", advice));
+    }
+    context.output.print(&value, |painter| {
+        show::sale(answer, sale.quantity, details, &context.time_zone, painter)
     })?;
     Ok(Exit::granted(answer.is_granted()))
 }
 
-/// Undoes a sale of this site, on the day of that sale.
+/// For a terminal that has logged in.
+fn goods_of(sale: &SaleRequest, terminal: &Terminal) -> Goods {
+    Goods::of_sale(sale, &KnownProgram::all_of(&terminal.programs()))
+}
+
+/// Undoes a sale of this site, on the day of that sale, or a slip that waits on this terminal.
 pub(crate) async fn void(args: VoidArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let sale = args.sale.read(context)?;
     let request_id = args.request.id(&context.env);
+    let (named, sale_id) = (args.sale.person.program, args.sale.sale);
+    let slips = terminal::peek_at_slips(context);
+    if undo::is_in_journal(&slips, sale_id, args.sale.person.citizen.is_given()) {
+        args.sale.person.citizen.skip(context)?;
+        return undo::run(sale_id, request_id, context).await;
+    }
     let terminal = context.terminal()?;
+    let slip = slips.find(sale_id).map(|entry| entry.slip.message());
+    let named = named.or_else(|| slip?.program.parse().ok());
+    let program = goods::program(named, &terminal, context).await?;
+    let sale = args.sale.read_under(program, context)?;
     let answer = terminal.void(request_id, &sale, context.time_limit);
     let answer = answer.await?;
-    context.output.print_message(&answer, |painter| {
-        show::void(&answer, &context.time_zone, painter)
+    if slip.is_some() && answer.voided {
+        undo::note(sale_id, request_id, &answer, context);
+    }
+    let goods = Goods::of_program(program);
+    context.output.print(&goods.with(&answer), |painter| {
+        show::void(&answer, goods.facts(), &context.time_zone, painter)
     })?;
     Ok(Exit::granted(answer.voided))
 }
 
 /// Lists what a person bought inside the retention time.
 pub(crate) async fn history(args: PersonArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let (citizen, program) = args.read(context)?;
     let terminal = context.terminal()?;
+    let program = goods::program(args.program, &terminal, context).await?;
+    let citizen = args.citizen.read(context)?;
     let sales = terminal.list(&citizen, program, context.time_limit).await?;
     if sales.incomplete {
         tracing::warn!("there are too many sales for this list; `quorate admin history` shows all");
     }
-    context.output.print_message(&sales, |painter| {
-        show::history(&sales, &context.time_zone, painter)
+    let goods = Goods::of_program(program);
+    context.output.print(&goods.with(&sales), |painter| {
+        show::history(&sales, goods.facts(), &context.time_zone, painter)
     })?;
     Ok(Exit::Ok)
 }

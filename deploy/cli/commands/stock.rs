@@ -1,28 +1,37 @@
 //! `quorate stock`: the stock of the context's own site.
 
+mod count;
+mod on_paper;
 mod show;
 
 use clap::{Args, Subcommand, ValueEnum};
 use jiff::civil::Date;
-use quorate_client::{Rpc, StockClient};
+use quorate_client::{Rpc, StockClient, Terminal};
 use quorate_proto::{
-    ids::{ProductId, RequestId},
+    ids::{ProductId, ProgramId, RequestId},
     v1::{
-        AdjustStockRequest, AdjustmentReason, GetStockRequest, ListSiteSalesRequest,
+        AdjustStockRequest, AdjustmentReason, ChangeHeldRequest, ListSiteSalesRequest,
         ReceiveStockRequest, ResumeSalesRequest, SetHeldRequest, SetNoticeRequest, SiteSale,
         StockResponse, StopSalesRequest,
     },
 };
+use serde_json::{Value, json};
 
 use crate::{
-    commands::args::{NewRequest, parse_quantity},
+    commands::{
+        args::{NewRequest, parse_quantity},
+        goods::{self, Goods, Programs},
+        terminal::peek_at_slips,
+    },
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
     ui::{
+        json,
         rows::{RowFormat, Rows},
         time::parse_date,
     },
 };
+use on_paper::OnPaper;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum StockCommand {
@@ -36,7 +45,10 @@ pub(crate) enum StockCommand {
         #[command(flatten)]
         change: ChangeArgs,
     },
-    /// Correct the count, such as `adjust -3 --reason damaged`
+    /// Enter how many units are on the shelf; allows for this terminal's waiting slips
+    #[command(after_help = EXIT_CODES_HELP)]
+    Count(count::CountArgs),
+    /// Correct the stock by a number of units, such as `adjust -3 --reason damaged`
     #[command(after_help = EXIT_CODES_HELP)]
     Adjust {
         /// Units more or less, such as +2 or -5
@@ -63,7 +75,17 @@ pub(crate) enum StockCommand {
     #[command(after_help = EXIT_CODES_HELP)]
     Hold {
         /// Units, 0 to 1,000,000
-        #[arg(value_name = "N", allow_negative_numbers = true, value_parser = parse_held)]
+        #[arg(value_name = "N", allow_negative_numbers = true, value_parser = parse_units)]
+        units: u32,
+
+        #[command(flatten)]
+        change: ChangeArgs,
+    },
+    /// Hold fewer units, because tickets were used or given up; `sell --ticket` does this by itself
+    #[command(after_help = EXIT_CODES_HELP)]
+    Release {
+        /// Units, 1 to 1,000,000
+        #[arg(value_name = "N", allow_negative_numbers = true, value_parser = parse_quantity)]
         units: u32,
 
         #[command(flatten)]
@@ -84,13 +106,21 @@ pub(crate) enum StockCommand {
         #[command(flatten)]
         request: NewRequest,
     },
-    /// Show the stock
-    Show,
+    /// Show the stock, and what this terminal's waiting slips will change
+    Show {
+        /// Only the products of this program [default: those of all]
+        #[arg(long, value_name = "ID")]
+        program: Option<ProgramId>,
+    },
     /// List the site's own sales of a day, oldest first
     Sales {
         /// Today or yesterday, such as 2020-03-11 [default: today]
         #[arg(long, value_name = "DATE", value_parser = parse_date)]
         date: Option<Date>,
+
+        /// Only the sales of this program [default: those of all]
+        #[arg(long, value_name = "ID")]
+        program: Option<ProgramId>,
 
         /// How rows are printed [default: as -o says]
         #[arg(long, value_name = "FORMAT", value_enum)]
@@ -101,7 +131,11 @@ pub(crate) enum StockCommand {
 /// The product, and the id of the request.
 #[derive(Args, Debug)]
 pub(crate) struct ChangeArgs {
-    /// The product [default: the first of the first program, by id]
+    /// The program [default: the context's, or the cluster's default]
+    #[arg(long, value_name = "ID")]
+    program: Option<ProgramId>,
+
+    /// The product [default: the program's first]
     #[arg(long, value_name = "ID")]
     product: Option<ProductId>,
 
@@ -123,11 +157,96 @@ pub(crate) enum Reason {
     Other,
 }
 
+/// A change that is about to be made.
+struct Change {
+    id: RequestId,
+    goods: Goods,
+    programs: Programs,
+    terminal: Terminal,
+}
+
 impl ChangeArgs {
-    /// The id of the request, and the product as a message names it.
-    fn read(self, context: &CliContext) -> (RequestId, String) {
-        let product = self.product.map_or_else(String::new, |id| id.to_string());
-        (self.request.id(&context.env), product)
+    async fn read(self, context: &CliContext) -> Result<Change, Failure> {
+        let terminal = context.terminal()?;
+        let programs = Programs::read(&terminal, context).await?;
+        let flags = Goods {
+            program: self.program,
+            product: self.product,
+        };
+        Ok(Change {
+            id: self.request.id(&context.env),
+            goods: programs.stocked(flags, goods::configured(self.program, context)?)?,
+            programs,
+            terminal,
+        })
+    }
+}
+
+impl Change {
+    /// The request id and the product, as a message names them.
+    fn fields(&self) -> (String, String) {
+        (self.id.to_string(), self.goods.product_text())
+    }
+
+    /// Makes the change and prints the stock after it.
+    async fn make<Message: Clone + Send + Sync>(
+        &self,
+        message: Message,
+        method: impl for<'a> Rpc<'a, StockClient, Message, StockResponse>,
+        headline: &str,
+        context: &CliContext,
+    ) -> Result<Exit, Failure> {
+        let answer = self.send(message, method, context).await?;
+        let slips = peek_at_slips(context);
+        let on_paper = OnPaper::estimate(&slips, &self.programs, &self.terminal, context).await;
+        self.print(
+            headline,
+            &answer,
+            &self.to_json(&answer, &on_paper),
+            &on_paper,
+            context,
+        )
+    }
+
+    async fn send<Message: Clone + Send + Sync>(
+        &self,
+        message: Message,
+        method: impl for<'a> Rpc<'a, StockClient, Message, StockResponse>,
+        context: &CliContext,
+    ) -> Result<StockResponse, Failure> {
+        Ok(self
+            .terminal
+            .write(self.id, message, method, context.time_limit)
+            .await?)
+    }
+
+    fn to_json(&self, answer: &StockResponse, on_paper: &OnPaper) -> Value {
+        let mut value = json::value(answer);
+        if let Some(stock) = &answer.stock {
+            value["stock"] = show::product_to_json(stock, self.goods.program, on_paper);
+        }
+        value
+    }
+
+    fn print(
+        &self,
+        headline: &str,
+        answer: &StockResponse,
+        value: &Value,
+        on_paper: &OnPaper,
+        context: &CliContext,
+    ) -> Result<Exit, Failure> {
+        context.output.print(value, |painter| {
+            show::changed(
+                headline,
+                answer,
+                self.goods.program,
+                on_paper,
+                &context.time_zone,
+                painter,
+            )
+        })?;
+        Ok(Exit::Ok)
     }
 }
 
@@ -136,97 +255,127 @@ fn parse_delta(text: &str) -> Result<i32, &'static str> {
         .map_err(|_| "a change is a whole number with its sign, such as +2 or -5")
 }
 
-fn parse_held(text: &str) -> Result<u32, &'static str> {
+fn parse_units(text: &str) -> Result<u32, &'static str> {
     text.parse()
-        .map_err(|_| "the units held are a whole number, 0 or more")
+        .map_err(|_| "units are a whole number, 0 or more")
 }
 
 pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<Exit, Failure> {
     match command {
         StockCommand::Receive { units, change } => {
-            let (id, product) = change.read(context);
+            let change = change.read(context).await?;
+            let (request_id, product) = change.fields();
             let message = ReceiveStockRequest {
-                request_id: id.to_string(),
+                request_id,
                 product,
                 quantity: units,
             };
             let headline = format!("RECEIVED: {units}");
-            change_stock(id, message, StockClient::receive_stock, &headline, context).await
+            change
+                .make(message, StockClient::receive_stock, &headline, context)
+                .await
         }
+        StockCommand::Count(args) => count::run(args, context).await,
         StockCommand::Adjust {
             delta,
             reason,
             note,
             change,
         } => {
-            let (id, product) = change.read(context);
+            let change = change.read(context).await?;
+            let (request_id, product) = change.fields();
+            let reason = AdjustmentReason::from(reason).into();
             let message = AdjustStockRequest {
-                request_id: id.to_string(),
+                request_id,
                 product,
                 delta,
-                reason: AdjustmentReason::from(reason).into(),
+                reason,
                 note,
             };
             let headline = format!("ADJUSTED: {delta:+}");
-            change_stock(id, message, StockClient::adjust_stock, &headline, context).await
+            change
+                .make(message, StockClient::adjust_stock, &headline, context)
+                .await
         }
         StockCommand::Hold { units, change } => {
-            let (id, product) = change.read(context);
+            let change = change.read(context).await?;
+            let (request_id, product) = change.fields();
             let message = SetHeldRequest {
-                request_id: id.to_string(),
+                request_id,
                 product,
                 held: units,
             };
             let headline = format!("HELD: {units}");
-            change_stock(id, message, StockClient::set_held, &headline, context).await
+            change
+                .make(message, StockClient::set_held, &headline, context)
+                .await
+        }
+        StockCommand::Release { units, change } => {
+            let change = change.read(context).await?;
+            let (request_id, product) = change.fields();
+            let delta = 0_i32.saturating_sub_unsigned(units);
+            let message = ChangeHeldRequest {
+                request_id,
+                product,
+                delta,
+            };
+            let headline = format!("RELEASED: {units}");
+            change
+                .make(message, StockClient::change_held, &headline, context)
+                .await
         }
         StockCommand::Stop(change) => {
-            let (id, product) = change.read(context);
+            let change = change.read(context).await?;
+            let (request_id, product) = change.fields();
             let message = StopSalesRequest {
-                request_id: id.to_string(),
+                request_id,
                 product,
             };
             let headline = "STOPPED: the public sees that the sale is stopped";
-            change_stock(id, message, StockClient::stop_sales, headline, context).await
+            change
+                .make(message, StockClient::stop_sales, headline, context)
+                .await
         }
         StockCommand::Resume(change) => {
-            let (id, product) = change.read(context);
+            let change = change.read(context).await?;
+            let (request_id, product) = change.fields();
             let message = ResumeSalesRequest {
-                request_id: id.to_string(),
+                request_id,
                 product,
             };
             let headline = "RESUMED: the public sees the stock again";
-            change_stock(id, message, StockClient::resume_sales, headline, context).await
+            change
+                .make(message, StockClient::resume_sales, headline, context)
+                .await
         }
         StockCommand::Notice { text, request } => set_notice(&text, request, context).await,
-        StockCommand::Show => {
-            let method = StockClient::get_stock;
-            let stock = context
-                .terminal()?
-                .read(GetStockRequest {}, method, context.time_limit)
-                .await?;
-            context.output.print_message(&stock, |painter| {
-                show::site(&stock, &context.time_zone, painter)
-            })?;
-            Ok(Exit::Ok)
-        }
-        StockCommand::Sales { date, format } => sales(date, format, context).await,
+        StockCommand::Show { program } => show_site(program, context).await,
+        StockCommand::Sales {
+            date,
+            program,
+            format,
+        } => sales(date, program, format, context).await,
     }
 }
 
-/// Makes a change and prints the stock after it.
-async fn change_stock<Message: Clone + Send + Sync>(
-    request_id: RequestId,
-    message: Message,
-    method: impl for<'a> Rpc<'a, StockClient, Message, StockResponse>,
-    headline: &str,
-    context: &CliContext,
-) -> Result<Exit, Failure> {
+async fn show_site(only: Option<ProgramId>, context: &CliContext) -> Result<Exit, Failure> {
     let terminal = context.terminal()?;
-    let answer = terminal.write(request_id, message, method, context.time_limit);
-    let answer = answer.await?;
-    context.output.print_message(&answer, |painter| {
-        show::changed(headline, &answer, &context.time_zone, painter)
+    let programs = Programs::read(&terminal, context).await?;
+    let only = only.map(|id| programs.find(Some(id))).transpose()?;
+    let is_shown = |product: &str| only.is_none_or(|program| goods::has_product(program, product));
+    let slips = peek_at_slips(context);
+    let mut on_paper = OnPaper::estimate(&slips, &programs, &terminal, context).await;
+    on_paper.0.retain(|product, _| is_shown(product));
+    let mut site = terminal.stock(context.time_limit).await?;
+    site.products.retain(|stock| is_shown(&stock.product));
+    let products = site.products.iter();
+    let products =
+        products.map(|it| show::product_to_json(it, programs.of_product(&it.product), &on_paper));
+    let mut value = json::value(&site);
+    value["products"] = products.collect();
+    value["waiting_slips"] = json!(slips.waiting());
+    context.output.print(&value, |painter| {
+        show::site(&site, &programs, &on_paper, &context.time_zone, painter)
     })?;
     Ok(Exit::Ok)
 }
@@ -254,19 +403,26 @@ async fn set_notice(
 
 async fn sales(
     date: Option<Date>,
+    only: Option<ProgramId>,
     format: Option<RowFormat>,
     context: &CliContext,
 ) -> Result<Exit, Failure> {
+    // The day is that of this program.
+    let program = goods::configured(only, context)?;
+    // A gateway of an earlier release does not name the program of a sale.
+    let is_shown = |sale: &&SiteSale| {
+        only.is_none_or(|id| sale.program.is_empty() || sale.program == id.as_str())
+    };
     let request = ListSiteSalesRequest {
         date: date.map_or_else(String::new, |date| date.to_string()),
-        program: String::new(),
+        program: program.map_or_else(String::new, |id| id.to_string()),
     };
     let method = StockClient::list_site_sales;
     let terminal = context.terminal()?;
     let mut pages = terminal.pages(request, method, context.time_limit).await?;
     let mut out = Rows::to_stdout(context.output, format, &context.time_zone);
     while let Some(page) = pages.next().await? {
-        for sale in &page.sales {
+        for sale in page.sales.iter().filter(is_shown) {
             if !out.print(sale)? {
                 return Ok(Exit::Ok);
             }

@@ -30,8 +30,15 @@ fn read_line(mut next: impl FnMut() -> io::Result<Event>) -> io::Result<Option<Z
         if key.kind != KeyEventKind::Press {
             continue;
         }
+        let is_control = key.modifiers == KeyModifiers::CONTROL;
         match key.code {
             KeyCode::Enter => return Ok(Some(line)),
+            // A line feed. It ends a scanned line, unless it follows the carriage return that has ended the one before.
+            KeyCode::Char('j') if is_control && !line.is_empty() => return Ok(Some(line)),
+            KeyCode::Char('u') if is_control => line.clear(),
+            KeyCode::Char('h') if is_control => {
+                line.pop();
+            }
             KeyCode::Esc => return Ok(None),
             KeyCode::Char('c' | 'd') if key.modifiers.contains(KeyModifiers::CONTROL) => {
                 return Ok(None);
@@ -39,7 +46,9 @@ fn read_line(mut next: impl FnMut() -> io::Result<Event>) -> io::Result<Option<Z
             KeyCode::Backspace => {
                 line.pop();
             }
-            KeyCode::Char(letter) if line.chars().count() < LINE_MAX => line.push(letter),
+            KeyCode::Char(letter) if !is_control && line.chars().count() < LINE_MAX => {
+                line.push(letter)
+            }
             _ => {}
         }
     }
@@ -57,6 +66,21 @@ mod tests {
         });
         line.expect("the keys end the line")
             .map(|line| line.to_string())
+    }
+
+    #[test]
+    fn control_characters_of_a_scanner_are_not_part_of_the_line() {
+        let control = |letter| (KeyCode::Char(letter), KeyModifiers::CONTROL);
+        let letter = |letter| (KeyCode::Char(letter), KeyModifiers::NONE);
+        let keys = [
+            control('j'),
+            control('b'),
+            letter('9'),
+            letter(' '),
+            letter('0'),
+            control('j'),
+        ];
+        assert_eq!(typed(&keys).as_deref(), Some("9 0"));
     }
 
     #[test]

@@ -15,17 +15,27 @@ use crate::ui::{
     time,
 };
 
+/// Labelled lines that come first among the details of an answer, such as its program.
+type Facts = Vec<(&'static str, String)>;
+
 /// The answer to a check of `quantity` units.
-pub(crate) fn check(verdict: &Verdict, quantity: u32, zone: &TimeZone, painter: Painter) -> String {
+pub(crate) fn check(
+    verdict: &Verdict,
+    quantity: u32,
+    about: Facts,
+    zone: &TimeZone,
+    painter: Painter,
+) -> String {
     let granted = format!("YES: {} may be sold now", units(quantity));
     let headline = headline(verdict, &granted, painter);
-    with_details(headline, Vec::new(), verdict, zone, painter)
+    with_details(headline, about, verdict, zone, painter)
 }
 
 /// The answer to a sale of `quantity` units.
 pub(crate) fn sale(
     answer: &RecordResponse,
     quantity: u32,
+    mut about: Facts,
     zone: &TimeZone,
     painter: Painter,
 ) -> String {
@@ -42,12 +52,17 @@ pub(crate) fn sale(
     if answer.repeated_answer {
         headline.push_str(&repeated(painter));
     }
-    let request = vec![("request", answer.request_id.clone())];
-    with_details(headline, request, &verdict, zone, painter)
+    about.push(("request", answer.request_id.clone()));
+    with_details(headline, about, &verdict, zone, painter)
 }
 
 /// The answer to a void or a correction.
-pub(crate) fn void(answer: &VoidResponse, zone: &TimeZone, painter: Painter) -> String {
+pub(crate) fn void(
+    answer: &VoidResponse,
+    mut about: Facts,
+    zone: &TimeZone,
+    painter: Painter,
+) -> String {
     let mut text = if answer.voided {
         let headline = format!("UNDONE: {} given back", units(answer.quantity));
         painter.paint(Style::Good, &headline)
@@ -58,20 +73,25 @@ pub(crate) fn void(answer: &VoidResponse, zone: &TimeZone, painter: Painter) -> 
     if answer.repeated_answer {
         text.push_str(&repeated(painter));
     }
-    let details = facts([
+    about.extend([
         ("left now", units(answer.remaining)),
         ("request", answer.request_id.clone()),
         ("decided", time::short(answer.decided_at, zone)),
         ("position", position(answer.position)),
     ]);
-    format!("{text}\n{details}")
+    format!("{text}\n{}", facts(about))
 }
 
 /// What a person bought, with the warnings.
-pub(crate) fn history(sales: &ListSalesResponse, zone: &TimeZone, painter: Painter) -> String {
+pub(crate) fn history(
+    sales: &ListSalesResponse,
+    about: Facts,
+    zone: &TimeZone,
+    painter: Painter,
+) -> String {
     let mut text = purchases_or_none(&sales.purchases, zone, painter);
     text.push_str(&warnings(&sales.warnings, painter));
-    text
+    format!("{text}\n{}", facts(about))
 }
 
 /// What a person bought.
@@ -164,10 +184,11 @@ fn purchases(purchases: &[Purchase], zone: &TimeZone) -> String {
             },
             remarks(purchase, zone),
             purchase.request_id.clone(),
+            purchase.product.clone(),
         ]
     });
     let head = [
-        "bought", "units", "at", "where", "how", "remarks", "request",
+        "bought", "units", "at", "where", "how", "remarks", "request", "product",
     ];
     table(head, &[1], rows)
 }
@@ -306,7 +327,7 @@ note: the ID's check digit does not match: read the card again
   rule       2020-03-09
   decided    Wed 11 Mar 2020 09:00:00
   position   shard 3, term 1, entry 42, answer 0";
-        assert_eq!(check(&denied, 1, &seoul(), painter), expected);
+        assert_eq!(check(&denied, 1, Vec::new(), &seoul(), painter), expected);
     }
 
     #[test]
@@ -321,7 +342,7 @@ note: the ID's check digit does not match: read the card again
             ..RecordResponse::default()
         };
         let painter = Output::new(Format::Table, true).painter();
-        let text = sale(&answer, 2, &seoul(), painter);
+        let text = sale(&answer, 2, Vec::new(), &seoul(), painter);
         let headline =
             "UNDONE: this sale was undone at Wed 11 Mar 2020 10:00:00; hand over no goods";
         assert!(text.starts_with(headline), "{text}");

@@ -92,6 +92,9 @@ impl Context {
     pub fn builder(&self) -> Result<TerminalBuilder, ContextError> {
         let builder = Terminal::builder(&self.value.gateways, self.ca_pem()?);
         let builder = builder.id_scheme(&self.value.id_scheme);
+        if self.value.program.is_empty() {
+            return Ok(builder);
+        }
         Ok(builder.program(self.program()?))
     }
 
@@ -106,8 +109,11 @@ impl Context {
     /// The program to sell under.
     ///
     /// # Errors
-    /// It is not the id of a program.
+    /// The context names none, or it is not the id of a program.
     pub fn program(&self) -> Result<ProgramId, ContextError> {
+        if self.value.program.is_empty() {
+            return Err(self.invalid("`program` is not set, and no other program was named"));
+        }
         ProgramId::parse(&self.value.program)
             .map_err(|error| self.invalid(format!("`program`: {error}")))
     }

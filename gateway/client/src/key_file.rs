@@ -4,8 +4,8 @@
 //! used; no error message contains a key.
 
 use std::{
-    fs::{self, OpenOptions},
-    io::{self, Write as _},
+    fs::{self, File, OpenOptions},
+    io::{self, Read as _, Write as _},
     os::unix::fs::{MetadataExt as _, OpenOptionsExt as _},
     path::{Path, PathBuf},
 };
@@ -13,6 +13,9 @@ use std::{
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use thiserror::Error;
 use zeroize::Zeroizing;
+
+/// Largest key, certificate or context file, bytes. The bundle of all public authorities has a fifth of it.
+pub const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// Why a file cannot be used.
 #[derive(Debug, Error)]
@@ -47,12 +50,27 @@ impl FileError {
 /// Reads a public file.
 ///
 /// # Errors
-/// It cannot be read.
+/// It cannot be read, or is larger than [`FILE_BYTES_MAX`].
 pub fn read(path: &Path) -> Result<Vec<u8>, FileError> {
-    fs::read(path).map_err(|source| FileError::Read {
+    let failed = |source| FileError::Read {
         path: path.to_owned(),
         source,
-    })
+    };
+    let file = File::open(path).map_err(failed)?;
+    // A buffer that grows would leave a copy of a key in memory.
+    let length = file.metadata().map_err(failed)?.len().min(FILE_BYTES_MAX);
+    let mut bytes = Vec::with_capacity(length as usize + 1);
+    file.take(FILE_BYTES_MAX + 1)
+        .read_to_end(&mut bytes)
+        .map_err(failed)?;
+    if bytes.len() as u64 > FILE_BYTES_MAX {
+        let why = format!(
+            "it is larger than {} MiB: is this the right file?",
+            FILE_BYTES_MAX >> 20
+        );
+        return Err(FileError::invalid(path, why));
+    }
+    Ok(bytes)
 }
 
 /// Reads a secret file. Refuses one that other users can read or change. The group may read a file of root: that is how

@@ -10,6 +10,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use crate::limits::JOURNAL_BYTES_MAX;
+
 /// A file that grows at its end.
 pub trait JournalFile: Send {
     /// Everything, from the beginning.
@@ -101,9 +103,7 @@ impl DiskFile {
 
 impl JournalFile for DiskFile {
     fn read(&mut self) -> io::Result<Vec<u8>> {
-        let mut bytes = Vec::new();
-        File::open(&self.path)?.read_to_end(&mut bytes)?;
-        Ok(bytes)
+        read(&self.path)
     }
 
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
@@ -129,6 +129,21 @@ impl JournalFile for DiskFile {
         self.file = private().append(true).open(&self.path)?;
         Ok(())
     }
+}
+
+/// The bytes of a journal, for [`Slips::from_journal`](crate::Slips::from_journal). Takes no lock.
+///
+/// # Errors
+/// It cannot be read, or is larger than [`JOURNAL_BYTES_MAX`].
+pub fn read(path: &Path) -> io::Result<Vec<u8>> {
+    let file = File::open(path)?;
+    if file.metadata()?.len() > JOURNAL_BYTES_MAX {
+        let why = format!("it is larger than {} MiB", JOURNAL_BYTES_MAX >> 20);
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, why));
+    }
+    let mut bytes = Vec::new();
+    file.take(JOURNAL_BYTES_MAX).read_to_end(&mut bytes)?;
+    Ok(bytes)
 }
 
 fn private() -> OpenOptions {

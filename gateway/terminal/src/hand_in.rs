@@ -1,18 +1,24 @@
-//! Uploading slips until each is answered.
+//! Uploading slips until each is answered, and voiding those that the clerk has undone.
 //!
 //! Invariants: slips are uploaded as they were written; any order and any number of repetitions record each of them
 //! once; a slip that is not decided, or is rejected for a reason that may pass, blocks no other and is uploaded again.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
-use quorate_client::{ReadError, SignedSlip};
+use quorate_client::{Outage, ReadError, SignedSlip, WriteError};
 use quorate_link::Env;
-use quorate_proto::{ids::RequestId, v1::UploadSlipsResponse};
+use quorate_proto::{
+    ids::RequestId,
+    status::ErrorReason,
+    v1::{UploadSlipsResponse, VoidResponse},
+};
 
 use crate::{
     journal::{JournalError, SharedJournal},
     limits,
     online::Online,
+    slips::Entry,
+    undo::Undo,
 };
 
 /// The result of uploading slips.
@@ -20,68 +26,167 @@ use crate::{
 pub struct HandInReport {
     /// In the order in which they arrived.
     pub answers: Vec<UploadSlipsResponse>,
-    /// Slips that are still waiting.
+    /// Slips that are still waiting: to be recorded, or to be undone.
     pub waiting: usize,
-    /// Why some slips were not answered.
+    /// Why some slips or voids were not answered.
     pub stopped_by: Option<ReadError>,
     /// Why an outcome could not be stored; the slip will be uploaded again.
     pub not_stored: Option<JournalError>,
 }
 
-/// Uploads every waiting slip once. Calls `answered` for each answer.
+/// Uploads every waiting slip once, and then voids those that were undone. Calls `answered` for each answer to a slip.
+/// [`Slips::undo_state`](crate::Slips::undo_state) has the outcomes of the voids.
 pub async fn hand_in<O: Online>(
     online: &O,
     journal: &SharedJournal,
     env: &Env,
-    mut answered: impl FnMut() + Send,
+    answered: impl FnMut() + Send,
 ) -> HandInReport {
-    let open: Vec<_> = journal.lock().slips().open().cloned().collect();
-    let mut report = HandInReport::default();
-    for batch in open.chunks(limits::HAND_IN_BATCH) {
-        let HandInReport {
-            answers,
-            not_stored,
-            ..
-        } = &mut report;
-        let mut unanswered: BTreeSet<_> = batch.iter().map(SignedSlip::request_id).collect();
-        let mut receive = |request_id: RequestId, answer: UploadSlipsResponse| {
-            if !unanswered.remove(&request_id) {
-                return;
-            }
-            let settled = journal
-                .lock()
-                .settle(request_id, answer.clone(), env.unix_ms());
-            *not_stored = not_stored.take().or(settled.err());
-            answered();
-            answers.push(answer);
-        };
-        let uploaded = online.hand_in(batch, limits::HAND_IN_PATIENCE, &mut receive);
-        let uploaded = uploaded.await;
-        let mut journal = journal.lock();
-        match uploaded {
-            Ok(()) => journal.note_outage(None),
-            Err(error) => {
-                // One upload asks one gateway, so it can prolong an outage but not find one.
-                if journal.slips().outage_ms().is_some() {
-                    journal.note_outage(Some(env.unix_ms()));
+    let round = Round {
+        online,
+        journal,
+        env,
+        only: None,
+        patience: limits::HAND_IN_PATIENCE,
+    };
+    round.run(answered).await
+}
+
+/// One attempt at the waiting slips.
+pub(crate) struct Round<'a, O> {
+    pub(crate) online: &'a O,
+    pub(crate) journal: &'a SharedJournal,
+    pub(crate) env: &'a Env,
+    /// The slip of this sale, and no other.
+    pub(crate) only: Option<RequestId>,
+    /// For each answer.
+    pub(crate) patience: Duration,
+}
+
+impl<O: Online> Round<'_, O> {
+    pub(crate) async fn run(&self, answered: impl FnMut() + Send) -> HandInReport {
+        let mut report = HandInReport::default();
+        self.upload(&mut report, answered).await;
+        let has_voided = report.stopped_by.is_none() && self.void(&mut report).await;
+        let mut journal = self.journal.lock();
+        if let Some(key) = self.online.sealing_key()
+            && let Err(error) = journal.keep_key(key)
+        {
+            report.not_stored = Some(error);
+        }
+        if (has_voided || !report.answers.is_empty())
+            && let Err(error) = journal.sync()
+        {
+            report.not_stored = Some(error);
+        }
+        report.waiting = journal.slips().waiting();
+        report
+    }
+
+    fn includes(&self, slip: &SignedSlip) -> bool {
+        self.only.is_none_or(|only| only == slip.request_id())
+    }
+
+    async fn upload(&self, report: &mut HandInReport, mut answered: impl FnMut() + Send) {
+        let mut open: Vec<_> = self.journal.lock().slips().open().cloned().collect();
+        open.retain(|slip| self.includes(slip));
+        let (journal, env) = (self.journal, self.env);
+        for batch in open.chunks(limits::HAND_IN_BATCH) {
+            let HandInReport {
+                answers,
+                not_stored,
+                ..
+            } = &mut *report;
+            let mut unanswered: BTreeSet<_> = batch.iter().map(SignedSlip::request_id).collect();
+            let mut receive = |request_id: RequestId, answer: UploadSlipsResponse| {
+                if !unanswered.remove(&request_id) {
+                    return;
                 }
-                journal.failed(unanswered, &error.to_string());
-                report.stopped_by = Some(error);
-                break;
+                let settled = journal
+                    .lock()
+                    .settle(request_id, answer.clone(), env.unix_ms());
+                *not_stored = not_stored.take().or(settled.err());
+                answered();
+                answers.push(answer);
+            };
+            let uploaded = self.online.hand_in(batch, self.patience, &mut receive);
+            let uploaded = uploaded.await;
+            let mut journal = journal.lock();
+            match uploaded {
+                Ok(()) => journal.note_outage(None),
+                Err(error) => {
+                    // One upload asks one gateway, so it can prolong an outage but not find one.
+                    if journal.slips().outage_ms().is_some() {
+                        journal.note_outage(Some(env.unix_ms()));
+                    }
+                    journal.failed(unanswered, &error.to_string());
+                    report.stopped_by = Some(error);
+                    break;
+                }
             }
         }
     }
-    let mut journal = journal.lock();
-    if let Some(key) = online.sealing_key()
-        && let Err(error) = journal.keep_key(key)
-    {
-        report.not_stored = Some(error);
+
+    /// Sends the voids that are due. True if one was answered.
+    async fn void(&self, report: &mut HandInReport) -> bool {
+        let mut due = self.journal.lock().slips().due_voids();
+        due.retain(|(entry, _)| self.includes(&entry.slip));
+        let mut has_voided = false;
+        for (entry, undo) in due {
+            match self.answer_to(&entry, &undo).await {
+                Ok(answer) => {
+                    let sale = entry.slip.request_id();
+                    let stored = self.journal.lock().note_void(sale, undo.request_id, answer);
+                    report.not_stored = report.not_stored.take().or(stored.err());
+                    has_voided = true;
+                }
+                Err(error) => {
+                    let concerns_others = !matches!(error, WriteError::Rejected(_));
+                    report.stopped_by = Some(unanswered(error));
+                    if concerns_others {
+                        break;
+                    }
+                }
+            }
+        }
+        has_voided
     }
-    if !report.answers.is_empty()
-        && let Err(error) = journal.sync()
-    {
-        report.not_stored = Some(error);
+
+    /// A rejected slip is voided too: its online attempt may have been recorded.
+    async fn answer_to(&self, entry: &Entry, undo: &Undo) -> Result<VoidResponse, WriteError> {
+        if entry.names_another_sale() {
+            return Ok(undo.not_found());
+        }
+        let request = undo.request(&entry.slip);
+        let answer = self
+            .online
+            .void_slip(undo.request_id, request, self.patience);
+        match answer.await {
+            Err(WriteError::Rejected(rejection))
+                if !entry.is_accepted()
+                    && matches!(
+                        rejection.reason,
+                        Some(ErrorReason::InvalidCitizenId | ErrorReason::UnknownProgram)
+                    ) =>
+            {
+                Ok(undo.not_found())
+            }
+            answer => answer,
+        }
     }
-    report.waiting = journal.slips().waiting();
-    report
+}
+
+/// A void without an answer stays in the journal, so it does not matter whether it was carried out.
+fn unanswered(error: WriteError) -> ReadError {
+    match error {
+        WriteError::Rejected(rejection) => ReadError::Rejected(rejection),
+        WriteError::Session(error) => ReadError::Session(error),
+        WriteError::Unavailable(outage) => ReadError::Unavailable(outage),
+        WriteError::OutcomeUnknown { cause, .. } => ReadError::Unavailable(Outage {
+            reason: Some(ErrorReason::OutcomeUnknown),
+            message: cause,
+            attempts: 1,
+            retry_after: None,
+        }),
+    }
 }

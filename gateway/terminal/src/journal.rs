@@ -13,17 +13,20 @@ use std::{
 use quorate_client::SignedSlip;
 use quorate_link::SealingKey;
 use quorate_proto::{
-    ids::RequestId,
-    v1::{SlipOutcome, UploadSlipsResponse},
+    ids::{ProgramId, RequestId},
+    v1::{SlipOutcome, UploadSlipsResponse, VoidResponse},
 };
 
 use crate::{
     clock::KnownClock,
     file::JournalFile,
     frame::{frame, scan},
-    limits::COMPACT_ABOVE_BYTES,
+    limits::{COMPACT_ABOVE_BYTES, PROGRAMS_KEPT},
+    programs::KnownProgram,
     record::{Record, Settled},
+    rules::KnownRules,
     slips::Slips,
+    undo::{Undo, UndoError, UndoState},
 };
 
 /// Why the journal could not be read or written.
@@ -151,6 +154,37 @@ impl Journal {
         self.write(Record::Refused(request_id, refused), false)
     }
 
+    /// Stores durably that the slip of `sale` is to be undone, by a void with the id `request_id`. A slip that is undone
+    /// already stays as it is.
+    ///
+    /// # Errors
+    /// See [`UndoError`]: the slip is as it was.
+    pub fn undo(&mut self, sale: RequestId, request_id: RequestId) -> Result<(), UndoError> {
+        self.slips.find(sale).ok_or(UndoError::NoSlip)?;
+        if request_id == sale {
+            return Err(UndoError::SameRequestId);
+        }
+        if self.slips.undo_state(sale) == Some(UndoState::Undone) {
+            return Ok(());
+        }
+        let answer = None;
+        Ok(self.write(Record::Undo(sale, Undo { request_id, answer }), true)?)
+    }
+
+    /// Stores the answer to the void `request_id` of a slip's `sale`. Durable with the next [`Journal::sync`].
+    ///
+    /// # Errors
+    /// See [`JournalError`]: a void that waits will be sent once more, which changes nothing.
+    pub fn note_void(
+        &mut self,
+        sale: RequestId,
+        request_id: RequestId,
+        answer: VoidResponse,
+    ) -> Result<(), JournalError> {
+        let answer = Some(answer);
+        self.write(Record::Undo(sale, Undo { request_id, answer }), false)
+    }
+
     /// Notes why slips could not be uploaded.
     pub fn failed(&mut self, request_ids: impl IntoIterator<Item = RequestId>, why: &str) {
         for request_id in request_ids {
@@ -186,6 +220,29 @@ impl Journal {
             return Ok(());
         }
         self.write(Record::Key(key), true)
+    }
+
+    /// Stores the programs for the next outage. A gateway that names none changes nothing.
+    pub(crate) fn keep_programs(
+        &mut self,
+        mut programs: Vec<KnownProgram>,
+    ) -> Result<(), JournalError> {
+        programs.truncate(PROGRAMS_KEPT);
+        if programs.is_empty() || self.slips.programs() == programs {
+            return Ok(());
+        }
+        self.write(Record::Programs(programs), true)
+    }
+
+    /// Stores the rules of a program for the next outage.
+    pub(crate) fn keep_rules(
+        &mut self,
+        program: ProgramId,
+        rules: KnownRules,
+    ) -> Result<(), JournalError> {
+        self.write(Record::Rules(program, rules), false)?;
+        // A terminal that never writes a slip compacts its journal here.
+        self.sync()
     }
 
     /// Makes outcomes durable, and compacts the journal if it is long.

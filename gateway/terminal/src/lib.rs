@@ -2,7 +2,8 @@
 //!
 //! [`PointOfSale`] sells: online if a gateway answers, on paper if none does. [`Journal`] keeps the slips in a file of
 //! its own ([`file`]) and syncs each before the sale is reported. [`hand_in`] uploads them to a gateway, in any order,
-//! as often as necessary.
+//! as often as necessary. [`PointOfSale::undo`] undoes a slip, and [`PointOfSale::review`] applies the stored rule to a sale;
+//! neither needs a connection.
 //!
 //! Invariants: a sale has one request id, online and on paper, so that a sale whose online outcome is unknown is
 //! recorded once; a slip is on disk before the goods are handed over; a slip is kept until a gateway has returned its
@@ -44,8 +45,11 @@ pub mod limits;
 mod online;
 mod open;
 mod point_of_sale;
+mod programs;
 mod record;
+mod rules;
 mod slips;
+mod undo;
 
 pub use clock::KnownClock;
 pub use hand_in::{HandInReport, hand_in};
@@ -53,6 +57,9 @@ pub use journal::{Journal, JournalError, Recovery, SharedJournal};
 pub use online::Online;
 pub use open::SetupError;
 pub use point_of_sale::{PaperReceipt, PointOfSale, SellError, Sold};
+pub use programs::KnownProgram;
 pub use quorate_client as client;
 pub use record::Settled;
+pub use rules::{Objection, Review};
 pub use slips::{Entry, Slips};
+pub use undo::{Undo, UndoError, UndoState};

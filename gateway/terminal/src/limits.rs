@@ -28,6 +28,21 @@ pub const SETTLED_KEPT: usize = 100;
 /// Largest record of a journal, bytes: a slip has about 400. A longer length is damage.
 pub const RECORD_BYTES_MAX: usize = 16 << 10;
 
+/// Largest journal that is read, bytes: more than half a million waiting slips. A longer file is something else.
+pub const JOURNAL_BYTES_MAX: u64 = 256 << 20;
+
+/// The rules of one program that a journal keeps, bytes. Those of 14 days usually have about 2,000.
+pub const RULES_BYTES_MAX: usize = RECORD_BYTES_MAX - 64;
+
+/// Stored rules are read again after this long, milliseconds: an operator may have changed them.
+pub const RULES_FRESH_MS: i64 = 3_600_000;
+
+/// The most by which reading the rules delays the answer to an online sale.
+pub const RULES_PATIENCE: Duration = Duration::from_secs(1);
+
+/// Programs that a journal remembers: as many as fit into a record, at 66 bytes each.
+pub const PROGRAMS_KEPT: usize = (RECORD_BYTES_MAX - 1) / 66;
+
 /// A clock that differs from the ledger's by less is right, milliseconds: an answer can take several seconds.
 pub const CLOCK_TOLERANCE_MS: i64 = 10_000;
 

@@ -2,11 +2,17 @@
 
 use std::{future::Future, time::Duration};
 
-use quorate_client::{ReadError, SaleRequest, SignedSlip, Terminal, TerminalIdentity, WriteError};
+use quorate_client::{
+    RationClient, ReadError, Rejection, SaleRequest, SignedSlip, Terminal, TerminalIdentity,
+    WriteError,
+};
 use quorate_link::SealingKey;
 use quorate_proto::{
-    ids::RequestId,
-    v1::{RecordResponse, UploadSlipsResponse},
+    ids::{ProgramId, RequestId},
+    v1::{
+        GetRulesResponse, ProgramSummary, RecordResponse, UploadSlipsResponse, VoidRequest,
+        VoidResponse,
+    },
 };
 
 /// The connection to the gateways.
@@ -32,6 +38,40 @@ pub trait Online: Send + Sync {
         patience: Duration,
         answered: &mut (dyn FnMut(RequestId, UploadSlipsResponse) + Send),
     ) -> impl Future<Output = Result<(), ReadError>> + Send;
+
+    /// Voids the sale of a slip. `request` has the same `request_id`. The default refuses, so that undone slips wait.
+    fn void_slip(
+        &self,
+        request_id: RequestId,
+        request: VoidRequest,
+        time_limit: Duration,
+    ) -> impl Future<Output = Result<VoidResponse, WriteError>> + Send {
+        let _ = (request_id, request, time_limit);
+        std::future::ready(Err(WriteError::Rejected(Rejection {
+            reason: None,
+            message: "this connection does not implement `Online::void_slip`".to_owned(),
+            field: None,
+        })))
+    }
+
+    /// The programs, the default first. Logs in if necessary. The default knows none.
+    fn read_programs(
+        &self,
+        time_limit: Duration,
+    ) -> impl Future<Output = Result<Vec<ProgramSummary>, ReadError>> + Send {
+        let _ = time_limit;
+        std::future::ready(Ok(Vec::new()))
+    }
+
+    /// The rules of a program from today on. The default knows none.
+    fn read_rules(
+        &self,
+        program: ProgramId,
+        time_limit: Duration,
+    ) -> impl Future<Output = Result<GetRulesResponse, ReadError>> + Send {
+        let _ = (program, time_limit);
+        std::future::ready(Ok(GetRulesResponse::default()))
+    }
 }
 
 impl Online for Terminal {
@@ -59,5 +99,28 @@ impl Online for Terminal {
         answered: &mut (dyn FnMut(RequestId, UploadSlipsResponse) + Send),
     ) -> Result<(), ReadError> {
         Terminal::hand_in(self, slips, patience, answered).await
+    }
+
+    async fn void_slip(
+        &self,
+        request_id: RequestId,
+        request: VoidRequest,
+        time_limit: Duration,
+    ) -> Result<VoidResponse, WriteError> {
+        self.write(request_id, request, RationClient::void, time_limit)
+            .await
+    }
+
+    async fn read_programs(&self, time_limit: Duration) -> Result<Vec<ProgramSummary>, ReadError> {
+        self.log_in(time_limit).await.map_err(ReadError::Session)?;
+        Ok(self.programs())
+    }
+
+    async fn read_rules(
+        &self,
+        program: ProgramId,
+        time_limit: Duration,
+    ) -> Result<GetRulesResponse, ReadError> {
+        self.rules(program, time_limit).await
     }
 }

@@ -8,15 +8,27 @@
 
 use std::{sync::OnceLock, time::Duration};
 
-use quorate_client::{IdShapeError, PaperSale, SaleRequest, SessionError, SignedSlip, WriteError};
+use quorate_client::{
+    IdShapeError, PaperSale, ReadError, Rejection, SaleRequest, SessionError, SignedSlip,
+    WriteError,
+};
 use quorate_link::{Env, SealError, SealingKey};
-use quorate_proto::{ids::RequestId, status::ErrorReason, time::unix_ms, v1::RecordResponse};
+use quorate_proto::{
+    ids::{ProgramId, RequestId},
+    status::ErrorReason,
+    time::unix_ms,
+    v1::{GetRulesResponse, RecordResponse, RulePeriod, Verdict},
+};
 
 use crate::{
     clock::KnownClock,
+    hand_in::Round,
     journal::{JournalError, SharedJournal},
     limits,
     online::Online,
+    programs::KnownProgram,
+    rules::{KnownRules, Review},
+    undo::{UndoError, UndoState},
 };
 
 /// The result of selling.
@@ -120,6 +132,89 @@ impl<O: Online> PointOfSale<O> {
         })
     }
 
+    /// The cluster's default program, or, if no gateway answers within `patience`, the one that was the default when one last
+    /// did. `None`: none is known.
+    ///
+    /// # Errors
+    /// The gateways refuse this device.
+    pub async fn default_program(
+        &self,
+        patience: Duration,
+    ) -> Result<Option<ProgramId>, ReadError> {
+        if !self.is_offline() {
+            match self.keep_programs(self.patience_now(patience)).await {
+                Err(error @ ReadError::Session(SessionError::Rejected(_))) => return Err(error),
+                Err(ReadError::Session(SessionError::Unavailable(outage)))
+                    if outage.reason.is_none() =>
+                {
+                    self.journal.lock().note_outage(Some(self.env.unix_ms()));
+                }
+                _ => {}
+            }
+        }
+        Ok(self
+            .journal
+            .lock()
+            .slips()
+            .programs()
+            .first()
+            .map(|it| it.id))
+    }
+
+    /// Applies the stored rule to a sale, without a gateway. Show its objections to the clerk before a sale on paper.
+    #[must_use]
+    pub fn review(&self, sale: &SaleRequest) -> Review {
+        self.journal.lock().slips().review(sale, self.env.unix_ms())
+    }
+
+    /// Stores what an outage needs: the gateways' key, the programs, and the rules of `program`. [`PointOfSale::sell`] does
+    /// this after an online sale, once in [`limits::RULES_FRESH_MS`]; call it to be ready before the first.
+    ///
+    /// # Errors
+    /// See [`ReadError`]: what was stored before stays.
+    pub async fn prepare(&self, program: ProgramId, patience: Duration) -> Result<(), ReadError> {
+        self.keep_programs(patience).await?;
+        let answer = match self.online.read_rules(program, patience).await {
+            // A gateway of an earlier release. The stored rules may have been changed since.
+            Err(ReadError::Rejected(Rejection { reason: None, .. })) => GetRulesResponse::default(),
+            answer => answer?,
+        };
+        self.end_outage();
+        let rules = KnownRules::new(answer, self.env.unix_ms());
+        if let Err(error) = self.journal.lock().keep_rules(program, rules) {
+            tracing::warn!(%error, "cannot store the rules");
+        }
+        Ok(())
+    }
+
+    /// Undoes the slip of `sale`, by a void with the id `request_id`. The decision is on disk before any gateway is asked. If
+    /// none answers within `patience`, the next [`hand_in`](crate::hand_in) carries it out.
+    ///
+    /// # Errors
+    /// See [`UndoError`]: the slip is as it was.
+    pub async fn undo(
+        &self,
+        sale: RequestId,
+        request_id: RequestId,
+        patience: Duration,
+    ) -> Result<UndoState, UndoError> {
+        self.journal.lock().undo(sale, request_id)?;
+        if !self.is_offline() {
+            let round = Round {
+                online: &self.online,
+                journal: &self.journal,
+                env: &self.env,
+                only: Some(sale),
+                patience: self.patience_now(patience),
+            };
+            if let Some(error) = round.run(|| {}).await.stopped_by {
+                tracing::info!(%error, "the void waits for the next upload");
+            }
+        }
+        let state = self.journal.lock().slips().undo_state(sale);
+        state.ok_or(UndoError::NoSlip)
+    }
+
     /// Sells. `patience` bounds the wait for a gateway. Without one, the next sales do not wait.
     ///
     /// # Errors
@@ -130,20 +225,18 @@ impl<O: Online> PointOfSale<O> {
         sale: &SaleRequest,
         patience: Duration,
     ) -> Result<Sold, SellError> {
+        self.refuse_undone(request_id)?;
         if self.is_offline() {
             let cause = "no gateway answered a moment ago".to_owned();
             let receipt = self.sell_on_paper(request_id, sale, cause, false)?;
             return Ok(Sold::OnPaper(receipt));
         }
-        let outage_ms = self.journal.lock().slips().outage_ms();
-        let patience = match outage_ms {
-            Some(_) => patience.min(limits::ONLINE_PATIENCE_IN_OUTAGE),
-            None => patience,
-        };
+        let patience = self.patience_now(patience);
         let error = match self.online.record(request_id, sale, patience).await {
             Ok(recorded) => {
                 self.end_outage();
                 self.compare_clocks(&recorded);
+                self.renew_rules(sale.program, &recorded).await;
                 return Ok(Sold::Online(recorded));
             }
             Err(error) => error,
@@ -215,6 +308,7 @@ impl<O: Online> PointOfSale<O> {
         if let Some(revocation) = self.revocation.get() {
             return Err(SellError::Refused(revocation.clone()));
         }
+        self.refuse_undone(request_id)?;
         let mut journal = self.journal.lock();
         let slips = journal.slips();
         let clock = slips.clock();
@@ -249,6 +343,59 @@ impl<O: Online> PointOfSale<O> {
             maybe_recorded,
             waiting: journal.slips().waiting(),
         })
+    }
+
+    /// Less, if the last attempt found no gateway.
+    fn patience_now(&self, patience: Duration) -> Duration {
+        match self.journal.lock().slips().outage_ms() {
+            Some(_) => patience.min(limits::ONLINE_PATIENCE_IN_OUTAGE),
+            None => patience,
+        }
+    }
+
+    /// Goods that are handed over under the id of an undone slip would never count.
+    fn refuse_undone(&self, request_id: RequestId) -> Result<(), SellError> {
+        if self.journal.lock().slips().undo(request_id).is_none() {
+            return Ok(());
+        }
+        Err(SellError::Refused(WriteError::Rejected(Rejection {
+            reason: Some(ErrorReason::RequestIdConflict),
+            message: "the slip with this request id was undone".to_owned(),
+            field: None,
+        })))
+    }
+
+    async fn keep_programs(&self, patience: Duration) -> Result<(), ReadError> {
+        let programs = KnownProgram::all_of(&self.online.read_programs(patience).await?);
+        if let Err(error) = self.journal.lock().keep_programs(programs) {
+            tracing::warn!(%error, "cannot store the programs");
+        }
+        Ok(())
+    }
+
+    /// Reads the rules again if they are old, or if another rule than the stored one has decided a sale.
+    async fn renew_rules(&self, program: ProgramId, recorded: &RecordResponse) {
+        let verdict = recorded.verdict.as_ref();
+        let is_current = |rules: &KnownRules| {
+            let decided_at_ms = verdict.and_then(|it| unix_ms(it.decided_at.as_ref()?));
+            let stored = decided_at_ms.and_then(|at_ms| rules.period_at(at_ms));
+            let is_same = |(stored, verdict): (&RulePeriod, &Verdict)| {
+                stored.rule_version == verdict.rule_version
+            };
+            rules.is_fresh(self.env.unix_ms()) && stored.zip(verdict).is_none_or(is_same)
+        };
+        if self
+            .journal
+            .lock()
+            .slips()
+            .rules(program)
+            .is_some_and(is_current)
+        {
+            return;
+        }
+        if let Err(error) = self.prepare(program, limits::RULES_PATIENCE).await {
+            tracing::info!(%error, "the rules are read after the next sale");
+        }
     }
 
     /// Compares this machine's clock with the time of a decision, for the next outage. A slip that is dated last week would

@@ -8,9 +8,12 @@ mod format1;
 use prost::Message as _;
 use quorate_client::SignedSlip;
 use quorate_link::SealingKey;
-use quorate_proto::{ids::RequestId, v1::UploadSlipsResponse};
+use quorate_proto::{
+    ids::{ProgramId, RequestId},
+    v1::{GetRulesResponse, UploadSlipsResponse, VoidResponse},
+};
 
-use crate::clock::KnownClock;
+use crate::{clock::KnownClock, programs::KnownProgram, rules::KnownRules, undo::Undo};
 
 /// The outcome of a slip.
 #[derive(Clone, Debug, PartialEq)]
@@ -38,6 +41,12 @@ pub(crate) enum Record {
     Outage(Option<i64>),
     /// How wrong this machine's clock is.
     Clock(KnownClock),
+    /// The slip of this sale is to be undone, or the void was answered.
+    Undo(RequestId, Undo),
+    /// The programs from now on, the default first.
+    Programs(Vec<KnownProgram>),
+    /// The rules of this program from now on.
+    Rules(ProgramId, KnownRules),
 }
 
 const SLIP: u8 = 1;
@@ -47,6 +56,12 @@ const SEQUENCE: u8 = 4;
 const REFUSED: u8 = 5;
 const OUTAGE: u8 = 6;
 const CLOCK: u8 = 7;
+/// The request ids of the sale and of the void (16 bytes each), then the void's answer, if there is one.
+const UNDO: u8 = 8;
+/// A line for each program: its id, a space, and the id of its first product.
+const PROGRAMS: u8 = 9;
+/// When they were read (8 bytes, big-endian), the length of the program's id (1), that id, then the gateway's message.
+const RULES: u8 = 10;
 
 /// Longest detail of an answer that is kept, bytes.
 const DETAIL_BYTES_MAX: usize = 500;
@@ -64,6 +79,28 @@ impl Record {
             Self::Clock(clock) => {
                 let times = [clock.ahead_ms, clock.answered_at_ms].map(i64::to_be_bytes);
                 [&[CLOCK][..], times.as_flattened()].concat()
+            }
+            Self::Undo(sale, undo) => {
+                let ids = [sale.get(), undo.request_id.get()];
+                let answer = undo.answer.as_ref().map(VoidResponse::encode_to_vec);
+                [&[UNDO][..], ids.as_flattened(), &answer.unwrap_or_default()].concat()
+            }
+            Self::Programs(programs) => {
+                let line = |it: &KnownProgram| format!("{} {}\n", it.id, it.first_product);
+                let lines: String = programs.iter().map(line).collect();
+                [&[PROGRAMS][..], lines.as_bytes()].concat()
+            }
+            Self::Rules(program, rules) => {
+                let (id, at_ms) = (program.to_string(), rules.asked_at_ms.to_be_bytes());
+                let answer = rules.answer.encode_to_vec();
+                [
+                    &[RULES][..],
+                    &at_ms,
+                    &[id.len() as u8],
+                    id.as_bytes(),
+                    &answer,
+                ]
+                .concat()
             }
         }
     }
@@ -100,9 +137,46 @@ impl Record {
                     answered_at_ms: i64::from_be_bytes(answered_at_ms.try_into().ok()?),
                 })
             }
+            UNDO => undo(rest)?,
+            PROGRAMS => programs(rest)?,
+            RULES => rules(rest)?,
             _ => return None,
         })
     }
+}
+
+fn undo(bytes: &[u8]) -> Option<Record> {
+    let (sale, rest) = bytes.split_first_chunk()?;
+    let (void, answer) = rest.split_first_chunk()?;
+    let answer = match answer {
+        [] => None,
+        bytes => Some(
+            VoidResponse::decode(bytes)
+                .ok()
+                .filter(VoidResponse::is_decided)?,
+        ),
+    };
+    let request_id = RequestId::from_bytes(*void).ok()?;
+    let sale = RequestId::from_bytes(*sale).ok()?;
+    Some(Record::Undo(sale, Undo { request_id, answer }))
+}
+
+fn programs(bytes: &[u8]) -> Option<Record> {
+    let programs = str::from_utf8(bytes).ok()?.lines().map(|line| {
+        let (id, first_product) = line.split_once(' ')?;
+        KnownProgram::parse(id, first_product)
+    });
+    programs.collect::<Option<_>>().map(Record::Programs)
+}
+
+fn rules(bytes: &[u8]) -> Option<Record> {
+    let (asked_at_ms, rest) = bytes.split_first_chunk()?;
+    let (length, rest) = rest.split_first()?;
+    let (id, answer) = rest.split_at_checked(usize::from(*length))?;
+    let program = ProgramId::parse(str::from_utf8(id).ok()?).ok()?;
+    let answer = GetRulesResponse::decode(answer).ok()?;
+    let rules = KnownRules::new(answer, i64::from_be_bytes(*asked_at_ms));
+    Some(Record::Rules(program, rules))
 }
 
 impl Settled {
@@ -205,7 +279,7 @@ mod tests {
         let undecided = [&[SETTLED][..], &[0; 8]].concat();
         for body in [
             &b""[..],
-            b"\x09later",
+            b"\x7flater",
             b"\x01no slip",
             b"\x03short",
             b"\x04",

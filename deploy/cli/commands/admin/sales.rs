@@ -107,7 +107,7 @@ pub(super) async fn correct(args: CorrectArgs, context: &CliContext) -> Result<E
         .await?;
     let answer = answer.result.unwrap_or_default();
     context.output.print_message(&answer, |painter| {
-        show::void(&answer, &context.time_zone, painter)
+        show::void(&answer, Vec::new(), &context.time_zone, painter)
     })?;
     Ok(Exit::granted(answer.voided))
 }

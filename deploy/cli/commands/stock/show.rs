@@ -1,21 +1,30 @@
 //! A site's stock as text for clerks.
 
 use jiff::tz::TimeZone;
-use quorate_proto::v1::{
-    GetStockResponse, ProductStock, SetNoticeResponse, SiteSale, StockResponse,
+use quorate_proto::{
+    ids::ProgramId,
+    v1::{GetStockResponse, ProductStock, SetNoticeResponse, SiteSale, StockResponse},
 };
+use serde_json::{Value, json};
 
-use crate::ui::{
-    output::{Painter, Style, facts, table},
-    rows::{Column, Row, number, text},
-    show::{sale_kind, site_type},
-    time,
+use super::on_paper::{OnPaper, Waiting};
+use crate::{
+    commands::goods::Programs,
+    ui::{
+        json,
+        output::{Painter, Style, facts, table},
+        rows::{Column, Row, number, text},
+        show::{sale_kind, site_type},
+        time,
+    },
 };
 
 /// A change, and the stock after it.
 pub(super) fn changed(
     headline: &str,
     changed: &StockResponse,
+    program: Option<ProgramId>,
+    on_paper: &OnPaper,
     zone: &TimeZone,
     painter: Painter,
 ) -> String {
@@ -25,8 +34,15 @@ pub(super) fn changed(
         text.push_str(&painter.paint(Style::Faint, faint));
     }
     let request = facts([("request", changed.request_id.clone())]);
-    let products = products(changed.stock.as_slice(), zone);
-    format!("{text}\n{request}\n\n{products}")
+    let products = products(changed.stock.as_slice(), |_| program, zone);
+    let stock = changed.stock.clone().unwrap_or_default();
+    let waiting = waiting(
+        &stock.product,
+        stock.on_hand,
+        on_paper.of_product(&stock.product),
+        painter,
+    );
+    format!("{text}\n{request}\n\n{products}{waiting}")
 }
 
 /// A new notice.
@@ -43,7 +59,13 @@ pub(super) fn notice(set: &SetNoticeResponse, notice: &str, painter: Painter) ->
 }
 
 /// A site and its products.
-pub(super) fn site(site: &GetStockResponse, zone: &TimeZone, painter: Painter) -> String {
+pub(super) fn site(
+    site: &GetStockResponse,
+    programs: &Programs,
+    on_paper: &OnPaper,
+    zone: &TimeZone,
+    painter: Painter,
+) -> String {
     let mut text = painter.paint(Style::Strong, &site.site_name);
     text.push_str(&format!(
         " ({}, {})",
@@ -60,14 +82,54 @@ pub(super) fn site(site: &GetStockResponse, zone: &TimeZone, painter: Painter) -
     text.push_str("\n\n");
     text.push_str(&match site.products.is_empty() {
         true => "no goods yet: enter them with `quorate stock receive N`".to_owned(),
-        false => products(&site.products, zone),
+        false => products(&site.products, |product| programs.of_product(product), zone),
     });
+    for (product, slips) in &on_paper.0 {
+        let stock = site.products.iter().find(|it| it.product == *product);
+        let on_hand = stock.map_or(0, |it| it.on_hand);
+        text.push_str(&waiting(product, on_hand, *slips, painter));
+    }
     text
 }
 
-fn products(products: &[ProductStock], zone: &TimeZone) -> String {
+/// A product's stock as JSON, with its program and its waiting slips.
+pub(super) fn product_to_json(
+    stock: &ProductStock,
+    program: Option<ProgramId>,
+    on_paper: &OnPaper,
+) -> Value {
+    let waiting = on_paper.of_product(&stock.product);
+    let mut value = json::value(stock);
+    value["program"] = json!(program.map(|id| id.to_string()));
+    value["waiting_slips"] = json!(waiting.slips);
+    value["on_shelf"] = json!(stock.on_hand - waiting.units);
+    value
+}
+
+/// What waiting slips will change, after an empty line; nothing if there are none.
+fn waiting(product: &str, on_hand: i64, waiting: Waiting, painter: Painter) -> String {
+    let slips = match waiting.slips {
+        0 => return String::new(),
+        1 => "1 slip waits".to_owned(),
+        slips => format!("{slips} slips wait"),
+    };
+    let line = format!(
+        "{product}: {slips} on this terminal and will change the stock by {:+}, so the shelf should have {}",
+        -waiting.units,
+        on_hand - waiting.units
+    );
+    let advice = "If it has not, enter its number with `quorate stock count N`. Do not adjust for paper sales: they would be deducted twice.";
+    format!("\n\n{}\n{advice}", painter.paint(Style::Warning, &line))
+}
+
+fn products(
+    products: &[ProductStock],
+    program_of: impl Fn(&str) -> Option<ProgramId>,
+    zone: &TimeZone,
+) -> String {
     let rows = products.iter().map(|stock| {
         [
+            program_of(&stock.product).map_or_else(|| "-".to_owned(), |id| id.to_string()),
             stock.product.clone(),
             stock.on_hand.to_string(),
             stock.held.to_string(),
@@ -86,10 +148,10 @@ fn products(products: &[ProductStock], zone: &TimeZone) -> String {
         ]
     });
     let head = [
-        "product", "on hand", "held", "public", "received", "adjusted", "sold", "undone",
-        "goods in",
+        "program", "product", "on hand", "held", "public", "received", "adjusted", "sold",
+        "undone", "goods in",
     ];
-    table(head, &[1, 2, 3, 4, 5, 6, 7], rows)
+    table(head, &[2, 3, 4, 5, 6, 7, 8], rows)
 }
 
 impl Row for SiteSale {
@@ -101,10 +163,11 @@ impl Row for SiteSale {
         number("over by", 7),
         text("undone", 24),
         text("request", 36),
+        text("program", 12),
     ];
 
     fn csv_header() -> String {
-        "sold_at,quantity,product,kind,over_by,voided_at,request_id".to_owned()
+        "sold_at,quantity,product,kind,over_by,voided_at,request_id,program".to_owned()
     }
 
     fn cells(&self, zone: &TimeZone) -> Vec<String> {
@@ -119,6 +182,7 @@ impl Row for SiteSale {
             },
             time::short(self.voided_at, zone),
             self.request_id.clone(),
+            self.program.clone(),
         ]
     }
 
@@ -131,6 +195,7 @@ impl Row for SiteSale {
             self.over_by.to_string(),
             time::rfc3339(self.voided_at, zone),
             self.request_id.clone(),
+            self.program.clone(),
         ]
     }
 }
@@ -174,9 +239,13 @@ mod tests {
 RECEIVED: 250  (entered before; this is the stock as it is now)
   request  01010101-0101-0101-0101-010101010101
 
-PRODUCT  ON HAND  HELD  PUBLIC  RECEIVED  ADJUSTED  SOLD  UNDONE  GOODS IN
-kf-mask      238    40     198       250        -2    10       0  Wed 11 Mar 2020 08:40:00";
-        assert_eq!(changed("RECEIVED: 250", &answer, &zone, plain()), expected);
+PROGRAM  PRODUCT  ON HAND  HELD  PUBLIC  RECEIVED  ADJUSTED  SOLD  UNDONE  GOODS IN
+mask     kf-mask      238    40     198       250        -2    10       0  Wed 11 Mar 2020 08:40:00";
+        let (program, none) = ("mask".parse().ok(), OnPaper::default());
+        assert_eq!(
+            changed("RECEIVED: 250", &answer, program, &none, &zone, plain()),
+            expected
+        );
     }
 
     #[test]
@@ -194,7 +263,8 @@ kf-mask      238    40     198       250        -2    10       0  Wed 11 Mar 202
             products: vec![stopped],
             ..GetStockResponse::default()
         };
-        let text = site(&stock, &TimeZone::UTC, plain());
+        let (programs, none) = (Programs::default(), OnPaper::default());
+        let text = site(&stock, &programs, &none, &TimeZone::UTC, plain());
         assert!(
             text.starts_with("보승약국 (11841176, pharmacy)\nSUSPENDED: "),
             "{text}"
@@ -204,7 +274,7 @@ kf-mask      238    40     198       250        -2    10       0  Wed 11 Mar 202
             "{text}"
         );
         stock.products.clear();
-        let text = site(&stock, &TimeZone::UTC, plain());
+        let text = site(&stock, &programs, &none, &TimeZone::UTC, plain());
         assert!(text.contains("quorate stock receive"), "{text}");
     }
 }

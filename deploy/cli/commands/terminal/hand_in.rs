@@ -2,23 +2,25 @@
 
 use std::{
     collections::BTreeMap,
-    fs,
+    fs::File,
+    io::Read as _,
     path::{Path, PathBuf},
 };
 
 use clap::Args;
 use prost::Message as _;
-use quorate_client::SignedSlip;
+use quorate_client::{SignedSlip, Terminal};
 use quorate_proto::v1::{HandInSlipsRequest, SlipOutcome, UploadSlipsResponse};
-use quorate_terminal::HandInReport;
+use quorate_terminal::{Entry, HandInReport, PointOfSale, UndoState};
 use serde_json::json;
 
 use super::{
     open, sell,
     slips::{self, WrittenIn},
-    upload,
+    undo, upload,
 };
 use crate::{
+    commands::goods,
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
@@ -28,26 +30,39 @@ use crate::{
     },
 };
 
+/// Largest file of saved slips, bytes. A slip has about 600, and a terminal may write 1,000 a day for 35 days.
+const SAVED_BYTES_MAX: u64 = 32 << 20;
+
+/// A slip that was undone before this upload, and how far that has come.
+type Undone = (Entry, UndoState);
+
 #[derive(Args, Debug)]
 pub(crate) struct HandInArgs {
-    /// Upload the slips that a till of this site has saved, instead of this terminal's own
+    /// Upload the slips that a till of this site has saved, instead of this terminal's own; at most 32 MiB
     #[arg(long, value_name = "FILE")]
     file: Option<PathBuf>,
 }
 
 pub(super) async fn run(args: HandInArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let report = match args.file {
-        Some(path) => saved(&path, context).await?,
+    let (report, undone) = match args.file {
+        Some(path) => (saved(&path, context).await?, Vec::new()),
         None => own(context).await?,
     };
+    let undone_to_json = |(entry, state): &Undone| {
+        let mut value = undo::to_json(*state);
+        value["sequence"] = json!(entry.slip.message().sequence);
+        value["request_id"] = json!(entry.slip.message().request_id);
+        value
+    };
     let value = json!({
+        "undone": undone.iter().map(undone_to_json).collect::<Vec<_>>(),
         "slips": report.answers.iter().map(json::value).collect::<Vec<_>>(),
         "waiting": report.waiting,
         "stopped_by": report.stopped_by.as_ref().map(ToString::to_string),
     });
     context
         .output
-        .print(&value, |painter| in_words(&report, painter))?;
+        .print(&value, |painter| in_words(&report, &undone, painter))?;
     if let Some(error) = report.not_stored {
         return Err(Failure::unexpected(error.to_string())
             .next("the slips are recorded; uploading them again changes nothing"));
@@ -55,7 +70,7 @@ pub(super) async fn run(args: HandInArgs, context: &CliContext) -> Result<Exit, 
     if let Some(error) = report.stopped_by {
         let failure = Failure::from(error);
         let waiting = sell::slips(report.waiting);
-        let what = format!("{waiting} not uploaded yet: {}", failure.what);
+        let what = format!("{waiting} not handed in yet: {}", failure.what);
         let first = failure
             .next
             .as_ref()
@@ -63,13 +78,36 @@ pub(super) async fn run(args: HandInArgs, context: &CliContext) -> Result<Exit, 
         let next = format!("{first}hand in again; no slip is lost");
         return Err(Failure { what, ..failure }.next(next));
     }
-    Ok(exit(report.answers.iter()))
+    let is_refused = |(_, state): &Undone| matches!(state, UndoState::Refused(_));
+    Ok(match exit(counting(&report, &undone)) {
+        Exit::Ok if undone.iter().any(is_refused) => Exit::Denied,
+        exit => exit,
+    })
+}
+
+/// The answers to the slips that did not end as undone.
+fn counting<'a>(
+    report: &'a HandInReport,
+    undone: &'a [Undone],
+) -> impl Iterator<Item = &'a UploadSlipsResponse> + Clone {
+    report.answers.iter().filter(|answer| {
+        let is_it = |(entry, state): &Undone| {
+            *state == UndoState::Undone && entry.slip.message().request_id == answer.request_id
+        };
+        !undone.iter().any(is_it)
+    })
 }
 
 /// Uploads the slips in this terminal's journal.
-async fn own(context: &CliContext) -> Result<HandInReport, Failure> {
+async fn own(context: &CliContext) -> Result<(HandInReport, Vec<Undone>), Failure> {
     let terminal = open::point_of_sale(context)?;
-    let waiting = terminal.journal().lock().slips().waiting();
+    let (waiting, to_undo) = {
+        let journal = terminal.journal().lock();
+        let slips = journal.slips();
+        let sales = slips.entries().iter().map(|entry| entry.slip.request_id());
+        let to_undo = sales.filter(|sale| slips.undo_state(*sale) == Some(UndoState::Waiting));
+        (slips.open().count(), to_undo.collect::<Vec<_>>())
+    };
     let bar = progress::counter("slips", waiting as u64, context.output);
     let report = quorate_terminal::hand_in(
         terminal.online(),
@@ -79,7 +117,27 @@ async fn own(context: &CliContext) -> Result<HandInReport, Failure> {
     )
     .await;
     bar.finish_and_clear();
-    Ok(report)
+    if report.stopped_by.is_none()
+        && let Err(failure) = prepare(&terminal, context).await
+    {
+        tracing::warn!(error = failure.what, "the stored rules were not renewed");
+    }
+    let journal = terminal.journal().lock();
+    let slips = journal.slips();
+    let undone = to_undo.into_iter();
+    let undone = undone.filter_map(|sale| slips.find(sale).cloned().zip(slips.undo_state(sale)));
+    Ok((report, undone.collect()))
+}
+
+/// Stores the rules of the terminal's program for the next outage.
+async fn prepare(terminal: &PointOfSale<Terminal>, context: &CliContext) -> Result<(), Failure> {
+    let patience = sell::patience(context);
+    let program = match goods::configured(None, context)? {
+        Some(program) => Some(program),
+        None => terminal.default_program(patience).await?,
+    };
+    let program = program.ok_or_else(goods::no_default)?;
+    Ok(terminal.prepare(program, patience).await?)
 }
 
 /// Uploads the slips in a file. The till that has saved them can still upload them, too: each counts once.
@@ -103,8 +161,15 @@ async fn saved(path: &Path, context: &CliContext) -> Result<HandInReport, Failur
 
 /// The file is a `HandInSlipsRequest` in JSON, with any number of slips.
 fn read(path: &Path) -> Result<Vec<SignedSlip>, String> {
-    let text = fs::read(path).map_err(|error| error.to_string())?;
-    let value = serde_json::from_slice(&text).map_err(|error| error.to_string())?;
+    let mut text = Vec::new();
+    let read =
+        File::open(path).and_then(|file| file.take(SAVED_BYTES_MAX + 1).read_to_end(&mut text));
+    if read.map_err(|error| error.to_string())? as u64 > SAVED_BYTES_MAX {
+        return Err(format!("it is larger than {} MiB", SAVED_BYTES_MAX >> 20));
+    }
+    // An editor may have added a byte order mark.
+    let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text);
+    let value = serde_json::from_slice(text).map_err(|error| error.to_string())?;
     let file: HandInSlipsRequest = json::message(value)?;
     let slips = file.slips.iter();
     let slips = slips.map(|slip| SignedSlip::from_bytes(&slip.encode_to_vec()));
@@ -130,11 +195,11 @@ pub(super) fn is_undecided(answer: &UploadSlipsResponse) -> bool {
     !answer.is_final() && answer.outcome() != SlipOutcome::Rejected
 }
 
-fn in_words(report: &HandInReport, painter: Painter) -> String {
-    if report.answers.is_empty() && report.waiting == 0 {
+fn in_words(report: &HandInReport, undone: &[Undone], painter: Painter) -> String {
+    if report.answers.is_empty() && undone.is_empty() && report.waiting == 0 {
         return "no slips are waiting".to_owned();
     }
-    let mut answers: Vec<_> = report.answers.iter().collect();
+    let mut answers: Vec<_> = counting(report, undone).collect();
     answers.sort_by_key(|answer| answer.sequence);
     let rows = answers.iter().map(|answer| {
         [
@@ -143,11 +208,28 @@ fn in_words(report: &HandInReport, painter: Painter) -> String {
             slips::outcome(answer, WrittenIn::Journal),
         ]
     });
-    let text = table(["slip", "request", "outcome"], &[0], rows);
-    format!(
-        "{}\n\n{text}",
-        summary(answers.into_iter(), report.waiting, painter)
-    )
+    let undone_rows = undone.iter().map(|(entry, state)| {
+        let slip = entry.slip.message();
+        [
+            slip.sequence.to_string(),
+            slip.request_id.clone(),
+            undo::in_words(*state, entry),
+        ]
+    });
+    let text = table(
+        ["slip", "request", "outcome"],
+        &[0],
+        rows.chain(undone_rows),
+    );
+    let mut summary = summary(answers.into_iter(), report.waiting, painter);
+    let done = undone
+        .iter()
+        .filter(|(_, state)| *state == UndoState::Undone)
+        .count();
+    if !undone.is_empty() {
+        summary += &format!("; {done} of {} undone", undone.len());
+    }
+    format!("{summary}\n\n{text}")
 }
 
 /// Counts the outcomes in one line. `waiting` includes the rejected slips that can still be recorded.
@@ -185,6 +267,8 @@ pub(super) fn summary<'a>(
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
+    use std::fs;
+
     use quorate_proto::v1::SlipRejection;
 
     use super::*;
@@ -206,7 +290,7 @@ mod tests {
             stopped_by: None,
             not_stored: None,
         };
-        let text = in_words(&report, Output::new(Format::Json, true).painter());
+        let text = in_words(&report, &[], Output::new(Format::Json, true).painter());
         assert!(text.contains(" 1 rejected, 1 waiting"), "{text}");
     }
 
@@ -225,6 +309,11 @@ mod tests {
         assert_eq!((slip.sequence, slip.quantity), (1, 2));
         assert_eq!(slip.sold_at.unwrap().nanos, 743_000_000);
         assert_eq!(slip.sealed_citizen[..], [0xfb, 0x98, 0xa6]);
+
+        fs::write(&path, format!("\u{feff}{text}")).unwrap();
+        assert_eq!(read(&path).unwrap(), slips);
+        File::create(&path).unwrap().set_len(5 << 30).unwrap();
+        assert_eq!(read(&path).unwrap_err(), "it is larger than 32 MiB");
 
         for wrong in ["", "{}x", r#"{"slips":[{}]}"#, r#"{"sales":[]}"#] {
             fs::write(&path, wrong).unwrap();

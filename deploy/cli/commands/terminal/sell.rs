@@ -1,18 +1,24 @@
 //! `quorate terminal sell`: sells online if a gateway answers, on paper if none does.
 
+use std::time::Duration;
+
 use clap::Args;
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
-use quorate_proto::{status::ErrorReason, time::timestamp};
-use quorate_terminal::{PaperReceipt, SellError, Sold, limits};
+use quorate_proto::{ids::ProgramId, status::ErrorReason, time::timestamp};
+use quorate_terminal::{PaperReceipt, Review, SellError, Sold, limits};
 use serde_json::{Value, json};
 
 use super::open;
 use crate::{
-    commands::args::{NewRequest, SaleArgs},
+    commands::{
+        args::{NewRequest, SaleArgs},
+        goods::{self, Goods},
+        sale,
+        ticket::TicketArg,
+    },
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
-        json,
         output::{Painter, Style, facts},
         show, time,
     },
@@ -24,6 +30,9 @@ pub(crate) struct SellArgs {
     sale: SaleArgs,
 
     #[command(flatten)]
+    ticket: TicketArg,
+
+    #[command(flatten)]
     request: NewRequest,
 
     /// Write a slip without asking a gateway
@@ -32,36 +41,73 @@ pub(crate) struct SellArgs {
 }
 
 pub(super) async fn run(args: SellArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let sale = args.sale.read(context)?;
+    let program = match goods::configured(args.sale.program, context)? {
+        Some(program) => program,
+        None => default_program(args.on_paper, context).await?,
+    };
+    // The journal is not locked while the clerk types.
+    let sale = args.sale.read_to_sell(program, context)?;
     let request_id = args.request.id(&context.env);
+    let ticket = args.ticket.of(request_id, &sale);
     let terminal = open::point_of_sale(context)?;
-    let patience = context.time_limit.min(limits::ONLINE_PATIENCE);
     let sold = match args.on_paper {
-        false => terminal.sell(request_id, &sale, patience).await?,
+        false => terminal.sell(request_id, &sale, patience(context)).await?,
         true => {
             let cause = "--on-paper was given".to_owned();
             Sold::OnPaper(terminal.sell_on_paper(request_id, &sale, cause, false)?)
         }
     };
-    match sold {
+    let receipt = match sold {
+        Sold::OnPaper(receipt) => receipt,
         Sold::Online(answer) => {
-            let mut value = json::value(&answer);
-            value["paper"] = Value::Bool(false);
-            context.output.print(&value, |painter| {
-                show::sale(&answer, sale.quantity, &context.time_zone, painter)
-            })?;
-            Ok(Exit::granted(answer.is_granted()))
+            let more = json!({ "paper": false });
+            return sale::sold_online(&answer, &sale, ticket, more, terminal.online(), context)
+                .await;
         }
-        Sold::OnPaper(receipt) => {
-            context.output.print(&to_json(&receipt), |painter| {
-                in_words(&receipt, sale.quantity, &context.time_zone, painter)
-            })?;
-            Ok(Exit::Ok)
-        }
+    };
+    let review = terminal.review(&sale);
+    let goods = Goods::of_sale(&sale, terminal.journal().lock().slips().programs());
+    let (mut value, mut details) = (goods.added_to(to_json(&receipt, &review)), goods.facts());
+    if let Some(ticket) = ticket {
+        value["ticket_used"] = json!(false);
+        details.push(("ticket", ticket.advice(goods)));
     }
+    context.output.print(&value, |painter| {
+        in_words(
+            &receipt,
+            sale.quantity,
+            &review,
+            details,
+            &context.time_zone,
+            painter,
+        )
+    })?;
+    Ok(Exit::Ok)
 }
 
-fn to_json(receipt: &PaperReceipt) -> Value {
+/// How long a customer waits for a gateway.
+pub(super) fn patience(context: &CliContext) -> Duration {
+    context.time_limit.min(limits::ONLINE_PATIENCE)
+}
+
+/// The cluster's default program, or the one that the journal remembers.
+async fn default_program(is_on_paper: bool, context: &CliContext) -> Result<ProgramId, Failure> {
+    let terminal = open::point_of_sale(context)?;
+    let default = if is_on_paper {
+        terminal
+            .journal()
+            .lock()
+            .slips()
+            .programs()
+            .first()
+            .map(|it| it.id)
+    } else {
+        terminal.default_program(patience(context)).await?
+    };
+    default.ok_or_else(goods::no_default)
+}
+
+fn to_json(receipt: &PaperReceipt, review: &Review) -> Value {
     let sold_at = Timestamp::from_millisecond(receipt.sold_at_ms);
     json!({
         "paper": true,
@@ -73,12 +119,26 @@ fn to_json(receipt: &PaperReceipt) -> Value {
         "clock_ahead_ms": receipt.clock_ahead_ms,
         "is_time_wrong": receipt.is_time_wrong,
         "waiting": receipt.waiting,
+        "is_rule_known": review.is_rule_known,
+        "objections": review.objections.iter().map(|it| it.name()).collect::<Vec<_>>(),
     })
 }
 
-fn in_words(receipt: &PaperReceipt, quantity: u32, zone: &TimeZone, painter: Painter) -> String {
-    let headline = format!("SOLD ON PAPER: {}, written down", show::units(quantity));
-    let mut details = vec![
+fn in_words(
+    receipt: &PaperReceipt,
+    quantity: u32,
+    review: &Review,
+    mut details: Vec<(&str, String)>,
+    zone: &TimeZone,
+    painter: Painter,
+) -> String {
+    let mut headline = format!("SOLD ON PAPER: {}, written down", show::units(quantity));
+    headline = painter.paint(Style::Warning, &headline);
+    for objection in &review.objections {
+        let line = format!("CHECK BEFORE YOU HAND OVER THE GOODS: {objection}");
+        headline += &format!("\n{}", painter.paint(Style::Bad, &line));
+    }
+    details.extend([
         ("slip", receipt.sequence.to_string()),
         ("request", receipt.request_id.to_string()),
         ("sold", time::short(timestamp(receipt.sold_at_ms), zone)),
@@ -87,7 +147,17 @@ fn in_words(receipt: &PaperReceipt, quantity: u32, zone: &TimeZone, painter: Pai
             "waiting",
             format!("{} to be uploaded", slips(receipt.waiting)),
         ),
-    ];
+        (
+            "to undo it",
+            format!("quorate void --sale {}", receipt.request_id),
+        ),
+    ]);
+    if !review.is_rule_known {
+        details.push((
+            "rule",
+            "not known here, so the sale was not checked against it".to_owned(),
+        ));
+    }
     if receipt.is_time_wrong {
         let note = format!(
             "WRONG TIME: this machine's clock was set back; correct the slip with `quorate terminal correct-time {} TIME`",
@@ -112,8 +182,7 @@ fn in_words(receipt: &PaperReceipt, quantity: u32, zone: &TimeZone, painter: Pai
         details.push(("note", note.to_owned()));
     }
     format!(
-        "{}\n{}\n\nupload it with `quorate terminal hand-in`",
-        painter.paint(Style::Warning, &headline),
+        "{headline}\n{}\n\nupload it with `quorate terminal hand-in`",
         facts(details)
     )
 }
@@ -166,7 +235,13 @@ mod tests {
         };
         let zone = TimeZone::get("Asia/Seoul").unwrap();
         let painter = Output::new(Format::Json, true).painter();
-        let text = in_words(&receipt, 2, &zone, painter);
+        let mut review = Review::default();
+        review
+            .objections
+            .push(quorate_terminal::Objection::NotTheirDay);
+        let text = in_words(&receipt, 2, &review, Vec::new(), &zone, painter);
+        assert!(text.contains("THE GOODS: not this person's day"), "{text}");
+        assert!(text.contains("quorate void --sale 01010101-"), "{text}");
         assert!(
             text.starts_with("SOLD ON PAPER: 2 units, written down"),
             "{text}"
@@ -175,7 +250,10 @@ mod tests {
         assert!(text.contains("2 slips to be uploaded"), "{text}");
         assert!(text.contains("it counts once"), "{text}");
         assert!(text.contains("clock was 72h behind"), "{text}");
-        assert_eq!(to_json(&receipt)["paper"], true);
-        assert_eq!(to_json(&receipt)["sold_at"], "2020-03-11T00:25:00Z");
+        assert_eq!(to_json(&receipt, &review)["paper"], true);
+        assert_eq!(
+            to_json(&receipt, &review)["sold_at"],
+            "2020-03-11T00:25:00Z"
+        );
     }
 }

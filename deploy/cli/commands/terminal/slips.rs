@@ -2,11 +2,12 @@
 
 use jiff::tz::TimeZone;
 use quorate_proto::v1::{DenialReason, SlipOutcome, SlipRejection, UploadSlipsResponse};
-use quorate_terminal::Entry;
+use quorate_terminal::{Entry, Slips};
 use serde_json::{Value, json};
 
-use super::{open, sell};
+use super::{open, sell, undo};
 use crate::{
+    commands::goods::Goods,
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
@@ -22,30 +23,27 @@ pub(super) fn run(context: &CliContext) -> Result<Exit, Failure> {
     let slips = journal.slips();
     let value = json!({
         "waiting": slips.waiting(),
-        "slips": slips.entries().iter().map(to_json).collect::<Vec<_>>(),
+        "slips": slips.entries().iter().map(|entry| to_json(entry, slips)).collect::<Vec<_>>(),
     });
     context.output.print(&value, |painter| {
-        in_words(
-            slips.entries(),
-            slips.waiting(),
-            &context.time_zone,
-            painter,
-        )
+        in_words(slips, &context.time_zone, painter)
     })?;
     Ok(Exit::Ok)
 }
 
-fn to_json(entry: &Entry) -> Value {
+fn to_json(entry: &Entry, slips: &Slips) -> Value {
     let settled = entry.settled.as_ref();
     json!({
         "slip": json::value(entry.slip.message()),
         "answer": settled.map(|settled| json::value(&settled.answer)),
         "refused": entry.refused.as_ref().map(|refused| json::value(&refused.answer)),
         "last_error": entry.last_error,
+        "undo": slips.undo_state(entry.slip.request_id()).map(undo::to_json),
     })
 }
 
-fn in_words(entries: &[Entry], waiting: usize, zone: &TimeZone, painter: Painter) -> String {
+fn in_words(slips: &Slips, zone: &TimeZone, painter: Painter) -> String {
+    let entries = slips.entries();
     if entries.is_empty() {
         return "no slips".to_owned();
     }
@@ -54,21 +52,26 @@ fn in_words(entries: &[Entry], waiting: usize, zone: &TimeZone, painter: Painter
             (Some(known), _) | (None, Some(known)) => outcome(&known.answer, WrittenIn::Journal),
             (None, None) => "not uploaded yet".to_owned(),
         };
+        let undone = slips.undo_state(entry.slip.request_id());
         let slip = entry.slip.message();
         [
             slip.sequence.to_string(),
             time::short(slip.sold_at, zone),
             slip.program.clone(),
+            Goods::of_slip(slip, slips.programs()).product_text(),
             slip.quantity.to_string(),
-            outcome,
+            slip.request_id.clone(),
+            undone.map_or(outcome, |state| undo::in_words(state, entry)),
         ]
     });
-    let head = ["slip", "sold", "program", "units", "outcome"];
-    let text = table(head, &[0, 3], rows);
-    match waiting {
+    let head = [
+        "slip", "sold", "program", "product", "units", "request", "outcome",
+    ];
+    let text = table(head, &[0, 4], rows);
+    match slips.waiting() {
         0 => text,
         waiting => {
-            let line = format!("{} not recorded yet", sell::slips(waiting));
+            let line = format!("{} to be handed in", sell::slips(waiting));
             format!("{text}\n\n{}", painter.paint(Style::Warning, &line))
         }
     }

@@ -19,7 +19,9 @@ pub struct ContextFile {
     pub public: Vec<String>,
     /// The authority of the gateways' certificates, as PEM.
     pub ca: PathBuf,
-    /// The program of commands that name none.
+    /// The program of commands that name none. Without it, `check`, `sell`, `void`, `history`, `stock` and `terminal` use the
+    /// cluster's default program.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub program: String,
     /// The time zone of the program, in which times are shown.
     pub time_zone: String,

@@ -1,20 +1,24 @@
 //! A gateway that fails on demand, with a ledger behind it, and a disk that loses power.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io,
     sync::{Arc, Mutex},
     time::Duration,
 };
 
 use quorate_client::{
-    DeviceKey, NationalId, Outage, ReadError, SaleRequest, SignedSlip, TerminalIdentity, WriteError,
+    DeviceKey, NationalId, Outage, ReadError, SaleRequest, SessionError, SignedSlip,
+    TerminalIdentity, WriteError,
 };
 use quorate_link::{Env, SealingKey, SealingSecret};
 use quorate_proto::{
     ids::{DeviceId, ProgramId, RequestId, SiteCode},
     time::timestamp,
-    v1::{Decision, RecordResponse, SlipOutcome, SlipRejection, UploadSlipsResponse, Verdict},
+    v1::{
+        Decision, GetRulesResponse, ProgramSummary, RecordResponse, RulePeriod, SlipOutcome,
+        SlipRejection, UploadSlipsResponse, Verdict, VoidRefusal, VoidRequest, VoidResponse,
+    },
 };
 use quorate_terminal::{Online, file::JournalFile};
 
@@ -39,6 +43,17 @@ pub(crate) fn identity() -> TerminalIdentity {
 
 pub(crate) fn sealing_key() -> SealingKey {
     SealingSecret::from_bytes(&[6; 32]).public().clone()
+}
+
+/// A rule that is in force from 2020 to 2100.
+pub(crate) fn two_a_week() -> RulePeriod {
+    RulePeriod {
+        start: Some(timestamp(1_577_836_800_000)),
+        end: Some(timestamp(4_102_444_800_000)),
+        limit: 2,
+        largest_sale: 2,
+        ..RulePeriod::default()
+    }
 }
 
 /// What happens to a call.
@@ -70,6 +85,11 @@ pub(crate) struct Ledger {
     pub(crate) patience: Arc<Mutex<Vec<Duration>>>,
     /// The time of its decisions, Unix milliseconds.
     pub(crate) now_ms: Option<i64>,
+    pub(crate) voided: Arc<Mutex<BTreeSet<RequestId>>>,
+    /// Any but `Unspecified` refuses voids.
+    pub(crate) refusal: Arc<Mutex<VoidRefusal>>,
+    pub(crate) loses_voids: Arc<Mutex<bool>>,
+    pub(crate) periods: Vec<RulePeriod>,
 }
 
 impl Ledger {
@@ -83,7 +103,17 @@ impl Ledger {
             rejection: Arc::new(Mutex::new(SlipRejection::Unspecified)),
             patience: Arc::default(),
             now_ms: None,
+            voided: Arc::default(),
+            refusal: Arc::default(),
+            loses_voids: Arc::default(),
+            periods: vec![two_a_week()],
         }
+    }
+
+    /// Whether the sale is recorded and not undone.
+    pub(crate) fn counts(&self, sale: RequestId) -> bool {
+        self.recorded.lock().unwrap().contains_key(&sale)
+            && !self.voided.lock().unwrap().contains(&sale)
     }
 
     pub(crate) fn set(&self, network: NetworkConditions) {
@@ -193,6 +223,50 @@ impl Online for Ledger {
             answered(slip.request_id(), answer);
         }
         Ok(())
+    }
+
+    async fn void_slip(
+        &self,
+        request_id: RequestId,
+        request: VoidRequest,
+        _: Duration,
+    ) -> Result<VoidResponse, WriteError> {
+        if *self.network.lock().unwrap() != NetworkConditions::Fine
+            || *self.loses_voids.lock().unwrap()
+        {
+            return Err(WriteError::Unavailable(outage()));
+        }
+        let sale = RequestId::parse(&request.sale_request_id).unwrap();
+        let mut refusal = *self.refusal.lock().unwrap();
+        if !self.recorded.lock().unwrap().contains_key(&sale) {
+            refusal = VoidRefusal::SaleNotFound;
+        } else if refusal == VoidRefusal::Unspecified && !self.voided.lock().unwrap().insert(sale) {
+            refusal = VoidRefusal::AlreadyVoided;
+        }
+        Ok(VoidResponse {
+            request_id: request_id.to_string(),
+            voided: refusal == VoidRefusal::Unspecified,
+            refusal: refusal.into(),
+            ..VoidResponse::default()
+        })
+    }
+
+    async fn read_programs(&self, _: Duration) -> Result<Vec<ProgramSummary>, ReadError> {
+        if *self.network.lock().unwrap() == NetworkConditions::Down {
+            return Err(ReadError::Session(SessionError::Unavailable(outage())));
+        }
+        let summary = |id: &str| ProgramSummary {
+            id: id.to_owned(),
+            ..ProgramSummary::default()
+        };
+        Ok(vec![summary("mask"), summary("fuel")])
+    }
+
+    async fn read_rules(&self, _: ProgramId, _: Duration) -> Result<GetRulesResponse, ReadError> {
+        Ok(GetRulesResponse {
+            periods: self.periods.clone(),
+            read_at: None,
+        })
     }
 }
 

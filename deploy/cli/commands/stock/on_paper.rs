@@ -1,0 +1,129 @@
+//! By how much the shelf differs from the ledger because of this terminal's waiting slips.
+//!
+//! A waiting slip may be in the stock already, if only an answer was lost. The site's sales of today and yesterday show that. An
+//! older slip counts as recorded only if the journal has its answer.
+
+use std::collections::{BTreeMap, HashMap};
+
+use jiff::tz::TimeZone;
+use quorate_client::{StockClient, Terminal};
+use quorate_proto::{
+    time::instant,
+    v1::{ListSiteSalesRequest, SlipOutcome},
+};
+use quorate_terminal::{Entry, Slips};
+
+use crate::{
+    commands::goods::{Goods, Programs},
+    context::CliContext,
+    exit::Failure,
+};
+
+/// The waiting slips, by product.
+#[derive(Debug, Default)]
+pub(super) struct OnPaper(pub(super) BTreeMap<String, Waiting>);
+
+/// The waiting slips of one product.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Waiting {
+    pub(super) slips: usize,
+    /// Units that have left the shelf and not the ledger; negative if they came back.
+    pub(super) units: i64,
+}
+
+/// Whether a sale stands, and is not undone, by its request id.
+type Listed = HashMap<String, bool>;
+
+impl OnPaper {
+    /// Asks the gateway only if slips wait.
+    pub(super) async fn read(
+        slips: &Slips,
+        programs: &Programs,
+        terminal: &Terminal,
+        context: &CliContext,
+    ) -> Result<Self, Failure> {
+        if slips.waiting() == 0 {
+            return Ok(Self::default());
+        }
+        Ok(Self::of(
+            slips,
+            programs,
+            &listed(programs, terminal, context).await?,
+        ))
+    }
+
+    /// The same for a command that only shows the result: without the list of sales, it goes by the journal.
+    pub(super) async fn estimate(
+        slips: &Slips,
+        programs: &Programs,
+        terminal: &Terminal,
+        context: &CliContext,
+    ) -> Self {
+        let read = Self::read(slips, programs, terminal, context).await;
+        read.unwrap_or_else(|_| Self::of(slips, programs, &Listed::new()))
+    }
+
+    pub(super) fn of_product(&self, product: &str) -> Waiting {
+        self.0.get(product).copied().unwrap_or_default()
+    }
+
+    fn of(slips: &Slips, programs: &Programs, listed: &Listed) -> Self {
+        let (programs, mut by_product) = (programs.known(), BTreeMap::<_, Waiting>::new());
+        for entry in slips.entries() {
+            let (sale, slip) = (entry.slip.request_id(), entry.slip.message());
+            if !slips.waits(sale) {
+                continue;
+            }
+            let in_ledger = listed.get(&slip.request_id).copied();
+            let is_undone = slips.undo(sale).is_some() || in_ledger == Some(false);
+            let is_deducted = in_ledger.unwrap_or_else(|| is_recorded(entry));
+            let product = Goods::of_slip(slip, &programs).product_text();
+            let waiting = by_product.entry(product).or_default();
+            waiting.slips += 1;
+            waiting.units +=
+                i64::from(slip.quantity) * (i64::from(!is_undone) - i64::from(is_deducted));
+        }
+        Self(by_product)
+    }
+}
+
+fn is_recorded(entry: &Entry) -> bool {
+    let outcome = entry.settled.as_ref().map(|it| it.answer.outcome());
+    entry.is_accepted() && outcome != Some(SlipOutcome::AwaitsConfirmation)
+}
+
+/// The site's sales of today and yesterday, in the time zone of the default program.
+async fn listed(
+    programs: &Programs,
+    terminal: &Terminal,
+    context: &CliContext,
+) -> Result<Listed, Failure> {
+    let time_limit = context.time_limit;
+    let stock = terminal.stock(time_limit).await?;
+    let zone = programs
+        .find(None)
+        .ok()
+        .and_then(|it| TimeZone::get(&it.time_zone).ok());
+    let zone = zone.unwrap_or_else(|| context.time_zone.clone());
+    let yesterday =
+        instant(stock.read_at).and_then(|now| now.to_zoned(zone).date().yesterday().ok());
+    let mut listed = Listed::new();
+    for date in yesterday
+        .map(|date| date.to_string())
+        .into_iter()
+        .chain([String::new()])
+    {
+        let request = ListSiteSalesRequest {
+            date,
+            program: String::new(),
+        };
+        let mut pages = terminal
+            .pages(request, StockClient::list_site_sales, time_limit)
+            .await?;
+        while let Some(page) = pages.next().await? {
+            let sales = page.sales.into_iter();
+            listed.extend(sales.map(|sale| (sale.request_id, sale.voided_at.is_none())));
+        }
+    }
+    Ok(listed)
+}

@@ -1,0 +1,35 @@
+//! Reads the terminal's journal without its lock, for commands that must not keep a sale from opening it.
+
+use std::io;
+
+use quorate_client::SaleRequest;
+use quorate_terminal::{Review, Slips, file};
+
+use super::open;
+use crate::{context::CliContext, exit::Failure};
+
+/// Empty if the terminal has no journal.
+pub(crate) fn read_slips(context: &CliContext) -> Result<Slips, Failure> {
+    let path = context.file.journal()?;
+    match file::read(&path) {
+        Ok(bytes) => Ok(Slips::from_journal(&bytes)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Slips::default()),
+        Err(error) => Err(Failure::usage(format!(
+            "cannot read {}: {error}",
+            path.display()
+        ))),
+    }
+}
+
+/// The same for a command that can do without them.
+pub(crate) fn peek_at_slips(context: &CliContext) -> Slips {
+    read_slips(context).unwrap_or_else(|failure| {
+        tracing::warn!(error = failure.what, "waiting slips are not allowed for");
+        Slips::default()
+    })
+}
+
+/// What the stored rule says about a sale now.
+pub(crate) fn review(sale: &SaleRequest, context: &CliContext) -> Review {
+    peek_at_slips(context).review(sale, open::env(context).unix_ms())
+}

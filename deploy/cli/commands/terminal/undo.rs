@@ -1,0 +1,134 @@
+//! `quorate void` for a slip of this terminal. It needs neither the ID nor a connection.
+
+use quorate_proto::{
+    ids::RequestId,
+    v1::{SlipOutcome, VoidRefusal, VoidResponse},
+};
+use quorate_terminal::{Entry, Slips, UndoError, UndoState};
+use serde_json::json;
+
+use super::{open, sell};
+use crate::{
+    commands::goods::Goods,
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{
+        output::{Style, facts},
+        show,
+    },
+};
+
+/// Whether a void of this sale goes through the journal. Given an ID, a slip that is in the ledger is undone as any other sale.
+pub(crate) fn is_in_journal(slips: &Slips, sale: RequestId, has_id: bool) -> bool {
+    let was_never_recorded = |entry: &Entry| slips.undo(sale).is_some() && !entry.is_accepted();
+    slips
+        .find(sale)
+        .is_some_and(|entry| !has_id || slips.waits(sale) || was_never_recorded(entry))
+}
+
+pub(crate) async fn run(
+    sale: RequestId,
+    request_id: RequestId,
+    context: &CliContext,
+) -> Result<Exit, Failure> {
+    let terminal = open::point_of_sale(context)?;
+    let patience = sell::patience(context);
+    let state = terminal.undo(sale, request_id, patience).await?;
+    let journal = terminal.journal().lock();
+    let slips = journal.slips();
+    let (entry, undo) = slips
+        .find(sale)
+        .zip(slips.undo(sale))
+        .ok_or(UndoError::NoSlip)?;
+    let slip = entry.slip.message();
+    let mut answer = undo.answer.clone().unwrap_or_default();
+    answer.request_id = undo.request_id.to_string();
+    let is_refused = matches!(state, UndoState::Refused(_));
+    if !is_refused {
+        (answer.voided, answer.quantity) = (true, slip.quantity);
+        answer.set_refusal(VoidRefusal::Unspecified);
+    }
+    let goods = Goods::of_slip(slip, slips.programs());
+    let mut value = goods.with(&answer);
+    value["slip"] = json!(slip.sequence);
+    value["waiting"] = json!(state == UndoState::Waiting);
+    context.output.print(&value, |painter| {
+        let units = show::units(slip.quantity);
+        let headline = match state {
+            UndoState::Undone => painter.paint(Style::Good, &format!("UNDONE: {units} given back")),
+            UndoState::Refused(_) => painter.paint(Style::Bad, &in_words(state, entry)),
+            _ => painter.paint(
+                Style::Warning,
+                &format!("UNDONE ON PAPER: {units} given back"),
+            ),
+        };
+        let mut details = goods.facts();
+        details.push(("slip", slip.sequence.to_string()));
+        details.push(("request", answer.request_id.clone()));
+        if state == UndoState::Waiting {
+            details.push((
+                "next",
+                "`quorate terminal hand-in` undoes it in the ledger".to_owned(),
+            ));
+        }
+        format!("{headline}\n{}", facts(details))
+    })?;
+    Ok(Exit::granted(!is_refused))
+}
+
+/// Notes for `quorate terminal slips` that a recorded slip was undone. The void stands even if that fails.
+pub(crate) fn note(
+    sale: RequestId,
+    request_id: RequestId,
+    answer: &VoidResponse,
+    context: &CliContext,
+) {
+    let noted = open::journal(context).and_then(|journal| {
+        let mut journal = journal.lock();
+        let noted = journal.note_void(sale, request_id, answer.clone());
+        noted
+            .and_then(|()| journal.sync())
+            .map_err(|error| Failure::unexpected(error.to_string()))
+    });
+    if let Err(error) = noted {
+        tracing::warn!(
+            error = error.what,
+            "the sale is undone, but the list of slips does not show it"
+        );
+    }
+}
+
+/// The outcome of an undone slip as text.
+pub(super) fn in_words(state: UndoState, entry: &Entry) -> String {
+    let outcome = entry.settled.as_ref().map(|it| it.answer.outcome());
+    match state {
+        UndoState::Undone => "undone".to_owned(),
+        UndoState::Refused(VoidRefusal::SaleNotFound) if outcome == Some(SlipOutcome::AwaitsConfirmation) => {
+            "NOT UNDONE: it is too large to count by itself; ask an operator to reject it with `quorate admin large-sale reject`".to_owned()
+        }
+        UndoState::Refused(refusal) => {
+            format!("NOT UNDONE: {}; an operator can undo it with `quorate admin correct`", refusal.text())
+        }
+        _ => "undone here, not yet in the ledger".to_owned(),
+    }
+}
+
+/// The same for programs.
+pub(super) fn to_json(state: UndoState) -> serde_json::Value {
+    match state {
+        UndoState::Undone => json!({ "state": "undone", "refusal": null }),
+        UndoState::Refused(refusal) => {
+            json!({ "state": "refused", "refusal": refusal.as_str_name() })
+        }
+        _ => json!({ "state": "waiting", "refusal": null }),
+    }
+}
+
+impl From<UndoError> for Failure {
+    fn from(error: UndoError) -> Self {
+        match error {
+            UndoError::Journal(_) => Self::unexpected(error.to_string()).next("nothing was undone"),
+            _ => Self::usage(error.to_string()),
+        }
+    }
+}

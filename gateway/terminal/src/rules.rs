@@ -1,0 +1,186 @@
+//! Applies the stored rule to a sale for which no gateway can be asked. Pure.
+//!
+//! The result is advice for the clerk. A terminal does not know what the person has bought before, not even on its own slips,
+//! because it cannot read their IDs.
+
+use std::fmt;
+
+use prost::Message as _;
+use quorate_client::{NationalId, SaleRequest};
+use quorate_proto::{
+    national_id::Reading,
+    sale::Claims,
+    time::unix_ms,
+    v1::{DenialReason, GetRulesResponse, RulePeriod},
+};
+
+use crate::limits::{RULES_BYTES_MAX, RULES_FRESH_MS};
+
+/// What a terminal can say about a sale by itself.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Review {
+    /// False if the journal has no rule for that time. Then only the IDs were examined.
+    pub is_rule_known: bool,
+    /// Empty: nothing is known that speaks against the sale.
+    pub objections: Vec<Objection>,
+}
+
+/// A reason to question a sale before the goods are handed over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Objection {
+    /// The ID's check digit does not match. Some valid Korean numbers have none.
+    CheckDigit,
+    /// The same for the person who buys for another.
+    BuyerCheckDigit,
+    /// This site may sell to nobody now.
+    Closed(DenialReason),
+    /// More units than this, which is the most that one sale may have.
+    LargestSale(u32),
+    /// The rule does not let another person buy on this ground.
+    ProxyNotAllowed,
+    /// It is not this person's day.
+    NotTheirDay,
+    /// More units than this, which is the person's whole ration.
+    OverLimit(u32),
+}
+
+/// The rules of one program, as a journal keeps them.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct KnownRules {
+    /// When a gateway answered, Unix milliseconds by this machine's clock.
+    pub(crate) asked_at_ms: i64,
+    pub(crate) answer: GetRulesResponse,
+}
+
+impl Objection {
+    /// Its name for programs: that of the denial or warning which the cluster would give.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        let reason = match self {
+            Self::CheckDigit => return "ID_CHECKSUM_MISMATCH",
+            Self::BuyerCheckDigit => return "BUYER_ID_CHECKSUM_MISMATCH",
+            Self::Closed(reason) => reason,
+            Self::LargestSale(_) => DenialReason::QuantityTooLarge,
+            Self::ProxyNotAllowed => DenialReason::ProxyNotAllowed,
+            Self::NotTheirDay => DenialReason::NotYourDay,
+            Self::OverLimit(_) => DenialReason::OverLimit,
+        };
+        reason.short_name()
+    }
+}
+
+impl fmt::Display for Objection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::CheckDigit => f.write_str("the ID's check digit does not match"),
+            Self::BuyerCheckDigit => {
+                f.write_str("the check digit of the buyer's ID does not match")
+            }
+            Self::Closed(reason) => f.write_str(reason.text()),
+            Self::LargestSale(most) => write!(f, "one sale may have at most {most}"),
+            Self::ProxyNotAllowed => f.write_str(DenialReason::ProxyNotAllowed.text()),
+            Self::NotTheirDay => f.write_str(DenialReason::NotYourDay.text()),
+            Self::OverLimit(limit) => write!(f, "this person's whole ration is {limit}"),
+        }
+    }
+}
+
+impl KnownRules {
+    /// Keeps as many of the first periods as fit into a record.
+    pub(crate) fn new(mut answer: GetRulesResponse, asked_at_ms: i64) -> Self {
+        let proxies = answer.periods.iter_mut().flat_map(|it| &mut it.proxies);
+        proxies.for_each(|proxy| proxy.note.clear());
+        while answer.encoded_len() > RULES_BYTES_MAX && answer.periods.pop().is_some() {}
+        Self {
+            asked_at_ms,
+            answer,
+        }
+    }
+
+    /// `now_ms` is by this machine's clock.
+    pub(crate) fn is_fresh(&self, now_ms: i64) -> bool {
+        (0..RULES_FRESH_MS).contains(&now_ms.saturating_sub(self.asked_at_ms))
+    }
+
+    /// `at_ms` is by the ledger's clock.
+    pub(crate) fn period_at(&self, at_ms: i64) -> Option<&RulePeriod> {
+        self.answer.periods.iter().find(|period| {
+            let start_ms = period.start.as_ref().and_then(unix_ms);
+            let bounds = start_ms.zip(period.end.as_ref().and_then(unix_ms));
+            bounds.is_some_and(|(start_ms, end_ms)| (start_ms..end_ms).contains(&at_ms))
+        })
+    }
+}
+
+/// Reviews a sale at `at_ms`, by the period that contains that instant.
+pub(crate) fn review(sale: &SaleRequest, period: Option<&RulePeriod>, at_ms: i64) -> Review {
+    let read = |id: &NationalId| id.read(at_ms).ok().flatten();
+    let citizen = read(&sale.citizen);
+    let buyer = sale.proxy.as_ref().and_then(|it| read(it.buyer.as_ref()?));
+    let is_mistyped = |id: Option<Reading>| id.is_some_and(|id| !id.check_digit_fits);
+    let mut objections = Vec::new();
+    objections.extend(is_mistyped(citizen).then_some(Objection::CheckDigit));
+    objections.extend(is_mistyped(buyer).then_some(Objection::BuyerCheckDigit));
+    if let Some(period) = period {
+        let claims = citizen.map(|id| id.claims).unwrap_or_default();
+        objections.extend(broken_clauses(
+            period,
+            sale,
+            claims,
+            buyer.map(|id| id.claims),
+        ));
+    }
+    Review {
+        is_rule_known: period.is_some(),
+        objections,
+    }
+}
+
+/// In the order in which the ledger applies them.
+fn broken_clauses(
+    period: &RulePeriod,
+    sale: &SaleRequest,
+    claims: Claims,
+    buyer: Option<Claims>,
+) -> Vec<Objection> {
+    if period.closed() != DenialReason::Unspecified {
+        return vec![Objection::Closed(period.closed())];
+    }
+    // `None`: the ID does not say.
+    let is_born_in = |first: u32, last: u32| {
+        let year = u32::from(claims.birth_year?);
+        Some(first <= year && (last == 0 || year <= last))
+    };
+    let admits_proxy = sale.proxy.as_ref().is_none_or(|proxy| {
+        let ground = proxy.ground.to_string();
+        let mut listed = period.proxies.iter().filter(|it| it.ground == ground);
+        listed.any(|it| is_born_in(it.born_first, it.born_last).unwrap_or(true))
+    });
+    let is_buyers_day = period.proxy_either_day && buyer.is_some_and(|it| is_day_of(period, it));
+    let is_their_day = is_day_of(period, claims) || is_buyers_day;
+    let mut limits = period.birth_year_limits.iter();
+    let limit = limits.find(|it| is_born_in(it.born_first, it.born_last).unwrap_or(false));
+    let limit = limit.map_or(period.limit, |it| it.limit);
+    let largest = period.largest_sale;
+    let clauses = [
+        (sale.quantity > largest).then_some(Objection::LargestSale(largest)),
+        (!admits_proxy).then_some(Objection::ProxyNotAllowed),
+        (!is_their_day).then_some(Objection::NotTheirDay),
+        (sale.quantity > limit).then_some(Objection::OverLimit(limit)),
+    ];
+    clauses.into_iter().flatten().collect()
+}
+
+/// A person whose ID does not contain the digit may buy on every day.
+fn is_day_of(period: &RulePeriod, claims: Claims) -> bool {
+    period.day_digits.as_ref().is_none_or(|day| {
+        let digit = if day.of_birth_year {
+            claims.birth_year.map(|year| u32::from(year % 10))
+        } else {
+            claims.id_digit.map(u32::from)
+        };
+        digit.is_none_or(|digit| day.digits.contains(&digit))
+    })
+}

@@ -1,0 +1,123 @@
+//! What a terminal knows of the programs and their rules while no gateway answers.
+
+use quorate_client::{NationalId, Proxy, SaleRequest};
+use quorate_proto::v1::{AllowedProxy, DayDigits, DenialReason, LimitByBirthYear, RulePeriod};
+use quorate_terminal::{Objection, Review, Sold};
+
+use crate::{
+    PATIENCE, point_of_sale, run,
+    support::{Disk, Ledger, NUMBER, NetworkConditions, request_id, sale, two_a_week},
+};
+
+/// Born in 1983, and in 2011.
+const ADULT: &str = "830101-1234561";
+const CHILD: &str = "110101-3234565";
+
+/// The review of a sale after an online sale under this rule, and a restart.
+fn review(period: &RulePeriod, sale: &SaleRequest) -> Review {
+    let ledger = Ledger {
+        periods: vec![period.clone()],
+        ..Ledger::new()
+    };
+    let disk = Disk::default();
+    run(point_of_sale(&ledger, &disk).sell(request_id(1), sale, PATIENCE)).unwrap();
+    ledger.set(NetworkConditions::Down);
+    let shop = point_of_sale(&ledger, &disk);
+    let sold = run(shop.sell(request_id(2), sale, PATIENCE)).unwrap();
+    assert!(
+        matches!(sold, Sold::OnPaper(_)),
+        "an objection stops no slip"
+    );
+    shop.review(sale)
+}
+
+fn sale_to(number: &str, quantity: u32, proxy: Option<(&str, &str)>) -> SaleRequest {
+    let id = |number| NationalId::new(NationalId::KR_RRN, number);
+    let proxy = proxy.map(|(ground, buyer)| Proxy {
+        ground: ground.parse().unwrap(),
+        buyer: Some(id(buyer)),
+    });
+    SaleRequest {
+        proxy,
+        ..SaleRequest::new(id(number), sale().program, quantity)
+    }
+}
+
+#[test]
+fn the_stored_rule_questions_what_the_ledger_would_deny() {
+    use Objection::*;
+    let wednesday = RulePeriod {
+        largest_sale: 4,
+        birth_year_limits: vec![LimitByBirthYear {
+            born_first: 2002,
+            born_last: 0,
+            limit: 5,
+        }],
+        day_digits: Some(DayDigits {
+            of_birth_year: true,
+            digits: vec![3, 8],
+        }),
+        proxies: vec![AllowedProxy {
+            ground: "age".to_owned(),
+            born_first: 2010,
+            born_last: 0,
+            // More than a record of the journal holds.
+            note: "x".repeat(20_000),
+        }],
+        proxy_either_day: true,
+        ..two_a_week()
+    };
+    let cases: [(_, _, _, &[Objection]); 8] = [
+        (ADULT, 2, None, &[]),
+        ("830101-1234562", 2, None, &[CheckDigit]),
+        (NUMBER, 2, None, &[NotTheirDay]),
+        (ADULT, 3, None, &[OverLimit(2)]),
+        (CHILD, 4, Some(("age", ADULT)), &[]),
+        (
+            CHILD,
+            5,
+            Some(("age", NUMBER)),
+            &[LargestSale(4), NotTheirDay],
+        ),
+        (
+            CHILD,
+            1,
+            Some(("age", "830101-1234562")),
+            &[BuyerCheckDigit],
+        ),
+        (ADULT, 1, Some(("age", ADULT)), &[ProxyNotAllowed]),
+    ];
+    for (number, quantity, proxy, expected) in cases {
+        let review = review(&wednesday, &sale_to(number, quantity, proxy));
+        assert!(review.is_rule_known);
+        assert_eq!(
+            review.objections, expected,
+            "{number}, {quantity}, {proxy:?}"
+        );
+    }
+}
+
+#[test]
+fn a_closed_program_is_named_and_an_expired_rule_is_not_applied() {
+    let closed = RulePeriod {
+        closed: DenialReason::ProgramClosed.into(),
+        ..two_a_week()
+    };
+    let objections = review(&closed, &sale()).objections;
+    assert_eq!(objections, [Objection::Closed(DenialReason::ProgramClosed)]);
+    let expired = RulePeriod {
+        end: closed.start,
+        ..closed
+    };
+    assert_eq!(review(&expired, &sale()), Review::default());
+}
+
+#[test]
+fn the_default_program_is_remembered() {
+    let (ledger, disk) = (Ledger::new(), Disk::default());
+    let default = |disk| run(point_of_sale(&ledger, disk).default_program(PATIENCE)).unwrap();
+    assert_eq!(default(&disk), Some(sale().program));
+    ledger.set(NetworkConditions::Down);
+    assert_eq!(default(&disk), Some(sale().program));
+    assert_eq!(default(&Disk::default()), None);
+}

@@ -95,3 +95,82 @@ fn proxy(ground: &ProxyGround) -> AllowedProxy {
         note: ground.note.clone(),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use quorate_proto::{
+        program::{Rotation, WindowKind, sample},
+        time::unix_ms,
+    };
+
+    use super::*;
+
+    const HOUR_MS: i64 = 3_600_000;
+
+    /// 2020-03-09 00:00 in Seoul.
+    const MONDAY_MS: i64 = 1_583_679_600_000;
+
+    /// From Monday at nine.
+    fn periods(rules: Vec<Rule>) -> Vec<RulePeriod> {
+        let mut draft = sample::draft(rules);
+        draft.holidays = vec![Date::constant(2020, 3, 11)];
+        from_today(
+            &Program::new(draft).unwrap(),
+            SiteType::PHARMACY,
+            MONDAY_MS + 9 * HOUR_MS,
+        )
+    }
+
+    #[test]
+    fn a_day_is_divided_where_a_rule_begins() {
+        let rolling = Rule {
+            window: WindowKind::RollingDays(7),
+            ..sample::rule("r2", MONDAY_MS + 36 * HOUR_MS, 3)
+        };
+        let periods = periods(vec![
+            sample::rule("r1", MONDAY_MS + 24 * HOUR_MS, 2),
+            rolling,
+        ]);
+        assert_eq!(periods.len(), limits::RULE_DAYS + 1);
+        assert!(periods.windows(2).all(|pair| pair[0].end == pair[1].start));
+        assert_eq!(periods[0].start, Some(timestamp(MONDAY_MS)));
+        assert_eq!(periods[0].closed(), DenialReason::ProgramClosed);
+
+        let window_hours =
+            |it: &RulePeriod| (unix_ms(&it.window_start.unwrap()).unwrap() - MONDAY_MS) / HOUR_MS;
+        let tuesday =
+            [&periods[1], &periods[2]].map(|it| (it.date.as_str(), it.limit, window_hours(it)));
+        assert_eq!(tuesday, [("2020-03-10", 2, 0), ("2020-03-10", 3, -5 * 24)]);
+    }
+
+    #[test]
+    fn open_days_and_holidays_have_no_digits() {
+        let mut days = [Digits::new([1, 6]).unwrap(); 7];
+        days[1] = Digits::ALL;
+        let rotation = Rotation {
+            digit: RotationDigit::BirthYear,
+            days,
+            holidays_open: true,
+        };
+        let periods = periods(vec![Rule {
+            rotation: Some(rotation),
+            ..sample::rule("r1", MONDAY_MS, 2)
+        }]);
+        let digits = |day: usize| periods[day].day_digits.clone().map(|it| it.digits);
+        assert_eq!([0, 1, 2].map(digits), [Some(vec![1, 6]), None, None]);
+    }
+
+    #[test]
+    fn a_site_of_another_type_is_closed() {
+        let periods = periods(vec![Rule {
+            site_types: vec![SiteType::parse("02").unwrap()],
+            ..sample::rule("r1", MONDAY_MS, 2)
+        }]);
+        assert_eq!(
+            (periods[0].closed(), periods[0].limit),
+            (DenialReason::SiteTypeNotAllowed, 0)
+        );
+    }
+}

@@ -168,10 +168,6 @@ pub enum SystemCommand {
 
 /// A change for which a cluster can require a second operator.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-#[expect(
-    clippy::large_enum_variant,
-    reason = "nearly every change is of a program"
-)]
 pub enum ProtectedChange {
     /// Adds a program or its next version.
     #[n(0)]

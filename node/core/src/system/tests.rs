@@ -1,6 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod aging;
+mod default_program;
 mod lost;
 mod operations;
 mod pepper;

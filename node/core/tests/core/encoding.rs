@@ -218,10 +218,19 @@ fn check_variants<T: Value>(samples: &[T]) {
     assert!(error.contains("unknown enum variant"), "{next}: {error}");
 }
 
+/// Of all cluster versions.
+fn every_command() -> Vec<CommandBody> {
+    let third = samples::third_batches().into_iter();
+    let third = third
+        .flat_map(|(_, batch)| batch.commands)
+        .map(|it| it.body);
+    samples::commands().into_iter().chain(third).collect()
+}
+
 #[test]
 fn logged_commands_are_decoded_strictly() {
     check_stored(&samples::batch());
-    check_variants(&samples::commands());
+    check_variants(&every_command());
     let commands: Vec<_> = samples::system_commands()
         .into_iter()
         .chain(samples::second_system_commands())
@@ -233,7 +242,7 @@ fn logged_commands_are_decoded_strictly() {
 
 #[test]
 fn a_gateway_cannot_express_the_commands_of_nodes() {
-    for command in samples::commands() {
+    for command in every_command() {
         let of_nodes = matches!(
             command,
             CommandBody::AdoptRange { .. }
@@ -242,6 +251,7 @@ fn a_gateway_cannot_express_the_commands_of_nodes() {
                 | CommandBody::DeliverStock(_)
                 | CommandBody::AcknowledgeOutbox { .. }
                 | CommandBody::Split(_)
+                | CommandBody::CountChecks(_)
         );
         let sent = decode_lenient::<GatewayCommand>("command", &encode(&command));
         match sent {

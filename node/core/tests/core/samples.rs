@@ -6,7 +6,7 @@ use bytes::Bytes;
 use quorate_core::{
     codec, keys,
     ledger::{
-        CitizenRecord, ClockCorrection, CountedSession, DayUnits, Denial, OlderSales,
+        CitizenRecord, ClockCorrection, CountedSession, DayUnits, Denial, EarlyVoid, OlderSales,
         RestoredBackup, RevokedKey, ShardFacts, SiteSessions, StockJournal, UnconfirmedSlip,
         Watermark,
     },
@@ -23,8 +23,8 @@ use quorate_proto::{
         PutDevice, RecordSlip, RevokeDevice, SetClockBack, Split, UnlistSlip,
     },
     counts::{
-        AuditedStock, DayCounts, DayKey, ReasonCounts, RecordTotals, ShadowCounts, ShadowRow,
-        ShardSummary, ShardTotals, SoldUnits, StockAudit,
+        AuditedStock, DayCounts, DayKey, DeniedChecks, ReasonCounts, RecordTotals, ShadowCounts,
+        ShadowRow, ShardSummary, ShardTotals, SoldUnits, StockAudit,
     },
     deferred::{Deferred, DeferredWrite},
     encoding,
@@ -880,6 +880,91 @@ pub(crate) fn second_view() -> ClusterView {
         deferred: deferred(),
         ..view()
     }
+}
+
+/// The stored values that the third cluster version has extended.
+pub(crate) fn third_values() -> Vec<(&'static str, Vec<u8>)> {
+    let view = ClusterView {
+        chosen_default: Some(common::mask()),
+        ..second_view()
+    };
+    let early_void = EarlyVoid {
+        sale_request_id: common::request(9),
+        site_code: site_code(1),
+        decided_at_ms: common::NINE_MS,
+    };
+    let record = CitizenRecord {
+        early_voids: Some(vec![early_void]),
+        ..CitizenRecord::default()
+    };
+    let counts = DayCounts {
+        denied_checks: Some(3),
+        ..day_counts()
+    };
+    vec![
+        ("view-third", codec::encode(&view)),
+        ("citizen-third", codec::encode(&record)),
+        ("day-counts-third", codec::encode(&counts)),
+    ]
+}
+
+/// One for each command that the third cluster version has added.
+pub(crate) fn third_batches() -> Vec<(&'static str, Batch)> {
+    let day = DayKey {
+        date: 20_200_311,
+        site_type: SiteType::PHARMACY,
+        region: common::site(1).region,
+    };
+    let rule = RuleId::parse("r2").unwrap();
+    let counts = CommandBody::CountChecks(DeniedChecks {
+        days: [((common::mask(), day), day_counts().denials)].into(),
+        shadows: [((common::mask(), rule), shadow_counts())].into(),
+    });
+    let held = CommandBody::ChangeStock {
+        site_code: site_code(1),
+        change: StockChange {
+            request_id: common::request(9),
+            kind: StockChangeKind::HeldChanged(product(), -2),
+            at_ms: 0,
+            device_id: None,
+        },
+    };
+    let batch = |body| Batch {
+        time_ms: common::NINE_MS,
+        commands: vec![common::command(body)],
+    };
+    vec![
+        ("batch-count-checks", batch(counts)),
+        ("batch-change-held", batch(held)),
+    ]
+}
+
+/// Those that need the third cluster version.
+pub(crate) fn third_system_commands() -> Vec<(&'static str, SystemCommand)> {
+    let choose = SettingChange::Protected {
+        change: ProtectedChange::DefaultProgram {
+            program: common::mask(),
+        },
+        operator: "kim".to_owned(),
+        proposed_at_ms: common::NINE_MS,
+    };
+    let restore = SettingChange::FinishRestore {
+        backup: BackupId::new([8; 16]),
+        settings: ClusterSettings {
+            chosen_default: Some(common::mask()),
+            ..ClusterSettings::default()
+        },
+    };
+    vec![
+        (
+            "system-default-program",
+            SystemCommand::ChangeSetting(choose),
+        ),
+        (
+            "system-restore-third",
+            SystemCommand::ChangeSetting(restore),
+        ),
+    ]
 }
 
 /// One write of each kind.

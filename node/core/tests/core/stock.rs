@@ -543,3 +543,21 @@ fn changes_stay_in_order_when_the_clock_is_set_back() {
     assert!(repeated);
     assert_eq!(known.unwrap().received, 20);
 }
+
+#[test]
+fn held_units_change_once_and_stay_in_their_bounds() {
+    let mut shard = Shard::new(2, 2);
+    shard.apply(CommandBody::PutSites(vec![profile(1, "Sample")]));
+    let most = limits::STOCK_QUANTITY_MAX;
+    for (id, delta, held) in [
+        (1, 10, 10),
+        (2, -2, 8),
+        (2, -2, 8),
+        (3, -9, 0),
+        (4, 1, 1),
+        (5, most as i32, most),
+    ] {
+        let changed = change(id, 1, StockChangeKind::HeldChanged(product(1), delta));
+        assert_eq!(stock(shard.apply(changed)).0.unwrap().held, held, "{id}");
+    }
+}

@@ -54,3 +54,13 @@ fn a_person_whose_record_names_a_dropped_rule_buys_by_the_new_one() {
     assert_eq!((verdict.denied, verdict.limit), (None, 3));
     assert!(shard.sell(3, 7, 1).denied.is_some());
 }
+
+#[test]
+fn what_the_second_version_cannot_decode_needs_the_third() {
+    for (name, command) in samples::third_system_commands() {
+        assert_eq!(command.since(), ClusterVersion::THIRD, "{name}");
+    }
+    for (name, batch) in samples::third_batches() {
+        assert_eq!(batch.since(), ClusterVersion::THIRD, "{name}");
+    }
+}

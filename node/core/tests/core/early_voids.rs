@@ -1,0 +1,61 @@
+//! A void that overtakes its sale.
+
+use quorate_core::limits;
+use quorate_proto::{ids::ClusterVersion, outcome::CommandErrorKind, sale::VoidRefusal};
+
+use crate::common::{NINE_MS, Shard, correct, error_kind, sale, slip, void};
+
+fn shard() -> Shard {
+    let mut shard = Shard::new(2, 2);
+    shard.enter(ClusterVersion::THIRD);
+    shard
+}
+
+#[test]
+fn the_delayed_sale_is_not_granted() {
+    let mut shard = shard();
+    assert_eq!(shard.void(2, 7, 1).refused, Some(VoidRefusal::SaleNotFound));
+    let delayed = shard.apply(sale(1, 7, 2, 1));
+    assert_eq!(error_kind(&delayed), CommandErrorKind::RequestIdConflict);
+    assert_eq!(shard.sell(3, 7, 2).denied, None, "the ration is whole");
+    assert_eq!(shard.summary().contradictions(), [""; 0]);
+}
+
+#[test]
+fn before_the_third_version_it_is_granted() {
+    let mut shard = Shard::new(2, 2);
+    shard.enter(ClusterVersion::SECOND);
+    shard.void(2, 7, 1);
+    assert_eq!(shard.sell(1, 7, 2).denied, None);
+}
+
+#[test]
+fn only_the_site_of_the_sale_can_stop_it() {
+    let mut shard = shard();
+    shard.apply(void(2, 7, 1, 9));
+    shard.apply(correct(3, 7, 1));
+    assert_eq!(shard.sell(1, 7, 2).denied, None);
+}
+
+#[test]
+fn a_slip_is_still_recorded_and_the_same_void_then_undoes_it() {
+    let mut shard = shard();
+    shard.void(2, 7, 1);
+    shard.record_slip(slip(1, 7, 2, NINE_MS));
+    assert_eq!(shard.check(7, 1).remaining, 0);
+    assert_eq!(shard.void(2, 7, 1).refused, None);
+    assert_eq!(shard.check(7, 1).remaining, 2);
+}
+
+#[test]
+fn only_the_last_ones_are_kept() {
+    let mut shard = shard();
+    for sale_id in 0..=limits::EARLY_VOIDS_KEPT_MAX as u64 {
+        // A repeat takes no room.
+        shard.void(100 + sale_id, 7, sale_id);
+        shard.void(100 + sale_id, 7, sale_id);
+    }
+    let second = shard.apply(sale(1, 7, 1, 1));
+    assert_eq!(error_kind(&second), CommandErrorKind::RequestIdConflict);
+    assert_eq!(shard.sell(0, 7, 1).denied, None);
+}

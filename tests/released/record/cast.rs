@@ -82,10 +82,12 @@ pub(crate) enum Person {
     /// Their sale was voided just before the crash.
     LateVoided,
     New,
+    /// A void has arrived before their sale.
+    Overtaken,
 }
 
 impl Person {
-    pub(crate) const ALL: [Self; 20] = [
+    pub(crate) const ALL: [Self; 21] = [
         Self::Returning,
         Self::Unseen,
         Self::Copied,
@@ -106,6 +108,7 @@ impl Person {
         Self::Late,
         Self::LateVoided,
         Self::New,
+        Self::Overtaken,
     ];
 
     /// The id of this person's request with this number.

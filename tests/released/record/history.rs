@@ -66,6 +66,7 @@ impl History {
         self.sell_online().await?;
         let vouchers = self.issue_vouchers().await?;
         self.sell_on_paper().await?;
+        self.at_third_version().await?;
         browser::run(&self.scene, "released/record.mjs")?;
         self.administer().await?;
         self.leave_slips_waiting().await?;
@@ -259,6 +260,18 @@ impl History {
             (PHARMACY, OK, "terminal hand-in".to_owned()),
             (OPERATOR, OK, Confirmed.review("confirm")),
             (OPERATOR, OK, Rejected.review("reject")),
+        ])
+        .await
+    }
+
+    /// What only cluster version 3 stores.
+    async fn at_third_version(&self) -> anyhow::Result<()> {
+        self.run_all(&[
+            (PHARMACY, DENIED, format!("check {Served}")),
+            (PHARMACY, DENIED, Overtaken.voids()),
+            // Writes the count of that check.
+            (OPERATOR, OK, "admin report daily".to_owned()),
+            (OPERATOR, OK, "admin program default water".to_owned()),
         ])
         .await
     }

@@ -134,6 +134,7 @@ impl List {
         for program in [PROGRAM, "relief", "water"] {
             self.ask(OPERATOR, OK, format!("admin program show {program}"));
         }
+        self.ask(OPERATOR, OK, "admin program default");
         self.ask(OPERATOR, OK, "admin pepper status");
         self.ask(OPERATOR, OK, "admin sessions limits");
         self.shows = "sites and devices are kept";
@@ -166,6 +167,8 @@ impl List {
         self.ask(OPERATOR, OK, Corrected.correction());
         self.ask(VOUCHER_DESK, OK, redeem(&vouchers.used, 1));
         self.ask(PHARMACY, OK, stock("receive 80 --product child", 2));
+        self.shows = "a sale whose void came first is a conflict";
+        self.ask(PHARMACY, REFUSED, Overtaken.buys(1, 1));
         self.shows = "a request id with other content is a conflict";
         self.ask(PHARMACY, REFUSED, Served.buys(1, 1));
         self.ask(PHARMACY, REFUSED, stock("receive 81 --product child", 2));

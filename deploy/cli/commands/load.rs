@@ -56,13 +56,12 @@ pub(crate) async fn run(args: LoadArgs, context: &CliContext) -> Result<Exit, Fa
     let (plan, used_sites, calls) = plan(&args, seed, site_count)?;
     let testbed = Testbed::new(&args, seed, sites, used_sites, operator.as_ref(), context).await?;
     let testbed = Arc::new(testbed);
-    let product = restock::product(testbed.program, context).await?;
     context
         .output
         .print_progress(&format!("selling program {}", testbed.program));
     let before = totals(verifies, operator.as_ref(), context, "counts before").await?;
     let played = player::play(&args, plan, calls, testbed.clone(), context).await?;
-    restock::restock(&played.tally.sold_at, product, &testbed).await;
+    restock::restock(&played.tally.sold_at, &testbed).await;
     if let Some(operator) = operator.as_ref().filter(|_| args.sites.is_some()) {
         testbed.free_places(operator, context).await;
     }

@@ -3,15 +3,10 @@
 use std::{collections::BTreeMap, iter, time::Duration};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorate_client::{StockClient, WriteError, new_request_id};
-use quorate_proto::{
-    ids::{ProductId, ProgramId},
-    limits::STOCK_QUANTITY_MAX,
-    v1::ReceiveStockRequest,
-};
+use quorate_client::{StockClient, Terminal, WriteError, new_request_id};
+use quorate_proto::{ids::ProgramId, limits::STOCK_QUANTITY_MAX, v1::ReceiveStockRequest};
 
 use super::testbed::Testbed;
-use crate::{commands::admin::Stored, context::CliContext, exit::Failure};
 
 /// Concurrent deliveries.
 const DELIVERIES: usize = 64;
@@ -19,30 +14,13 @@ const DELIVERIES: usize = 64;
 /// Time for a delivery, even if the calls of the load had less.
 const DELIVERY_TIME_MIN: Duration = Duration::from_secs(30);
 
-/// The product that a load sells. `None`: the context has no operator who could ask, so the default program's is received.
-pub(super) async fn product(
-    program: ProgramId,
-    context: &CliContext,
-) -> Result<Option<ProductId>, Failure> {
-    if context.file.value.operator.is_none() {
-        return Ok(None);
-    }
-    Ok(Some(
-        Stored::read(context).await?.get(program)?.first_product(),
-    ))
-}
-
 /// `sold`: units by index of the site. A failure is logged: the load itself has succeeded.
-pub(super) async fn restock(
-    sold: &BTreeMap<usize, u64>,
-    product: Option<ProductId>,
-    testbed: &Testbed,
-) {
+pub(super) async fn restock(sold: &BTreeMap<usize, u64>, testbed: &Testbed) {
     let deliveries = sold
         .iter()
         .flat_map(|(site, units)| quantities(*units).map(move |quantity| (*site, quantity)));
     let received = stream::iter(deliveries)
-        .map(|(site, quantity)| receive(site, product, quantity, testbed))
+        .map(|(site, quantity)| receive(site, quantity, testbed))
         .buffer_unordered(DELIVERIES)
         .try_collect::<()>()
         .await;
@@ -51,24 +29,32 @@ pub(super) async fn restock(
     }
 }
 
-async fn receive(
-    site: usize,
-    product: Option<ProductId>,
-    quantity: u32,
-    testbed: &Testbed,
-) -> Result<(), WriteError> {
+async fn receive(site: usize, quantity: u32, testbed: &Testbed) -> Result<(), WriteError> {
     let id = new_request_id(&testbed.env);
+    let terminal = testbed.terminal(site, site as u64);
     let request = ReceiveStockRequest {
         request_id: id.to_string(),
-        product: product.map(|id| id.to_string()).unwrap_or_default(),
+        product: first_product(testbed.program, &terminal),
         quantity,
     };
     let method = StockClient::receive_stock;
-    let terminal = testbed.terminal(site, site as u64);
     // After a load that was too high, the gateways ask terminals to wait.
     let time_limit = testbed.time_limit.max(DELIVERY_TIME_MIN);
     terminal.write(id, request, method, time_limit).await?;
     Ok(())
+}
+
+/// What a load sells. A program that lists no products has one with its own id.
+fn first_product(program: ProgramId, terminal: &Terminal) -> String {
+    let mut programs = terminal.programs().into_iter();
+    let found = programs.find(|it| it.id == program.as_str());
+    let first = found.map(|it| {
+        it.products
+            .into_iter()
+            .next()
+            .map_or(it.id, |first| first.id)
+    });
+    first.unwrap_or_default()
 }
 
 /// The units, divided into deliveries that are not too large.

@@ -174,6 +174,7 @@ fn rules_that_have_begun_do_not_change_by_a_new_reading() {
             cluster.cli().run(3, &Vec::from_iter(words))
         };
         ensure!(explain("1")?["reason"] == "DENIAL_REASON_ALREADY_VISITED");
+        ensure!(explain("1")?["program_warnings"] == json!([]));
         ensure!(explain("2")?["reason"] == "DENIAL_REASON_NOT_YOUR_DAY");
         Ok(())
     });

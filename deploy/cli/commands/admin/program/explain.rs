@@ -202,7 +202,9 @@ fn run(
             .map_or_else(String::new, |rule| rule.to_string()),
         ..Verdict::default()
     };
-    let mut value = warnings.added_to(json::value(&verdict));
+    let mut value = json::value(&verdict);
+    // A verdict has `warnings` of its own.
+    value["program_warnings"] = warnings.to_json();
     value["clause"] = explained.clause.clone().into();
     output.print(&value, |painter| {
         let headline = match explained.denied {

@@ -30,9 +30,13 @@ impl Warnings {
         self.shown.len()
     }
 
+    pub(super) fn to_json(&self) -> Value {
+        json!(self.shown)
+    }
+
     /// The JSON object with the further field `warnings`.
     pub(super) fn added_to(&self, mut result: Value) -> Value {
-        result["warnings"] = json!(self.shown);
+        result["warnings"] = self.to_json();
         result
     }
 }

@@ -72,7 +72,7 @@ mod tests {
         write_secret(&path, old.as_bytes()).unwrap();
         let mut files = Files {
             last: Ok(read_keys(&path).unwrap()),
-            read: || read_keys(&path),
+            read: || read_keys(&path).map_err(ConfigError::from),
         };
         let mut noticed = |text: &str| {
             replace(&path, text);

@@ -225,7 +225,8 @@ test("a sale whose answer was lost is listed after a reload, and another till un
   await undoWith(52);
   await other.locator(".note", { hasText: "이 신분증으로 산 것이 아닙니다" }).waitFor();
   await undoWith(50);
-  await until(() => quorate("check", customer(50)).remaining === 2, "the sale is not undone", 500);
+  await other.locator("aside li.foreign", { hasText: /1985년 5월생.*취소됨/s }).waitFor();
+  assert.equal(quorate("check", customer(50)).remaining, 2);
   await page.context().close();
   await other.context().close();
 });

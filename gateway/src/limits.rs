@@ -325,6 +325,21 @@ pub(crate) const PAGE_PLACE_M_MIN: f64 = 5000.0;
 
 /// Largest number of places to choose from: the districts of the largest province.
 pub(crate) const PAGE_CHOICES_MAX: usize = 60;
+/// Other places that are offered beside the chosen one: two lines on a phone.
+pub(crate) const PAGE_ALTERNATIVES_MAX: usize = 4;
+/// Sites that were asked for by name come first, with stock or without, if there are no more than this: one screen.
+pub(crate) const PAGE_NAMED_SITES_MAX: usize = 6;
+/// Sites with stock that are listed beyond a place that has none.
+pub(crate) const PAGE_FURTHER_SITES_MAX: usize = 10;
+
+/// Words of a search that are read: a whole address up to the number of its building has six.
+pub(crate) const SEARCH_WORDS_MAX: usize = 8;
+/// Longest name of an area, Korean letters or Latin words. With the next two it bounds the work of one search.
+pub(crate) const SEARCH_NAME_LETTERS_MAX: usize = 12;
+/// Readings of a query's first words that are followed further.
+pub(crate) const SEARCH_READINGS_MAX: usize = 16;
+/// Areas with whose names a typing error is compared: all districts and quarters of Korea that have a site.
+pub(crate) const SEARCH_COMMON_NAMES_MAX: usize = 8000;
 
 /// Sites in the list: more would not fit into the first packets of the answer.
 pub(crate) const PAGE_SITES_MAX: usize = 50;
@@ -349,6 +364,11 @@ pub(crate) const PAGE_OLD_SECONDS: u64 = 30;
 /// not known.
 pub(crate) const PAGE_STOCK_KNOWN_MS: i64 = 24 * 60 * 60 * 1000;
 
+/// The time of a sale, and of any change that a sale can cause, is rounded down to this, so that the time on a receipt or in a
+/// history cannot be matched to a site.
+pub(crate) const PUBLIC_TIME_STEP_MS: i64 = 60_000;
+/// The age of a sale that has not reached its site is rounded up to this.
+pub(crate) const PUBLIC_LAG_STEP_MS: u64 = 1000;
 /// With levels only, the time of a change of stock is rounded down to this, so that observers cannot count single sales.
 pub(crate) const PUBLIC_LEVELS_TIME_STEP_MS: i64 = 10 * 60_000;
 

@@ -7,8 +7,10 @@
 mod app;
 mod background;
 mod deltas;
+mod euc_kr;
 mod freshness;
 pub(crate) mod legacy;
+mod offers;
 mod openapi;
 pub(crate) mod page;
 mod response;
@@ -45,7 +47,7 @@ pub(crate) fn data_age(
     snapshot: &Snapshot,
     now: Duration,
 ) -> Option<Duration> {
-    let freshness = Freshness::of_cluster(directory, snapshot, now);
+    let freshness = Freshness::of_cluster(directory, &snapshot.feeds(), now);
     freshness.lag_ms.map(Duration::from_millis)
 }
 

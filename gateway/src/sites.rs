@@ -5,6 +5,7 @@
 //! they use a [`SiteIndex`], which never changes.
 
 mod address;
+mod areas;
 mod feed;
 mod gazetteer;
 mod index;
@@ -12,10 +13,13 @@ mod legacy_row;
 pub(crate) mod plane;
 pub(crate) mod region;
 pub(crate) mod romanize;
+mod signs;
 mod site;
 mod spatial;
+pub(crate) mod spelling;
 
 use std::{
+    borrow::Cow,
     collections::{BTreeMap, HashMap},
     sync::{
         Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard,
@@ -32,9 +36,11 @@ use quorate_proto::{
     ids::{ShardId, SiteCode, SiteKey},
     internal::SiteFrame,
     site::{KeyId, SiteState},
+    text,
 };
 use tokio::sync::Notify;
 
+pub(crate) use areas::Area;
 pub(crate) use gazetteer::Gazetteer;
 pub(crate) use index::SiteIndex;
 pub(crate) use legacy_row::StockReport;
@@ -66,13 +72,6 @@ pub(crate) struct FeedStatus {
 /// Each site once; `None`: it was removed or closed.
 pub(crate) type Changes = BTreeMap<SiteCode, Option<Arc<Site>>>;
 
-#[derive(Debug, Default)]
-struct Applied {
-    feeds: Feeds,
-    /// Number of the last change.
-    version: u64,
-}
-
 /// See the module's documentation.
 pub(crate) struct Snapshot {
     env: Env,
@@ -81,7 +80,7 @@ pub(crate) struct Snapshot {
     /// See [`PublicConfig::levels_only`].
     levels_only: bool,
     /// Locked while a frame is applied.
-    applied: Mutex<Applied>,
+    applied: Mutex<Feeds>,
     sites: RwLock<HashMap<SiteCode, Arc<Site>>>,
     feeds: RwLock<BTreeMap<ShardId, FeedStatus>>,
     shown: RwLock<Shown>,
@@ -96,6 +95,7 @@ pub(crate) struct Snapshot {
 impl Snapshot {
     pub(crate) fn new(env: Env, public: Option<&PublicConfig>) -> Snapshot {
         let shown = Shown {
+            program: None,
             product: None,
             zone: TimeZone::UTC,
         };
@@ -156,32 +156,31 @@ impl Snapshot {
         let shard = ShardId(frame.shard);
         let sites = read_sites(&frame.sites);
         let mut applied = lock(&self.applied);
-        if !applied.feeds.accept(frame) {
+        if !applied.accept(frame) {
             let (shard, term) = (frame.shard, frame.term);
             tracing::debug!(shard, term, "ignored an outdated frame of the site feed");
             return;
         }
         let shown = self.is_public.then(|| self.shown());
         for state in sites {
-            if applied.feeds.add(shard, state.profile.code) {
-                applied.version += 1;
-                self.put(state, applied.version, shown.as_ref());
+            if applied.add(shard, state.profile.code) {
+                self.put(state, shown.as_ref());
             }
         }
         if frame.snapshot_end {
-            for code in applied.feeds.finish_snapshot(shard) {
+            for code in applied.finish_snapshot(shard) {
                 self.remove(&code);
             }
         }
         let received_at = self.env.monotonic();
-        let complete_at = match applied.feeds.is_current(shard) {
+        let complete_at = match applied.is_current(shard) {
             true => Some(received_at),
             false => read(&self.feeds)
                 .get(&shard)
                 .and_then(|feed| feed.complete_at),
         };
         let status = FeedStatus {
-            is_complete: applied.feeds.is_complete(shard),
+            is_complete: applied.is_complete(shard),
             received_at,
             complete_at,
             range_end: RangeEnd(frame.range_end),
@@ -192,13 +191,19 @@ impl Snapshot {
         write(&self.feeds).insert(shard, status);
     }
 
-    fn put(&self, state: SiteState, version: u64, shown: Option<&Shown>) {
+    fn put(&self, mut state: SiteState, shown: Option<&Shown>) {
+        // Earlier releases stored texts as they came.
+        for text in [&mut state.profile.name, &mut state.profile.address] {
+            if let Cow::Owned(composed) = text::composed(text) {
+                *text = composed;
+            }
+        }
         let code = state.profile.code;
         let closed = state.closed;
         let known = read(&self.sites).get(&code).cloned();
         if let Some(site) = known.filter(|site| site.profile == state.profile) {
             let was_closed = site.state().closed;
-            if site.update(state, version, shown, self.levels_only) {
+            if site.update(state, shown, self.levels_only) {
                 if closed != was_closed {
                     self.is_outdated.store(true, Ordering::Release);
                 }
@@ -206,7 +211,7 @@ impl Snapshot {
             }
             return;
         }
-        let site = Arc::new(Site::new(state, version, shown, self.levels_only));
+        let site = Arc::new(Site::new(state, shown, self.levels_only));
         write(&self.sites).insert(code, site.clone());
         self.is_outdated.store(true, Ordering::Release);
         self.add_change(code, Some(site).filter(|_| !closed));
@@ -231,10 +236,11 @@ impl Snapshot {
         let _applied = lock(&self.applied);
         {
             let mut known = write(&self.shown);
-            if known.product == shown.product && known.zone == shown.zone {
+            let has_same_rows = known.product == shown.product && known.zone == shown.zone;
+            *known = shown.clone();
+            if has_same_rows {
                 return;
             }
-            *known = shown.clone();
         }
         for site in read(&self.sites).values() {
             site.show(Some(&shown));

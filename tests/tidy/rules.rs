@@ -159,7 +159,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "encoding_rs",
-        places: &["deploy/files/"],
+        places: &["deploy/files/", "gateway/src/public/euc_kr.rs"],
     },
     ForeignCrate {
         name: "anyhow",

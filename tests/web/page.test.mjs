@@ -124,8 +124,30 @@ test("the large map opens and closes with the keyboard", async () => {
   await page.locator(".large .pin").first().waitFor();
   await page.locator(".large .leaflet-tile-loaded").first().waitFor();
   await page.keyboard.press("Escape");
-  assert.equal(await page.locator(".large").count(), 0);
+  await page.locator(".large").waitFor({ state: "detached" });
   assert.equal(await page.evaluate(() => document.activeElement.className), "open");
+  await close();
+});
+
+test("Back closes the large map, and stays on the page", async () => {
+  const { page, close } = await open(shops);
+  await page.locator(".map .open").click();
+  await page.locator(".large .pin").first().waitFor();
+  await page.goBack();
+  await page.locator(".large").waitFor({ state: "detached" });
+  assert.equal(page.url(), address + shops);
+  await close();
+});
+
+test("the shops of one building share a pin that lists them all", async () => {
+  const { page, close } = await open(shops);
+  const shop = (name, level, available) => ({ name, address: "서울", latitude: 37.571, longitude: 126.978, level, available });
+  const sites = [shop("가", "few", 3), shop("나", "plenty", 200), { ...shop("다", "plenty", 250), updated_at: "2000-01-01T00:00:00Z" }];
+  await page.route("**/v1/sites?*", (route) => route.fulfill({ json: { sites } }));
+  await page.locator(".map .open").click();
+  assert.equal(await page.locator(".large .pin").textContent(), "200 (+2)");
+  await page.locator(".large .pin").click();
+  assert.deepEqual(await page.locator(".leaflet-popup strong").allTextContents(), ["나: 200", "가: 3", "다: 250?"]);
   await close();
 });
 

@@ -11,7 +11,7 @@ use crate::limits;
 pub struct PublicConfig {
     /// Where it listens, with plain HTTP.
     pub listen: SocketAddr,
-    /// The product that is shown if a request names none; `None`: the first program's first one.
+    /// The product that is shown if a request names none; `None`: the default program's first one.
     pub product: Option<ProductId>,
     /// Largest number of open connections, 1 to 65,536.
     pub connections_max: usize,

@@ -5,6 +5,7 @@
 //! finish.
 
 mod peer;
+mod raw_targets;
 mod time_share;
 mod write_timeout;
 
@@ -34,6 +35,7 @@ pub(crate) use time_share::TimeShare;
 
 use crate::limits;
 use peer::Peer;
+use raw_targets::EscapedTargets;
 use write_timeout::WriteTimeout;
 
 /// What answers a client's requests.
@@ -127,7 +129,9 @@ where
     peer.proxies
         .warn_of_header(&socket, peer.address, &env)
         .await;
-    let io = TokioIo::new(WriteTimeout::new(socket, env));
+    let (reader, writer) = socket.into_split();
+    let (reader, writer) = (EscapedTargets::new(reader), WriteTimeout::new(writer, env));
+    let io = TokioIo::new(tokio::io::join(reader, writer));
     let service = service_fn(move |request: Request<Incoming>| {
         let response = match peer.admit_request(request.headers()) {
             Some(client) => handler(client, request),

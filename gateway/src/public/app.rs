@@ -3,23 +3,27 @@
 use std::sync::Arc;
 
 use quorate_link::Env;
-use quorate_proto::{
-    ids::ProductId,
-    program::{Product, Program},
-};
+use quorate_proto::ids::ProductId;
 
-use super::{deltas::Deltas, freshness::Freshness, response::UnreadAnswers, today::Today};
+use super::{
+    deltas::Deltas,
+    freshness::{self, Freshness},
+    offers::{Offer, Wanted},
+    response::UnreadAnswers,
+    search::KnownLandmark,
+    today::Today,
+};
 use crate::{
-    config::{Landmark, MapTiles, PublicConfig},
+    config::{MapTiles, PublicConfig},
     directory::Directory,
     sites::{Shown, Snapshot},
 };
 
 /// See the module's documentation.
 pub(super) struct App {
-    /// The product that is shown if a request names none; `None`: the first program's first one.
+    /// The product that is shown if a request names none; `None`: the default program's first one.
     product: Option<ProductId>,
-    pub(super) landmarks: Vec<Landmark>,
+    pub(super) landmarks: Vec<KnownLandmark>,
     /// `None`: our own.
     pub(super) tiles: Option<MapTiles>,
     pub(super) directory: Arc<Directory>,
@@ -38,7 +42,7 @@ impl App {
     ) -> App {
         App {
             product: config.product,
-            landmarks: config.landmarks,
+            landmarks: config.landmarks.into_iter().map(Into::into).collect(),
             tiles: config.tiles,
             directory,
             snapshot,
@@ -48,51 +52,40 @@ impl App {
         }
     }
 
-    /// How stock is shown if a request names no product; `None`: there is no program yet.
+    /// How stock is shown if a request names neither program nor product; `None`: there is no program yet.
     pub(super) fn shown(&self) -> Option<Shown> {
-        let view = self.directory.view()?;
-        let default = || view.view().default_program().map(Program::first_product);
-        self.shown_as(self.product.or_else(default)?)
-    }
-
-    /// How this product's stock is shown; `None`: no program has it.
-    pub(super) fn shown_as(&self, product: ProductId) -> Option<Shown> {
-        self.with_program(product, |program| Shown {
-            product: Some(product),
-            zone: program.zone().clone(),
+        self.shown_as(Wanted {
+            program: None,
+            product: self.product,
         })
     }
 
-    /// Who may buy this product today; `None`: no program has it.
-    pub(super) fn today(&self, product: ProductId) -> Option<Today> {
-        let now_ms = self.now_ms();
-        self.with_program(product, |program| Today::of(program, now_ms))?
+    /// How stock is shown to a request; `None`: no program has what it names.
+    pub(super) fn shown_for(&self, wanted: Wanted) -> Option<Shown> {
+        if wanted == Wanted::default() {
+            return Some(self.snapshot.shown());
+        }
+        self.shown_as(wanted)
     }
 
-    /// Every product and its name.
-    pub(super) fn products(&self) -> Vec<(ProductId, String)> {
-        let view = self.directory.view();
-        let programs = view.iter().flat_map(|view| view.programs_default_first());
-        let products = programs.flat_map(|program| match program.products() {
-            [] => vec![(program.first_product(), program.id().to_string())],
-            products => {
-                let name = |it: &Product| match it.name.is_empty() {
-                    true => it.id.to_string(),
-                    false => it.name.clone(),
-                };
-                let named = |it: &Product| (it.id, name(it));
-                products.iter().map(named).collect()
-            }
-        });
-        products.collect()
-    }
-
-    fn with_program<T>(&self, product: ProductId, read: impl FnOnce(&Program) -> T) -> Option<T> {
+    /// Who may buy this today; `None`: no program is known yet.
+    pub(super) fn today(&self, shown: &Shown) -> Option<Today> {
         let view = self.directory.view()?;
-        let mut programs = view.programs_default_first();
-        programs
-            .find(|program| program.has_product(product))
-            .map(read)
+        let offer = Offer {
+            program: view.program(&shown.program?)?,
+            product: shown.product?,
+        };
+        Today::of(offer, self.now_ms())
+    }
+
+    fn shown_as(&self, wanted: Wanted) -> Option<Shown> {
+        let view = self.directory.view()?;
+        let offer = wanted.find(view.programs_default_first(), self.now_ms())?;
+        Some(Shown {
+            program: Some(offer.program.id()),
+            product: Some(offer.product),
+            zone: offer.program.zone().clone(),
+        })
     }
 
     /// The time of the ledger, Unix milliseconds. A trial can run on its own clock, which only its nodes know.
@@ -102,6 +95,7 @@ impl App {
 
     /// How old the data is.
     pub(super) fn freshness(&self) -> Freshness {
-        Freshness::of_cluster(&self.directory, &self.snapshot, self.env.monotonic())
+        let feeds = freshness::public_feeds(&self.snapshot);
+        Freshness::of_cluster(&self.directory, &feeds, self.env.monotonic())
     }
 }

@@ -6,6 +6,7 @@ use quorate_proto::ids::ShardId;
 
 use crate::{
     directory::Directory,
+    limits,
     sites::{FeedStatus, Snapshot},
 };
 
@@ -30,16 +31,26 @@ pub(super) fn lag_ms(feed: &FeedStatus, now: Duration) -> u64 {
     silent_ms.saturating_add(feed.outbox_lag_ms)
 }
 
+/// The feeds as the public may know them: the exact age of a waiting sale would give away its time.
+pub(super) fn public_feeds(snapshot: &Snapshot) -> BTreeMap<ShardId, FeedStatus> {
+    let mut feeds = snapshot.feeds();
+    for feed in feeds.values_mut() {
+        let steps = feed.outbox_lag_ms.div_ceil(limits::PUBLIC_LAG_STEP_MS);
+        feed.outbox_lag_ms = steps.saturating_mul(limits::PUBLIC_LAG_STEP_MS);
+    }
+    feeds
+}
+
 impl Freshness {
     /// Of the shards of the newest view. `now` is by the monotonic clock.
     pub(super) fn of_cluster(
         directory: &Directory,
-        snapshot: &Snapshot,
+        feeds: &BTreeMap<ShardId, FeedStatus>,
         now: Duration,
     ) -> Freshness {
         let view = directory.view();
         let shards = view.iter().flat_map(|view| view.shards());
-        Freshness::of(shards.map(|shard| shard.shard), &snapshot.feeds(), now)
+        Freshness::of(shards.map(|shard| shard.shard), feeds, now)
     }
 
     /// `now` is by the monotonic clock.

@@ -23,6 +23,7 @@ pub(super) const PATH: &str = "/v1/openapi.json";
         v1::deltas::respond,
         v1::status::answer,
         v1::today::answer,
+        v1::programs::answer,
     ),
     tags(
         (name = "stock", description = "Sites and their stock"),
@@ -58,6 +59,7 @@ mod tests {
             named,
             [
                 "/v1/deltas",
+                "/v1/programs",
                 "/v1/sites",
                 "/v1/sites/{code}",
                 "/v1/status",

@@ -8,6 +8,7 @@ mod map;
 mod params;
 mod sites;
 mod sketch;
+mod surroundings;
 mod tiles;
 mod words;
 
@@ -21,7 +22,8 @@ use http::{
 
 use super::{
     app::App,
-    search::{self, Found, Place},
+    offers::{Offer, Wanted},
+    search::{self, Found},
 };
 use crate::{
     config::MapTiles,
@@ -31,7 +33,8 @@ use crate::{
 };
 use map::Map;
 use params::{Near, Params, degrees};
-use sites::{Context, Nearby, Row};
+use sites::{Context, Row};
+use surroundings::Surroundings;
 use words::{Phrase, Words};
 
 const HTML: &str = "text/html; charset=utf-8";
@@ -108,20 +111,26 @@ struct Page {
     /// The name of the product.
     product: String,
     product_id: String,
+    /// The id of its program.
+    program: String,
+    /// All products, if there is a choice.
+    offers: Vec<Link>,
     rule: Option<RuleLine>,
     query: String,
     /// Fields that a new search keeps.
     kept: Vec<(&'static str, String)>,
     asks_for_name: bool,
-    heading: Phrase,
-    hint: Option<&'static str>,
+    said: Said,
     age: Age,
     /// `latitude,longitude` of the middle of the map.
     place: String,
     map: Option<Map>,
     tiles: MapTiles,
-    choices: Option<Vec<Link>>,
-    chips: Option<Vec<Link>>,
+    /// The places to choose from, if the search has chosen none.
+    choices: Vec<Link>,
+    /// Other places than the chosen one.
+    alternatives: Vec<Link>,
+    in_stock_only: Option<Link>,
     rows: Vec<Row>,
     more: Option<Link>,
 }
@@ -134,7 +143,7 @@ struct Embedded {
     title: String,
     /// The page with the same search.
     page: String,
-    heading: Phrase,
+    said: Said,
     age: Age,
     rows: Vec<Row>,
 }
@@ -160,18 +169,12 @@ struct Link {
     is_on: bool,
 }
 
-/// What a search leads to.
-enum Answered<'a> {
-    /// The search names no place, or several.
-    Choices {
-        heading: Phrase,
-        names: Vec<String>,
-    },
-    NotFound(Phrase),
-    Sites {
-        place: Place,
-        sites: Vec<Nearby<'a>>,
-    },
+/// The answer in words.
+struct Said {
+    /// The place that the search has chosen; empty if there is none.
+    place: String,
+    heading: Phrase,
+    hints: Vec<String>,
 }
 
 /// A request and what all parts of its answer need.
@@ -185,7 +188,7 @@ struct View<'a> {
 
 impl<'a> View<'a> {
     fn new(app: &'a App, params: Params) -> View<'a> {
-        let shown = params.product.and_then(|product| app.shown_as(product));
+        let shown = app.shown_for(params.wanted);
         View {
             shown: shown.unwrap_or_else(|| app.snapshot.shown()),
             now_ms: app.now_ms(),
@@ -207,51 +210,59 @@ impl<'a> View<'a> {
         }
     }
 
-    fn answered(&self) -> Answered<'_> {
-        let lang = self.params.lang;
-        let place = match self.params.near {
-            Some(Near::Place(centre)) => Found::Place(Place::around(centre)),
+    fn found(&self) -> Found {
+        match self.params.near {
+            Some(Near::Place(centre)) => Found::at("", centre),
             _ if self.params.query.is_empty() => {
-                let regions =
-                    region::all().filter(|it| self.index.gazetteer.districts(it).next().is_some());
-                Found::Several(regions.map(str::to_owned).collect())
+                let regions = region::all().filter(|it| !self.index.areas.sites(it).is_empty());
+                Found {
+                    alternatives: regions.map(str::to_owned).collect(),
+                    ..Found::default()
+                }
             }
             _ => search::find(&self.index, &self.app.landmarks, &self.params.query),
+        }
+    }
+
+    fn surroundings(&self, found: &Found) -> Option<Surroundings<'_>> {
+        let chosen = found.chosen.as_ref()?;
+        Some(Surroundings::new(&self.index, chosen, &self.context()))
+    }
+
+    fn said(&self, found: &Found, sites: Option<&Surroundings<'_>>) -> Said {
+        let (lang, typed) = (self.params.lang, &self.params.query);
+        let is_complete = self.app.freshness().is_complete();
+        let mut hints = Vec::new();
+        let heading = match sites {
+            // The sites that are missing may have stock.
+            Some(sites) if !is_complete && sites.is_sold_out() => lang.not_known_yet(),
+            Some(sites) => sites.heading(lang),
+            None if found.alternatives.is_empty() && !typed.is_empty() => {
+                hints.push(lang.try_another().to_owned());
+                lang.not_found(typed)
+            }
+            None if found.is_guess => {
+                hints.push(lang.try_similar().to_owned());
+                lang.not_found(typed)
+            }
+            None => lang.which(typed),
         };
-        match place {
-            Found::Place(place) => Answered::Sites {
-                sites: sites::around(&self.index, place, &self.context()),
-                place,
-            },
-            Found::Several(names) => Answered::Choices {
-                heading: lang.which(&self.params.query),
-                names,
-            },
-            Found::Nothing => Answered::NotFound(lang.not_found(&self.params.query)),
+        let chosen = found.chosen.as_ref();
+        let is_rough = chosen.is_some_and(|it| it.is_rough && it.place.is_some());
+        hints.extend((found.is_guess && chosen.is_some()).then(|| lang.is_guess(typed)));
+        hints.extend(is_rough.then(|| self.words().is_rough.to_owned()));
+        hints.extend((!is_complete).then(|| lang.is_incomplete().to_owned()));
+        Said {
+            place: chosen.map_or_else(String::new, |it| lang.place_name(it.name.clone())),
+            heading,
+            hints,
         }
     }
 
-    /// "In stock at 6 places nearby", or where the nearest is.
-    fn heading(&self, place: Place, sites: &[Nearby<'_>]) -> Phrase {
-        let lang = self.params.lang;
-        let mut stocked = sites.iter().filter(|it| it.supply.is_in_stock());
-        let inside = |it: &&Nearby<'_>| it.distance_m <= place.radius_m;
-        match stocked.clone().filter(inside).count() {
-            0 => match stocked.next() {
-                Some(nearest) => lang.nearest_is(place.radius_m, nearest.distance_m),
-                None => lang.nowhere(),
-            },
-            count => lang.in_stock_at(count),
-        }
-    }
-
-    fn rows(&self, sites: &[Nearby<'_>], all: bool, max: usize) -> Vec<Row> {
+    fn rows(&self, sites: Option<&Surroundings<'_>>, all: bool, max: usize) -> Vec<Row> {
         let context = self.context();
-        let (stocked, others): (Vec<&Nearby<'_>>, Vec<_>) =
-            sites.iter().partition(|it| it.supply.is_in_stock());
-        let others = others.into_iter().filter(|_| all);
-        let listed = stocked.into_iter().chain(others).take(max);
-        listed.map(|it| context.row(it)).collect()
+        let listed = sites.into_iter().flat_map(|it| it.listed(all));
+        listed.take(max).map(|it| context.row(it)).collect()
     }
 
     fn age(&self) -> Age {
@@ -273,7 +284,7 @@ impl<'a> View<'a> {
     }
 
     fn rule(&self) -> Option<RuleLine> {
-        let today = self.app.today(self.shown.product?)?;
+        let today = self.app.today(&self.shown)?;
         Some(RuleLine {
             day: self.params.lang.today(today.date.weekday()),
             parts: self.params.lang.rule(&today),
@@ -296,29 +307,49 @@ impl<'a> View<'a> {
     }
 
     fn product(&self) -> String {
-        let mut products = self.app.products().into_iter();
-        let shown = products.find(|(id, _)| Some(*id) == self.shown.product);
-        shown.map_or_else(String::new, |(_, name)| name)
+        let name = || {
+            let view = self.app.directory.view()?;
+            let program = view.program(&self.shown.program?)?;
+            let product = self.shown.product?;
+            Some(Offer { program, product }.name())
+        };
+        name().unwrap_or_default()
     }
 
-    fn chips(&self) -> Vec<Link> {
-        let only = Link {
-            text: self.words().in_stock_only.to_owned(),
-            href: self.link(|params| params.all = !params.all),
-            is_on: !self.params.all,
+    /// A link to each product of each program; none if there is only one.
+    fn offers(&self) -> Vec<Link> {
+        let Some(view) = self.app.directory.view() else {
+            return Vec::new();
         };
-        let products = self.app.products();
-        let products = products.into_iter().map(|(id, name)| Link {
-            href: self.link(|params| params.product = Some(id)),
-            is_on: Some(id) == self.shown.product,
-            text: name,
-        });
-        let products: Vec<Link> = products.collect();
-        let products = products.into_iter();
-        let is_choice = products.len() > 1;
-        std::iter::once(only)
-            .chain(products.filter(|_| is_choice))
-            .collect()
+        let has_one_program = view.programs().len() == 1;
+        let link = |offer: Offer<'_>| {
+            let (program, name) = (offer.program.id(), offer.name());
+            let wanted = Wanted {
+                program: (!has_one_program).then_some(program),
+                product: Some(offer.product),
+            };
+            Link {
+                href: self.link(|params| params.wanted = wanted),
+                is_on: (Some(program), wanted.product) == (self.shown.program, self.shown.product),
+                text: if has_one_program || name == program.as_str() {
+                    name
+                } else {
+                    format!("{name} · {program}")
+                },
+            }
+        };
+        let offers = view.programs_default_first().flat_map(Offer::all_of);
+        let links: Vec<Link> = offers.map(link).collect();
+        if links.len() > 1 { links } else { Vec::new() }
+    }
+
+    fn places(&self, names: &[String]) -> Vec<Link> {
+        let link = |name: &String| Link {
+            href: self.link(|params| params.query.clone_from(name)),
+            text: self.params.lang.place_name(name.clone()),
+            is_on: false,
+        };
+        names.iter().map(link).collect()
     }
 
     /// The whole page, or only its answer.
@@ -331,8 +362,19 @@ impl<'a> View<'a> {
 
     fn page(&self) -> Vec<u8> {
         let lang = self.params.lang;
-        let is_complete = self.app.freshness().is_complete();
-        let mut page = Page {
+        let found = self.found();
+        let sites = self.surroundings(&found);
+        let sites = sites.as_ref();
+        let place = found.chosen.as_ref().and_then(|it| it.place);
+        let places = self.places(&found.alternatives);
+        let (choices, alternatives) = match sites {
+            Some(_) => (Vec::new(), places),
+            None => (places, Vec::new()),
+        };
+        let more = sites
+            .filter(|_| !self.params.all)
+            .and_then(|it| it.more(lang));
+        let page = Page {
             words: self.words(),
             files: &files::ASSETS,
             title: self.title(),
@@ -346,73 +388,53 @@ impl<'a> View<'a> {
                 .shown
                 .product
                 .map_or_else(String::new, |it| it.to_string()),
+            program: self
+                .shown
+                .program
+                .map_or_else(String::new, |it| it.to_string()),
+            offers: self.offers(),
             rule: self.rule(),
             query: self.params.query.clone(),
             kept: self.params.kept(),
             asks_for_name: self.params.near == Some(Near::Unknown),
-            heading: lang.nowhere(),
-            hint: (!is_complete).then(|| lang.is_incomplete()),
+            said: self.said(&found, sites),
             age: self.age(),
-            place: String::new(),
-            map: None,
+            place: place.map_or_else(String::new, |it| degrees(it.centre)),
+            map: place
+                .zip(sites)
+                .map(|(place, sites)| map::draw(&self.index, place, sites, &self.context())),
             tiles: self.app.tiles.clone().unwrap_or_else(|| MapTiles {
                 url: format!("{}{{z}}/{{x}}/{{y}}.svg", tiles::PREFIX),
                 source: self.words().map_source.to_owned(),
             }),
-            choices: None,
-            chips: None,
-            rows: Vec::new(),
-            more: None,
+            choices,
+            alternatives,
+            in_stock_only: sites.map(|_| Link {
+                text: self.words().in_stock_only.to_owned(),
+                href: self.link(|params| params.all = !params.all),
+                is_on: !self.params.all,
+            }),
+            rows: self.rows(sites, self.params.all, limits::PAGE_SITES_MAX),
+            more: more.map(|text| Link {
+                text,
+                href: self.link(|params| params.all = true),
+                is_on: false,
+            }),
         };
-        match self.answered() {
-            Answered::NotFound(heading) => {
-                page.heading = heading;
-                page.hint = page.hint.or_else(|| Some(lang.try_another()));
-            }
-            Answered::Choices { heading, names } => {
-                page.heading = heading;
-                let link = |name: String| Link {
-                    href: self.link(|params| params.query.clone_from(&name)),
-                    text: lang.place_name(name),
-                    is_on: false,
-                };
-                page.choices = Some(names.into_iter().map(link).collect());
-            }
-            Answered::Sites { place, sites } => {
-                page.heading = self.heading(place, &sites);
-                page.place = degrees(place.centre);
-                page.map = Some(map::draw(&self.index, place, &sites, &self.context()));
-                page.chips = Some(self.chips());
-                page.rows = self.rows(&sites, self.params.all, limits::PAGE_SITES_MAX);
-                let empty = sites.iter().filter(|it| !it.supply.is_in_stock()).count();
-                page.more = (empty > 0 && !self.params.all).then(|| Link {
-                    text: lang.show_empty(empty),
-                    href: self.link(|params| params.all = true),
-                    is_on: false,
-                });
-            }
-        }
         self.written(&page, &page.as_answer())
     }
 
     fn embedded(&self) -> Vec<u8> {
-        let (heading, rows) = match self.answered() {
-            Answered::Choices { heading, .. } | Answered::NotFound(heading) => {
-                (heading, Vec::new())
-            }
-            Answered::Sites { place, sites } => {
-                let rows = self.rows(&sites, false, limits::PAGE_EMBEDDED_SITES_MAX);
-                (self.heading(place, &sites), rows)
-            }
-        };
+        let found = self.found();
+        let sites = self.surroundings(&found);
         let page = Embedded {
             words: self.words(),
             files: &files::ASSETS,
             title: self.title(),
             page: self.link(|_| {}),
-            heading,
+            said: self.said(&found, sites.as_ref()),
             age: self.age(),
-            rows,
+            rows: self.rows(sites.as_ref(), false, limits::PAGE_EMBEDDED_SITES_MAX),
         };
         self.written(&page, &page.as_answer())
     }

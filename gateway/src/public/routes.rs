@@ -6,14 +6,15 @@ use http::{HeaderValue, Method, Request, Response, StatusCode, header::ALLOW};
 
 use super::{
     app::App,
-    legacy, openapi, page,
+    euc_kr, legacy, openapi, page,
     response::{self, Body},
     v1,
 };
 use crate::http::{answer::Answer, gzip};
 
 pub(super) fn respond<B>(app: &Arc<App>, client: IpAddr, request: &Request<B>) -> Response<Body> {
-    let (path, query) = (request.uri().path(), request.uri().query());
+    let query = request.uri().query().map(euc_kr::to_utf8);
+    let (path, query) = (request.uri().path(), query.as_deref());
     let is_legacy = path.starts_with(legacy::BASE);
     if !matches!(*request.method(), Method::GET | Method::HEAD) {
         return response::uncounted(other_method(request.method(), is_legacy));
@@ -27,6 +28,7 @@ pub(super) fn respond<B>(app: &Arc<App>, client: IpAddr, request: &Request<B>) -
     let answer = match path {
         v1::deltas::PATH => return v1::deltas::respond(app, client, query, headers),
         v1::sites::PATH => v1::sites::answer(app, query, headers).varies_by("Accept"),
+        v1::programs::PATH => v1::programs::answer(app, query),
         v1::status::PATH => v1::status::answer(app, query),
         v1::today::PATH => v1::today::answer(app, query),
         openapi::PATH => openapi::answer(),

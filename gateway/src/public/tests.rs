@@ -13,11 +13,11 @@ use quorate_proto::{
     stock::StockRecord,
 };
 
-use super::app::App;
+use super::{app::App, legacy, page, v1};
 use crate::{
     config::PublicConfig,
     directory::{self, ClusterUpdate, Directory},
-    http::answer::Answer,
+    http::{answer::Answer, headers},
     sites::Snapshot,
 };
 
@@ -235,4 +235,61 @@ fn with_levels_only_single_sales_are_not_published() {
         app.snapshot.apply(&frame(1, false, shop(after)));
         assert_eq!(app.snapshot.take_changes().len(), changes, "{sold} sold");
     }
+}
+
+/// Whenever in its minute a site has sold, and whatever other sites did before, all that the public gets is the same.
+#[test]
+fn nothing_tells_when_in_a_minute_a_sale_was() {
+    let shop = |code, stock| site(code, "서울 중구", Some((37.5, 127.0)), Some(stock));
+    let app = app(vec![shop("A", stock(40, 0))]);
+    let published = |time: &str| {
+        let sold = StockRecord {
+            sold: 2,
+            last_sold_ms: Some(at(time)),
+            updated_at_ms: at(time) + 24,
+            ..stock(40, 0)
+        };
+        app.snapshot
+            .apply(&frame(1, false, vec![shop("A", stock(40, 0))]));
+        app.snapshot.apply(&SiteFrame {
+            sent_at_ms: at("2020-03-10T21:35:30"),
+            outbox_lag_ms: 1234,
+            ..frame(1, false, vec![shop("A", sold)])
+        });
+        let none = headers(&[]);
+        let list = |format| v1::sites::answer(&app, Some(format), &none);
+        let old = |path| {
+            legacy::answer(
+                &app,
+                &format!("{}{path}", legacy::BASE),
+                Some("lat=37.5&lng=127"),
+            )
+        };
+        let answers = [
+            list("format=json"),
+            list("format=geojson"),
+            list("format=csv"),
+            v1::site::answer(&app, "A", None, &none),
+            old("/storesByGeo/json"),
+            old("/sales/json"),
+            page::answer(&app, "/", Some("near=37.5,127"), &none).unwrap(),
+        ];
+        let tags = answers.each_ref().map(|it| it.headers.get("etag").cloned());
+        let event = v1::rows::to_json(&app.snapshot.index().sites[0], &app.snapshot.shown());
+        // The age of an answer follows the real clock.
+        let is_age = |field: &&str| field.contains("\"as_of\"") || field.contains("\"lag_ms\"");
+        let bodies = answers.map(|it| {
+            text(it)
+                .split(',')
+                .filter(|it| !is_age(it))
+                .collect::<String>()
+        });
+        (tags, bodies, event)
+    };
+    assert_eq!(
+        published("2020-03-10T21:31:02.345"),
+        published("2020-03-10T21:31:58.765")
+    );
+    let status = text(v1::status::answer(&app, None));
+    assert!(status.contains("\"outbox_lag_ms\":2000"), "{status}");
 }

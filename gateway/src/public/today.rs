@@ -5,9 +5,18 @@ use quorate_proto::program::{Program, RotationDigit, Rule, WindowKind};
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use super::offers::Offer;
+
 /// Who may buy a product today, and how many.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub(super) struct Today {
+    /// The program whose rule this is.
+    pub(super) program: String,
+    /// The product that was asked for. The products of a program share its limit.
+    pub(super) product: String,
+    /// The day of the program's first rule, if that is still to come.
+    #[schema(value_type = Option<String>, format = Date)]
+    pub(super) begins_on: Option<Date>,
     /// In the program's time zone.
     #[schema(value_type = String, format = Date)]
     pub(super) date: Date,
@@ -73,15 +82,28 @@ pub(super) enum Period {
 
 impl Today {
     /// `now_ms`: Unix milliseconds. `None`: beyond the calendar.
-    pub(super) fn of(program: &Program, now_ms: i64) -> Option<Today> {
+    pub(super) fn of(offer: Offer<'_>, now_ms: i64) -> Option<Today> {
+        let program = offer.program;
         let now = Timestamp::from_millisecond(now_ms).ok()?;
         let date = program.zone().to_datetime(now).date();
         let rule = program.rule_at(now_ms).filter(|rule| !rule.closed);
         Some(Today {
+            program: program.id().to_string(),
+            product: offer.product.to_string(),
+            begins_on: begins_on(program, now_ms),
             date,
             ration: rule.and_then(|rule| Ration::of(program, rule, date)),
         })
     }
+}
+
+/// The local day of a program's first rule; `None`: it has begun by `now_ms`, or has no rule.
+pub(super) fn begins_on(program: &Program, now_ms: i64) -> Option<Date> {
+    if program.rule_at(now_ms).is_some() {
+        return None;
+    }
+    let first = Timestamp::from_millisecond(program.next_change_ms(now_ms)?).ok()?;
+    Some(program.zone().to_datetime(first).date())
 }
 
 impl Ration {
@@ -151,8 +173,23 @@ mod tests {
         Program::new(draft).unwrap()
     }
 
+    fn today(program: &Program, time: &str) -> Today {
+        Today::of(Offer::all_of(program).next().unwrap(), at(time)).unwrap()
+    }
+
+    #[test]
+    fn a_program_that_has_not_begun_says_when_it_will() {
+        let program = program(WindowKind::CalendarWeek);
+        let begins_on = |time| today(&program, time).begins_on;
+        assert_eq!(
+            begins_on("2020-03-08T23:59:59"),
+            Some(Date::constant(2020, 3, 9))
+        );
+        assert_eq!(begins_on("2020-03-09T00:00:00"), None);
+    }
+
     fn digits(time: &str) -> Option<Vec<u8>> {
-        let today = Today::of(&program(WindowKind::CalendarWeek), at(time)).unwrap();
+        let today = today(&program(WindowKind::CalendarWeek), time);
         today.ration.unwrap().day_of.map(|day| day.digits)
     }
 
@@ -168,7 +205,7 @@ mod tests {
     fn nothing_is_sold_outside_the_window_or_before_the_first_rule() {
         let (first, last) = (Date::constant(2020, 3, 10), Date::constant(2020, 3, 12));
         let program = program(WindowKind::FixedDates { first, last });
-        let ration = |time| Today::of(&program, at(time)).unwrap().ration;
+        let ration = |time| today(&program, time).ration;
         assert_eq!(ration("2020-03-08T12:00:00"), None);
         assert_eq!(ration("2020-03-09T12:00:00"), None);
         assert_eq!(

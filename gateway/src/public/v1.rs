@@ -5,6 +5,7 @@
 
 pub(crate) mod deltas;
 mod formats;
+pub(super) mod programs;
 mod query;
 pub(super) mod rows;
 pub(super) mod site;

@@ -10,7 +10,7 @@ use std::{
     collections::{HashMap, HashSet},
 };
 
-use quorate_proto::site::SiteProfile;
+use quorate_proto::{site::SiteProfile, text};
 
 use super::spatial::SpatialIndex;
 use crate::sites::region;
@@ -95,7 +95,8 @@ impl AddressIndex {
     /// The sites whose address has every part that the query names, ascending. A query that names a province only finds
     /// nothing, as in 2020.
     pub(crate) fn find(&self, query: &str) -> Vec<u32> {
-        let words = Words::of(query);
+        let query = text::composed(query);
+        let words = Words::of(&query);
         let is_narrow = !words.rest.is_empty() || region::is_undivided(words.region);
         if !is_narrow {
             return Vec::new();
@@ -118,17 +119,13 @@ impl AddressIndex {
         first.iter().filter(in_all).copied().collect()
     }
 
-    /// Whether a word names a part of an address, as [`AddressIndex::find`] understands it.
-    pub(crate) fn knows(&self, word: &str) -> bool {
-        self.look_up(word).is_some()
-    }
-
     /// Every word that names a part of an address.
     pub(crate) fn words(&self) -> impl Iterator<Item = &str> {
         self.sites.keys().map(|word| &**word)
     }
 
-    fn list(&self, word: &str) -> &[u32] {
+    /// The sites whose address has exactly this part, ascending.
+    pub(super) fn list(&self, word: &str) -> &[u32] {
         self.sites.get(word).map_or(&[], |sites| &**sites)
     }
 
@@ -202,7 +199,7 @@ impl<'a> Words<'a> {
 }
 
 /// Whether a word can name a part of an address. Numbers and names of houses do not.
-fn is_part(word: &str) -> bool {
+pub(super) fn is_part(word: &str) -> bool {
     let begins = word
         .chars()
         .next()
@@ -235,7 +232,7 @@ fn halves(word: &str, is_known: impl Fn(&str) -> bool) -> Option<(&str, &str)> {
 }
 
 /// 논현1동 → 논현동.
-fn legal_quarter(word: &str) -> Option<String> {
+pub(super) fn legal_quarter(word: &str) -> Option<String> {
     let name = word.strip_suffix('동')?;
     let bare = name.trim_end_matches(|letter: char| letter.is_ascii_digit());
     let is_numbered = bare.len() < name.len() && !bare.is_empty();

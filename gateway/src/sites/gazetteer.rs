@@ -4,7 +4,7 @@
 //! metres, so sites on a street are joined to a line where their distance fits their numbers. Compared with the places of
 //! the sites that a line leaves out, it is 29 m off in the median.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 use quorate_proto::site::{Coordinates, SiteProfile};
 
@@ -12,7 +12,6 @@ use super::{
     address::{Addresses, Words},
     plane::{distance_m, median},
 };
-use crate::sites::romanize::romanize;
 
 /// See the module's documentation.
 #[derive(Debug, Default)]
@@ -24,12 +23,10 @@ pub(crate) struct Gazetteer {
     pub(crate) streets: Vec<Street>,
     /// Those with the most sites first.
     pub(crate) quarters: Vec<Quarter>,
-    /// Parts of addresses by their Latin spelling, without spaces and hyphens.
-    korean: HashMap<Box<str>, Box<str>>,
 }
 
 /// A city, county or district of a region.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug)]
 pub(crate) struct District {
     /// Official name of the province or metropolitan city; empty if it is not known.
     pub(crate) region: &'static str,
@@ -37,6 +34,10 @@ pub(crate) struct District {
     pub(crate) name: Box<str>,
     /// Number of sites in it.
     sites: usize,
+    /// The middle of its sites; `None`: none has coordinates.
+    pub(crate) centre: Option<Coordinates>,
+    /// Its sites without coordinates, ascending.
+    pub(crate) unlocated: Vec<u32>,
 }
 
 /// A part of a street along which there are sites.
@@ -65,37 +66,44 @@ const GAP_M_MAX: f64 = 1500.0;
 
 impl Gazetteer {
     pub(super) fn new(profiles: &[&SiteProfile], addresses: &Addresses<'_>) -> Gazetteer {
-        let named = |(region, words): (&'static str, &Words<'_>)| {
-            (region, words.district().unwrap_or_default().to_owned())
-        };
-        let mut counts: BTreeMap<(&'static str, String), usize> = BTreeMap::new();
-        for district in addresses.iter().map(named) {
-            *counts.entry(district).or_default() += 1;
+        let mut members: BTreeMap<(&'static str, &str), Vec<u32>> = BTreeMap::new();
+        for (site, (profile, (region, words))) in (0..).zip(profiles.iter().zip(addresses.iter())) {
+            let name = words.district().or_else(|| foreign_town(&profile.address));
+            members
+                .entry((region, name.unwrap_or_default()))
+                .or_default()
+                .push(site);
         }
-        let order: HashMap<_, u32> = counts.keys().cloned().zip(0..).collect();
-        let district_of: Vec<u32> = addresses.iter().map(|it| order[&named(it)]).collect();
-        let districts = counts.into_iter().map(|((region, name), sites)| District {
+        let mut district_of = vec![0; profiles.len()];
+        for (district, sites) in (0..).zip(members.values()) {
+            for site in sites {
+                district_of[*site as usize] = district;
+            }
+        }
+        let place = |site: &u32| profiles[*site as usize].coordinates;
+        let districts = members.into_iter().map(|((region, name), sites)| District {
             region,
             name: name.into(),
-            sites,
+            sites: sites.len(),
+            centre: median(sites.iter().filter_map(place).collect()),
+            unlocated: sites.into_iter().filter(|it| place(it).is_none()).collect(),
         });
         Gazetteer {
             districts: districts.collect(),
             streets: streets(profiles, addresses, &district_of),
             quarters: quarters(profiles, addresses, &district_of),
-            korean: HashMap::new(),
             district_of,
         }
     }
 
-    /// Lets parts of addresses be found by their Latin spelling.
-    pub(super) fn romanize<'a>(&mut self, words: impl Iterator<Item = &'a str>) {
-        self.korean = words.map(|it| (latin(it).into(), it.into())).collect();
+    /// A number that the sites of one district share.
+    pub(crate) fn district_number(&self, site: u32) -> u32 {
+        self.district_of[site as usize]
     }
 
     /// The district of the site at this position.
     pub(crate) fn district(&self, site: u32) -> &District {
-        &self.districts[self.district_of[site as usize] as usize]
+        &self.districts[self.district_number(site) as usize]
     }
 
     /// The districts of a region. Those with hardly any sites are typing errors and left out.
@@ -106,27 +114,13 @@ impl Gazetteer {
         let all = self.districts.iter().filter(inside);
         all.filter(move |it| it.sites * 100 >= most)
     }
-
-    /// The part of an address with this Latin spelling, such as 노량진동 for "Noryangjin" or "Noryangjin-dong".
-    pub(crate) fn korean(&self, spelling: &str) -> Option<&str> {
-        let spelling = letters(spelling);
-        if !spelling.starts_with(|first: char| first.is_ascii_alphabetic()) {
-            return None;
-        }
-        let endings = ["", "dong", "gu", "ro", "daero", "si", "gun", "eup", "myeon"];
-        let mut spellings = endings.iter().map(|end| format!("{spelling}{end}"));
-        let found = spellings.find_map(|it| self.korean.get(&*it));
-        found.map(|word| &**word)
-    }
 }
 
-fn latin(word: &str) -> String {
-    letters(&romanize(word))
-}
-
-fn letters(text: &str) -> String {
-    let letters = text.chars().filter(char::is_ascii_alphanumeric);
-    letters.map(|it| it.to_ascii_lowercase()).collect()
+/// An address in Latin letters ends with its town: Calle Prueba 9, Miraflores, Lima.
+fn foreign_town(address: &str) -> Option<&str> {
+    let (_, town) = address.rsplit_once(',')?;
+    let is_latin = address.chars().all(|letter| letter < '\u{250}');
+    is_latin.then(|| town.trim_matches(|letter: char| !letter.is_alphabetic()))
 }
 
 /// The street of an address and the number of the building. The number may follow without a space.
@@ -267,9 +261,7 @@ mod tests {
         let profiles: Vec<&SiteProfile> = profiles.iter().collect();
         let places = SpatialIndex::new(std::iter::empty());
         let addresses = Addresses::new(&profiles, &places);
-        let mut gazetteer = Gazetteer::new(&profiles, &addresses);
-        gazetteer.romanize(["노량진동", "강남구", "종로"].into_iter());
-        gazetteer
+        Gazetteer::new(&profiles, &addresses)
     }
 
     /// Numbers 152, 155 and 166 of a street that runs east, one of the same number far away, and one in another district.
@@ -315,19 +307,5 @@ mod tests {
         assert_eq!(names.collect::<Vec<_>>(), ["동작구", "영등포구"]);
         assert_eq!(&*sites.district(4).name, "영등포구");
         assert_eq!(sites.districts("부산광역시").count(), 0);
-    }
-
-    #[test]
-    fn a_place_is_found_by_its_latin_spelling() {
-        let sites = sites();
-        for (spelling, word) in [
-            ("Noryangjin", Some("노량진동")),
-            ("noryangjin-dong", Some("노량진동")),
-            ("Gangnam", Some("강남구")),
-            ("Jongno", Some("종로")),
-            ("Nowhere", None),
-        ] {
-            assert_eq!(sites.korean(spelling), word, "{spelling}");
-        }
     }
 }

@@ -7,7 +7,9 @@ use quorate_proto::{ids::SiteCode, site::SiteProfile};
 
 use super::{
     address::{AddressIndex, Addresses},
+    areas::Areas,
     gazetteer::Gazetteer,
+    signs::Signs,
     site::Site,
     spatial::SpatialIndex,
 };
@@ -20,6 +22,8 @@ pub(crate) struct SiteIndex {
     pub(crate) places: Arc<SpatialIndex>,
     pub(crate) addresses: Arc<AddressIndex>,
     pub(crate) gazetteer: Arc<Gazetteer>,
+    pub(crate) areas: Arc<Areas>,
+    pub(crate) signs: Arc<Signs>,
 }
 
 impl SiteIndex {
@@ -29,6 +33,8 @@ impl SiteIndex {
             places: Arc::new(SpatialIndex::new(std::iter::empty())),
             addresses: Arc::default(),
             gazetteer: Arc::default(),
+            areas: Arc::default(),
+            signs: Arc::default(),
         }
     }
 
@@ -53,21 +59,35 @@ impl SiteIndex {
             });
             Arc::new(SpatialIndex::new(located))
         };
-        let (addresses, gazetteer) = if same_addresses {
-            (self.addresses.clone(), self.gazetteer.clone())
+        let profiles: Vec<&SiteProfile> = sites.iter().map(|site| &site.profile).collect();
+        let (addresses, gazetteer, areas) = if same_addresses {
+            (
+                self.addresses.clone(),
+                self.gazetteer.clone(),
+                self.areas.clone(),
+            )
         } else {
-            let profiles: Vec<&SiteProfile> = sites.iter().map(|site| &site.profile).collect();
             let parsed = Addresses::new(&profiles, &places);
-            let addresses = AddressIndex::new(&parsed);
-            let mut gazetteer = Gazetteer::new(&profiles, &parsed);
-            gazetteer.romanize(addresses.words());
-            (Arc::new(addresses), Arc::new(gazetteer))
+            let addresses = Arc::new(AddressIndex::new(&parsed));
+            let gazetteer = Arc::new(Gazetteer::new(&profiles, &parsed));
+            (
+                addresses.clone(),
+                gazetteer,
+                Arc::new(Areas::new(addresses)),
+            )
+        };
+        let signs = if same(|a, b| a.name == b.name && a.address == b.address) {
+            self.signs.clone()
+        } else {
+            Arc::new(Signs::new(&profiles))
         };
         SiteIndex {
             sites,
             places,
             addresses,
             gazetteer,
+            areas,
+            signs,
         }
     }
 

@@ -34,13 +34,7 @@ pub fn region_of(address: &str) -> &'static str {
 
 /// The region with which a word starts, and the rest of the word, if a space is missing: 전북김제시.
 pub(crate) fn split(word: &str) -> Option<(&'static str, &str)> {
-    let names = || {
-        REGIONS.iter().flat_map(|(official, short)| {
-            let all = std::iter::once(official).chain(short.iter());
-            all.map(move |name| (*official, *name))
-        })
-    };
-    if let Some((official, _)) = names().find(|(_, name)| *name == word) {
+    if let Some(official) = official(word) {
         return Some((official, ""));
     }
     names().find_map(|(official, name)| {
@@ -61,6 +55,19 @@ fn is_district_after(official: &str, name: &str, rest: &str) -> bool {
         (false, false) => false,
     };
     is_district && rest.chars().count() > 1
+}
+
+/// Each name of each region, after the official one.
+pub(super) fn names() -> impl Iterator<Item = (&'static str, &'static str)> {
+    REGIONS.iter().flat_map(|(official, short)| {
+        let all = std::iter::once(official).chain(short.iter());
+        all.map(move |name| (*official, *name))
+    })
+}
+
+/// The official name of the region that has this name.
+pub(super) fn official(name: &str) -> Option<&'static str> {
+    names().find_map(|(official, it)| (it == name).then_some(official))
 }
 
 /// The official names of all regions.

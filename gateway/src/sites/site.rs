@@ -3,11 +3,14 @@
 //! A profile never changes in place: a site with another profile is another [`Site`], so that indexes over profiles
 //! stay correct. The rest of the state is behind a lock that is held only to read or replace it.
 
-use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::{
+    hash::{DefaultHasher, Hash as _, Hasher as _},
+    sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
+};
 
 use jiff::tz::TimeZone;
 use quorate_proto::{
-    ids::ProductId,
+    ids::{ProductId, ProgramId},
     site::{KeyId, SiteProfile, SiteState},
     stock::StockRecord,
 };
@@ -17,7 +20,7 @@ use super::legacy_row;
 use crate::limits;
 
 /// How much is left, in the levels of March 2020.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, utoipa::ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, utoipa::ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Level {
     /// 100 and more.
@@ -52,7 +55,7 @@ impl Level {
 }
 
 /// What the public may know of a [`StockRecord`]. The record itself is not kept, so no answer can show more than this.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Stock {
     /// `None`: the site has reported nothing.
     level: Option<Level>,
@@ -61,8 +64,10 @@ pub(crate) struct Stock {
     /// Units reserved by number tickets; `None` as for `available`.
     pub(crate) held: Option<u32>,
     pub(crate) sales_stopped: bool,
+    /// Rounded down, because the change may be a sale; never before `last_received_ms`.
     pub(crate) updated_at_ms: i64,
     pub(crate) last_received_ms: Option<i64>,
+    /// Rounded down.
     pub(crate) last_sold_ms: Option<i64>,
 }
 
@@ -82,18 +87,21 @@ impl Stock {
     fn of(record: &StockRecord, levels_only: bool) -> Stock {
         let reported = record.is_reported().then_some(record);
         let counted = reported.filter(|_| !levels_only);
-        let at_ms = record.updated_at_ms;
+        let step_ms = if levels_only {
+            limits::PUBLIC_LEVELS_TIME_STEP_MS
+        } else {
+            limits::PUBLIC_TIME_STEP_MS
+        };
+        let rounded = |at_ms: i64| at_ms.saturating_sub(at_ms.rem_euclid(step_ms));
         Stock {
             level: reported.map(Level::of),
             available: counted.map(StockRecord::available),
             held: counted.map(|record| record.held),
             sales_stopped: record.sales_stopped,
-            updated_at_ms: match levels_only {
-                true => at_ms.saturating_sub(at_ms.rem_euclid(limits::PUBLIC_LEVELS_TIME_STEP_MS)),
-                false => at_ms,
-            },
+            updated_at_ms: rounded(record.updated_at_ms)
+                .max(record.last_received_ms.unwrap_or(i64::MIN)),
             last_received_ms: record.last_received_ms,
-            last_sold_ms: record.last_sold_ms.filter(|_| !levels_only),
+            last_sold_ms: record.last_sold_ms.filter(|_| !levels_only).map(rounded),
         }
     }
 }
@@ -102,6 +110,8 @@ impl Stock {
 #[derive(Clone, Debug)]
 pub(crate) struct Shown {
     /// `None`: no program is known yet.
+    pub(crate) program: Option<ProgramId>,
+    /// `None` as for `program`.
     pub(crate) product: Option<ProductId>,
     /// The time zone of the product's program.
     pub(crate) zone: TimeZone,
@@ -125,8 +135,8 @@ pub(crate) struct State {
     pub(crate) notice: String,
     updated_at_ms: i64,
     products: Vec<(ProductId, Stock)>,
-    /// Number of the last change; unique within the process.
-    pub(crate) version: u64,
+    /// A hash of what the public sees of the site, for entity tags. A counter of changes would tell in which order sites sold.
+    pub(crate) digest: u64,
     /// The row in the stock API of March 2020; empty if the public API is not served.
     pub(crate) legacy_row: Box<str>,
 }
@@ -168,12 +178,7 @@ impl State {
 
 impl Site {
     /// `shown` is `None` if the public API is not served.
-    pub(super) fn new(
-        state: SiteState,
-        version: u64,
-        shown: Option<&Shown>,
-        levels_only: bool,
-    ) -> Site {
+    pub(super) fn new(state: SiteState, shown: Option<&Shown>, levels_only: bool) -> Site {
         let site = Site {
             profile: state.profile,
             state: RwLock::new(State {
@@ -183,7 +188,7 @@ impl Site {
                 notice: state.notice,
                 updated_at_ms: state.updated_at_ms,
                 products: Stock::of_each(&state.products, levels_only),
-                version,
+                digest: 0,
                 legacy_row: Box::default(),
             }),
         };
@@ -197,13 +202,7 @@ impl Site {
     }
 
     /// Replaces the state by another with the same profile. Returns whether the public sees a difference.
-    pub(super) fn update(
-        &self,
-        new: SiteState,
-        version: u64,
-        shown: Option<&Shown>,
-        levels_only: bool,
-    ) -> bool {
+    pub(super) fn update(&self, new: SiteState, shown: Option<&Shown>, levels_only: bool) -> bool {
         let products = Stock::of_each(&new.products, levels_only);
         let mut state = self.write();
         state.revoked_keys = new.revoked_keys;
@@ -220,7 +219,6 @@ impl Site {
         state.notice = new.notice;
         state.updated_at_ms = new.updated_at_ms;
         state.products = products;
-        state.version = version;
         self.render(&mut state, shown);
         true
     }
@@ -233,6 +231,11 @@ impl Site {
     fn render(&self, state: &mut State, shown: Option<&Shown>) {
         if let Some(shown) = shown {
             state.legacy_row = legacy_row::render(&self.profile, state, shown).into();
+            let mut hasher = DefaultHasher::new();
+            // The row has the rest of the profile.
+            (&state.legacy_row, self.profile.region, &state.products).hash(&mut hasher);
+            (state.suspended, &state.notice, state.updated_at_ms).hash(&mut hasher);
+            state.digest = hasher.finish();
         }
     }
 

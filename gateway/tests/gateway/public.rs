@@ -320,6 +320,18 @@ async fn each_path_answers_or_reports_an_error() {
 }
 
 #[tokio::test]
+async fn an_address_with_raw_spaces_or_in_euc_kr_is_found() {
+    let cluster = TestCluster::start().await;
+    let sites = snapshot(1, &[site_with(SITE, 250)]);
+    cluster.node(1).set_site_snapshot(sites);
+    for address in ["서울특별시 용산구", "%BF%EB%BB%EA%B1%B8"] {
+        let path = format!("/corona19-masks/v1/storesByAddr/json?address={address}");
+        get_until(&cluster, &path, "\"count\":1").await;
+    }
+    cluster.stop().await.unwrap();
+}
+
+#[tokio::test]
 async fn a_gateway_listens_only_for_what_is_configured() {
     let listening = listening_with(|config| config.terminals = None).await;
     assert!(listening.terminals.is_none() && listening.public.is_some());

@@ -21,14 +21,77 @@ function loadStyle() {
   });
 }
 
-/** What a tap on a place shows. */
-function describe(site) {
-  const text = document.createElement("div");
-  const name = document.createElement("strong");
-  name.textContent = site.name;
-  text.append(name, document.createElement("br"), site.address);
-  if (site.notice) text.append(document.createElement("br"), site.notice);
-  return text;
+/**
+ * A row of /v1/sites.
+ * @typedef {object} Site
+ * @property {string} name
+ * @property {string} address
+ * @property {?string} notice
+ * @property {number} latitude
+ * @property {number} longitude
+ * @property {"plenty" | "some" | "few"} level
+ * @property {?number} available
+ * @property {?string} updated_at
+ */
+
+/**
+ * A site as the map shows it.
+ * @typedef {{ site: Site, isSure: boolean, text: string }} Stock
+ */
+
+const levels = ["plenty", "some", "few"];
+/** Pins that are closer than this, across and down, would cover each other. Pixels. */
+const room = { x: 84, y: 28 };
+
+/**
+ * The stock of each site, the most promising first.
+ * @param {Site[]} sites
+ * @param {DOMStringMap} page what the small map says
+ * @returns {Stock[]}
+ */
+function stocks(sites, page) {
+  const all = sites.map((site) => {
+    const isSure = !(Date.parse(site.updated_at) < Number(page.sureSince));
+    // There is no number if only levels are public.
+    return { site, isSure, text: `${site.available ?? page[site.level]}${isSure ? "" : "?"}` };
+  });
+  const rank = ({ site }) => levels.indexOf(site.level);
+  return all.sort((a, b) => b.isSure - a.isSure || rank(a) - rank(b) || b.site.available - a.site.available);
+}
+
+/**
+ * Sites whose pins would cover each other share that of the first, as the shops of one building do.
+ * @param {Stock[]} all
+ * @param {(site: Site) => { x: number, y: number }} pixelOf
+ * @returns {Stock[][]}
+ */
+function groups(all, pixelOf) {
+  const pins = [];
+  for (const stock of all) {
+    const { x, y } = pixelOf(stock.site);
+    const shared = pins.find((pin) => Math.abs(pin.x - x) < room.x && Math.abs(pin.y - y) < room.y);
+    if (shared) shared.group.push(stock);
+    else pins.push({ x, y, group: [stock] });
+  }
+  return pins.map((pin) => pin.group);
+}
+
+/**
+ * What a tap on a pin shows.
+ * @param {Stock[]} group
+ * @returns {HTMLElement}
+ */
+function describe(group) {
+  const list = document.createElement("ul");
+  for (const { site, text } of group) {
+    const item = document.createElement("li");
+    const name = document.createElement("strong");
+    name.textContent = `${site.name}: ${text}`;
+    item.append(name, document.createElement("br"), site.address);
+    if (site.notice) item.append(document.createElement("br"), site.notice);
+    list.append(item);
+  }
+  return list;
 }
 
 /**
@@ -39,7 +102,7 @@ function describe(site) {
 export async function show(small, opener) {
   await Promise.all([loadStyle(), import(`./leaflet.js${version}`)]);
   const { map, tileLayer, marker, divIcon, circleMarker, layerGroup } = globalThis.L;
-  const { place, product, tiles, source, close: closeText } = small.dataset;
+  const { place, product, tiles, source, zoomIn, close: closeText } = small.dataset;
 
   const large = document.createElement("div");
   large.className = "large";
@@ -65,34 +128,47 @@ export async function show(small, opener) {
   const pins = layerGroup().addTo(view);
   const draw = async () => {
     const bbox = view.getBounds().toBBoxString();
-    const query = new URLSearchParams({ product, bbox, in_stock: "1", per_page: "300" });
+    const query = new URLSearchParams({ product, bbox, in_stock: "1", per_page: "1000" });
     const answer = await fetch(`/v1/sites?${query}`).then((it) => it.json());
+    // Opening a popup can move the map, and new pins would close it.
+    if (pins.getLayers().some((pin) => pin.isPopupOpen())) return;
     pins.clearLayers();
-    for (const site of answer.sites) {
-      // There is no number if only levels are public.
-      const text = String(site.available ?? small.dataset[site.level]);
+    note.textContent = answer.total > answer.sites.length ? `${zoomIn} ${source}` : source;
+    const pixelOf = (site) => view.latLngToLayerPoint([site.latitude, site.longitude]);
+    for (const group of groups(stocks(answer.sites, small.dataset), pixelOf)) {
+      const [{ site, isSure, text }, ...others] = group;
       const label = document.createElement("b");
-      label.textContent = text;
-      const size = [22 + 8 * text.length, 26];
-      const icon = divIcon({ className: `pin ${site.level}`, html: label, iconSize: size });
-      marker([site.latitude, site.longitude], { icon, title: site.name, alt: `${site.name}: ${text}` })
-        .bindPopup(describe(site), { closeButton: false })
+      label.textContent = others.length ? `${text} (+${others.length})` : text;
+      const size = [22 + 8 * label.textContent.length, 26];
+      const icon = divIcon({ className: `pin ${isSure ? site.level : "unsure"}`, html: label, iconSize: size });
+      const title = group.map((it) => `${it.site.name}: ${it.text}`).join(", ");
+      marker([site.latitude, site.longitude], { icon, title })
+        .bindPopup(() => describe(group), { closeButton: false, maxHeight: 280, maxWidth: 260 })
         .addTo(pins);
     }
   };
   // Without a connection, the pins stay as they are.
   const redraw = () => draw().catch(() => {});
   view.on("moveend", redraw);
+  view.on("dragstart zoomstart", () => view.closePopup());
   redraw();
 
+  // The map is an entry of the history, so that Back closes it. Its own ways to close go back, too.
+  history.pushState(null, "");
+  const leave = () => {
+    removeEventListener("keydown", onKey);
+    close.onclick = null;
+    history.back();
+  };
+  const onKey = (event) => event.key === "Escape" && leave();
   const end = () => {
     removeEventListener("keydown", onKey);
     view.remove();
     large.remove();
     opener.focus();
   };
-  const onKey = (event) => event.key === "Escape" && end();
+  addEventListener("popstate", end, { once: true });
   addEventListener("keydown", onKey);
-  close.onclick = end;
+  close.onclick = leave;
   close.focus();
 }

@@ -60,6 +60,10 @@ function enhance() {
         ? `https://maps.apple.com/?daddr=${latitude},${longitude}&dirflg=w`
         : `https://www.openstreetmap.org/?mlat=${latitude}&mlon=${longitude}#map=18/${latitude}/${longitude}`;
     }
+    for (const link of answer.querySelectorAll("[data-address]")) {
+      const address = encodeURIComponent(link.dataset.address);
+      link.href = isApple ? `https://maps.apple.com/?q=${address}` : `https://www.openstreetmap.org/search?query=${address}`;
+    }
   }
   const map = answer.querySelector(".map");
   if (!map) return;

@@ -65,12 +65,30 @@ impl Exchange {
         let deadline = env.monotonic() + PUBLIC_DELAY_MAX;
         loop {
             let again = Self::ask(scene, &self.shows, &self.by, &self.command).await?;
-            let found = differences(&self.answer, &again.answer);
+            let mut answers = [self.answer.clone(), again.answer];
+            if self.by == PUBLIC {
+                answers.iter_mut().for_each(forget_seconds_of_changes);
+            }
+            let found = differences(&answers[0], &answers[1]);
             if found.is_empty() || self.by != PUBLIC || env.monotonic() > deadline {
                 return Ok(found);
             }
             env.sleep(POLL_INTERVAL).await;
         }
+    }
+}
+
+/// Releases B and C told the public the time of a change to the millisecond, and with it that of a sale.
+fn forget_seconds_of_changes(answer: &mut Value) {
+    match answer {
+        Value::Object(fields) => {
+            if let Some(Value::String(time)) = fields.get_mut("updated_at") {
+                time.truncate("2020-03-09T10:00".len());
+            }
+            fields.values_mut().for_each(forget_seconds_of_changes);
+        }
+        Value::Array(items) => items.iter_mut().for_each(forget_seconds_of_changes),
+        _ => {}
     }
 }
 

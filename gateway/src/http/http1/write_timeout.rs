@@ -9,23 +9,20 @@ use std::{
 };
 
 use quorate_link::{Env, env::BoxFuture};
-use tokio::{
-    io::{AsyncRead, AsyncWrite, ReadBuf},
-    net::TcpStream,
-};
+use tokio::{io::AsyncWrite, net::tcp::OwnedWriteHalf};
 
 use crate::limits;
 
 /// See the module's documentation.
 pub(super) struct WriteTimeout {
-    socket: TcpStream,
+    socket: OwnedWriteHalf,
     env: Env,
     /// Runs while a write is pending.
     timer: Option<BoxFuture<'static, ()>>,
 }
 
 impl WriteTimeout {
-    pub(super) fn new(socket: TcpStream, env: Env) -> WriteTimeout {
+    pub(super) fn new(socket: OwnedWriteHalf, env: Env) -> WriteTimeout {
         WriteTimeout {
             socket,
             env,
@@ -51,16 +48,6 @@ impl WriteTimeout {
             let message = "the client does not read";
             Err(io::Error::new(io::ErrorKind::TimedOut, message))
         })
-    }
-}
-
-impl AsyncRead for WriteTimeout {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buf: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.socket).poll_read(cx, buf)
     }
 }
 

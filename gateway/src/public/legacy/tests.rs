@@ -187,7 +187,7 @@ fn sales_change_the_level_and_the_time() {
         false,
         vec![now(98, 0, "2020-03-11T09:05:01.900")],
     ));
-    assert_eq!(level(), ("some".into(), "2020/03/11 09:05:01".into()));
+    assert_eq!(level(), ("some".into(), "2020/03/11 09:05:00".into()));
     app.snapshot
         .apply(&frame(1, false, vec![now(98, 80, "2020-03-11T09:06:00")]));
     assert_eq!(level().0, "few");

@@ -3,8 +3,9 @@
 use quorate_proto::site::Coordinates;
 
 use super::{
-    sites::{Context, Nearby},
+    sites::{Context, Outlook},
     sketch::{self, Sketch, Window},
+    surroundings::Surroundings,
 };
 use crate::{
     limits,
@@ -20,10 +21,13 @@ pub(super) struct Map {
     pub(super) pins: Vec<Pin>,
     /// The words for plenty, some and few, for the large map.
     pub(super) levels: [&'static str; 3],
+    /// See [`Context::sure_since_ms`]; for the large map.
+    pub(super) sure_since_ms: i64,
 }
 
-/// A site without stock.
+/// A site without stock, or whose stock is not known.
 pub(super) struct Dot {
+    pub(super) class: &'static str,
     pub(super) x: i32,
     pub(super) y: i32,
 }
@@ -62,11 +66,11 @@ const PIN_HEIGHT: i32 = 26;
 /// Left, top, right and bottom.
 type Area = [i32; 4];
 
-/// Draws the surroundings of a place. `listed` are the sites of the list, nearest first.
+/// Draws the surroundings of a place.
 pub(super) fn draw(
     index: &SiteIndex,
     place: Place,
-    listed: &[Nearby<'_>],
+    listed: &Surroundings<'_>,
     context: &Context<'_>,
 ) -> Map {
     let plane = Plane::new(place.centre);
@@ -94,13 +98,22 @@ pub(super) fn draw(
         }
         let [x, y] = [x, y].map(|it| it.round() as i32);
         let supply = context.supply(site);
-        match supply.is_in_stock() {
+        match supply.may_have_stock() {
             true if stocked.len() < limits::PAGE_PINS_MAX => {
                 let level = || context.lang.level(supply.level).to_owned();
                 let label = supply.available.map_or_else(level, |it| it.to_string());
+                let label = if supply.outlook() == Outlook::HadStock {
+                    label + "?"
+                } else {
+                    label
+                };
                 stocked.push((x, y, label, supply.class()));
             }
-            false if dots.len() < limits::PAGE_DOTS_MAX => dots.push(Dot { x, y }),
+            false if dots.len() < limits::PAGE_DOTS_MAX => dots.push(Dot {
+                x,
+                y,
+                class: supply.class(),
+            }),
             _ => {}
         }
     }
@@ -126,12 +139,14 @@ pub(super) fn draw(
         dots,
         pins,
         levels,
+        sure_since_ms: context.sure_since_ms(),
     }
 }
 
 /// Metres in a pixel, so that a phone shows the nearest sites with stock.
-fn scale(plane: Plane, listed: &[Nearby<'_>]) -> f64 {
-    let stocked = listed.iter().filter(|it| it.supply.is_in_stock());
+fn scale(plane: Plane, listed: &Surroundings<'_>) -> f64 {
+    let all = listed.here.iter().chain(&listed.further);
+    let stocked = all.filter(|it| it.supply.may_have_stock());
     let nearest = stocked.filter_map(|it| it.site.profile.coordinates);
     let needed = nearest.take(limits::PAGE_PINS_ON_PHONE).map(|place| {
         let [east, north] = plane.at(place);

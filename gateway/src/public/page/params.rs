@@ -1,10 +1,14 @@
 //! The parameters of the page. Unlike those of `/v1`, they come from people and old links: one that makes no sense is
 //! ignored.
 
-use quorate_proto::{ids::ProductId, site::Coordinates};
+use quorate_proto::{
+    ids::{ProductId, ProgramId},
+    site::Coordinates,
+    text::composed,
+};
 
 use super::words::Lang;
-use crate::limits;
+use crate::{limits, public::offers::Wanted};
 
 /// See the module's documentation.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -12,8 +16,7 @@ pub(super) struct Params {
     /// What the visitor has typed.
     pub(super) query: String,
     pub(super) near: Option<Near>,
-    /// `None`: the service's first one.
-    pub(super) product: Option<ProductId>,
+    pub(super) wanted: Wanted,
     /// Whether sites without stock are listed, too.
     pub(super) all: bool,
     pub(super) lang: Lang,
@@ -36,7 +39,8 @@ impl Params {
             match &*name {
                 "q" => params.query = text(&value),
                 "near" => params.near = near(&value),
-                "product" => params.product = ProductId::parse(&value).ok(),
+                "program" => params.wanted.program = ProgramId::parse(&value).ok(),
+                "product" => params.wanted.product = ProductId::parse(&value).ok(),
                 "all" => params.all = value == "1",
                 "lang" if value == "en" => params.lang = Lang::English,
                 "part" => params.only_answer = value == "answer",
@@ -48,9 +52,10 @@ impl Params {
 
     /// The parameters that a new search keeps.
     pub(super) fn kept(&self) -> Vec<(&'static str, String)> {
-        let product = self.product.map(|it| ("product", it.as_str().to_owned()));
+        let program = self.wanted.program.map(|it| ("program", it.to_string()));
+        let product = self.wanted.product.map(|it| ("product", it.to_string()));
         let lang = (self.lang == Lang::English).then(|| ("lang", "en".to_owned()));
-        product.into_iter().chain(lang).collect()
+        program.into_iter().chain(product).chain(lang).collect()
     }
 
     /// A link to `path` with these parameters.
@@ -79,7 +84,7 @@ pub(super) fn degrees(place: Coordinates) -> String {
 }
 
 fn text(value: &str) -> String {
-    let text = value.trim();
+    let text = composed(value.trim());
     text[..text.floor_char_boundary(limits::PUBLIC_ADDRESS_BYTES_MAX)].to_owned()
 }
 
@@ -104,8 +109,7 @@ mod tests {
 
     #[test]
     fn a_link_has_the_parameters_that_it_was_made_from() {
-        let link =
-            "/?q=%EB%85%B8%EB%9F%89%EC%A7%84+%26&near=37.513%2C126.942&product=mask&lang=en&all=1";
+        let link = "/?q=%EB%85%B8%EB%9F%89%EC%A7%84+%26&near=37.513%2C126.942&program=kr&product=mask&lang=en&all=1";
         let (path, query) = link.split_once('?').unwrap();
         let params = Params::read(Some(query));
         assert_eq!(params.query, "노량진 &");

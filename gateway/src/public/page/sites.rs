@@ -1,4 +1,4 @@
-//! The list of sites near a place.
+//! A site in the list: what a visitor can expect there, and its row.
 
 use jiff::{Timestamp, tz::TimeZone};
 
@@ -9,38 +9,69 @@ use super::{
 use crate::{
     limits,
     public::search::Place,
-    sites::{Level, Near, Shown, Site, SiteIndex, Stock, region, romanize::romanize},
+    sites::{Level, Shown, Site, plane::distance_m, region, romanize::romanize},
 };
 
 /// A site and how much it has.
 #[derive(Clone, Copy)]
 pub(super) struct Nearby<'a> {
     pub(super) site: &'a Site,
-    pub(super) distance_m: f64,
+    /// `None`: it has no coordinates.
+    pub(super) distance_m: Option<f64>,
     pub(super) supply: Supply,
 }
 
 /// What a visitor can expect at a site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Supply {
-    /// `None`: the site has reported nothing, or nothing for a long time.
+    /// As last reported; `None`: the site has reported nothing.
     pub(super) level: Option<Level>,
     /// `None`: the site has reported nothing, or only levels are public.
     pub(super) available: Option<u64>,
+    /// Whether that was so long ago that it may no longer be true.
+    is_old: bool,
+}
+
+/// Whether a visit is worth it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Outlook {
+    InStock,
+    /// It had stock at its last report, which is old: a shop that was closed on Sunday.
+    HadStock,
+    Unknown,
+    /// It has reported that it has none, or does not sell.
+    None,
 }
 
 impl Supply {
-    pub(super) fn is_in_stock(self) -> bool {
+    pub(super) fn outlook(self) -> Outlook {
+        match (self.level, self.is_old) {
+            (Some(Level::Break), _) | (Some(Level::Empty), false) => Outlook::None,
+            (None, _) | (Some(Level::Empty), true) => Outlook::Unknown,
+            (Some(_), false) => Outlook::InStock,
+            (Some(_), true) => Outlook::HadStock,
+        }
+    }
+
+    /// Whether it had stock at its last report, however old that is.
+    pub(super) fn may_have_stock(self) -> bool {
         self.level.is_some_and(Level::is_in_stock)
+    }
+
+    /// The level, unless it is too old to be sure.
+    pub(super) fn sure_level(self) -> Option<Level> {
+        self.level
+            .filter(|level| !self.is_old || *level == Level::Break)
     }
 
     /// Its name in `page.css`.
     pub(super) fn class(self) -> &'static str {
-        match self.level {
+        match self.sure_level() {
             Some(Level::Plenty) => "plenty",
             Some(Level::Some) => "some",
             Some(Level::Few) => "few",
-            Some(Level::Empty | Level::Break) | None => "none",
+            Some(Level::Empty | Level::Break) => "none",
+            None => "unsure",
         }
     }
 }
@@ -58,65 +89,49 @@ pub(super) struct Row {
     pub(super) class: &'static str,
     /// Opens the map of an Android phone. `page.js` replaces it elsewhere.
     pub(super) route: String,
-    /// `latitude,longitude`.
+    /// `latitude,longitude`; empty if it has no coordinates.
     pub(super) place: String,
+    /// Its whole address if it has no coordinates, for a map to search for.
+    pub(super) sought: String,
     /// Empty if only the level is public.
     pub(super) number: String,
     pub(super) level: &'static str,
     pub(super) name: String,
     pub(super) distance: String,
     pub(super) address: String,
-    /// The last sale and the last delivery.
+    /// The last sale and the last delivery, or the last report if that is old.
     pub(super) facts: Vec<String>,
     pub(super) notes: Vec<String>,
 }
 
-/// The sites around a place, nearest first. If none of them has stock, the circle grows until one has.
-pub(super) fn around<'a>(
-    index: &'a SiteIndex,
-    place: Place,
-    context: &Context<'_>,
-) -> Vec<Nearby<'a>> {
-    let mut radius_m = place.radius_m;
-    loop {
-        let near = index.places.within(place.centre, radius_m);
-        let nearby = |near: &Near| {
-            let site: &Site = index.site(near.site);
-            Nearby {
-                site,
-                distance_m: near.distance_m,
-                supply: context.supply(site),
-            }
-        };
-        let sites: Vec<Nearby<'_>> = near.iter().map(nearby).collect();
-        let has_stock = sites.iter().any(|it| it.supply.is_in_stock());
-        if has_stock || radius_m >= limits::PUBLIC_RADIUS_M_MAX {
-            // Far away, only sites with stock are of interest.
-            let is_listed =
-                |it: &Nearby<'_>| it.supply.is_in_stock() || it.distance_m <= place.radius_m;
-            return sites.into_iter().filter(is_listed).collect();
-        }
-        radius_m = (radius_m * 4.0).min(limits::PUBLIC_RADIUS_M_MAX);
-    }
-}
-
 impl Context<'_> {
+    /// Stock that has not changed since this instant is not sure, Unix milliseconds. It moves in steps, so that an unchanged
+    /// page keeps its tag.
+    pub(super) fn sure_since_ms(&self) -> i64 {
+        let since_ms = self.now_ms.saturating_sub(limits::PAGE_STOCK_KNOWN_MS);
+        since_ms.saturating_sub(since_ms.rem_euclid(limits::PUBLIC_TIME_STEP_MS))
+    }
+
     pub(super) fn supply(&self, site: &Site) -> Supply {
         let state = site.state();
         let stock = state.stock(self.shown.product);
-        let reported = stock.filter(|stock| stock.is_reported());
-        let is_recent = |stock: &&Stock| {
-            self.now_ms.saturating_sub(stock.updated_at_ms) < limits::PAGE_STOCK_KNOWN_MS
-        };
-        let level = state.level(stock);
-        let is_known = reported.filter(is_recent).is_some() || level == Some(Level::Break);
         Supply {
-            level: level.filter(|_| is_known),
+            level: state.level(stock),
             available: stock.and_then(|stock| stock.available),
+            is_old: stock.is_some_and(|stock| stock.updated_at_ms < self.sure_since_ms()),
         }
     }
 
-    /// The row of a site that has coordinates.
+    /// A site as seen from a place.
+    pub(super) fn nearby<'a>(&self, site: &'a Site, from: Option<Place>) -> Nearby<'a> {
+        let ends = from.zip(site.profile.coordinates);
+        Nearby {
+            site,
+            distance_m: ends.map(|(from, to)| distance_m(from.centre, to)),
+            supply: self.supply(site),
+        }
+    }
+
     pub(super) fn row(&self, nearby: &Nearby<'_>) -> Row {
         let Nearby {
             site,
@@ -136,24 +151,43 @@ impl Context<'_> {
         let delivered = delivered.map(|it| self.lang.delivered(it));
         let notice = Some(state.notice.clone()).filter(|notice| !notice.is_empty());
         let reserved = (held > 0).then(|| self.lang.reserved(held));
-        let address = short_address(&site.profile.address);
+        let reported = stock.filter(|it| it.is_reported() && supply.is_old);
+        let reported = reported.and_then(|it| local(it.updated_at_ms, &self.shown.zone));
+        let reported = reported.map(|it| self.lang.last_report(it.date(), supply.level));
+        let (address, sought, route) = if place.is_empty() {
+            let whole = &site.profile.address;
+            let escaped: String = form_urlencoded::byte_serialize(whole.as_bytes()).collect();
+            (whole.clone(), whole.clone(), format!("geo:0,0?q={escaped}"))
+        } else {
+            let short = short_address(&site.profile.address);
+            (short, String::new(), format!("geo:{place}?q={place}"))
+        };
         Row {
             class: supply.class(),
-            route: format!("geo:{place}?q={place}"),
+            route,
             place,
-            number: match supply.available {
-                Some(available) if supply.level != Some(Level::Break) => available.to_string(),
-                None if supply.is_in_stock() => String::new(),
-                _ => "–".to_owned(),
+            sought,
+            number: match (supply.outlook(), supply.available) {
+                (Outlook::Unknown, _) => "?".to_owned(),
+                _ if supply.level == Some(Level::Break) => "–".to_owned(),
+                (_, Some(available)) => available.to_string(),
+                (Outlook::None, None) => "–".to_owned(),
+                (_, None) => String::new(),
             },
-            level: self.lang.level(supply.level),
+            level: self.lang.level(supply.sure_level()),
             name: site.profile.name.clone(),
-            distance: self.lang.distance(*distance_m),
+            distance: distance_m.map_or_else(
+                || self.lang.words().not_on_the_map.to_owned(),
+                |it| self.lang.distance(it),
+            ),
             address: match self.lang {
                 Lang::Korean => address,
                 Lang::English => romanize(&address),
             },
-            facts: sold.into_iter().chain(delivered).collect(),
+            facts: match reported {
+                Some(reported) => vec![reported],
+                None => sold.into_iter().chain(delivered).collect(),
+            },
             notes: notice.into_iter().chain(reserved).collect(),
         }
     }
@@ -200,7 +234,8 @@ mod tests {
     use super::*;
     use crate::public::{
         app::App,
-        page::map,
+        page::{map, surroundings::Surroundings},
+        search::Found,
         tests::{app, app_showing, at, site, stock},
     };
 
@@ -210,6 +245,14 @@ mod tests {
         Place::around(Coordinates::new(HERE.0, HERE.1).unwrap())
     }
 
+    fn around<'a>(index: &'a crate::sites::SiteIndex, context: &Context<'_>) -> Surroundings<'a> {
+        Surroundings::new(
+            index,
+            &Found::at("", place().centre).chosen.unwrap(),
+            context,
+        )
+    }
+
     fn list(app: &App, now: &str, lang: Lang) -> Vec<Row> {
         let (index, shown) = (app.snapshot.index(), app.snapshot.shown());
         let context = Context {
@@ -217,8 +260,8 @@ mod tests {
             now_ms: at(now),
             lang,
         };
-        let sites = around(&index, place(), &context);
-        sites.iter().map(|it| context.row(it)).collect()
+        let sites = around(&index, &context);
+        sites.listed(true).map(|it| context.row(it)).collect()
     }
 
     #[test]
@@ -258,8 +301,8 @@ mod tests {
             now_ms: at("2020-03-10T21:30:30"),
             lang: Lang::English,
         };
-        let sites = around(&index, place(), &context);
-        let row = context.row(&sites[0]);
+        let sites = around(&index, &context);
+        let row = context.row(&sites.here[0]);
         assert_eq!((&*row.number, row.level, row.notes.len()), ("", "Some", 0));
         let map = map::draw(&index, place(), &sites, &context);
         assert_eq!(map.pins[0].label, "Some");
@@ -271,8 +314,8 @@ mod tests {
         let row = |now| list(&app, now, Lang::Korean).remove(0);
         assert_eq!(row("2020-03-11T21:29:00").level, "보통");
         let old = row("2020-03-11T21:31:00");
-        assert_eq!((old.level, old.class), ("확인 안 됨", "none"));
-        assert_eq!(old.facts, ["3월 10일 판매", "3월 10일 들어옴"]);
+        assert_eq!((old.level, old.class), ("확인 안 됨", "unsure"));
+        assert_eq!(old.facts, ["3월 10일 마지막 소식: 보통"]);
     }
 
     #[test]
@@ -287,6 +330,6 @@ mod tests {
             .into_iter()
             .map(|row| row.name)
             .collect();
-        assert_eq!(names, ["약국 1", "약국 2"]);
+        assert_eq!(names, ["약국 2", "약국 1"]);
     }
 }

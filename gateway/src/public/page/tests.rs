@@ -79,7 +79,7 @@ fn the_answer_is_in_the_page() {
         "가까운 <b>2곳</b>에 있습니다",
         "걸어서 3분",
         "노량진로 155",
-        "1분 전 판매",
+        "2분 전 판매",
         "11:36 들어옴",
         "지금 없는 곳 1곳 보기",
         "<strong>판매하지 않습니다</strong>",
@@ -131,6 +131,82 @@ fn without_stock_nearby_the_nearest_is_named() {
         page.contains("1 km 안에는 없습니다. 가장 가까운 곳은 <b>1.8 km</b>"),
         "{page}"
     );
+}
+
+#[test]
+fn stock_that_is_old_or_was_never_reported_is_not_called_none() {
+    let app = shops();
+    app.snapshot.apply(&SiteFrame {
+        sent_at_ms: at("2020-03-12T09:00:00"),
+        ..frame(1, false, Vec::new())
+    });
+    let after_a_day = page(&app, &format!("{NEAR}&lang=en"));
+    for expected in [
+        "Last reported in stock at <b>2 places</b>",
+        "Last report 10 Mar: Plenty",
+        ">104?<",
+        "Show 1 not known",
+    ] {
+        assert!(after_a_day.contains(expected), "{expected}: {after_a_day}");
+    }
+    let never = page(&app, &format!("{NEAR}&lang=en&product=soap"));
+    assert!(
+        never.contains("Stock is not known at <b>3 places</b>"),
+        "{never}"
+    );
+    assert!(never.contains("약국 3") && !never.contains("none left"));
+}
+
+#[test]
+fn a_shop_without_coordinates_is_listed_for_its_town_and_its_district() {
+    let app = app(vec![
+        site(
+            "1",
+            "경기도 평택시 서탄면 보기로 1",
+            None,
+            Some(stock(300, 0)),
+        ),
+        site(
+            "2",
+            "경기도 평택시 비전동 2",
+            Some((36.99, 127.11)),
+            Some(stock(0, 0)),
+        ),
+    ]);
+    app.snapshot.apply(&SiteFrame {
+        sent_at_ms: at_time(),
+        ..frame(1, false, Vec::new())
+    });
+    for (query, heading) in [
+        ("q=서탄면", "In stock at <b>1 place</b>"),
+        ("near=36.99,127.11", "in this district"),
+    ] {
+        let page = page(&app, &format!("{query}&lang=en"));
+        for expected in [heading, "약국 1", "Not on the map"] {
+            assert!(page.contains(expected), "{expected}: {page}");
+        }
+    }
+}
+
+#[test]
+fn the_page_names_its_place_program_and_product_and_offers_the_others() {
+    let app = shops();
+    let guessed = page(&app, "q=노랑진");
+    for expected in [
+        "서울특별시 동작구 노량진동</p>",
+        "찾지 못했습니다: 노랑진",
+        "mask <small>kr</small>",
+    ] {
+        assert!(guessed.contains(expected), "{expected}: {guessed}");
+    }
+    assert!(page(&app, "").contains("href=\"/?product=soap\""));
+}
+
+#[test]
+fn a_region_without_districts_is_on_the_first_page() {
+    let app = app(vec![site("1", "세종 한누리대로 13", None, None)]);
+    assert!(page(&app, "").contains("세종특별자치시"));
+    assert!(page(&app, "q=세종특별자치시").contains("약국 1"));
 }
 
 #[test]

@@ -59,6 +59,10 @@ pub(super) struct Words {
     pub(super) minutes_ago: &'static str,
     pub(super) in_stock_only: &'static str,
     pub(super) route: &'static str,
+    pub(super) not_on_the_map: &'static str,
+    pub(super) is_rough: &'static str,
+    pub(super) other_places: &'static str,
+    pub(super) zoom_in: &'static str,
     pub(super) map: &'static str,
     pub(super) map_source: &'static str,
     pub(super) open_map: &'static str,
@@ -81,6 +85,10 @@ const KOREAN: Words = Words {
     minutes_ago: "{}분 전 소식입니다. 연결을 기다립니다.",
     in_stock_only: "있는 곳만",
     route: "길찾기",
+    not_on_the_map: "지도에 위치 없음",
+    is_rough: "정확한 위치를 몰라 시·군·구의 가운데에서 거리를 쟀습니다.",
+    other_places: "다른 곳",
+    zoom_in: "일부만 보입니다. 지도를 확대하세요.",
     map: "지도. 아래 목록에 같은 내용이 있습니다.",
     map_source: "약도: 판매처 주소로 그림",
     open_map: "지도 크게",
@@ -103,6 +111,10 @@ const ENGLISH: Words = Words {
     minutes_ago: "This is {} min old. Waiting for the connection.",
     in_stock_only: "In stock only",
     route: "Directions",
+    not_on_the_map: "Not on the map",
+    is_rough: "Its exact position is not known. Distances are from the middle of its district.",
+    other_places: "Or",
+    zoom_in: "Only some shops are shown. Zoom in to see all.",
     map: "Map. The list below says the same.",
     map_source: "Sketch, drawn from the addresses of the shops",
     open_map: "Larger map",
@@ -147,6 +159,14 @@ impl Lang {
 
     /// Who may buy today, and how many.
     pub(super) fn rule(self, today: &Today) -> Vec<Phrase> {
+        if let Some(first) = today.begins_on {
+            let (year, day) = (first.year(), self.date(first));
+            return vec![phrase(
+                self.pick("판매 전입니다. 시작일: ", "nothing is sold until "),
+                self.pick(format!("{year}년 {day}"), format!("{day} {year}")),
+                "",
+            )];
+        }
         let Some(ration) = &today.ration else {
             return vec![phrase(
                 "",
@@ -232,12 +252,40 @@ impl Lang {
 
     /// "In stock at 6 places nearby".
     pub(super) fn in_stock_at(self, places: usize) -> Phrase {
-        let plural = if places == 1 { "" } else { "s" };
         phrase(
             self.pick("가까운 ", "In stock at "),
-            self.pick(format!("{places}곳"), format!("{places} place{plural}")),
+            self.places(places),
             self.pick("에 있습니다", " nearby"),
         )
+    }
+
+    pub(super) fn had_stock_at(self, places: usize) -> Phrase {
+        phrase(
+            self.pick("마지막 소식으로는 가까운 ", "Last reported in stock at "),
+            self.places(places),
+            self.pick("에 있었습니다", " nearby"),
+        )
+    }
+
+    pub(super) fn unknown_at(self, places: usize) -> Phrase {
+        phrase(
+            self.pick("가까운 ", "Stock is not known at "),
+            self.places(places),
+            self.pick("의 재고를 알 수 없습니다", " nearby"),
+        )
+    }
+
+    pub(super) fn in_district_at(self, places: usize) -> Phrase {
+        phrase(
+            self.pick("같은 시·군·구의 ", "Last reported in stock at "),
+            self.places(places),
+            self.pick("에 있다고 합니다", " in this district"),
+        )
+    }
+
+    fn places(self, places: usize) -> String {
+        let plural = if places == 1 { "" } else { "s" };
+        self.pick(format!("{places}곳"), format!("{places} place{plural}"))
     }
 
     /// "None within 1 km. The nearest is 2.3 km away".
@@ -250,6 +298,14 @@ impl Lang {
             ),
             distance,
             self.pick("", " away"),
+        )
+    }
+
+    pub(super) fn not_known_yet(self) -> Phrase {
+        phrase(
+            self.pick("아직 재고를 알 수 없습니다", "Stock is not known yet"),
+            "",
+            "",
         )
     }
 
@@ -267,7 +323,11 @@ impl Lang {
             Lang::Korean => name,
             Lang::English => {
                 let words: Vec<&str> = name.split(' ').map(region::short).collect();
-                format!("{} {name}", romanize(&words.join(" ")))
+                let latin = romanize(&words.join(" "));
+                if latin.to_lowercase() == name.to_lowercase() {
+                    return name;
+                }
+                format!("{latin} {name}")
             }
         }
     }
@@ -283,6 +343,18 @@ impl Lang {
         phrase(self.pick("찾지 못했습니다: ", "Not found: "), name, "")
     }
 
+    /// Above a place that was not typed as it is called.
+    pub(super) fn is_guess(self, typed: &str) -> String {
+        self.pick(
+            format!("찾지 못했습니다: {typed}. 비슷한 곳을 보여 드립니다."),
+            format!("Not found: {typed}. This is the closest match."),
+        )
+    }
+
+    pub(super) fn try_similar(self) -> &'static str {
+        self.pick("이 가운데 찾는 곳이 있나요?", "Do you mean one of these?")
+    }
+
     pub(super) fn try_another(self) -> &'static str {
         self.pick(
             "동네 이름으로 찾아 보세요. 예: 노량진동",
@@ -290,10 +362,35 @@ impl Lang {
         )
     }
 
-    pub(super) fn show_empty(self, places: usize) -> String {
+    /// "Show 3 with none left and 5 not known"; `None`: there are neither.
+    pub(super) fn show_others(self, empty: usize, unknown: usize) -> Option<String> {
+        let parts = [
+            (
+                empty,
+                self.pick(
+                    format!("지금 없는 곳 {empty}곳"),
+                    format!("{empty} with none left"),
+                ),
+            ),
+            (
+                unknown,
+                self.pick(
+                    format!("확인 안 된 곳 {unknown}곳"),
+                    format!("{unknown} not known"),
+                ),
+            ),
+        ];
+        let parts = parts.into_iter().filter(|(count, _)| *count > 0);
+        let parts: Vec<String> = parts.map(|(_, text)| text).collect();
+        let all = parts.join(self.pick(", ", " and "));
+        (!parts.is_empty()).then(|| self.pick(format!("{all} 보기"), format!("Show {all}")))
+    }
+
+    pub(super) fn last_report(self, date: Date, level: Option<Level>) -> String {
+        let (date, level) = (self.date(date), self.level(level));
         self.pick(
-            format!("지금 없는 곳 {places}곳 보기"),
-            format!("Show {places} with none left"),
+            format!("{date} 마지막 소식: {level}"),
+            format!("Last report {date}: {level}"),
         )
     }
 
@@ -400,6 +497,9 @@ mod tests {
 
     fn today(day_of: Option<DayOf>, period: Period) -> Today {
         Today {
+            program: "kr".to_owned(),
+            product: "mask".to_owned(),
+            begins_on: None,
             date: date(2020, 3, 10),
             ration: Some(Ration {
                 day_of,

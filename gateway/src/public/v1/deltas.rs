@@ -38,9 +38,9 @@ struct Subscriber {
     _share: Share,
 }
 
-/// Changes as server-sent events: `site` with a row of `/v1/sites`, `gone` with the code of a removed site, `status`
-/// with the age of the data every few seconds, and `reset` if missed changes are no longer available; read `/v1/sites`
-/// again then. To continue after an event, send its id as `Last-Event-ID`.
+/// Changes as server-sent events: `site` with a row of `/v1/sites` and all `products` of the site, `gone` with the code of a
+/// removed site, `status` with the age of the data every few seconds, and `reset` if missed changes are no longer available or
+/// the default product has changed; read `/v1/sites` again then. To continue after an event, send its id as `Last-Event-ID`.
 #[utoipa::path(
     get,
     path = PATH,

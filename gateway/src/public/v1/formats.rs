@@ -21,6 +21,8 @@ pub(in crate::public) struct Envelope {
     pub(super) complete: bool,
     /// For `/v1/deltas?since=`, which sends the changes after this answer.
     pub(super) version: String,
+    /// The program of `product`.
+    pub(super) program: Option<String>,
     /// The product whose stock is shown.
     pub(super) product: Option<String>,
     /// Number of matching sites.
@@ -29,6 +31,22 @@ pub(in crate::public) struct Envelope {
     pub(super) page: usize,
     /// Largest number of sites in a page.
     pub(super) per_page: usize,
+    /// What `q` was taken to mean.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) place: Option<ChosenPlace>,
+}
+
+/// The place that a search has chosen.
+#[derive(Clone, Debug, Hash, Serialize, ToSchema)]
+pub(in crate::public) struct ChosenPlace {
+    /// With its region and district.
+    pub(super) name: String,
+    /// Nothing has the name as it was typed: a word was corrected or left out.
+    pub(super) guessed: bool,
+    /// None of its sites has coordinates; distances are from the middle of its district.
+    pub(super) rough: bool,
+    /// Smaller places that the name can mean. Each is a value for `q`.
+    pub(super) alternatives: Vec<String>,
 }
 
 /// A page of sites.
@@ -125,7 +143,8 @@ fn geo_json(envelope: &Envelope, found: &[Found<'_>], shown: &Shown) -> Vec<u8> 
 
 /// RFC 4180, with the fields of the JSON rows as columns. Names and notices are written by sites, so none is a formula.
 fn csv(found: &[Found<'_>], shown: &Shown) -> Vec<u8> {
-    let mut body = COLUMNS.as_bytes().to_vec();
+    // Without a byte order mark, Excel reads the file in the code page of the system.
+    let mut body = format!("\u{feff}{COLUMNS}").into_bytes();
     for (site, distance_m) in found {
         body.extend_from_slice(b"\r\n");
         let row = rows::with_row(site, shown, *distance_m, |row| serde_json::to_value(row));

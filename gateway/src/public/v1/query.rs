@@ -3,12 +3,12 @@
 use std::borrow::Cow;
 
 use quorate_proto::{
-    ids::{ProductId, SiteType},
+    ids::{ProductId, ProgramId, SiteType},
     site::Coordinates,
 };
 use utoipa::IntoParams;
 
-use crate::limits;
+use crate::{limits, public::offers::Wanted};
 
 /// An invalid parameter.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -92,7 +92,7 @@ pub(super) struct SitesQuery {
     pub(super) named: Option<String>,
     pub(super) in_stock: bool,
     pub(super) site_type: Option<SiteType>,
-    pub(super) product: Option<ProductId>,
+    pub(super) wanted: Wanted,
     /// Counted from 1.
     pub(super) page: usize,
     /// Largest number of sites in a page.
@@ -119,7 +119,7 @@ pub(in crate::public) struct SitesParams {
     #[param(example = "서울특별시 강남구 논현동")]
     address: Option<String>,
     /// The name of a place as people type it: a quarter, street, district, station or shop. Lists the nearest sites
-    /// first, as `near` does.
+    /// first, as `near` does, and then those of the place that have no coordinates. The answer's `place` says what was chosen.
     #[param(example = "노량진역")]
     q: Option<String>,
     /// `1`: only sites that have some of the product and sell it.
@@ -128,7 +128,9 @@ pub(in crate::public) struct SitesParams {
     /// Two digits: 01 pharmacy, 02 post office, 03 mart.
     #[param(example = "01")]
     r#type: Option<String>,
-    /// The product whose stock is shown. By default the service's first one.
+    /// The program whose product is shown; see `/v1/programs`. By default the cluster's default.
+    program: Option<String>,
+    /// The product whose stock is shown. By default the program's first one.
     product: Option<String>,
     /// Counted from 1.
     #[param(minimum = 1, default = 1)]
@@ -160,6 +162,15 @@ impl<'a> Pairs<'a> {
         let (_, text) = self.0.remove(at);
         let parsed = parse(&text).map_err(|detail| ParameterError::new(name, detail));
         parsed.map(Some)
+    }
+
+    /// Reads `program` and `product`.
+    pub(super) fn wanted(&mut self) -> Result<Wanted, ParameterError> {
+        let program = |text: &str| ProgramId::parse(text).map_err(|error| error.to_string());
+        Ok(Wanted {
+            program: self.read("program", program)?,
+            product: self.read("product", product)?,
+        })
     }
 
     /// Fails if a parameter is left. `known` are the valid names.
@@ -202,7 +213,7 @@ impl SitesQuery {
             named: pairs.read("q", |text| named(text, near.is_some()))?,
             in_stock: pairs.read("in_stock", in_stock)?.is_some(),
             site_type: pairs.read("type", site_type)?,
-            product: pairs.read("product", product)?,
+            wanted: pairs.wanted()?,
             page: pairs.read("page", page)?.unwrap_or(1),
             per_page: pairs
                 .read("per_page", per_page)?
@@ -212,8 +223,8 @@ impl SitesQuery {
                 .unwrap_or_else(|| Format::accepted(accept.unwrap_or(""))),
         };
         pairs.finish(&[
-            "near", "radius_m", "bbox", "address", "q", "in_stock", "type", "product", "page",
-            "per_page", "format",
+            "near", "radius_m", "bbox", "address", "q", "in_stock", "type", "program", "product",
+            "page", "per_page", "format",
         ])?;
         Ok(parsed)
     }
@@ -295,7 +306,7 @@ fn site_type(text: &str) -> Result<SiteType, String> {
     SiteType::parse(text).map_err(|_| "must be two digits, such as 01".to_owned())
 }
 
-pub(super) fn product(text: &str) -> Result<ProductId, String> {
+fn product(text: &str) -> Result<ProductId, String> {
     ProductId::parse(text).map_err(|error| error.to_string())
 }
 

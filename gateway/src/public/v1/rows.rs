@@ -8,9 +8,7 @@ use quorate_proto::{
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::sites::{Level, Shown, Site, Stock};
-
-const MINUTE_MS: i64 = 60_000;
+use crate::sites::{Level, Shown, Site, Stock, region::region_of};
 
 /// A site and its stock of one product.
 #[derive(Debug, Serialize, ToSchema)]
@@ -42,7 +40,7 @@ pub(in crate::public) struct SiteRow<'a> {
     suspended: bool,
     /// A message of the site to its customers.
     notice: Option<&'a str>,
-    /// Last change of the site or its stock.
+    /// Last change of the site or its stock. A change that may be a sale is rounded down to the minute.
     updated_at: Option<String>,
     /// Last delivery.
     received_at: Option<String>,
@@ -88,7 +86,8 @@ pub(super) fn with_row<T>(
         name: &profile.name,
         site_type: profile.site_type.to_string(),
         address: &profile.address,
-        region: unless_empty(profile.region.as_str()),
+        region: unless_empty(profile.region.as_str())
+            .or_else(|| unless_empty(region_of(&profile.address))),
         latitude: profile.coordinates.map(Coordinates::latitude),
         longitude: profile.coordinates.map(Coordinates::longitude),
         product: shown.product.as_ref().map(ProductId::as_str),
@@ -104,7 +103,7 @@ pub(super) fn with_row<T>(
             .and_then(|at| time(at, &shown.zone)),
         last_sale_at: stock
             .and_then(|stock| stock.last_sold_ms)
-            .and_then(|at| time(at - at.rem_euclid(MINUTE_MS), &shown.zone)),
+            .and_then(|at| time(at, &shown.zone)),
         // Addresses are not more precise than a tenth of a metre.
         distance_m: distance_m.map(|metres| (metres * 10.0).round() / 10.0),
     })
@@ -114,11 +113,19 @@ fn unless_empty(text: &str) -> Option<&str> {
     (!text.is_empty()).then_some(text)
 }
 
-/// A site's row as one line of JSON.
+/// The data of a `site` event: the site's row and all its products, as one line of JSON.
 pub(in crate::public) fn to_json(site: &Site, shown: &Shown) -> String {
-    with_row(site, shown, None, |row| {
-        serde_json::to_string(row).expect("strings and finite numbers can be written as JSON")
-    })
+    #[derive(Serialize)]
+    struct Changed<'a> {
+        #[serde(flatten)]
+        row: &'a SiteRow<'a>,
+        products: &'a [ProductRow],
+    }
+    let products = &products(site, &shown.zone);
+    let json = with_row(site, shown, None, |row| {
+        serde_json::to_string(&Changed { row, products })
+    });
+    json.expect("strings and finite numbers can be written as JSON")
 }
 
 /// The data of a `gone` event.

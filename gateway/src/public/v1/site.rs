@@ -5,7 +5,7 @@ use quorate_proto::ids::SiteCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::{query::Pairs, rows, sites};
+use super::{rows, sites};
 use crate::{
     http::{
         answer::{Answer, JSON},
@@ -21,6 +21,8 @@ pub(in crate::public) const PREFIX: &str = "/v1/sites/";
 pub(in crate::public) struct SiteDetail<'a> {
     #[serde(flatten)]
     site: &'a rows::SiteRow<'a>,
+    /// The program of `product`.
+    program: Option<String>,
     /// Every product that the site has or had.
     products: &'a [rows::ProductRow],
     /// Every sale decided before this instant is included; null until the sites of every shard are known.
@@ -37,6 +39,7 @@ pub(in crate::public) struct SiteDetail<'a> {
     operation_id = "getSite",
     params(
         ("code" = String, Path, description = "The site's code", example = "11841176"),
+        ("program" = Option<String>, Query, description = "The program whose product is shown"),
         ("product" = Option<String>, Query, description = "The product whose stock is shown"),
     ),
     responses(
@@ -54,12 +57,7 @@ pub(in crate::public) fn answer(
     query: Option<&str>,
     headers: &HeaderMap,
 ) -> Answer {
-    let mut pairs = Pairs::new(query);
-    let shown = pairs
-        .read("product", super::query::product)
-        .and_then(|product| sites::shown(app, product))
-        .and_then(|shown| pairs.finish(&["product"]).map(|()| shown));
-    let shown = match shown {
+    let shown = match sites::only_shown(app, query) {
         Ok(shown) => shown,
         Err(error) => return error.into(),
     };
@@ -72,13 +70,14 @@ pub(in crate::public) fn answer(
             None,
         );
     };
-    let version = site.state().version;
-    Tag::of(app.deltas.epoch(), (version, shown.product)).answer(headers, || {
+    let digest = site.state().digest;
+    Tag::of(app.deltas.epoch(), (digest, shown.program, shown.product)).answer(headers, || {
         let freshness = app.freshness();
         let products = rows::products(site, &shown.zone);
         let body = rows::with_row(site, &shown, None, |row| {
             serde_json::to_vec(&SiteDetail {
                 site: row,
+                program: shown.program.map(|it| it.to_string()),
                 products: &products,
                 as_of: freshness
                     .as_of_ms

@@ -1,17 +1,20 @@
 //! `/v1/sites`: the sites that match a query, page by page.
 
 use http::{HeaderMap, header::ACCEPT};
-use quorate_proto::{ids::ProductId, site::Coordinates};
 
 use super::{
-    formats::{self, Envelope, Found},
-    query::{ParameterError, SitesQuery},
+    formats::{self, ChosenPlace, Envelope, Found},
+    query::{Pairs, ParameterError, SitesQuery},
     rows,
 };
 use crate::{
     http::{answer::Answer, etag::Tag},
-    public::{app::App, search},
-    sites::{Level, Near, Shown, Site, SiteIndex},
+    public::{
+        app::App,
+        offers::Wanted,
+        search::{self, Chosen},
+    },
+    sites::{Level, Shown, Site, SiteIndex},
 };
 
 pub(in crate::public) const PATH: &str = "/v1/sites";
@@ -38,26 +41,25 @@ pub(in crate::public) fn answer(app: &App, query: Option<&str>, headers: &Header
     // Taken before the sites are read, so that `/v1/deltas` sends every change that the answer may lack.
     let version = app.deltas.cursor();
     let index = app.snapshot.index();
-    let query = SitesQuery::parse(query, accept).and_then(|mut query| {
-        if let Some(name) = &query.named {
-            query.near = Some(place(app, &index, name)?);
-        }
-        Ok((shown(app, query.product)?, query))
+    let query = SitesQuery::parse(query, accept).and_then(|query| {
+        let named = query.named.as_ref().map(|name| place(app, &index, name));
+        Ok((named.transpose()?, shown(app, query.wanted)?, query))
     });
-    let (shown, query) = match query {
+    let (named, shown, query) = match query {
         Ok(query) => query,
         Err(error) => return error.into(),
     };
-    let all = matching(&index, &query, &shown);
+    let (chosen, place) = named.unzip();
+    let all = matching(&index, &query, chosen.as_ref(), &shown);
     let page = page(&index, &all, &query);
 
-    let versions: Vec<u64> = page.iter().map(|(site, _)| site.state().version).collect();
-    let codes: Vec<_> = page.iter().map(|(site, _)| site.profile.code).collect();
+    let digests: Vec<u64> = page.iter().map(|(site, _)| site.state().digest).collect();
     let freshness = app.freshness();
     let content = (
-        codes,
-        versions,
+        digests,
+        &place,
         query.format,
+        shown.program,
         shown.product,
         all.len(),
         freshness.is_complete(),
@@ -70,40 +72,79 @@ pub(in crate::public) fn answer(app: &App, query: Option<&str>, headers: &Header
             lag_ms: freshness.lag_ms,
             complete: freshness.is_complete(),
             version: version.to_string(),
+            program: shown.program.map(|it| it.to_string()),
             product: shown.product.map(|product| product.as_str().to_owned()),
             total: all.len(),
             page: query.page,
             per_page: query.per_page,
+            place,
         };
         formats::write(query.format, &envelope, &page, &shown)
     })
 }
 
-/// How this product is shown, or the default one if there is none.
-pub(super) fn shown(app: &App, product: Option<ProductId>) -> Result<Shown, ParameterError> {
-    match product {
-        None => Ok(app.snapshot.shown()),
-        Some(product) => app
-            .shown_as(product)
-            .ok_or_else(|| ParameterError::new("product", "no program has this product")),
-    }
+/// How stock is shown, for a path that has no parameters but `program` and `product`.
+pub(super) fn only_shown(app: &App, query: Option<&str>) -> Result<Shown, ParameterError> {
+    let mut pairs = Pairs::new(query);
+    let wanted = pairs.wanted()?;
+    pairs.finish(&["program", "product"])?;
+    shown(app, wanted)
 }
 
-/// The place that a visitor means by this name, and its radius in metres.
-fn place(app: &App, index: &SiteIndex, name: &str) -> Result<(Coordinates, f64), ParameterError> {
-    match search::find(index, &app.landmarks, name) {
-        search::Found::Place(place) => Ok((place.centre, place.radius_m)),
-        search::Found::Several(names) => {
-            let names = names.join(", ");
-            let detail = format!("means several places; ask for one of them: {names}");
-            Err(ParameterError::new("q", detail))
-        }
-        search::Found::Nothing => Err(ParameterError::new("q", "names no known place")),
-    }
+fn shown(app: &App, wanted: Wanted) -> Result<Shown, ParameterError> {
+    app.shown_for(wanted).ok_or_else(|| {
+        let (parameter, detail) = match wanted.program {
+            None => ("product", "no program has this product"),
+            Some(_)
+                if app
+                    .shown_for(Wanted {
+                        product: None,
+                        ..wanted
+                    })
+                    .is_some() =>
+            {
+                ("product", "the program does not have this product")
+            }
+            Some(_) => ("program", "there is no such program"),
+        };
+        ParameterError::new(parameter, format!("{detail}; see /v1/programs"))
+    })
+}
+
+/// The place that a visitor means by this name, and how the answer describes it.
+fn place(
+    app: &App,
+    index: &SiteIndex,
+    name: &str,
+) -> Result<(Chosen, ChosenPlace), ParameterError> {
+    let found = search::find(index, &app.landmarks, name);
+    let Some(chosen) = found.chosen else {
+        let names = found.alternatives.join(", ");
+        let detail = if names.is_empty() {
+            "names no known place".to_owned()
+        } else if found.is_guess {
+            format!("names no known place; similar are: {names}")
+        } else {
+            format!("means several places; ask for one of them: {names}")
+        };
+        return Err(ParameterError::new("q", detail));
+    };
+    let described = ChosenPlace {
+        name: chosen.name.clone(),
+        guessed: found.is_guess,
+        rough: chosen.is_rough,
+        alternatives: found.alternatives,
+    };
+    Ok((chosen, described))
 }
 
 /// The matching sites and their distances in metres, in the order of the answer.
-fn matching(index: &SiteIndex, query: &SitesQuery, shown: &Shown) -> Vec<(u32, Option<f64>)> {
+fn matching(
+    index: &SiteIndex,
+    query: &SitesQuery,
+    chosen: Option<&Chosen>,
+    shown: &Shown,
+) -> Vec<(u32, Option<f64>)> {
     let by_address = query
         .address
         .as_ref()
@@ -126,16 +167,21 @@ fn matching(index: &SiteIndex, query: &SitesQuery, shown: &Shown) -> Vec<(u32, O
         };
         is_inside && is_type && (!query.in_stock || has_stock())
     };
-    if let Some((place, radius_m)) = query.near {
-        let is_at_address = |near: &Near| {
+    if query.near.is_some() || chosen.is_some() {
+        let is_at_address = |site: &u32| {
             let found = by_address.as_ref();
-            found.is_none_or(|found| found.binary_search(&near.site).is_ok())
+            found.is_none_or(|found| found.binary_search(site).is_ok())
         };
-        let near = index.places.within(place, radius_m).into_iter();
+        let named = chosen
+            .and_then(|it| it.place)
+            .map(|it| (it.centre, it.radius_m));
+        let circle = query.near.or(named).into_iter();
+        let near = circle.flat_map(|(centre, radius_m)| index.places.within(centre, radius_m));
+        let unlocated = chosen.into_iter().flat_map(|it| &it.unlocated);
         return near
-            .filter(is_at_address)
-            .filter(|near| matches(&near.site))
             .map(|near| (near.site, Some(near.distance_m)))
+            .chain(unlocated.map(|site| (*site, None)))
+            .filter(|(site, _)| is_at_address(site) && matches(site))
             .collect();
     }
     let all = (0..).take(index.sites.len());

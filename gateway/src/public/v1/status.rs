@@ -23,6 +23,8 @@ pub(in crate::public) struct Status {
     complete: bool,
     /// Id of the last event of `/v1/deltas`.
     version: String,
+    /// The program that is shown if a request names none.
+    program: Option<String>,
     /// The product that is shown if a request names none.
     product: Option<String>,
     /// Number of sites.
@@ -44,7 +46,7 @@ pub(in crate::public) struct ShardFeed {
     complete: bool,
     /// Upper bound of the age of its data, milliseconds: the time since it last sent data, and `outbox_lag_ms`.
     lag_ms: u64,
-    /// How long its sales took to reach the stock of their sites, milliseconds.
+    /// How long its sales took to reach the stock of their sites, milliseconds, rounded up to seconds.
     outbox_lag_ms: u64,
 }
 
@@ -62,7 +64,7 @@ pub(in crate::public) fn answer(app: &App, query: Option<&str>) -> Answer {
     }
     let (freshness, shown) = (app.freshness(), app.snapshot.shown());
     let now = app.env.monotonic();
-    let feeds = app.snapshot.feeds().into_iter();
+    let feeds = freshness::public_feeds(&app.snapshot).into_iter();
     let status = Status {
         as_of: freshness
             .as_of_ms
@@ -70,6 +72,7 @@ pub(in crate::public) fn answer(app: &App, query: Option<&str>) -> Answer {
         lag_ms: freshness.lag_ms,
         complete: freshness.is_complete(),
         version: app.deltas.cursor().to_string(),
+        program: shown.program.map(|it| it.to_string()),
         product: shown.product.map(|product| product.as_str().to_owned()),
         sites: app.snapshot.index().sites.len(),
         shards: freshness.shards,

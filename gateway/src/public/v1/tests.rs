@@ -168,7 +168,10 @@ fn geo_json_and_csv_have_the_same_rows() {
 
     let csv = text(sites::answer(&app, Some("format=csv"), &headers(&[])));
     let lines: Vec<&str> = csv.split("\r\n").collect();
-    assert!(lines[0].starts_with("code,name,type,address,region,latitude,longitude,product,level"));
+    assert!(
+        lines[0]
+            .starts_with("\u{feff}code,name,type,address,region,latitude,longitude,product,level")
+    );
     assert_eq!(
         lines[2],
         "NEAR,약국 NEAR,01,서울 중구 을지로 1,서울특별시,37.566,126.978,mask,some,36,4,false,false,,\
@@ -233,4 +236,38 @@ fn with_levels_only_no_format_has_a_number() {
     }
     let csv = text(sites::answer(&app, Some("format=csv"), &headers(&[])));
     assert!(csv.contains(",mask,some,,,false,"), "{csv}");
+}
+
+#[test]
+fn a_search_says_what_it_chose_and_lists_sites_without_coordinates() {
+    let app = sites_with_stock();
+    let place = json!({"name": "서울특별시 강남구 논현동", "guessed": true, "rough": false, "alternatives": []});
+    assert_eq!(get(&app, "q=논헌동")["place"], place);
+    assert_eq!(codes(&get(&app, "q=장성동")), ["NOWHERE"]);
+}
+
+#[test]
+fn answers_name_their_program_and_a_request_can_choose_it() {
+    let app = sites_with_stock();
+    let json = |answer| serde_json::from_str::<Value>(&text(answer)).unwrap();
+    let programs = json(programs::answer(&app, None));
+    assert_eq!(programs["programs"][0]["products"][1]["id"], "soap");
+    let query = "program=kr&product=soap";
+    let site = json(site::answer(&app, "NEAR", Some(query), &headers(&[])));
+    for answer in [
+        get(&app, query),
+        json(today::answer(&app, Some(query))),
+        site,
+    ] {
+        assert_eq!([&answer["program"], &answer["product"]], ["kr", "soap"]);
+    }
+    for (query, parameter) in [
+        ("program=tw", "program"),
+        ("program=kr&product=oil", "product"),
+    ] {
+        assert_eq!(
+            json(today::answer(&app, Some(query)))["parameter"],
+            parameter
+        );
+    }
 }

@@ -1,9 +1,8 @@
 //! `/v1/today`: who may buy today, and how many, by the rule in force.
 
 use http::StatusCode;
-use quorate_proto::ids::ProductId;
 
-use super::{problem, query::Pairs, sites};
+use super::{problem, sites};
 use crate::{
     http::answer::{Answer, JSON},
     public::{app::App, today::Today},
@@ -17,7 +16,10 @@ pub(in crate::public) const PATH: &str = "/v1/today";
     path = PATH,
     tag = "stock",
     operation_id = "getToday",
-    params(("product" = Option<String>, Query, description = "By default the service's first one")),
+    params(
+        ("program" = Option<String>, Query, description = "By default the cluster's default"),
+        ("product" = Option<String>, Query, description = "By default the program's first one"),
+    ),
     responses(
         (status = 200, description = "Today's rule", body = Today),
         (status = 400, description = "A parameter is invalid", body = super::Problem,
@@ -27,17 +29,11 @@ pub(in crate::public) const PATH: &str = "/v1/today";
     )
 )]
 pub(in crate::public) fn answer(app: &App, query: Option<&str>) -> Answer {
-    let mut pairs = Pairs::new(query);
-    let product = pairs.read("product", super::query::product);
-    let product = product.and_then(|product| {
-        pairs.finish(&["product"])?;
-        Ok(sites::shown(app, product)?.product)
-    });
-    let product: Option<ProductId> = match product {
-        Ok(product) => product,
+    let shown = match sites::only_shown(app, query) {
+        Ok(shown) => shown,
         Err(error) => return error.into(),
     };
-    let Some(today) = product.and_then(|product| app.today(product)) else {
+    let Some(today) = app.today(&shown) else {
         let detail = "no program is known yet; try again in a few seconds";
         return problem(StatusCode::SERVICE_UNAVAILABLE, detail, None).retry_later();
     };

@@ -1,0 +1,138 @@
+//! The forms in which names are compared, so that it does not matter how people spell them.
+
+use quorate_proto::text;
+use unicode_normalization::char::decompose_canonical;
+
+use super::romanize::{romanize, syllable};
+
+/// The keys of the standard Korean keyboard for the parts of a syllable, without Shift.
+const INITIAL_KEYS: [&str; 19] = [
+    "r", "r", "s", "e", "e", "f", "a", "q", "q", "t", "t", "d", "w", "w", "c", "z", "x", "v", "g",
+];
+const VOWEL_KEYS: [&str; 21] = [
+    "k", "o", "i", "o", "j", "p", "u", "p", "h", "hk", "ho", "hl", "y", "n", "nj", "np", "nl", "b",
+    "m", "ml", "l",
+];
+const FINAL_KEYS: [&str; 28] = [
+    "", "r", "r", "rt", "s", "sw", "sg", "e", "f", "fr", "fa", "fq", "ft", "fx", "fv", "fg", "a",
+    "q", "qt", "t", "t", "d", "w", "c", "z", "x", "v", "g",
+];
+/// The first consonants of syllables, as they are typed alone.
+const INITIALS: [char; 19] = [
+    'ㄱ', 'ㄲ', 'ㄴ', 'ㄷ', 'ㄸ', 'ㄹ', 'ㅁ', 'ㅂ', 'ㅃ', 'ㅅ', 'ㅆ', 'ㅇ', 'ㅈ', 'ㅉ', 'ㅊ', 'ㅋ',
+    'ㅌ', 'ㅍ', 'ㅎ',
+];
+
+/// The words of a text, in lower case and without accents. A hyphen stays only in a number: Jung-gu is one word.
+pub(crate) fn words(text: &str) -> Vec<String> {
+    let mut plain = String::with_capacity(text.len());
+    for letter in text::composed(text).chars().map(text::narrow) {
+        match letter {
+            '가'..='힣' => plain.push(letter),
+            '-' if plain.ends_with(|it: char| it.is_ascii_digit()) => plain.push('-'),
+            '-' | '\'' | '’' | '\u{200b}'..='\u{200d}' | '\u{feff}' => {}
+            // Both forms are in daily use in Taiwan.
+            '臺' => plain.push('台'),
+            _ if letter.is_alphanumeric() => decompose_canonical(letter, |part| {
+                if !('\u{300}'..='\u{36f}').contains(&part) {
+                    if plain.ends_with('-') && !part.is_ascii_digit() {
+                        plain.pop();
+                    }
+                    plain.extend(part.to_lowercase());
+                }
+            }),
+            _ => plain.push(' '),
+        }
+    }
+    plain.split_whitespace().map(str::to_owned).collect()
+}
+
+/// The [`words`] of a text without spaces.
+pub(crate) fn joined(text: &str) -> String {
+    words(text).concat()
+}
+
+/// The official Latin spelling of a name, in lower case and without spaces and hyphens.
+pub(crate) fn latin(name: &str) -> String {
+    let mut latin = romanize(name);
+    latin.retain(|letter| letter.is_ascii_alphanumeric());
+    latin.make_ascii_lowercase();
+    latin
+}
+
+/// A Latin spelling without the differences between systems of romanization: Busan and Pusan, Incheon and Inchon.
+pub(crate) fn loose(latin: &str) -> String {
+    let mut loose = String::with_capacity(latin.len());
+    let mut letters = latin.chars().peekable();
+    while let Some(letter) = letters.next() {
+        let pair = match (letter, letters.peek()) {
+            ('c', Some('h')) => Some('j'),
+            ('s', Some('h')) => Some('s'),
+            ('e', Some('o')) => Some('o'),
+            ('e', Some('u')) | ('o', Some('o')) => Some('u'),
+            ('e', Some('e')) => Some('i'),
+            _ => None,
+        };
+        if pair.is_some() {
+            letters.next();
+        }
+        let sound = pair.unwrap_or(match letter {
+            'k' => 'g',
+            't' => 'd',
+            'p' => 'b',
+            'l' => 'r',
+            other => other,
+        });
+        if sound.is_ascii_digit() || !loose.ends_with(sound) {
+            loose.push(sound);
+        }
+    }
+    loose
+}
+
+/// The keys that type a Korean word. A typing error changes one of them, and they are what arrives if the keyboard is set
+/// to English.
+pub(super) fn keys(word: &str) -> String {
+    let mut keys = String::new();
+    for letter in word.chars() {
+        if let Some([initial, vowel, last]) = syllable(letter) {
+            keys.extend([INITIAL_KEYS[initial], VOWEL_KEYS[vowel], FINAL_KEYS[last]]);
+        } else if let Some(initial) = INITIALS.iter().position(|it| *it == letter) {
+            keys += INITIAL_KEYS[initial];
+        } else {
+            keys.push(letter);
+        }
+    }
+    keys
+}
+
+/// Whether `typed` is the first consonant of each syllable of a name, as Koreans abbreviate it.
+pub(super) fn abbreviates(typed: &str, name: &str) -> bool {
+    let initial = |letter| syllable(letter).map_or(letter, |[initial, ..]| INITIALS[initial]);
+    name.chars().map(initial).eq(typed.chars())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn words_have_no_case_accents_or_punctuation() {
+        for (text, expected) in [
+            ("  Jesús  MARÍA, Lima", "jesus maria lima"),
+            ("Jung-gu 42-1 Sangdo 1-dong", "junggu 42-1 sangdo 1dong"),
+            ("\u{1102}\u{1169}량진로　１１０", "노량진로 110"),
+            ("臺北市", "台北市"),
+            ("%<>", ""),
+        ] {
+            assert_eq!(words(text).join(" "), expected);
+        }
+    }
+
+    #[test]
+    fn older_spellings_are_loosely_the_official_one() {
+        for (older, name) in [("pusan", "부산"), ("inchon", "인천"), ("cheju", "제주")] {
+            assert_eq!(loose(older), loose(&latin(name)));
+        }
+    }
+}

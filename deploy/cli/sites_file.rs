@@ -1,24 +1,22 @@
 //! Reads the file of sites that `admin sites import`, `load`, `replay` and the demo take.
 
-use std::{fmt::Display, fs::File, path::Path};
+use std::path::Path;
 
-use quorate_files::sites::{self, COLUMNS, SitesError, SitesFile};
+use quorate_files::{
+    Source,
+    sites::{self, SitesFile},
+};
 
 use crate::exit::Failure;
 
-/// Reads a file of sites; bad rows are listed, not fatal.
+/// Reads a file of sites, or this sheet of it. Bad rows are listed, not fatal. The caller shows them and the notes.
 ///
 /// # Errors
 /// It cannot be read, its header lacks a column, or it holds no valid site.
-pub(crate) fn read(path: &Path) -> Result<SitesFile, Failure> {
+pub(crate) fn read_sheet(path: &Path, sheet: Option<&str>) -> Result<SitesFile, Failure> {
     let shown = path.display();
-    let unreadable = |error: &dyn Display| Failure::usage(format!("cannot read {shown}: {error}"));
-    let file = File::open(path).map_err(|error| unreadable(&error))?;
-    let file = sites::read(file).map_err(|error| match error {
-        SitesError::Unreadable(error) => unreadable(&error),
-        SitesError::NoColumn(_) => Failure::usage(format!("{shown}: {error}"))
-            .next(format!("the header must name {}", COLUMNS.join(", "))),
-    })?;
+    let file = Source::file(path).and_then(|source| sites::read(source.sheet(sheet)));
+    let file = file.map_err(|error| Failure::usage(format!("cannot read {shown}: {error}")))?;
     if file.sites.is_empty() {
         let first = file.bad_rows.first();
         let why = first.map_or_else(String::new, |row| {
@@ -29,12 +27,34 @@ pub(crate) fn read(path: &Path) -> Result<SitesFile, Failure> {
     Ok(file)
 }
 
+/// As [`read_sheet`], but what was not read is logged.
+pub(crate) fn read(path: &Path) -> Result<SitesFile, Failure> {
+    let file = read_sheet(path, None)?;
+    let left_out = file.bad_rows.first().map(|first| {
+        let (count, line) = (file.bad_count, first.line);
+        format!(
+            "rows that are left out: {count}; line {line}: {}",
+            first.fault
+        )
+    });
+    log_notes(path, file.notes.iter().chain(&left_out));
+    Ok(file)
+}
+
 /// As [`read`], but a bad row is an error.
 pub(crate) fn read_whole(path: &Path) -> Result<SitesFile, Failure> {
-    let file = read(path)?;
+    let file = read_sheet(path, None)?;
+    log_notes(path, &file.notes);
     let Some(row) = file.bad_rows.first() else {
         return Ok(file);
     };
     let what = format!("{}:{}: {}", path.display(), row.line, row.fault);
-    Err(Failure::usage(what).next(format!("invalid rows in all: {}", file.bad_rows.len())))
+    Err(Failure::usage(what).next(format!("invalid rows in all: {}", file.bad_count)))
+}
+
+/// For commands whose result has no place for the notes about a table.
+pub(crate) fn log_notes<'a>(path: &Path, notes: impl IntoIterator<Item = &'a String>) {
+    for note in notes {
+        tracing::warn!(file = %path.display(), "{note}");
+    }
 }

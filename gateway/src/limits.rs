@@ -130,7 +130,10 @@ pub const LOOKUPS_PER_MINUTE_MAX: u32 = 60_000_000;
 /// A device may use up this much of its average at once: 120 people by default, a queue in front of a shop.
 pub(crate) const LOOKUP_BUDGET: Duration = Duration::from_secs(120);
 
-/// Budgets that a gateway keeps, 150 bytes each. Those that are full are forgotten, so only devices that have looked up
+/// Look-ups for a paper list that wait for their lines to be recorded, 17 bytes each: a whole budget of the default size.
+pub(crate) const LIST_LOOKUPS_REMEMBERED: usize = 128;
+
+/// Budgets that a gateway keeps, 250 bytes each. Those that are full are forgotten, so only devices that have looked up
 /// somebody within two minutes need one.
 pub(crate) const LOOKUP_BUDGETS_MAX: usize = 65_536;
 

@@ -1,8 +1,9 @@
 //! Paper sales by the program's commands: slips during an outage, uploaded after it, and lists as CSV.
 
-use std::fs;
+use std::{fs, time::Duration};
 
 use anyhow::{Context as _, ensure};
+use quorate_client::{ListLine, NationalId, PaperSale, SaleRequest, SignedSlip};
 use quorate_harness::{
     citizens,
     cli::Cli,
@@ -127,12 +128,123 @@ fn a_list_is_typed_in_twice(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> 
     Ok(())
 }
 
+fn a_dry_run_records_nothing(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> {
+    let (file, day, id) = (
+        cluster.path("dry.csv"),
+        yesterday(cluster)?,
+        citizens::number(20),
+    );
+    let lines = format!("{day},09:00,{id},1,\n2000-01-01,09:00,{id},1,\n");
+    fs::write(&file, format!("date,time,id,quantity,remark\n{lines}"))?;
+    let upload = ["terminal", "upload", &file.to_string_lossy(), "--dry-run"];
+    for _ in 0..2 {
+        let report = cli.run(2, &upload)?;
+        ensure!(report["lines"][0]["is_recorded"] == false, "{report}");
+        ensure!(report["bad_lines"][0]["line"] == 3, "{report}");
+        ensure!(
+            report["notes"][0] == "the column `remark` is not read",
+            "{report}"
+        );
+    }
+
+    let sites = cluster.path("dry-sites.csv");
+    fs::write(
+        &sites,
+        "Addr,Code,위도,경도,Name,Type\nSeoul,77000009,37.5,127,One,01\n",
+    )?;
+    let import = [
+        "admin",
+        "sites",
+        "import",
+        &sites.to_string_lossy(),
+        "--dry-run",
+    ];
+    for (arguments, counted) in [(5, "added"), (4, "added"), (5, "unchanged")] {
+        let report = cli.run(0, &import[..arguments])?;
+        ensure!(report[counted] == 1, "{report}");
+    }
+    Ok(())
+}
+
+/// Earlier releases derived another request id if `--product` named the first product, and did not read `proxy reason`.
+async fn a_line_of_an_earlier_release_counts_once(
+    cluster: &Cluster,
+    cli: &Cli,
+) -> anyhow::Result<()> {
+    let (terminal, limit) = (cluster.terminal(0)?, Duration::from_secs(30));
+    terminal.log_in(limit).await?;
+    let summary = terminal.programs().remove(0);
+    let product = summary.products.first().map_or(&summary.id, |it| &it.id);
+    let (day, number) = (yesterday(cluster)?, citizens::number(21).replace('-', ""));
+    let line = ListLine {
+        site: terminal.site(),
+        program: summary.id.parse()?,
+        product: Some(product.parse()?),
+        sold_at_ms: day
+            .at(9, 0, 0, 0)
+            .in_tz("Asia/Seoul")?
+            .timestamp()
+            .as_millisecond(),
+        number: &number,
+        quantity: 1,
+        proxy_ground: None,
+    };
+    let request_id = terminal
+        .paper_list_key()
+        .context("no key")?
+        .line_request_id(&line, 1);
+    let sale = PaperSale {
+        request_id,
+        sequence: 0,
+        sold_at_ms: line.sold_at_ms,
+        answered_at_ms: None,
+        sale: SaleRequest::new(
+            NationalId::new(NationalId::KR_RRN, &number),
+            line.program,
+            1,
+        ),
+    };
+    let key = terminal.sealing_key().context("no key")?;
+    let slip = SignedSlip::write(&sale, terminal.identity(), &key, &cluster.env)?;
+    terminal.hand_in(&[slip], limit, |_, _| {}).await?;
+
+    let file = cluster.path("earlier.csv");
+    let upload = [
+        "terminal",
+        "upload",
+        &file.to_string_lossy(),
+        "--yes",
+        "--product",
+        product,
+    ];
+    let list = format!(
+        "date,time,id,quantity,proxy reason\n{day},09:00,{} {},1,",
+        &number[..6],
+        &number[6..]
+    );
+    fs::write(&file, format!("{list}family"))?;
+    let report = cli.run(2, &upload)?;
+    ensure!(
+        report.to_string().contains("an earlier release"),
+        "{report}"
+    );
+    fs::write(&file, list)?;
+    for arguments in [&upload[..], &upload[..4]] {
+        let expected = (request_id.to_string(), "SLIP_OUTCOME_DUPLICATE".to_owned());
+        let uploaded = outcomes(&cli.run(0, arguments)?)?;
+        ensure!(uploaded == [expected], "{uploaded:?}");
+    }
+    Ok(())
+}
+
 #[test]
 fn a_terminal_sells_on_paper_and_uploads_later() {
     with_cluster(two_a_week(), async |cluster| {
         let cli = cluster.cli();
         sold_on_paper_and_handed_in(cluster, &cli).await?;
         a_list_is_typed_in_twice(cluster, &cli)?;
+        a_dry_run_records_nothing(cluster, &cli)?;
+        a_line_of_an_earlier_release_counts_once(cluster, &cli).await?;
         drained(cluster).await?;
         cluster.verify().await.map(|_| ())
     });
@@ -140,7 +252,7 @@ fn a_terminal_sells_on_paper_and_uploads_later() {
 
 #[test]
 fn a_list_with_more_people_than_may_be_looked_up_at_once_is_uploaded() {
-    const LINES: usize = 125;
+    const LINES: usize = 200;
     with_cluster(two_a_week(), async |cluster| {
         let config = cluster.path("gateway-1/gateway.toml");
         let usual = fs::read_to_string(&config)?.replace("lookups_per_minute = 60000000\n", "");
@@ -165,6 +277,14 @@ fn a_list_with_more_people_than_may_be_looked_up_at_once_is_uploaded() {
             count(&uploaded, "SLIP_OUTCOME_ACCEPTED") == LINES,
             "{uploaded:?}"
         );
+        // The upload has left the till all its look-ups, and has not run into a limit itself.
+        let output = cluster.cli().output(&upload)?;
+        ensure!(output.status.success(), "{output:?}");
+        cluster
+            .cli()
+            .run(0, &["check", &citizens::number(LINES as u64)])?;
+        let log = cluster.gateways[0].log();
+        ensure!(!log.contains("its look-ups are limited"), "{log}");
         Ok(())
     });
 }

@@ -155,7 +155,11 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "csv",
-        places: &["deploy/cli/", "deploy/files/"],
+        places: &["deploy/cli/"],
+    },
+    ForeignCrate {
+        name: "calamine",
+        places: &["deploy/files/src/table/"],
     },
     ForeignCrate {
         name: "encoding_rs",

@@ -14,7 +14,6 @@ mod watch;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs::File,
     path::PathBuf,
     sync::Mutex,
     time::Duration,
@@ -26,7 +25,10 @@ use quorate_client::{
     AdminClient, DeviceKey, NationalId, Operator, SaleRequest, StockClient, Terminal,
     TerminalIdentity,
 };
-use quorate_files::record::{self, Only, RecordError, Transition};
+use quorate_files::{
+    Source,
+    record::{self, Only, RecordError, Transition},
+};
 use quorate_link::{CLOCK_SPEED_MAX, Env};
 use quorate_proto::{
     admin::Site,
@@ -114,17 +116,16 @@ pub(crate) async fn run(
 /// The recorded levels that are replayed.
 fn recorded(args: &ReplayArgs) -> Result<Vec<Transition>, Failure> {
     let shown = args.file.display();
-    let unreadable =
-        |error: &dyn std::fmt::Display| Failure::usage(format!("cannot read {shown}: {error}"));
-    let file = File::open(&args.file).map_err(|error| unreadable(&error))?;
-    record::read(file, args.only).map_err(|error| match error {
-        RecordError::Unreadable(error) => unreadable(&error),
-        RecordError::NoColumn(missing) => Failure::usage(format!("{shown} has no column {missing:?}"))
-            .next("a record has the columns site_code, date, plenty_at, some_at, few_at, empty_at, break_at"),
+    let source = Source::file(&args.file).map_err(RecordError::from);
+    let record = source.and_then(|source| record::read(source, args.only));
+    let record = record.map_err(|error| match error {
+        RecordError::Unreadable(error) => Failure::usage(format!("cannot read {shown}: {error}")),
         RecordError::Faults(faults) => Failure::usage(format!("{shown}: {faults}")),
         RecordError::Nothing => Failure::usage(format!("{shown} holds no such level"))
             .next("name a site, and perhaps a date, of the file with --only CODE[,DATE]"),
-    })
+    })?;
+    sites_file::log_notes(&args.file, &record.notes);
+    Ok(record.transitions)
 }
 
 /// Early enough for the cluster to start before the first level is due.

@@ -2,14 +2,13 @@
 
 use std::{
     fmt::Display,
-    fs::File,
     net::SocketAddr,
     path::{Path, PathBuf},
     time::Duration,
 };
 
 use clap::ValueEnum;
-use quorate_files::landmarks;
+use quorate_files::{Source, landmarks};
 use quorate_gateway::{
     CONNECTIONS_DEFAULT, GatewayConfig, LOOKUPS_PER_MINUTE_DEFAULT, Landmark, MapTiles,
     PAPER_SALES_PER_DAY_DEFAULT, PublicConfig, RotatingKeys, TerminalsConfig, TillsConfig,
@@ -282,8 +281,10 @@ impl Loaded<GatewayFile> {
         let unusable = |error: &dyn Display| {
             self.invalid(format!("public.landmarks: {}: {error}", path.display()))
         };
-        let file = File::open(path).map_err(|error| unusable(&error))?;
-        landmarks::read(file).map_err(|error| unusable(&error))
+        let source = Source::file(path).map_err(|error| unusable(&error))?;
+        let file = landmarks::read(source).map_err(|error| unusable(&error))?;
+        crate::sites_file::log_notes(path, &file.notes);
+        Ok(file.landmarks)
     }
 
     fn tiles(&self, file: &MapFile) -> Result<MapTiles, ConfigError> {

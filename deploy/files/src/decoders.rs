@@ -36,6 +36,7 @@ fn paper_list(bytes: &[u8]) {
         site,
         key: &key,
         program,
+        products: &[],
         product: None,
         scheme: NationalId::KR_RRN,
         zone: &zone,

@@ -3,43 +3,41 @@
 //! Invariant: no error repeats any part of an ID.
 
 use quorate_client::NationalId;
-use quorate_gateway::korean_check_digit;
+use quorate_proto::national_id::{KOREAN_DIGITS as DIGITS, korean_check_digit};
 use zeroize::Zeroizing;
 
-/// Digits of a Korean number.
-const DIGITS: usize = 13;
+use crate::counts;
 
 const DIGITS_LOST: &str = "the number has lost digits: format the column as text and type the number again, with its hyphen";
 
-/// The number as it was typed: without the marks of a text, `'…` and `="…"`, and with the zeros at the beginning, which
+/// The number as it was typed: without the format of a text or number, and with the zeros at the beginning, which
 /// a spreadsheet program removes from a number without a hyphen.
 pub(crate) fn number(
     scheme: &str,
     saved: &str,
     now_ms: i64,
 ) -> Result<Zeroizing<String>, &'static str> {
-    let formula = saved.strip_prefix("=\"");
-    let text = formula.and_then(|text| text.strip_suffix('"'));
-    let text = text.unwrap_or(saved);
-    let text = text.strip_prefix('\'').unwrap_or(text);
+    let text = Zeroizing::new(counts::unformatted(saved));
     if scheme != NationalId::KR_RRN {
-        return Ok(Zeroizing::new(text.to_owned()));
+        return Ok(text);
     }
-    // Such as `8.00122E+12`.
-    if text.contains(['e', 'E']) && text.parse::<f64>().is_ok() {
+    if counts::is_scientific(&text) {
         return Err(DIGITS_LOST);
+    }
+    if text.contains('*') {
+        return Err("the number is masked: type all its digits");
     }
     let is_short = (10..DIGITS).contains(&text.len());
     // Such as `8001221230000`: the rounded number, written out.
     let is_rounded = text.len() == DIGITS && text.ends_with("0000");
     if !(is_short || is_rounded) || !text.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Ok(Zeroizing::new(text.to_owned()));
+        return Ok(text);
     }
     // One in ten rounded numbers has a check digit that fits, so the check digit does not excuse this many zeros.
     if text.ends_with("000000") {
         return Err(DIGITS_LOST);
     }
-    let padded = Zeroizing::new(format!("{text:0>DIGITS$}"));
+    let padded = Zeroizing::new(format!("{:0>DIGITS$}", *text));
     let has_shape = NationalId::new(scheme, padded.as_str()).check_shape(now_ms);
     // One in five numbers with a forgotten digit gets the shape of another person's.
     match has_shape.is_ok() && has_check_digit(&padded) {
@@ -80,6 +78,7 @@ mod tests {
         // The second lacks its last digit; with a zero in front, it would name somebody born in 1907.
         for saved in [
             "8.00122E+12",
+            "8,00122E+12",
             "710101123456",
             "900101123456",
             "8001220000000",
@@ -92,7 +91,7 @@ mod tests {
 
     #[test]
     fn marks_of_a_text_are_removed() {
-        for saved in ["800123-1234567", "'800123-1234567", "=\"800123-1234567\""] {
+        for saved in ["800123-1234567", "'800123-1234567"] {
             assert_eq!(read(saved).as_deref(), Ok("800123-1234567"));
         }
     }

@@ -1,52 +1,86 @@
 //! A file of places that visitors of the public page search for: `name,latitude,longitude`.
 
-use std::io;
-
 use quorate_gateway::Landmark;
-use quorate_proto::site::Coordinates;
+use quorate_proto::text;
 
-use crate::table::{Table, TableError};
+use crate::{
+    coordinates,
+    limits::{BAD_ROWS_LISTED_MAX, LIST_BYTES_MAX},
+    table::{self, Column, Layout, Source, TableError},
+};
 
-/// The columns that the header must name, in any order; others are ignored.
-const COLUMNS: [&str; 3] = ["name", "latitude", "longitude"];
+const LAYOUT: Layout = Layout {
+    columns: &[
+        Column::required(
+            &["name"],
+            &["이름", "명칭", "장소", "장소명", "지명", "역명"],
+        ),
+        coordinates::LATITUDE,
+        coordinates::LONGITUDE,
+    ],
+    bytes_max: LIST_BYTES_MAX,
+    rows_max: usize::MAX,
+};
+const NAME: usize = 0;
+const PLACE: [usize; 2] = [1, 2];
+
+/// The places of a file.
+#[derive(Debug)]
+pub struct LandmarksFile {
+    /// In the order of the file.
+    pub landmarks: Vec<Landmark>,
+    /// What was not read, or may be damaged.
+    pub notes: Vec<String>,
+}
 
 /// Why a file of places cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum LandmarksError {
-    /// Not a table.
+    /// Not such a table.
     #[error(transparent)]
     Unreadable(#[from] TableError),
-    /// The header lacks a column.
-    #[error("there is no column `{0}`")]
-    NoColumn(&'static str),
     /// A row names no place.
-    #[error("line {0} has no name, or no latitude and longitude in degrees")]
-    Row(u64),
+    #[error("{0}")]
+    Row(String),
 }
 
-/// Reads a whole file.
+/// Reads a whole file. A row without a name or coordinates is an error. One with another fault is left out with a note, so that
+/// it does not keep a gateway from starting.
 ///
 /// # Errors
 /// See [`LandmarksError`].
-pub fn read(file: impl io::Read) -> Result<Vec<Landmark>, LandmarksError> {
-    let table = Table::read(file)?;
-    let mut columns = [0; COLUMNS.len()];
-    for (column, name) in columns.iter_mut().zip(COLUMNS) {
-        let found = table.header.iter().position(|it| it == name);
-        *column = found.ok_or(LandmarksError::NoColumn(name))?;
-    }
-    let landmark = |(line, row): (u64, Result<csv::StringRecord, &str>)| {
-        let row = row.ok();
-        let read = row.and_then(|row| {
-            let [name, latitude, longitude] = columns.map(|column| row.get(column).unwrap_or(""));
-            Some(Landmark {
-                name: Some(name).filter(|name| !name.is_empty())?.to_owned(),
-                coordinates: Coordinates::new(latitude.parse().ok()?, longitude.parse().ok()?)?,
-            })
+pub fn read<'a>(source: impl Into<Source<'a>>) -> Result<LandmarksFile, LandmarksError> {
+    let (mut landmarks, mut without_place) = (Vec::new(), Vec::new());
+    let findings = table::read(source.into(), &LAYOUT, |row| {
+        let name = row.text(NAME).split_whitespace().collect::<Vec<_>>();
+        let place = coordinates::read(row, PLACE).and_then(|place| match place {
+            _ if name.is_empty() => Err(row.fault(NAME, "is empty")),
+            Some(place) => Ok(place),
+            None => Err(row.fault(PLACE[0], "is empty")),
         });
-        read.ok_or(LandmarksError::Row(line))
-    };
-    table.rows().map(landmark).collect()
+        let coordinates = place.inspect_err(|_| {
+            if without_place.len() < BAD_ROWS_LISTED_MAX {
+                without_place.push(row.line);
+            }
+        })?;
+        let name = text::required_line(&name.join(" "), usize::MAX);
+        let name = name.map_err(|fault| row.fault(NAME, fault.to_string()))?;
+        landmarks.push(Landmark { name, coordinates });
+        Ok(())
+    })?;
+    let mut bad_lines = findings.bad_lines.iter();
+    let is_fatal = |line| landmarks.is_empty() || without_place.binary_search(line).is_ok();
+    if let Some(bad) = bad_lines.find(|bad| is_fatal(&bad.line)) {
+        return Err(LandmarksError::Row(bad.to_string()));
+    }
+    let mut notes = findings.notes();
+    notes.extend(
+        findings
+            .bad_lines
+            .first()
+            .map(|first| format!("rows that are left out: {}; {first}", findings.bad_count)),
+    );
+    Ok(LandmarksFile { landmarks, notes })
 }
 
 #[cfg(test)]
@@ -57,10 +91,22 @@ mod tests {
     #[test]
     fn places_are_read() {
         let text = "latitude,longitude,line,name\n37.5141,126.9417,1,노량진역\n";
-        let read = read(text.as_bytes()).unwrap();
+        let file = read(text.as_bytes()).unwrap();
+        assert_eq!(file.notes, ["the column `line` is not read"]);
+        let read = file.landmarks;
         assert_eq!(read.len(), 1);
         assert_eq!(read[0].name, "노량진역");
         assert_eq!(read[0].coordinates.latitude(), 37.5141);
+    }
+
+    #[test]
+    fn a_name_is_composed_and_never_cut() {
+        let text =
+            "위도,경도,Name\n37.55,126.97,\u{110b}\u{1167}\u{11a8}\n37.51,126.94,Hall, East\n";
+        let file = read(text.as_bytes()).unwrap();
+        let names: Vec<_> = file.landmarks.iter().map(|it| &*it.name).collect();
+        assert_eq!(names, ["역"]);
+        assert!(file.notes[0].contains("line 3: it has more cells"));
     }
 
     #[test]
@@ -73,7 +119,7 @@ mod tests {
         ] {
             let text = format!("name,latitude,longitude\n서울역,37.55,126.97\n{row}\n");
             let error = read(text.as_bytes()).unwrap_err().to_string();
-            assert!(error.starts_with("line 3 "), "{row}: {error}");
+            assert!(error.starts_with("line 3, "), "{row}: {error}");
         }
         let error = read("name,latitude\n".as_bytes()).unwrap_err();
         assert!(error.to_string().contains("`longitude`"));

@@ -1,11 +1,13 @@
-//! The CSV files that the program reads: sites ([`sites`]), sales on paper ([`paper_list`]), recorded stock levels
+//! The tables that the program reads: sites ([`sites`]), sales on paper ([`paper_list`]), recorded stock levels
 //! ([`record`], [`level`]), and places to search for ([`landmarks`]).
 //!
-//! Pure: bytes in, values out, and every error names its line. Files are read as spreadsheet programs save them: in
-//! several encodings, with several ways to write a date.
+//! One reader (`table`) turns a [`Source`] into rows: text in several encodings, `.xlsx` or `.ods`. Each kind of file names its
+//! columns and reads the cells of a row. Every error names its line, and whatever is not read is named in a note.
 
 #![forbid(unsafe_code)]
 
+mod coordinates;
+mod counts;
 mod dates;
 #[doc(hidden)]
 pub mod decoders;
@@ -19,4 +21,4 @@ pub mod sites;
 mod table;
 pub mod written;
 
-pub use table::TableError;
+pub use table::{BadLine, Findings, Source, TableError};

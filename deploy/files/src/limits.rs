@@ -1,8 +1,35 @@
 //! Every limit of this crate, with its reason.
 
-/// Largest file, bytes: three times the stock levels that all sites of a country recorded in March 2020. A file is read
-/// into memory.
+/// Largest file of sites or of recorded levels, bytes: three times the stock levels that all sites of a country recorded in
+/// March 2020.
 pub(crate) const FILE_BYTES_MAX: u64 = 512 << 20;
+
+/// Largest paper list or file of landmarks, bytes: the most lines of a list, with 670 bytes each.
+pub(crate) const LIST_BYTES_MAX: u64 = 64 << 20;
 
 /// Lines of one paper list: every sale of a busy site in five weeks.
 pub(crate) const PAPER_LINES_MAX: usize = 100_000;
+
+/// Largest workbook once it is unpacked, bytes: twice the size of 270,000 sites as `.ods`, which is read into memory.
+pub(crate) const UNPACKED_BYTES_MAX: u64 = 512 << 20;
+
+/// Largest list of a workbook's styles, bytes. Excel allows 65,490 styles, and each takes more memory than text.
+pub(crate) const STYLES_BYTES_MAX: u64 = 16 << 20;
+
+/// Longest row, bytes: sixty times the longest site.
+pub(crate) const ROW_BYTES_MAX: usize = 64 << 10;
+
+/// Cells of one row: the most that Excel has.
+pub(crate) const ROW_CELLS_MAX: usize = 16_384;
+
+/// Line breaks in the cells of one row of text: a remark has a few. An open quotation mark is followed no further.
+pub(crate) const ROW_LINE_BREAKS_MAX: usize = 10;
+
+/// Rows with content among which the header is looked for: a form has a few rows of titles.
+pub(crate) const HEADER_ROWS_MAX: usize = 30;
+
+/// Bad rows that are kept to be listed, 150 bytes each. Further ones are counted.
+pub(crate) const BAD_ROWS_LISTED_MAX: usize = 10_000;
+
+/// Notes that are kept: what a person reads. Further ones are counted.
+pub(crate) const NOTES_LISTED_MAX: usize = 50;

@@ -1,10 +1,8 @@
-//! Recorded stock levels: a CSV file with a line for each site and day and a column for each level.
+//! Recorded stock levels: a table with a line for each site and day and a column for each level.
 //!
 //! `site_code,date,stock_at_previous_day,plenty_at,some_at,few_at,empty_at,break_at`: the local time at which the level
 //! was first seen; empty if it was not. A file with any invalid line is refused as a whole: replaying half a record
 //! proves nothing.
-
-use std::io;
 
 use jiff::civil::{Date, DateTime};
 use quorate_proto::ids::SiteCode;
@@ -13,14 +11,49 @@ use serde::{Serialize, Serializer};
 use crate::{
     dates,
     level::Level,
-    table::{Table, TableError},
+    limits::FILE_BYTES_MAX,
+    sites,
+    table::{self, Column, Fault, Layout, Row, Source, TableError},
 };
 
 /// Invalid lines that an error lists.
 const FAULTS_NAMED: usize = 5;
 
-const SITE: &str = "site_code";
-const DATE: &str = "date";
+const LAYOUT: Layout = Layout {
+    columns: &[
+        Column::required(&["site_code"], &["코드", "code", "판매처코드"]),
+        Column::required(&["date"], &["날짜", "일자"]),
+        Column::required(&["plenty_at"], &[]),
+        Column::required(&["some_at"], &[]),
+        Column::required(&["few_at"], &[]),
+        Column::required(&["empty_at"], &[]),
+        Column::required(&["break_at"], &[]),
+        // Part of the format, but a replay begins each day with its first level.
+        Column::optional(&["stock_at_previous_day"], &[]),
+    ],
+    bytes_max: FILE_BYTES_MAX,
+    rows_max: usize::MAX,
+};
+const SITE: usize = 0;
+const DATE: usize = 1;
+
+/// The level of each column after the date.
+const LEVELS: [Level; 5] = [
+    Level::Plenty,
+    Level::Several,
+    Level::Few,
+    Level::Empty,
+    Level::Break,
+];
+
+/// A record that was read.
+#[derive(Debug)]
+pub struct Record {
+    /// At least one, ordered by time.
+    pub transitions: Vec<Transition>,
+    /// What was not read, or may be damaged.
+    pub notes: Vec<String>,
+}
 
 /// The level of a site changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -77,9 +110,6 @@ pub enum RecordError {
     /// Not a table.
     #[error(transparent)]
     Unreadable(#[from] TableError),
-    /// The header lacks this column.
-    #[error("it has no column {0:?}")]
-    NoColumn(String),
     /// The first errors, each with its line.
     #[error("{0}")]
     Faults(String),
@@ -88,89 +118,52 @@ pub enum RecordError {
     Nothing,
 }
 
-/// Reads a record. Returns at least one transition, ordered by time.
+/// Reads a record.
 ///
 /// # Errors
 /// See [`RecordError`].
-pub fn read(file: impl io::Read, only: Option<Only>) -> Result<Vec<Transition>, RecordError> {
-    let table = Table::read(file)?;
-    let mut faults = Vec::new();
+pub fn read<'a>(source: impl Into<Source<'a>>, only: Option<Only>) -> Result<Record, RecordError> {
     let mut transitions = Vec::new();
-    let columns = Columns::find(&table.header).map_err(RecordError::NoColumn)?;
-    for (line, row) in table.rows() {
-        match row
-            .map_err(str::to_owned)
-            .and_then(|row| columns.read(&row))
-        {
-            Ok(found) => transitions.extend(found),
-            Err(fault) => faults.push(format!("line {line}: {fault}")),
-        }
+    let is_wanted = |transition: &Transition| only.is_none_or(|only| only.admits(transition));
+    let findings = table::read(source.into(), &LAYOUT, |row| {
+        transitions.extend(transitions_of(row)?.into_iter().filter(is_wanted));
+        Ok(())
+    })?;
+    if findings.bad_count > 0 {
+        let named = findings.bad_lines.iter().take(FAULTS_NAMED);
+        let mut faults: Vec<_> = named.map(ToString::to_string).collect();
+        let more = findings.bad_count - faults.len();
+        faults.extend((more > 0).then(|| format!("and {more} more")));
+        return Err(RecordError::Faults(faults.join("; ")));
     }
-    if !faults.is_empty() {
-        let more = faults.len().saturating_sub(FAULTS_NAMED);
-        faults.truncate(FAULTS_NAMED);
-        let mut listed = faults.join("; ");
-        if more > 0 {
-            listed.push_str(&format!("; and {more} more"));
-        }
-        return Err(RecordError::Faults(listed));
-    }
-    transitions.retain(|transition| only.is_none_or(|only| only.admits(transition)));
     if transitions.is_empty() {
         return Err(RecordError::Nothing);
     }
     transitions.sort_unstable();
-    Ok(transitions)
+    let count = transitions.len();
+    transitions.dedup();
+    let mut notes = findings.notes();
+    let repeated = count - transitions.len();
+    notes.extend((repeated > 0).then(|| format!("{repeated} repeated levels are replayed once")));
+    Ok(Record { transitions, notes })
 }
 
-/// The indices of the columns.
-struct Columns {
-    site: usize,
-    date: usize,
-    levels: [(Level, usize); 5],
-}
-
-impl Columns {
-    fn find(headers: &csv::StringRecord) -> Result<Self, String> {
-        let column = |name: &str| {
-            let found = headers.iter().position(|header| header == name);
-            found.ok_or_else(|| name.to_owned())
-        };
-        let mut levels = [(Level::Plenty, 0); 5];
-        for (slot, level) in levels.iter_mut().zip(Level::ALL) {
-            *slot = (level, column(&format!("{level}_at"))?);
+fn transitions_of(row: &mut Row<'_>) -> Result<Vec<Transition>, Fault> {
+    let site = sites::code(row, SITE)?;
+    let date = dates::date(row.text(DATE)).map_err(|fault| row.fault(DATE, fault))?;
+    let mut found: Vec<Transition> = Vec::new();
+    for (column, level) in (DATE + 1..).zip(LEVELS) {
+        if row.text(column).is_empty() {
+            continue;
         }
-        Ok(Self {
-            site: column(SITE)?,
-            date: column(DATE)?,
-            levels,
-        })
+        let time = dates::time_on(date, row.text(column));
+        let at = date.to_datetime(time.map_err(|fault| row.fault(column, fault))?);
+        if found.iter().any(|other| other.at == at) {
+            return Err(Fault::new("", "two levels were read at the same time"));
+        }
+        found.push(Transition { at, site, level });
     }
-
-    fn read(&self, row: &csv::StringRecord) -> Result<Vec<Transition>, String> {
-        let text = |column: usize| row.get(column).unwrap_or("");
-        let site = SiteCode::parse(text(self.site)).map_err(|error| format!("{SITE}: {error}"))?;
-        let date = dates::date(text(self.date)).map_err(|fault| format!("{DATE}: {fault}"))?;
-        let mut found = Vec::new();
-        for (level, column) in self.levels {
-            if text(column).is_empty() {
-                continue;
-            }
-            let time = dates::time(text(column));
-            let time = time.map_err(|fault| format!("{level}_at: {fault}"))?;
-            found.push(Transition {
-                at: date.to_datetime(time),
-                site,
-                level,
-            });
-        }
-        let mut times: Vec<_> = found.iter().map(|transition| transition.at).collect();
-        times.sort_unstable();
-        if times.windows(2).any(|pair| pair[0] == pair[1]) {
-            return Err("two levels were read at the same time".to_owned());
-        }
-        Ok(found)
-    }
+    Ok(found)
 }
 
 #[cfg(test)]
@@ -183,7 +176,8 @@ mod tests {
 
     fn read_text(text: &str, only: Option<&str>) -> Result<Vec<Transition>, String> {
         let only = only.map(|only| Only::parse(only).unwrap());
-        read(text.as_bytes(), only).map_err(|error| error.to_string())
+        let record = read(text.as_bytes(), only).map_err(|error| error.to_string());
+        record.map(|record| record.transitions)
     }
 
     #[test]
@@ -217,14 +211,14 @@ mod tests {
     #[test]
     fn errors_name_their_line() {
         for (row, expected) in [
-            ("A 1,2020-03-17,,09:00:00,,,,", "line 2: site_code:"),
+            ("A 1,2020-03-17,,09:00:00,,,,", "line 2, site_code:"),
             (
                 "A1,17 March,,09:00:00,,,,",
-                "line 2: date: a date is written",
+                "line 2, date: a date is written",
             ),
             (
                 "A1,2020-03-17,,9 am,,,,",
-                "line 2: plenty_at: a time is written",
+                "line 2, plenty_at: a time is written",
             ),
             ("A1,2020-03-17,,09:00:00,09:00:00,,,", "at the same time"),
         ] {
@@ -232,9 +226,6 @@ mod tests {
             assert!(fault.contains(expected), "{fault}");
         }
         let headless = read_text("code,date\n", None).unwrap_err();
-        assert!(
-            headless.contains("has no column \"plenty_at\""),
-            "{headless}"
-        );
+        assert!(headless.contains("has no column `plenty_at`"), "{headless}");
     }
 }

@@ -1,56 +1,100 @@
 //! A file of sites: valid rows are returned, invalid ones are listed by line.
 //!
 //! Real files are untidy: surplus spaces, no coordinates, no province. Those rows are cleaned up and accepted. A row is
-//! refused only if the site would be unusable: without a code or a type, or with one coordinate only.
+//! refused only if the site would be unusable, or if a gateway would refuse it.
 
-use std::{collections::HashMap, io};
+use std::collections::{HashMap, hash_map::Entry};
 
-use csv::StringRecord;
 use quorate_gateway::region_of;
 use quorate_proto::{
     admin::Site,
     ids::{SiteCode, SiteType},
-    spreadsheet,
+    limits::SITE_TEXT_BYTES_MAX,
+    spreadsheet, text,
 };
 use serde::Serialize;
 
-use crate::table::{Table, TableError};
+use crate::{
+    coordinates, counts, dates,
+    limits::FILE_BYTES_MAX,
+    table::{self, BadLine, Column, Fault, Layout, Row, Source, TableError},
+};
 
-/// The columns that the header must name, in any order; others are ignored. The public list of sites, saved as CSV, has
-/// them as well, with `address` for `addr`.
+/// The columns that the header must name, in any order. The public list of sites, saved as CSV, has them as well, with
+/// `address` for `addr`.
 pub const COLUMNS: [&str; 6] = ["addr", "code", "latitude", "longitude", "name", "type"];
 
-/// Longest name and address that gateways accept, bytes.
+const LAYOUT: Layout = Layout {
+    columns: &[
+        Column::required(&["addr"], &["주소", "address", "소재지", "도로명주소"]),
+        Column::required(
+            &["code"],
+            &[
+                "코드",
+                "site_code",
+                "판매처코드",
+                "요양기관기호",
+                "요양기호",
+            ],
+        ),
+        coordinates::LATITUDE,
+        coordinates::LONGITUDE,
+        Column::required(
+            &["name"],
+            &[
+                "이름",
+                "명칭",
+                "상호",
+                "상호명",
+                "판매처명",
+                "약국명",
+                "요양기관명",
+            ],
+        ),
+        Column::required(
+            &["type"],
+            &["유형", "site_type", "종류", "구분", "판매처유형"],
+        ),
+    ],
+    bytes_max: FILE_BYTES_MAX,
+    rows_max: usize::MAX,
+};
+const ADDRESS: usize = 0;
+const CODE: usize = 1;
+const PLACE: [usize; 2] = [2, 3];
+const NAME: usize = 4;
+const TYPE: usize = 5;
+
+/// The types that have names.
+const TYPES: [(&str, [&str; 2]); 3] = [
+    ("01", ["약국", "pharmacy"]),
+    ("02", ["우체국", "post office"]),
+    ("03", ["마트", "mart"]),
+];
+
+/// Longest name that gateways accept, bytes.
 const NAME_BYTES_MAX: usize = 256;
-const ADDRESS_BYTES_MAX: usize = 512;
 
 /// The sites of a file, and its invalid rows.
 #[derive(Debug)]
 pub struct SitesFile {
     /// In the order of the file, each code once.
     pub sites: Vec<Site>,
-    /// Rows that were left out.
+    /// The first rows that were left out.
     pub bad_rows: Vec<BadRow>,
+    /// All rows that were left out.
+    pub bad_count: usize,
+    /// What else was not read, or may be damaged.
+    pub notes: Vec<String>,
 }
 
 /// A row that was left out.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 pub struct BadRow {
-    /// Line of the file at which the row begins; the header is line 1.
+    /// Line of the file at which the row begins, from 1.
     pub line: u64,
     /// Why.
     pub fault: String,
-}
-
-/// Why a file of sites cannot be read.
-#[derive(Debug, thiserror::Error)]
-pub enum SitesError {
-    /// Not a table.
-    #[error(transparent)]
-    Unreadable(#[from] TableError),
-    /// The header lacks one of [`COLUMNS`].
-    #[error("there is no column `{0}`")]
-    NoColumn(&'static str),
 }
 
 impl SitesFile {
@@ -69,116 +113,125 @@ impl SitesFile {
     }
 }
 
+impl From<BadLine> for BadRow {
+    fn from(bad: BadLine) -> Self {
+        Self {
+            line: bad.line,
+            fault: match bad.column {
+                "" => bad.message,
+                column => format!("`{column}` {}", bad.message),
+            },
+        }
+    }
+}
+
 /// Reads a whole file.
 ///
 /// # Errors
-/// See [`SitesError`].
-pub fn read(file: impl io::Read) -> Result<SitesFile, SitesError> {
-    let table = Table::read(file)?;
-    let columns = columns(&table.header).map_err(SitesError::NoColumn)?;
-    let mut file = SitesFile {
-        sites: Vec::new(),
-        bad_rows: Vec::new(),
-    };
+/// See [`TableError`].
+pub fn read<'a>(source: impl Into<Source<'a>>) -> Result<SitesFile, TableError> {
+    let mut sites = Vec::new();
     let mut lines_by_code = HashMap::new();
-    for (line, row) in table.rows() {
-        let row = row.map_err(|fault| format!("the row {fault}"));
-        let site = row.and_then(|row| parse_row(&row, &columns));
-        let site = site.and_then(|site| match lines_by_code.insert(site.code.clone(), line) {
-            None => Ok(site),
-            Some(before) => {
-                let fault = format!("code {} is already on line {before}", site.code);
-                lines_by_code.insert(site.code, before);
-                Err(fault)
+    let findings = table::read(source.into(), &LAYOUT, |row| {
+        let (code, site) = site(row)?;
+        match lines_by_code.entry(code) {
+            Entry::Vacant(new) => new.insert(row.line),
+            Entry::Occupied(before) => {
+                let message = format!("code {code} is already on line {}", before.get());
+                return Err(Fault::new("", message));
             }
-        });
-        match site {
-            Ok(site) => file.sites.push(site),
-            Err(fault) => file.bad_rows.push(BadRow { line, fault }),
-        }
-    }
-    Ok(file)
-}
-
-/// The index of each of [`COLUMNS`].
-fn columns(head: &StringRecord) -> Result<[usize; COLUMNS.len()], &'static str> {
-    let mut indices = [0; COLUMNS.len()];
-    for (index, column) in indices.iter_mut().zip(COLUMNS) {
-        let is_it = |name: &str| name == column || (name, column) == ("address", "addr");
-        *index = head.iter().position(is_it).ok_or(column)?;
-    }
-    Ok(indices)
-}
-
-fn parse_row(row: &StringRecord, columns: &[usize; COLUMNS.len()]) -> Result<Site, String> {
-    let [address, code, latitude, longitude, name, kind] =
-        columns.map(|column| row.get(column).map(str::trim));
-    let missing = |column: &str| format!("the row ends before `{column}`");
-    let code = code.ok_or_else(|| missing("code"))?;
-    let kind = kind.ok_or_else(|| missing("type"))?;
-    let latitude = latitude.ok_or_else(|| missing("latitude"))?;
-    let longitude = longitude.ok_or_else(|| missing("longitude"))?;
-    let name = tidy(name.ok_or_else(|| missing("name"))?);
-    let address = tidy(address.ok_or_else(|| missing("addr"))?);
-    for (column, text, bytes_max) in [
-        ("name", &name, NAME_BYTES_MAX),
-        ("addr", &address, ADDRESS_BYTES_MAX),
-    ] {
-        if text.is_empty() {
-            return Err(format!("`{column}` is empty"));
-        }
-        if text.chars().any(char::is_control) {
-            return Err(format!("`{column}` holds a control character"));
-        }
-        if text.len() > bytes_max {
-            return Err(format!("`{column}` is longer than {bytes_max} bytes"));
-        }
-    }
-    let code = SiteCode::parse(code).map_err(|error| format!("`code`: {error}"))?;
-    // Spreadsheet programs save `01` as `1`.
-    let site_type =
-        SiteType::parse(&format!("{kind:0>2}")).map_err(|error| format!("`type`: {error}"))?;
-    let coordinates = coordinates(latitude, longitude)?;
-    Ok(Site {
-        code: code.to_string(),
-        site_type: site_type.to_string(),
-        latitude: coordinates.map(|(latitude, _)| latitude),
-        longitude: coordinates.map(|(_, longitude)| longitude),
-        region: region_of(&address).to_owned(),
-        name,
-        address,
+        };
+        sites.push(site);
+        Ok(())
+    })?;
+    Ok(SitesFile {
+        sites,
+        notes: findings.notes(),
+        bad_count: findings.bad_count,
+        bad_rows: findings.bad_lines.into_iter().map(BadRow::from).collect(),
     })
 }
 
-/// Removes surplus spaces, a trailing comma, and what the public list has in front of formulas.
-fn tidy(text: &str) -> String {
-    let words: Vec<_> = spreadsheet::text(text).split_whitespace().collect();
-    words.join(" ").trim_end_matches([',', ' ']).to_owned()
+/// Reads the code of a site, and points out what a spreadsheet program does to codes.
+pub(crate) fn code(row: &mut Row<'_>, column: usize) -> Result<SiteCode, Fault> {
+    const ADVICE: &str = "format the column as text and type it again";
+    let text = counts::unformatted(row.text(column));
+    if counts::is_scientific(&text) {
+        return Err(row.fault(column, format!("has lost digits: {ADVICE}")));
+    }
+    let code = SiteCode::parse(&text).map_err(|error| row.fault(column, error.to_string()))?;
+    let is_rounded = text.len() >= 12 && text.ends_with("00000");
+    // Excel shows `3-11` as `11-Mar`.
+    let is_date = text.contains('-')
+        && [text.clone(), format!("{text}-2000")]
+            .iter()
+            .any(|it| dates::date(it).is_ok());
+    if is_rounded || is_date {
+        let what = if is_date {
+            "a date"
+        } else {
+            "a rounded number"
+        };
+        row.note(
+            column,
+            format_args!("{code} looks like {what}: if it is wrong, {ADVICE}"),
+        );
+    }
+    Ok(code)
 }
 
-/// WGS 84 degrees; both or neither.
-fn coordinates(latitude: &str, longitude: &str) -> Result<Option<(f64, f64)>, String> {
-    match (latitude.is_empty(), longitude.is_empty()) {
-        (true, true) => Ok(None),
-        (false, false) => {
-            let place = (
-                degrees("latitude", latitude, 90.0)?,
-                degrees("longitude", longitude, 180.0)?,
-            );
-            // Geocoders write this for an address that they do not find.
-            Ok((place != (0.0, 0.0)).then_some(place))
-        }
-        (true, false) => Err("`latitude` is empty and `longitude` is not".to_owned()),
-        (false, true) => Err("`longitude` is empty and `latitude` is not".to_owned()),
+fn site(row: &mut Row<'_>) -> Result<(SiteCode, Site), Fault> {
+    let mut columns = [CODE, TYPE, PLACE[0], PLACE[1], NAME, ADDRESS].into_iter();
+    if let Some(column) = columns.find(|column| row.get(*column).is_none()) {
+        let message = format!("the row ends before `{}`", COLUMNS[column]);
+        return Err(Fault::new("", message));
     }
+    let name = words(row, NAME, NAME_BYTES_MAX)?;
+    let address = words(row, ADDRESS, SITE_TEXT_BYTES_MAX)?;
+    let code = code(row, CODE)?;
+    let site_type = site_type(row)?;
+    let place = coordinates::read(row, PLACE)?.filter(|it| !coordinates::is_origin(*it));
+    let site = Site {
+        code: code.to_string(),
+        site_type: site_type.to_string(),
+        latitude: place.map(|place| place.latitude()),
+        longitude: place.map(|place| place.longitude()),
+        region: region_of(&address).to_owned(),
+        name,
+        address,
+    };
+    Ok((code, site))
 }
 
-fn degrees(column: &str, text: &str, max: f64) -> Result<f64, String> {
-    match text.parse::<f64>() {
-        Ok(value) if value.abs() <= max => Ok(value),
-        Ok(value) if !value.is_nan() => Err(format!("`{column}` is beyond {max} degrees")),
-        _ => Err(format!("`{column}` is not a number")),
+/// A name or address without surplus spaces, a trailing comma, and what the public list has in front of formulas.
+fn words(row: &mut Row<'_>, column: usize, bytes_max: usize) -> Result<String, Fault> {
+    let words = spreadsheet::text(row.text(column)).split_whitespace();
+    let words = words.collect::<Vec<_>>().join(" ");
+    let words = words.trim_end_matches([',', ' ']);
+    if words.is_empty() {
+        return Err(row.fault(column, "is empty"));
     }
+    if words.contains("??") {
+        row.note(
+            column,
+            "question marks stand for lost letters: save the original as `CSV UTF-8`",
+        );
+    }
+    text::required_line(words, bytes_max).map_err(|fault| row.fault(column, fault.to_string()))
+}
+
+fn site_type(row: &Row<'_>) -> Result<SiteType, Fault> {
+    let text = counts::unformatted(row.text(TYPE)).to_lowercase();
+    let named = TYPES.iter().find(|(_, names)| names.contains(&&*text));
+    let digits = named.map_or(&*text, |(digits, _)| digits);
+    // Spreadsheet programs save `01` as `1`.
+    let site_type = SiteType::parse(&format!("{digits:0>2}"));
+    site_type.map_err(|_| {
+        row.fault(
+            TYPE,
+            "must be a number from 01 to 99, such as 01 for a pharmacy",
+        )
+    })
 }
 
 #[cfg(test)]
@@ -316,9 +369,58 @@ mod tests {
     }
 
     #[test]
+    fn a_korean_sheet_gives_the_same_site() {
+        let clean = parse_text(&format!(
+            "{HEAD}서울특별시 중구,11000001,37.57,126.98,약국,01\n"
+        ));
+        // With 약국 letter by letter, as macOS saves it.
+        let saved = "판매처 목록\n\n판매처 코드;Name;주소;구분;위도;경도\n\
+                     11,000,001;\u{110b}\u{1163}\u{11a8}\u{1100}\u{116e}\u{11a8};서울특별시 중구;약국;37,57;126,98\n";
+        assert_eq!(parse_text(saved).sites, clean.sites);
+    }
+
+    #[test]
+    fn a_row_that_is_shifted_or_that_a_gateway_would_refuse_is_left_out() {
+        for (row, fault) in [
+            (
+                "1,01,,,Sample, Example and Sons,Seoul",
+                "more cells than the header",
+            ),
+            ("1,01,,,Sample 850303-1970011,Seoul", "national ID"),
+            ("1,01,,,Sam\u{202e}ple,Seoul", "direction"),
+            ("1,01,,,#N/A,Seoul", "#N/A"),
+            ("1,,,,Sample,Seoul", "`type` must be"),
+            ("1.23457E+11,01,,,Sample,Seoul", "lost digits"),
+            ("1,01,126.9,37.5,Sample,Seoul", "swapped"),
+        ] {
+            let file = parse_text(&format!("code,type,latitude,longitude,name,addr\n{row}\n"));
+            assert!(file.bad_rows[0].fault.contains(fault), "{file:?}");
+        }
+    }
+
+    #[test]
+    fn what_a_spreadsheet_has_probably_damaged_is_pointed_out() {
+        for (row, note) in [
+            ("a,11-Mar,,,one,01", "looks like a date"),
+            ("a,123457000000,,,one,01", "rounded number"),
+            ("a,1,38,127,one,01", "whole degrees"),
+            ("a,1,,,????,01", "lost letters"),
+        ] {
+            let file = parse_text(&format!("{HEAD}{row}\n"));
+            assert!(
+                file.sites.len() == 1 && file.notes[0].contains(note),
+                "{file:?}"
+            );
+        }
+    }
+
+    #[test]
     fn a_missing_column_is_named() {
-        let error = read(&b"addr,code,lat,longitude,name,type\n"[..]).unwrap_err();
-        assert_eq!(error.to_string(), "there is no column `latitude`");
+        let error = read(&b"addr,code,y,longitude,name,type\n"[..]).unwrap_err();
+        assert_eq!(
+            error.to_string(),
+            "the header in line 1 has no column `latitude` (위도)"
+        );
     }
 
     #[test]

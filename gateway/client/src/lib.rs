@@ -42,6 +42,7 @@ mod hand_in;
 mod import;
 pub mod key_file;
 mod line;
+mod list_line;
 mod national_id;
 mod operator;
 mod outcome;
@@ -69,6 +70,7 @@ pub use error::{
     AdminError, MalformedAnswer, Outage, ReadError, Rejection, SessionError, WriteError,
 };
 pub use import::{IMPORT_BATCH_SITES, ImportError};
+pub use list_line::ListLine;
 pub use national_id::{IdShapeError, NationalId};
 pub use operator::Operator;
 pub use pages::Pages;

@@ -6,10 +6,13 @@
 //! back. Sales that are denied or undone are look-ups too, but have a budget of their own: a screen that asks too often must
 //! not stop sales.
 //!
+//! So have the look-ups for a paper list, which must not stop checks. Those are made some dozens at a time, and each is given back
+//! when the person's line is recorded. A duplicate gives nothing back: anybody who can list a sale can repeat it.
+//!
 //! Each gateway counts for itself.
 
 use std::{
-    collections::HashMap,
+    collections::{HashMap, VecDeque},
     sync::{Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -25,6 +28,18 @@ pub(crate) enum LookupKind {
     Read,
     /// A sale until it is granted, and each attempt to undo one: the answer says what the person has left.
     Sale,
+    /// A list of the own site's sales, before a line of a paper list is uploaded.
+    PaperList,
+}
+
+impl LookupKind {
+    /// How many of the last look-ups can be given back.
+    const fn remembered(self) -> usize {
+        match self {
+            Self::Read | Self::Sale => 1,
+            Self::PaperList => limits::LIST_LOOKUPS_REMEMBERED,
+        }
+    }
 }
 
 /// See the module's documentation.
@@ -36,12 +51,12 @@ pub(crate) struct Lookups {
 
 type Key = (SiteCode, DeviceId, LookupKind);
 
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Budget {
     /// When it is full again, by the monotonic clock.
     full_at: Duration,
-    /// The person who was looked up last.
-    person: Option<CitizenKey>,
+    /// The people who were looked up last, the newest at the back. `None`: the ID was not valid.
+    people: VecDeque<Option<CitizenKey>>,
     /// When a refusal was logged, by the monotonic clock.
     logged_at: Option<Duration>,
     /// Refusals since then.
@@ -81,7 +96,10 @@ impl Lookups {
         let retry_after = full_at.saturating_sub(now + limits::LOOKUP_BUDGET);
         if retry_after.is_zero() {
             budget.full_at = full_at;
-            budget.person = person;
+            if budget.people.len() == kind.remembered() {
+                budget.people.pop_front();
+            }
+            budget.people.push_back(person);
             return Ok(());
         }
         budget.refused += 1;
@@ -102,12 +120,13 @@ impl Lookups {
         self.give_back(session, LookupKind::Sale, person);
     }
 
-    /// Gives back what the last look-up of this kind took, if it was of this person: the call revealed nothing.
+    /// Gives back what one of the last look-ups of this kind took, if it was of this person: the call revealed nothing, or its
+    /// line was recorded.
     pub(crate) fn give_back(&self, session: &Session, kind: LookupKind, person: CitizenKey) {
         if let Some(budget) = self.budgets().get_mut(&key(session, kind))
-            && budget.person == Some(person)
+            && let Some(index) = budget.people.iter().position(|it| *it == Some(person))
         {
-            budget.person = None;
+            budget.people.remove(index);
             budget.full_at = budget.full_at.saturating_sub(self.price);
         }
     }

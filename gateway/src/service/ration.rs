@@ -172,8 +172,13 @@ impl Ration for Services {
         let id = take_id(&mut request.get_mut().citizen);
         let shared = &*self.shared;
         let call = shared.terminal_call(&request).await?;
-        let program = &request.get_ref().program;
-        let person = shared.look_up(&call, LookupKind::Read, id, program).await?;
+        let request = request.into_inner();
+        let kind = if request.for_paper_list {
+            LookupKind::PaperList
+        } else {
+            LookupKind::Read
+        };
+        let person = shared.look_up(&call, kind, id, &request.program).await?;
 
         let query = |citizen| Query::Sales {
             citizen,
@@ -181,10 +186,15 @@ impl Ration for Services {
             after: Vec::new(),
         };
         let sales = shared.read_about(&person, query, call.deadline).await;
-        let sales: Answered<Page<Sale>> = sales.inspect_err(|_| {
-            let (session, kind) = (&call.session, LookupKind::Read);
-            shared.lookups.give_back(session, kind, person.citizen);
+        let mut sales: Answered<Page<Sale>> = sales.inspect_err(|_| {
+            shared
+                .lookups
+                .give_back(&call.session, kind, person.citizen);
         })?;
+        if request.for_paper_list {
+            let own_site = call.session.site.code;
+            sales.answer.rows.retain(|sale| sale.site.code == own_site);
+        }
         let reader = shared.reader(person.record.program, Some(call.session.site.code));
         Ok(Response::new(ListSalesResponse {
             purchases: answers::purchases(&sales.answer.rows, &reader),

@@ -465,3 +465,36 @@ async fn the_login_response_contains_the_keys_for_paper_sales() {
     assert_eq!(opened.paper_list_key.len(), 32);
     assert_eq!(opened.paper_list_key, again.paper_list_key);
 }
+
+/// One look-up a minute, so that two are allowed and time does not matter.
+#[tokio::test]
+async fn look_ups_for_a_list_have_a_budget_that_only_its_new_lines_give_back() {
+    let cluster = TestCluster::start_limited(1).await;
+    let mut terminal = cluster.ration().await;
+    let mut look_up = async |for_paper_list| {
+        let request = terminal.request(v1::ListSalesRequest {
+            citizen: crate::support::citizen(CITIZEN),
+            program: "mask".into(),
+            for_paper_list,
+        });
+        let answer = terminal.client.list_sales(request).await;
+        answer.map(drop).map_err(|status| reason_of(&status))
+    };
+    let refused = Err(Some(ErrorReason::TooManyLookups));
+    let line = |number| changed(&cluster, number, |slip| slip.sequence = 0);
+    for expected in [Ok(()), Ok(()), refused] {
+        assert_eq!(look_up(true).await, expected);
+    }
+    assert_eq!(look_up(false).await, Ok(()), "the counter has its own");
+
+    script(&cluster, |_| decided(SlipResult::Duplicate));
+    upload(&cluster, vec![line(1)]).await;
+    script(&cluster, |_| decided(SlipResult::Accepted));
+    upload(&cluster, vec![slip(&cluster, 2)]).await;
+    assert_eq!(look_up(true).await, refused);
+
+    upload(&cluster, vec![line(3)]).await;
+    for expected in [Ok(()), refused] {
+        assert_eq!(look_up(true).await, expected);
+    }
+}

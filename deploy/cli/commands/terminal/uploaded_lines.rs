@@ -2,10 +2,14 @@
 //!
 //! They show that a list is uploaded again with a corrected line. If the ID was corrected, nothing else does: for the
 //! cluster, the new line is a sale to another person. The file holds no IDs.
+//!
+//! During an upload, lines are appended to a second file, which is merged into the first at the end. An upload that was
+//! interrupted therefore continues without looking anybody up again.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs, io,
+    fs,
+    io::{self, Write as _},
     path::{Path, PathBuf},
 };
 
@@ -44,6 +48,16 @@ pub(super) fn path(context: &CliContext) -> Result<PathBuf, Failure> {
 
 /// The lines of earlier uploads. Without the file, or with a damaged one, there are none.
 pub(super) fn read(path: &Path) -> Vec<UploadedLine> {
+    let appended = fs::read_to_string(appended_path(path)).unwrap_or_default();
+    let appended = appended
+        .lines()
+        .flat_map(serde_json::from_str::<UploadedLine>);
+    let mut lines = read_merged(path);
+    lines.extend(appended);
+    lines
+}
+
+fn read_merged(path: &Path) -> Vec<UploadedLine> {
     let bytes = match fs::read(path) {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Vec::new(),
@@ -58,15 +72,29 @@ pub(super) fn read(path: &Path) -> Vec<UploadedLine> {
     })
 }
 
-/// Adds lines, and drops those that the cluster has forgotten. This machine's clock may be wrong, so their age is
+/// Notes lines that were recorded just now.
+pub(super) fn append(path: &Path, recorded: &[UploadedLine]) {
+    let lines = recorded.iter().flat_map(serde_json::to_string);
+    // The line end comes first, so that a write that was cut off damages no later one.
+    let text: String = lines.map(|line| format!("\n{line}")).collect();
+    let file = fs::File::options()
+        .create(true)
+        .append(true)
+        .open(appended_path(path));
+    if let Err(error) = file.and_then(|mut file| file.write_all(text.as_bytes())) {
+        tracing::debug!(path = %path.display(), %error, "uploaded lines are not noted");
+    }
+}
+
+fn appended_path(path: &Path) -> PathBuf {
+    path.with_extension("part")
+}
+
+/// Keeps each line once, and drops those that the cluster has forgotten. This machine's clock may be wrong, so their age is
 /// counted from the newest line.
-pub(super) fn add(path: &Path, recorded: &[UploadedLine]) {
-    let mut lines = read(path);
-    let known: BTreeSet<_> = lines.iter().map(|line| line.request_id.clone()).collect();
-    let new = recorded
-        .iter()
-        .filter(|line| !known.contains(&line.request_id));
-    lines.extend(new.cloned());
+pub(super) fn merge(path: &Path) {
+    let (mut lines, mut known) = (read(path), BTreeSet::new());
+    lines.retain(|line| known.insert(line.request_id.clone()));
     let newest_ms = lines.iter().map(|line| line.sold_at_ms).max().unwrap_or(0);
     lines.retain(|line| line.sold_at_ms > newest_ms.saturating_sub(RETENTION_MS));
     let replaced = path.with_extension("new");
@@ -74,8 +102,12 @@ pub(super) fn add(path: &Path, recorded: &[UploadedLine]) {
         .map_err(io::Error::from)
         .and_then(|bytes| fs::write(&replaced, bytes))
         .and_then(|()| fs::rename(&replaced, path));
-    if let Err(error) = written {
-        tracing::warn!(path = %path.display(), %error, "corrected lines may not be noticed later");
+    match written {
+        // If it stays, its lines are merged again.
+        Ok(()) => drop(fs::remove_file(appended_path(path))),
+        Err(error) => {
+            tracing::warn!(path = %path.display(), %error, "corrected lines may not be noticed later");
+        }
     }
 }
 
@@ -91,18 +123,16 @@ pub(super) fn corrections<'a>(
     if known.is_disjoint(&listed) {
         return BTreeMap::new();
     }
-    let gone: Vec<_> = before
+    let gone: BTreeMap<_, _> = before
         .iter()
         .filter(|line| !listed.contains(&*line.request_id))
+        .map(|line| (line.sold_at_ms, line))
         .collect();
     let new = list
         .iter()
         .filter(|(_, line)| !known.contains(&*line.request_id));
-    new.filter_map(|(number, line)| {
-        let same_time = |gone: &&&UploadedLine| gone.sold_at_ms == line.sold_at_ms;
-        Some((*number, *gone.iter().find(same_time)?))
-    })
-    .collect()
+    new.filter_map(|(number, line)| Some((*number, *gone.get(&line.sold_at_ms)?)))
+        .collect()
 }
 
 fn ids<'a>(lines: impl Iterator<Item = &'a UploadedLine>) -> BTreeSet<&'a str> {
@@ -144,11 +174,14 @@ mod tests {
         let path = directory.path().join(FILE_NAME);
         assert_eq!(read(&path), []);
         let (old, new) = (line("old", 5), line("new", RETENTION_MS));
-        add(&path, &[old.clone(), new.clone()]);
-        add(&path, std::slice::from_ref(&new));
+        append(&path, &[old.clone(), new.clone()]);
+        assert_eq!(read(&path).len(), 2, "also if the upload is interrupted");
+        append(&path, std::slice::from_ref(&new));
+        merge(&path);
         assert_eq!(read(&path), [old, new.clone()]);
         let newest = line("newest", RETENTION_MS + 5);
-        add(&path, std::slice::from_ref(&newest));
+        append(&path, std::slice::from_ref(&newest));
+        merge(&path);
         assert_eq!(read(&path), [new, newest]);
         fs::write(&path, "[{").unwrap();
         assert_eq!(read(&path), []);

@@ -26,7 +26,7 @@ use crate::{
     errors, limits,
     lockout::Purpose,
     parse::slip::{ParsedSlip, parse},
-    quota::{DeviceDay, TooMany},
+    quota::{DeviceDay, LookupKind, TooMany},
     service::Shared,
 };
 
@@ -181,6 +181,11 @@ impl Recorder {
             shared.paper_sales.give_back(day);
         }
         let recorded = recorded.map_err(|error| self.call_failed(error))?;
+        // The lines of a paper list have no sequence.
+        if slip.sequence == 0 && is_new(&recorded) {
+            let (session, kind) = (&self.session, LookupKind::PaperList);
+            shared.lookups.give_back(session, kind, person.citizen);
+        }
         Ok((recorded, person.warnings))
     }
 

@@ -1,0 +1,123 @@
+//! Gives the lines of a list their request ids, and the ids that earlier releases gave them.
+//!
+//! Those releases derived an id from the spelling of a line: with the first product if `--product` named it, with the ID in the
+//! case in which it was typed, and without the columns that they did not read. Such a sale is found by its former id.
+
+use std::collections::HashMap;
+
+use quorate_client::{ListLine, NationalId, PaperSale, Proxy, SaleRequest};
+use quorate_proto::{ids::RequestId, national_id};
+use zeroize::Zeroizing;
+
+use super::{Entry, Line, ListContext};
+
+/// One line for each entry.
+pub(super) fn assign(entries: &[Entry], context: &ListContext) -> Vec<Line> {
+    let mut numbering = Numbering {
+        context,
+        seen: HashMap::new(),
+    };
+    let lines = entries.iter().map(|entry| numbering.line(entry));
+    let mut lines: Vec<_> = lines.collect();
+    // Afterwards, so that no former id is the request id of another line.
+    for (line, entry) in lines.iter_mut().zip(entries) {
+        numbering.add_former_ids(line, entry);
+    }
+    lines
+}
+
+/// Counts equal lines: they can be several sales.
+struct Numbering<'a> {
+    context: &'a ListContext<'a>,
+    /// The number of the first line and the count, by the request id of that line.
+    seen: HashMap<RequestId, (u64, u64)>,
+}
+
+impl Numbering<'_> {
+    fn line(&mut self, entry: &Entry) -> Line {
+        let context = self.context;
+        let number = national_id::normalize(&entry.number);
+        let (request_id, first) = self.next_id(&self.content(entry, &number), entry.line);
+        let citizen = NationalId::new(context.scheme, entry.number.as_str());
+        let proxy = entry.proxy_ground.map(|ground| Proxy {
+            ground,
+            buyer: None,
+        });
+        let sale = SaleRequest {
+            product: Some(entry.product),
+            proxy,
+            ..SaleRequest::new(citizen, context.program, entry.quantity)
+        };
+        Line {
+            number: entry.line,
+            sale: PaperSale {
+                request_id,
+                sequence: 0,
+                sold_at_ms: entry.sold_at_ms,
+                answered_at_ms: None,
+                sale,
+            },
+            repeats: Some(first).filter(|first| *first != entry.line),
+            former_ids: Vec::new(),
+            id_has_changed: false,
+            sale_has_changed: false,
+        }
+    }
+
+    fn add_former_ids(&mut self, line: &mut Line, entry: &Entry) {
+        let number = national_id::normalize(&entry.number);
+        let current = self.content(entry, &number);
+        let typed = Zeroizing::new(entry.number.replace('-', ""));
+        // They refused any other spelling.
+        let differs_by_case = typed.eq_ignore_ascii_case(&number);
+        let former = ListLine {
+            product: self.context.product,
+            number: if differs_by_case { &typed } else { &number },
+            proxy_ground: entry.proxy_ground.filter(|_| entry.ground_was_read),
+            ..current
+        };
+        let is_changed = |other: &ListLine<'_>| {
+            (other.product, other.number, other.proxy_ground)
+                != (current.product, current.number, current.proxy_ground)
+        };
+        line.id_has_changed = is_changed(&former);
+        line.sale_has_changed = entry.product != self.context.default_product()
+            || entry.proxy_ground != former.proxy_ground;
+        let first = self.context.first_product();
+        // The earlier upload may have named the first product, or not.
+        let other_options = (self.context.default_product() == first).then(|| ListLine {
+            product: former.product.xor(Some(first)),
+            ..former
+        });
+        for content in [former]
+            .iter()
+            .chain(&other_options)
+            .filter(|it| is_changed(it))
+        {
+            line.former_ids.push(self.next_id(content, entry.line).0);
+        }
+    }
+
+    fn content<'a>(&self, entry: &Entry, number: &'a str) -> ListLine<'a> {
+        ListLine {
+            site: self.context.site,
+            program: self.context.program,
+            product: Some(entry.product).filter(|it| *it != self.context.first_product()),
+            sold_at_ms: entry.sold_at_ms,
+            number,
+            quantity: entry.quantity,
+            proxy_ground: entry.proxy_ground,
+        }
+    }
+
+    /// The next request id for this content, and the number of the first line that has it.
+    fn next_id(&mut self, content: &ListLine<'_>, line: u64) -> (RequestId, u64) {
+        let first_id = self.context.key.line_request_id(content, 1);
+        let (first_line, count) = self.seen.entry(first_id).or_insert((line, 0));
+        *count += 1;
+        match *count {
+            1 => (first_id, *first_line),
+            nth => (self.context.key.line_request_id(content, nth), *first_line),
+        }
+    }
+}

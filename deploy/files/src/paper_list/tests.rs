@@ -1,0 +1,322 @@
+//! Paper lists as people type and save them.
+
+#![allow(clippy::unwrap_used, reason = "tests")]
+use std::collections::BTreeSet;
+
+use super::*;
+use crate::table::tests::{encoded, ods, xlsx};
+
+fn read_text(text: &str) -> Result<PaperList, String> {
+    read_bytes(text.as_bytes())
+}
+
+fn read_bytes(bytes: &[u8]) -> Result<PaperList, String> {
+    read_at("P-0001", bytes)
+}
+
+fn read_at(site: &str, bytes: &[u8]) -> Result<PaperList, String> {
+    read_with(bytes, |context| {
+        context.site = SiteCode::parse(site).unwrap()
+    })
+}
+
+fn read_with(bytes: &[u8], change: impl FnOnce(&mut ListContext)) -> Result<PaperList, String> {
+    let products = [("adult", "대형"), ("child", "소형")].map(|(id, name)| ProductSummary {
+        id: id.to_owned(),
+        name: name.to_owned(),
+    });
+    let (key, zone) = (key(), TimeZone::get("Asia/Seoul").unwrap());
+    let mut context = ListContext {
+        site: SiteCode::parse("P-0001").unwrap(),
+        key: &key,
+        program: ProgramId::parse("mask").unwrap(),
+        products: &products,
+        product: None,
+        scheme: NationalId::KR_RRN,
+        zone: &zone,
+        // 2020-03-15 12:00 in Korea.
+        now_ms: 1_584_241_200_000,
+    };
+    change(&mut context);
+    read(bytes, &context).map_err(|error| error.to_string())
+}
+
+fn key() -> PaperListKey {
+    PaperListKey::from_bytes(&[5; 32]).unwrap()
+}
+
+fn ids(list: &PaperList) -> BTreeSet<RequestId> {
+    list.lines.iter().map(|line| line.sale.request_id).collect()
+}
+
+/// The id that release B derives for one unit, sold on 11 March at 09:05.
+fn released_id(product: &str, number: &str, ground: &str, nth: u64) -> RequestId {
+    let sold_at_ms: i64 = 1_583_885_100_000;
+    let (begin, end) = (
+        format!("mask|{product}|"),
+        format!("{number}|\0\0\0\x01{ground}"),
+    );
+    let content = [begin.as_bytes(), &sold_at_ms.to_be_bytes(), end.as_bytes()].concat();
+    key().request_id(sold_at_ms, &[b"P-0001", &content, &nth.to_be_bytes()])
+}
+
+const LINES: [&str; 3] = [
+    "2020-03-11,09:05,900101-1234568,2,",
+    "2020/03/11,09:05:30,8001011234560,1,family",
+    "2020.03.11,09:05,900101-1234568,2,",
+];
+
+#[test]
+fn a_list_is_read_in_either_language_and_local_time() {
+    for head in [
+        "date,time,id,quantity,proxy_reason",
+        "\u{feff}날짜,시각,주민등록번호,수량,대리사유",
+    ] {
+        let list = read_text(&format!("{head}\n{}\n", LINES.join("\n"))).unwrap();
+        assert_eq!(list.findings.bad_lines, []);
+        let Line {
+            number: line, sale, ..
+        } = &list.lines[1];
+        assert_eq!((*line, sale.sale.quantity, sale.sequence), (3, 1, 0));
+        assert_eq!(sale.sold_at_ms, 1_583_885_130_000);
+        let proxy = sale.sale.proxy.as_ref().unwrap();
+        assert_eq!(proxy.ground.as_str(), "family");
+        assert!(list.lines[0].sale.sale.proxy.is_none());
+    }
+}
+
+#[test]
+fn headings_may_be_saved_letter_by_letter() {
+    // 날짜 and 시각.
+    let head = "\u{1102}\u{1161}\u{11af}\u{110d}\u{1161},\u{1109}\u{1175}\u{1100}\u{1161}\u{11a8}";
+    let list = read_text(&format!("{head},id,quantity\n{}\n", LINES[0])).unwrap();
+    assert_eq!(list.lines.len(), 1);
+}
+
+#[test]
+fn the_same_lines_get_the_same_request_ids_in_any_order() {
+    let head = "date,time,id,quantity,proxy_reason";
+    let once = read_text(&format!("{head}\n{}\n", LINES.join("\n"))).unwrap();
+    let mut reversed = LINES;
+    reversed.reverse();
+    let again = read_text(&format!("{head}\n{}\n", reversed.join("\n"))).unwrap();
+    // The first and the last line are equal, and can be two sales.
+    let repeats: Vec<_> = once.lines.iter().map(|line| line.repeats).collect();
+    assert_eq!(repeats, [None, None, Some(2)]);
+    assert_eq!(ids(&once).len(), 3);
+    assert_eq!(ids(&once), ids(&again));
+    let other = read_text(&format!("{head}\n{}\n", LINES[0].replace(",2,", ",1,"))).unwrap();
+    assert!(ids(&other).is_disjoint(&ids(&once)));
+}
+
+#[test]
+fn another_site_gets_other_request_ids() {
+    let text = format!("date,time,id,quantity\n{}\n", LINES[0]);
+    let here = read_at("P-0001", text.as_bytes()).unwrap();
+    let there = read_at("P-0002", text.as_bytes()).unwrap();
+    assert!(ids(&here).is_disjoint(&ids(&there)));
+}
+
+fn faults(list: &PaperList) -> Vec<(u64, &str)> {
+    let faults = list.findings.bad_lines.iter();
+    faults.map(|bad| (bad.line, bad.column)).collect()
+}
+
+#[test]
+fn a_second_sale_on_a_line_is_not_dropped_silently() {
+    let text = format!("date,time,id,quantity\n{}{}\n", LINES[0], LINES[1]);
+    assert_eq!(faults(&read_text(&text).unwrap()), [(2, "")]);
+}
+
+#[test]
+fn an_open_quotation_mark_does_not_swallow_the_next_sales() {
+    let list = read_text(
+        "date,time,id,quantity,remark\n\
+             2020-03-11,00:41,900101-1234568,1,\"7cm band\n\
+             2020-03-11,00:42,900101-1234568,1,\n\
+             2020-03-11,00:43,900101-1234568,1,\n",
+    )
+    .unwrap();
+    assert_eq!(faults(&list), [(2, "")]);
+    let lines: Vec<_> = list.lines.iter().map(|line| line.number).collect();
+    assert_eq!(lines, [3, 4]);
+}
+
+#[test]
+fn a_list_that_a_spreadsheet_has_saved_is_the_same_list() {
+    let typed = "date,time,id,quantity\n\
+                     2020-03-11,09:05,900101-1234568,1\n\
+                     2020-03-11,15:10:30,900101-1234568,1\n";
+    let typed = read_text(typed).unwrap();
+    assert_eq!(typed.findings.bad_lines, []);
+    let saved = "날짜,시각,주민등록번호,수량\r\n\
+                     2020. 3. 11,9:05:00,900101-1234568,1\r\n\
+                     2020/3/11,오후 3:10:30,900101-1234568,1\r\n\
+                     ,,,\r\n,,,\r\n";
+    for (encoding, bytes) in encoded(saved) {
+        let saved = read_bytes(&bytes).unwrap();
+        assert_eq!(saved.findings.bad_lines, [], "{encoding}");
+        assert_eq!(ids(&saved), ids(&typed), "{encoding}");
+    }
+}
+
+#[test]
+fn an_id_that_a_spreadsheet_has_changed_is_the_same_id() {
+    let line = |id: &str| {
+        let text = format!("date,time,id,quantity\n2020-03-11,09:05,{id},1\n");
+        let list = read_text(&text).unwrap();
+        assert_eq!(list.findings.bad_lines, [], "{id}");
+        ids(&list)
+    };
+    let typed = line("010203-1970011");
+    for saved in [
+        "102031970011",
+        "010203 1970011",
+        "010203 – 1970011",
+        "０１０２０３－１９７００１１",
+        "\"102,031,970,011\"",
+        "'010203-1970011",
+        "=\"010203-1970011\"",
+    ] {
+        assert_eq!(line(saved), typed, "{saved}");
+    }
+}
+
+#[test]
+fn lines_are_counted_with_the_line_ends_of_windows() {
+    let text = "date,time,id,quantity\r\n\
+                    2020-03-11,00:23,900101-1234568,1\r\n\
+                    2020-03-11,25:99,900101-1234568,1\r\n";
+    assert_eq!(faults(&read_text(text).unwrap()), [(3, "time")]);
+}
+
+#[test]
+fn bad_lines_are_named_and_do_not_affect_the_others() {
+    let list = read_text(
+        "quantity,id,date,time\n\
+             2,900101-1234568,2020-03-11,09:05\n\
+             two,900101-1234568,2020-03-11,09:05\n\
+             2,901301-1234568,2020-03-11,09:05\n\
+             2,900101-1234568,2020-02-30,09:05\n\
+             2,900101-1234568,2020-03-11,25:05\n\
+             2\n\
+             0,900101-1234568,2020-03-11,09:05\n\
+             1,900101-1234568,2020-03-11,09:06\n",
+    )
+    .unwrap();
+    assert_eq!(list.lines.len(), 2);
+    let faults: Vec<_> = list
+        .findings
+        .bad_lines
+        .iter()
+        .map(|bad| (bad.line, bad.column))
+        .collect();
+    let expected = [
+        (3, "quantity"),
+        (4, "id"),
+        (5, "date"),
+        (6, "time"),
+        (7, "date"),
+        (8, "quantity"),
+    ];
+    assert_eq!(faults, expected);
+    let printed = format!("{:?}", list.findings.bad_lines);
+    assert!(
+        !printed.contains("9013") && !printed.contains("1234568"),
+        "{printed}"
+    );
+}
+
+#[test]
+fn a_header_without_its_columns_is_refused() {
+    let error = read_text("date,time\n").err().unwrap();
+    assert!(
+        error.contains("`id` (주민등록번호), `quantity` (수량)"),
+        "{error}"
+    );
+    assert!(read_text("").is_err());
+}
+
+#[test]
+fn korean_forms_and_workbooks_are_the_same_list() {
+    let typed = read_text("date,time,id,quantity\n2020-03-11,10:30,850303-1970011,2\n").unwrap();
+    let head = ["날짜", "시간", "주민번호", "수량"];
+    for saved in [
+        "마스크 판매 대장,,,\n날짜,시간,주민 번호,수량(매)\n2020년 3월 11일 수요일,10시 30분,850303-1970011,2매\n합계,,,2\n".into(),
+        "판매일시,ID,Qty\n03월 11일 오전 10:30,850303-1970011,2\n".into(),
+        xlsx(&[("3월", &[&head, &["date 43901", "date 0.43749999999", "number 8503031970011", "number 2"]])]),
+        xlsx(&[("3월", &[&head, &["number 43901", "number 0.4375", "850303-1970011", "2"]])]),
+        ods(&[&head, &["date 2020-03-11", "time PT10H30M00S", "850303-1970011", "number 2"]], 1),
+    ] {
+        let saved = read_bytes(&saved).unwrap();
+        assert_eq!(saved.findings.bad_lines, []);
+        assert_eq!(ids(&saved), ids(&typed));
+    }
+}
+
+#[test]
+fn two_blocks_side_by_side_are_refused() {
+    let error = read_text("date,time,id,quantity,date,time,id,quantity\n").unwrap_err();
+    assert!(
+        error.contains("`date` twice, in the columns A and E"),
+        "{error}"
+    );
+}
+
+#[test]
+fn product_and_ground_are_read_and_keep_the_id_that_ignored_them() {
+    let line = "2020-03-11,09:05,850303-1970011,1";
+    let text = format!(
+        "date,time,id,quantity,product,대리 사유\n{line},소형,Family\n{line},adult,\n{line},huge,\n"
+    );
+    let list = read_text(&text).unwrap();
+    assert_eq!(faults(&list), [(4, "product")]);
+    let [child, adult] = &list.lines[..] else {
+        panic!("{list:?}");
+    };
+    let number = "8503031970011";
+    assert_eq!(
+        child.sale.request_id,
+        released_id("child", number, "family", 1)
+    );
+    assert_eq!(adult.sale.request_id, released_id("", number, "", 1));
+    assert!(child.id_has_changed && !adult.id_has_changed);
+    assert_eq!(child.former_ids[0], released_id("", number, "", 2));
+}
+
+#[test]
+fn naming_the_first_product_changes_no_request_id() {
+    let text = b"date,time,id,quantity\n2020-03-11,09:05,850303-1970011,1\n";
+    for product in [None, "adult".parse().ok()] {
+        let list = read_with(text, |context| context.product = product).unwrap();
+        let line = &list.lines[0];
+        assert_eq!(
+            line.sale.request_id,
+            released_id("", "8503031970011", "", 1)
+        );
+        assert_eq!(
+            line.former_ids,
+            [released_id("adult", "8503031970011", "", 1)]
+        );
+        assert_eq!(line.id_has_changed, product.is_some());
+        assert_eq!(line.sale.sale.product, "adult".parse().ok());
+    }
+}
+
+#[test]
+fn an_id_in_lower_case_has_its_former_request_id() {
+    let text = b"date,time,id,quantity\n2020-03-11,09:05,a100000001,1\n";
+    let list = read_with(text, |context| context.scheme = "TW-NID").unwrap();
+    let line = &list.lines[0];
+    assert_eq!(line.sale.request_id, released_id("", "A100000001", "", 1));
+    assert_eq!(line.former_ids[0], released_id("", "a100000001", "", 1));
+    assert!(line.id_has_changed);
+}
+
+#[test]
+fn a_program_with_one_product_names_the_column_as_not_read() {
+    let text = "date,time,id,quantity,품목\n2020-03-11,09:05,850303-1970011,1,KF94\n";
+    let list = read_with(text.as_bytes(), |context| context.products = &[]).unwrap();
+    assert_eq!(list.findings.notes(), ["the column `품목` is not read"]);
+    assert_eq!(list.lines[0].sale.sale.product, "mask".parse().ok());
+}

@@ -1,0 +1,137 @@
+//! The lines of a text in UTF-8, in UTF-16 or in the Korean code page 949, with any line ends.
+
+use std::io::{self, SeekFrom};
+
+use encoding_rs::{Decoder, EUC_KR, Encoding, UTF_8, UTF_16BE, UTF_16LE};
+use zeroize::Zeroizing;
+
+use super::source::{Input, first_bytes};
+use crate::limits::ROW_BYTES_MAX;
+
+/// The part of a file that shows whether it is UTF-16, bytes: several lines.
+const WIDE_SAMPLE_BYTES: u64 = 1024;
+
+/// The part that shows whether it is UTF-8, from the first byte that is not ASCII: thousands of lines.
+const SAMPLE_BYTES: u64 = 1 << 20;
+
+/// Bytes that are read at once.
+const CHUNK_BYTES: u64 = 64 << 10;
+
+/// As [`detect`], of a text in memory.
+pub(crate) fn encoding_of(bytes: &[u8]) -> &'static Encoding {
+    let mut input: Input<'_> = Box::new(io::Cursor::new(bytes));
+    detect(&mut input).expect("memory can be read")
+}
+
+/// The encoding that most lines have; UTF-8 if that is not clear.
+pub(super) fn detect(input: &mut Input<'_>) -> io::Result<&'static Encoding> {
+    input.rewind()?;
+    let begin = first_bytes(&mut *input, WIDE_SAMPLE_BYTES)?;
+    if let Some((encoding, _)) = Encoding::for_bom(&begin) {
+        return Ok(encoding);
+    }
+    // In UTF-16, digits and separators have a zero byte, which no other encoding has.
+    for (encoding, from) in [(UTF_16BE, 0), (UTF_16LE, 1)] {
+        let every_other = begin.iter().skip(from).step_by(2);
+        // A quarter of all letters.
+        if every_other.filter(|byte| **byte == 0).count() * 8 > begin.len() {
+            return Ok(encoding);
+        }
+    }
+    input.rewind()?;
+    skip_ascii(input)?;
+    let sample = first_bytes(input, SAMPLE_BYTES)?;
+    let mut lines: Vec<_> = sample.split(|byte| b"\r\n".contains(byte)).collect();
+    if sample.len() as u64 == SAMPLE_BYTES {
+        // It may end within a letter.
+        lines.pop();
+    }
+    lines.retain(|line| !line.is_ascii());
+    let utf_8 = lines.iter().filter(|it| str::from_utf8(it).is_ok()).count();
+    // In this library and on the Web, the name stands for code page 949.
+    let is_korean = |line: &&[u8]| !EUC_KR.decode_without_bom_handling(line).1;
+    if utf_8 * 2 < lines.len() && lines.iter().all(is_korean) {
+        return Ok(EUC_KR);
+    }
+    Ok(UTF_8)
+}
+
+fn skip_ascii(input: &mut Input<'_>) -> io::Result<()> {
+    loop {
+        let chunk = first_bytes(&mut *input, CHUNK_BYTES)?;
+        let rest = chunk.len() - Encoding::ascii_valid_up_to(&chunk);
+        if rest > 0 || chunk.is_empty() {
+            return input.seek(SeekFrom::Current(-(rest as i64))).map(drop);
+        }
+    }
+}
+
+/// Decodes a text line by line. Bytes that are not text become [`char::REPLACEMENT_CHARACTER`].
+pub(super) struct Lines<'a, 'b> {
+    input: &'a mut Input<'b>,
+    /// `None` at the end of the file.
+    decoder: Option<Decoder>,
+    decoded: Zeroizing<String>,
+    /// Bytes of `decoded` that were returned.
+    used: usize,
+    /// Whether the last line ended with `\r`, which `\n` may follow.
+    after_return: bool,
+}
+
+impl<'a, 'b> Lines<'a, 'b> {
+    pub(super) fn new(input: &'a mut Input<'b>, encoding: &'static Encoding) -> io::Result<Self> {
+        input.rewind()?;
+        Ok(Self {
+            input,
+            decoder: Some(encoding.new_decoder()),
+            decoded: Zeroizing::default(),
+            used: 0,
+            after_return: false,
+        })
+    }
+
+    /// The next line, without its end. One that is longer than [`ROW_BYTES_MAX`] is cut, but stays longer than that.
+    pub(super) fn next_line(&mut self) -> io::Result<Option<Zeroizing<String>>> {
+        let mut line = Zeroizing::new(String::new());
+        while self.fill()? {
+            let rest = &self.decoded[self.used..];
+            if std::mem::take(&mut self.after_return) && rest.starts_with('\n') {
+                self.used += 1;
+                continue;
+            }
+            let end = rest.bytes().position(|byte| byte == b'\n' || byte == b'\r');
+            if line.len() <= ROW_BYTES_MAX {
+                line.push_str(&rest[..end.unwrap_or(rest.len())]);
+            }
+            self.used += end.map_or(rest.len(), |end| end + 1);
+            if let Some(end) = end {
+                self.after_return = rest[end..].starts_with('\r');
+                return Ok(Some(line));
+            }
+        }
+        // Some Windows programs end a file with Ctrl-Z.
+        let length = line.trim_end_matches('\x1a').len();
+        line.truncate(length);
+        Ok((length > 0).then_some(line))
+    }
+
+    /// Decodes until there is unused text. Returns false at the end of the file.
+    fn fill(&mut self) -> io::Result<bool> {
+        while self.used == self.decoded.len() {
+            let Some(decoder) = &mut self.decoder else {
+                return Ok(false);
+            };
+            let chunk = first_bytes(&mut *self.input, CHUNK_BYTES)?;
+            let room = decoder.max_utf8_buffer_length(chunk.len());
+            self.decoded.clear();
+            self.decoded.reserve(room.expect("a chunk is small"));
+            self.used = 0;
+            // With that much room, it decodes all.
+            let _all = decoder.decode_to_string(&chunk, &mut self.decoded, chunk.is_empty());
+            if chunk.is_empty() {
+                self.decoder = None;
+            }
+        }
+        Ok(true)
+    }
+}

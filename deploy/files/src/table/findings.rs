@@ -1,0 +1,90 @@
+//! What was not used of a table, and what is doubtful in it.
+
+use std::fmt;
+
+use quorate_proto::text;
+
+use super::Fault;
+use crate::limits::{BAD_ROWS_LISTED_MAX, NOTES_LISTED_MAX};
+
+/// Characters of a name that a message repeats.
+const QUOTED_CHARS_MAX: usize = 40;
+
+/// The bad rows of a table, and notes for its author. Of each, the first ones are kept and all are counted.
+#[derive(Debug, Default)]
+pub struct Findings {
+    /// The first rows that could not be read.
+    pub bad_lines: Vec<BadLine>,
+    /// All of them.
+    pub bad_count: usize,
+    /// The line after which nothing was read, because there were only bad rows.
+    pub gave_up_at: Option<u64>,
+    notes: Vec<String>,
+    note_count: usize,
+}
+
+/// A line that could not be read.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
+pub struct BadLine {
+    /// Of the file or sheet, from 1.
+    pub line: u64,
+    /// Empty: the line as a whole.
+    pub column: &'static str,
+    /// What is wrong.
+    pub message: String,
+}
+
+impl Findings {
+    /// Sheets, columns and lines that were not read, and cells that were read but may be damaged.
+    #[must_use]
+    pub fn notes(&self) -> Vec<String> {
+        let more = self.note_count - self.notes.len();
+        let more = (more > 0).then(|| format!("and {more} more notes"));
+        let rest = self.gave_up_at.map(|line| {
+            format!("the lines after {line} are not read, because none before them is valid")
+        });
+        self.notes.iter().cloned().chain(more).chain(rest).collect()
+    }
+
+    /// The number of bad rows that are not in `bad_lines`.
+    #[must_use]
+    pub fn bad_unlisted(&self) -> usize {
+        self.bad_count.saturating_sub(BAD_ROWS_LISTED_MAX)
+    }
+
+    pub(crate) fn note(&mut self, text: impl FnOnce() -> String) {
+        self.note_count += 1;
+        if self.notes.len() < NOTES_LISTED_MAX {
+            self.notes.push(text());
+        }
+    }
+
+    pub(super) fn add_bad(&mut self, line: u64, Fault { column, message }: Fault) {
+        self.bad_count += 1;
+        if self.bad_lines.len() < BAD_ROWS_LISTED_MAX {
+            self.bad_lines.push(BadLine {
+                line,
+                column,
+                message: message.into_owned(),
+            });
+        }
+    }
+}
+
+impl fmt::Display for BadLine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.column {
+            "" => write!(f, "line {}: {}", self.line, self.message),
+            column => write!(f, "line {}, {column}: {}", self.line, self.message),
+        }
+    }
+}
+
+/// The name of a column or sheet for a message: short, on one line, and never an ID.
+pub(super) fn quoted(name: &str) -> String {
+    let name = name.split_whitespace().collect::<Vec<_>>().join(" ");
+    match text::line(&name, usize::MAX) {
+        Ok(name) => format!("`{name:.QUOTED_CHARS_MAX$}`"),
+        Err(_) => "(a name that cannot be shown)".to_owned(),
+    }
+}

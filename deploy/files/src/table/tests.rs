@@ -1,0 +1,298 @@
+//! Tables in every form, and the means to make them.
+
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use std::io::{Cursor, Write as _};
+
+use encoding_rs::EUC_KR;
+use zip::{CompressionMethod, ZipWriter, write::SimpleFileOptions};
+
+use super::{
+    text::{OPEN_QUOTE, TOO_LONG},
+    *,
+};
+use crate::limits::{ROW_BYTES_MAX, STYLES_BYTES_MAX};
+
+/// The text as each encoding in which spreadsheet programs save it.
+pub(crate) fn encoded(text: &str) -> Vec<(&'static str, Vec<u8>)> {
+    let wide = |to_bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(to_bytes);
+    let korean = EUC_KR.encode(text);
+    assert!(!korean.2, "not in the code page: {text}");
+    vec![
+        ("UTF-8", text.as_bytes().to_vec()),
+        ("UTF-8 with a mark", format!("\u{feff}{text}").into_bytes()),
+        ("CP949", korean.0.into_owned()),
+        ("UTF-16LE", wide(u16::to_le_bytes).collect()),
+        (
+            "UTF-16LE with a mark",
+            [0xff, 0xfe]
+                .into_iter()
+                .chain(wide(u16::to_le_bytes))
+                .collect(),
+        ),
+        (
+            "UTF-16BE with a mark",
+            [0xfe, 0xff]
+                .into_iter()
+                .chain(wide(u16::to_be_bytes))
+                .collect(),
+        ),
+    ]
+}
+
+/// Rows of cells. A cell is text, unless it begins with `number `, `date ` or `time `.
+type Sheet<'a> = &'a [&'a [&'a str]];
+
+fn archive(parts: &[(String, String)]) -> Vec<u8> {
+    let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
+    let options = SimpleFileOptions::default().compression_method(CompressionMethod::Deflated);
+    for (name, content) in parts {
+        zip.start_file(name, options).unwrap();
+        zip.write_all(content.as_bytes()).unwrap();
+    }
+    zip.finish().unwrap().into_inner()
+}
+
+fn elements(sheet: Sheet<'_>, start: &str, end: &str, cell: fn(&str) -> String) -> String {
+    let row = |row: &&[&str]| {
+        let cells: String = row.iter().map(|it| cell(it)).collect();
+        [start, &cells, end].concat()
+    };
+    sheet.iter().map(row).collect()
+}
+
+pub(crate) fn xlsx(sheets: &[(&str, Sheet<'_>)]) -> Vec<u8> {
+    let cell = |cell: &str| match cell.split_once(' ') {
+        Some(("number", value)) => format!("<c><v>{value}</v></c>"),
+        Some(("date", days)) => format!("<c s='1'><v>{days}</v></c>"),
+        _ => format!("<c t='inlineStr'><is><t>{cell}</t></is></c>"),
+    };
+    let link = |id: usize, kind: &str, target: &str| {
+        let kinds = "http://schemas.openxmlformats.org/officeDocument/2006/relationships";
+        format!("<Relationship Id='r{id}' Type='{kinds}/{kind}' Target='{target}'/>")
+    };
+    let (mut parts, mut names, mut links) = (Vec::new(), String::new(), String::new());
+    for (id, (name, sheet)) in sheets.iter().enumerate() {
+        let rows = elements(sheet, "<row>", "</row>", cell);
+        let path = format!("worksheets/sheet{id}.xml");
+        names += &format!("<sheet name='{name}' sheetId='{id}' r:id='r{id}'/>");
+        links += &link(id, "worksheet", &path);
+        parts.push((
+            format!("xl/{path}"),
+            format!("<worksheet><sheetData>{rows}</sheetData></worksheet>"),
+        ));
+    }
+    let root = link(0, "officeDocument", "xl/workbook.xml");
+    let styles =
+        "<styleSheet><cellXfs><xf numFmtId='0'/><xf numFmtId='22'/></cellXfs></styleSheet>";
+    let others = [
+        (
+            "_rels/.rels",
+            format!("<Relationships>{root}</Relationships>"),
+        ),
+        (
+            "xl/_rels/workbook.xml.rels",
+            format!("<Relationships>{links}</Relationships>"),
+        ),
+        (
+            "xl/workbook.xml",
+            format!("<workbook><sheets>{names}</sheets></workbook>"),
+        ),
+        ("xl/styles.xml", styles.to_owned()),
+    ];
+    parts.extend(others.map(|(name, content)| (name.to_owned(), content)));
+    archive(&parts)
+}
+
+/// Every cell is there `repeats` times in each direction. Empty rows follow, as LibreOffice writes them.
+pub(crate) fn ods(sheet: Sheet<'_>, repeats: u32) -> Vec<u8> {
+    let cell = |cell: &str| match cell.split_once(' ') {
+        Some(("number", value)) => format!("<table:table-cell office:value='{value}'/>"),
+        Some((kind @ ("date" | "time"), value)) => {
+            format!("<table:table-cell office:{kind}-value='{value}'/>")
+        }
+        _ => format!(
+            "<table:table-cell office:value-type='string'><text:p>{cell}</text:p></table:table-cell>"
+        ),
+    };
+    let row = format!("<table:table-row table:number-rows-repeated='{repeats}'>");
+    let repeated = format!("<table:table-cell table:number-columns-repeated='{repeats}' ");
+    let rows =
+        elements(sheet, &row, "</table:table-row>", cell).replace("<table:table-cell ", &repeated);
+    let empty = "<table:table-row table:number-rows-repeated='1000000'>\
+                 <table:table-cell table:number-columns-repeated='16384'/></table:table-row>";
+    let parts = [
+        (
+            "mimetype",
+            "application/vnd.oasis.opendocument.spreadsheet".to_owned(),
+        ),
+        ("META-INF/manifest.xml", "<manifest:manifest/>".to_owned()),
+        (
+            "content.xml",
+            format!("<table:table table:name='list'>{rows}{empty}</table:table>"),
+        ),
+    ];
+    archive(&parts.map(|(name, content)| (name.to_owned(), content)))
+}
+
+const LAYOUT: Layout = Layout {
+    columns: &[
+        Column::required(&["a"], &["가"]),
+        Column::required(&["b"], &["나"]),
+    ],
+    bytes_max: 1 << 20,
+    rows_max: 20_000,
+};
+
+/// The rows whose first cell is a number, as `line: a|b`.
+fn read_rows<'a>(source: impl Into<Source<'a>>) -> Result<(Vec<String>, Findings), String> {
+    let mut rows = Vec::new();
+    let findings = read(source.into(), &LAYOUT, |row| {
+        row.text(0)
+            .parse::<u32>()
+            .map_err(|_| row.fault(0, "is no number"))?;
+        rows.push(format!("{}: {}|{}", row.line, row.text(0), row.text(1)));
+        Ok(())
+    });
+    Ok((rows, findings.map_err(|error| error.to_string())?))
+}
+
+fn bad(findings: &Findings) -> Vec<(u64, &str)> {
+    let lines = findings.bad_lines.iter();
+    lines.map(|bad| (bad.line, &*bad.message)).collect()
+}
+
+#[test]
+fn every_encoding_of_a_spreadsheet_is_recognised() {
+    // Letters lie across the borders of what is read at once.
+    let text = format!("가,나\r\n{}", "1,한글약국\r\n".repeat(9000));
+    for (name, bytes) in encoded(&text) {
+        let (rows, _) = read_rows(&bytes[..]).unwrap();
+        assert_eq!(
+            (rows.len(), &*rows[8999]),
+            (9000, "9001: 1|한글약국"),
+            "{name}"
+        );
+        assert!(rows.iter().all(|row| row.ends_with("|한글약국")), "{name}");
+    }
+}
+
+#[test]
+fn every_form_of_text_gives_its_cells() {
+    for (text, row) in [
+        ("a,b\r\n1,2\r\n\x1a", "2: 1|2"),
+        ("\n\na,b\n,,,\n\" \",\n1,2\n\n,\n", "6: 1|2"),
+        ("a;b\r1;2,5\r", "2: 1|2,5"),
+        ("a\tb\n1\t\"x\ty\"", "2: 1|x\ty"),
+        ("sep=;\na;b\n1;2\n", "3: 1|2"),
+        (" B_ , Ａ\n\"x, \"\"y\"\"\", \"1\"\n", "2: 1|x, \"y\""),
+        ("a,b\n=\"01\",\"Big\" Shop\n", "2: 01|\"Big\" Shop"),
+        ("a,b\n1,\"two\nlines\"\n", "2: 1|two\nlines"),
+    ] {
+        let (rows, findings) = read_rows(text.as_bytes()).unwrap();
+        assert_eq!(rows, [row], "{text}");
+        assert_eq!(
+            (findings.bad_count, findings.notes()),
+            (0, vec![]),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn an_open_quotation_mark_costs_its_own_line_only() {
+    for (next, cell) in [("2,\"x, y\"", "x, y"), ("2,7\"", "7\""), ("2,x", "x")] {
+        let text = format!("a,b\n1,\"7cm band\n{next}\n");
+        let (rows, findings) = read_rows(text.as_bytes()).unwrap();
+        assert_eq!(rows, [format!("3: 2|{cell}")]);
+        assert_eq!(bad(&findings), [(2, OPEN_QUOTE)]);
+    }
+}
+
+#[test]
+fn whatever_is_not_read_is_named() {
+    let text =
+        "Title\n1,sorted up\na,b (kg),850303-1970011,,remark\n2,x,,y\na,b (kg)\n3,x,,,y,\n합계,5\n";
+    let (rows, findings) = read_rows(text.as_bytes()).unwrap();
+    assert_eq!(rows, ["2: 1|sorted up", "4: 2|x", "6: 3|x"]);
+    let expected = [
+        "the columns (a name that cannot be shown), `remark` are not read",
+        "the column `b (kg)` is read as `b`",
+        "line 1 is above the header",
+        "column D has no name",
+        "line 5 repeats the header",
+        "line 6 has more cells than the header",
+        "line 7 is a total",
+    ];
+    let notes = findings.notes();
+    assert_eq!(
+        (notes.len(), findings.bad_count),
+        (expected.len(), 0),
+        "{notes:?}"
+    );
+    for (note, begin) in notes.iter().zip(expected) {
+        assert!(note.starts_with(begin), "{note}");
+    }
+}
+
+#[test]
+fn a_line_that_is_no_text_or_too_long_costs_only_itself() {
+    let long = "x".repeat(3 * ROW_BYTES_MAX);
+    let bytes = [b"a,b\n1,\xff\xfe\n2,", long.as_bytes(), b"\n3,x\n"].concat();
+    let (rows, findings) = read_rows(&bytes[..]).unwrap();
+    assert_eq!(rows, ["4: 3|x"]);
+    assert!(bad(&findings)[0].1.contains("CSV UTF-8"));
+    assert_eq!(bad(&findings)[1], (3, TOO_LONG));
+}
+
+#[test]
+fn many_bad_rows_are_counted_and_not_kept() {
+    let rows = "x\n".repeat(BAD_ROWS_LISTED_MAX + 5);
+    let (_, findings) = read_rows(format!("a,b\n1,2\n{rows}").as_bytes()).unwrap();
+    assert_eq!(
+        (findings.bad_lines.len(), findings.bad_unlisted()),
+        (BAD_ROWS_LISTED_MAX, 5)
+    );
+    let (_, findings) = read_rows(format!("a,b\n{rows}").as_bytes()).unwrap();
+    assert_eq!(findings.gave_up_at, Some(BAD_ROWS_LISTED_MAX as u64 + 1));
+}
+
+#[test]
+fn the_sheet_with_the_columns_is_read_and_the_others_are_named() {
+    let list: Sheet<'_> = &[&["title"], &[], &["", "a", "b"], &["", "number 1"]];
+    let one = xlsx(&[("help", &[&["text"]]), ("empty", &[]), ("list", list)]);
+    let (rows, findings) = read_rows(&one[..]).unwrap();
+    assert_eq!(rows, ["4: 1|"]);
+    assert_eq!(findings.notes()[0], "the sheet `help` is not read");
+
+    let two = xlsx(&[("3월", list), ("4월", &[&["a", "b"], &["2", "x"]])]);
+    let sheet = |name| read_rows(Source::from(&two[..]).sheet(name));
+    assert!(sheet(None).unwrap_err().contains("`3월`, `4월` all have"));
+    assert_eq!(sheet(Some("4월")).unwrap().0, ["2: 2|x"]);
+    assert!(sheet(Some("5월")).unwrap_err().contains("no such sheet"));
+}
+
+#[test]
+fn a_file_that_cannot_be_read_is_refused_with_the_cause() {
+    let styles = " ".repeat(STYLES_BYTES_MAX as usize + 1);
+    for (bytes, cause) in [
+        (b"PK\x03\x04\x14\0".to_vec(), "damaged"),
+        (b"\xd0\xcf\x11\xe0\xa1".to_vec(), "password"),
+        (b"a,\xff\n".to_vec(), "CSV UTF-8"),
+        (Vec::new(), "`a` (가), `b` (나)"),
+        (vec![b'\n'; (1 << 20) + 1], "larger than 1 MiB"),
+        (
+            format!("a,b\n{}", "1,2\n".repeat(20_001)).into(),
+            "more than 20000 lines",
+        ),
+        (ods(&[&["a"]], 9000), "unpacks to more"),
+        (ods(&[&[&"a".repeat(1000)]], 1000), "unpacks to more"),
+        (
+            archive(&[("xl/styles.xml".to_owned(), styles)]),
+            "too many styles",
+        ),
+    ] {
+        let error = read_rows(&bytes[..]).unwrap_err();
+        assert!(error.contains(cause), "{error}");
+    }
+}

@@ -184,7 +184,7 @@ fn of_parts(year: i16, month: i16, day: i16) -> Result<Date, &'static str> {
 }
 
 /// Reads `09:05`, `9:05`, `9:05:30`, `9:05 AM`, `오후 3:05`, `10시 30분`, `오후 3시 반`.
-fn time(cell: &str) -> Result<Time, &'static str> {
+pub(crate) fn time(cell: &str) -> Result<Time, &'static str> {
     let text = plain(cell).to_lowercase();
     if let Some(time) = part_of_a_day(&text) {
         return Ok(time);

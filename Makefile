@@ -47,9 +47,14 @@ test: deps ## run everything that CI runs: formatting, linters, all tests
 lint: ## lint and type-check scripts, and check the licences of crates; FIX=1 also formats
 	@.ci/lint $(if $(FIX),--fix)
 
+# In a directory that it has used before, Cargo builds a crate against the earlier packages of the same version.
 .PHONY: crates
-crates: ## package the crates for terminals into the target directory, and build each from its package
-	@cargo package --locked --target-dir $(CARGO_TARGET_DIR)/crates $(addprefix --package quorate-,proto link client terminal) $(CRATES_FLAGS)
+crates: ## package the crates for terminals into dist, or into PACKAGE_DIR, and build each from its package
+	@mkdir -p $(CARGO_TARGET_DIR) $(or $(PACKAGE_DIR),dist)
+	@build=$$(mktemp -d $(CARGO_TARGET_DIR)/crates.XXXXXX) && trap 'rm -rf "$$build"' EXIT \
+		&& CARGO_PROFILE_DEV_DEBUG=0 cargo package --locked --target-dir "$$build" $(CRATES_FLAGS) \
+			$(addprefix --package quorate-,proto link client terminal) \
+		&& cp "$$build"/package/*.crate $(or $(PACKAGE_DIR),dist)
 
 .PHONY: test-upgrade fixture
 test-upgrade: deps ## upgrade clusters of the last release under load, and return to it; OLD=PATH names its program

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use data_encoding::HEXLOWER;
 use quorate_client::{
-    DeviceKey, NationalId, PaperListKey, PaperSale, Proxy, SaleRequest, SignedSlip,
+    DeviceKey, ListLine, NationalId, PaperListKey, PaperSale, Proxy, SaleRequest, SignedSlip,
     TerminalIdentity,
 };
 use quorate_link::{Env, Random, SealingSecret};
@@ -102,10 +102,16 @@ fn lines_of_a_paper_list_get_the_request_ids_of_the_vectors() {
     let vectors = parse(LIST_IDS);
     let key = PaperListKey::from_bytes(&bytes(&vectors["paper_list_key"])).unwrap();
     for case in list(&vectors["cases"]) {
-        let (site, content) = (text(&case["site_code"]), bytes(&case["content"]));
-        let nth = case["nth"].as_u64().unwrap().to_be_bytes();
-        let sold_at_ms = case["sold_at_ms"].as_i64().unwrap();
-        let derived = key.request_id(sold_at_ms, &[site.as_bytes(), &content, &nth]);
+        let line = ListLine {
+            site: text(&case["site_code"]).parse().unwrap(),
+            program: text(&case["program"]).parse().unwrap(),
+            product: text(&case["product"]).parse().ok(),
+            sold_at_ms: case["sold_at_ms"].as_i64().unwrap(),
+            number: text(&case["number"]),
+            quantity: case["quantity"].as_u64().unwrap().try_into().unwrap(),
+            proxy_ground: text(&case["proxy_ground"]).parse().ok(),
+        };
+        let derived = key.line_request_id(&line, case["nth"].as_u64().unwrap());
         assert_eq!(derived, request_id(case), "{}", case["note"]);
     }
 }

@@ -18,7 +18,14 @@ pub(crate) fn quantity(cell: &str) -> Option<u32> {
     let spelled = (1..).zip(KOREAN).find(|(_, word)| *word == number);
     let quantity = spelled.map(|(quantity, _)| quantity);
     let quantity = quantity.or_else(|| without_decimals(number).parse().ok());
+    let quantity = quantity.or_else(|| small_scientific(number));
     quantity.filter(|quantity| *quantity > 0)
+}
+
+/// Reads `2.00E+00`. A number with more than two digits may have been rounded.
+fn small_scientific(text: &str) -> Option<u32> {
+    let number = text.parse::<f64>().ok().filter(|_| is_scientific(text))?;
+    (1..100).find(|whole| f64::from(*whole) == number)
 }
 
 /// Without the `.0` or `,00` of a cell that is formatted as a number. Three zeros stay: `2.000` can be two thousand.
@@ -55,12 +62,12 @@ mod tests {
     #[test]
     fn a_quantity_is_a_whole_number_of_pieces() {
         for text in [
-            "2", "２", "2.0", "2,00", "2매", "2 개", "2EA", "두 장", "'2",
+            "2", "２", "2.0", "2,00", "2매", "2 개", "2EA", "2.00E+00", "두 장", "'2",
         ] {
             assert_eq!(quantity(text), Some(2), "{text}");
         }
         for text in [
-            "", "0", "0.0", "2.5", "2.000", "-1", "two", "매", "2박스", "1+1",
+            "", "0", "0.0", "2.5", "2.000", "-1", "two", "매", "2박스", "1+1", "1.23E+03",
         ] {
             assert_eq!(quantity(text), None, "{text}");
         }

@@ -148,8 +148,8 @@ impl Areas {
     /// The sites of the area with exactly this name, ascending.
     pub(crate) fn sites(&self, name: &str) -> &[u32] {
         let name = region::official(name).unwrap_or(name);
-        let whole = self.wholes.get(name);
-        whole.map_or_else(|| self.addresses.list(name), |sites| sites)
+        let whole = self.wholes.get(name).map(|sites| &**sites);
+        whole.unwrap_or_else(|| self.addresses.list(name))
     }
 
     fn area(&self, name: &str, weight: f64) -> Option<Area<'_>> {

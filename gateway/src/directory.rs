@@ -360,7 +360,6 @@ pub(crate) mod tests {
         admin,
         cluster::{ClusterView, NodeInfo},
         command::Split,
-        ids::FoundingId,
         program::Program,
         ring::even_split,
         version::SupportedVersions,
@@ -480,15 +479,13 @@ pub(crate) mod tests {
     #[test]
     fn new_fields_of_a_view_are_skipped() {
         let known = ClusterView {
-            founding: Some(FoundingId::new(1)),
+            chosen_default: "mask".parse().ok(),
             ..view(3, "demo", 2).view().clone()
         };
         let known = ShardMap::new(&known).unwrap();
         let mut bytes = encoding::encode(known.view());
-        // An array of up to 23 fields has their number in its first byte. Absent fields at the end are not encoded, so empty
-        // lists fill the gap before the new one.
-        assert!((0x80..0x97).contains(&bytes[0]));
-        bytes.extend(vec![0x80; usize::from(0x96 - bytes[0])]);
+        // An array of up to 23 fields has their number in its first byte.
+        assert_eq!(bytes[0], 0x96, "set the last field of the view");
         bytes[0] = 0x97;
         bytes.push(7);
         let event = ClusterEvent {

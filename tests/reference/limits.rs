@@ -21,7 +21,7 @@ const NODE: &str = "node/src/limits.rs";
 const TERMINAL: &str = "gateway/terminal/src/limits.rs";
 
 /// The files, and the titles of their sections.
-const FILES: [(&str, &str); 8] = [
+const FILES: [(&str, &str); 9] = [
     (PROTO, "Data"),
     (CORE, "The ledger"),
     (TERMINAL, "Terminals"),
@@ -29,7 +29,8 @@ const FILES: [(&str, &str); 8] = [
     (NODE, "Nodes"),
     ("proto/link/src/limits.rs", "TLS"),
     ("deploy/backup/src/limits.rs", "Backups"),
-    ("deploy/files/src/limits.rs", "CSV files"),
+    ("deploy/files/src/limits.rs", "Tables"),
+    ("deploy/cli/commands/sandbox/limits.rs", "The sandbox"),
 ];
 
 /// What a limit bounds, its file and its name.

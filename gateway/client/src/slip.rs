@@ -165,7 +165,7 @@ mod tests {
         let clear = secret
             .open(&slip.message().sealed_citizen, paper.request_id)
             .unwrap();
-        assert_eq!(*clear.number, "900101-1234568");
+        assert_eq!(*clear.number, "9001011234568");
         let corrected = slip.sold_at(5, &identity);
         assert_eq!(corrected.message().sold_at, Some(timestamp(5)));
         assert_eq!(corrected.message().answered_at, None);

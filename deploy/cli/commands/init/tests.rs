@@ -121,11 +121,7 @@ fn a_bad_inventory_is_explained_and_leaves_nothing() {
             "neither a file nor",
         ),
         ("# sites = \"sites", "sites = \"shops", "cannot read"),
-        (
-            "type = \"01\"",
-            "type = \"pharmacy\"",
-            "\"01\" for a pharmacy",
-        ),
+        ("type = \"01\"", "type = \"bakery\"", "01 for a pharmacy"),
         ("zone = \"seoul\"", "", "needs a `zone`"),
         ("\"busan\"", "\"Seoul\"", "spell them alike"),
         (

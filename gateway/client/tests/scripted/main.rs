@@ -81,7 +81,7 @@ async fn a_final_error_is_not_retried() {
     for reason in ErrorReason::ALL.iter().copied() {
         let over = matches!(
             reason,
-            ErrorReason::SessionExpired | ErrorReason::SessionInvalid
+            ErrorReason::SessionMissing | ErrorReason::SessionExpired | ErrorReason::SessionInvalid
         );
         if reason.retryable() || over {
             continue;

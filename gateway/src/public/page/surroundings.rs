@@ -89,17 +89,16 @@ impl<'a> Surroundings<'a> {
         self.count(Outlook::None) == self.here.len() && self.unlocated.is_empty()
     }
 
-    /// The sites of the list, in order. `all`: also those without stock.
+    /// The sites of the list, in order. `all`: also those without stock, and those whose stock is not known.
     pub(super) fn listed(&self, all: bool) -> impl Iterator<Item = &Nearby<'a>> {
         let (named, here) = self.here.split_at(self.named);
         let with = move |outlook| here.iter().filter(move |it| it.supply.outlook() == outlook);
-        let shows_unknown = all || !self.has_stock();
         (named.iter())
             .chain(with(Outlook::InStock))
             .chain(with(Outlook::HadStock))
             .chain(&self.unlocated)
             .chain(&self.further)
-            .chain(with(Outlook::Unknown).filter(move |_| shows_unknown))
+            .chain(with(Outlook::Unknown).filter(move |_| all))
             .chain(with(Outlook::None).filter(move |_| all))
     }
 
@@ -109,16 +108,7 @@ impl<'a> Surroundings<'a> {
             let unnamed = self.here[self.named..].iter();
             unnamed.filter(|it| it.supply.outlook() == outlook).count()
         };
-        let unknown = if self.has_stock() {
-            count(Outlook::Unknown)
-        } else {
-            0
-        };
-        lang.show_others(count(Outlook::None), unknown)
-    }
-
-    fn has_stock(&self) -> bool {
-        self.here.iter().any(|it| it.supply.may_have_stock())
+        lang.show_others(count(Outlook::None), count(Outlook::Unknown))
     }
 
     fn count(&self, outlook: Outlook) -> usize {

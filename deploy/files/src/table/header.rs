@@ -74,8 +74,12 @@ impl Column {
         if is_among(self.aliases, title) {
             return Some(Likeness::Alias);
         }
-        let (title, _remark) = title.split_once(['(', '['])?;
-        self.likeness(title).map(|_| Likeness::WithRemark)
+        let (title, remark) = title.split_once(['(', '['])?;
+        let remark = remark.trim_end_matches([')', ']']);
+        let keeps_meaning = is_harmless(remark) || self.likeness(remark).is_some();
+        self.likeness(title)
+            .filter(|_| keeps_meaning)
+            .map(|_| Likeness::WithRemark)
     }
 
     /// The indices of the cells that name it best.
@@ -219,8 +223,56 @@ pub(super) fn letter(index: usize) -> String {
     }
 }
 
+/// Whether a [`folded`] remark names only single units or a format. Any other may change what the cells mean, as "boxes" or
+/// "returned" do.
+fn is_harmless(remark: &str) -> bool {
+    const WORDS: [&str; 15] = [
+        "매",
+        "개",
+        "장",
+        "ea",
+        "pcs",
+        "pieces",
+        "units",
+        "필수",
+        "선택",
+        "required",
+        "optional",
+        "wgs84",
+        "24시간",
+        "도로명",
+        "지번",
+    ];
+    let is_format =
+        |letter: char| letter.is_ascii_digit() || "ymdhs/년월일시분초자리".contains(letter);
+    let remark = remark.trim_start_matches("단위");
+    WORDS.contains(&remark) || remark.chars().all(is_format)
+}
+
 /// A name without what people write differently.
 fn folded(name: &str) -> String {
     let is_filler = |letter: char| letter.is_whitespace() || "_-.*:#".contains(letter);
     plain(name).to_lowercase().replace(is_filler, "")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_remark_that_may_change_the_meaning_names_no_column() {
+        let quantity = Column::required(&["quantity", "수량"], &[]);
+        let is_named = |title| quantity.likeness(&folded(title)).is_some();
+        for title in [
+            "수량(매)",
+            "수량 (단위: 개)",
+            "수량[quantity]",
+            "Quantity (pcs)",
+        ] {
+            assert!(is_named(title), "{title}");
+        }
+        for title in ["수량(박스)", "수량(반품)", "수량(10매)", "quantity (boxes)"] {
+            assert!(!is_named(title), "{title}");
+        }
+    }
 }

@@ -73,6 +73,14 @@ def test_paper_does_not_evade_a_refusal(till, gateway, failure):
     assert not till.slips()
 
 
+def test_a_request_id_may_be_text_also_in_an_outage(till, outage):
+    sale_id = uuid4()
+    with outage():
+        assert till.sell(CITIZEN, request_id=str(sale_id)).request_id == sale_id
+        with pytest.raises(quorate.RefusedError, match="UUID"):
+            till.sell(CITIZEN, request_id="sale-17")
+
+
 def test_the_limit_on_lookups_lasts_until_a_customer_is_served(till, gateway):
     gateway.script["Record"] = [error("TOO_MANY_LOOKUPS", 99), NO_LEADER]
     for _ in range(2):

@@ -85,7 +85,7 @@ class PointOfSale:
         program: str | None = None,
         product: str = "",
         proxy: Proxy | None = None,
-        request_id: UUID | None = None,
+        request_id: UUID | str | None = None,
         override_stored_rule: bool = False,
     ) -> Sale:
         """Sells. Hand over the goods only if the result is `granted`: the sale is then in the ledger or in the journal.
@@ -95,6 +95,7 @@ class PointOfSale:
         """
         order = Order.of(self._context, citizen, quantity, program, product, proxy)
         order = replace(order, overrides_stored_rule=override_stored_rule)
+        request_id = None if request_id is None else _request_id(request_id)
         sale_id = request_id or uuid4()
         ask = partial(self.terminal.sell, citizen, quantity, program=program, product=product, proxy=proxy, request_id=sale_id)
         with self._counter:
@@ -107,11 +108,12 @@ class PointOfSale:
             # The caller's id may have reached the ledger before a crash.
             return self._sell_on_paper(order, sale_id, maybe_recorded=request_id is not None) if sale is None else sale
 
-    def undo(self, sale_id: UUID, citizen: NationalId | str | None = None, *, program: str | None = None) -> UndoEntry:
+    def undo(self, sale_id: UUID | str, citizen: NationalId | str | None = None, *, program: str | None = None) -> UndoEntry:
         """Undoes a sale of today. One that was made online needs the buyer's ID again, and its program.
 
         The decision is stored first. If the result is `waiting`, `hand_in` completes it.
         """
+        sale_id = _request_id(sale_id)
         with self._counter:
             undo = self._journal.undo(sale_id)
             if undo is None or not (undo.waiting or undo.undone):
@@ -303,3 +305,11 @@ class PointOfSale:
         undo = self._journal.undo(sale_id)
         assert undo is not None, "only old undos are removed"
         return undo
+
+
+def _request_id(given: UUID | str) -> UUID:
+    """Callers often store a request id as text."""
+    try:
+        return UUID(str(given))
+    except ValueError:
+        raise RefusedError("a request id must be a UUID", "INVALID_REQUEST_ID") from None

@@ -380,10 +380,11 @@ test("the stock allows for everything that waits, and so does a count", () => {
 });
 
 test("goods that were entered by mistake are taken back, and a wrong entry stays in its form", () => {
-  const { method, request } = new Till().press("F6", ..."-900", "F12").confirmed[0].change;
+  const { method, request } = new Till(stocked(1012)).press("F6", ..."-900", "F12").confirmed[0].change;
   assert.deepEqual([method, request.delta], ["adjustStock", -900]);
   for (const [key, text] of [
     ["F6", "0"],
+    ["F6", "-1"],
     ["F6", "1,00"],
     ["F6", "1000001"],
     ["F7", "-1"],

@@ -83,7 +83,7 @@ export function passCardOn(state, { isEnded }) {
 export function taskConfirmed(state) {
   const { task, customer, sold } = state;
   if (!task) return {};
-  const work = task.sale ? undoing(state, task, task.sale) : stockWork(task, onSale(state.books).product.id);
+  const work = task.sale ? undoing(state, task, task.sale) : stockWork(task, state.books);
   if (typeof work === "string") return { task: { ...task, problem: work }, isInTask: true };
   const isOnScreen = task.sale && [sold?.requestId, customer?.unsure?.requestId].includes(task.sale.requestId);
   return { ...(isOnScreen && FREE), task: null, isInTask: false, effects: [{ type: "focusId" }, work] };
@@ -113,10 +113,11 @@ const changing = (method, request) => ({ type: "change", change: { method, reque
 
 /**
  * @param {Task} task
- * @param {string} product
+ * @param {Books} books
  * @returns {Effect | string} the work, or the problem
  */
-function stockWork({ kind, text }, product) {
+function stockWork({ kind, text }, books) {
+  const product = onSale(books).product.id;
   if (kind === "notice") {
     const { stored = "", fault } = requiredLine(text, NOTICE_BYTES_MAX);
     return fault && fault !== "blank" ? fault : changing("setNotice", { notice: stored });
@@ -126,6 +127,8 @@ function stockWork({ kind, text }, product) {
   if (kind === "count") return { type: "count", product, units };
   if (kind === "tickets") return changing("setHeld", { product, held: units });
   if (units > 0) return changing("receiveStock", { product, quantity: units });
+  // The till shows no stock below 0, so such a mistake would silently swallow the next deliveries.
+  if (-units > shelf(books, product).onHand) return "beyondStock";
   return changing("adjustStock", { product, delta: units, reason: OTHER, note: "correction of received goods" });
 }
 

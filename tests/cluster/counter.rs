@@ -43,6 +43,7 @@ fn a_day_at_the_counter() {
         let program = a_second_program_changes_no_default(cluster, &cli).await?;
         a_sale_uses_up_its_ticket_once(&cli)?;
         a_count_allows_for_slips_that_wait(cluster, &cli, &program).await?;
+        a_repeated_request_id_says_that_no_slip_is_written(&cli)?;
         drained(cluster).await?;
         cluster.verify().await.map(|_| ())
     });
@@ -51,6 +52,16 @@ fn a_day_at_the_counter() {
 /// Runs a command whose arguments have no spaces.
 fn run(cli: &Cli, code: i32, line: &str) -> anyhow::Result<Value> {
     cli.run(code, &line.split(' ').collect::<Vec<_>>())
+}
+
+fn a_repeated_request_id_says_that_no_slip_is_written(cli: &Cli) -> anyhow::Result<()> {
+    let options = "--on-paper --request-id 0190a000-0000-7000-8000-00000000000a";
+    for (person, repeated) in [(901, false), (902, true)] {
+        let id = citizens::number(person);
+        let sold = run(cli, 0, &format!("terminal sell {id} {options}"))?;
+        ensure!(sold["repeated"] == repeated, "{sold}");
+    }
+    Ok(())
 }
 
 /// Returns the default program.

@@ -50,6 +50,7 @@ pub(super) async fn run(args: SellArgs, context: &CliContext) -> Result<Exit, Fa
     let request_id = args.request.id(&context.env);
     let ticket = args.ticket.of(request_id, &sale);
     let terminal = open::point_of_sale(context)?;
+    let had_slip = terminal.journal().lock().slips().find(request_id).is_some();
     let sold = match args.on_paper {
         false => terminal.sell(request_id, &sale, patience(context)).await?,
         true => {
@@ -68,6 +69,12 @@ pub(super) async fn run(args: SellArgs, context: &CliContext) -> Result<Exit, Fa
     let review = terminal.review(&sale);
     let goods = Goods::of_sale(&sale, terminal.journal().lock().slips().programs());
     let (mut value, mut details) = (goods.added_to(to_json(&receipt, &review)), goods.facts());
+    value["repeated"] = json!(had_slip);
+    if had_slip {
+        // The ID on a slip is encrypted, so the terminal cannot tell whether it is the same person.
+        let note = "NOTHING NEW WAS WRITTEN: this request id has a slip already. For another sale, use another request id";
+        details.insert(0, ("repeated", note.to_owned()));
+    }
     if let Some(ticket) = ticket {
         value["ticket_used"] = json!(false);
         details.push(("ticket", ticket.advice(goods)));

@@ -3,8 +3,8 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { launch, quorate } from "../browser.mjs";
-import { enrol, sell, show, tills, undo } from "../till.mjs";
-import { customers, openPage, receive, reconnect, shown, slipsFile, startLine, tillFile, unansweredDelivery } from "./scene.mjs";
+import { enrol, sell, show, submit, tills, undo } from "../till.mjs";
+import { customers, openPage, reconnect, shown, slipsFile, startLine, tillFile, unansweredDelivery } from "./scene.mjs";
 import { keepKeys, readStorage } from "./storage.mjs";
 
 const site = "11000001";
@@ -53,7 +53,7 @@ async function recordStorage() {
   await sell(page, customers.waiting, "paper");
   await sell(page, customers.beingUndone, "paper");
   await undoLast(page);
-  await receive(page, unansweredDelivery);
+  await submit(page, "F6", String(unansweredDelivery));
 
   const keys = await page.evaluate(() => globalThis.keptKeys);
   await Promise.all([page.waitForEvent("load"), page.locator("footer > button").click()]);

@@ -211,13 +211,12 @@ fn an_open_quotation_mark_costs_its_own_line_only() {
 
 #[test]
 fn whatever_is_not_read_is_named() {
-    let text =
-        "Title\n1,sorted up\na,b (kg),850303-1970011,,remark\n2,x,,y\na,b (kg)\n3,x,,,y,\n합계,5\n";
+    let text = "Title\n1,sorted up\na,b (pcs),850303-1970011,,remark\n2,x,,y\na,b (pcs)\n3,x,,,y,\n합계,5\n";
     let (rows, findings) = read_rows(text.as_bytes()).unwrap();
     assert_eq!(rows, ["2: 1|sorted up", "4: 2|x", "6: 3|x"]);
     let expected = [
         "the columns (a name that cannot be shown), `remark` are not read",
-        "the column `b (kg)` is read as `b`",
+        "the column `b (pcs)` is read as `b`",
         "line 1 is above the header",
         "column D has no name",
         "line 5 repeats the header",

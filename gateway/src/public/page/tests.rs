@@ -154,7 +154,7 @@ fn stock_that_is_old_or_was_never_reported_is_not_called_none() {
         never.contains("Stock is not known at <b>3 places</b>"),
         "{never}"
     );
-    assert!(never.contains("약국 3") && !never.contains("none left"));
+    assert!(never.contains("Show 3 not known") && !never.contains("none left"));
 }
 
 #[test]
@@ -206,7 +206,7 @@ fn the_page_names_its_place_program_and_product_and_offers_the_others() {
 fn a_region_without_districts_is_on_the_first_page() {
     let app = app(vec![site("1", "세종 한누리대로 13", None, None)]);
     assert!(page(&app, "").contains("세종특별자치시"));
-    assert!(page(&app, "q=세종특별자치시").contains("약국 1"));
+    assert!(page(&app, "q=세종특별자치시&all=1").contains("약국 1"));
 }
 
 #[test]

@@ -66,8 +66,8 @@ impl History {
         self.sell_online().await?;
         let vouchers = self.issue_vouchers().await?;
         self.sell_on_paper().await?;
-        self.at_third_version().await?;
         browser::run(&self.scene, "released/record.mjs")?;
+        self.at_third_version().await?;
         self.administer().await?;
         self.leave_slips_waiting().await?;
         self.back_up_and_stop().await?;

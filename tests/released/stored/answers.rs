@@ -70,6 +70,21 @@ async fn c_backup_in_a_new_cluster() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+async fn d_disks_after_a_clean_stop() -> anyhow::Result<()> {
+    check("d", "stopped.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn d_disks_after_a_crash() -> anyhow::Result<()> {
+    check("d", "crashed.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn d_backup_in_a_new_cluster() -> anyhow::Result<()> {
+    check("d", "restored.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
 async fn lost_slips_are_noticed() -> anyhow::Result<()> {
     let (mut transcript, scene) = open("b", "stopped.jsonl").await?;
     let exchanges = &mut transcript.exchanges;

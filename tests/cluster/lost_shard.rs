@@ -96,6 +96,14 @@ fn a_site_of_a_lost_shard_sells_and_its_devices_can_be_revoked() {
             )
             .await?;
         let cli = cluster.cli();
+        // The replica that is left can answer only from what it has applied.
+        let have_applied_all = async |status: &GetStatusResponse| {
+            let mut replicas = status.shards.iter().flat_map(|shard| &shard.replicas);
+            replicas.all(|replica| replica.lag == 0)
+        };
+        cluster
+            .await_status("every replica has the device", have_applied_all)
+            .await?;
         cli.run(0, &CHECK)?;
 
         cluster.node(lost[0]).kill();

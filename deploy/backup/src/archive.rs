@@ -18,8 +18,8 @@ const BACKUPS: &str = "backups";
 
 /// Backups in one place, under one key.
 pub struct Archive {
-    store: Box<dyn Store>,
-    key: BackupKey,
+    pub(crate) store: Box<dyn Store>,
+    pub(crate) key: BackupKey,
 }
 
 /// A backup whose manifest was read. Its data files may still be missing or damaged.
@@ -161,7 +161,7 @@ impl Archive {
         Ok((id, bytes.len() as u64))
     }
 
-    fn open(
+    pub(crate) fn open(
         &self,
         kind: Kind,
         file: &str,

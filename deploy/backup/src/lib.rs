@@ -21,6 +21,7 @@ mod archive;
 pub mod decoders;
 mod error;
 mod limits;
+mod log;
 mod manifest;
 mod rows;
 mod seal;
@@ -30,6 +31,7 @@ mod write;
 
 pub use archive::{Archive, Backup, ListedBackup};
 pub use error::BackupError;
+pub use log::{LogStart, SegmentName};
 pub use manifest::{Manifest, ShardCopy};
 pub use store::{Directory, Store, StoreError};
 pub use verify::row_error;

@@ -30,6 +30,8 @@ pub(crate) enum Kind {
     Data,
     /// The contents of a backup.
     Manifest,
+    /// Where the log of a backup begins.
+    LogStart,
 }
 
 impl Kind {
@@ -37,6 +39,7 @@ impl Kind {
         match self {
             Self::Data => b"data",
             Self::Manifest => b"manifest",
+            Self::LogStart => b"log start",
         }
     }
 }

@@ -32,6 +32,20 @@ pub trait Store: Send + Sync {
 
     /// The files of a folder, in the order of their names; without the folder. Empty if there is no such folder.
     fn list<'s>(&'s self, folder: &'s str) -> BoxFuture<'s, Result<Vec<String>, StoreError>>;
+
+    /// As [`Store::list`], but only the names that sort after `after`.
+    fn list_after<'s>(
+        &'s self,
+        folder: &'s str,
+        after: &'s str,
+    ) -> BoxFuture<'s, Result<Vec<String>, StoreError>> {
+        async move {
+            let mut names = self.list(folder).await?;
+            names.retain(|name| name.as_str() > after);
+            Ok(names)
+        }
+        .boxed()
+    }
 }
 
 /// A file cannot be read or written.

@@ -18,7 +18,7 @@ use crate::codec::{self, Stored};
 /// The cluster versions that this build supports.
 pub const SUPPORTED: SupportedVersions = SupportedVersions {
     first: ClusterVersion::FIRST,
-    last: ClusterVersion::THIRD,
+    last: ClusterVersion::FOURTH,
 };
 
 /// What a log entry contains.

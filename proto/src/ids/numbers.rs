@@ -90,6 +90,9 @@ impl ClusterVersion {
 
     /// Adds the default program, counts of denied checks, voids that arrive before their sale, and relative changes of held units.
     pub const THIRD: Self = Self(3);
+
+    /// Adds the erasure of personal data and the repair of shards.
+    pub const FOURTH: Self = Self(4);
 }
 
 impl PepperEpoch {

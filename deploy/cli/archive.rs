@@ -1,6 +1,7 @@
 //! The place of the backups and their key, for the commands that write and read them.
 
 mod bucket;
+pub(crate) mod copy;
 
 use std::path::PathBuf;
 
@@ -32,16 +33,22 @@ pub(crate) struct ArchiveArgs {
 
 impl ArchiveArgs {
     pub(crate) fn open(&self, env: &Env) -> Result<Archive, Failure> {
-        let key = keys::read_key(&self.key)?;
-        let url = self
-            .place
-            .to_str()
-            .filter(|place| place.starts_with(SCHEME));
-        Ok(match url {
-            Some(url) => Archive::new(Bucket::open(url, process::variables(), env)?, &key),
-            None => Archive::new(Directory::new(&self.place), &key),
-        })
+        open(&self.place, &self.key, env)
     }
+}
+
+pub(crate) fn open(
+    place: &std::path::Path,
+    key: &std::path::Path,
+    env: &Env,
+) -> Result<Archive, Failure> {
+    let key = keys::read_key(key)?;
+    Ok(
+        match place.to_str().filter(|place| place.starts_with(SCHEME)) {
+            Some(url) => Archive::new(Bucket::open(url, process::variables(), env)?, &key),
+            None => Archive::new(Directory::new(place), &key),
+        },
+    )
 }
 
 /// Reads a whole backup and checks it. Shows the progress on a terminal.
@@ -63,12 +70,26 @@ impl From<BackupError> for Failure {
             BackupError::Store(_) | BackupError::Unreadable { .. } | BackupError::NotWhole(_) => {
                 Exit::Failed
             }
-            BackupError::Missing { .. }
+            BackupError::SeveralClusters { .. } | BackupError::LogEnds { fault: None, .. } => {
+                Exit::Usage
+            }
+            BackupError::LogEnds { .. }
+            | BackupError::Missing { .. }
             | BackupError::Damaged { .. }
             | BackupError::Copy { .. }
             | BackupError::Row { .. } => Exit::Difference,
         };
-        Self::new(exit, error.to_string())
+        let next = match &error {
+            BackupError::SeveralClusters { .. } => Some("choose one with --cluster"),
+            BackupError::LogEnds { .. } => Some(
+                "name that instant or an earlier one with --to, or one after the next base backup",
+            ),
+            _ => None,
+        };
+        Self {
+            next: next.map(str::to_owned),
+            ..Self::new(exit, error.to_string())
+        }
     }
 }
 

@@ -7,6 +7,7 @@ use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand, parser:
 use crate::{
     commands::{
         admin::AdminCommand,
+        archiver::ArchiverArgs,
         args::{PersonArgs, SaleArgs},
         console::ConsoleArgs,
         demo::DemoArgs,
@@ -62,6 +63,8 @@ pub(crate) enum Command {
     Node(NodeArgs),
     /// Run one gateway
     Gateway(GatewayArgs),
+    /// Run the archiver, which copies what the cluster commits into an archive, and makes base backups
+    Archiver(ArchiverArgs),
     /// Check a configuration and this machine before a start; ends with exit code 6 if a check fails
     Doctor(DoctorArgs),
     /// Ask whether a person may take some more; records nothing
@@ -86,7 +89,7 @@ pub(crate) enum Command {
     Admin(AdminCommand),
     /// Open a page in which an operator sees the cluster, and can change it
     Console(ConsoleArgs),
-    /// Fill a new, empty cluster from a backup
+    /// Fill a new, empty cluster from a backup and its archived log
     #[command(after_help = EXIT_CODES_HELP)]
     Restore(RestoreArgs),
     /// Convert the disks and operators' certificates of release 2891c27, while the cluster is stopped
@@ -126,20 +129,22 @@ impl Cli {
 const SERVER_LOG: &str = "info,h2=error,openraft=warn,openraft::core=error,openraft::replication=error,\
     openraft::engine::handler::replication_handler=error,openraft::raft::api::management=off,openraft::raft::raft_inner=off";
 
-/// Whether these arguments start a node or a gateway, judged without parsing them. A file named `node` can mislead it.
+/// Whether these arguments start a server, judged without parsing them. A file named `node` can mislead it.
 pub(crate) fn names_a_server(arguments: impl Iterator<Item = OsString>) -> bool {
     // `admin` has a subcommand `node`, `pki` an argument, and `sandbox` may start Node.js.
     let mut words = arguments
         .skip(1)
         .take_while(|word| word != "admin" && word != "pki" && word != "sandbox");
-    words.any(|word| word == "node" || word == "gateway")
+    words.any(|word| word == "node" || word == "gateway" || word == "archiver")
 }
 
 impl Cli {
     /// How results are printed. A collector reads both streams of a server, so a log in JSON makes its results JSON too.
     pub(crate) fn output_format(&self) -> Format {
         match (&self.command, self.common.log_format) {
-            (Command::Node(_) | Command::Gateway(_), LogFormat::Json) => Format::Json,
+            (Command::Node(_) | Command::Gateway(_) | Command::Archiver(_), LogFormat::Json) => {
+                Format::Json
+            }
             _ => self.common.output,
         }
     }
@@ -155,14 +160,14 @@ impl Command {
     pub(crate) fn serves(&self) -> bool {
         matches!(
             self,
-            Self::Demo(_) | Self::Node(_) | Self::Gateway(_) | Self::Console(_)
+            Self::Demo(_) | Self::Node(_) | Self::Gateway(_) | Self::Archiver(_) | Self::Console(_)
         )
     }
 
     /// The log filter without `--log`.
     pub(crate) fn default_log(&self) -> &'static str {
         match self {
-            Self::Node(_) | Self::Gateway(_) => SERVER_LOG,
+            Self::Node(_) | Self::Gateway(_) | Self::Archiver(_) => SERVER_LOG,
             _ => "warn",
         }
     }
@@ -172,6 +177,7 @@ impl Command {
     pub(crate) fn threads(&self) -> Option<u16> {
         match self {
             Self::Node(_) | Self::Gateway(_) => None,
+            Self::Archiver(_) => Some(2),
             Self::Load(args) => Some(args.threads()),
             _ => Some(1),
         }

@@ -1,6 +1,7 @@
 //! The subcommands of `quorate`, one module each, and the arguments that they share. No subcommand uses another.
 
 pub(crate) mod admin;
+pub(crate) mod archiver;
 pub(crate) mod args;
 pub(crate) mod console;
 pub(crate) mod demo;

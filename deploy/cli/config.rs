@@ -5,6 +5,7 @@
 //! file.
 
 pub(crate) mod address;
+pub(crate) mod archiver;
 pub(crate) mod cluster;
 pub(crate) mod context;
 mod error;

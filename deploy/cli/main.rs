@@ -100,6 +100,7 @@ async fn run(cli: Cli, output: Output, env: Env) -> Result<Exit, Failure> {
         Command::Pki(args) => pki::run(args, &common, output, &env).await,
         Command::Node(args) => node::run(args, output, env).await,
         Command::Gateway(args) => gateway::run(args, output, env).await,
+        Command::Archiver(args) => commands::archiver::run(args, &common, output, env).await,
         Command::Doctor(args) => commands::doctor::run(args, output, &env).await,
         Command::Check(args) => sale::check(args, &context()?).await,
         Command::Sell(args) => sale::sell(args, &context()?).await,

@@ -645,6 +645,16 @@ pub(crate) const DIGEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time for a replica to reach the log entry of a backup and to open its state. A node gives up after 5 s.
 pub(crate) const COPY_OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// How often the log of each shard is read for an archiver. It adds to the lag of the archive, and each read costs the shard one
+/// round of heartbeats.
+pub(crate) const LOG_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Time for one such read: enough for an election.
+pub(crate) const LOG_READ_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Shards whose logs are read for one archiver at the same time. Limits what is added to the connections that sales use.
+pub(crate) const LOG_READS_AT_ONCE: usize = 32;
+
 /// A node that has sent nothing of a shard for this long is given up. Nodes send at a limited rate, which a backup shares
 /// with snapshots.
 pub(crate) const COPY_SILENCE_MAX: Duration = Duration::from_secs(60);

@@ -174,6 +174,9 @@ pub(crate) const INCOMING_SNAPSHOTS_MAX: usize = 2;
 /// Shards that a node copies for backups at the same time. Each keeps the database from deleting old rows meanwhile.
 pub(crate) const COPIES_MAX: usize = 2;
 
+/// Entries in one answer to an archiver, bytes. They are read between the checks of the shard, and share a connection with sales.
+pub(crate) const LOG_RUN_BYTES: usize = 128 << 10;
+
 /// How long a replica may take to apply what was committed before a backup. One that needs longer is far behind, and
 /// another one is copied instead.
 pub(crate) const COPY_WAIT_MAX: Duration = Duration::from_secs(5);

@@ -28,6 +28,7 @@ pub mod encoding;
 pub mod id_scheme;
 pub mod ids;
 pub mod limits;
+pub mod log;
 pub mod national_id;
 pub mod operation;
 pub mod outcome;

@@ -8,6 +8,7 @@ use crate::{
     counts::{DayCounts, DayKey, ShadowRow},
     encoding::field,
     ids::{CitizenKey, DeviceId, ProgramId, SiteCode},
+    log::{EntryId, LogRun},
     outcome::{CommandError, variants},
     sale::{Sale, SaleRequest, Verdict},
     site::{Device, SiteProfile, SiteState},
@@ -136,6 +137,13 @@ pub enum Query {
         #[cbor(n(2), with = "minicbor::bytes")]
         after: Vec<u8>,
     },
+    /// What has this shard committed since? From cluster version 4 on. → [`Answer::Log`]
+    #[n(13)]
+    Log {
+        /// `None`: since the shard was split off, if its log reaches back that far, or else from now on.
+        #[n(0)]
+        after: Option<EntryId>,
+    },
 }
 
 /// A span of time, Unix milliseconds.
@@ -216,6 +224,9 @@ pub enum Answer {
     /// The record, its older sales and its unconfirmed slips, in this order.
     #[n(13)]
     FrozenRecord(#[n(0)] Page<StoredRow>),
+    /// The next entries; `None`: the log does not have the one that they were to follow.
+    #[n(14)]
+    Log(#[n(0)] Option<LogRun>),
 }
 
 /// A site and one of its devices.
@@ -270,6 +281,7 @@ variants!(Answer {
     KeyBlocked(bool),
     Audit(Vec<AuditEntry>),
     FrozenRecord(Page<StoredRow>),
+    Log(Option<LogRun>),
 });
 
 impl TryFrom<Answer> for () {

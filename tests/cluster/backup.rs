@@ -102,7 +102,7 @@ impl Archive {
     }
 }
 
-async fn purchases(
+pub(crate) async fn purchases(
     cluster: &Cluster,
     people: impl IntoIterator<Item = u64>,
 ) -> anyhow::Result<Purchases> {

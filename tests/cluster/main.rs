@@ -1,5 +1,6 @@
 //! Tests on clusters of real processes. Each test starts a cluster of its own; `.config/nextest.toml` says which run alone.
 
+mod archive;
 mod backup;
 mod bad_entries;
 mod bad_files;

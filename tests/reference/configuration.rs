@@ -16,7 +16,7 @@ struct File {
     purpose: &'static str,
 }
 
-const FILES: [File; 5] = [
+const FILES: [File; 6] = [
     File {
         name: "inventory",
         root: "InventoryFile",
@@ -40,6 +40,12 @@ const FILES: [File; 5] = [
         root: "GatewayFile",
         constants: &["gateway/src/limits.rs"],
         purpose: "One gateway: `quorate gateway --config gateway.toml`.",
+    },
+    File {
+        name: "archiver",
+        root: "ArchiverFile",
+        constants: &[],
+        purpose: "The archiver: `quorate archiver --config archiver.toml`.",
     },
     File {
         name: "context",

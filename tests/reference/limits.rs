@@ -21,7 +21,7 @@ const NODE: &str = "node/src/limits.rs";
 const TERMINAL: &str = "gateway/terminal/src/limits.rs";
 
 /// The files, and the titles of their sections.
-const FILES: [(&str, &str); 9] = [
+const FILES: [(&str, &str); 10] = [
     (PROTO, "Data"),
     (CORE, "The ledger"),
     (TERMINAL, "Terminals"),
@@ -29,6 +29,7 @@ const FILES: [(&str, &str); 9] = [
     (NODE, "Nodes"),
     ("proto/link/src/limits.rs", "TLS"),
     ("deploy/backup/src/limits.rs", "Backups"),
+    ("deploy/cli/commands/archiver/limits.rs", "The archiver"),
     ("deploy/files/src/limits.rs", "Tables"),
     ("deploy/cli/commands/sandbox/limits.rs", "The sandbox"),
 ];

@@ -7,7 +7,7 @@ use super::markdown::{Page, code, sentence};
 pub(super) fn page() -> Page {
     let mut page = Page::new("Metrics", "the metrics.rs of the node and of the gateway");
     page.text(
-        "A node or gateway with `metrics_listen` in its [configuration](configuration.md) serves `GET /metrics` there, in the\n\
+        "A node, gateway or archiver with `metrics_listen` in its [configuration](configuration.md) serves `GET /metrics` there, in the\n\
          OpenMetrics text format. The endpoint has neither TLS nor authentication, so choose an internal address. No name, label\n\
          or value identifies a citizen, a site or a device.",
     );
@@ -15,6 +15,10 @@ pub(super) fn page() -> Page {
     for (title, registry) in [
         ("Nodes", quorate_node::metric_registry()),
         ("Gateways", quorate_gateway::metric_registry()),
+        (
+            "The archiver",
+            crate::commands::archiver::metrics_page().into(),
+        ),
     ] {
         page.heading(2, title);
         page.table(["name", "type", "meaning"], rows(&registry));

@@ -179,7 +179,7 @@ fn data_file(id: &ContentId) -> String {
     format!("data/{id}")
 }
 
-fn backup_id(id: &ContentId) -> BackupId {
+pub(crate) fn backup_id(id: &ContentId) -> BackupId {
     let mut bytes = [0; 16];
     bytes.copy_from_slice(&id.bytes()[..16]);
     BackupId::new(bytes)

@@ -5,11 +5,13 @@
 use quorate_proto::{
     backup::{ClusterSettings, StoredRow},
     encoding,
-    ids::ShardId,
+    ids::{FoundingId, ShardId},
+    log::{EntryId, LogRun},
     ring::RingRange,
 };
 
 use crate::{
+    log::{Collector, Segment},
     manifest::{Manifest, ShardCopy},
     rows,
     seal::{BackupKey, Kind},
@@ -29,6 +31,7 @@ pub const ALL: &[Decoder] = &[
         }
     }),
     ("backup-rows", |bytes| drop(rows::read(bytes))),
+    ("backup-segment", |bytes| drop(Segment::decode(bytes))),
 ];
 
 const KEY: [u8; 32] = [7; 32];
@@ -59,6 +62,16 @@ pub fn valid(name: &str) -> Option<Vec<u8>> {
         "backup-file" => Some(file),
         "backup-manifest" => Some(encoding::encode(&manifest)),
         "backup-rows" => Some(rows),
+        "backup-segment" => {
+            let mut collector = Collector::new(FoundingId(1), 7);
+            collector.add(LogRun {
+                shard: ShardId(1),
+                after: EntryId::after_split(300),
+                entries: Vec::new(),
+                watermark: None,
+            });
+            Some(encoding::encode(&collector.cut()?))
+        }
         _ => None,
     }
 }

@@ -1,5 +1,6 @@
 //! Why a backup cannot be written or read. No message tells anybody to delete a file: it may be in the last copy.
 
+use jiff::Timestamp;
 use quorate_core::CoreError;
 use quorate_proto::{encoding::DecodeError, ids::ShardId};
 use thiserror::Error;
@@ -15,6 +16,28 @@ pub enum BackupError {
     /// The archive has no backup, or none with this name.
     #[error("there is no {0}")]
     NotFound(String),
+    /// Backups of more than one cluster fit, and none is named.
+    #[error("the archive has backups of several clusters: {}; the newest is of {newest}", clusters.join(", "))]
+    SeveralClusters {
+        /// The ids of all clusters in the archive.
+        clusters: Vec<String>,
+        /// That of the newest backup that fits.
+        newest: String,
+    },
+    /// The log does not reach the instant that was asked for, or cannot be read to its end.
+    #[error(
+        "the log after backup {backup} is complete only until {}{}",
+        instant(*until_ms),
+        fault.as_ref().map(|fault| format!(": {fault}")).unwrap_or_default()
+    )]
+    LogEnds {
+        /// The name of the base backup.
+        backup: String,
+        /// The last instant that can be restored from it, Unix milliseconds.
+        until_ms: i64,
+        /// What is wrong with the next segment; `None`: nothing more was archived.
+        fault: Option<Box<BackupError>>,
+    },
     /// A file that a backup needs is not there.
     #[error(
         "{file} is missing, so this backup is incomplete; another backup, or a copy of this archive, may have it"
@@ -64,4 +87,9 @@ pub enum BackupError {
         /// Why.
         error: CoreError,
     },
+}
+
+/// An instant as `quorate restore --to` takes it.
+pub(crate) fn instant(at_ms: i64) -> Timestamp {
+    Timestamp::from_millisecond(at_ms).unwrap_or_default()
 }

@@ -5,6 +5,8 @@
 //! ```text
 //! backups/2026-05-14T091500.250Z-1f3a5c7e   a manifest: the cluster's settings, and the files of each shard
 //! data/3b0c…                                some thousand rows of one shard
+//! log/5d1e…-000000004711-9a02c3f1           a segment: what all shards have committed in some seconds
+//! log-starts/2026-05-14T091500.250Z-…       the first segment after the backup of this name
 //! ```
 //!
 //! Every file is encrypted and authenticated under the key of the archive ([`seal`]). A data file is named by its
@@ -23,6 +25,7 @@ mod error;
 mod limits;
 mod log;
 mod manifest;
+mod recovery;
 mod rows;
 mod seal;
 mod store;
@@ -31,8 +34,9 @@ mod write;
 
 pub use archive::{Archive, Backup, ListedBackup};
 pub use error::BackupError;
-pub use log::{LogStart, SegmentName};
+pub use log::{Collector, LogStart, Segment, SegmentName};
 pub use manifest::{Manifest, ShardCopy};
+pub use recovery::{Recovery, RecoveryTarget, Replayed, ReplayedShard};
 pub use store::{Directory, Store, StoreError};
 pub use verify::row_error;
 pub use write::ShardWriter;

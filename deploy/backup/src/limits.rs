@@ -6,3 +6,9 @@ pub(crate) const FILE_ROWS_MEAN: u32 = 16_384;
 
 /// A data file is closed at this size, bytes. Limits the memory used.
 pub(crate) const FILE_BYTES_MAX: usize = 16 << 20;
+
+/// Log entries that a restore keeps in memory while it reads the segments, bytes. More go into a temporary file.
+pub(crate) const SPOOL_MEMORY_BYTES_MAX: usize = 64 << 20;
+
+/// Segments that a restore requests at the same time. A day has 29,000, and a store takes tens of milliseconds for each.
+pub(crate) const SEGMENTS_READ_AT_ONCE: usize = 16;

@@ -32,6 +32,10 @@ pub(crate) enum Kind {
     Manifest,
     /// Where the log of a backup begins.
     LogStart,
+    /// A segment of the log.
+    Segment,
+    /// A part of the temporary file of a restore.
+    Spool,
 }
 
 impl Kind {
@@ -40,6 +44,8 @@ impl Kind {
             Self::Data => b"data",
             Self::Manifest => b"manifest",
             Self::LogStart => b"log start",
+            Self::Segment => b"segment",
+            Self::Spool => b"spool",
         }
     }
 }

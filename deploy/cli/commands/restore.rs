@@ -1,15 +1,16 @@
-//! `quorate restore`: fills the shards of a new cluster from a backup, whatever their number.
+//! `quorate restore`: fills the shards of a new cluster from a backup and its log, whatever their number.
 //!
-//! The whole backup is verified before anything is sent. Every step can be repeated, so a restore that was interrupted is
+//! The whole backup and its log are verified before anything is sent. Every step can be repeated, so a restore that was interrupted is
 //! simply started again. Nobody can buy before it is complete, and the gateways say so.
 
+mod report;
 mod splits;
 
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use clap::Args;
 use jiff::Timestamp;
-use quorate_backup::{Archive, Backup, row_error};
+use quorate_backup::{Archive, Backup, Recovery, RecoveryTarget, row_error};
 use quorate_client::{AdminClient, AdminError, Operator, Restore};
 use quorate_core::{
     limits::{RESTORED_BYTES, RESTORED_ROWS_MAX},
@@ -27,16 +28,12 @@ use quorate_proto::{
     pepper::Peppers,
     ring::RingRange,
 };
-use serde_json::json;
 
 use crate::{
     archive::{self, ArchiveArgs},
     context::{CliContext, CommonOptions},
     exit::{Exit, Failure},
-    ui::{
-        output::{Output, Style, facts, thousands},
-        progress, time,
-    },
+    ui::{output::Output, progress, time},
 };
 
 /// For the answer to one step. Within a minute, a gateway repeats it until a shard has a leader.
@@ -56,11 +53,24 @@ pub(crate) struct RestoreArgs {
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
 
-    /// The name of the backup [default: the newest]
+    /// Restore the state at this instant, as 2020-03-09T10:00:30+09:00, from a backup and the log after it [default: the last
+    /// instant that the archive has]
+    #[arg(long, value_name = "TIME", value_parser = time::parse_instant, conflicts_with_all = ["backup", "at"])]
+    to: Option<Timestamp>,
+
+    /// The id of the cluster to restore, if the archive has several
+    #[arg(long, value_name = "ID", conflicts_with = "backup")]
+    cluster: Option<String>,
+
+    /// Read and check what would be restored, and say up to when it is complete; needs no cluster
+    #[arg(long)]
+    dry_run: bool,
+
+    /// Take this backup, without a log
     #[arg(long, value_name = "NAME")]
     backup: Option<String>,
 
-    /// Take the newest backup that has nothing from after this time, as 2020-03-09T10:00+09:00
+    /// Take the newest backup that has nothing from after this time, as 2020-03-09T10:00+09:00, without a log
     #[arg(long, value_name = "TIME", value_parser = time::parse_instant, conflicts_with = "backup")]
     at: Option<Timestamp>,
 }
@@ -71,6 +81,19 @@ pub(crate) async fn run(
     output: Output,
     env: Env,
 ) -> Result<Exit, Failure> {
+    let target = RecoveryTarget {
+        to_ms: args.to.map(Timestamp::as_millisecond),
+        at_ms: args.at.map(Timestamp::as_millisecond),
+        backup: args.backup,
+        cluster_id: args.cluster,
+    };
+    if args.dry_run {
+        let archive = args.archive.open(&env)?;
+        let recovery = archive.recovery(&target).await?;
+        archive::verify(&archive, recovery.base(), output).await?;
+        report::print_dry_run(&recovery, output)?;
+        return Ok(Exit::Ok);
+    }
     let path = args.config.as_deref().or(common.typed_context());
     let path = path.ok_or_else(|| {
         Failure::usage("the new cluster is not named, and a restore ignores QUORATE_CONTEXT")
@@ -78,18 +101,16 @@ pub(crate) async fn run(
     })?;
     let archive = args.archive.open(&env)?;
     let context = CliContext::from_file(path, common.timeout, output, env)?;
-    let backup = match args.at {
-        Some(at) => archive.backup_at(at.as_millisecond()).await?,
-        None => archive.backup(args.backup.as_deref()).await?,
-    };
+    let recovery = archive.recovery(&target).await?;
     let method = AdminClient::get_status;
     let status = context.admin(GetStatusRequest {}, method).await?;
-    check_cluster(&status, &backup)?;
-    archive::verify(&archive, &backup, output).await?;
+    check_cluster(&status, recovery.base())?;
+    report::print_choice(&recovery, output);
+    archive::verify(&archive, recovery.base(), output).await?;
     loop {
-        let sender = Sender::start(&backup, &context).await?;
+        let sender = Sender::start(&recovery, &context).await?;
         let shards = splits::settled_shards(&context).await?;
-        let Err(failure) = fill(&archive, &backup, sender, shards.clone(), &context).await else {
+        let Err(failure) = fill(&archive, &recovery, sender, shards.clone(), &context).await else {
             break;
         };
         let is_refusal = failure.exit == Exit::Usage;
@@ -99,7 +120,7 @@ pub(crate) async fn run(
         output.print_progress("a shard was split meanwhile; sending the rows again");
     }
     let verification = verified(&context).await?;
-    print(&backup, &status.cluster_id, &verification, output)?;
+    report::print_restored(&recovery, &status.cluster_id, &verification, output)?;
     Ok(match verification.health() {
         Health::Ok => Exit::Ok,
         Health::Bad => Exit::Difference,
@@ -134,7 +155,7 @@ fn data_shards(status: &GetStatusResponse) -> Result<Vec<(ShardId, RingRange)>, 
 /// Sends everything.
 async fn fill(
     archive: &Archive,
-    backup: &Backup,
+    recovery: &Recovery,
     mut sender: Sender,
     shards: Vec<(ShardId, RingRange)>,
     context: &CliContext,
@@ -145,21 +166,34 @@ async fn fill(
     }
     sender.settle().await?;
 
-    let bar = progress::counter("rows restored", backup.manifest.rows(), context.output);
+    let manifest = &recovery.base().manifest;
+    let bar = progress::counter("rows restored", manifest.rows(), context.output);
     let mut redistribution = Redistribution::new(shards);
     let mut placed = Vec::new();
-    for copy in &backup.manifest.shards {
-        for file in 0..copy.files() {
-            let rows = archive.read_rows(copy, file).await?;
-            for row in &rows {
-                let added = redistribution.add(&row.key, &row.value, &mut placed);
-                added.map_err(row_error(copy.shard))?;
+    let mut add = async |shard: ShardId, key: &[u8], value: &[u8]| {
+        let added = redistribution.add(key, value, &mut placed);
+        added.map_err(row_error(shard))?;
+        bar.inc(1);
+        sender.add(placed.drain(..)).await
+    };
+    for copy in &manifest.shards {
+        // Without entries to replay, one file at a time is in memory.
+        if recovery.entries().unwrap_or(0) == 0 {
+            for file in 0..copy.files() {
+                for row in archive.read_rows(copy, file).await? {
+                    add(copy.shard, &row.key, &row.value).await?;
+                }
             }
-            sender.add(placed.drain(..)).await?;
-            bar.inc(rows.len() as u64);
+            continue;
+        }
+        let replayed = recovery.replay(archive, copy).await?;
+        for shard in replayed.shards().iter().map(|it| it.shard) {
+            for (key, value) in replayed.rows(shard) {
+                add(shard, key, value).await?;
+            }
         }
     }
-    let mut settings = backup.manifest.settings.clone();
+    let mut settings = recovery.settings().clone();
     for program in &settings.programs {
         redistribution.add_program(program);
     }
@@ -198,17 +232,16 @@ struct Waiting {
 }
 
 impl Sender {
-    async fn start(backup: &Backup, context: &CliContext) -> Result<Self, Failure> {
-        let peppers = backup
-            .manifest
-            .settings
+    async fn start(recovery: &Recovery, context: &CliContext) -> Result<Self, Failure> {
+        let peppers = recovery
+            .settings()
             .peppers
             .into_iter()
             .flat_map(Peppers::names);
         let start = RestoreStart {
-            backup: backup.name.clone(),
+            backup: recovery.base().name.clone(),
             peppers: peppers.map(|name| name.to_string()).collect(),
-            backup_id: backup.id.bytes().to_vec().into(),
+            backup_id: recovery.id().bytes().to_vec().into(),
         };
         let start = RestoreBackupRequest {
             step: Some(Step::Start(start)),
@@ -216,7 +249,7 @@ impl Sender {
         let started = context.operator()?.restore(start, STEP_TIME_MAX).await;
         Ok(Self {
             restore: started.map_err(interrupted)?,
-            backup: backup.id,
+            backup: recovery.id(),
             waiting: BTreeMap::new(),
         })
     }
@@ -306,43 +339,4 @@ async fn have_programs(operator: &Operator, context: &CliContext) -> Result<bool
     // Gateways of earlier releases show a restore only in `detail`. The programs arrive when it is complete.
     let is_complete = status.detail.is_empty() || !status.programs.is_empty();
     Ok(!status.being_restored && is_complete && everywhere)
-}
-
-fn print(
-    backup: &Backup,
-    cluster_id: &str,
-    verification: &VerifyResponse,
-    output: Output,
-) -> Result<(), Failure> {
-    let totals = verification.totals.clone().unwrap_or_default();
-    let sales = totals.grants + totals.slips;
-    let result = json!({
-        "backup": backup.name,
-        "cluster_id": cluster_id,
-        "health": verification.health().as_str_name(),
-        "citizens": totals.citizens,
-        "sales": sales,
-        "sites": totals.sites,
-    });
-    output.print(&result, |painter| {
-        let headline = match verification.health() {
-            Health::Ok => painter.paint(
-                Style::Good,
-                &format!(
-                    "RESTORED: cluster {cluster_id} has all of backup {}",
-                    backup.name
-                ),
-            ),
-            _ => painter.paint(
-                Style::Bad,
-                "RESTORED, but not verified: see `quorate admin verify`",
-            ),
-        };
-        let counts = facts([
-            ("citizens", thousands(totals.citizens)),
-            ("sales", thousands(sales)),
-            ("sites", thousands(totals.sites)),
-        ]);
-        format!("{headline}\n{counts}")
-    })
 }

@@ -137,6 +137,9 @@ fn the_sample_files_are_valid() {
     );
     assert_eq!(public.value.role, Some(RoleName::Public));
     assert!(public.value.secrets.is_none());
+    let archiver: Loaded<super::archiver::ArchiverFile> =
+        sample("archiver.toml", include_str!("../../config/archiver.toml"));
+    assert_eq!(archiver.place(), Path::new("s3://backups/quorate"));
     let text = include_str!("../../config/program.yaml");
     let program = program::parse(Path::new("program.yaml"), text).unwrap();
     let context: Loaded<ContextFile> =

@@ -19,6 +19,18 @@ impl Dispatcher {
         query: &Query,
         deadline: Duration,
     ) -> Result<Answered<T>, CallError> {
+        self.read_any_replica_if(target, query, |_| true, deadline)
+            .await
+    }
+
+    /// The same, among the answers that are `useful`.
+    pub(crate) async fn read_any_replica_if<T: TryFrom<Answer>>(
+        &self,
+        target: impl Into<Target>,
+        query: &Query,
+        useful: impl Fn(&Answer) -> bool,
+        deadline: Duration,
+    ) -> Result<Answered<T>, CallError> {
         let body = query_body(query);
         let mut asked = FuturesUnordered::new();
         for route in self.directory.routes_to_replicas(target.into()) {
@@ -29,6 +41,7 @@ impl Dispatcher {
         while let Ok(Some(tried)) = self.env.timeout(self.time_left(until), asked.next()).await {
             let index = |answered: &Answered<Answer>| answered.position.log_index;
             match tried {
+                Tried::Answered(answered) if !useful(&answered.answer) => {}
                 Tried::Answered(answered) => {
                     until = until.min(self.env.monotonic() + limits::OTHER_REPLICAS_WAIT);
                     if newest.as_ref().ok().map(index) < Some(index(&answered)) {

@@ -13,6 +13,7 @@ mod clock;
 mod deferred;
 mod devices;
 mod founding;
+mod log;
 mod operations;
 mod pepper;
 mod permissions;
@@ -56,7 +57,7 @@ use quorate_proto::{
         StartOperationRequest, StartOperationResponse, SuspendSiteRequest, SuspendSiteResponse,
         VerifyRequest, VerifyResponse, admin_server::Admin,
     },
-    admin::{FoundClusterRequest, FoundClusterResponse},
+    admin::{FollowLogRequest, FollowLogResponse, FoundClusterRequest, FoundClusterResponse},
     audit::{OperatorAction, POSITION, pseudonym},
     cluster::SettingChange,
     command::GatewayCommand,
@@ -627,6 +628,26 @@ impl Admin for Services {
         let admitted = call.record(&self.shared, &subject).await?;
         let rows = backup::copy(self.shared.clone(), request, admitted);
         Ok(Response::new(Box::pin(rows)))
+    }
+
+    type FollowLogStream = BoxStream<'static, Result<FollowLogResponse, Status>>;
+
+    async fn follow_log(
+        &self,
+        request: Request<FollowLogRequest>,
+    ) -> Result<Response<Self::FollowLogStream>, Status> {
+        let call = self.admit(&request, &permissions::FOLLOW_LOG).await?;
+        let map = self.shared.shard_map(call.admitted.deadline).await?;
+        let positions = log::positions(request.get_ref(), &map)?;
+        if map.view().founding.map(|id| id.get()) != Some(request.get_ref().founding) {
+            let cluster = futures_util::stream::iter([Ok(log::cluster(&map))]);
+            return Ok(Response::new(Box::pin(cluster)));
+        }
+        // The shards that still sell must be archived while others are lost.
+        let subject = "all shards, for an archive";
+        let admitted = call.record_if_possible(&self.shared, subject).await?;
+        let runs = log::follow(self.shared.clone(), &map, positions, admitted);
+        Ok(Response::new(Box::pin(runs)))
     }
 
     async fn record_backup(

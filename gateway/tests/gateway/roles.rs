@@ -132,12 +132,13 @@ async fn an_operator_needs_a_role_and_leaves_an_entry() {
             assert!(entries.is_empty(), "{method}: {entries:?}");
         } else {
             assert!((1..=2).contains(&admitted.len()), "{method}: {admitted:?}");
-            // An empty request may be refused before it is recorded, but only because it names nobody, no backup or no pepper.
+            // An empty request may be refused before it is recorded, but only because it names nobody, no backup, no cluster or no pepper.
             let named_nobody = [
                 "ListCitizenSales",
                 "CorrectSale",
                 "ReviewLargeSale",
                 "RestoreBackup",
+                "FollowLog",
                 "ReplacePepper",
             ];
             if !named_nobody.contains(&&*method) {

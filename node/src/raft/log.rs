@@ -258,6 +258,11 @@ impl GroupLog {
         self.tail().purged.map(|id| id.index)
     }
 
+    /// The last purged entry.
+    pub(super) fn purged_id(&self) -> Option<LogId> {
+        self.tail().purged
+    }
+
     /// Forgets which entries are committed, until the leader sends it again.
     pub(super) fn forget_committed(&self) {
         self.tail().committed = None;

@@ -7,6 +7,7 @@
 //! is reported as unknown and never as failed.
 
 mod codec;
+mod committed;
 pub mod decoders;
 mod group;
 mod handover;

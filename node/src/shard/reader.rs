@@ -5,11 +5,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_core::ReadError;
 use quorate_core::ledger::{Answerer, CheckCounter};
 use quorate_proto::encoding;
 use quorate_proto::ids::{ClusterVersion, Epoch, ShardId};
 use quorate_proto::internal::{QueryReply, refusal, shard_reply};
-use quorate_proto::query::Query;
+use quorate_proto::log::LogWatermark;
+use quorate_proto::query::{Answer, Query};
 use tokio::sync::mpsc;
 
 use super::denied_checks::PendingCounts;
@@ -120,7 +122,18 @@ fn answer_all(
                     pending.reply.refuse(refusal::Kind::WrongShard, None);
                     continue;
                 }
-                Ok(answerer) => answerer.answer(&pending.query, now_ms),
+                Ok(answerer) => match (&pending.query, applied) {
+                    (Query::Log { after }, Some(applied)) => {
+                        let watermark = answerer.range().map(|range| LogWatermark {
+                            range,
+                            until_ms: now_ms,
+                        });
+                        let run = group.committed_run(*after, applied, watermark);
+                        run.map(Answer::Log)
+                            .map_err(|error| ReadError::new(error).into())
+                    }
+                    (query, _) => answerer.answer(query, now_ms),
+                },
                 Err(error) => Err(error.clone()),
             };
             match answer {

@@ -286,6 +286,25 @@ impl Cluster {
         self.await_whole().await.map(|_| ())
     }
 
+    /// An archiver that is not started yet, and the address of its metrics. `place` and `key` are below the cluster's directory.
+    ///
+    /// # Errors
+    /// Its configuration cannot be written.
+    pub fn archiver(&self, place: &str, key: &str) -> anyhow::Result<(Process, String)> {
+        const NAME: &str = "archiver";
+        let (context, metrics) = (self.context(), self.files.spare_address());
+        let (place, key) = (self.path(place), self.path(key));
+        let settings = format!(
+            "place = {place:?}\nkey = {key:?}\ncontext = {context:?}\nmetrics_listen = {metrics:?}\n"
+        );
+        fs::create_dir_all(self.path(NAME))?;
+        fs::write(self.path(NAME).join("archiver.toml"), settings)?;
+        Ok((
+            Self::process(&self.options, &self.files, NAME, NAME),
+            metrics,
+        ))
+    }
+
     fn kill_all(&mut self) {
         for process in self.gateways.iter_mut().chain(&mut self.nodes) {
             let _status = process.kill();

@@ -201,6 +201,13 @@ impl Workload {
         Ok(self.shared.recorder.take())
     }
 
+    /// Stops the clients at once, as when their cluster is gone. The history lacks the calls that were under way.
+    #[must_use]
+    pub fn abandon(self) -> History {
+        self.clients.iter().for_each(TaskHandle::abort);
+        self.shared.recorder.take()
+    }
+
     /// Repeats these calls until each is answered.
     async fn until_answered(&self, calls: Vec<Open>) -> anyhow::Result<()> {
         let deadline = self.shared.env().monotonic() + RESOLVE_TIME_MAX;

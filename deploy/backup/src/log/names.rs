@@ -24,6 +24,18 @@ pub struct LogStart {
     pub segment: u64,
 }
 
+impl LogStart {
+    /// How the names of the segments with this number begin.
+    fn prefix(self) -> String {
+        format!("{:016x}-{:012}", self.founding.get(), self.segment)
+    }
+
+    /// A pattern for the names of these segments in the store.
+    pub(crate) fn files(self) -> String {
+        format!("{SEGMENTS}/{}-*", self.prefix())
+    }
+}
+
 /// The name of a segment in its folder. Names sort by cluster, and then in the order in which they were written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SegmentName {
@@ -93,8 +105,7 @@ impl Archive {
     /// # Errors
     /// The list cannot be read.
     pub async fn segments(&self, start: LogStart) -> Result<Vec<SegmentName>, StoreError> {
-        let before = format!("{:016x}-{:012}", start.founding.get(), start.segment);
-        let names = self.store.list_after(SEGMENTS, &before).await?;
+        let names = self.store.list_after(SEGMENTS, &start.prefix()).await?;
         let names = names.iter().filter_map(|name| SegmentName::parse(name));
         Ok(names.filter(|it| it.founding == start.founding).collect())
     }

@@ -53,6 +53,16 @@ impl Admin for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    type FollowLogStream =
+        Pin<Box<dyn Stream<Item = Result<admin::FollowLogResponse, Status>> + Send>>;
+
+    async fn follow_log(
+        &self,
+        _: Request<admin::FollowLogRequest>,
+    ) -> Result<Response<Self::FollowLogStream>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn record_backup(
         &self,
         _: Request<admin::RecordBackupRequest>,

@@ -66,6 +66,7 @@ pub(super) const SET_CLOCK_BACK: Permission = permission("set-clock-back", &[Clu
 pub(super) const REPLACE_PEPPER: Permission = permission("replace-pepper", &[Cluster]);
 pub(super) const RETIRE_PEPPER: Permission = permission("retire-pepper", &[Cluster]);
 pub(super) const COPY_SHARDS: Permission = permission("copy-shards", &[Cluster]);
+pub(super) const FOLLOW_LOG: Permission = permission("follow-log", &[Cluster]);
 pub(super) const RECORD_BACKUP: Permission = permission(LastBackup::ACTION, &[Cluster]);
 pub(super) const RESTORE_BACKUP: Permission = permission("restore-backup", &[Cluster]);
 

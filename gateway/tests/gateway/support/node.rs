@@ -242,6 +242,7 @@ fn answer_to(query: &Query) -> Answer {
         Query::OverQuota { .. } => Answer::OverQuota(last_page(Vec::new())),
         Query::Audit { .. } => Answer::Audit(Vec::new()),
         Query::LogPosition => Answer::LogPosition,
+        Query::Log { .. } => Answer::Log(None),
         Query::FrozenRecord { .. } => Answer::FrozenRecord(last_page(Vec::new())),
     }
 }

@@ -9,6 +9,7 @@ use quorate_proto::{
     audit,
     ids::{CitizenKey, Epoch, ProgramId, ShardId},
     query::{Answer, DeviceAnswer, DevicesAnswer, Query, StockAnswer},
+    ring::RingRange,
     sale::Verdict,
     site::{KeyId, SiteRecord},
 };
@@ -66,6 +67,12 @@ impl<'v> Answerer<'v> {
     #[must_use]
     pub fn epoch(&self) -> Epoch {
         self.facts.epoch
+    }
+
+    /// The shard's part of the ring, once it has adopted one.
+    #[must_use]
+    pub fn range(&self) -> Option<RingRange> {
+        self.facts.range
     }
 
     /// Answers a query as of `now_ms`, Unix milliseconds, or of the shard's clock if that is later.
@@ -164,6 +171,8 @@ impl<'v> Answerer<'v> {
                 Answer::OverQuota(reports::over_quota(state, &self.facts, *sold, page)?)
             }
             Query::LogPosition => Answer::LogPosition,
+            // The state has no entries. A node answers this from its log.
+            Query::Log { .. } => Answer::Log(None),
             Query::FrozenRecord {
                 citizen,
                 program,

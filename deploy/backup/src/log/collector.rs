@@ -1,0 +1,126 @@
+//! Gathers the runs for the next segment, and notices gaps.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_proto::{
+    backup::ClusterSettings,
+    ids::{FoundingId, ShardId},
+    log::{EntryId, LogRun},
+};
+
+use super::segment::{FORMAT, Segment};
+
+/// The next segment of a cluster's log, while it grows.
+#[derive(Debug)]
+pub struct Collector {
+    founding: FoundingId,
+    number: u64,
+    /// Never empty: the last run of a shard ends at its position.
+    runs: BTreeMap<ShardId, Vec<LogRun>>,
+    settings: Option<ClusterSettings>,
+    last_gap: Option<u64>,
+    bytes: usize,
+    has_news: bool,
+}
+
+impl Collector {
+    /// Starts a log at this segment, without a position in any shard.
+    #[must_use]
+    pub const fn new(founding: FoundingId, number: u64) -> Self {
+        Self {
+            founding,
+            number,
+            runs: BTreeMap::new(),
+            settings: None,
+            last_gap: None,
+            bytes: 0,
+            has_news: false,
+        }
+    }
+
+    /// Continues the log where a segment ends.
+    #[must_use]
+    pub fn after(segment: &Segment) -> Self {
+        let position = |run: &LogRun| {
+            let empty = LogRun {
+                shard: run.shard,
+                after: run.last(),
+                entries: Vec::new(),
+                watermark: None,
+            };
+            (run.shard, vec![empty])
+        };
+        Self {
+            runs: segment.runs.iter().map(position).collect(),
+            last_gap: segment.last_gap,
+            ..Self::new(segment.founding, segment.number + 1)
+        }
+    }
+
+    /// The number of the next segment.
+    #[must_use]
+    pub const fn number(&self) -> u64 {
+        self.number
+    }
+
+    /// The last entry that was received of each shard.
+    pub fn positions(&self) -> impl Iterator<Item = (ShardId, EntryId)> {
+        let last_runs = self.runs.values().filter_map(|runs| runs.last());
+        last_runs.map(|run| (run.shard, run.last()))
+    }
+
+    /// About how much memory the entries take, bytes.
+    #[must_use]
+    pub const fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Adds a run. Returns false if entries are missing between it and the shard's run before.
+    pub fn add(&mut self, mut run: LogRun) -> bool {
+        self.bytes += run.size();
+        self.has_news = true;
+        let runs = self.runs.entry(run.shard).or_default();
+        let is_first = runs.is_empty();
+        if let Some(last) = runs.last_mut().filter(|last| last.last() == run.after) {
+            last.entries.append(&mut run.entries);
+            last.watermark = run.watermark.or(last.watermark);
+            return true;
+        }
+        if !(is_first && run.after.is_after_split()) {
+            self.last_gap = Some(self.number);
+        }
+        runs.push(run);
+        is_first
+    }
+
+    /// Notes the shards and the settings that the cluster has now.
+    pub fn set_cluster(&mut self, shards: &BTreeSet<ShardId>, settings: ClusterSettings) {
+        self.settings = Some(settings);
+        self.has_news = true;
+        let known = self.runs.len();
+        self.runs.retain(|shard, _| shards.contains(shard));
+        if self.runs.len() < known {
+            self.last_gap = Some(self.number);
+        }
+    }
+
+    /// Ends the segment and starts the next one; `None` if nothing was received since the last one.
+    pub fn cut(&mut self) -> Option<Segment> {
+        if !self.has_news {
+            return None;
+        }
+        let segment = Segment {
+            format: FORMAT,
+            founding: self.founding,
+            number: self.number,
+            runs: std::mem::take(&mut self.runs)
+                .into_values()
+                .flatten()
+                .collect(),
+            settings: self.settings.take(),
+            last_gap: self.last_gap,
+        };
+        *self = Self::after(&segment);
+        Some(segment)
+    }
+}

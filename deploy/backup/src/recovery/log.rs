@@ -1,0 +1,160 @@
+//! Reads the log that follows a base backup, and finds out how far it reaches.
+
+use std::{collections::BTreeMap, pin::pin};
+
+use futures_util::{StreamExt as _, stream};
+use quorate_proto::{
+    backup::ClusterSettings,
+    command::CommandBody,
+    ids::ShardId,
+    log::{EntryId, LogWatermark},
+};
+
+use super::head::Head;
+use crate::{
+    archive::{Archive, Backup},
+    error::BackupError,
+    limits,
+    log::{LogStart, chain::Chain, spool::Spool, watermarks::complete_until_ms},
+    verify::row_error,
+};
+
+/// The log after a base backup, up to an instant or to its end.
+pub(super) struct ArchivedLog {
+    spool: Spool,
+    /// The last entry in the copy of each shard.
+    pub(super) starts: BTreeMap<ShardId, EntryId>,
+    /// The last entry to replay, of the shards that have any.
+    pub(super) last_indexes: BTreeMap<ShardId, u64>,
+    /// Up to when each shard is complete, Unix milliseconds.
+    pub(super) ends_ms: BTreeMap<ShardId, i64>,
+    pub(super) complete_until_ms: i64,
+    /// Entries with commands that are replayed.
+    pub(super) entries: u64,
+    /// `None`: those of the backup.
+    pub(super) settings: Option<ClusterSettings>,
+}
+
+impl ArchivedLog {
+    pub(super) async fn read(
+        archive: &Archive,
+        base: &Backup,
+        start: LogStart,
+        to_ms: Option<i64>,
+    ) -> Result<Self, BackupError> {
+        let mut log = Self {
+            spool: Spool::new(limits::SPOOL_MEMORY_BYTES_MAX),
+            starts: BTreeMap::new(),
+            last_indexes: BTreeMap::new(),
+            ends_ms: BTreeMap::new(),
+            complete_until_ms: 0,
+            entries: 0,
+            settings: None,
+        };
+        let fault = match log.spool_segments(archive, base, start, to_ms).await {
+            Err(error @ BackupError::Store(_)) => return Err(error),
+            spooled => spooled.err(),
+        };
+        let until_ms = log.survey(archive, base, to_ms.unwrap_or(i64::MAX)).await?;
+        log.complete_until_ms = until_ms;
+        let is_short = to_ms.map_or(fault.is_some(), |to_ms| until_ms < to_ms);
+        if is_short {
+            return Err(BackupError::LogEnds {
+                backup: base.name.clone(),
+                until_ms,
+                fault: fault.map(Box::new),
+            });
+        }
+        Ok(log)
+    }
+
+    /// The entries of a shard after `start`.
+    pub(super) fn chain(
+        &self,
+        archive: &Archive,
+        shard: ShardId,
+        start: EntryId,
+    ) -> Result<Chain, BackupError> {
+        Ok(Chain::new(start, self.spool.runs(shard, &archive.key)?))
+    }
+
+    /// Stops at the first segment that cannot be used, and at the first that is complete beyond `to_ms`.
+    async fn spool_segments(
+        &mut self,
+        archive: &Archive,
+        base: &Backup,
+        start: LogStart,
+        to_ms: Option<i64>,
+    ) -> Result<(), BackupError> {
+        let names = stream::iter(archive.segments(start).await?);
+        let segments = names.map(|name| archive.segment(name));
+        let mut segments = pin!(segments.buffered(limits::SEGMENTS_READ_AT_ONCE));
+        let since_base = base.manifest.created_at_ms()..=to_ms.unwrap_or(i64::MAX);
+        let (mut next, mut time_ms) = (start, i64::MIN);
+        while let Some(segment) = segments.next().await {
+            let segment = segment?;
+            if segment.number > next.segment {
+                return Err(BackupError::Missing { file: next.files() });
+            }
+            next.segment = segment.number + 1;
+            time_ms = segment.newest_ms().unwrap_or(time_ms);
+            let until_ms = complete_until_ms(&segment.watermarks().collect::<Vec<_>>());
+            if segment.settings.is_some() && since_base.contains(&time_ms) {
+                self.settings = segment.settings;
+            }
+            for run in segment.runs {
+                self.spool.add(run, &archive.key)?;
+            }
+            if to_ms.is_some() && until_ms > to_ms {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Decodes the entries of every shard and of those that were split off, and notes the last one that is not after `to_ms`.
+    /// Returns up to when all are complete.
+    async fn survey(
+        &mut self,
+        archive: &Archive,
+        base: &Backup,
+        to_ms: i64,
+    ) -> Result<i64, BackupError> {
+        let mut marks = Vec::new();
+        for copy in &base.manifest.shards {
+            marks.push(LogWatermark {
+                range: copy.range,
+                until_ms: copy.clock_ms,
+            });
+            self.ends_ms.insert(copy.shard, copy.clock_ms);
+            let applied = Head::read(archive, copy).await?.applied;
+            self.starts.extend(applied.map(|id| (copy.shard, id)));
+        }
+        let mut shards: Vec<_> = self.starts.clone().into_iter().collect();
+        while let Some((shard, start)) = shards.pop() {
+            let chain = self.chain(archive, shard, start)?;
+            let mut replayed = 0;
+            for (count, committed) in (1..).zip(chain.batches()) {
+                let committed = committed.map_err(row_error(shard))?;
+                // The last such entry, not the first later one: a wrong clock may have dated some entries ahead.
+                if committed.batch.time_ms <= to_ms {
+                    self.last_indexes.insert(shard, committed.index);
+                    replayed = count;
+                }
+                // No log begins at a split that was refused, so its chain is empty.
+                for command in &committed.batch.commands {
+                    if let CommandBody::Split(split) = command.body {
+                        shards.push((split.new_shard, EntryId::after_split(committed.index)));
+                    }
+                }
+            }
+            self.entries += replayed;
+            if let Some(last) = chain.watermarks.last() {
+                self.ends_ms.insert(shard, last.until_ms.min(to_ms));
+            }
+            marks.extend(chain.watermarks);
+        }
+        let until_ms = complete_until_ms(&marks).expect("the copies cover the ring");
+        Ok(until_ms.min(to_ms))
+    }
+}

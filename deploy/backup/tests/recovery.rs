@@ -1,0 +1,410 @@
+//! Restores from a base and a log, compared with the shards that wrote the log: splits, gaps, wrong clocks, damage, and the choice
+//! among backups.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use std::{collections::BTreeMap, fs};
+
+use futures_executor::block_on;
+use quorate_backup::{
+    Archive, BackupError, Collector, Directory, LogStart, Manifest, Recovery, RecoveryTarget,
+};
+use quorate_core::{
+    Overlay, codec,
+    keys::{self, StateKind},
+    ledger,
+};
+use quorate_proto::{
+    backup::{ClusterSettings, StoredRow},
+    command::{Batch, Command, CommandBody, Split},
+    ids::{ClusterVersion, Epoch, FoundingId, ShardId, SiteCode, SiteKey, SiteType},
+    log::{EntryId, LogEntry, LogRun, LogWatermark, LoggedBatch},
+    program::{Program, sample},
+    ring::RingRange,
+    site::{Region, SiteProfile},
+    storage::{AppliedPoint, LogId},
+};
+use tempfile::TempDir;
+
+const FOUNDING: FoundingId = FoundingId(7);
+const START_MS: i64 = 1_583_885_100_000;
+const FIRST: ShardId = ShardId(1);
+
+type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
+
+/// The shards of one node, and their archiver.
+struct Scene {
+    dir: TempDir,
+    archive: Archive,
+    rows: Rows,
+    /// What each shard has committed since it was last read.
+    unread: BTreeMap<ShardId, LogRun>,
+    collector: Collector,
+    now_ms: i64,
+    term: u64,
+    sites: u32,
+}
+
+impl Scene {
+    /// One shard with a program, and a base.
+    fn new() -> Self {
+        let mut scene = Self::empty();
+        scene.commit(FIRST, CommandBody::PutProgram(program()));
+        scene.ship();
+        scene.base();
+        scene
+    }
+
+    fn empty() -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let mut scene = Self {
+            archive: Archive::new(Directory::new(dir.path()), &[7; 32]),
+            dir,
+            rows: Rows::new(),
+            unread: [(FIRST, run_after(FIRST, EntryId::after_split(0)))].into(),
+            collector: Collector::new(FOUNDING, 0),
+            now_ms: START_MS,
+            term: 1,
+            sites: 0,
+        };
+        let (range, epoch) = (RingRange::FULL, Epoch(1));
+        scene.commit(FIRST, CommandBody::AdoptRange { range, epoch });
+        scene
+    }
+
+    fn range(&self, shard: ShardId) -> RingRange {
+        ledger::facts(&self.rows, shard).unwrap().range.unwrap()
+    }
+
+    /// Returns the index of the entry.
+    fn commit(&mut self, shard: ShardId, body: CommandBody) -> u64 {
+        self.now_ms += 1000;
+        let (epoch, version) = (Epoch(0), ClusterVersion::FOURTH);
+        let batch = Batch {
+            time_ms: self.now_ms,
+            commands: vec![Command { epoch, body }],
+        };
+        let mut overlay = Overlay::new(&self.rows);
+        ledger::apply_batch(&mut overlay, shard, version, &batch).unwrap();
+        let writes = overlay.into_writes().into_iter();
+        self.rows
+            .extend(writes.map(|(key, value)| (key, value.unwrap())));
+        let run = self.unread.get_mut(&shard).unwrap();
+        let log_id = LogId {
+            term: self.term,
+            leader_replica: 1,
+            index: run.last().index + 1,
+        };
+        let bytes = codec::encode(&batch);
+        run.entries.push(LogEntry {
+            id: log_id.into(),
+            batch: Some(LoggedBatch { version, bytes }),
+        });
+        let point = AppliedPoint {
+            log_id: Some(log_id),
+            membership: None,
+        };
+        self.rows.insert(keys::applied(shard), codec::seal(&point));
+        log_id.index
+    }
+
+    fn add_site(&mut self) {
+        self.sites += 1;
+        let site = SiteProfile {
+            code: SiteCode::parse(&format!("P-{}", self.sites)).unwrap(),
+            name: "Pharmacy".to_owned(),
+            address: "1 Example-ro".to_owned(),
+            site_type: SiteType::PHARMACY,
+            region: Region::new("Seoul").unwrap(),
+            coordinates: None,
+        };
+        let position = SiteKey::of(&site.code).position();
+        let mut shards = self.unread.keys().copied();
+        let shard = shards.find(|shard| self.range(*shard).contains(position));
+        self.commit(shard.unwrap(), CommandBody::PutSites(vec![site]));
+    }
+
+    fn split(&mut self, shard: ShardId) {
+        let new_shard = ShardId(self.unread.len() as u32 + 1);
+        let at = self.range(shard).middle();
+        let split = CommandBody::Split(Split { at, new_shard });
+        let index = self.commit(shard, split.clone());
+        // A leader may propose it twice. The second one is refused.
+        self.commit(shard, split);
+        let run = run_after(new_shard, EntryId::after_split(index));
+        self.unread.insert(new_shard, run);
+    }
+
+    fn read(&mut self) -> Vec<LogRun> {
+        let shards: Vec<_> = self.unread.keys().copied().collect();
+        let read = |shard| {
+            let (range, until_ms) = (self.range(shard), self.now_ms);
+            let next = run_after(shard, self.unread[&shard].last());
+            LogRun {
+                watermark: Some(LogWatermark { range, until_ms }),
+                ..self.unread.insert(shard, next).unwrap()
+            }
+        };
+        shards.into_iter().map(read).collect()
+    }
+
+    /// Returns the segment's `last_gap`.
+    fn ship(&mut self) -> Option<u64> {
+        for run in self.read() {
+            self.collector.add(run);
+        }
+        let segment = self.collector.cut().unwrap();
+        block_on(self.archive.write_segment(&segment)).unwrap();
+        segment.last_gap
+    }
+
+    /// Adds sites, with a segment after each.
+    fn work(&mut self, sites: u32) {
+        for _ in 0..sites {
+            self.add_site();
+            self.ship();
+        }
+    }
+
+    fn backup_into(&self, archive: &Archive, cluster_id: &str) -> String {
+        let copy = |shard: &ShardId| {
+            let mut writer = archive.copy_shard(*shard);
+            let mut rows = 0;
+            for (first, end) in keys::ranges(*shard, Some(self.range(*shard))) {
+                for (key, value) in self.rows.range(first..end) {
+                    let (key, value) = (key.clone(), value.clone());
+                    block_on(writer.add(StoredRow { key, value })).unwrap();
+                    rows += 1;
+                }
+            }
+            block_on(writer.finish(rows)).unwrap().0
+        };
+        let manifest = Manifest {
+            cluster_id: cluster_id.to_owned(),
+            settings: ClusterSettings::default(),
+            shards: self.unread.keys().map(copy).collect(),
+        };
+        block_on(archive.complete(manifest)).unwrap().name
+    }
+
+    fn base(&self) -> String {
+        let name = self.backup_into(&self.archive, "old");
+        let start = LogStart {
+            founding: FOUNDING,
+            segment: self.collector.number(),
+        };
+        block_on(self.archive.link_log(&name, start)).unwrap();
+        name
+    }
+
+    fn recover(&self, to_ms: Option<i64>) -> Result<Recovery, BackupError> {
+        block_on(self.archive.recovery(&RecoveryTarget {
+            to_ms,
+            ..RecoveryTarget::default()
+        }))
+    }
+
+    fn restored(&self, to_ms: Option<i64>) -> Rows {
+        let recovery = self.recover(to_ms).unwrap();
+        let mut rows = Rows::new();
+        for copy in &recovery.base().manifest.shards {
+            let replayed = block_on(recovery.replay(&self.archive, copy)).unwrap();
+            let all = replayed
+                .shards()
+                .iter()
+                .flat_map(|it| replayed.rows(it.shard));
+            rows.extend(all.map(|(key, value)| (key.to_vec(), value.to_vec())));
+        }
+        ledger_rows(rows)
+    }
+
+    fn state(&self) -> Rows {
+        ledger_rows(self.rows.clone())
+    }
+
+    /// The last instant that can be restored before one that cannot, and whether a file is at fault.
+    fn log_end(&self, to_ms: Option<i64>) -> (i64, bool) {
+        match self.recover(to_ms).err().expect("it is refused") {
+            BackupError::LogEnds {
+                until_ms, fault, ..
+            } => (until_ms, fault.is_some()),
+            other => panic!("{other}"),
+        }
+    }
+}
+
+fn program() -> Program {
+    Program::new(sample::draft(vec![sample::rule("r1", 0, 2)])).unwrap()
+}
+
+fn run_after(shard: ShardId, after: EntryId) -> LogRun {
+    LogRun {
+        shard,
+        after,
+        entries: Vec::new(),
+        watermark: None,
+    }
+}
+
+fn ledger_rows(mut rows: Rows) -> Rows {
+    rows.retain(|key, _| StateKind::of(key) != Some(StateKind::Applied));
+    rows
+}
+
+#[test]
+fn every_instant_is_restored_across_splits_and_bases() {
+    let mut scene = Scene::new();
+    let mut states = Vec::new();
+    for step in 0..40 {
+        match step {
+            5 | 31 => scene.split(FIRST),
+            12 | 13 => scene.split(ShardId(2)),
+            _ => scene.add_site(),
+        }
+        states.push((scene.now_ms, scene.state()));
+        if step % 3 == 0 {
+            assert_eq!(scene.ship(), Some(0), "a split is no gap");
+        }
+        if step == 25 {
+            scene.base();
+        }
+    }
+    for (at_ms, state) in &states {
+        assert!(scene.restored(Some(*at_ms)) == *state, "{at_ms}");
+    }
+    assert!(scene.restored(None) == scene.state());
+    assert_eq!(
+        scene.recover(None).unwrap().complete_until_ms(),
+        scene.now_ms
+    );
+    assert_eq!(scene.log_end(Some(scene.now_ms + 1)), (scene.now_ms, false));
+    let too_early = scene.recover(Some(START_MS)).err().unwrap();
+    assert!(
+        too_early.to_string().contains("the oldest is of"),
+        "{too_early}"
+    );
+}
+
+#[test]
+fn a_gap_ends_the_log_until_the_next_base() {
+    let mut scene = Scene::new();
+    scene.work(2);
+    let (before_ms, before) = (scene.now_ms, scene.state());
+    scene.add_site();
+    scene.read();
+    scene.add_site();
+    assert_eq!(scene.ship(), Some(3));
+    let in_gap_ms = scene.now_ms;
+    assert_eq!(scene.recover(None).unwrap().complete_until_ms(), before_ms);
+    assert!(scene.restored(None) == before);
+    scene.work(1);
+    scene.base();
+    scene.work(2);
+    assert!(scene.restored(None) == scene.state());
+    assert_eq!(scene.log_end(Some(in_gap_ms)), (before_ms, false));
+}
+
+#[test]
+fn a_log_that_has_replaced_another_is_not_joined_to_it() {
+    let mut scene = Scene::new();
+    let (rows, position) = (scene.rows.clone(), scene.unread[&FIRST].clone());
+    scene.work(1);
+    let first_branch = scene.state();
+    (scene.rows, scene.term) = (rows, 2);
+    scene.unread.insert(FIRST, position);
+    scene.work(3);
+    assert!(scene.restored(None) == first_branch);
+}
+
+#[test]
+fn the_runs_of_two_archivers_count_once() {
+    let mut scene = Scene::new();
+    let mut other = Collector::new(FOUNDING, scene.collector.number());
+    for step in 0..6 {
+        scene.add_site();
+        for run in scene.read() {
+            scene.collector.add(run.clone());
+            other.add(run);
+        }
+        let segments = [
+            scene.collector.cut(),
+            (step % 2 == 1).then(|| other.cut()).flatten(),
+        ];
+        for segment in segments.iter().flatten() {
+            block_on(scene.archive.write_segment(segment)).unwrap();
+        }
+    }
+    assert_eq!(scene.recover(None).unwrap().entries(), Some(6));
+    assert!(scene.restored(None) == scene.state());
+}
+
+#[test]
+fn an_entry_that_is_dated_ahead_hides_no_later_one() {
+    let mut scene = Scene::new();
+    scene.now_ms += 1_000_000;
+    scene.add_site();
+    scene.now_ms -= 1_000_000;
+    scene.work(2);
+    assert!(scene.restored(Some(scene.now_ms)) == scene.state());
+}
+
+#[test]
+fn a_missing_or_damaged_segment_is_named_with_the_instant_before_it() {
+    for is_missing in [true, false] {
+        let mut scene = Scene::new();
+        scene.work(2);
+        let (before_ms, before) = (scene.now_ms, scene.state());
+        scene.work(2);
+        let files = fs::read_dir(scene.dir.path().join("log")).unwrap();
+        let mut files: Vec<_> = files.map(|file| file.unwrap().path()).collect();
+        files.sort();
+        if is_missing {
+            fs::remove_file(&files[3]).unwrap();
+        } else {
+            fs::copy(&files[4], &files[3]).unwrap();
+        }
+        assert_eq!(scene.log_end(None), (before_ms, true));
+        assert!(scene.restored(Some(before_ms)) == before);
+    }
+}
+
+#[test]
+fn a_backup_is_preferred_to_a_log_that_ends_before_it() {
+    let mut scene = Scene::new();
+    scene.work(1);
+    scene.add_site();
+    let name = scene.backup_into(&scene.archive, "old");
+    assert_eq!(scene.recover(None).unwrap().base().name, name);
+    scene.work(1);
+    assert_eq!(scene.recover(None).unwrap().entries(), Some(3));
+}
+
+#[test]
+fn neither_an_empty_backup_nor_that_of_another_cluster_is_taken_silently() {
+    let (scene, mut other) = (Scene::new(), Scene::empty());
+    other.work(3);
+    let empty = other.backup_into(&scene.archive, "new");
+    let recovery = scene.recover(None).unwrap();
+    assert_eq!(recovery.base().manifest.cluster_id, "old");
+    assert_eq!(recovery.empty_backup(), Some(&*empty));
+    other.backup_into(&other.archive, "new");
+    let refused = other.recover(None).err().unwrap();
+    assert!(
+        refused.to_string().contains("without a program"),
+        "{refused}"
+    );
+
+    other.commit(FIRST, CommandBody::PutProgram(program()));
+    other.backup_into(&scene.archive, "new");
+    assert!(matches!(
+        scene.recover(None),
+        Err(BackupError::SeveralClusters { .. })
+    ));
+    for id in ["old", "new"] {
+        let target = RecoveryTarget {
+            cluster_id: Some(id.to_owned()),
+            ..RecoveryTarget::default()
+        };
+        let recovery = block_on(scene.archive.recovery(&target)).unwrap();
+        assert_eq!(recovery.base().manifest.cluster_id, id);
+    }
+}

@@ -1,0 +1,58 @@
+//! `archiver.toml`: the process that archives a cluster.
+
+use std::{
+    net::SocketAddr,
+    num::NonZeroU16,
+    path::{Path, PathBuf},
+};
+
+use serde::{Deserialize, Serialize};
+
+use super::file::Loaded;
+
+const HOUR_MS: i64 = 3_600_000;
+const BASE_EVERY_HOURS_DEFAULT: u16 = 24;
+
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ArchiverFile {
+    /// The archive: a directory, or `s3://BUCKET/PREFIX` with the store's credentials in the environment.
+    pub(crate) place: PathBuf,
+    /// The file with the key of the archive, as `quorate pki key new` writes it.
+    pub(crate) key: PathBuf,
+    /// The context that names the gateways, and an operator with the role `cluster`.
+    pub(crate) context: PathBuf,
+    /// The interval between two base backups, by the ledger's clock. Default: 24.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) base_every_hours: Option<NonZeroU16>,
+    /// After each base backup, deletes what is not needed to restore the instants of this many days. Default: deletes nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) keep_days: Option<NonZeroU16>,
+    /// Where metrics are served, over plain HTTP. Choose an address that only operators reach. Default: not served.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) metrics_listen: Option<SocketAddr>,
+}
+
+impl ArchiverFile {
+    pub(crate) fn base_every_ms(&self) -> i64 {
+        let hours = self.base_every_hours.map(NonZeroU16::get);
+        i64::from(hours.unwrap_or(BASE_EVERY_HOURS_DEFAULT)) * HOUR_MS
+    }
+
+    pub(crate) fn keep_ms(&self) -> Option<i64> {
+        self.keep_days
+            .map(|days| i64::from(days.get()) * 24 * HOUR_MS)
+    }
+}
+
+impl Loaded<ArchiverFile> {
+    /// The place, with a directory resolved.
+    pub(crate) fn place(&self) -> PathBuf {
+        let place: &Path = &self.value.place;
+        if place.to_string_lossy().contains("://") {
+            place.to_owned()
+        } else {
+            self.resolve(place)
+        }
+    }
+}

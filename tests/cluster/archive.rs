@@ -1,0 +1,270 @@
+//! The archiver beside a cluster of real processes: restores to an instant and to the end are compared with the recorded history.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    time::Duration,
+};
+
+use anyhow::{Context as _, bail, ensure};
+use jiff::Timestamp;
+use quorate_check::history::{Call, History, Reply};
+use quorate_harness::{
+    cluster::{Cluster, ClusterOptions, Process},
+    http::{get, metric},
+    shelves::Shelves,
+    with_cluster,
+    workload::{Workload, WorkloadOptions},
+};
+use serde_json::Value;
+
+use crate::{
+    PROGRAM,
+    backup::{Archive, purchases},
+};
+
+const SALES: u64 = 100;
+const TIME_MAX: Duration = Duration::from_secs(90);
+
+/// A running archiver.
+pub(crate) struct Archiver {
+    pub(crate) process: Process,
+    pub(crate) archive: Archive,
+    metrics: String,
+}
+
+impl Archiver {
+    /// Returns once the cluster can be restored.
+    pub(crate) async fn start(cluster: &Cluster) -> anyhow::Result<Self> {
+        let archive = Archive::new(cluster)?;
+        let (mut process, metrics) = cluster.archiver("backups", "backup-key")?;
+        process.start(&[])?;
+        let archiver = Self {
+            process,
+            archive,
+            metrics,
+        };
+        archiver.await_current(cluster).await?;
+        Ok(archiver)
+    }
+
+    /// Waits until the archive has everything that was acknowledged before this call.
+    pub(crate) async fn await_current(&self, cluster: &Cluster) -> anyhow::Result<()> {
+        let now = Timestamp::from_millisecond(cluster.env.unix_ms())?.to_string();
+        let dry_run = self
+            .archive
+            .arguments(&["restore", "--dry-run", "--to", &now]);
+        let is_ready = || get(&self.metrics, "/ready").is_ok_and(|(status, _)| status == 200);
+        self.until(cluster, || {
+            is_ready() && cluster.cli().run(0, &dry_run).is_ok()
+        })
+        .await
+    }
+
+    fn counter(&self, name: &str) -> f64 {
+        let value = metric(&self.metrics, &format!("quorate_archive_{name}_total"));
+        value.ok().flatten().unwrap_or(f64::NAN)
+    }
+
+    async fn until(&self, cluster: &Cluster, holds: impl Fn() -> bool) -> anyhow::Result<()> {
+        let deadline = cluster.env.monotonic() + TIME_MAX;
+        while !holds() {
+            if cluster.env.monotonic() > deadline {
+                bail!("the archiver is late: {}", self.process.log());
+            }
+            cluster.env.sleep(Duration::from_millis(500)).await;
+        }
+        Ok(())
+    }
+
+    fn restore(&self, into: &Cluster, options: &[&str]) -> anyhow::Result<Value> {
+        let context = format!("--config={}", into.context().display());
+        let restore = [&["restore", &context], options].concat();
+        into.cli().run(0, &self.archive.arguments(&restore))
+    }
+}
+
+/// Fails unless the cluster has the sales and voids that were decided until `from_ms`, and none from after `to_ms`. Returns when
+/// the missing sales were decided.
+async fn compare(
+    cluster: &Cluster,
+    history: &History,
+    (from_ms, to_ms): (i64, i64),
+) -> anyhow::Result<Vec<i64>> {
+    let people: BTreeSet<_> = history.records.iter().map(|it| it.citizen).collect();
+    let stored = purchases(cluster, people).await?.into_values().flatten();
+    let is_voided: BTreeMap<_, _> = stored
+        .map(|it| (it.request_id, it.voided_at.is_some()))
+        .collect();
+    let mut missing = BTreeMap::new();
+    for record in &history.records {
+        let (is_there, at_ms) = match (record.call, &record.reply) {
+            (Call::Sell { request, .. }, Reply::Verdict(it)) if it.denied.is_none() => {
+                let is_there = is_voided.contains_key(&request.to_string());
+                missing.extend((!is_there).then_some((request, it.decided_ms)));
+                (is_there, it.decided_ms)
+            }
+            (Call::Void { sale, .. }, Reply::Voided(it)) if it.refused.is_none() => (
+                is_voided.get(&sale.to_string()) == Some(&true),
+                it.decided_ms,
+            ),
+            _ => continue,
+        };
+        ensure!(is_there || at_ms > from_ms, "missing: {record:?}");
+        ensure!(!is_there || at_ms <= to_ms, "too late: {record:?}");
+    }
+    Ok(missing.into_values().collect())
+}
+
+async fn replace_pepper(cluster: &Cluster, archiver: &Archiver) -> anyhow::Result<()> {
+    let file = cluster.path("secrets/pepper");
+    fs::write(
+        &file,
+        format!("{}\n{}", fs::read_to_string(&file)?, "c".repeat(64)),
+    )?;
+    cluster.gateways[0].reload()?;
+    let new_pepper = || {
+        let peppers = cluster.cli().run(0, &["admin", "pepper", "status"]).ok()?;
+        Some(peppers["at_gateway"][1].as_str()?.to_owned())
+    };
+    archiver.until(cluster, || new_pepper().is_some()).await?;
+    let name = new_pepper().context("no new pepper")?;
+    cluster
+        .cli()
+        .run(0, &["admin", "pepper", "replace", &name])?;
+    Ok(())
+}
+
+#[test]
+fn a_destroyed_cluster_is_restored_to_an_instant_between_two_splits_and_to_its_end() {
+    let options = ClusterOptions {
+        nodes: 4,
+        shards: 2,
+        ..ClusterOptions::new(PROGRAM)
+    };
+    with_cluster(options, async |cluster| {
+        Shelves::stock_up(cluster).await?;
+        let workload = Workload::start(cluster, WorkloadOptions::with_slips(34))?;
+        workload.await_grants(SALES, TIME_MAX).await?;
+        let mut archiver = Archiver::start(cluster).await?;
+        let cli = cluster.cli();
+        let operate = async |arguments: &str| {
+            let arguments = format!("admin {arguments} --watch");
+            cli.run(0, &arguments.split(' ').collect::<Vec<_>>())?;
+            workload.await_grants(SALES, TIME_MAX).await
+        };
+        operate("shard split --until 3").await?;
+        let between_ms = cluster.env.unix_ms();
+        operate("shard split --until 5").await?;
+        archiver.process.kill();
+        archiver.process.start(&[])?;
+        archiver.await_current(cluster).await?;
+        operate("node drain 1").await?;
+        replace_pepper(cluster, &archiver).await?;
+        archiver.await_current(cluster).await?;
+        workload.await_grants(SALES, TIME_MAX).await?;
+
+        archiver.process.kill();
+        let destroyed_ms = cluster.env.unix_ms();
+        for node in 1..=4 {
+            cluster.node(node).kill();
+        }
+        let history = workload.abandon();
+        (1..=4).try_for_each(|node| cluster.wipe(node))?;
+
+        let mut successor = cluster.successor(3).await?;
+        fs::copy(
+            cluster.path("secrets/pepper"),
+            successor.path("secrets/pepper"),
+        )?;
+        successor.gateways[0].kill();
+        successor.gateways[0].start(&[])?;
+        successor.await_gateway(0).await?;
+        let restored = archiver.restore(&successor, &[])?;
+        let until: Timestamp = restored["complete_until"]
+            .as_str()
+            .context("no time")?
+            .parse()?;
+        // The watermark is about what was acknowledged, which is a moment after it was decided.
+        let surely_ms = until.as_millisecond()
+            - i64::try_from(WorkloadOptions::new(0).call_time_limit.as_millis())?;
+        let missing = compare(&successor, &history, (surely_ms, i64::MAX)).await?;
+        let lost_ms = missing.iter().map(|at_ms| destroyed_ms - at_ms).max();
+        println!(
+            "{} sales are missing, of the last {lost_ms:?} ms: {restored}",
+            missing.len()
+        );
+        let peppers = successor.cli().run(0, &["admin", "pepper", "status"])?;
+        ensure!(peppers["epoch"] == 2, "{peppers}");
+        drop(successor);
+
+        let successor = cluster.successor(7).await?;
+        let between = Timestamp::from_millisecond(between_ms)?.to_string();
+        let restored = archiver.restore(&successor, &["--to", &between])?;
+        ensure!(restored["log_entries"].as_u64() > Some(0), "{restored}");
+        let missing = compare(&successor, &history, (between_ms, between_ms)).await?;
+        ensure!(!missing.is_empty(), "nothing was sold after the instant");
+
+        let later = Timestamp::from_millisecond(cluster.env.unix_ms())?.to_string();
+        let refused = cli.error(
+            2,
+            &archiver
+                .archive
+                .arguments(&["restore", "--dry-run", "--to", &later]),
+        )?;
+        ensure!(refused.contains("is complete only until"), "{refused}");
+        Ok(())
+    });
+}
+
+#[test]
+fn the_log_goes_on_without_a_gap_after_an_outage_of_the_store_or_the_gateway() {
+    let options = ClusterOptions {
+        shards: 2,
+        ..ClusterOptions::new(PROGRAM)
+    };
+    with_cluster(options, async |cluster| {
+        let mut archiver = Archiver::start(cluster).await?;
+        let (place, away) = (cluster.path("backups"), cluster.path("away"));
+        archiver.process.freeze()?;
+        archiver.process.frozen(&cluster.env, TIME_MAX).await?;
+        fs::rename(&place, &away)?;
+        fs::write(&place, "not a directory")?;
+        archiver.process.thaw()?;
+        let workload = Workload::start(cluster, WorkloadOptions::new(35))?;
+        archiver
+            .until(cluster, || archiver.counter("store_errors") > 0.0)
+            .await?;
+        workload.await_grants(SALES, TIME_MAX).await?;
+        let history = workload.finish().await?;
+        let env = cluster.env.clone();
+        cluster.gateways[0].stop(&env).await?;
+        let log = cluster.gateways[0].log();
+        ensure!(!log.contains("still under way"), "{log}");
+        cluster.gateways[0].start(&[])?;
+        archiver.process.freeze()?;
+        archiver.process.frozen(&env, TIME_MAX).await?;
+        fs::remove_file(&place)?;
+        fs::rename(&away, &place)?;
+        archiver.process.thaw()?;
+
+        archiver.await_current(cluster).await?;
+        ensure!(
+            archiver.counter("gaps") == 0.0,
+            "{}",
+            archiver.process.log()
+        );
+        archiver.process.stop(&env).await?;
+        let successor = cluster.successor(1).await?;
+        // A timer's backup of the new cluster is not taken.
+        let empty = archiver.archive.create(&successor)?;
+        let restored = archiver.restore(&successor, &[])?;
+        ensure!(
+            restored["warnings"].to_string().contains(&empty),
+            "{restored}"
+        );
+        compare(&successor, &history, (i64::MAX, i64::MAX))
+            .await
+            .map(drop)
+    });
+}

@@ -1,12 +1,15 @@
 //! The place of the backups and their key, for the commands that write and read them.
 
 mod bucket;
+mod connection;
 pub(crate) mod copy;
+mod directory;
+mod settings;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
-use quorate_backup::{Archive, Backup, BackupError, Directory, StoreError};
+use quorate_backup::{Archive, Backup, BackupError, StoreError};
 use quorate_link::Env;
 use quorate_proto::{counts::ShardSummary, ids::ShardId};
 
@@ -16,7 +19,9 @@ use crate::{
     process,
     ui::{output::Output, progress},
 };
-use bucket::{Bucket, SCHEME};
+use bucket::Bucket;
+pub(crate) use bucket::{SCHEME, parse_address};
+use directory::ThreadedDirectory;
 
 #[derive(Args, Debug)]
 pub(crate) struct ArchiveArgs {
@@ -37,18 +42,25 @@ impl ArchiveArgs {
     }
 }
 
-pub(crate) fn open(
-    place: &std::path::Path,
-    key: &std::path::Path,
-    env: &Env,
-) -> Result<Archive, Failure> {
+/// The archive in a directory or a bucket, with the key in this file. Nothing is read from it yet.
+pub(crate) fn open(place: &Path, key: &Path, env: &Env) -> Result<Archive, Failure> {
     let key = keys::read_key(key)?;
-    Ok(
-        match place.to_str().filter(|place| place.starts_with(SCHEME)) {
-            Some(url) => Archive::new(Bucket::open(url, process::variables(), env)?, &key),
-            None => Archive::new(Directory::new(place), &key),
-        },
-    )
+    let text = place.to_str().unwrap_or_default();
+    if text.starts_with(SCHEME) {
+        return Ok(Archive::new(
+            Bucket::open(text, process::variables())?,
+            &key,
+        ));
+    }
+    // Otherwise, backups that are meant for another place would stay on this machine.
+    if text.contains("://") && !place.exists() {
+        return Err(
+            Failure::usage(format!("{text} is no directory and no bucket")).next(format!(
+                "write {SCHEME}BUCKET/PREFIX, and name the store in AWS_ENDPOINT_URL"
+            )),
+        );
+    }
+    Ok(Archive::new(ThreadedDirectory::new(place, env), &key))
 }
 
 /// Reads a whole backup and checks it. Shows the progress on a terminal.
@@ -75,6 +87,7 @@ impl From<BackupError> for Failure {
             }
             BackupError::LogEnds { .. }
             | BackupError::Missing { .. }
+            | BackupError::Pruned { .. }
             | BackupError::Damaged { .. }
             | BackupError::Copy { .. }
             | BackupError::Row { .. } => Exit::Difference,

@@ -281,14 +281,14 @@ fn a_lost_majority_is_replaced_by_what_the_last_disk_has() {
         let refused = archive.cli(cluster).error(2, &extract)?;
         ensure!(refused.contains("already running"), "{refused}");
         archive.create(cluster)?;
-        let before = bucket.names();
+        let before = bucket.names()?;
         lose_majority(cluster, last).await?;
         cluster.node(last).kill();
         for node in (1..=3).filter(|node| *node != last) {
             cluster.wipe(node)?;
         }
         archive.cli(cluster).run(0, &extract)?;
-        let after = bucket.names();
+        let after = bucket.names()?;
         ensure!(before.iter().all(|name| after.contains(name)));
         let verify = archive.arguments(&["admin", "backup", "verify"]);
         archive.cli(cluster).run(0, &verify)?;

@@ -1,57 +1,104 @@
-//! An object store in memory, with the part of the S3 protocol that backups use.
+//! A real object store on loopback: MinIO, with one bucket that locks its objects.
+
+pub(crate) mod front;
 
 use std::{
-    collections::BTreeMap,
-    fmt::Write as _,
-    io::{BufReader, Write as _},
-    net::{SocketAddr, TcpListener, TcpStream},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    thread,
+    fs::{self, File},
+    net::{SocketAddr, TcpListener},
+    path::Path,
+    process::{Child, Command, Stdio},
+    time::Duration,
 };
 
+use anyhow::{Context as _, anyhow, bail, ensure};
+use quorate_harness::need;
+use quorate_link::Env;
+use tempfile::TempDir;
+
 /// The only bucket.
-const BUCKET: &str = "backups";
+pub(crate) const BUCKET: &str = "backups";
 const ACCESS_KEY: &str = "test-key";
+const SECRET_KEY: &str = "test-secret";
 
-/// Its objects by name.
-type Objects = Arc<Mutex<BTreeMap<String, Vec<u8>>>>;
+const START_TIME_MAX: Duration = Duration::from_secs(90);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Serves until the test process ends.
+/// Another process may take the port before the server does.
+const START_ATTEMPTS: usize = 3;
+
+const LOCK: &str = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>\
+    <Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>";
+
+/// Serves until it is dropped.
 pub(crate) struct BucketServer {
-    address: SocketAddr,
-    objects: Objects,
-}
-
-struct Request {
-    method: String,
-    /// Starts with the name of the bucket.
-    path: String,
-    query: String,
-    may_pass: bool,
-    body: Vec<u8>,
-}
-
-struct Response {
-    status: &'static str,
-    body: Vec<u8>,
+    pub(crate) address: SocketAddr,
+    process: Child,
+    dir: TempDir,
 }
 
 impl BucketServer {
     pub(crate) fn start() -> anyhow::Result<Self> {
-        let listener = TcpListener::bind("127.0.0.1:0")?;
-        let server = Self {
-            address: listener.local_addr()?,
-            objects: Objects::default(),
-        };
-        let objects = server.objects.clone();
-        thread::spawn(move || {
-            for connection in listener.incoming().flatten() {
-                let objects = objects.clone();
-                // It ends when the client closes the connection.
-                thread::spawn(move || drop(serve(&connection, &objects)));
+        let program = need("minio")?;
+        let mut log = String::new();
+        for _ in 0..START_ATTEMPTS {
+            let mut server = Self::spawn(&program)?;
+            if server.create_bucket()? {
+                server.put("?object-lock=", LOCK.as_bytes())?;
+                return Ok(server);
             }
-        });
-        Ok(server)
+            log = fs::read_to_string(server.dir.path().join("log"))?;
+        }
+        bail!("MinIO does not start: {log}")
+    }
+
+    /// It looks for no updates, reports to nobody, and has no console.
+    fn spawn(program: &Path) -> anyhow::Result<Self> {
+        let dir = TempDir::new()?;
+        let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        let log = File::create(dir.path().join("log"))?;
+        let process = Command::new(program)
+            .args(["server", "objects", "--address", &address.to_string()])
+            .current_dir(dir.path())
+            .env_clear()
+            .env("HOME", dir.path())
+            .envs([
+                ("MINIO_ROOT_USER", ACCESS_KEY),
+                ("MINIO_ROOT_PASSWORD", SECRET_KEY),
+                ("MINIO_UPDATE", "off"),
+                ("MINIO_CALLHOME_ENABLE", "off"),
+                ("MINIO_BROWSER", "off"),
+            ])
+            .stdin(Stdio::null())
+            .stdout(log.try_clone()?)
+            .stderr(log)
+            .spawn()?;
+        Ok(Self {
+            address,
+            process,
+            dir,
+        })
+    }
+
+    /// Waits until the server can do so. `false`: it has ended.
+    #[expect(clippy::disallowed_methods, reason = "it waits for a real process")]
+    fn create_bucket(&mut self) -> anyhow::Result<bool> {
+        let env = Env::system();
+        let give_up = env.monotonic() + START_TIME_MAX;
+        let locks = "x-amz-bucket-object-lock-enabled: true";
+        while self.process.try_wait()?.is_none() {
+            // It prints its address once it listens there.
+            let log = fs::read_to_string(self.dir.path().join("log"))?;
+            let created = if log.contains("API: ") {
+                self.request("", &["--request", "PUT", "--header", locks])
+            } else {
+                Err(anyhow!("MinIO does not listen: {log}"))
+            };
+            if created.is_ok() || env.monotonic() >= give_up {
+                return created.map(|_| true);
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+        Ok(false)
     }
 
     /// A place for backups.
@@ -61,123 +108,67 @@ impl BucketServer {
 
     /// The environment of a command that uses it.
     pub(crate) fn variables(&self) -> Vec<(String, String)> {
-        let endpoint = format!("http://{}", self.address);
-        let variables = [
-            ("AWS_ACCESS_KEY_ID", ACCESS_KEY),
-            ("AWS_SECRET_ACCESS_KEY", "secret"),
-            ("AWS_ENDPOINT_URL", &endpoint),
-            ("NO_PROXY", "127.0.0.1"),
-        ];
-        let variables = variables.into_iter();
-        variables
-            .map(|(name, value)| (name.to_owned(), value.to_owned()))
-            .collect()
+        variables(&format!("http://{}", self.address))
     }
 
-    /// The names of all objects.
-    pub(crate) fn names(&self) -> Vec<String> {
-        lock(&self.objects).keys().cloned().collect()
+    /// The names of all objects, in order.
+    pub(crate) fn names(&self) -> anyhow::Result<Vec<String>> {
+        let list = String::from_utf8(self.get("?list-type=2")?)?;
+        let keys = list.split("<Key>").skip(1);
+        let names = keys.filter_map(|rest| Some(rest.split_once("</Key>")?.0.to_owned()));
+        Ok(names.collect())
+    }
+
+    pub(crate) fn get(&self, name: &str) -> anyhow::Result<Vec<u8>> {
+        self.request(name, &[])
+    }
+
+    pub(crate) fn put(&self, name: &str, content: &[u8]) -> anyhow::Result<()> {
+        let file = self.dir.path().join("upload");
+        fs::write(&file, content)?;
+        let body = format!("@{}", file.display());
+        self.request(name, &["--request", "PUT", "--data-binary", &body])?;
+        Ok(())
+    }
+
+    /// A request of another client than ours. `target`: a name in the bucket, percent-encoded, or a query.
+    fn request(&self, target: &str, options: &[&str]) -> anyhow::Result<Vec<u8>> {
+        let output = Command::new("curl")
+            .args(["--disable", "--silent", "--show-error", "--fail-with-body"])
+            .args(["--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:s3"])
+            .args(["--user", &format!("{ACCESS_KEY}:{SECRET_KEY}")])
+            .args(["--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD"])
+            .args(["--header", "content-type: application/octet-stream"])
+            .args(options)
+            .arg(format!("http://{}/{BUCKET}/{target}", self.address))
+            .output()
+            .context("cannot run curl")?;
+        let [answer, error] =
+            [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
+        ensure!(output.status.success(), "{target}: {error}{answer}");
+        Ok(output.stdout)
     }
 }
 
-fn lock(objects: &Objects) -> MutexGuard<'_, BTreeMap<String, Vec<u8>>> {
-    objects.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-fn serve(connection: &TcpStream, objects: &Objects) -> std::io::Result<()> {
-    let mut reader = BufReader::new(connection);
-    while let Some(request) = read(&mut reader)? {
-        let Response { status, body } = answer(&request, objects);
-        let head = format!(
-            "HTTP/1.1 {status}\r\ncontent-length: {}\r\netag: \"1\"\r\n\r\n",
-            body.len()
-        );
-        let mut connection = connection;
-        connection.write_all(head.as_bytes())?;
-        if request.method != "HEAD" {
-            connection.write_all(&body)?;
-        }
-    }
-    Ok(())
-}
-
-/// `None`: the client has closed the connection.
-fn read(reader: &mut impl std::io::BufRead) -> std::io::Result<Option<Request>> {
-    let mut first = String::new();
-    if reader.read_line(&mut first)? == 0 {
-        return Ok(None);
-    }
-    let (mut length, mut may_pass) = (0, false);
-    loop {
-        let mut line = String::new();
-        reader.read_line(&mut line)?;
-        let Some((name, value)) = line.trim_end().split_once(": ") else {
-            break;
-        };
-        match &*name.to_ascii_lowercase() {
-            "content-length" => length = value.parse().unwrap_or_default(),
-            "authorization" => may_pass = value.contains(&format!("Credential={ACCESS_KEY}/")),
-            _ => {}
-        }
-    }
-    let mut body = vec![0; length];
-    reader.read_exact(&mut body)?;
-    let mut parts = first.split(' ');
-    let method = parts.next().unwrap_or_default().to_owned();
-    let target = parts.next().unwrap_or_default();
-    let (path, query) = target.split_once('?').unwrap_or((target, ""));
-    Ok(Some(Request {
-        method,
-        path: path.trim_matches('/').to_owned(),
-        query: query.to_owned(),
-        may_pass,
-        body,
-    }))
-}
-
-fn answer(request: &Request, objects: &Objects) -> Response {
-    let error = |status, code: &str| Response {
-        status,
-        body: format!("<Error><Code>{code}</Code></Error>").into(),
-    };
-    let found = |body| Response {
-        status: "200 OK",
-        body,
-    };
-    if !request.may_pass {
-        return error("403 Forbidden", "InvalidAccessKeyId");
-    }
-    let (bucket, name) = request.path.split_once('/').unwrap_or((&request.path, ""));
-    if bucket != BUCKET {
-        return error("404 Not Found", "NoSuchBucket");
-    }
-    let mut objects = lock(objects);
-    match (&*request.method, name) {
-        ("GET", "") => found(list(&request.query, &objects)),
-        ("GET" | "HEAD", _) => match objects.get(name) {
-            Some(content) => found(content.clone()),
-            None => error("404 Not Found", "NoSuchKey"),
-        },
-        ("PUT", _) => {
-            objects.insert(name.to_owned(), request.body.clone());
-            found(Vec::new())
-        }
-        _ => error("405 Method Not Allowed", "MethodNotAllowed"),
+impl Drop for BucketServer {
+    fn drop(&mut self) {
+        let _ended = self.process.kill().and_then(|()| self.process.wait());
     }
 }
 
-fn list(query: &str, objects: &BTreeMap<String, Vec<u8>>) -> Vec<u8> {
-    let mut parameters = form_urlencoded::parse(query.as_bytes());
-    let prefix = parameters.find(|(name, _)| name == "prefix");
-    let prefix = prefix.map_or_else(String::new, |(_, prefix)| prefix.into_owned());
-    let mut xml = "<ListBucketResult>".to_owned();
-    for (name, content) in objects.iter().filter(|(name, _)| name.starts_with(&prefix)) {
-        let size = content.len();
-        let _infallible = write!(
-            xml,
-            "<Contents><Key>{name}</Key><Size>{size}</Size><LastModified>2020-03-09T00:00:00.000Z</LastModified></Contents>"
-        );
-    }
-    xml.push_str("</ListBucketResult>");
-    xml.into()
+/// The environment of a command that uses the store at this endpoint, whatever the tester's own variables say.
+pub(crate) fn variables(endpoint: &str) -> Vec<(String, String)> {
+    let variables = [
+        ("AWS_ACCESS_KEY_ID", ACCESS_KEY),
+        ("AWS_SECRET_ACCESS_KEY", SECRET_KEY),
+        ("AWS_SESSION_TOKEN", ""),
+        ("AWS_CA_BUNDLE", ""),
+        ("AWS_ENDPOINT_URL", endpoint),
+        ("AWS_ENDPOINT_URL_S3", endpoint),
+        ("NO_PROXY", "127.0.0.1"),
+    ];
+    let variables = variables.into_iter();
+    variables
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+        .collect()
 }

@@ -20,6 +20,7 @@ mod identity;
 mod lost_shard;
 mod migration;
 mod monitoring;
+mod object_stores;
 mod other_languages;
 mod page;
 mod paper;

@@ -57,7 +57,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "rustls",
-        places: &["proto/link/"],
+        places: &["proto/link/", "deploy/cli/archive/connection.rs"],
     },
     ForeignCrate {
         name: "tokio_rustls",

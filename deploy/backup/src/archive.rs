@@ -10,11 +10,15 @@ use crate::{
     error::BackupError,
     manifest::Manifest,
     rows,
-    seal::{BackupKey, ContentId, Kind, OpenError},
+    seal::{BackupKey, ContentId, Kind, NONCE_BYTES, OpenError},
     store::{Store, StoreError},
 };
 
-const BACKUPS: &str = "backups";
+/// The folder of the manifests.
+pub(crate) const BACKUPS: &str = "backups";
+
+/// The folder of the data files.
+pub(crate) const DATA: &str = "data";
 
 /// Backups in one place, under one key.
 pub struct Archive {
@@ -58,8 +62,8 @@ impl Archive {
     /// The list cannot be read.
     pub async fn list(&self) -> Result<Vec<ListedBackup>, StoreError> {
         let mut listed = Vec::new();
-        for name in self.store.list(BACKUPS).await? {
-            let backup = self.read(&name).await;
+        for name in self.backup_names().await? {
+            let backup = self.read(BACKUPS, &name).await;
             listed.push(ListedBackup { name, backup });
         }
         Ok(listed)
@@ -71,11 +75,11 @@ impl Archive {
     /// There is none, or its manifest cannot be used.
     pub async fn backup(&self, name: Option<&str>) -> Result<Backup, BackupError> {
         if let Some(name) = name {
-            return self.read(name).await;
+            return self.read(BACKUPS, name).await;
         }
-        let newest = self.store.list(BACKUPS).await?.pop();
+        let newest = self.backup_names().await?.pop();
         let newest = newest.ok_or_else(|| BackupError::NotFound("backup".to_owned()))?;
-        self.read(&newest).await
+        self.read(BACKUPS, &newest).await
     }
 
     /// The newest backup that was complete at this time, Unix milliseconds: it has nothing that happened later.
@@ -83,8 +87,8 @@ impl Archive {
     /// # Errors
     /// There is none, or its manifest cannot be used.
     pub async fn backup_at(&self, at_ms: i64) -> Result<Backup, BackupError> {
-        for name in self.store.list(BACKUPS).await?.iter().rev() {
-            let backup = self.read(name).await?;
+        for name in self.backup_names().await?.iter().rev() {
+            let backup = self.read(BACKUPS, name).await?;
             if backup.manifest.created_at_ms() <= at_ms {
                 return Ok(backup);
             }
@@ -99,20 +103,28 @@ impl Archive {
     /// # Errors
     /// It cannot be read, or was written with another key.
     pub async fn check(&self) -> Result<(), BackupError> {
-        match self.backup(None).await {
-            Err(error @ (BackupError::Store(_) | BackupError::WrongKey { .. })) => Err(error),
-            _ => Ok(()),
+        for name in self.backup_names().await?.iter().rev() {
+            match self.read(BACKUPS, name).await {
+                Err(error @ (BackupError::Store(_) | BackupError::WrongKey { .. })) => {
+                    return Err(error);
+                }
+                // It says nothing about the key.
+                Err(BackupError::Damaged { .. }) => {}
+                _ => break,
+            }
         }
+        Ok(())
     }
 
     /// Completes a backup whose data files are written.
     ///
     /// # Errors
-    /// The copies do not make a whole cluster, or the manifest cannot be written.
+    /// The copies do not make a whole cluster, a prune has deleted one of their files, or the manifest cannot be written.
     pub async fn complete(&self, manifest: Manifest) -> Result<Backup, BackupError> {
         let manifest = manifest.sorted()?;
         let (id, file) = self.key.seal(Kind::Manifest, &encoding::encode(&manifest));
         let name = name_of(&manifest, &id);
+        self.claim(&name, &manifest, &file).await?;
         self.store
             .write(&format!("{BACKUPS}/{name}"), &file)
             .await?;
@@ -123,8 +135,16 @@ impl Archive {
         })
     }
 
-    async fn read(&self, name: &str) -> Result<Backup, BackupError> {
-        let file = format!("{BACKUPS}/{name}");
+    /// The names of the backups, oldest first. Other files in their folder do not count.
+    pub(crate) async fn backup_names(&self) -> Result<Vec<String>, StoreError> {
+        let mut names = self.store.list(BACKUPS).await?;
+        names.retain(|name| is_backup_name(name));
+        Ok(names)
+    }
+
+    /// Reads a manifest.
+    pub(crate) async fn read(&self, folder: &str, name: &str) -> Result<Backup, BackupError> {
+        let file = format!("{folder}/{name}");
         let bytes = self.store.read(&file).await?;
         let bytes = bytes.ok_or_else(|| BackupError::NotFound(format!("backup {name}")))?;
         let (id, content) = self.open(Kind::Manifest, &file, &bytes)?;
@@ -176,7 +196,7 @@ impl Archive {
 }
 
 fn data_file(id: &ContentId) -> String {
-    format!("data/{id}")
+    format!("{DATA}/{id}")
 }
 
 pub(crate) fn backup_id(id: &ContentId) -> BackupId {
@@ -190,4 +210,24 @@ fn name_of(manifest: &Manifest, id: &ContentId) -> String {
     let at = Timestamp::from_millisecond(manifest.created_at_ms()).unwrap_or_default();
     let id = id.to_string();
     format!("{}-{}", at.strftime("%Y-%m-%dT%H%M%S%.3fZ"), &id[..8])
+}
+
+/// Whether [`name_of`] gives such names.
+pub(crate) fn is_backup_name(name: &str) -> bool {
+    name.rsplit_once('-').is_some_and(|(time, id)| {
+        let shape = time.replace(|it: char| it.is_ascii_digit(), "0");
+        shape == "0000-00-00T000000.000Z" && is_hexadecimal(id, 8)
+    })
+}
+
+/// Whether the name is that of a [`ContentId`].
+pub(crate) fn is_content_name(name: &str) -> bool {
+    is_hexadecimal(name, 2 * NONCE_BYTES)
+}
+
+fn is_hexadecimal(text: &str, digits: usize) -> bool {
+    text.len() == digits
+        && text
+            .bytes()
+            .all(|it| matches!(it, b'0'..=b'9' | b'a'..=b'f'))
 }

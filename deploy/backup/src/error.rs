@@ -46,6 +46,14 @@ pub enum BackupError {
         /// Its name.
         file: String,
     },
+    /// A backup cannot be completed, because one of its data files is deleted.
+    #[error(
+        "{file} is pruned or missing, so no backup was made; let `quorate admin backup prune` run to its end, then make the backup again"
+    )]
+    Pruned {
+        /// Its name.
+        file: String,
+    },
     /// A file is not what was written.
     #[error(
         "{file} is damaged or cut short; another backup, or a copy of this archive, may have it whole"

@@ -7,14 +7,15 @@
 //! data/3b0c…                                some thousand rows of one shard
 //! log/5d1e…-000000004711-9a02c3f1           a segment: what all shards have committed in some seconds
 //! log-starts/2026-05-14T091500.250Z-…       the first segment after the backup of this name
+//! claims/…, deletions/…                     let a prune run beside a backup
 //! ```
 //!
 //! Every file is encrypted and authenticated under the key of the archive ([`seal`]). A data file is named by its
 //! content, so rows that have not changed since an earlier backup are not written again. The manifest, which is written
 //! last, names the files of each shard in order: a file that is missing, cut, replaced or moved is found.
 //!
-//! Invariants: no file is ever changed or deleted, except that a damaged one is written again; nothing here trusts a
-//! file that it has not authenticated.
+//! Invariants: no file is ever changed, except that a damaged one is written again; only [`Archive::prune`] deletes
+//! files; nothing here trusts a file that it has not authenticated.
 
 #![forbid(unsafe_code)]
 
@@ -25,6 +26,7 @@ mod error;
 mod limits;
 mod log;
 mod manifest;
+mod prune;
 mod recovery;
 mod rows;
 mod seal;
@@ -36,7 +38,8 @@ pub use archive::{Archive, Backup, ListedBackup};
 pub use error::BackupError;
 pub use log::{Collector, LogStart, Segment, SegmentName};
 pub use manifest::{Manifest, ShardCopy};
+pub use prune::Pruned;
 pub use recovery::{Recovery, RecoveryTarget, Replayed, ReplayedShard};
-pub use store::{Directory, Store, StoreError};
+pub use store::{DatedFile, Directory, Store, StoreError};
 pub use verify::row_error;
 pub use write::ShardWriter;

@@ -4,6 +4,10 @@
 /// stay the same on a quiet day, and few enough files for a directory.
 pub(crate) const FILE_ROWS_MEAN: u32 = 16_384;
 
+/// A file that no backup names is pruned if it was written this long before the last backup, milliseconds. A newer one may
+/// belong to a running backup, which takes a day at most.
+pub(crate) const LEFTOVER_AGE_MS_MIN: i64 = 24 * 3_600_000;
+
 /// A data file is closed at this size, bytes. Limits the memory used.
 pub(crate) const FILE_BYTES_MAX: usize = 16 << 20;
 

@@ -21,7 +21,7 @@ use zeroize::Zeroizing;
 
 const HEADING: &[u8; 8] = b"QBACKUP1";
 
-const NONCE_BYTES: usize = 24;
+pub(crate) const NONCE_BYTES: usize = 24;
 
 /// What a file is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,6 +30,8 @@ pub(crate) enum Kind {
     Data,
     /// The contents of a backup.
     Manifest,
+    /// The data files that a prune is deleting.
+    Notice,
     /// Where the log of a backup begins.
     LogStart,
     /// A segment of the log.
@@ -43,6 +45,7 @@ impl Kind {
         match self {
             Self::Data => b"data",
             Self::Manifest => b"manifest",
+            Self::Notice => b"notice",
             Self::LogStart => b"log start",
             Self::Segment => b"segment",
             Self::Spool => b"spool",

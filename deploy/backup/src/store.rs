@@ -4,6 +4,7 @@ use std::{
     error::Error,
     fs::{self, File},
     io::{self, Write as _},
+    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
 };
 
@@ -15,13 +16,15 @@ pub trait Store: Send + Sync {
     /// The content of a file; `None`: there is no such file.
     fn read<'s>(&'s self, name: &'s str) -> BoxFuture<'s, Result<Option<Vec<u8>>, StoreError>>;
 
-    /// Whether there is such a file with this content. A store that keeps its files undamaged may compare the size only,
-    /// because a name stands for one content.
+    /// Whether there is such a file with this content. It reads the file: a store's own checksum would also match a
+    /// content that somebody has put in its place.
     fn has<'s>(
         &'s self,
         name: &'s str,
         content: &'s [u8],
-    ) -> BoxFuture<'s, Result<bool, StoreError>>;
+    ) -> BoxFuture<'s, Result<bool, StoreError>> {
+        async move { Ok(self.read(name).await?.is_some_and(|found| found == content)) }.boxed()
+    }
 
     /// Writes a file, or replaces it as a whole. Durable on return.
     fn write<'s>(
@@ -46,6 +49,50 @@ pub trait Store: Send + Sync {
         }
         .boxed()
     }
+
+    /// As [`Store::list`], with the times of the files, and with those that were not written to their end. By default, all
+    /// have the same time.
+    fn list_dated<'s>(
+        &'s self,
+        folder: &'s str,
+    ) -> BoxFuture<'s, Result<Vec<DatedFile>, StoreError>> {
+        let undated = |name| DatedFile {
+            name,
+            written_at_ms: 0,
+        };
+        async move { Ok(self.list(folder).await?.into_iter().map(undated).collect()) }.boxed()
+    }
+
+    /// Deletes those of a folder's files that exist. Durable on return; after an error, any of them may be left. By default,
+    /// the store refuses.
+    fn delete<'s>(
+        &'s self,
+        folder: &'s str,
+        _names: &'s [String],
+    ) -> BoxFuture<'s, Result<(), StoreError>> {
+        async move {
+            Err(StoreError::new(
+                "delete",
+                folder,
+                "this store only adds files",
+            ))
+        }
+        .boxed()
+    }
+
+    /// Whether the store would keep this file as an older version if it were deleted.
+    fn has_versions<'s>(&'s self, _name: &'s str) -> BoxFuture<'s, Result<bool, StoreError>> {
+        async { Ok(false) }.boxed()
+    }
+}
+
+/// A file in a list.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct DatedFile {
+    /// Its name, without the folder.
+    pub name: String,
+    /// When it was written, by the store's clock, Unix milliseconds.
+    pub written_at_ms: i64,
 }
 
 /// A file cannot be read or written.
@@ -58,7 +105,7 @@ pub struct StoreError {
 }
 
 impl StoreError {
-    /// `action`: `read`, `write` or `list`. `name`: of the file or folder, as a person finds it.
+    /// `action`: such as `read`, `write` or `list`. `name`: of the file or folder, as a person finds it.
     pub fn new(
         action: &'static str,
         name: impl Into<String>,
@@ -81,6 +128,14 @@ pub struct Directory {
 /// Ends the names of files that are not complete.
 const DRAFT: &str = ".new";
 
+/// The name of the file that a draft was to become; `None`: it is no draft.
+pub(crate) fn draft_of(name: &str) -> Option<&str> {
+    let name = name.strip_suffix(DRAFT)?;
+    let numbered = name.rsplit_once('.');
+    let numbered = numbered.filter(|(_, number)| number.parse::<u32>().is_ok());
+    Some(numbered.map_or(name, |(name, _)| name))
+}
+
 impl Directory {
     /// The directory at `root`. It is created when the first file is written.
     #[must_use]
@@ -99,14 +154,45 @@ impl Directory {
         let path = self.root.join(name);
         let folder = path.parent().unwrap_or(&self.root);
         fs::create_dir_all(folder)?;
-        let draft = self.root.join(format!("{name}{DRAFT}"));
-        let mut file = File::create(&draft)?;
-        file.write_all(content)?;
-        file.sync_all()?;
-        fs::rename(&draft, &path)?;
+        let (draft, mut file) = self.new_draft(name)?;
+        let written = file.write_all(content).and_then(|()| file.sync_all());
+        if let Err(error) = written.and_then(|()| fs::rename(&draft, &path)) {
+            // Repeated attempts must not fill the disk.
+            let _best_effort = fs::remove_file(&draft);
+            return Err(error);
+        }
         // The file's name, and that of its folder.
         File::open(folder)?.sync_all()?;
         File::open(&self.root)?.sync_all()
+    }
+
+    /// A file that no other writer of this name uses, also in another process.
+    fn new_draft(&self, name: &str) -> io::Result<(PathBuf, File)> {
+        let mut number = 0_u32;
+        loop {
+            let draft = self.root.join(format!("{name}.{number}{DRAFT}"));
+            match File::create_new(&draft) {
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => number += 1,
+                created => return Ok((draft, created?)),
+            }
+        }
+    }
+
+    fn dated_files(&self, folder: &str) -> io::Result<Vec<DatedFile>> {
+        let mut files = Vec::new();
+        for entry in fs::read_dir(self.root.join(folder))? {
+            let entry = entry?;
+            // A draft may have been renamed meanwhile.
+            if let Some(file) = existing(entry.metadata())? {
+                files.push(DatedFile {
+                    name: entry.file_name().to_string_lossy().into_owned(),
+                    written_at_ms: file.mtime().saturating_mul(1000)
+                        + file.mtime_nsec() / 1_000_000,
+                });
+            }
+        }
+        files.sort();
+        Ok(files)
     }
 
     fn names(&self, folder: &str) -> io::Result<Vec<String>> {
@@ -137,14 +223,6 @@ impl Store for Directory {
             .boxed()
     }
 
-    fn has<'s>(
-        &'s self,
-        name: &'s str,
-        content: &'s [u8],
-    ) -> BoxFuture<'s, Result<bool, StoreError>> {
-        async move { Ok(self.read(name).await?.is_some_and(|found| found == content)) }.boxed()
-    }
-
     fn write<'s>(
         &'s self,
         name: &'s str,
@@ -161,6 +239,35 @@ impl Store for Directory {
         async move {
             let names = existing(self.names(folder)).map_err(self.failed("list", folder))?;
             Ok(names.unwrap_or_default())
+        }
+        .boxed()
+    }
+
+    fn list_dated<'s>(
+        &'s self,
+        folder: &'s str,
+    ) -> BoxFuture<'s, Result<Vec<DatedFile>, StoreError>> {
+        async move {
+            let files = existing(self.dated_files(folder)).map_err(self.failed("list", folder))?;
+            Ok(files.unwrap_or_default())
+        }
+        .boxed()
+    }
+
+    fn delete<'s>(
+        &'s self,
+        folder: &'s str,
+        names: &'s [String],
+    ) -> BoxFuture<'s, Result<(), StoreError>> {
+        async move {
+            for name in names {
+                let name = format!("{folder}/{name}");
+                let removed = existing(fs::remove_file(self.root.join(&name)));
+                removed.map_err(self.failed("delete", &name))?;
+            }
+            let synced = File::open(self.root.join(folder)).and_then(|it| it.sync_all());
+            existing(synced).map_err(self.failed("delete", folder))?;
+            Ok(())
         }
         .boxed()
     }

@@ -2,6 +2,7 @@
 
 mod create;
 mod extract;
+mod prune;
 
 use std::path::PathBuf;
 
@@ -38,6 +39,8 @@ pub(crate) enum BackupCommand {
         #[arg(long, value_name = "NAME")]
         backup: Option<String>,
     },
+    /// Delete the backups and logs that are not needed to restore the last days; needs no cluster
+    Prune(prune::PruneArgs),
     /// Make a backup from the data of stopped nodes, after a majority of them was lost
     Extract {
         #[command(flatten)]
@@ -62,6 +65,7 @@ pub(crate) async fn run(
         BackupCommand::Verify { archive, backup } => {
             verify(&archive.open(env)?, backup.as_deref(), output).await
         }
+        BackupCommand::Prune(args) => prune::run(&args, output, env).await,
         BackupCommand::Extract { archive, data } => {
             extract::run(&archive.open(env)?, &data, output, env).await
         }

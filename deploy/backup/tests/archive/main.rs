@@ -1,6 +1,8 @@
 //! Archives that are whole, damaged, cut short, mixed up, or read with another key.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod pruning;
+
 use std::{
     collections::BTreeMap,
     fs,
@@ -8,7 +10,7 @@ use std::{
 };
 
 use futures_executor::block_on;
-use quorate_backup::{Archive, Backup, BackupError, Directory, Manifest, ShardCopy};
+use quorate_backup::{Archive, Backup, BackupError, Directory, Manifest, ShardCopy, Store as _};
 use quorate_core::{Overlay, keys, ledger};
 use quorate_proto::{
     backup::{ClusterSettings, StoredRow},
@@ -237,6 +239,43 @@ fn another_key_opens_nothing() {
     }
     let listed = block_on(other.list()).unwrap();
     assert!(listed.len() == 1 && listed[0].backup.is_err());
+}
+
+#[test]
+fn foreign_files_are_no_backups_and_hide_no_wrong_key() {
+    let dir = TempDir::new().unwrap();
+    let own = archive(dir.path());
+    let (backup, _) = back_up(&own, &cluster(10), 1_000);
+    for name in ["Thumbs.db", "backups", &format!("{} (1)", backup.name)] {
+        fs::write(dir.path().join("backups").join(name), b"").unwrap();
+    }
+    assert_eq!(block_on(own.list()).unwrap().len(), 1);
+    assert_eq!(block_on(own.backup(None)).unwrap(), backup);
+    assert_eq!(block_on(own.backup_at(2_000)).unwrap(), backup);
+    let (damaged, _) = back_up(&own, &cluster(10), 2_000);
+    fs::write(dir.path().join("backups").join(damaged.name), b"").unwrap();
+    let other = Archive::new(Directory::new(dir.path()), &[8; 32]);
+    let error = block_on(other.check()).unwrap_err();
+    assert!(matches!(error, BackupError::WrongKey { .. }), "{error}");
+}
+
+#[test]
+fn writers_of_one_name_leave_a_whole_file() {
+    let dir = TempDir::new().unwrap();
+    let store = &Directory::new(dir.path());
+    let content = |writer: u8| vec![writer; usize::from(writer) << 16];
+    std::thread::scope(|scope| {
+        for writer in 1..=4 {
+            scope.spawn(move || {
+                for _ in 0..10 {
+                    block_on(store.write("log/1", &content(writer))).unwrap();
+                    let found = block_on(store.read("log/1")).unwrap().unwrap();
+                    assert!(found == content(found[0]), "the file is mixed or cut");
+                }
+            });
+        }
+    });
+    assert_eq!(files(dir.path(), "log").len(), 1);
 }
 
 #[test]

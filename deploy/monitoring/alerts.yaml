@@ -285,6 +285,45 @@ groups:
           summary: 'The gateway {{ $labels.instance }} does not reach node {{ $labels.node }}.'
           runbook: docs/operating/runbooks.md#quorategatewaylostnode
 
+  - name: quorate-archive
+    rules:
+      - alert: QuorateArchiverDown
+        expr: up{job="quorate-archiver"} == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Prometheus does not reach the archiver {{ $labels.instance }}.'
+          runbook: docs/operating/runbooks.md#quoratearchiverdown
+
+      # Normally it is below 10 s. The limit leaves room for an election or a short outage of the store.
+      - alert: QuorateArchiveLagging
+        expr: quorate_archive_lag_seconds > 60
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The archive is {{ $value | humanizeDuration }} behind: a disaster would lose those sales.'
+          runbook: docs/operating/runbooks.md#quoratearchivelagging
+
+      - alert: QuorateArchiveGap
+        expr: increase(quorate_archive_gaps_total[1h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The archived log has a gap: no instant between it and the next base backup can be restored.'
+          runbook: docs/operating/runbooks.md#quoratearchivegap
+
+      # For a base every 24 hours that takes up to 12. Change the limit with `base_every_hours`.
+      - alert: QuorateArchiveBaseTooOld
+        expr: quorate_archive_base_age_seconds > 36 * 3600
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The newest base backup is {{ $value | humanizeDuration }} old.'
+          runbook: docs/operating/runbooks.md#quoratearchivebasetooold
+
   - name: quorate-upkeep
     rules:
       # For daily backups. Lower the limit if you make them more often.

@@ -31,3 +31,10 @@ scrape_configs:
       - targets: [gateway-1.example:7490, gateway-2.example:7490, public-1.example:7491]
         labels:
           cluster: national
+
+  # Remove this job if the cluster has no archiver.
+  - job_name: quorate-archiver
+    static_configs:
+      - targets: [archiver-1.example:7492]
+        labels:
+          cluster: national

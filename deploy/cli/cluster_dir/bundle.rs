@@ -15,7 +15,10 @@ use super::{
     files::{self, Tree},
 };
 use crate::{
-    config::{self, cluster::ClusterFile, gateway::GatewayFile, keys, node::NodeFile},
+    config::{
+        self, archiver::ArchiverFile, cluster::ClusterFile, gateway::GatewayFile, keys,
+        node::NodeFile,
+    },
     exit::Failure,
 };
 
@@ -23,6 +26,9 @@ pub(crate) const LABEL_FILE: &str = "bundle.toml";
 pub(crate) const NODE_FILE: &str = "node.toml";
 pub(crate) const GATEWAY_FILE: &str = "gateway.toml";
 pub(crate) const PUBLIC_GATEWAY_FILE: &str = "public-gateway.toml";
+pub(crate) const ARCHIVER_FILE: &str = "archiver.toml";
+/// The credentials of the object store. The operator writes it, and the unit reads it.
+pub(crate) const ARCHIVER_VARIABLES_FILE: &str = "archiver.env";
 
 /// A bundle has some kilobytes, and perhaps a file of landmarks.
 const ARCHIVE_BYTES_MAX: u64 = 64 << 20;
@@ -85,6 +91,7 @@ impl Bundle {
         parse::<NodeFile>(&files, origin, NODE_FILE)?;
         parse::<GatewayFile>(&files, origin, GATEWAY_FILE)?;
         parse::<GatewayFile>(&files, origin, PUBLIC_GATEWAY_FILE)?;
+        parse::<ArchiverFile>(&files, origin, ARCHIVER_FILE)?;
         Ok(Self { label, files })
     }
 }

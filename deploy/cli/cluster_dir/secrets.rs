@@ -13,6 +13,9 @@ use crate::{config::keys, exit::Failure};
 /// The directory of the originals.
 pub(crate) const SECRETS: &str = "secrets";
 
+/// The key of the backups, among the originals and in the bundle of the archiver.
+pub(crate) const BACKUP_KEY_FILE: &str = "backup.key";
+
 /// The public key of the first sealing key, beside a terminal's context.
 pub(crate) const SEALING_PUBLIC_FILE: &str = "sealing.pub";
 

@@ -2,6 +2,7 @@
 //!
 //! Everything is checked and made in memory, and then written at once. No file is overwritten.
 
+mod archiver;
 mod machines;
 mod opening;
 mod plan;
@@ -20,7 +21,7 @@ use crate::{
         self, CLUSTER_FILE, CONTEXT_FILE, ClusterDir, DirArg, MACHINES, OPERATORS, TERMINAL,
         authority::{self, AUTHORITY_DAYS, CERTIFICATE_DAYS, KEY_FILE, OLD_KEY_FILE, TRUST_FILE},
         files::{self, Tree},
-        secrets::{SECRETS, Secrets},
+        secrets::{self, SECRETS, Secrets},
         shell_word,
     },
     config::{self, context::ContextFile, inventory::InventoryFile, keys},
@@ -101,12 +102,23 @@ fn new_cluster(
     tree.add(CLUSTER_FILE, &plan.cluster_text);
 
     let mut issuer = Issuer::new(&ca, authority::valid_for(CERTIFICATE_DAYS, env));
+    let context = opening.context(plan, inventory.purpose);
+    let mut backup_key = old.map(archiver::key_in).transpose()?.flatten();
     for machine in &plan.machines {
-        let bundle = machine.bundle(&plan.cluster_text, &secrets, &mut issuer, env)?;
+        let mut bundle = machine.bundle(&plan.cluster_text, &secrets, &mut issuer, env)?;
+        if let Some(file) = &machine.archiver {
+            let key = backup_key.get_or_insert_with(|| secrets::random_key(env));
+            bundle.add_tree(
+                Path::new(""),
+                archiver::bundle(file, &context, key, &mut issuer)?,
+            );
+        }
         tree.add_tree(&Path::new(MACHINES).join(&machine.name), bundle);
     }
+    if let Some(key) = &backup_key {
+        tree.add_tree(Path::new(SECRETS), archiver::key_file(key));
+    }
 
-    let context = opening.context(plan, inventory.purpose);
     let home = Path::new(OPERATORS).join(&inventory.operator);
     let mut operator = Tree::default();
     issuer.issue(&Role::operator(&inventory.operator), &mut operator)?;
@@ -148,7 +160,15 @@ fn add(plan: &Plan, dir: &ClusterDir, env: &Env) -> Result<(), Failure> {
     let (ca, secrets) = (dir.authority(KEY_FILE)?, Secrets::read(dir)?);
     for machine in &plan.machines {
         let mut issuer = Issuer::new(&ca, authority::valid_for(CERTIFICATE_DAYS, env));
-        let bundle = machine.bundle(&plan.cluster_text, &secrets, &mut issuer, env)?;
+        let mut bundle = machine.bundle(&plan.cluster_text, &secrets, &mut issuer, env)?;
+        if let Some(file) = &machine.archiver {
+            let context = config::load::<ContextFile>(&dir.path(CONTEXT_FILE))?.value;
+            let key = archiver::provide_key(dir, env)?;
+            bundle.add_tree(
+                Path::new(""),
+                archiver::bundle(file, &context, &key, &mut issuer)?,
+            );
+        }
         issuer.issued.iter().try_for_each(|it| dir.record(it))?;
         bundle.create(&dir.path(MACHINES).join(&machine.name))?;
     }
@@ -202,6 +222,10 @@ fn print(args: &InitArgs, plan: &Plan, output: Output) -> Result<(), Failure> {
         for warning in &plan.warnings {
             lines.push(format!("{} {warning}", painter.paint(Style::Warning, "warning:")));
         }
+        lines.extend(plan.machines.iter().filter_map(|machine| {
+            let bundle = root.join(MACHINES).join(&machine.name);
+            archiver::reminder(&bundle, &machine.archiver.as_ref()?.value)
+        }));
         lines.push("Keep this directory secret, and a copy of it offline: without the pepper in it, no purchase can be found.\n\nNext:".to_owned());
         for (command, purpose) in &steps {
             lines.push(format!("  {}\n  {command}", painter.paint(Style::Faint, &format!("# {purpose}"))));

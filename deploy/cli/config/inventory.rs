@@ -1,6 +1,6 @@
 //! `inventory.toml`: the machines of a new cluster, from which `quorate init` writes all other files.
 
-use std::{net::IpAddr, path::PathBuf};
+use std::{net::IpAddr, num::NonZeroU16, path::PathBuf};
 
 use serde::{Deserialize, de::DeserializeOwned};
 use toml::{Table, Value};
@@ -39,6 +39,8 @@ pub(crate) struct InventoryFile {
     pub(crate) first_site: Option<FirstSiteEntry>,
     /// The machines: at least three with a node, and one with a gateway.
     pub(crate) machine: Vec<MachineEntry>,
+    /// The continuous archive. One machine needs the role `archiver`.
+    pub(crate) archive: Option<ArchiveEntry>,
     /// More keys for the files that are written.
     pub(crate) settings: Option<SettingsEntry>,
 }
@@ -58,6 +60,17 @@ pub(crate) struct FirstSiteEntry {
     /// The name of its terminal.
     #[serde(default = "till_1")]
     pub(crate) terminal: String,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ArchiveEntry {
+    /// `s3://BUCKET/PREFIX`, or a directory of the archiver's machine, such as a mount at `/var/lib/quorate-archive`.
+    pub(crate) place: String,
+    /// The interval between two base backups. Default: that of `archiver.toml`.
+    pub(crate) base_every_hours: Option<NonZeroU16>,
+    /// For how many days every instant can be restored; what is older is deleted. Default: nothing is deleted.
+    pub(crate) keep_days: Option<NonZeroU16>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -93,6 +106,8 @@ pub(crate) enum MachineRole {
     Gateway,
     /// A gateway for the public
     Public,
+    /// The archiver; only this machine gets the key of the backups
+    Archiver,
 }
 
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
@@ -110,6 +125,8 @@ pub(crate) struct PortsEntry {
     pub(crate) public: Option<u16>,
     /// For the public gateway's metrics and probes. Default: [`PUBLIC_METRICS_PORT`].
     pub(crate) public_metrics: Option<u16>,
+    /// For the archiver's metrics and probes. Default: [`ARCHIVER_METRICS_PORT`].
+    pub(crate) archiver_metrics: Option<u16>,
 }
 
 pub(crate) const NODE_PORT: u16 = 7501;
@@ -118,6 +135,7 @@ pub(crate) const GATEWAY_PORT: u16 = 7400;
 pub(crate) const GATEWAY_METRICS_PORT: u16 = 7490;
 pub(crate) const PUBLIC_PORT: u16 = 7480;
 pub(crate) const PUBLIC_METRICS_PORT: u16 = 7491;
+pub(crate) const ARCHIVER_METRICS_PORT: u16 = 7492;
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]

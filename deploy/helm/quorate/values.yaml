@@ -81,6 +81,21 @@ publicGateway:
   tolerations: []
   priorityClassName: ""
 
+# Writes the continuous archive. The inventory's [archive] must name a bucket.
+archiver:
+  enabled: false
+  name: quorate-archiver
+  # The name of a Secret with the variables of the object store, such as AWS_ACCESS_KEY_ID.
+  credentialsSecret: quorate-archive-credentials
+  resources:
+    requests: { cpu: 250m, memory: 1Gi }
+    limits: { memory: 1Gi }
+  env: {}
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+
 # Objects for the Prometheus Operator.
 monitoring:
   podMonitor: false

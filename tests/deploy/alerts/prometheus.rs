@@ -39,7 +39,7 @@ impl Prometheus {
             cluster.gateway_metrics_addresses(),
         ];
         let shipped = |name| files::read(&format!("deploy/monitoring/{name}")).map(faster);
-        let config = with_targets(&shipped("prometheus.yaml")?, targets)?;
+        let config = with_targets(&shipped("prometheus.yaml")?, targets);
         fs::write(directory.join("prometheus.yaml"), config)?;
         fs::write(directory.join("alerts.yaml"), shipped("alerts.yaml")?)?;
         let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string();
@@ -138,19 +138,19 @@ fn shorten_first(text: &str) -> Option<String> {
     Some(format!("{ms}ms{rest}"))
 }
 
-/// Replaces the targets of the two jobs.
-fn with_targets(config: &str, targets: [&[String]; 2]) -> anyhow::Result<String> {
+/// Replaces the targets of the first two jobs. The others get none: these clusters have no archiver.
+fn with_targets(config: &str, targets: [&[String]; 2]) -> String {
     const KEY: &str = "- targets: ";
     let mut targets = targets.into_iter();
     let mut text = String::new();
     for line in config.lines() {
         text += &match line.split_once(KEY) {
             Some((indent, _)) => {
-                let addresses = targets.next().context("there are more than two jobs")?;
+                let addresses = targets.next().unwrap_or_default();
                 format!("{indent}{KEY}{addresses:?}\n")
             }
             None => format!("{line}\n"),
         };
     }
-    Ok(text)
+    text
 }

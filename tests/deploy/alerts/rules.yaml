@@ -430,6 +430,62 @@ tests:
         exp_samples:
           - {labels: '{instance="a", node="1"}', value: 1}
 
+  - name: an archiver that stays down fires, and one that restarts does not
+    interval: 1m
+    input_series:
+      - {series: 'up{cluster="a", job="quorate-archiver"}', values: 0x5}
+      - {series: 'up{cluster="b", job="quorate-archiver"}', values: 0 1x4}
+    promql_expr_test:
+      - expr: ALERTS{alertname="QuorateArchiverDown", alertstate="firing"}
+        eval_time: 1m
+        exp_samples: []
+      - expr: count by (cluster) (ALERTS{alertname="QuorateArchiverDown", alertstate="firing"})
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{cluster="a"}', value: 1}
+
+  - name: an archive that stays behind fires, and one that catches up does not
+    interval: 1m
+    input_series:
+      - {series: 'quorate_archive_lag_seconds{cluster="a"}', values: 70+60x5}
+      - {series: 'quorate_archive_lag_seconds{cluster="b"}', values: 70 130 4x3}
+    promql_expr_test:
+      - expr: ALERTS{alertname="QuorateArchiveLagging", alertstate="firing"}
+        eval_time: 1m
+        exp_samples: []
+      - expr: count by (cluster) (ALERTS{alertname="QuorateArchiveLagging", alertstate="firing"})
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{cluster="a"}', value: 1}
+
+  - name: a new gap fires, and an old one does not
+    interval: 1m
+    input_series:
+      - {series: 'quorate_archive_gaps_total{cluster="a"}', values: 0 0 0 1x3}
+      - {series: 'quorate_archive_gaps_total{cluster="b"}', values: 1x6}
+    promql_expr_test:
+      - expr: ALERTS{alertname="QuorateArchiveGap", alertstate="firing"}
+        eval_time: 2m
+        exp_samples: []
+      - expr: count by (cluster) (ALERTS{alertname="QuorateArchiveGap", alertstate="firing"})
+        eval_time: 3m
+        exp_samples:
+          - {labels: '{cluster="a"}', value: 1}
+
+  - name: a base of two days fires, and one that is just being replaced does not
+    interval: 1m
+    input_series:
+      - {series: 'quorate_archive_base_age_seconds{cluster="a"}', values: 172800x30}
+      - {series: 'quorate_archive_base_age_seconds{cluster="b"}', values: 108000x30}
+    promql_expr_test:
+      - expr: ALERTS{alertname="QuorateArchiveBaseTooOld", alertstate="firing"}
+        eval_time: 29m
+        exp_samples: []
+      - expr: count by (cluster) (ALERTS{alertname="QuorateArchiveBaseTooOld", alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{cluster="a"}', value: 1}
+
   - name: the newest backup that any gateway knows counts
     interval: 1m
     input_series:

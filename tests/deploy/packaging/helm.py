@@ -59,6 +59,9 @@ def check_monitoring(scratch):
     options = ["--set", "monitoring.podMonitor=true,monitoring.prometheusRule=true,monitoring.labels.team=a"]
     manifests = render(*options, "--show-only", "templates/monitoring.yaml")
     assert sorted(re.findall(r"targetLabel: job, replacement: ([\w-]+)", manifests)) == ["quorate-gateway", "quorate-node"]
+    archiving = render(*options, "--set", "archiver.enabled=true")
+    for part in ["replacement: quorate-archiver", "/etc/quorate/archiver.toml", '"quorate-archive-credentials"']:
+        assert part in archiving, part
     rendered = scratch / "rules.yaml"
     rendered.write_text(manifests.split("kind: PrometheusRule")[1].split("\nspec:")[1].removesuffix("---"))
     found = [

@@ -104,8 +104,9 @@ def check_files(machine, prefix):
     complete = "source /usr/share/bash-completion/bash_completion; _completion_loader quorate || true; complete -p quorate"
     machine.run(f"set +e; {complete}")
     assert machine.run("""zsh -c 'autoload compinit; compinit -D; echo $_comps[quorate]'""") == "_quorate"
-    assert machine.run(f"systemd-analyze verify {UNITS.replace(' ', '.service ')}.service 2>&1") == ""
-    assert machine.run(f"systemctl is-enabled {UNITS}", code=1).split() == ["disabled"] * 3
+    units = f"{UNITS} quorate-archiver"
+    assert machine.run(f"systemd-analyze verify {units.replace(' ', '.service ')}.service 2>&1") == ""
+    assert machine.run(f"systemctl is-enabled {units}", code=1).split() == ["disabled"] * 4
 
 
 def check_demo(machine, quorate):

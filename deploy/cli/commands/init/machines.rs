@@ -11,6 +11,7 @@ use quorate_link::{
 use quorate_proto::ids::NodeId;
 use serde_json::{Value, json};
 
+use super::archiver;
 use crate::{
     cluster_dir::{
         CLUSTER_FILE,
@@ -22,11 +23,13 @@ use crate::{
     config::{
         Loaded,
         address::{self, bind_address},
+        archiver::ArchiverFile,
         cluster::NodeEntry,
         gateway::GatewayFile,
         inventory::{
-            Derived, GATEWAY_METRICS_PORT, GATEWAY_PORT, InventoryFile, MachineEntry, MachineRole,
-            NODE_METRICS_PORT, NODE_PORT, PUBLIC_METRICS_PORT, PUBLIC_PORT,
+            ARCHIVER_METRICS_PORT, Derived, GATEWAY_METRICS_PORT, GATEWAY_PORT, InventoryFile,
+            MachineEntry, MachineRole, NODE_METRICS_PORT, NODE_PORT, PUBLIC_METRICS_PORT,
+            PUBLIC_PORT,
         },
         node::NodeFile,
     },
@@ -49,6 +52,7 @@ pub(super) struct Machine {
     pub(super) node: Option<Derived<NodeFile>>,
     pub(super) gateway: Option<Derived<GatewayFile>>,
     pub(super) public: Option<Derived<GatewayFile>>,
+    pub(super) archiver: Option<Derived<ArchiverFile>>,
 }
 
 /// Issues certificates, and keeps them for the record.
@@ -77,7 +81,7 @@ impl<'a> Entry<'a> {
         let fault = if !is_peer_name(&entry.name) || entry.name.starts_with('-') {
             "`name` has 1 to 64 ASCII letters, digits and '-', and does not begin with '-'"
         } else if keys.roles.is_empty() {
-            "`roles` is empty; name node, gateway or public"
+            "`roles` is empty; name node, gateway, public or archiver"
         } else if entry.has(MachineRole::Node) && zone.is_empty() {
             "a node needs a `zone`, such as the name of its data centre"
         } else if zone.len() > NODE_TEXT_BYTES_MAX {
@@ -175,6 +179,12 @@ impl<'a> Entry<'a> {
             });
             inventory.derive(&base, |settings| &settings.public_gateway)
         });
+        let archiver = self.has(MachineRole::Archiver).then(|| {
+            archiver::configure(
+                inventory,
+                listen(ports.archiver_metrics, ARCHIVER_METRICS_PORT),
+            )
+        });
         Ok(Machine {
             name: self.name.clone(),
             host: self.host.clone(),
@@ -182,6 +192,7 @@ impl<'a> Entry<'a> {
             node: node.transpose()?,
             gateway: gateway.transpose()?,
             public: public.transpose()?,
+            archiver: archiver.transpose()?.flatten(),
         })
     }
 
@@ -202,6 +213,7 @@ impl Machine {
             self.node.as_ref().map(|_| "node"),
             self.gateway.as_ref().map(|_| "gateway"),
             self.public.as_ref().map(|_| "public"),
+            self.archiver.as_ref().map(|_| "archiver"),
         ];
         roles.into_iter().flatten().collect()
     }
@@ -211,6 +223,7 @@ impl Machine {
         let node = self.node.as_ref().map(|it| &it.value);
         let gateway = self.gateway.as_ref().map(|it| &it.value);
         let public = self.public.as_ref().map(|it| &it.value);
+        let archiver = self.archiver.as_ref().map(|it| &it.value);
         let listeners = [
             ("node", node.map(|it| it.listen)),
             ("node_metrics", node.and_then(|it| it.metrics_listen)),
@@ -225,6 +238,10 @@ impl Machine {
                 public.and_then(|it| Some(it.public.as_ref()?.listen)),
             ),
             ("public_metrics", public.and_then(|it| it.metrics_listen)),
+            (
+                "archiver_metrics",
+                archiver.and_then(|it| it.metrics_listen),
+            ),
         ];
         let listeners = listeners.into_iter();
         listeners
@@ -232,7 +249,7 @@ impl Machine {
             .collect()
     }
 
-    /// The files that this machine needs, and no others.
+    /// The files that this machine needs, and no others; without those of an archiver.
     pub(super) fn bundle(
         &self,
         cluster_text: &str,

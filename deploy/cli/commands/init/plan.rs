@@ -15,7 +15,10 @@ use quorate_link::{
 use quorate_node::ClusterConfig;
 use serde_json::json;
 
-use super::machines::{Entry, Machine};
+use super::{
+    archiver,
+    machines::{Entry, Machine},
+};
 use crate::{
     cluster_dir::{CLUSTER_FILE, ClusterDir, MACHINES, bundle::NODE_FILE},
     config::{
@@ -185,6 +188,7 @@ fn entries(inventory: &Inventory) -> Result<Vec<Entry<'_>>, Failure> {
     {
         return invalid(format!("`gateway_addresses`: {bad:?} is not HOST:PORT"));
     }
+    archiver::check(file).map_err(|fault| inventory.invalid(fault))?;
     let mut entries: Vec<Entry<'_>> = Vec::new();
     for (number, keys) in (1..).zip(&file.machine) {
         let place = format!("machine {number} ({})", keys.address.escape_debug());
@@ -356,7 +360,17 @@ fn warnings(machines: &[Machine]) -> Vec<String> {
                 "{} serves the public and has the keys of a node or a gateway: keep it off the internet, or use another machine",
                 machine.name
             ));
+        } else if machine.archiver.is_some() {
+            warnings.push(format!(
+                "{} serves the public and has the key of the backups: use another machine for the archiver",
+                machine.name
+            ));
         }
     }
+    warnings.extend(
+        machines.iter().filter_map(|machine| {
+            archiver::warning(&machine.name, &machine.archiver.as_ref()?.value)
+        }),
+    );
     warnings
 }

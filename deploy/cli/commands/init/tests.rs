@@ -6,7 +6,7 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::{
-    config::{gateway::GatewayFile, node::NodeFile},
+    config::{archiver::ArchiverFile, gateway::GatewayFile, node::NodeFile},
     ui::output::Format,
 };
 
@@ -248,4 +248,80 @@ fn a_cluster_for_a_restore_needs_another_id() {
     init(place.path(), "old", false, None).unwrap();
     let refused = init(place.path(), "new", false, Some("old"));
     assert!(refused.unwrap_err().contains("another cluster_id"));
+}
+
+/// Changes that give the sample its archive.
+const ARCHIVE: [(&str, &str); 2] = [
+    ("# [archive]\n# place", "[archive]\nplace"),
+    (
+        "# keep_days = 35\n# [[machine]]\n# address = \"archiver-1.example.org\"\n# ",
+        "keep_days = 35\n[[machine]]\naddress = \"archiver-1.example.org\"\n",
+    ),
+];
+
+#[test]
+fn the_archiver_gets_its_own_certificate_and_a_key_that_a_restore_inherits() {
+    for is_added in [false, true] {
+        let place = place(&[]);
+        let place = place.path();
+        if is_added {
+            init(place, "old", false, None).unwrap();
+        }
+        write_inventory(place, &ARCHIVE);
+        init(place, "old", is_added, None).unwrap();
+        let bundle = place.join("old/machines/archiver-1");
+        assert_eq!(
+            names(&bundle),
+            "archiver.toml backup.key bundle.toml ca.pem context.toml operator.key operator.pem"
+        );
+        let file = config::load::<ArchiverFile>(&bundle.join("archiver.toml")).unwrap();
+        assert_eq!(file.value.keep_days.map(u16::from), Some(35));
+        assert_eq!(file.value.metrics_listen.unwrap().port(), 7492);
+        let context = config::load::<ContextFile>(&file.resolve(&file.value.context)).unwrap();
+        assert_eq!(context.value.gateways.len(), 2);
+        let certificate = authority::read(&bundle.join("operator.pem")).unwrap();
+        let role = certificate.role("national").unwrap();
+        assert_eq!(role.to_string(), "operator/archiver/cluster");
+        assert!(
+            place
+                .join("old")
+                .join(authority::record_path(&certificate))
+                .exists()
+        );
+
+        write_inventory(
+            place,
+            &[ARCHIVE[0], ARCHIVE[1], ("\"national\"", "\"next\"")],
+        );
+        init(place, "new", false, Some("old")).unwrap();
+        let key = keys::read_key(&file.resolve(&file.value.key)).unwrap();
+        for copy in ["old/secrets", "new/secrets", "new/machines/archiver-1"] {
+            let copy = keys::read_key(&place.join(copy).join("backup.key")).unwrap();
+            assert!(copy == key);
+        }
+    }
+}
+
+#[test]
+fn a_bad_archive_is_explained() {
+    let section = "[archive]\nplace = \"s3://quorate-archive/national\"\nkeep_days = 35";
+    for (old, new, words) in [
+        (section, "", "needs an [archive]"),
+        ("[\"archiver\"]", "[\"public\"]", "and there are 0"),
+        ("[\"public\"]", "[\"archiver\"]", "and there are 2"),
+        ("s3://quorate-archive", "s3://", "names no bucket"),
+        ("s3://quorate-archive", "backups", "an absolute path"),
+        ("keep_days = 35", "keep_days = 0", "inventory.toml:"),
+        (
+            "# operator = \"first",
+            "operator = \"archiver",
+            "name of the archiver",
+        ),
+    ] {
+        let place = place(&[ARCHIVE[0], ARCHIVE[1], (old, new)]);
+        let error = init(place.path(), "new", false, None).unwrap_err();
+        assert!(error.contains(words), "{new}: {error}");
+    }
+    let elsewhere = plan(&[ARCHIVE[0], ARCHIVE[1], ("s3://quorate-archive", "/srv")]);
+    assert!(elsewhere.warnings[0].contains("ReadWritePaths"));
 }

@@ -1,6 +1,7 @@
 //! Starts and reloads the systemd units of a bundle.
 //!
-//! Invariant: nothing is restarted, and a unit that an operator has stopped stays so. Only an operator knows when a node may stop.
+//! Invariant: no node or gateway is restarted, and a unit that an operator has stopped stays so. Only an operator knows when a
+//! node may stop.
 
 use std::{fmt, process::Command};
 
@@ -8,17 +9,37 @@ use serde::Serialize;
 
 use crate::{
     cluster_dir::{
-        CLUSTER_FILE,
-        bundle::{Bundle, GATEWAY_FILE, NODE_FILE, PUBLIC_GATEWAY_FILE},
+        CLUSTER_FILE, CONTEXT_FILE,
+        authority::TRUST_COPY,
+        bundle::{
+            ARCHIVER_FILE, ARCHIVER_VARIABLES_FILE, Bundle, GATEWAY_FILE, NODE_FILE,
+            PUBLIC_GATEWAY_FILE,
+        },
+        secrets::BACKUP_KEY_FILE,
     },
     exit::Failure,
 };
 
+/// It cannot reload. No sale waits for it, and it continues where it has stopped, so it is restarted.
+const ARCHIVER_UNIT: &str = "quorate-archiver";
+
 /// Each unit, and the files that it reads only at its start. A bundle with the first of them needs the unit.
-const UNITS: [(&str, &[&str]); 3] = [
+const UNITS: [(&str, &[&str]); 4] = [
     ("quorate-node", &[NODE_FILE, CLUSTER_FILE]),
     ("quorate-gateway", &[GATEWAY_FILE]),
     ("quorate-public-gateway", &[PUBLIC_GATEWAY_FILE]),
+    (
+        ARCHIVER_UNIT,
+        &[
+            ARCHIVER_FILE,
+            ARCHIVER_VARIABLES_FILE,
+            BACKUP_KEY_FILE,
+            CONTEXT_FILE,
+            TRUST_COPY,
+            "operator.pem",
+            "operator.key",
+        ],
+    ),
 ];
 
 /// A unit after the installation.
@@ -34,6 +55,8 @@ enum State {
     Started,
     Reloaded,
     NeedsRestart,
+    Restarted,
+    Unchanged,
     Stopped,
 }
 
@@ -46,12 +69,7 @@ pub(super) fn bring_up(bundle: &Bundle, written: &[String]) -> Result<Vec<Servic
         }
         let is_configured_anew = written.iter().any(|name| read_at_start.contains(&&**name));
         let state = if systemctl(&["is-active", unit]).is_ok() {
-            systemctl(&["reload", unit])?;
-            if is_configured_anew {
-                State::NeedsRestart
-            } else {
-                State::Reloaded
-            }
+            refresh(unit, is_configured_anew)?
         } else if systemctl(&["is-enabled", unit]).is_ok() {
             State::Stopped
         } else {
@@ -61,6 +79,17 @@ pub(super) fn bring_up(bundle: &Bundle, written: &[String]) -> Result<Vec<Servic
         services.push(Service { unit, state });
     }
     Ok(services)
+}
+
+/// Lets a running unit use the new files, as far as it can.
+fn refresh(unit: &str, is_configured_anew: bool) -> Result<State, Failure> {
+    let (verb, state) = match (unit, is_configured_anew) {
+        (ARCHIVER_UNIT, false) => return Ok(State::Unchanged),
+        (ARCHIVER_UNIT, true) => ("restart", State::Restarted),
+        (_, false) => ("reload", State::Reloaded),
+        (_, true) => ("reload", State::NeedsRestart),
+    };
+    systemctl(&[verb, unit]).map(|()| state)
 }
 
 fn systemctl(arguments: &[&str]) -> Result<(), Failure> {
@@ -85,6 +114,8 @@ impl fmt::Display for Service {
                 f,
                 "{unit} uses its new configuration after `systemctl restart {unit}`"
             ),
+            State::Restarted => write!(f, "{unit} is restarted with its new files"),
+            State::Unchanged => write!(f, "{unit} runs, and its files have not changed"),
             State::Stopped => write!(
                 f,
                 "{unit} is enabled, but does not run: see `systemctl status {unit}`"

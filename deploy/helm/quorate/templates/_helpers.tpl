@@ -54,6 +54,10 @@ containers:
       - { name: {{ quote $name }}, value: {{ quote $value }} }
       {{- end }}
     {{- end }}
+    {{- with .values.credentialsSecret }}
+    envFrom:
+      - secretRef: { name: {{ quote . }} }
+    {{- end }}
     ports:
       {{- range $name, $port := .ports }}
       - { name: {{ $name }}, containerPort: {{ $port }} }

@@ -1,7 +1,11 @@
 {{- $monitoring := dict "root" . "component" "monitoring" }}
 {{- if .Values.monitoring.podMonitor }}
 {{- /* The alerts and dashboards expect these names of jobs. */}}
-{{- range $job, $components := dict "node" (list "node") "gateway" (list "gateway" "public-gateway") }}
+{{- $jobs := dict "node" (list "node") "gateway" (list "gateway" "public-gateway") }}
+{{- if (.Values.archiver).enabled }}
+  {{- $_ := set $jobs "archiver" (list "archiver") }}
+{{- end }}
+{{- range $job, $components := $jobs }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor

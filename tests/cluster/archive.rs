@@ -50,15 +50,12 @@ impl Archiver {
 
     /// Waits until the archive has everything that was acknowledged before this call.
     pub(crate) async fn await_current(&self, cluster: &Cluster) -> anyhow::Result<()> {
-        let now = Timestamp::from_millisecond(cluster.env.unix_ms())?.to_string();
-        let dry_run = self
-            .archive
-            .arguments(&["restore", "--dry-run", "--to", &now]);
         let is_ready = || get(&self.metrics, "/ready").is_ok_and(|(status, _)| status == 200);
-        self.until(cluster, || {
-            is_ready() && cluster.cli().run(0, &dry_run).is_ok()
-        })
-        .await
+        let began_ms = cluster.env.unix_ms();
+        let dry_run = self.archive.arguments(&["restore", "--dry-run"]);
+        let until_ms = || complete_until_ms(&cluster.cli().run(0, &dry_run)?);
+        let is_current = || is_ready() && until_ms().is_ok_and(|ms| ms > began_ms);
+        self.until(cluster, is_current).await
     }
 
     fn counter(&self, name: &str) -> f64 {
@@ -82,6 +79,11 @@ impl Archiver {
         let restore = [&["restore", &context], options].concat();
         into.cli().run(0, &self.archive.arguments(&restore))
     }
+}
+
+fn complete_until_ms(restored: &Value) -> anyhow::Result<i64> {
+    let until = restored["complete_until"].as_str().context("no time")?;
+    Ok(until.parse::<Timestamp>()?.as_millisecond())
 }
 
 /// Fails unless the cluster has the sales and voids that were decided until `from_ms`, and none from after `to_ms`. Returns when
@@ -181,13 +183,9 @@ fn a_destroyed_cluster_is_restored_to_an_instant_between_two_splits_and_to_its_e
         successor.gateways[0].start(&[])?;
         successor.await_gateway(0).await?;
         let restored = archiver.restore(&successor, &[])?;
-        let until: Timestamp = restored["complete_until"]
-            .as_str()
-            .context("no time")?
-            .parse()?;
-        // The watermark is about what was acknowledged, which is a moment after it was decided.
-        let surely_ms = until.as_millisecond()
-            - i64::try_from(WorkloadOptions::new(0).call_time_limit.as_millis())?;
+        // The watermark is about what was acknowledged, which may be a call's time after it was decided.
+        let call_ms = i64::try_from(WorkloadOptions::new(0).call_time_limit.as_millis())?;
+        let surely_ms = complete_until_ms(&restored)? - call_ms;
         let missing = compare(&successor, &history, (surely_ms, i64::MAX)).await?;
         let lost_ms = missing.iter().map(|at_ms| destroyed_ms - at_ms).max();
         println!(

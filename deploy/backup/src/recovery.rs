@@ -63,7 +63,8 @@ impl Archive {
         };
         // The archiver may have stopped before somebody made the newest backup.
         let newest = choice.newest;
-        if target.to_ms.is_none() && newest.manifest.created_at_ms() > recovery.newest_ms() {
+        let is_newer = newest.manifest.created_at_ms() > recovery.newest_ms();
+        if is_newer && target.to_ms.is_none() {
             if recovery.is_contained_in(&newest) {
                 recovery = Recovery::without_log(newest);
             } else {

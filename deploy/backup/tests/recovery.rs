@@ -15,7 +15,7 @@ use quorate_core::{
 };
 use quorate_proto::{
     backup::{ClusterSettings, StoredRow},
-    command::{Batch, Command, CommandBody, Split},
+    command::{Batch, Command, CommandBody, SetClockBack, Split},
     ids::{ClusterVersion, Epoch, FoundingId, ShardId, SiteCode, SiteKey, SiteType},
     log::{EntryId, LogEntry, LogRun, LogWatermark, LoggedBatch},
     program::{Program, sample},
@@ -345,6 +345,25 @@ fn an_entry_that_is_dated_ahead_hides_no_later_one() {
     scene.now_ms -= 1_000_000;
     scene.work(2);
     assert!(scene.restored(Some(scene.now_ms)) == scene.state());
+}
+
+#[test]
+fn a_base_that_is_dated_ahead_hides_no_later_one() {
+    let mut scene = Scene::new();
+    scene.now_ms += 1_000_000;
+    scene.work(1);
+    scene.base();
+    scene.now_ms -= 1_000_000;
+    let (operator, reason) = ("operator".to_owned(), "a wrong clock".to_owned());
+    scene.commit(
+        FIRST,
+        CommandBody::SetClockBack(SetClockBack { operator, reason }),
+    );
+    scene.read();
+    scene.work(1);
+    scene.base();
+    scene.work(1);
+    assert!(scene.restored(None) == scene.state());
 }
 
 #[test]

@@ -59,7 +59,7 @@ pub(super) async fn choose(
     }
     let base = match target.at_ms {
         Some(_) => None,
-        None => first_with_log(archive, fitting).await?,
+        None => last_base(archive, fitting).await?,
     };
     if base.is_none() && target.to_ms.is_some() {
         let what = "archived log that reaches back to that instant: only `quorate archiver` writes one, and --at takes a backup alone";
@@ -83,16 +83,26 @@ async fn is_empty(archive: &Archive, backup: &Backup) -> Result<bool, BackupErro
     }
 }
 
-async fn first_with_log(
+/// The base whose log begins last, of the founding that has the newest one. A wrong clock may have dated an earlier base ahead.
+async fn last_base(
     archive: &Archive,
-    backups: Vec<Backup>,
+    newest_first: Vec<Backup>,
 ) -> Result<Option<(Backup, LogStart)>, BackupError> {
-    for backup in backups {
-        if let Some(start) = archive.log_start(&backup.name).await? {
-            return Ok(Some((backup, start)));
+    let mut last: Option<(Backup, LogStart)> = None;
+    for backup in newest_first {
+        let start = match archive.log_start(&backup.name).await {
+            Ok(Some(start)) => start,
+            Err(error) if last.is_none() => return Err(error),
+            _ => continue,
+        };
+        let is_later = |(_, known): &(Backup, LogStart)| {
+            start.founding == known.founding && start.segment > known.segment
+        };
+        if last.as_ref().is_none_or(is_later) {
+            last = Some((backup, start));
         }
     }
-    Ok(None)
+    Ok(last)
 }
 
 fn nothing_fits(

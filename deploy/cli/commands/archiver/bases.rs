@@ -1,4 +1,4 @@
-//! Makes a base backup at the start, after a gap, and on the schedule.
+//! Makes a base backup at the start, after a gap, and on the schedule, and prunes the archive after each.
 
 use std::convert::Infallible;
 
@@ -39,5 +39,25 @@ async fn make(archiver: &Archiver, start: LogStart) -> Result<(), Failure> {
         "the base backup is complete"
     );
     copy::record(backup.name, context).await;
+    if let Some(keep_ms) = archiver.file.keep_ms() {
+        prune(archiver, keep_ms).await;
+    }
     Ok(())
+}
+
+/// What a failure leaves is deleted after the next base backup.
+async fn prune(archiver: &Archiver, keep_ms: i64) {
+    match archiver.archive.prune(keep_ms, false).await {
+        Ok(pruned) => tracing::info!(
+            backups = pruned.backups.len(),
+            segments = pruned.segments,
+            data_files = pruned.data_files,
+            store_keeps_versions = pruned.versions_remain,
+            "deleted what has expired"
+        ),
+        Err(error) => {
+            archiver.status.count_store_error();
+            tracing::error!(%error, "cannot delete what has expired");
+        }
+    }
 }

@@ -188,7 +188,7 @@ impl State {
         );
         page.counter(
             "store_errors_total",
-            "Requests for the log that the store has failed, after retries",
+            "Times that the log could not be stored, or the archive opened or pruned",
             self.store_errors,
         );
         page

@@ -4,14 +4,19 @@ mod commands;
 
 use std::num::NonZeroU32;
 
+use data_encoding::HEXLOWER;
 use minicbor::{Decode, Encode};
+use sha2::{Digest as _, Sha256};
 
 use crate::{
     backup::BackupId,
     command::Split,
     deferred::Deferred,
     encoding::added_list,
-    ids::{ClusterVersion, Epoch, FoundingId, NodeId, ProgramId, ReplicaId, ShardId, SiteType},
+    ids::{
+        ClusterVersion, Epoch, FoundingId, HistoryId, NodeId, ProgramId, ReplicaId, ShardId,
+        SiteType,
+    },
     operation::Operation,
     pepper::Peppers,
     program::Program,
@@ -135,6 +140,21 @@ impl ClusterView {
         let is_chosen = |program: &&Program| Some(program.id()) == self.chosen_default;
         let chosen = self.programs.iter().find(is_chosen);
         chosen.or(self.programs.first())
+    }
+
+    /// Changes whenever the cluster may have lost acknowledged writes, so that terminals upload their slips again. It also
+    /// changes once when the cluster gets its [`Self::founding`].
+    ///
+    /// # Panics
+    /// It cannot.
+    #[must_use]
+    pub fn history(&self) -> HistoryId {
+        let founding = self.founding.map_or(0, FoundingId::get);
+        let hash = Sha256::new()
+            .chain_update(founding.to_be_bytes())
+            .chain_update(&self.cluster_id)
+            .finalize();
+        HistoryId::parse(&HEXLOWER.encode(&hash[..16])).expect("32 hexadecimal digits are an id")
     }
 
     /// Whether a replica on this node has yet to get its data or its vote. Until then, the disk that it replaces may be needed.

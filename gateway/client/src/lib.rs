@@ -39,6 +39,7 @@ pub mod decoders;
 mod device_key;
 mod error;
 mod hand_in;
+mod history;
 mod import;
 pub mod key_file;
 mod line;
@@ -69,6 +70,7 @@ pub use device_key::DeviceKey;
 pub use error::{
     AdminError, MalformedAnswer, Outage, ReadError, Rejection, SessionError, WriteError,
 };
+pub use history::KnownHistory;
 pub use import::{IMPORT_BATCH_SITES, ImportError};
 pub use list_line::ListLine;
 pub use national_id::{IdShapeError, NationalId};
@@ -78,7 +80,7 @@ pub use paper_list_key::PaperListKey;
 pub use quorate_link::{self as link, Env, SealingKey, TlsClient, trace::TraceParent};
 pub use quorate_proto::{
     self as proto,
-    ids::{DeviceId, GroundId, ProductId, ProgramId, RequestId, SiteCode},
+    ids::{DeviceId, GroundId, HistoryId, ProductId, ProgramId, RequestId, SiteCode},
     status::ErrorReason,
     v1,
 };

@@ -14,7 +14,7 @@ use futures_util::{FutureExt as _, future::BoxFuture};
 use quorate_link::{Env, SealingKey};
 use quorate_proto::{
     admin,
-    ids::{DeviceId, SiteCode},
+    ids::{DeviceId, HistoryId, SiteCode},
     time::unix_ms,
     v1,
 };
@@ -26,6 +26,7 @@ use crate::{
     deadline::Deadline,
     device_key::DeviceKey,
     error::{Failed, MalformedAnswer, SessionError},
+    history::KnownHistory,
     paper_list_key::PaperListKey,
     rpc::{SessionsClient, unary},
 };
@@ -43,6 +44,9 @@ const RENEWAL_PAUSE: Duration = Duration::from_secs(20);
 /// A session is used for at least this long. Its end is measured by the gateway's clock; a terminal whose own clock is
 /// ahead would otherwise log in before every sale.
 const USED_AT_LEAST: Duration = Duration::from_secs(30);
+
+/// How often a terminal asks whether the cluster's history has changed. 60,000 terminals then make 500 such calls a second.
+const HISTORY_INTERVAL: Duration = Duration::from_secs(120);
 
 /// The identity of a terminal.
 #[derive(Clone)]
@@ -82,6 +86,9 @@ pub(crate) struct SessionKeeper {
     paper_lists: RwLock<Option<PaperListKey>>,
     /// From the last login.
     programs: RwLock<Vec<v1::ProgramSummary>>,
+    history: RwLock<KnownHistory>,
+    /// Monotonic time at which the history must be asked for again.
+    history_due_at: RwLock<Duration>,
     login: Mutex<()>,
 }
 
@@ -106,6 +113,8 @@ impl SessionKeeper {
             sealing: RwLock::new(None),
             paper_lists: RwLock::new(None),
             programs: RwLock::default(),
+            history: RwLock::default(),
+            history_due_at: RwLock::default(),
             login: Mutex::new(()),
         }
     }
@@ -130,6 +139,52 @@ impl SessionKeeper {
     pub(crate) fn programs(&self) -> Vec<v1::ProgramSummary> {
         let programs = self.programs.read();
         programs.unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn history(&self) -> KnownHistory {
+        *self.history.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether a session is open, and a gateway was asked for the history a short time ago.
+    pub(crate) fn is_history_fresh(&self, env: &Env) -> bool {
+        let due_at = self.history_due_at.read();
+        let due_at = *due_at.unwrap_or_else(PoisonError::into_inner);
+        env.monotonic() < due_at && self.is_fresh(env)
+    }
+
+    /// Asks for the history, and renews the session if it has changed.
+    pub(crate) async fn watch_history(
+        &self,
+        connection: &Connection,
+        deadline: Deadline,
+    ) -> Result<(), SessionError> {
+        self.session_for_slips(connection, deadline).await?;
+        if self.is_history_fresh(connection.env()) {
+            return Ok(());
+        }
+        // As after a failed renewal, the terminal goes on with its session, and asks again later.
+        let soon = deadline.within(RENEWAL_TIME_MAX, connection.env());
+        let challenge = match self.challenge(connection, soon).await {
+            Err(SessionError::Unavailable(outage)) => {
+                tracing::info!(%outage, "the cluster's history is asked for later");
+                return Ok(());
+            }
+            challenge => challenge?,
+        };
+        let announced = HistoryId::parse(&challenge.history_id).ok();
+        if announced.is_some() && announced != self.history().id {
+            self.renew_now();
+            self.session_for_slips(connection, deadline).await?;
+        }
+        Ok(())
+    }
+
+    /// Makes the next call log in. If that fails, the session is still used.
+    fn renew_now(&self) {
+        let mut current = self.current.write().unwrap_or_else(PoisonError::into_inner);
+        if let Some(session) = &mut *current {
+            Arc::make_mut(session).renew_at = Duration::ZERO;
+        }
     }
 
     /// Forgets the session and its programs, so that the next call logs in.
@@ -242,23 +297,11 @@ impl SessionKeeper {
         deadline: Deadline,
     ) -> Result<Session, SessionError> {
         let TerminalIdentity { site, device, key } = &self.identity;
-        let (site_code, device_id) = (site.to_string(), device.to_string());
-        let request = v1::GetChallengeRequest {
-            site_code: site_code.clone(),
-            device_id: device_id.clone(),
-        };
-        let challenge = connection
-            .call(deadline, |channel, left| {
-                let request = timed(request.clone(), left);
-                unary(&SessionsClient::get_challenge, channel, request)
-            })
-            .await
-            .map_err(Failed::into_session)?
-            .challenge;
+        let challenge = self.challenge(connection, deadline).await?.challenge;
         let signature = key.sign_challenge(&challenge);
         let request = v1::OpenSessionRequest {
-            site_code,
-            device_id,
+            site_code: site.to_string(),
+            device_id: device.to_string(),
             challenge,
             signature: Bytes::copy_from_slice(&signature),
             for_slips,
@@ -278,9 +321,41 @@ impl SessionKeeper {
             let paper_lists = self.paper_lists.write();
             *paper_lists.unwrap_or_else(PoisonError::into_inner) = Some(key);
         }
+        if let Ok(id) = HistoryId::parse(&answer.history_id) {
+            let history = self.history.write();
+            history.unwrap_or_else(PoisonError::into_inner).id = Some(id);
+        }
         let programs = self.programs.write();
         *programs.unwrap_or_else(PoisonError::into_inner) = answer.programs.clone();
         accept(answer, connection.env()).map_err(SessionError::Malformed)
+    }
+
+    /// Asks for a challenge, and notes the gateway's time.
+    async fn challenge(
+        &self,
+        connection: &Connection,
+        deadline: Deadline,
+    ) -> Result<v1::GetChallengeResponse, SessionError> {
+        // Also if this fails: a gateway that is in trouble must not be asked after every sale.
+        let due_at = connection.env().monotonic() + HISTORY_INTERVAL;
+        *self
+            .history_due_at
+            .write()
+            .unwrap_or_else(PoisonError::into_inner) = due_at;
+        let request = v1::GetChallengeRequest {
+            site_code: self.identity.site.to_string(),
+            device_id: self.identity.device.to_string(),
+        };
+        let answer = connection
+            .call(deadline, |channel, left| {
+                let request = timed(request.clone(), left);
+                unary(&SessionsClient::get_challenge, channel, request)
+            })
+            .await
+            .map_err(Failed::into_session)?;
+        let mut history = self.history.write().unwrap_or_else(PoisonError::into_inner);
+        history.gateway_time_ms = answer.expires_at.as_ref().and_then(unix_ms);
+        Ok(answer)
     }
 }
 

@@ -52,6 +52,7 @@ impl Sessions for Services {
         Ok(Response::new(GetChallengeResponse {
             challenge: Bytes::copy_from_slice(&challenge.bytes),
             expires_at: Some(timestamp(challenge.expires_ms)),
+            history_id: shared.history_id(),
         }))
     }
 
@@ -149,6 +150,7 @@ impl Sessions for Services {
             paper_list_key,
             previous_paper_list_key,
             programs: shared.programs(),
+            history_id: shared.history_id(),
         }))
     }
 
@@ -178,6 +180,12 @@ fn proxy_grounds(program: &Program) -> Vec<String> {
 }
 
 impl Shared {
+    /// Empty while this gateway knows no cluster.
+    fn history_id(&self) -> String {
+        let map = self.shards.directory.view();
+        map.map_or_else(String::new, |map| map.view().history().to_string())
+    }
+
     fn programs(&self) -> Vec<ProgramSummary> {
         let map = self.shards.directory.view();
         let programs = map.iter().flat_map(|map| map.programs_default_first());

@@ -142,6 +142,10 @@ text_id! {
     DeviceId, 64, |byte| byte.is_ascii_alphanumeric() || byte == b'-'
 }
 text_id! {
+    /// Changes whenever a cluster may have lost acknowledged writes: 1 to 64 ASCII letters, digits and hyphens.
+    HistoryId, 64, |byte| byte.is_ascii_alphanumeric() || byte == b'-'
+}
+text_id! {
     /// A ration program: 1 to 32 lower-case ASCII letters, digits and hyphens.
     ProgramId, 32, |byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-'
 }

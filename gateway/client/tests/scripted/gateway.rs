@@ -56,6 +56,8 @@ struct Shared {
     /// Request ids of the records and quantities of the checks, in order.
     seen: Mutex<Vec<String>>,
     logins: AtomicU32,
+    /// Empty: that of an earlier release.
+    history_id: Mutex<String>,
     /// Rejects logins, and asks for the next one after this long.
     logins_delayed: Mutex<Option<Duration>>,
     /// Calls of `WaitForCapacity`.
@@ -91,6 +93,7 @@ impl Testbed {
                 afterwards,
                 seen: Mutex::default(),
                 logins: AtomicU32::new(0),
+                history_id: Mutex::default(),
                 logins_delayed: Mutex::default(),
                 waits: AtomicU32::new(0),
                 has_capacity: AtomicBool::new(false),
@@ -161,6 +164,10 @@ impl Testbed {
 }
 
 impl Gateway {
+    pub(crate) fn set_history(&self, id: &str) {
+        id.clone_into(&mut self.shared.history_id.lock().expect("not poisoned"));
+    }
+
     /// Its requests, in order.
     pub(crate) fn seen(&self) -> Vec<String> {
         self.shared.seen.lock().expect("not poisoned").clone()
@@ -339,6 +346,7 @@ impl Sessions for Gateway {
         Ok(Response::new(v1::GetChallengeResponse {
             challenge: b"a nonce".as_slice().into(),
             expires_at: None,
+            history_id: self.shared.history_id.lock().expect("not poisoned").clone(),
         }))
     }
 
@@ -373,6 +381,7 @@ impl Sessions for Gateway {
             sealing_key: None,
             paper_list_key: bytes::Bytes::new(),
             previous_paper_list_key: None,
+            history_id: self.shared.history_id.lock().expect("not poisoned").clone(),
             programs: Vec::new(),
         }))
     }

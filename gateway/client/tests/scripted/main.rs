@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod gateway;
+mod history;
 mod operators;
 mod stock;
 mod stock_and_reports;

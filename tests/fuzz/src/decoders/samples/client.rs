@@ -71,6 +71,7 @@ fn session() -> v1::OpenSessionResponse {
         }),
         paper_list_key: vec![8; 32].into(),
         previous_paper_list_key: None,
+        history_id: "first".to_owned(),
         programs: Vec::new(),
     }
 }

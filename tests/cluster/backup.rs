@@ -90,7 +90,12 @@ impl Archive {
     }
 
     /// Restores a backup, or the newest one.
-    fn restore(&self, into: &Cluster, backup: Option<&str>, code: i32) -> anyhow::Result<Value> {
+    pub(crate) fn restore(
+        &self,
+        into: &Cluster,
+        backup: Option<&str>,
+        code: i32,
+    ) -> anyhow::Result<Value> {
         let context = into.context().to_string_lossy().into_owned();
         let mut arguments = self.arguments(&["restore"]);
         arguments.extend(["--config", &context]);

@@ -28,6 +28,7 @@ mod programs;
 mod public;
 mod replacement;
 mod replay;
+mod resend;
 mod rotation;
 mod rules;
 mod rust_client;

@@ -148,6 +148,8 @@ pub(crate) async fn void(args: VoidArgs, context: &CliContext) -> Result<Exit, F
     let answer = answer.await?;
     if slip.is_some() && answer.voided {
         undo::note(sale_id, request_id, &answer, context);
+    } else if answer.voided {
+        terminal::note_void_of_line(sale_id, request_id, &answer, context);
     }
     let goods = Goods::of_program(program);
     context.output.print(&goods.with(&answer), |painter| {

@@ -2,14 +2,17 @@
 
 mod correct_time;
 mod hand_in;
+mod list_journal;
 mod open;
 mod peek;
+mod resend;
 mod sell;
 mod slips;
 pub(crate) mod undo;
 mod upload;
 mod uploaded_lines;
 
+pub(crate) use list_journal::note_void as note_void_of_line;
 pub(crate) use peek::{peek_at_slips, read_slips, review};
 pub(crate) use slips::{WrittenIn, outcome as slip_outcome};
 
@@ -26,7 +29,7 @@ pub(crate) enum TerminalCommand {
     Sell(sell::SellArgs),
     /// List the slips of this terminal and their outcomes
     Slips,
-    /// Upload the waiting slips, void those that were undone, and store the rules for the next outage
+    /// Upload the waiting slips, void those that were undone, send again what the cluster may have lost, and store the rules for the next outage
     HandIn(hand_in::HandInArgs),
     /// Correct the time of a waiting slip that was written while the clock was wrong
     CorrectTime(correct_time::CorrectTimeArgs),

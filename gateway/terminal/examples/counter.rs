@@ -8,7 +8,7 @@
 use std::{env, error::Error, io};
 
 use quorate_terminal::{
-    PointOfSale, Sold,
+    PointOfSale, Resend, Sold,
     client::{Terminal, block_on},
     limits::ONLINE_PATIENCE,
 };
@@ -64,6 +64,11 @@ async fn upload(till: &Till) {
     }
     if let Some(error) = report.not_stored {
         eprintln!("{error}");
+    }
+    for sale in report.resent {
+        if till.journal().lock().slips().resend(sale) == Some(Resend::Recovered) {
+            eprintln!("the cluster had lost the sale {sale}, and has it again");
+        }
     }
     if report.waiting > 0 {
         eprintln!("{} slips wait", report.waiting);

@@ -14,7 +14,8 @@ use quorate_proto::{
 };
 
 use crate::{
-    journal::{JournalError, SharedJournal},
+    history,
+    journal::{Journal, JournalError, SharedJournal},
     limits,
     online::Online,
     slips::Entry,
@@ -24,9 +25,12 @@ use crate::{
 /// The result of uploading slips.
 #[derive(Debug, Default)]
 pub struct HandInReport {
-    /// In the order in which they arrived.
+    /// In the order in which they arrived. Answers to slips that were settled before are not among them.
     pub answers: Vec<UploadSlipsResponse>,
-    /// Slips that are still waiting: to be recorded, or to be undone.
+    /// The sales whose slip or void had to be sent again, because the cluster may have lost it.
+    /// [`Slips::resend`](crate::Slips::resend) says what became of each.
+    pub resent: BTreeSet<RequestId>,
+    /// Slips that are still waiting: to be recorded, to be undone, or to be sent again.
     pub waiting: usize,
     /// Why some slips or voids were not answered.
     pub stopped_by: Option<ReadError>,
@@ -36,6 +40,8 @@ pub struct HandInReport {
 
 /// Uploads every waiting slip once, and then voids those that were undone. Calls `answered` for each answer to a slip.
 /// [`Slips::undo_state`](crate::Slips::undo_state) has the outcomes of the voids.
+///
+/// Call it regularly, also while nothing waits: it notices if the cluster may have lost settled slips, and sends them again.
 pub async fn hand_in<O: Online>(
     online: &O,
     journal: &SharedJournal,
@@ -64,17 +70,23 @@ pub(crate) struct Round<'a, O> {
 }
 
 impl<O: Online> Round<'_, O> {
-    pub(crate) async fn run(&self, answered: impl FnMut() + Send) -> HandInReport {
+    pub(crate) async fn run(&self, mut answered: impl FnMut() + Send) -> HandInReport {
         let mut report = HandInReport::default();
-        self.upload(&mut report, answered).await;
-        let has_voided = report.stopped_by.is_none() && self.void(&mut report).await;
+        let mut has_voided = false;
+        if self.watch_history(&mut report).await {
+            has_voided = self.send(&mut report, &mut answered).await;
+            // A session that was refused meanwhile is the first sign of a restore.
+            if history::note(self.online, self.journal) && report.stopped_by.is_none() {
+                has_voided |= self.send(&mut report, &mut answered).await;
+            }
+        }
         let mut journal = self.journal.lock();
         if let Some(key) = self.online.sealing_key()
             && let Err(error) = journal.keep_key(key)
         {
             report.not_stored = Some(error);
         }
-        if (has_voided || !report.answers.is_empty())
+        if (has_voided || !report.answers.is_empty() || !report.resent.is_empty())
             && let Err(error) = journal.sync()
         {
             report.not_stored = Some(error);
@@ -83,31 +95,85 @@ impl<O: Online> Round<'_, O> {
         report
     }
 
-    fn includes(&self, slip: &SignedSlip) -> bool {
-        self.only.is_none_or(|only| only == slip.request_id())
+    /// Learns the history before anything is settled under it. False if no gateway answers.
+    async fn watch_history(&self, report: &mut HandInReport) -> bool {
+        let (online, journal) = (self.online, self.journal);
+        let Err(error) = history::watch_history(online, journal, self.env, self.patience).await
+        else {
+            return true;
+        };
+        let mut journal = journal.lock();
+        if journal.slips().waiting() == 0 {
+            tracing::warn!(%error, "cannot tell whether the cluster still has the settled slips");
+            return false;
+        }
+        let open = journal.slips().open().map(SignedSlip::request_id);
+        let open: Vec<_> = open.filter(|sale| self.includes(*sale)).collect();
+        report.resent.extend(self.resending(&journal));
+        report.stopped_by = Some(self.note_failure(&mut journal, open, error));
+        false
+    }
+
+    /// Sends the slips, and then the voids. True if a void was answered.
+    async fn send(&self, report: &mut HandInReport, answered: impl FnMut() + Send) -> bool {
+        report.resent.extend(self.resending(&self.journal.lock()));
+        self.upload(report, answered).await;
+        report.stopped_by.is_none() && self.void(report).await
+    }
+
+    fn resending(&self, journal: &Journal) -> Vec<RequestId> {
+        let resending = journal.slips().resending();
+        resending.filter(|sale| self.includes(*sale)).collect()
+    }
+
+    fn includes(&self, sale: RequestId) -> bool {
+        self.only.is_none_or(|only| only == sale)
+    }
+
+    /// Notes why these slips have no answer.
+    fn note_failure(
+        &self,
+        journal: &mut Journal,
+        unanswered: impl IntoIterator<Item = RequestId>,
+        error: ReadError,
+    ) -> ReadError {
+        // One upload asks one gateway, so it can prolong an outage but not find one.
+        if journal.slips().outage_ms().is_some() {
+            journal.note_outage(Some(self.env.unix_ms()));
+        }
+        journal.failed(unanswered, &error.to_string());
+        error
     }
 
     async fn upload(&self, report: &mut HandInReport, mut answered: impl FnMut() + Send) {
         let mut open: Vec<_> = self.journal.lock().slips().open().cloned().collect();
-        open.retain(|slip| self.includes(slip));
+        open.retain(|slip| self.includes(slip.request_id()));
+        // New sales go first: most of the others are duplicates.
+        open.sort_by_key(|slip| report.resent.contains(&slip.request_id()));
         let (journal, env) = (self.journal, self.env);
         for batch in open.chunks(limits::HAND_IN_BATCH) {
             let HandInReport {
                 answers,
+                resent,
                 not_stored,
                 ..
             } = &mut *report;
+            let generation = journal.lock().generation();
             let mut unanswered: BTreeSet<_> = batch.iter().map(SignedSlip::request_id).collect();
             let mut receive = |request_id: RequestId, answer: UploadSlipsResponse| {
                 if !unanswered.remove(&request_id) {
                     return;
                 }
-                let settled = journal
-                    .lock()
-                    .settle(request_id, answer.clone(), env.unix_ms());
-                *not_stored = not_stored.take().or(settled.err());
+                let mut journal = journal.lock();
+                if journal.generation() == generation {
+                    let settled = journal.settle(request_id, answer.clone(), env.unix_ms());
+                    *not_stored = not_stored.take().or(settled.err());
+                }
+                drop(journal);
                 answered();
-                answers.push(answer);
+                if !resent.contains(&request_id) {
+                    answers.push(answer);
+                }
             };
             let uploaded = self.online.hand_in(batch, self.patience, &mut receive);
             let uploaded = uploaded.await;
@@ -115,12 +181,7 @@ impl<O: Online> Round<'_, O> {
             match uploaded {
                 Ok(()) => journal.note_outage(None),
                 Err(error) => {
-                    // One upload asks one gateway, so it can prolong an outage but not find one.
-                    if journal.slips().outage_ms().is_some() {
-                        journal.note_outage(Some(env.unix_ms()));
-                    }
-                    journal.failed(unanswered, &error.to_string());
-                    report.stopped_by = Some(error);
+                    report.stopped_by = Some(self.note_failure(&mut journal, unanswered, error));
                     break;
                 }
             }
@@ -129,14 +190,19 @@ impl<O: Online> Round<'_, O> {
 
     /// Sends the voids that are due. True if one was answered.
     async fn void(&self, report: &mut HandInReport) -> bool {
+        let generation = self.journal.lock().generation();
         let mut due = self.journal.lock().slips().due_voids();
-        due.retain(|(entry, _)| self.includes(&entry.slip));
+        due.retain(|(entry, _)| self.includes(entry.slip.request_id()));
         let mut has_voided = false;
         for (entry, undo) in due {
             match self.answer_to(&entry, &undo).await {
                 Ok(answer) => {
-                    let sale = entry.slip.request_id();
-                    let stored = self.journal.lock().note_void(sale, undo.request_id, answer);
+                    let mut journal = self.journal.lock();
+                    if journal.generation() != generation {
+                        break;
+                    }
+                    let stored =
+                        journal.note_void(entry.slip.request_id(), undo.request_id, answer);
                     report.not_stored = report.not_stored.take().or(stored.err());
                     has_voided = true;
                 }

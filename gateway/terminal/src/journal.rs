@@ -3,27 +3,29 @@
 //! State owned: the file, and the slips that its records describe. Invariants: [`Journal::add_slip`] returns once the
 //! slip is synced; after a failed write the file is truncated to its previous length, and if that fails too, every
 //! later write is refused. Outcomes need no sync of their own: a slip whose outcome was lost is uploaded again and
-//! answered as a duplicate. Only a final outcome settles a slip; with any other it waits and is uploaded again.
+//! answered as a duplicate. Only a final outcome settles a slip; with any other it waits and is uploaded again. One record
+//! lets all settled slips wait again, and it precedes the new history, so no crash leaves a part of them out.
 
 use std::{
-    io,
+    io, mem,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use quorate_client::SignedSlip;
 use quorate_link::SealingKey;
 use quorate_proto::{
-    ids::{ProgramId, RequestId},
-    v1::{SlipOutcome, UploadSlipsResponse, VoidResponse},
+    ids::{HistoryId, ProgramId, RequestId},
+    v1::{SlipOutcome, SlipRejection, UploadSlipsResponse, VoidResponse},
 };
 
 use crate::{
     clock::KnownClock,
     file::JournalFile,
     frame::{frame, scan},
-    limits::{COMPACT_ABOVE_BYTES, PROGRAMS_KEPT},
+    limits::{COMPACT_ABOVE_BYTES, EXPIRY_DELAY_MS, PROGRAMS_KEPT},
     programs::KnownProgram,
-    record::{Record, Settled},
+    record::{FORMAT_WRITTEN, Record, Settled},
+    resend::Resend,
     rules::KnownRules,
     slips::Slips,
     undo::{Undo, UndoError, UndoState},
@@ -64,13 +66,15 @@ pub struct Journal {
     /// The file is compacted when it is longer than this, bytes.
     compact_above: u64,
     broken: bool,
+    /// How often all slips had to be sent again since the journal was opened.
+    generation: u64,
 }
 
 impl Journal {
     /// Reads the journal and removes an incomplete record at its end.
     ///
     /// # Errors
-    /// It cannot be read or truncated.
+    /// It cannot be read or truncated, or has a later format.
     pub fn open(mut file: Box<dyn JournalFile>) -> Result<(Self, Recovery), JournalError> {
         let bytes = file.read().map_err(JournalError::Read)?;
         let scan = scan(&bytes);
@@ -79,9 +83,6 @@ impl Journal {
             damaged_bytes: scan.damaged_bytes,
             unknown_records: 0,
         };
-        if recovery.torn_bytes > 0 {
-            file.truncate(scan.end as u64).map_err(JournalError::Read)?;
-        }
         let mut slips = Slips::default();
         for body in scan.bodies {
             match Record::from_body(&bytes[body]) {
@@ -89,12 +90,21 @@ impl Journal {
                 None => recovery.unknown_records += 1,
             }
         }
+        if let Some(format) = slips.format().filter(|it| *it > FORMAT_WRITTEN) {
+            let why = format!("it has format {format}, which needs a later release");
+            let error = io::Error::new(io::ErrorKind::InvalidData, why);
+            return Err(JournalError::Read(error));
+        }
+        if recovery.torn_bytes > 0 {
+            file.truncate(scan.end as u64).map_err(JournalError::Read)?;
+        }
         let journal = Self {
             file,
             slips,
             length: scan.end as u64,
             compact_above: COMPACT_ABOVE_BYTES,
             broken: false,
+            generation: 0,
         };
         Ok((journal, recovery))
     }
@@ -114,6 +124,27 @@ impl Journal {
             return Ok(());
         }
         self.write(Record::Slip(slip), true)
+    }
+
+    /// Stores a slip that was uploaded without this journal, with its final answer, in case the cluster loses it. Durable with
+    /// the next [`Journal::sync`].
+    ///
+    /// # Errors
+    /// See [`JournalError`].
+    pub fn add_settled(
+        &mut self,
+        slip: SignedSlip,
+        answer: UploadSlipsResponse,
+        at_ms: i64,
+    ) -> Result<(), JournalError> {
+        let sale = slip.request_id();
+        if self.slips.find(sale).is_none() {
+            self.write(Record::Slip(slip), false)?;
+        }
+        if !self.slips.waits(sale) {
+            return Ok(());
+        }
+        self.settle(sale, answer, at_ms)
     }
 
     /// Replaces a slip that waits by the same sale with another time.
@@ -142,6 +173,10 @@ impl Journal {
         if answer.outcome() != SlipOutcome::Rejected {
             self.slips.failed(request_id, answer.detail);
             return Ok(());
+        }
+        let is_resent = self.slips.resend(request_id) == Some(Resend::Waiting);
+        if is_resent && answer.rejection() == SlipRejection::TooOld {
+            return self.write(Record::Resend(request_id, Resend::TooOld), false);
         }
         let known = self.slips.find(request_id);
         let known = known.and_then(|entry| entry.refused.as_ref());
@@ -183,6 +218,45 @@ impl Journal {
     ) -> Result<(), JournalError> {
         let answer = Some(answer);
         self.write(Record::Undo(sale, Undo { request_id, answer }), false)
+    }
+
+    /// Lets the settled slips wait again, durably, as if the cluster's history had changed.
+    ///
+    /// # Errors
+    /// See [`JournalError`]: they are as they were.
+    pub fn resend_all(&mut self) -> Result<(), JournalError> {
+        self.write(Record::ResendAll, true)?;
+        self.generation += 1;
+        Ok(())
+    }
+
+    /// Stores the cluster's history, and returns whether it is another one. Then the settled slips wait again. So do those that
+    /// were settled under no known history.
+    pub(crate) fn note_history(&mut self, history: HistoryId) -> Result<bool, JournalError> {
+        if self.slips.history() == Some(history) {
+            return Ok(false);
+        }
+        if !self.slips.entries().is_empty() {
+            self.resend_all()?;
+        }
+        self.write(Record::History(history), false)?;
+        Ok(true)
+    }
+
+    /// An answer to what was sent in an earlier generation may be among those that the cluster has lost.
+    pub(crate) const fn generation(&self) -> u64 {
+        self.generation
+    }
+
+    /// Removes the settled slips that are too old at this time of the ledger, once one of them has been for a while.
+    pub(crate) fn expire(&mut self, now_ms: i64) -> Result<(), JournalError> {
+        let (slips, overdue_ms) = (&self.slips, now_ms.saturating_sub(EXPIRY_DELAY_MS));
+        let is_overdue =
+            |entry| slips.is_expired(entry, overdue_ms) && slips.is_expired(entry, now_ms);
+        if !slips.entries().iter().any(is_overdue) {
+            return Ok(());
+        }
+        self.compact(Some(now_ms))
     }
 
     /// Notes why slips could not be uploaded.
@@ -254,18 +328,17 @@ impl Journal {
             return Err(JournalError::Broken);
         }
         if self.length > self.compact_above {
-            return self.compact();
+            return self.compact(None);
         }
         self.file.sync().map_err(JournalError::Write)
     }
 
-    fn compact(&mut self) -> Result<(), JournalError> {
-        let records = self.slips.compacted();
-        let frames: Vec<_> = records
-            .iter()
-            .map(|record| frame(&record.to_body()))
-            .collect();
-        let bytes = frames.concat();
+    fn compact(&mut self, now_ms: Option<i64>) -> Result<(), JournalError> {
+        if self.broken {
+            return Err(JournalError::Broken);
+        }
+        let records = self.slips.compacted(now_ms);
+        let bytes = frames(&records);
         if let Err(error) = self.file.replace(&bytes) {
             // Only opening the file again shows which of the two versions it holds.
             self.broken = true;
@@ -274,10 +347,17 @@ impl Journal {
         self.length = bytes.len() as u64;
         // Slips that wait stay, so the file may still be long.
         self.compact_above = COMPACT_ABOVE_BYTES.max(2 * self.length);
-        self.slips = Slips::default();
+        let before = mem::take(&mut self.slips);
         records
             .into_iter()
             .for_each(|record| self.slips.apply(record));
+        let given_up = before.waiting().saturating_sub(self.slips.waiting());
+        if given_up > 0 {
+            tracing::warn!(
+                given_up,
+                "old slips were removed before they could be sent again; the cluster may lack them"
+            );
+        }
         Ok(())
     }
 
@@ -285,7 +365,10 @@ impl Journal {
         if self.broken {
             return Err(JournalError::Broken);
         }
-        let bytes = frame(&record.to_body());
+        let is_earlier = self.slips.format() != Some(FORMAT_WRITTEN);
+        let format = is_earlier.then_some(Record::Format(FORMAT_WRITTEN));
+        let records: Vec<_> = format.into_iter().chain([record]).collect();
+        let bytes = frames(&records);
         let appended = self.file.append(&bytes);
         let written = match durably {
             true => appended.and_then(|()| self.file.sync()),
@@ -297,9 +380,16 @@ impl Journal {
             return Err(JournalError::Write(error));
         }
         self.length += bytes.len() as u64;
-        self.slips.apply(record);
+        for record in records {
+            self.slips.apply(record);
+        }
         Ok(())
     }
+}
+
+fn frames(records: &[Record]) -> Vec<u8> {
+    let frames = records.iter().map(|record| frame(&record.to_body()));
+    frames.collect::<Vec<_>>().concat()
 }
 
 /// A journal that selling and uploading share.

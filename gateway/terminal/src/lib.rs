@@ -3,7 +3,7 @@
 //! [`PointOfSale`] sells: online if a gateway answers, on paper if none does. [`Journal`] keeps the slips in a file of
 //! its own ([`file`]) and syncs each before the sale is reported. [`hand_in`] uploads them to a gateway, in any order,
 //! as often as necessary. [`PointOfSale::undo`] undoes a slip, and [`PointOfSale::review`] applies the stored rule to a sale;
-//! neither needs a connection.
+//! neither needs a connection. Settled slips are kept for 35 days, and [sent again](Resend) if the cluster may have lost them.
 //!
 //! Invariants: a sale has one request id, online and on paper, so that a sale whose online outcome is unknown is
 //! recorded once; a slip is on disk before the goods are handed over; a slip is kept until a gateway has returned its
@@ -26,7 +26,7 @@
 //!     Sold::OnPaper(receipt) => println!("hand them over; this is slip {}", receipt.sequence),
 //! }
 //!
-//! // Repeat this until no slip waits. A slip that is uploaded twice is recorded once.
+//! // Repeat this every minute or so. A slip that is uploaded twice is recorded once.
 //! println!("{} slips wait", till.hand_in().await.waiting);
 //! # Ok(())
 //! # }
@@ -40,6 +40,7 @@ pub mod decoders;
 pub mod file;
 mod frame;
 mod hand_in;
+mod history;
 mod journal;
 pub mod limits;
 mod online;
@@ -47,12 +48,14 @@ mod open;
 mod point_of_sale;
 mod programs;
 mod record;
+mod resend;
 mod rules;
 mod slips;
 mod undo;
 
 pub use clock::KnownClock;
 pub use hand_in::{HandInReport, hand_in};
+pub use history::watch_history;
 pub use journal::{Journal, JournalError, Recovery, SharedJournal};
 pub use online::Online;
 pub use open::SetupError;
@@ -60,6 +63,7 @@ pub use point_of_sale::{PaperReceipt, PointOfSale, SellError, Sold};
 pub use programs::KnownProgram;
 pub use quorate_client as client;
 pub use record::Settled;
+pub use resend::Resend;
 pub use rules::{Objection, Review};
 pub use slips::{Entry, Slips};
 pub use undo::{Undo, UndoError, UndoState};

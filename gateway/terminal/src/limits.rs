@@ -22,8 +22,15 @@ pub const HAND_IN_PATIENCE: Duration = Duration::from_secs(10);
 /// A journal is compacted once it is longer than this, bytes: about 700 slips, the busiest day of one terminal.
 pub const COMPACT_ABOVE_BYTES: u64 = 256 << 10;
 
-/// Settled slips that a compacted journal keeps.
-pub const SETTLED_KEPT: usize = 100;
+/// Settled slips that a compacted journal keeps: the 1,000 that a device may record in a day by default, for 35 days. They take
+/// about 20 MB.
+pub const SETTLED_KEPT: usize = 35_000;
+
+/// How long after its sale a settled slip is kept, milliseconds: as long as a cluster that has lost it can record it again.
+pub const SETTLED_KEPT_MS: i64 = 35 * 24 * 3_600_000;
+
+/// The most by which a slip is kept longer than that, milliseconds. Removing one rewrites the journal.
+pub const EXPIRY_DELAY_MS: i64 = 3_600_000;
 
 /// Largest record of a journal, bytes: a slip has about 400. A longer length is damage.
 pub const RECORD_BYTES_MAX: usize = 16 << 10;
@@ -37,7 +44,7 @@ pub const RULES_BYTES_MAX: usize = RECORD_BYTES_MAX - 64;
 /// Stored rules are read again after this long, milliseconds: an operator may have changed them.
 pub const RULES_FRESH_MS: i64 = 3_600_000;
 
-/// The most by which reading the rules delays the answer to an online sale.
+/// The most by which reading the rules, or asking for the cluster's history, delays the answer to an online sale.
 pub const RULES_PATIENCE: Duration = Duration::from_secs(1);
 
 /// Programs that a journal remembers: as many as fit into a record, at 66 bytes each.

@@ -3,8 +3,8 @@
 use std::{future::Future, time::Duration};
 
 use quorate_client::{
-    RationClient, ReadError, Rejection, SaleRequest, SignedSlip, Terminal, TerminalIdentity,
-    WriteError,
+    KnownHistory, RationClient, ReadError, Rejection, SaleRequest, SignedSlip, Terminal,
+    TerminalIdentity, WriteError,
 };
 use quorate_link::SealingKey;
 use quorate_proto::{
@@ -72,6 +72,20 @@ pub trait Online: Send + Sync {
         let _ = (program, time_limit);
         std::future::ready(Ok(GetRulesResponse::default()))
     }
+
+    /// The cluster's history, from the last login. The default knows none, so no slip is uploaded again by itself.
+    fn history(&self) -> KnownHistory {
+        KnownHistory::default()
+    }
+
+    /// Brings [`Online::history`] up to date. It is called often, and need not ask a gateway each time.
+    fn watch_history(
+        &self,
+        time_limit: Duration,
+    ) -> impl Future<Output = Result<(), ReadError>> + Send {
+        let _ = time_limit;
+        std::future::ready(Ok(()))
+    }
 }
 
 impl Online for Terminal {
@@ -122,5 +136,13 @@ impl Online for Terminal {
         time_limit: Duration,
     ) -> Result<GetRulesResponse, ReadError> {
         self.rules(program, time_limit).await
+    }
+
+    fn history(&self) -> KnownHistory {
+        Terminal::history(self)
+    }
+
+    async fn watch_history(&self, time_limit: Duration) -> Result<(), ReadError> {
+        Terminal::watch_history(self, time_limit).await
     }
 }

@@ -23,6 +23,7 @@ use quorate_proto::{
 use crate::{
     clock::KnownClock,
     hand_in::Round,
+    history::watch_history,
     journal::{JournalError, SharedJournal},
     limits,
     online::Online,
@@ -116,7 +117,7 @@ impl<O: Online> PointOfSale<O> {
         &self.online
     }
 
-    /// Uploads every waiting slip once; see [`hand_in`](crate::hand_in).
+    /// Uploads every waiting slip once. Call it regularly; see [`hand_in`](crate::hand_in).
     pub async fn hand_in(&self) -> crate::HandInReport {
         crate::hand_in(&self.online, &self.journal, &self.env, || {}).await
     }
@@ -237,6 +238,7 @@ impl<O: Online> PointOfSale<O> {
                 self.end_outage();
                 self.compare_clocks(&recorded);
                 self.renew_rules(sale.program, &recorded).await;
+                self.watch_history().await;
                 return Ok(Sold::Online(recorded));
             }
             Err(error) => error,
@@ -371,6 +373,19 @@ impl<O: Online> PointOfSale<O> {
             tracing::warn!(%error, "cannot store the programs");
         }
         Ok(())
+    }
+
+    /// Lets the settled slips wait again if the cluster may have lost them.
+    async fn watch_history(&self) {
+        let watched = watch_history(
+            &self.online,
+            &self.journal,
+            &self.env,
+            limits::RULES_PATIENCE,
+        );
+        if let Err(error) = watched.await {
+            tracing::info!(%error, "the cluster's history is asked for later");
+        }
     }
 
     /// Reads the rules again if they are old, or if another rule than the stored one has decided a sale.

@@ -2,6 +2,9 @@
 //!
 //! A body is its kind (1 byte) and its content. Kinds and layouts are durable: a journal may wait for 35 days and be
 //! read by a later version. A record of an unknown kind is skipped.
+//!
+//! A journal without [`Record::Format`] has format 1, in which settled slips have no history. Format 2 only adds kinds, so the
+//! releases before it can still use the journal.
 
 mod format1;
 
@@ -9,11 +12,16 @@ use prost::Message as _;
 use quorate_client::SignedSlip;
 use quorate_link::SealingKey;
 use quorate_proto::{
-    ids::{ProgramId, RequestId},
+    ids::{HistoryId, ProgramId, RequestId},
     v1::{GetRulesResponse, UploadSlipsResponse, VoidResponse},
 };
 
-use crate::{clock::KnownClock, programs::KnownProgram, rules::KnownRules, undo::Undo};
+use crate::{
+    clock::KnownClock, programs::KnownProgram, resend::Resend, rules::KnownRules, undo::Undo,
+};
+
+/// The format that this release writes. It refuses a journal of a later one.
+pub(crate) const FORMAT_WRITTEN: u8 = 2;
 
 /// The outcome of a slip.
 #[derive(Clone, Debug, PartialEq)]
@@ -47,6 +55,14 @@ pub(crate) enum Record {
     Programs(Vec<KnownProgram>),
     /// The rules of this program from now on.
     Rules(ProgramId, KnownRules),
+    /// The format of the journal from now on.
+    Format(u8),
+    /// The cluster's history from now on.
+    History(HistoryId),
+    /// The cluster may have lost every answer before this record.
+    ResendAll,
+    /// What became of one slip after that.
+    Resend(RequestId, Resend),
 }
 
 const SLIP: u8 = 1;
@@ -62,6 +78,11 @@ const UNDO: u8 = 8;
 const PROGRAMS: u8 = 9;
 /// When they were read (8 bytes, big-endian), the length of the program's id (1), that id, then the gateway's message.
 const RULES: u8 = 10;
+const FORMAT: u8 = 11;
+const HISTORY: u8 = 12;
+const RESEND_ALL: u8 = 13;
+/// The request id of the sale (16 bytes), then the number of its state (1).
+const RESEND: u8 = 14;
 
 /// Longest detail of an answer that is kept, bytes.
 const DETAIL_BYTES_MAX: usize = 500;
@@ -102,6 +123,18 @@ impl Record {
                 ]
                 .concat()
             }
+            Self::Format(format) => vec![FORMAT, *format],
+            Self::History(history) => [&[HISTORY][..], history.as_bytes()].concat(),
+            Self::ResendAll => vec![RESEND_ALL],
+            Self::Resend(sale, resend) => {
+                let number = match resend {
+                    Resend::Waiting => 1,
+                    Resend::VoidOnly => 2,
+                    Resend::Recovered => 3,
+                    Resend::TooOld => 4,
+                };
+                [&[RESEND][..], &sale.get(), &[number]].concat()
+            }
         }
     }
 
@@ -140,6 +173,10 @@ impl Record {
             UNDO => undo(rest)?,
             PROGRAMS => programs(rest)?,
             RULES => rules(rest)?,
+            FORMAT => Self::Format(*rest.first()?),
+            HISTORY => Self::History(HistoryId::parse(str::from_utf8(rest).ok()?).ok()?),
+            RESEND_ALL if rest.is_empty() => Self::ResendAll,
+            RESEND => resend(rest)?,
             _ => return None,
         })
     }
@@ -159,6 +196,18 @@ fn undo(bytes: &[u8]) -> Option<Record> {
     let request_id = RequestId::from_bytes(*void).ok()?;
     let sale = RequestId::from_bytes(*sale).ok()?;
     Some(Record::Undo(sale, Undo { request_id, answer }))
+}
+
+fn resend(bytes: &[u8]) -> Option<Record> {
+    let (sale, number) = bytes.split_first_chunk()?;
+    let resend = match number {
+        [1] => Resend::Waiting,
+        [2] => Resend::VoidOnly,
+        [3] => Resend::Recovered,
+        [4] => Resend::TooOld,
+        _ => return None,
+    };
+    Some(Record::Resend(RequestId::from_bytes(*sale).ok()?, resend))
 }
 
 fn programs(bytes: &[u8]) -> Option<Record> {

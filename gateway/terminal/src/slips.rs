@@ -2,20 +2,24 @@
 //!
 //! State owned: the slips in the order in which they were written, which of them are undone, the last sequence, and what is
 //! kept for an outage: the gateways' key, programs and rules. Invariants: a slip is listed once, however often it was written, as it
-//! was written last; its first outcome stays; a slip that is undone stays so.
+//! was written last; its first outcome stays, and a slip that is undone stays so, until the cluster may have lost them.
 
 use std::collections::{BTreeMap, HashMap};
 
 use quorate_client::{SaleRequest, SignedSlip};
 use quorate_link::SealingKey;
-use quorate_proto::ids::{ProgramId, RequestId};
+use quorate_proto::{
+    ids::{HistoryId, ProgramId, RequestId},
+    time::unix_ms,
+};
 
 use crate::{
     clock::KnownClock,
     frame::scan,
-    limits::SETTLED_KEPT,
+    limits::{SETTLED_KEPT, SETTLED_KEPT_MS},
     programs::KnownProgram,
-    record::{Record, Settled},
+    record::{FORMAT_WRITTEN, Record, Settled},
+    resend::{self, Resend},
     rules::{self, KnownRules, Review},
     undo::{Undo, UndoState},
 };
@@ -34,6 +38,11 @@ pub struct Slips {
     undos: HashMap<RequestId, Undo>,
     programs: Vec<KnownProgram>,
     rules: BTreeMap<ProgramId, KnownRules>,
+    /// `None`: format 1, or an empty journal.
+    format: Option<u8>,
+    history: Option<HistoryId>,
+    /// By the request id of the sale.
+    resends: HashMap<RequestId, Resend>,
 }
 
 /// One slip.
@@ -41,7 +50,7 @@ pub struct Slips {
 pub struct Entry {
     /// As it was written.
     pub slip: SignedSlip,
-    /// Its final outcome; `None`: it waits.
+    /// Its final outcome; `None`: it waits. It stays while the slip is [sent again](Slips::resend).
     pub settled: Option<Settled>,
     /// The last rejection of a slip that waits: it will be uploaded again.
     pub refused: Option<Settled>,
@@ -72,9 +81,12 @@ impl Slips {
         self.waiting
     }
 
-    /// Whether the slip of this sale waits: for its final outcome, or to be undone.
+    /// Whether the slip of this sale waits: for its final outcome, to be undone, or to be sent again.
     #[must_use]
     pub fn waits(&self, request_id: RequestId) -> bool {
+        if self.resend(request_id) == Some(Resend::Waiting) {
+            return true;
+        }
         match self.undos.get(&request_id) {
             Some(undo) => undo.answer.is_none(),
             None => self.find(request_id).is_some_and(|it| it.settled.is_none()),
@@ -83,9 +95,36 @@ impl Slips {
 
     /// The slips that must be uploaded, the oldest first.
     pub fn open(&self) -> impl Iterator<Item = &SignedSlip> {
-        let open = self.entries.iter();
-        let open = open.filter(|it| it.settled.is_none() && self.waits(it.slip.request_id()));
+        let open = self.entries.iter().filter(|entry| {
+            let sale = entry.slip.request_id();
+            match self.resend(sale) {
+                Some(resend) => resend == Resend::Waiting,
+                None => entry.settled.is_none() && self.waits(sale),
+            }
+        });
         open.map(|entry| &entry.slip)
+    }
+
+    /// The history under which the slips were settled. `None`: no gateway has named one yet.
+    #[must_use]
+    pub const fn history(&self) -> Option<HistoryId> {
+        self.history
+    }
+
+    /// What became of the slip of this sale after the cluster's history had changed.
+    #[must_use]
+    pub fn resend(&self, request_id: RequestId) -> Option<Resend> {
+        self.resends.get(&request_id).copied()
+    }
+
+    /// The sales whose slip or void waits to be sent again, the oldest first.
+    pub fn resending(&self) -> impl Iterator<Item = RequestId> {
+        let sales = self.entries.iter().map(|entry| entry.slip.request_id());
+        sales.filter(|sale| self.is_resending(*sale))
+    }
+
+    fn is_resending(&self, sale: RequestId) -> bool {
+        matches!(self.resend(sale), Some(Resend::Waiting | Resend::VoidOnly)) && self.waits(sale)
     }
 
     /// The slip of this sale.
@@ -103,7 +142,8 @@ impl Slips {
     /// How far it has come; `None`: the slip is not to be undone.
     #[must_use]
     pub fn undo_state(&self, request_id: RequestId) -> Option<UndoState> {
-        Some(self.undo(request_id)?.state(self.find(request_id)?))
+        let entry = self.find(request_id)?;
+        Some(self.undo(request_id)?.state(entry, self.resend(request_id)))
     }
 
     /// The programs when a gateway last answered, the default first.
@@ -115,8 +155,7 @@ impl Slips {
     /// Applies the stored rule to a sale that is made when this machine's clock shows `now_ms`.
     #[must_use]
     pub fn review(&self, sale: &SaleRequest, now_ms: i64) -> Review {
-        let ahead_ms = self.clock.map_or(0, |clock| clock.ahead_at(now_ms));
-        let at_ms = now_ms.saturating_sub(ahead_ms);
+        let at_ms = self.ledger_time_ms(now_ms);
         let period = self.rules(sale.program).and_then(|it| it.period_at(at_ms));
         rules::review(sale, period, at_ms)
     }
@@ -145,6 +184,15 @@ impl Slips {
         self.last_sequence + 1
     }
 
+    /// The ledger's time when this machine's clock shows `now_ms`, as far as it is known.
+    pub(crate) fn ledger_time_ms(&self, now_ms: i64) -> i64 {
+        now_ms.saturating_sub(self.clock.map_or(0, |clock| clock.ahead_at(now_ms)))
+    }
+
+    pub(crate) const fn format(&self) -> Option<u8> {
+        self.format
+    }
+
     pub(crate) fn rules(&self, program: ProgramId) -> Option<&KnownRules> {
         self.rules.get(&program)
     }
@@ -152,8 +200,13 @@ impl Slips {
     /// The undone slips whose void can be sent now, the oldest first.
     pub(crate) fn due_voids(&self) -> Vec<(Entry, Undo)> {
         let due = self.entries.iter().filter_map(|entry| {
-            let undo = self.undo(entry.slip.request_id())?;
-            let is_due = undo.answer.is_none() && entry.may_be_voided();
+            let sale = entry.slip.request_id();
+            let undo = self.undo(sale)?;
+            let may_be_voided = match self.resend(sale) {
+                Some(resend) => resend != Resend::Waiting,
+                None => entry.may_be_voided(),
+            };
+            let is_due = undo.answer.is_none() && may_be_voided;
             is_due.then(|| (entry.clone(), undo.clone()))
         });
         due.collect()
@@ -162,7 +215,9 @@ impl Slips {
     pub(crate) fn apply(&mut self, record: Record) {
         let sale = match &record {
             Record::Slip(slip) => Some(slip.request_id()),
-            Record::Settled(sale, _) | Record::Undo(sale, _) => Some(*sale),
+            Record::Settled(sale, _) | Record::Undo(sale, _) | Record::Resend(sale, _) => {
+                Some(*sale)
+            }
             _ => None,
         };
         let waiting = |slips: &Self| usize::from(sale.is_some_and(|sale| slips.waits(sale)));
@@ -191,16 +246,9 @@ impl Slips {
                     last_error: None,
                 });
             }
-            Record::Settled(request_id, settled) => {
-                let entry = self.find_mut(request_id);
-                if let Some(entry) = entry.filter(|entry| entry.settled.is_none()) {
-                    entry.settled = Some(settled);
-                    (entry.refused, entry.last_error) = (None, None);
-                }
-            }
+            Record::Settled(request_id, settled) => self.settle(request_id, settled),
             Record::Refused(request_id, refused) => {
-                let entry = self.find_mut(request_id);
-                if let Some(entry) = entry.filter(|entry| entry.settled.is_none()) {
+                if let Some(entry) = self.unanswered(request_id) {
                     (entry.refused, entry.last_error) = (Some(refused), None);
                 }
             }
@@ -217,7 +265,64 @@ impl Slips {
             Record::Rules(program, rules) => {
                 self.rules.insert(program, rules);
             }
+            Record::Format(format) => self.format = self.format.max(Some(format)),
+            Record::History(history) => self.history = Some(history),
+            Record::ResendAll => self.resend_all(),
+            Record::Resend(sale, resend) => {
+                if self.find(sale).is_some() {
+                    self.resends.insert(sale, resend);
+                }
+            }
         }
+    }
+
+    fn settle(&mut self, sale: RequestId, settled: Settled) {
+        let Some(entry) = self.unanswered(sale) else {
+            return;
+        };
+        (entry.refused, entry.last_error) = (None, None);
+        let Some(first) = &mut entry.settled else {
+            entry.settled = Some(settled);
+            return;
+        };
+        let resend = Resend::after(&first.answer, &settled.answer);
+        if resend::supersedes(&first.answer, &settled.answer) {
+            *first = settled;
+        }
+        match resend {
+            Some(resend) => self.resends.insert(sale, resend),
+            None => self.resends.remove(&sale),
+        };
+    }
+
+    /// The slip of this sale, if an answer to its upload counts.
+    fn unanswered(&mut self, sale: RequestId) -> Option<&mut Entry> {
+        let is_resent = self.resend(sale) == Some(Resend::Waiting);
+        let entry = self.find_mut(sale);
+        entry.filter(|entry| is_resent || entry.settled.is_none())
+    }
+
+    /// Lets every slip that the cluster has accepted wait again, and every void that it has answered.
+    fn resend_all(&mut self) {
+        for entry in &self.entries {
+            let sale = entry.slip.request_id();
+            // An upload of it may be under way, so a void must not overtake it.
+            if self.resends.get(&sale) == Some(&Resend::Waiting) {
+                continue;
+            }
+            match self.undos.get_mut(&sale) {
+                Some(undo) if undo.answer.is_some() || entry.settled.is_some() => {
+                    undo.answer = None;
+                    self.resends.insert(sale, Resend::VoidOnly);
+                }
+                None if entry.is_accepted() => {
+                    self.resends.insert(sale, Resend::Waiting);
+                }
+                _ => {}
+            }
+        }
+        let sales = self.entries.iter().map(|entry| entry.slip.request_id());
+        self.waiting = sales.filter(|sale| self.waits(*sale)).count();
     }
 
     pub(crate) fn failed(&mut self, request_id: RequestId, why: String) {
@@ -237,11 +342,33 @@ impl Slips {
         self.entries.get_mut(*self.by_request.get(&request_id)?)
     }
 
-    /// The records of a compacted journal: everything that waits, and the newest outcomes.
-    pub(crate) fn compacted(&self) -> Vec<Record> {
-        let settled = self.entries.len() - self.waiting;
-        let mut dropped = settled.saturating_sub(SETTLED_KEPT);
-        let mut records = vec![Record::Sequence(self.last_sequence)];
+    /// Whether a slip has had its outcome, and is kept only in case the cluster loses it.
+    fn is_spare(&self, entry: &Entry) -> bool {
+        let sale = entry.slip.request_id();
+        !self.waits(sale) || self.is_resending(sale)
+    }
+
+    /// Whether a slip is of no more use at this time of the ledger.
+    pub(crate) fn is_expired(&self, entry: &Entry, now_ms: i64) -> bool {
+        let sold_at_ms = entry.slip.message().sold_at.as_ref().and_then(unix_ms);
+        let age_ms = now_ms.saturating_sub(sold_at_ms.unwrap_or_default());
+        // The ledger has checked only the dates of the slips that it has accepted.
+        let is_misdated = age_ms < -SETTLED_KEPT_MS && !entry.is_accepted();
+        (age_ms >= SETTLED_KEPT_MS || is_misdated) && self.is_spare(entry)
+    }
+
+    /// The records of a compacted journal: everything that waits for its first outcome, and the newest other slips that have not
+    /// expired at `now_ms`.
+    pub(crate) fn compacted(&self, now_ms: Option<i64>) -> Vec<Record> {
+        let is_expired = |entry| now_ms.is_some_and(|now_ms| self.is_expired(entry, now_ms));
+        let entries = self.entries.iter().filter(|entry| !is_expired(*entry));
+        let spare = entries.clone().filter(|entry| self.is_spare(entry)).count();
+        let mut dropped = spare.saturating_sub(SETTLED_KEPT);
+        let mut records = vec![
+            Record::Format(FORMAT_WRITTEN),
+            Record::Sequence(self.last_sequence),
+        ];
+        records.extend(self.history.map(Record::History));
         records.extend(self.key.clone().map(Record::Key));
         records.extend(self.outage_ms.map(|at_ms| Record::Outage(Some(at_ms))));
         records.extend(self.clock.map(Record::Clock));
@@ -250,15 +377,17 @@ impl Slips {
         }
         let rules = self.rules.clone().into_iter();
         records.extend(rules.map(|(program, rules)| Record::Rules(program, rules)));
-        for entry in &self.entries {
+        for entry in entries {
             let request_id = entry.slip.request_id();
-            if !self.waits(request_id) && dropped > 0 {
+            if dropped > 0 && self.is_spare(entry) {
                 dropped -= 1;
                 continue;
             }
             records.push(Record::Slip(entry.slip.clone()));
             let settled = entry.settled.clone();
             records.extend(settled.map(|settled| Record::Settled(request_id, settled)));
+            let resend = self.resend(request_id);
+            records.extend(resend.map(|resend| Record::Resend(request_id, resend)));
             let refused = entry.refused.clone();
             records.extend(refused.map(|refused| Record::Refused(request_id, refused)));
             let undo = self.undo(request_id).cloned();

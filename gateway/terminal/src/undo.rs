@@ -11,7 +11,7 @@ use quorate_proto::{
     v1::{SealedCitizen, SlipOutcome, SlipRejection, VoidRefusal, VoidRequest, VoidResponse},
 };
 
-use crate::{journal::JournalError, slips::Entry};
+use crate::{journal::JournalError, resend::Resend, slips::Entry};
 
 /// The clerk's decision to undo a slip.
 #[derive(Clone, Debug, PartialEq)]
@@ -51,13 +51,16 @@ pub enum UndoError {
 }
 
 impl Undo {
-    pub(crate) fn state(&self, entry: &Entry) -> UndoState {
+    pub(crate) fn state(&self, entry: &Entry, resend: Option<Resend>) -> UndoState {
         let Some(answer) = &self.answer else {
             return UndoState::Waiting;
         };
+        // A slip that awaits confirmation is not found either, although the cluster has it.
+        let may_be_lost = matches!(resend, Some(Resend::VoidOnly | Resend::TooOld))
+            && !entry.awaits_confirmation();
         match answer.refusal() {
             VoidRefusal::Unspecified | VoidRefusal::AlreadyVoided => UndoState::Undone,
-            VoidRefusal::SaleNotFound if !entry.is_accepted() => UndoState::Undone,
+            VoidRefusal::SaleNotFound if may_be_lost || !entry.is_accepted() => UndoState::Undone,
             refusal => UndoState::Refused(refusal),
         }
     }
@@ -93,6 +96,11 @@ impl Entry {
     pub fn is_accepted(&self) -> bool {
         let outcome = self.settled.as_ref().map(|it| it.answer.outcome());
         outcome.is_some_and(|outcome| outcome != SlipOutcome::Rejected)
+    }
+
+    fn awaits_confirmation(&self) -> bool {
+        let outcome = self.settled.as_ref().map(|it| it.answer.outcome());
+        outcome == Some(SlipOutcome::AwaitsConfirmation)
     }
 
     /// Whether the slip's request id belongs to another sale, which a void would undo.

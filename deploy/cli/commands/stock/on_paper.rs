@@ -11,7 +11,7 @@ use quorate_proto::{
     time::instant,
     v1::{ListSiteSalesRequest, SlipOutcome},
 };
-use quorate_terminal::{Entry, Slips};
+use quorate_terminal::{Entry, Resend, Slips};
 
 use crate::{
     commands::goods::{Goods, Programs},
@@ -76,7 +76,8 @@ impl OnPaper {
             }
             let in_ledger = listed.get(&slip.request_id).copied();
             let is_undone = slips.undo(sale).is_some() || in_ledger == Some(false);
-            let is_deducted = in_ledger.unwrap_or_else(|| is_recorded(entry));
+            let is_void_repeated = slips.resend(sale) == Some(Resend::VoidOnly);
+            let is_deducted = in_ledger.unwrap_or_else(|| is_recorded(entry) && !is_void_repeated);
             let product = Goods::of_slip(slip, &programs).product_text();
             let waiting = by_product.entry(product).or_default();
             waiting.slips += 1;

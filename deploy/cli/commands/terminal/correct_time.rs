@@ -50,10 +50,9 @@ pub(super) fn run(args: CorrectTimeArgs, context: &CliContext) -> Result<Exit, F
         Failure::usage(format!("there is no slip {sequence}"))
             .next("`quorate terminal slips` lists them")
     })?;
-    let rejection = entry
-        .refused
-        .as_ref()
-        .map(|refused| refused.answer.rejection());
+    // A slip that is sent again was recorded with its present time.
+    let refused = entry.refused.as_ref().filter(|_| entry.settled.is_none());
+    let rejection = refused.map(|refused| refused.answer.rejection());
     if rejection.is_none() && entry.settled.is_none() {
         let what = format!("slip {sequence} may be recorded with its present time");
         return Err(Failure::usage(what).next(

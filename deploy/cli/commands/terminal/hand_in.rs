@@ -11,11 +11,13 @@ use clap::Args;
 use prost::Message as _;
 use quorate_client::{SignedSlip, Terminal};
 use quorate_proto::v1::{HandInSlipsRequest, SlipOutcome, UploadSlipsResponse};
-use quorate_terminal::{Entry, HandInReport, PointOfSale, UndoState};
+use quorate_terminal::{Entry, HandInReport, PointOfSale, SharedJournal, UndoState};
 use serde_json::json;
 
 use super::{
-    open, sell,
+    list_journal, open,
+    resend::Resent,
+    sell,
     slips::{self, WrittenIn},
     undo, upload,
 };
@@ -41,12 +43,17 @@ pub(crate) struct HandInArgs {
     /// Upload the slips that a till of this site has saved, instead of this terminal's own; at most 32 MiB
     #[arg(long, value_name = "FILE")]
     file: Option<PathBuf>,
+
+    /// Send the settled slips of the last 35 days again. After a restore or a repair of the cluster, this happens by itself
+    #[arg(long, conflicts_with = "file")]
+    again: bool,
 }
 
 pub(super) async fn run(args: HandInArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let mut resent = Resent::default();
     let (report, undone) = match args.file {
         Some(path) => (saved(&path, context).await?, Vec::new()),
-        None => own(context).await?,
+        None => own(args.again, &mut resent, context).await?,
     };
     let undone_to_json = |(entry, state): &Undone| {
         let mut value = undo::to_json(*state);
@@ -57,12 +64,18 @@ pub(super) async fn run(args: HandInArgs, context: &CliContext) -> Result<Exit, 
     let value = json!({
         "undone": undone.iter().map(undone_to_json).collect::<Vec<_>>(),
         "slips": report.answers.iter().map(json::value).collect::<Vec<_>>(),
+        "resent": &resent,
         "waiting": report.waiting,
         "stopped_by": report.stopped_by.as_ref().map(ToString::to_string),
     });
-    context
-        .output
-        .print(&value, |painter| in_words(&report, &undone, painter))?;
+    context.output.print(&value, |painter| {
+        let first_time = in_words(&report, &undone, painter);
+        match resent.in_words(painter) {
+            Some(resent) if report.answers.is_empty() && undone.is_empty() => resent,
+            Some(resent) => format!("{}\n\n{resent}", first_time.trim_end()),
+            None => first_time,
+        }
+    })?;
     if let Some(error) = report.not_stored {
         return Err(Failure::unexpected(error.to_string())
             .next("the slips are recorded; uploading them again changes nothing"));
@@ -81,6 +94,7 @@ pub(super) async fn run(args: HandInArgs, context: &CliContext) -> Result<Exit, 
     let is_refused = |(_, state): &Undone| matches!(state, UndoState::Refused(_));
     Ok(match exit(counting(&report, &undone)) {
         Exit::Ok if undone.iter().any(is_refused) => Exit::Denied,
+        Exit::Ok => resent.exit(),
         exit => exit,
     })
 }
@@ -98,25 +112,40 @@ fn counting<'a>(
     })
 }
 
-/// Uploads the slips in this terminal's journal.
-async fn own(context: &CliContext) -> Result<(HandInReport, Vec<Undone>), Failure> {
+/// Uploads the slips in this terminal's journal, and the lines of paper lists that the cluster may have lost.
+async fn own(
+    again: bool,
+    resent: &mut Resent,
+    context: &CliContext,
+) -> Result<(HandInReport, Vec<Undone>), Failure> {
     let terminal = open::point_of_sale(context)?;
-    let (waiting, to_undo) = {
+    let lines = list_journal::open_existing(context);
+    if again {
+        for journal in lines.iter().chain([terminal.journal()]) {
+            let marked = journal.lock().resend_all();
+            marked.map_err(|error| Failure::unexpected(error.to_string()))?;
+        }
+    }
+    let to_undo: Vec<_> = {
         let journal = terminal.journal().lock();
         let slips = journal.slips();
         let sales = slips.entries().iter().map(|entry| entry.slip.request_id());
         let to_undo = sales.filter(|sale| slips.undo_state(*sale) == Some(UndoState::Waiting));
-        (slips.open().count(), to_undo.collect::<Vec<_>>())
+        to_undo.collect()
     };
-    let bar = progress::counter("slips", waiting as u64, context.output);
-    let report = quorate_terminal::hand_in(
-        terminal.online(),
-        terminal.journal(),
-        &open::env(context),
-        || bar.inc(1),
-    )
-    .await;
-    bar.finish_and_clear();
+    let mut report = send(terminal.online(), terminal.journal(), resent, context).await;
+    match &lines {
+        Some(lines) if report.stopped_by.is_some() => {
+            report.waiting += lines.lock().slips().waiting()
+        }
+        Some(lines) => {
+            let of_lines = send(terminal.online(), lines, resent, context).await;
+            report.waiting += of_lines.waiting;
+            report.stopped_by = of_lines.stopped_by;
+            report.not_stored = report.not_stored.or(of_lines.not_stored);
+        }
+        None => {}
+    }
     if report.stopped_by.is_none()
         && let Err(failure) = prepare(&terminal, context).await
     {
@@ -124,9 +153,28 @@ async fn own(context: &CliContext) -> Result<(HandInReport, Vec<Undone>), Failur
     }
     let journal = terminal.journal().lock();
     let slips = journal.slips();
-    let undone = to_undo.into_iter();
+    let undone = to_undo
+        .into_iter()
+        .filter(|sale| !report.resent.contains(sale));
     let undone = undone.filter_map(|sale| slips.find(sale).cloned().zip(slips.undo_state(sale)));
-    Ok((report, undone.collect()))
+    let undone = undone.collect();
+    Ok((report, undone))
+}
+
+/// Sends what waits in one journal.
+async fn send(
+    terminal: &Terminal,
+    journal: &SharedJournal,
+    resent: &mut Resent,
+    context: &CliContext,
+) -> HandInReport {
+    let waiting = journal.lock().slips().open().count();
+    let bar = progress::counter("slips", waiting as u64, context.output);
+    let env = open::env(context);
+    let report = quorate_terminal::hand_in(terminal, journal, &env, || bar.inc(1)).await;
+    bar.finish_and_clear();
+    resent.add(&report, journal.lock().slips(), &context.time_zone);
+    report
 }
 
 /// Stores the rules of the terminal's program for the next outage.
@@ -155,7 +203,7 @@ async fn saved(path: &Path, context: &CliContext) -> Result<HandInReport, Failur
         answers: answers.into_values().collect(),
         waiting: all - decided,
         stopped_by,
-        not_stored: None,
+        ..HandInReport::default()
     })
 }
 
@@ -287,8 +335,7 @@ mod tests {
                 rejected(SlipRejection::Malformed),
             ],
             waiting: 1,
-            stopped_by: None,
-            not_stored: None,
+            ..HandInReport::default()
         };
         let text = in_words(&report, &[], Output::new(Format::Json, true).painter());
         assert!(text.contains(" 1 rejected, 1 waiting"), "{text}");

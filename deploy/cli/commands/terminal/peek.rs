@@ -1,6 +1,6 @@
 //! Reads the terminal's journal without its lock, for commands that must not keep a sale from opening it.
 
-use std::io;
+use std::{io, path::Path};
 
 use quorate_client::SaleRequest;
 use quorate_terminal::{Review, Slips, file};
@@ -10,8 +10,12 @@ use crate::{context::CliContext, exit::Failure};
 
 /// Empty if the terminal has no journal.
 pub(crate) fn read_slips(context: &CliContext) -> Result<Slips, Failure> {
-    let path = context.file.journal()?;
-    match file::read(&path) {
+    read_journal(&context.file.journal()?)
+}
+
+/// Empty if there is no such file.
+pub(super) fn read_journal(path: &Path) -> Result<Slips, Failure> {
+    match file::read(path) {
         Ok(bytes) => Ok(Slips::from_journal(&bytes)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Slips::default()),
         Err(error) => Err(Failure::usage(format!(

@@ -8,7 +8,7 @@ use quorate_proto::{ids::ProgramId, status::ErrorReason, time::timestamp};
 use quorate_terminal::{PaperReceipt, Review, SellError, Sold, limits};
 use serde_json::{Value, json};
 
-use super::open;
+use super::{open, resend};
 use crate::{
     commands::{
         args::{NewRequest, SaleArgs},
@@ -51,6 +51,7 @@ pub(super) async fn run(args: SellArgs, context: &CliContext) -> Result<Exit, Fa
     let ticket = args.ticket.of(request_id, &sale);
     let terminal = open::point_of_sale(context)?;
     let had_slip = terminal.journal().lock().slips().find(request_id).is_some();
+    let was_resending = resend::is_resending(terminal.journal());
     let sold = match args.on_paper {
         false => terminal.sell(request_id, &sale, patience(context)).await?,
         true => {
@@ -62,8 +63,10 @@ pub(super) async fn run(args: SellArgs, context: &CliContext) -> Result<Exit, Fa
         Sold::OnPaper(receipt) => receipt,
         Sold::Online(answer) => {
             let more = json!({ "paper": false });
-            return sale::sold_online(&answer, &sale, ticket, more, terminal.online(), context)
-                .await;
+            let online = terminal.online();
+            let exit = sale::sold_online(&answer, &sale, ticket, more, online, context).await;
+            resend::after_sale(online, terminal.journal(), was_resending, context).await;
+            return exit;
         }
     };
     let review = terminal.review(&sale);

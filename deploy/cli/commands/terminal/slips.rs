@@ -5,7 +5,7 @@ use quorate_proto::v1::{DenialReason, SlipOutcome, SlipRejection, UploadSlipsRes
 use quorate_terminal::{Entry, Slips};
 use serde_json::{Value, json};
 
-use super::{open, sell, undo};
+use super::{list_journal, open, resend, sell, undo};
 use crate::{
     commands::goods::Goods,
     context::CliContext,
@@ -21,14 +21,26 @@ pub(super) fn run(context: &CliContext) -> Result<Exit, Failure> {
     let journal = open::journal(context)?;
     let journal = journal.lock();
     let slips = journal.slips();
+    let lines = list_journal::read(context)?;
+    let notable_lines = notable(&lines).map(|entry| to_json(entry, &lines));
     let value = json!({
-        "waiting": slips.waiting(),
+        "waiting": slips.waiting() + lines.waiting(),
+        "history_id": slips.history().map(|history| history.to_string()),
+        "list_lines": notable_lines.collect::<Vec<_>>(),
         "slips": slips.entries().iter().map(|entry| to_json(entry, slips)).collect::<Vec<_>>(),
     });
     context.output.print(&value, |painter| {
-        in_words(slips, &context.time_zone, painter)
+        in_words(slips, &lines, &context.time_zone, painter)
     })?;
     Ok(Exit::Ok)
+}
+
+/// The lines of paper lists that wait, or that the cluster had lost.
+fn notable(lines: &Slips) -> impl Iterator<Item = &Entry> {
+    lines.entries().iter().filter(|entry| {
+        let sale = entry.slip.request_id();
+        lines.waits(sale) || resend::state(sale, lines).is_some()
+    })
 }
 
 fn to_json(entry: &Entry, slips: &Slips) -> Value {
@@ -39,41 +51,64 @@ fn to_json(entry: &Entry, slips: &Slips) -> Value {
         "refused": entry.refused.as_ref().map(|refused| json::value(&refused.answer)),
         "last_error": entry.last_error,
         "undo": slips.undo_state(entry.slip.request_id()).map(undo::to_json),
+        "resend": resend::state(entry.slip.request_id(), slips),
     })
 }
 
-fn in_words(slips: &Slips, zone: &TimeZone, painter: Painter) -> String {
-    let entries = slips.entries();
+fn in_words(slips: &Slips, lines: &Slips, zone: &TimeZone, painter: Painter) -> String {
+    let own = slips.entries().iter().map(|entry| (entry, slips));
+    let entries: Vec<_> = own
+        .chain(notable(lines).map(|entry| (entry, lines)))
+        .collect();
     if entries.is_empty() {
         return "no slips".to_owned();
     }
-    let rows = entries.iter().map(|entry| {
-        let outcome = match (&entry.settled, &entry.refused) {
-            (Some(known), _) | (None, Some(known)) => outcome(&known.answer, WrittenIn::Journal),
-            (None, None) => "not uploaded yet".to_owned(),
-        };
-        let undone = slips.undo_state(entry.slip.request_id());
+    let rows = entries.iter().map(|(entry, journal)| {
         let slip = entry.slip.message();
         [
-            slip.sequence.to_string(),
+            number(slip.sequence),
             time::short(slip.sold_at, zone),
             slip.program.clone(),
             Goods::of_slip(slip, slips.programs()).product_text(),
             slip.quantity.to_string(),
             slip.request_id.clone(),
-            undone.map_or(outcome, |state| undo::in_words(state, entry)),
+            state_in_words(entry, journal),
         ]
     });
     let head = [
         "slip", "sold", "program", "product", "units", "request", "outcome",
     ];
     let text = table(head, &[0, 4], rows);
-    match slips.waiting() {
+    match slips.waiting() + lines.waiting() {
         0 => text,
         waiting => {
             let line = format!("{} to be handed in", sell::slips(waiting));
             format!("{text}\n\n{}", painter.paint(Style::Warning, &line))
         }
+    }
+}
+
+/// The number of a slip. A line of a paper list has none.
+pub(super) fn number(sequence: u64) -> String {
+    match sequence {
+        0 => "list".to_owned(),
+        sequence => sequence.to_string(),
+    }
+}
+
+/// What the terminal knows of a slip of this journal.
+pub(super) fn state_in_words(entry: &Entry, slips: &Slips) -> String {
+    let sale = entry.slip.request_id();
+    if let Some(state) = slips.undo_state(sale) {
+        return undo::in_words(state, entry);
+    }
+    let Some(known) = entry.settled.as_ref().or(entry.refused.as_ref()) else {
+        return "not uploaded yet".to_owned();
+    };
+    let outcome = outcome(&known.answer, WrittenIn::Journal);
+    match slips.resend(sale) {
+        Some(resend) => resend::in_words(resend, entry, &outcome),
+        None => outcome,
     }
 }
 

@@ -4,7 +4,7 @@ use quorate_proto::{
     ids::RequestId,
     v1::{SlipOutcome, VoidRefusal, VoidResponse},
 };
-use quorate_terminal::{Entry, Slips, UndoError, UndoState};
+use quorate_terminal::{Entry, SharedJournal, Slips, UndoError, UndoState};
 use serde_json::json;
 
 use super::{open, sell};
@@ -83,7 +83,17 @@ pub(crate) fn note(
     answer: &VoidResponse,
     context: &CliContext,
 ) {
-    let noted = open::journal(context).and_then(|journal| {
+    note_in(open::journal(context), sale, request_id, answer);
+}
+
+/// The same in any journal.
+pub(super) fn note_in(
+    journal: Result<SharedJournal, Failure>,
+    sale: RequestId,
+    request_id: RequestId,
+    answer: &VoidResponse,
+) {
+    let noted = journal.and_then(|journal| {
         let mut journal = journal.lock();
         let noted = journal.note_void(sale, request_id, answer.clone());
         noted
@@ -93,7 +103,7 @@ pub(crate) fn note(
     if let Err(error) = noted {
         tracing::warn!(
             error = error.what,
-            "the sale is undone, but the list of slips does not show it"
+            "the sale is undone, but the journal does not show it: undo it again if the cluster is restored"
         );
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Lines are compared with the ledger and recorded a few at a time, the oldest first. Invariants: uploading the same file again,
 //! also from another terminal of the site or after an upgrade, counts no sale twice; a line that was corrected since, or typed
-//! twice, adds a second sale only with `--yes`.
+//! twice, adds a second sale only with `--yes`; a line that this terminal has undone stays undone.
 
 mod dry_run;
 mod earlier_sales;
@@ -21,12 +21,13 @@ use quorate_files::{
 };
 use quorate_link::SealingKey;
 use quorate_proto::{
-    ids::{ProductId, ProgramId},
+    ids::{ProductId, ProgramId, RequestId},
     v1::{ProgramSummary, SlipOutcome, SlipRejection, UploadSlipsResponse},
 };
+use quorate_terminal::{JournalError, SharedJournal};
 
 use super::{
-    hand_in, open,
+    hand_in, list_journal, open, resend,
     uploaded_lines::{self, UploadedLine},
 };
 use crate::{
@@ -61,7 +62,8 @@ another line of the same time. So is a line that is typed twice, or that this si
 --yes uploads it as a sale of its own. The check looks up every person, and the gateway limits that: by default,
 after 120 lines that were not recorded, each further one takes a second.
 
-The file contains readable national IDs. Keep it private, and delete it when every line is recorded.";
+The file contains readable national IDs. Keep it private, and delete it when every line is recorded. The
+terminal keeps the lines with encrypted IDs for 35 days, and uploads them again if the cluster is restored.";
 
 #[derive(Args, Debug)]
 #[command(after_help = UPLOAD_HELP)]
@@ -112,12 +114,18 @@ pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, 
     // If the device reaches its limit for a day, it is the last sales that wait.
     lines.sort_by_key(|line| line.sale.sold_at_ms);
     if args.dry_run {
+        let kept = list_journal::read(context).unwrap_or_default();
+        let earlier = earlier.with_journal(&kept);
         return dry_run::run(lines, left_out, &program, &earlier, args.format, context).await;
     }
     let key = match terminal.sealing_key() {
         Some(key) => key,
         None => context.file.sealing_key()?.ok_or_else(unpublished)?,
     };
+    let journal = list_journal::open(context);
+    if let Some(journal) = &journal {
+        resend::catch_up(&terminal, journal, context).await;
+    }
     let mut upload = Upload {
         bar: progress::counter("lines", lines.len() as u64, context.output),
         terminal: &terminal,
@@ -125,6 +133,7 @@ pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, 
         earlier,
         key,
         path,
+        journal,
         answers: BTreeMap::new(),
         left_out,
         too_old_until_ms: i64::MIN,
@@ -210,6 +219,8 @@ struct Upload<'a> {
     key: SealingKey,
     /// Where the recorded lines are noted.
     path: PathBuf,
+    /// Keeps their slips. `None`: it cannot be opened.
+    journal: Option<SharedJournal>,
     bar: ProgressBar,
     /// By line; `NOT_DECIDED` if there was no answer.
     answers: BTreeMap<u64, UploadSlipsResponse>,
@@ -260,6 +271,11 @@ impl Upload<'_> {
                 self.bar.inc(1);
                 continue;
             }
+            if self.is_undone(line) {
+                self.answers.insert(line.number, duplicate(line));
+                self.bar.inc(1);
+                continue;
+            }
             let (by, env) = (self.terminal.identity(), &self.context.env);
             let slip = SignedSlip::write(&line.sale, by, &self.key, env);
             let slip = slip.map_err(|error| Failure::usage(error.to_string()))?;
@@ -267,12 +283,15 @@ impl Upload<'_> {
             cleared.push(line);
         }
         let (mut answers, stopped_by) =
-            send::send(self.terminal, slips, &self.bar, self.context).await;
+            send::send(self.terminal, slips.clone(), &self.bar, self.context).await;
+        if let Err(error) = self.keep(slips, &answers) {
+            tracing::warn!(%error, "some lines are not kept: upload the file again if the cluster is restored");
+        }
         let mut recorded = Vec::new();
         for line in cleared {
             let answer = answers.remove(&line.sale.request_id);
             let answer = answer.unwrap_or_else(|| waiting(line, "not answered"));
-            if answer.is_final() && answer.outcome() != SlipOutcome::Rejected {
+            if is_accepted(&answer) {
                 recorded.push(UploadedLine::from(&line.sale));
             }
             // This machine's clock is believed only once the ledger has agreed with it.
@@ -283,6 +302,30 @@ impl Upload<'_> {
         }
         uploaded_lines::append(&self.path, &recorded);
         Ok(stopped_by)
+    }
+
+    /// Whether this terminal has undone the sale of a line. A cluster that has lost both would record it as a sale.
+    fn is_undone(&self, line: &Line) -> bool {
+        let has_undo = |it: &SharedJournal| it.lock().slips().undo(line.sale.request_id).is_some();
+        self.journal.as_ref().is_some_and(has_undo)
+    }
+
+    /// Stores the slips that the cluster has accepted.
+    fn keep(
+        &self,
+        slips: BTreeMap<RequestId, SignedSlip>,
+        answers: &BTreeMap<RequestId, UploadSlipsResponse>,
+    ) -> Result<(), JournalError> {
+        let Some(journal) = &self.journal else {
+            return Ok(());
+        };
+        let (mut journal, now_ms) = (journal.lock(), open::env(self.context).unix_ms());
+        for (request_id, slip) in slips {
+            if let Some(answer) = answers.get(&request_id).filter(|it| is_accepted(it)) {
+                journal.add_settled(slip, answer.clone(), now_ms)?;
+            }
+        }
+        journal.sync()
     }
 
     /// If no line of a batch was decided, the device has reached its limit for that day. The look-ups for the day's other lines
@@ -303,6 +346,19 @@ impl Upload<'_> {
     fn leave_waiting(&mut self, lines: &[Line], detail: &str) {
         let answers = lines.iter().map(|it| (it.number, waiting(it, detail)));
         self.answers.extend(answers);
+    }
+}
+
+fn is_accepted(answer: &UploadSlipsResponse) -> bool {
+    answer.is_final() && answer.outcome() != SlipOutcome::Rejected
+}
+
+/// The answer of a ledger that has the sale of this line, undone or not.
+fn duplicate(line: &Line) -> UploadSlipsResponse {
+    UploadSlipsResponse {
+        request_id: line.sale.request_id.to_string(),
+        outcome: SlipOutcome::Duplicate.into(),
+        ..UploadSlipsResponse::default()
     }
 }
 

@@ -1,6 +1,7 @@
 //! Whatever fails, every sale on paper is recorded exactly once.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod resend;
 mod rules;
 mod support;
 mod undo;
@@ -169,6 +170,13 @@ fn a_slip_has_the_time_of_the_ledger_if_the_clock_is_wrong() {
 
 /// A clock that the test sets, in Unix milliseconds.
 struct TestClock(AtomicI64);
+
+fn env_at(now_ms: i64) -> Env {
+    Env {
+        clock: Arc::new(TestClock(AtomicI64::new(now_ms))),
+        ..env()
+    }
+}
 
 impl Clock for TestClock {
     fn unix_ms(&self) -> i64 {
@@ -468,11 +476,15 @@ fn a_long_journal_is_compacted_and_its_numbers_continue() {
     }
     ledger.set(NetworkConditions::Fine);
     run(hand_in(&ledger, first.journal(), &env(), || {}));
-    assert!(disk.bytes().len() < longest / 2);
     drop(first);
+    let later_ms = env().unix_ms() + limits::SETTLED_KEPT_MS + limits::EXPIRY_DELAY_MS;
+    ledger.history.lock().unwrap().gateway_time_ms = Some(later_ms);
+    let later = point_of_sale(&ledger, &disk);
+    run(hand_in(&ledger, later.journal(), &env_at(later_ms), || {}));
+    assert!(disk.bytes().len() < longest / 2);
     let again = point_of_sale(&ledger, &disk);
     let journal = again.journal().lock();
-    assert_eq!(journal.slips().entries().len(), limits::SETTLED_KEPT);
+    assert_eq!(journal.slips().entries().len(), 0);
     assert_eq!(journal.slips().next_sequence(), u64::from(number) + 1);
     assert_eq!(journal.slips().key(), Some(&sealing_key()));
     assert_eq!(ledger.recorded.lock().unwrap().len(), number as usize);

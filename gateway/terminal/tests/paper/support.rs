@@ -8,12 +8,12 @@ use std::{
 };
 
 use quorate_client::{
-    DeviceKey, NationalId, Outage, ReadError, SaleRequest, SessionError, SignedSlip,
+    DeviceKey, KnownHistory, NationalId, Outage, ReadError, SaleRequest, SessionError, SignedSlip,
     TerminalIdentity, WriteError,
 };
 use quorate_link::{Env, SealingKey, SealingSecret};
 use quorate_proto::{
-    ids::{DeviceId, ProgramId, RequestId, SiteCode},
+    ids::{DeviceId, HistoryId, ProgramId, RequestId, SiteCode},
     time::timestamp,
     v1::{
         Decision, GetRulesResponse, ProgramSummary, RecordResponse, RulePeriod, SlipOutcome,
@@ -90,6 +90,10 @@ pub(crate) struct Ledger {
     pub(crate) refusal: Arc<Mutex<VoidRefusal>>,
     pub(crate) loses_voids: Arc<Mutex<bool>>,
     pub(crate) periods: Vec<RulePeriod>,
+    /// As the terminal knows it. The default is that of an earlier release.
+    pub(crate) history: Arc<Mutex<KnownHistory>>,
+    /// The history that the terminal learns during its next upload, when its session is refused.
+    pub(crate) unnoticed: Arc<Mutex<Option<HistoryId>>>,
 }
 
 impl Ledger {
@@ -107,6 +111,18 @@ impl Ledger {
             refusal: Arc::default(),
             loses_voids: Arc::default(),
             periods: vec![two_a_week()],
+            history: Arc::default(),
+            unnoticed: Arc::default(),
+        }
+    }
+
+    /// Starts another history, without these sales and their voids.
+    pub(crate) fn restore(&self, history: &str, lost: &[RequestId]) {
+        self.history.lock().unwrap().id = HistoryId::parse(history).ok();
+        self.handed_in.lock().unwrap().clear();
+        for sale in lost {
+            self.recorded.lock().unwrap().remove(sale);
+            self.voided.lock().unwrap().remove(sale);
         }
     }
 
@@ -193,6 +209,9 @@ impl Online for Ledger {
         ) {
             return Err(ReadError::Unavailable(outage()));
         }
+        if let Some(history) = self.unnoticed.lock().unwrap().take() {
+            self.history.lock().unwrap().id = Some(history);
+        }
         // In any order: here the newest first.
         for slip in slips.iter().rev() {
             let mut rejection = SlipRejection::Unspecified;
@@ -267,6 +286,10 @@ impl Online for Ledger {
             periods: self.periods.clone(),
             read_at: None,
         })
+    }
+
+    fn history(&self) -> KnownHistory {
+        *self.history.lock().unwrap()
     }
 }
 

@@ -144,7 +144,7 @@ fn compaction_keeps_a_void_that_waits() {
     );
 
     let slips = slips_on(&disk);
-    assert_eq!(slips.entries().len(), limits::SETTLED_KEPT + 1);
+    assert_eq!(slips.entries().len(), ledger.recorded.lock().unwrap().len());
     assert_eq!(slips.undo_state(request_id(1)), Some(UndoState::Waiting));
     assert!(slips.review(&sale(), env().unix_ms()).is_rule_known);
     assert_eq!(slips.programs().len(), 2);

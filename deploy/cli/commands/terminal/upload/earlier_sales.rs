@@ -16,6 +16,7 @@ use quorate_proto::{
     time::{instant, timestamp},
     v1::{ListSalesRequest, Purchase, SaleKind},
 };
+use quorate_terminal::Slips;
 
 use super::{UploadArgs, report::LeftOut};
 use crate::{
@@ -78,6 +79,17 @@ impl<'a> EarlierSales<'a> {
             listed,
             limit_explained: Once::new(),
         }
+    }
+
+    /// Takes a line for recorded only if this journal has settled it under the cluster's present history. A dry run then looks
+    /// the others up. An upload need not, because it sends every line.
+    pub(super) fn with_journal(mut self, kept: &Slips) -> Self {
+        if self.terminal.history().id.is_some() {
+            let is_current = kept.history() == self.terminal.history().id;
+            let is_settled = |id: &RequestId| kept.find(*id).is_some() && !kept.waits(*id);
+            self.uploaded.retain(|id| is_current && is_settled(id));
+        }
+        self
     }
 
     /// Takes out the lines that are typed twice, and those that replace one of an earlier upload from this terminal. The ID may

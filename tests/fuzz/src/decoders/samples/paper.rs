@@ -92,7 +92,7 @@ fn fixed_env() -> Env {
     }
 }
 
-/// Records of a journal: a slip, its answers, a key, a sequence, an outage and its end.
+/// Records of a journal: a slip, its answers, a key, a sequence, an outage and its end, a change of history.
 fn records() -> Vec<Vec<u8>> {
     let slip = slips().concat();
     let mut refused = settled(SlipOutcome::Rejected, SlipRejection::UnreadableId);
@@ -107,6 +107,10 @@ fn records() -> Vec<Vec<u8>> {
         [&[6][..], &SOLD_AT_MS.to_be_bytes()].concat(),
         vec![6],
         [&[7][..], &[0; 16]].concat(),
+        vec![11, 2],
+        b"\x0cfirst".to_vec(),
+        vec![13],
+        [&[14][..], &request().get(), &[1]].concat(),
     ]
 }
 

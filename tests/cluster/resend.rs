@@ -1,0 +1,126 @@
+//! Paper sales that were handed in after the last backup come back from their terminal when the cluster is restored.
+
+use std::fs;
+
+use anyhow::{Context as _, ensure};
+use jiff::{Timestamp, tz::TimeZone};
+use quorate_harness::{
+    citizens,
+    cli::Cli,
+    cluster::{Cluster, ClusterOptions},
+    shelves::drained,
+    with_cluster,
+};
+use serde_json::{Value, json};
+
+use crate::{PROGRAM, backup::Archive};
+
+/// People, by what happens to their sale of two units.
+const BACKED_UP: u64 = 1;
+const LOST: u64 = 2;
+const UNDONE: u64 = 3;
+const LISTED: u64 = 4;
+const LISTED_AND_UNDONE: u64 = 5;
+const AFTERWARDS: u64 = 6;
+
+const JOURNALS: [&str; 2] = ["secrets/slips.journal", "secrets/slips.journal.lists"];
+
+/// Returns the request id.
+fn sell_on_paper(cli: &Cli, person: u64) -> anyhow::Result<String> {
+    let id = citizens::number(person);
+    let sold = cli.run(0, &["terminal", "sell", &id, "--qty", "2", "--on-paper"])?;
+    cli.run(0, &["terminal", "hand-in"])?;
+    Ok(sold["request_id"].as_str().context("no id")?.to_owned())
+}
+
+/// Uploads a list of yesterday, undoes its second line, and returns its path.
+fn upload_list(cluster: &Cluster) -> anyhow::Result<String> {
+    let now = Timestamp::from_millisecond(cluster.env.unix_ms())?;
+    let day = now
+        .to_zoned(TimeZone::get("Asia/Seoul")?)
+        .date()
+        .yesterday()?;
+    let [first, second] = [LISTED, LISTED_AND_UNDONE].map(citizens::number);
+    let path = cluster.path("list.csv").to_string_lossy().into_owned();
+    let text = format!("date,time,id,quantity\n{day},09:00,{first},2\n{day},09:05,{second},2\n");
+    fs::write(&path, text)?;
+    let uploaded = cluster.cli().run(0, &["terminal", "upload", &path])?;
+    let sale = uploaded["slips"][1]["request_id"].as_str();
+    let void = ["void", &second, "--sale", sale.context("no id")?];
+    cluster.cli().run(0, &void)?;
+    Ok(path)
+}
+
+/// Checks that each sale that was not undone is recorded once, and that the stock has just those.
+async fn adds_up(cluster: &Cluster) -> anyhow::Result<()> {
+    let cli = cluster.cli();
+    for person in BACKED_UP..=AFTERWARDS {
+        let history = cli.run(0, &["history", &citizens::number(person)])?;
+        let sales = history["purchases"].as_array().map_or(0, Vec::len);
+        let is_sold = ![UNDONE, LISTED_AND_UNDONE].contains(&person);
+        ensure!(sales == usize::from(is_sold), "person {person}: {history}");
+    }
+    drained(cluster).await?;
+    let stock = cli.run(0, &["stock", "show"])?;
+    ensure!(stock["products"][0]["sold"] == 8, "{stock}");
+    cluster.verify().await.map(|_| ())
+}
+
+fn states(slips: &Value) -> Value {
+    let slips = slips.as_array().into_iter().flatten();
+    slips.map(|slip| slip["resend"].clone()).collect()
+}
+
+#[test]
+fn slips_that_a_restore_has_lost_are_recorded_again_once() {
+    let options = ClusterOptions {
+        shards: 2,
+        ..ClusterOptions::new(PROGRAM)
+    };
+    with_cluster(options, async |cluster| {
+        let (cli, archive) = (cluster.cli(), Archive::new(cluster)?);
+        cli.run(0, &["terminal", "hand-in"])?;
+        sell_on_paper(&cli, BACKED_UP)?;
+        archive.create(cluster)?;
+        sell_on_paper(&cli, LOST)?;
+        cli.run(0, &["void", "--sale", &sell_on_paper(&cli, UNDONE)?])?;
+        let list = upload_list(cluster)?;
+        let before = cli.run(0, &["terminal", "slips"])?;
+
+        let successor = cluster.successor(3).await?;
+        archive.restore(&successor, None, 0)?;
+        for journal in JOURNALS {
+            fs::copy(cluster.path(journal), successor.path(journal))?;
+        }
+        let cli = successor.cli();
+        let customer = citizens::number(AFTERWARDS);
+        let sold = cli.run(0, &["terminal", "sell", &customer, "--qty", "2"])?;
+        // A slow machine makes it a slip, and then the terminal has not connected yet.
+        if sold["paper"] == true {
+            cli.run(0, &["terminal", "hand-in"])?;
+        }
+        let after = cli.run(0, &["terminal", "slips"])?;
+        ensure!(after["history_id"] != before["history_id"], "{after}");
+        let own = states(&after["slips"]);
+        ensure!(
+            own[0].is_null() && own[1] == "recovered" && own[2].is_null(),
+            "{after}"
+        );
+        ensure!(after["slips"][2]["undo"]["state"] == "undone", "{after}");
+        ensure!(
+            states(&after["list_lines"]) == json!(["recovered"]),
+            "{after}"
+        );
+        ensure!(after["waiting"] == 0, "{after}");
+        adds_up(&successor).await?;
+
+        let again = cli.run(0, &["terminal", "hand-in", "--again"])?;
+        let slips = after["slips"].as_array().map_or(0, Vec::len) + 2;
+        ensure!(
+            again["resent"] == json!({ "confirmed": slips, "slips": [] }),
+            "{again}"
+        );
+        cli.run(0, &["terminal", "upload", &list])?;
+        adds_up(&successor).await
+    });
+}

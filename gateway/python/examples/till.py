@@ -25,6 +25,9 @@ def serve(till: quorate.PointOfSale, line: str) -> str:
 def hand_in(till: quorate.PointOfSale) -> None:
     """Uploads what waits, and tells the clerk what is left."""
     report = till.hand_in()
+    for entry in report.resent:
+        if entry.recovered:
+            print(f"the cluster had lost slip {entry.slip.sequence}, and has it again", file=sys.stderr)
     if report.waiting:
         print(f"{report.waiting} not handed in: {report.error or 'not accepted yet'}", file=sys.stderr)
 

@@ -76,6 +76,7 @@ class Gateway(ration_pb2_grpc.RationServicer, stock_pb2_grpc.StockServicer, slip
         self.script = defaultdict(list)
         self.received = []
         self.ahead = 0
+        self.history_id = ""
         self.session_seconds = 3600
         self.rule = {"limit": 2, "largest_sale": 2}
         self.start()
@@ -110,15 +111,15 @@ class Gateway(ration_pb2_grpc.RationServicer, stock_pb2_grpc.StockServicer, slip
         return ration.Verdict(decision=ration.DECISION_GRANTED, remaining=1, decided_at=self._now())
 
     def GetChallenge(self, request, context):
-        return self._answer(
-            "GetChallenge", request, context, ration.GetChallengeResponse(challenge=b"c", expires_at=self._now(120))
-        )
+        answer = ration.GetChallengeResponse(challenge=b"c", expires_at=self._now(120), history_id=self.history_id)
+        return self._answer("GetChallenge", request, context, answer)
 
     def OpenSession(self, request, context):
         answer = ration.OpenSessionResponse(
             token=f"token-{len(self.requests('OpenSession'))}",
             expires_at=self._now(self.session_seconds),
             sealing_key={"public_key": SEALING_KEY},
+            history_id=self.history_id,
             paper_list_key=b"secret of the site",
             programs=[{"id": "rice"}, {"id": "mask", "products": [{"id": "adult"}, {"id": "child"}], "id_schemes": ["KR-RRN"]}],
         )

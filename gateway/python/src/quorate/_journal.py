@@ -1,7 +1,8 @@
 """The journal: slips, undos and what a terminal must remember for an outage, in an SQLite database.
 
 Invariants: a change is on disk when its method returns; one `Journal` at a time has the file open; it holds no readable ID; a
-slip or an undo that waits is never removed, except a slip that is undone before it can have reached the ledger.
+slip or an undo that waits for its first outcome is never removed, except a slip that is undone before it can have reached the
+ledger; a slip that is undone is not uploaded again, and its undo is kept for as long as the slip.
 """
 
 import os
@@ -18,35 +19,9 @@ from google.protobuf.message import DecodeError
 
 from quorate import _limits as limits
 from quorate._errors import JournalError
+from quorate._journal_format import APPLICATION_ID, FORMAT, convert
 from quorate.v1 import slips_pb2 as slips
 from quorate.v1.ration_pb2 import VOID_REFUSAL_ALREADY_VOIDED, VoidRequest, VoidResponse
-
-# Marks the database as a journal: "Quor".
-_APPLICATION_ID = 0x51756F72
-# Raise it with every change that an earlier release would misread, and convert the earlier formats.
-_FORMAT = 1
-_SCHEMA = f"""
-    BEGIN;
-    CREATE TABLE slips (
-        sequence INTEGER PRIMARY KEY AUTOINCREMENT,
-        request_id TEXT NOT NULL UNIQUE,
-        slip BLOB NOT NULL,
-        maybe_recorded INTEGER NOT NULL,
-        answer BLOB,
-        waiting INTEGER NOT NULL DEFAULT 1
-    );
-    CREATE TABLE undos (
-        number INTEGER PRIMARY KEY,
-        sale_id TEXT NOT NULL UNIQUE,
-        request BLOB NOT NULL,
-        answer BLOB,
-        waiting INTEGER NOT NULL
-    );
-    CREATE TABLE facts (name TEXT PRIMARY KEY, value BLOB NOT NULL);
-    PRAGMA application_id = {_APPLICATION_ID};
-    PRAGMA user_version = {_FORMAT};
-    COMMIT;
-"""
 
 _RECORDED = {
     slips.SLIP_OUTCOME_ACCEPTED,
@@ -74,6 +49,10 @@ class SlipEntry:
     """The answer to the last upload, if there was one."""
     waiting: bool
     """Whether it will be uploaded again."""
+    resending: bool = False
+    """Whether it waits because the cluster may have lost it."""
+    recovered: bool = False
+    """Whether the cluster had lost it, and has it again. If it had been undone elsewhere, that must be repeated."""
 
     @property
     def recorded(self) -> bool:
@@ -92,6 +71,8 @@ class UndoEntry:
     """`None` while it waits, and if the sale never reached the ledger."""
     waiting: bool
     """Whether it must still be sent."""
+    resent: bool = False
+    """Whether the cluster may have lost the sale or the void, so that it is or was sent again."""
 
     @property
     def undone(self) -> bool:
@@ -107,6 +88,8 @@ class Journal:
     def __init__(self, path: Path) -> None:
         self._path = path
         self._lock = threading.Lock()
+        self.generation = 0
+        """Rises when everything must be sent again. The cluster may have lost what it has answered in an earlier one."""
         with self._errors():
             path.parent.mkdir(parents=True, exist_ok=True)
             # SQLite would make the file readable for everybody.
@@ -122,16 +105,16 @@ class Journal:
     def add_slip(self, slip: slips.Slip, sign: Callable[[slips.Slip], None], *, maybe_recorded: bool) -> None:
         """Gives a slip the next sequence, has it signed, and stores it. `maybe_recorded`: the sale was tried online."""
         with self._transaction() as database:
-            insert = "INSERT INTO slips (request_id, slip, maybe_recorded) VALUES (?, x'', ?)"
-            slip.sequence = database.execute(insert, (slip.request_id, maybe_recorded)).lastrowid or 0
+            insert = "INSERT INTO slips (request_id, slip, maybe_recorded, sold_at) VALUES (?, x'', ?, ?)"
+            slip.sequence = database.execute(insert, (slip.request_id, maybe_recorded, slip.sold_at.seconds)).lastrowid or 0
             sign(slip)
             database.execute("UPDATE slips SET slip = ? WHERE sequence = ?", (slip.SerializeToString(), slip.sequence))
 
     def replace_slip(self, slip: slips.Slip) -> None:
         """Replaces a waiting slip with a corrected one."""
         with self._transaction() as database:
-            update = "UPDATE slips SET slip = ?, answer = NULL WHERE request_id = ? AND waiting"
-            database.execute(update, (slip.SerializeToString(), slip.request_id))
+            update = "UPDATE slips SET slip = ?, sold_at = ?, answer = NULL WHERE request_id = ? AND waiting"
+            database.execute(update, (slip.SerializeToString(), slip.sold_at.seconds, slip.request_id))
 
     def slip(self, request_id: UUID) -> SlipEntry | None:
         with self._transaction() as database:
@@ -141,19 +124,18 @@ class Journal:
         with self._transaction() as database:
             return list(_slips(database, "1"))
 
-    def start_upload(self, after_sequence: int) -> list[slips.Slip]:
+    def start_upload(self, after_sequence: int) -> list[SlipEntry]:
         """The next waiting slips. From now on, they may have been recorded."""
         with self._transaction() as database:
-            batch = [it.slip for it in islice(_slips(database, "waiting AND sequence > ?", after_sequence), limits.HAND_IN_BATCH)]
-            database.executemany("UPDATE slips SET maybe_recorded = 1 WHERE sequence = ?", [(it.sequence,) for it in batch])
+            batch = list(islice(_slips(database, "waiting AND sequence > ?", after_sequence), limits.HAND_IN_BATCH))
+            database.executemany("UPDATE slips SET maybe_recorded = 1 WHERE sequence = ?", [(it.slip.sequence,) for it in batch])
             return batch
 
-    def settle_slips(self, answers: Iterable[slips.UploadSlipsResponse]) -> None:
+    def settle_slips(self, answers: Iterable[slips.UploadSlipsResponse], generation: int) -> None:
+        """Stores the answers to an upload that began in this `generation`."""
         with self._transaction() as database:
-            for answer in answers:
-                is_final = answer.outcome in _RECORDED or answer.rejection in _FINAL_REJECTIONS
-                update = "UPDATE slips SET answer = ?, waiting = ? WHERE request_id = ? AND waiting"
-                database.execute(update, (answer.SerializeToString(), not is_final, answer.request_id))
+            for answer in answers if generation == self.generation else ():
+                _settle_slip(database, answer)
 
     def add_undo(self, request: VoidRequest) -> None:
         """Stores the intent to undo a sale. A slip that cannot have reached the ledger is withdrawn at once."""
@@ -171,8 +153,10 @@ class Journal:
         with self._transaction() as database:
             return list(_undos(database, "waiting" if only_waiting else "1"))
 
-    def settle_undo(self, sale_id: UUID, answer: VoidResponse | None) -> None:
+    def settle_undo(self, sale_id: UUID, answer: VoidResponse | None, generation: int) -> None:
         with self._transaction() as database:
+            if generation != self.generation:
+                return
             stored = None if answer is None else answer.SerializeToString()
             database.execute("UPDATE undos SET answer = ?, waiting = 0 WHERE sale_id = ? AND waiting", (stored, str(sale_id)))
 
@@ -181,14 +165,43 @@ class Journal:
         with self._transaction() as database:
             return sum(database.execute(f"SELECT count(*) FROM {it} WHERE waiting").fetchone()[0] for it in ("slips", "undos"))
 
-    def drop_finished(self) -> None:
-        """Removes what is finished, except the newest entries, and slips that a waiting undo needs."""
+    def is_empty(self) -> bool:
+        """Whether it has neither a slip nor an undo."""
         with self._transaction() as database:
-            old = "SELECT rowid FROM {} WHERE NOT waiting ORDER BY rowid DESC LIMIT -1 OFFSET ?"
-            is_needed = "request_id IN (SELECT sale_id FROM undos WHERE waiting)"
-            kept = (limits.FINISHED_KEPT,)
-            database.execute(f"DELETE FROM slips WHERE rowid IN ({old.format('slips')}) AND NOT {is_needed}", kept)
-            database.execute(f"DELETE FROM undos WHERE rowid IN ({old.format('undos')})", kept)
+            return not any(database.execute(f"SELECT 1 FROM {it} LIMIT 1").fetchone() for it in ("slips", "undos"))
+
+    def note_history(self, history_id: str) -> bool:
+        """Stores the cluster's history, and returns whether it is another one. Then what was finished waits again."""
+        with self._transaction() as database:
+            if database.execute("SELECT value FROM facts WHERE name = 'history'").fetchone() == (history_id.encode(),):
+                return False
+            database.execute("INSERT OR REPLACE INTO facts VALUES ('history', ?)", (history_id.encode(),))
+            self._resend(database)
+            return True
+
+    def resend_all(self) -> None:
+        """Lets what was finished wait again, as if the cluster's history had changed."""
+        with self._transaction() as database:
+            self._resend(database)
+
+    def drop_finished(self, now: float | None) -> None:
+        """Removes what has had its outcome, if it is too old at `now`, or there is too much. `None`: the time is not certain."""
+        values = {"kept": limits.FINISHED_KEPT, "now": now, "seconds": limits.FINISHED_KEPT_SECONDS}
+        surplus = "rowid IN (SELECT rowid FROM {} ORDER BY rowid DESC LIMIT -1 OFFSET :kept)"
+        with self._transaction() as database:
+            if now is not None:
+                database.execute("UPDATE undos SET kept_since = :now WHERE kept_since IS NULL", values)
+            database.execute(
+                f"""DELETE FROM slips WHERE (sold_at <= :now - :seconds OR {surplus.format("slips")})
+                AND (NOT waiting OR first_answer IS NOT NULL)
+                AND request_id NOT IN (SELECT sale_id FROM undos WHERE waiting AND NOT resent)""",
+                values,
+            )
+            database.execute(
+                f"""DELETE FROM undos WHERE (kept_since <= :now - :seconds OR {surplus.format("undos")})
+                AND (NOT waiting OR resent) AND sale_id NOT IN (SELECT request_id FROM slips)""",
+                values,
+            )
 
     def facts(self) -> dict[str, bytes]:
         with self._transaction() as database:
@@ -202,11 +215,27 @@ class Journal:
         with self._lock:
             self._database.close()
 
+    def _resend(self, database: sqlite3.Connection) -> None:
+        """Of a sale that was undone, only the void is sent again, so that it cannot come back."""
+        self.generation += 1
+        recorded = {it.request_id for it in _slips(database, "NOT waiting") if it.recorded}
+        for undo in list(_undos(database, "1")):
+            was_voided = undo.undone and (undo.answer is not None or undo.resent)
+            if undo.sale_id in recorded or was_voided:
+                database.execute(
+                    "UPDATE undos SET answer = NULL, waiting = 1, resent = 1 WHERE sale_id = ?", (str(undo.sale_id),)
+                )
+            recorded.discard(undo.sale_id)
+        update = "UPDATE slips SET first_answer = answer, answer = NULL, waiting = 1, recovered = 0 WHERE request_id = ?"
+        database.executemany(update, [(str(it),) for it in recorded])
+
     def _prepare(self) -> None:
         # The lock stays until the connection or its process ends. Every commit waits for fsync, also that of the directory.
         self._database.executescript(
             "PRAGMA locking_mode = EXCLUSIVE; PRAGMA synchronous = EXTRA; PRAGMA fullfsync = ON; BEGIN EXCLUSIVE; COMMIT;"
         )
+        # Neither the database nor its rollback file keeps the encrypted ID of a slip that was removed.
+        self._database.executescript("PRAGMA secure_delete = ON; PRAGMA journal_size_limit = 0;")
         application, version, tables, health = (
             self._database.execute(query).fetchone()[0]
             for query in (
@@ -217,13 +246,14 @@ class Journal:
             )
         )
         if (application, tables) == (0, 0):
-            self._database.executescript(_SCHEMA)
-        elif application != _APPLICATION_ID:
+            version = 0
+        elif application != APPLICATION_ID:
             raise JournalError(f"{self._path}: this is not a journal of slips")
-        elif version != _FORMAT:
+        elif not 1 <= version <= FORMAT:
             raise JournalError(f"{self._path}: it has format {version}, which needs a later release of this package")
         elif health != "ok":
             raise JournalError(f"{self._path}: it is damaged, and may hold sales; keep it: {health}")
+        convert(self._database, version)
 
     @contextmanager
     def _transaction(self) -> Iterator[sqlite3.Connection]:
@@ -240,15 +270,50 @@ class Journal:
             raise JournalError(f"{self._path}: {'another point of sale has it open' if is_in_use else error}") from error
 
 
+def _settle_slip(database: sqlite3.Connection, answer: slips.UploadSlipsResponse) -> None:
+    sale = answer.request_id
+    row = database.execute("SELECT first_answer FROM slips WHERE request_id = ? AND waiting", (sale,)).fetchone()
+    if row is None:
+        return
+    first = None if row[0] is None else slips.UploadSlipsResponse.FromString(row[0])
+    # A slip that is sent again keeps its time, so it stays too old.
+    is_lost = first is not None and answer.rejection == slips.SLIP_REJECTION_TOO_OLD
+    if not (answer.outcome in _RECORDED or answer.rejection in _FINAL_REJECTIONS or is_lost):
+        database.execute("UPDATE slips SET answer = ? WHERE request_id = ?", (answer.SerializeToString(), sale))
+        return
+    kept, recovered = (answer, False) if first is None else _compare(first, answer)
+    update = "UPDATE slips SET answer = ?, waiting = 0, first_answer = NULL, recovered = ? WHERE request_id = ?"
+    database.execute(update, (kept.SerializeToString(), recovered, sale))
+
+
+def _compare(first: slips.UploadSlipsResponse, second: slips.UploadSlipsResponse) -> tuple[slips.UploadSlipsResponse, bool]:
+    """The one of two final answers that says more, and whether the cluster had lost the slip between them."""
+    was_unconfirmed = first.outcome == slips.SLIP_OUTCOME_AWAITS_CONFIRMATION
+    if second.outcome == slips.SLIP_OUTCOME_DUPLICATE:
+        return (second if was_unconfirmed else first), False
+    return second, second.outcome in _RECORDED and not (was_unconfirmed and second.outcome == first.outcome)
+
+
 def _slips(database: sqlite3.Connection, condition: str, *values: object) -> Iterator[SlipEntry]:
-    query = f"SELECT request_id, slip, answer, waiting FROM slips WHERE {condition} ORDER BY sequence"
-    for request_id, slip, answer, waiting in database.execute(query, values):
-        outcome = None if answer is None else slips.UploadSlipsResponse.FromString(answer)
-        yield SlipEntry(request_id=UUID(request_id), slip=slips.Slip.FromString(slip), answer=outcome, waiting=bool(waiting))
+    query = f"SELECT request_id, slip, answer, waiting, first_answer, recovered FROM slips WHERE {condition} ORDER BY sequence"
+    for request_id, slip, answer, waiting, first_answer, recovered in database.execute(query, values):
+        yield SlipEntry(
+            request_id=UUID(request_id),
+            slip=slips.Slip.FromString(slip),
+            answer=None if answer is None else slips.UploadSlipsResponse.FromString(answer),
+            waiting=bool(waiting),
+            resending=first_answer is not None,
+            recovered=bool(recovered),
+        )
 
 
 def _undos(database: sqlite3.Connection, condition: str, *values: object) -> Iterator[UndoEntry]:
-    query = f"SELECT sale_id, request, answer, waiting FROM undos WHERE {condition} ORDER BY number"
-    for sale_id, request, answer, waiting in database.execute(query, values):
-        outcome = None if answer is None else VoidResponse.FromString(answer)
-        yield UndoEntry(sale_id=UUID(sale_id), request=VoidRequest.FromString(request), answer=outcome, waiting=bool(waiting))
+    query = f"SELECT sale_id, request, answer, waiting, resent FROM undos WHERE {condition} ORDER BY number"
+    for sale_id, request, answer, waiting, resent in database.execute(query, values):
+        yield UndoEntry(
+            sale_id=UUID(sale_id),
+            request=VoidRequest.FromString(request),
+            answer=None if answer is None else VoidResponse.FromString(answer),
+            waiting=bool(waiting),
+            resent=bool(resent),
+        )

@@ -39,8 +39,12 @@ RULES_PAUSE_SECONDS = 60.0
 HAND_IN_BATCH = 100
 # The time that each slip adds to a call: enough for a slow mobile link.
 SLIP_SECONDS = 0.2
-# Finished slips and undos that a journal keeps for the clerk: more than the busiest day of one terminal.
-FINISHED_KEPT = 1000
+# Finished slips and undos that a journal keeps: the 1,000 slips that a device may record in a day by default, for 35 days.
+FINISHED_KEPT = 35_000
+# How long they are kept: as long as a cluster that has lost a slip can record it again.
+FINISHED_KEPT_SECONDS = 35 * 86_400
+# How often a terminal that keeps any asks whether the cluster may have lost them.
+HISTORY_SECONDS = 120.0
 
 # A clock that differs from the ledger's by less is right: an answer can take several seconds.
 CLOCK_TOLERANCE_SECONDS = 10.0

@@ -20,6 +20,7 @@ from quorate._availability import Availability
 from quorate._context import Context
 from quorate._errors import JournalError, OutcomeUnknownError, QuorateError, RefusedError, UnavailableError
 from quorate._hand_in import HandInReport, hand_in
+from quorate._history import History
 from quorate._journal import Journal, SlipEntry, UndoEntry
 from quorate._memory import Memory
 from quorate._national_id import NationalId
@@ -47,6 +48,7 @@ class PointOfSale:
         self._journal = Journal(self._context.journal)
         self._memory = Memory(self._journal)
         self._availability = Availability(self._memory)
+        self._history = History(terminal, self._journal, self._memory)
         self._counter = threading.Lock()
         self._rules_due_at: dict[str, float] = {}
 
@@ -131,13 +133,18 @@ class PointOfSale:
             self.hand_in()
         return self._stored_undo(sale_id)
 
-    def hand_in(self) -> HandInReport:
-        """Sends each waiting slip and undo once. Call it regularly; with nothing waiting, it makes no call."""
-        report = hand_in(self.terminal, self._journal)
+    def hand_in(self, *, again: bool = False) -> HandInReport:
+        """Sends each waiting slip and undo once. Call it every minute or so, also while nothing waits.
+
+        After a restore or a repair of the cluster, it sends those of the last 35 days again. `again` does that now.
+        """
+        if again:
+            self._journal.resend_all()
+        report = hand_in(self.terminal, self._journal, self._history)
         self._memory.note_login(self.terminal.last_login)
         if isinstance(report.error, RefusedError):
             self._availability.failed(report.error)
-        elif report.answers and report.error is None:
+        elif (report.answers or report.resent) and report.error is None:
             self._availability.reached()
         return report
 
@@ -158,17 +165,17 @@ class PointOfSale:
         return self._memory.rule(program or self._context.program, self._memory.now())
 
     def slips(self) -> list[SlipEntry]:
-        """The slips that wait and the latest finished ones, oldest first."""
+        """The slips that wait and the finished ones of the last 35 days, oldest first."""
         return self._journal.all_slips()
 
     def undos(self) -> list[UndoEntry]:
-        """The undos that wait and the latest finished ones, oldest first."""
+        """The undos that wait and the finished ones of the last 35 days, oldest first."""
         return self._journal.all_undos()
 
     def correct_time(self, sale_id: UUID, sold_at: datetime) -> None:
         """Gives a waiting slip its true time, if it was written with a wrong clock. `sold_at` needs a time zone."""
         entry = self._journal.slip(sale_id)
-        if entry is None or not entry.waiting:
+        if entry is None or not entry.waiting or entry.resending:
             raise RefusedError("no slip with this request id waits", "INVALID_REQUEST_ID")
         if sold_at.utcoffset() is None:
             raise RefusedError("the time needs a time zone", "INVALID_FIELD", "sold_at")
@@ -210,6 +217,10 @@ class PointOfSale:
         if isinstance(answer, Sale) and answer.verdict is not None and not answer.repeated:
             self._memory.note_time(answer.verdict.decided_at)
         self._refresh_rules(program)
+        try:
+            self._history.watch(limits.RULES_SECONDS)
+        except QuorateError as error:
+            _log.info("cannot tell whether the cluster still has the finished slips: %s", error)
         return answer
 
     def _refresh_rules(self, program: str) -> None:

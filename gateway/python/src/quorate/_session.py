@@ -17,7 +17,7 @@ from quorate._connection import Answer, Call, Connection
 from quorate._context import Context
 from quorate._errors import RefusedError, UnavailableError
 from quorate._signing import sign_challenge
-from quorate.v1.ration_pb2 import GetChallengeRequest, OpenSessionRequest, OpenSessionResponse
+from quorate.v1.ration_pb2 import GetChallengeRequest, GetChallengeResponse, OpenSessionRequest, OpenSessionResponse
 from quorate.v1.ration_pb2_grpc import SessionsStub
 
 Metadata = tuple[tuple[str, str], ...]
@@ -41,6 +41,11 @@ class Sessions:
         self.connection = Connection(context.gateways, context.ca)
         self.last_login: OpenSessionResponse | None = None
         """The answer to the last login, without its secrets."""
+        self.history_id = ""
+        """From the last login that had one."""
+        self.gateway_time = 0.0
+        """Unix time by a gateway's clock, at the last challenge."""
+        self._history_due_at = 0.0
         self._context = context
         self._session: _Session | None = None
         self._login_lock = threading.Lock()
@@ -66,6 +71,20 @@ class Sessions:
         """Opens a new session, and returns the answer without its secrets."""
         with self._only_login(deadline):
             return self._open(deadline, for_slips)[1]
+
+    def watch_history(self, deadline: float) -> None:
+        """Brings `history_id` up to date. A session outlives a repair, so this asks for a challenge between logins."""
+        session = self._current(deadline, True)
+        if time.monotonic() < self._history_due_at:
+            return
+        try:
+            announced = self._challenge(min(deadline, time.monotonic() + limits.RENEWAL_SECONDS)).history_id
+        except UnavailableError as error:
+            _log.info("the cluster's history is asked for later: %s", error)
+            return
+        if announced and announced != self.history_id:
+            session.renew_at = 0.0
+            self._current(deadline, True)
 
     def _current(self, deadline: float, for_slips: bool) -> _Session:
         session = self._session
@@ -95,12 +114,18 @@ class Sessions:
         finally:
             self._login_lock.release()
 
-    def _open(self, deadline: float, for_slips: bool) -> tuple[_Session, OpenSessionResponse]:
-        site, device = self._context.site, self._context.device
-        question = GetChallengeRequest(site_code=site, device_id=device)
+    def _challenge(self, deadline: float) -> GetChallengeResponse:
+        # Also if this fails: a gateway that is in trouble must not be asked after every sale.
+        self._history_due_at = time.monotonic() + limits.HISTORY_SECONDS
+        question = GetChallengeRequest(site_code=self._context.site, device_id=self._context.device)
         challenge = self.connection.call(
             Call(deadline), lambda channel, timeout: SessionsStub(channel).GetChallenge(question, timeout=timeout)
         )
+        self.gateway_time = challenge.expires_at.seconds - limits.CHALLENGE_SECONDS
+        return challenge
+
+    def _open(self, deadline: float, for_slips: bool) -> tuple[_Session, OpenSessionResponse]:
+        site, device, challenge = self._context.site, self._context.device, self._challenge(deadline)
         request = OpenSessionRequest(
             site_code=site,
             device_id=device,
@@ -117,4 +142,5 @@ class Sessions:
         for secret in ("token", "paper_list_key", "previous_paper_list_key"):
             login.ClearField(secret)
         self._session, self.last_login = session, login
+        self.history_id = login.history_id or self.history_id
         return session, login

@@ -49,6 +49,20 @@ class Terminal:
         """The answer to the last login, if there was one."""
         return self._sessions.last_login
 
+    @property
+    def history_id(self) -> str:
+        """Changes when the cluster may have lost what it had acknowledged. Empty until a login has named it."""
+        return self._sessions.history_id
+
+    @property
+    def gateway_time(self) -> float:
+        """Unix time by a gateway's clock at the last login or `watch_history`; 0 before."""
+        return self._sessions.gateway_time
+
+    def watch_history(self, *, timeout: float | None = None) -> None:
+        """Brings `history_id` up to date, and logs in if necessary. With a session, it asks at most every two minutes."""
+        self._sessions.watch_history(Call.within(timeout or self.timeout).deadline)
+
     def check(
         self,
         citizen: NationalId | str,

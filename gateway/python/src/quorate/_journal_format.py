@@ -1,0 +1,51 @@
+"""The tables of a journal, and the conversion of earlier formats. A new journal is made by the same steps."""
+
+import sqlite3
+
+from quorate.v1.slips_pb2 import Slip
+
+# Marks the database as a journal: "Quor".
+APPLICATION_ID = 0x51756F72
+
+# The step to each format from the one before. Add one with every change that an earlier release would misread.
+_STEPS = (
+    f"""
+    CREATE TABLE slips (
+        sequence INTEGER PRIMARY KEY AUTOINCREMENT,
+        request_id TEXT NOT NULL UNIQUE,
+        slip BLOB NOT NULL,
+        maybe_recorded INTEGER NOT NULL,
+        answer BLOB,
+        waiting INTEGER NOT NULL DEFAULT 1
+    );
+    CREATE TABLE undos (
+        number INTEGER PRIMARY KEY,
+        sale_id TEXT NOT NULL UNIQUE,
+        request BLOB NOT NULL,
+        answer BLOB,
+        waiting INTEGER NOT NULL
+    );
+    CREATE TABLE facts (name TEXT PRIMARY KEY, value BLOB NOT NULL);
+    PRAGMA application_id = {APPLICATION_ID};
+    """,
+    # Times are Unix seconds. A slip has `first_answer` while it is sent again; an undo is `resent` from then on. The fact
+    # "history" is the cluster's; without it, everything that is finished is sent again once.
+    """
+    ALTER TABLE slips ADD COLUMN sold_at INTEGER;
+    ALTER TABLE slips ADD COLUMN first_answer BLOB;
+    ALTER TABLE slips ADD COLUMN recovered INTEGER NOT NULL DEFAULT 0;
+    UPDATE slips SET sold_at = sold_at_of(slip);
+    CREATE INDEX slips_by_time ON slips (sold_at);
+    ALTER TABLE undos ADD COLUMN kept_since INTEGER;
+    ALTER TABLE undos ADD COLUMN resent INTEGER NOT NULL DEFAULT 0;
+    """,
+)
+
+FORMAT = len(_STEPS)
+
+
+def convert(database: sqlite3.Connection, present: int) -> None:
+    """Brings a journal from its present format, or from 0 if it is empty, to `FORMAT`, in one transaction."""
+    if present < FORMAT:
+        database.create_function("sold_at_of", 1, lambda slip: Slip.FromString(slip).sold_at.seconds)
+        database.executescript(f"BEGIN; {''.join(_STEPS[present:])} PRAGMA user_version = {FORMAT}; COMMIT;")

@@ -510,6 +510,42 @@ test("a revoked till keeps its slips, so that another can hand them in, and regi
   await other.context().close();
 });
 
+test("under another history, a settled slip is handed in again, and of an undone one only the void", async () => {
+  const page = await open({ serviceWorkers: "block", locale: "en-US" });
+  await enrol(page, site);
+  await left(page);
+  await cut(page);
+  const [kept, undone] = [customer(71), customer(72)];
+  for (const number of [kept, undone]) await sell(page, number, "paper");
+  await undo(page, page.locator("aside li.own").first());
+  await restore(page);
+  await page.locator(".state.good").waitFor();
+
+  const sent = [];
+  page.on("request", (request) => /HandInSlips|Void/.test(request.url()) && sent.push(request.postDataBuffer()));
+  await page.evaluate(async () => (await import("/journal.js")).setFact("history", "before-the-restore"));
+  const isConfirmed = async () => {
+    dispatchEvent(new Event("online"));
+    const { fact, resending } = await import("/journal.js");
+    return (await fact("history")) !== "before-the-restore" && (await resending()).length === 0;
+  };
+  await until(() => page.evaluate(isConfirmed), "the slips were not sent again");
+  const [keptSale, undoneSale] = [kept, undone].map((number) => quorate("history", number).purchases);
+  assert.deepEqual([keptSale.length, undoneSale.length, Boolean(undoneSale[0].voided_at)], [1, 1, true]);
+  const named = (body) => [keptSale, undoneSale].map(([sale]) => body.includes(sale.request_id));
+  assert.deepEqual([named(sent[0]), named(sent.at(-1))].flat(), [true, false, false, true]);
+  assert.equal(await page.locator(".note").count(), 0);
+
+  const keptAfter = (days) =>
+    page.evaluate(async (days) => {
+      const { expire, fact, slip } = await import("/journal.js");
+      await expire((await fact("clock")).answeredAtMs + days * 86_400_000);
+      return (await slip(1)) !== undefined;
+    }, days);
+  assert.deepEqual([await keptAfter(34), await keptAfter(36)], [true, false]);
+  await page.context().close();
+});
+
 test("nothing is sold if a slip cannot be kept", async () => {
   const page = await open({ serviceWorkers: "block" });
   await enrol(page, site);

@@ -37,7 +37,7 @@ use crate::{
     limits,
 };
 
-const FILES: [File; 36] = [
+const FILES: [File; 38] = [
     file!("/", "till/index.html"),
     file!("/till.css", "shared/look.css", "till/till.css"),
     file!("/icon.svg", "shared/icon.svg"),
@@ -53,10 +53,12 @@ const FILES: [File; 36] = [
     file!("/gateway.js", "till/gateway.js"),
     file!("/id.js", "till/id.js"),
     file!("/journal.js", "till/journal.js"),
+    file!("/kept.js", "till/kept.js"),
     file!("/keyboard.js", "till/keyboard.js"),
     file!("/machine.js", "till/machine.js"),
     file!("/offer.js", "till/offer.js"),
     file!("/outbox.js", "till/outbox.js"),
+    file!("/resend.js", "till/resend.js"),
     file!("/saved.js", "till/saved.js"),
     file!("/selling.js", "till/selling.js"),
     file!("/slip.js", "till/slip.js"),

@@ -20,6 +20,7 @@ export const UNREAD = {
   sales: [],
   siteSales: [],
   slips: [],
+  resending: [],
   changes: [],
 };
 

@@ -65,6 +65,27 @@ export async function enrol(code) {
 
 let session = null;
 
+/** How often the till asks whether the cluster's history has changed. */
+const HISTORY_INTERVAL_MS = 120_000;
+/** From the last login that had one. */
+let historyId = "";
+/** By `performance.now()`. */
+let historyAskedAt = -Infinity;
+
+/**
+ * The cluster's history; empty until a login has named it. A session outlives the repair of a shard, so this asks for a challenge
+ * between logins. Without an answer, the till goes on with its session.
+ */
+export async function watchHistory() {
+  if (performance.now() - historyAskedAt < HISTORY_INTERVAL_MS) return historyId;
+  historyAskedAt = performance.now();
+  try {
+    const announced = await (await service("Sessions")).getChallenge(await journal.fact("device"), { timeoutMs: 5000 });
+    if (announced.historyId && announced.historyId !== historyId) session = await logIn();
+  } catch {}
+  return historyId;
+}
+
 async function logIn() {
   const [device, keys, sessions] = await Promise.all([
     journal.fact("device"),
@@ -91,6 +112,8 @@ async function logIn() {
     ...ofDefault,
     sealingKey: { id: sealingKey.id, publicKey: sealingKey.publicKey },
   });
+  historyId = opened.historyId || historyId;
+  historyAskedAt = performance.now();
   const now = Date.now();
   // After three quarters of its time.
   const renewAt = now + (Number(expiresAt.seconds) * 1000 - now) * 0.75;

@@ -1,10 +1,17 @@
 // What the till must not lose: its key, its slips, and today's sales. Every write is durable before it returns.
 //
 // It never holds a readable ID.
+//
+// The fact "format" numbers what is stored; without it, the format is 1. The version of the database rises only with a format that
+// the page of an earlier release would misread, because that page cannot open it afterwards.
 
 import { isWaiting, ticketChange } from "./books.js";
+import { expired, inDoubt, undoneAmong } from "./kept.js";
 
 /** @import { Change, Sale, Slip } from "./types.js" */
+
+/** 2: the fact "history", and the fields `resend` and `isUndone` of slips. */
+const FORMAT = 2;
 
 const done = (request) =>
   new Promise((resolve, reject) => {
@@ -45,8 +52,10 @@ export const setFact = (name, value) => write(["facts"], (facts) => facts.put(va
 /** Keeps a new registration with its keys. At another site, the till forgets what it knew of the one before. */
 export async function register(device, keys) {
   const isMoved = (await fact("device"))?.siteCode !== device.siteCode;
-  await write(["facts", "sales"], (facts, sales) => {
+  const settled = isMoved ? (await all("slips")).filter((slip) => slip.outcome !== undefined) : [];
+  await write(["facts", "sales", "slips"], (facts, sales, slips) => {
     if (isMoved) sales.clear();
+    for (const { sequence } of settled) slips.delete(sequence);
     const outdated = ["next keys", "isRevoked", ...(isMoved ? ["site", "stock", "rules", "open change"] : [])];
     for (const name of outdated) facts.delete(name);
     facts.put(keys, "keys");
@@ -72,7 +81,13 @@ export async function sales(nowMs, answeredAtMs, timeZone) {
   };
   const kept = await all("sales");
   const over = kept.filter((sale) => isOver(sale, answeredAtMs ?? 0));
-  if (over.length > 0) await write(["sales"], (sales) => over.forEach(({ requestId }) => sales.delete(requestId)));
+  if (over.length > 0) {
+    await write(["sales", "slips"], (sales, slips) => {
+      for (const { requestId } of over) sales.delete(requestId);
+      const read = slips.getAll();
+      read.onsuccess = () => undoneAmong(read.result, over).forEach((slip) => slips.put(slip));
+    });
+  }
   return kept.filter((sale) => !isOver(sale, nowMs)).sort((a, b) => b.soldAtMs - a.soldAtMs);
 }
 
@@ -147,10 +162,35 @@ export const addSlip = (make, sale) =>
     return { slip, changes: await changes() };
   });
 
-/** Replaces a slip that still waits. */
+/**
+ * Settled slips that the cluster may have lost, oldest first.
+ * @param {Slip["resend"]} [what] only those of which this is sent
+ * @returns {Promise<Slip[]>}
+ */
+export const resending = async (what) => (await all("slips")).filter(({ resend }) => resend && resend === (what ?? resend));
+
+/** @returns {Promise<Slip>} */
+export const slip = async (sequence) => done((await opened).transaction("slips").objectStore("slips").get(sequence));
+
+/** Keeps another history of the cluster, and marks the slips that were settled before it, all at once. */
+export const noteHistory = (historyId) =>
+  write(["facts", "sales", "slips"], (facts, sales, slips) => {
+    const [allSales, allSlips] = [sales.getAll(), slips.getAll()];
+    allSlips.onsuccess = () => inDoubt(allSlips.result, allSales.result).forEach((slip) => slips.put(slip));
+    facts.put(historyId, "history");
+    facts.put(FORMAT, "format");
+  });
+
+/** Removes the settled slips that are too old at this time: they hold encrypted IDs. */
+export async function expire(nowMs) {
+  const old = expired(await all("slips"), nowMs);
+  if (old.length > 0) await write(["slips"], (slips) => old.forEach(({ sequence }) => slips.delete(sequence)));
+}
+
+/** Replaces a slip that waits, or is sent again. */
 export const putSlip = (slip) => write(["slips"], (slips) => slips.put(slip));
 
-/** Notes the final answer to a slip, and with its sale. The slip stays in the journal. */
+/** Notes the final answer to a slip, and with its sale. The slip stays in the journal until it expires. */
 export const settle = (slip, outcome, answeredAtMs) =>
   write(["slips", "sales"], (slips, sales) => {
     slips.put({ ...slip, outcome });

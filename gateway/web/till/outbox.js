@@ -31,7 +31,9 @@ export const sendAll = () =>
       if (isFinal) await journal.settle(slip, outcome, now());
       else if (rejection !== (slip.rejection ?? 0)) await journal.putSlip({ ...slip, rejection });
     });
-    for (const sale of await journal.beingUndone()) if (!isWaiting(sale)) await sendUndoing(sale);
+    const resending = new Set((await journal.resending()).map((slip) => slip.requestId));
+    for (const sale of await journal.beingUndone())
+      if (!isWaiting(sale) && !resending.has(sale.requestId)) await sendUndoing(sale);
     for (const change of await journal.changes()) await sendChange(change);
   });
 

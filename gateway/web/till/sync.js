@@ -6,6 +6,7 @@ import { listSiteSales, refusal } from "./gateway.js";
 import * as journal from "./journal.js";
 import { connectionChanged, learned } from "./machine.js";
 import { sendAll } from "./outbox.js";
+import { followHistory, resendAll } from "./resend.js";
 import { dispatch, now, remember, till } from "./store.js";
 
 /** @import { SiteSale } from "./types.js" */
@@ -19,8 +20,11 @@ const PAUSE_MAX_MS = 40_000;
 const LOOK_MS = 25_000;
 /** How often it asks for the rules, so that it knows a new one before an outage. */
 const RULES_MS = 900_000;
+/** How often it sends settled slips again that the cluster has not confirmed. */
+const RESEND_MS = 60_000;
 
 /** By `performance.now()`. */
+let resentAt = -Infinity;
 let lookedAt = -Infinity;
 let rulesReadAt = -Infinity;
 /** The totals of the stock when the site's sales were listed. They are listed again only when these change. */
@@ -34,9 +38,9 @@ export async function readJournal() {
     const site = siteFrom(await journal.fact("site"));
     const timeZone = site && onSale({ ...books, site }).program.timeZone;
     const sales = await journal.sales(now(), books.clock.answeredAtMs, timeZone);
-    const [slips, changes] = [await journal.waiting(), await journal.changes()];
+    const [slips, resending, changes] = [await journal.waiting(), await journal.resending(), await journal.changes()];
     // Otherwise, a sale that was made meanwhile would leave the list.
-    if (version === journal.version) dispatch(learned, { site, sales, slips, changes });
+    if (version === journal.version) dispatch(learned, { site, sales, slips, resending, changes });
   }
 }
 
@@ -136,8 +140,27 @@ export async function keepInStep(afterRound) {
 
 /** @param {boolean} wasWanted */
 async function round(wasWanted) {
+  if (!till.value.books.device) return;
+  // First, so that slips are settled under the history that the journal has.
+  if (await followHistory()) await readJournal();
+  try {
+    await sendAndRead(wasWanted);
+  } finally {
+    if (till.value.isOnline && till.value.books.resending.length > 0) await resend();
+  }
+}
+
+/** A slip that goes on waiting, as for an operator, makes the rounds no slower, and is tried less often than they run. */
+async function resend() {
+  if (performance.now() - resentAt < RESEND_MS) return;
+  resentAt = performance.now();
+  await resendAll().catch(() => {});
+  await refresh();
+}
+
+/** @param {boolean} wasWanted */
+async function sendAndRead(wasWanted) {
   const { books, isOnline } = till.value;
-  if (!books.device) return;
   const isLookDue = !books.site || (!document.hidden && performance.now() - lookedAt > LOOK_MS);
   const read = isLookDue ? look : refresh;
   if (hasUnsent(books)) {

@@ -81,7 +81,13 @@
  * @property {Timestamp} soldAt
  * @property {Timestamp} [answeredAt]
  * @property {number} clockAheadMs
+ * @property {string} program
+ * @property {string} sealingKeyId
+ * @property {Uint8Array} sealedCitizen
  * @property {number} [rejection]
+ * @property {number} [outcome] Its final answer.
+ * @property {boolean} [isUndone] Its sale was to be undone.
+ * @property {"slip" | "void"} [resend] What must be sent again, because the cluster may have lost it.
  */
 
 /**
@@ -115,6 +121,7 @@
  * @property {Sale[]} sales Newest first.
  * @property {SiteSale[]} siteSales Today's sales of all tills.
  * @property {Slip[]} slips Those that wait, oldest first.
+ * @property {Slip[]} resending Settled slips that the cluster may have lost.
  * @property {Change[]} changes Those that wait, oldest first.
  */
 

@@ -29,12 +29,13 @@ function textOf(note) {
 
 export function Problems() {
   const { books, refused } = till.value;
-  const rejections = new Set(books.slips.map((slip) => wordFor(words.rejections, slip.rejection)));
+  const rejections = new Set([...books.slips, ...books.resending].map((slip) => wordFor(words.rejections, slip.rejection)));
   const warnings = [
     refused && explain(refused),
     isKept.value === false && words.kept[1],
     isKept.value === false && books.slips.length > 0 && words.slipsAtRisk(books.slips.length),
-    books.slips.some((slip) => slip.deviceId !== books.device?.deviceId) && words.earlierSlips,
+    books.resending.length > 0 && words.resending(books.resending.length),
+    [...books.slips, ...books.resending].some((slip) => slip.deviceId !== books.device?.deviceId) && words.earlierSlips,
     ...[...rejections].map((rejection) => rejection && `${words.paper}: ${rejection}`),
   ];
   return html`${warnings.filter(Boolean).map((warning) => html`<p class="warning">${warning}</p>`)}<${Misdated} />`;

@@ -642,6 +642,10 @@ pub(crate) const CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time for a replica to reach a checkpoint and hash its state: a million citizens take about a second.
 pub(crate) const DIGEST_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// The same in a verification without a deadline, and for any stock audit. Nodes read with a low priority, so a busy one
+/// takes ten times as long.
+pub(crate) const VERIFY_READ_TIMEOUT: Duration = Duration::from_secs(600);
+
 /// Time for a replica to reach the log entry of a backup and to open its state. A node gives up after 5 s.
 pub(crate) const COPY_OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -668,7 +672,37 @@ pub(crate) const VERIFY_REFILLING_WAIT: Duration = Duration::from_secs(2);
 /// Shards verified at the same time: hashing reads the whole state while sales go on.
 pub(crate) const VERIFY_SHARDS_AT_ONCE: usize = 4;
 
-/// Stock differences that are listed: enough to see a pattern.
+/// Verifications that one gateway runs at the same time; others wait. Each has the sums of all sites in memory.
+pub(crate) const VERIFICATIONS_AT_ONCE: usize = 2;
+
+/// How often a verification starts again from the beginning, because checkpoints were lost, before it reports that.
+pub(crate) const VERIFY_RESTARTS_MAX: u32 = 2;
+
+/// How long a verification waits for a connection to a node that may have the last copy of a checkpoint.
+pub(crate) const VERIFY_CONNECT_WAIT: Duration = Duration::from_secs(30);
+
+/// Time between its attempts meanwhile.
+pub(crate) const VERIFY_CONNECT_PAUSE: Duration = Duration::from_millis(250);
+
+/// How often a verification asks the nodes to keep its checkpoints. They do so for an hour.
+pub(crate) const CHECKPOINT_RENEW_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Time for a node to renew or free checkpoints. It reads nothing for that.
+pub(crate) const CHECKPOINT_KEEP_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Longest silence of a verification, so that its caller can tell a slow shard from a lost gateway.
+pub(crate) const VERIFY_REPORT_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Sites, shards or differences that a verification handles in one piece: a millisecond of work, and a small message.
+pub(crate) const VERIFY_ROWS_PER_PART: usize = 2048;
+
+/// Rate at which a verification sends its caller what it has found so far, bytes a second.
+pub(crate) const VERIFY_SAVED_BYTES_PER_SECOND: usize = 1 << 20;
+
+/// Largest saved verification that is continued, bytes. It has 50 for each site and product, and 9 for each pair of shards.
+pub(crate) const VERIFY_SAVED_BYTES_MAX: usize = 256 << 20;
+
+/// Stock differences that are listed in a result: enough to see a pattern. `admin verify --all-differences` has all.
 pub(crate) const STOCK_DIFFERENCES_SHOWN: usize = 100;
 
 /// Longest time between the two readings of a stock verification, milliseconds of the shards' time. Outbox rows are

@@ -11,7 +11,10 @@ use quorate_link::{
     proxies::{Listener, Proxies},
     trace::Tracer,
 };
-use tokio::{net::TcpListener, sync::oneshot};
+use tokio::{
+    net::TcpListener,
+    sync::{Semaphore, oneshot},
+};
 
 use crate::{
     GatewayError,
@@ -240,6 +243,7 @@ fn shared(
         paper_sales: PaperSales::new(config.paper_sales_per_day),
         metrics,
         readiness,
+        verifications: Semaphore::new(crate::limits::VERIFICATIONS_AT_ONCE),
         purchases_in_full: config.purchases_in_full,
         shards,
         snapshot,

@@ -29,6 +29,7 @@ use quorate_proto::{
     shard_map::ShardMap,
     v1::Warning,
 };
+use tokio::sync::Semaphore;
 use tonic::{Request, Status};
 
 pub(crate) use server::serve;
@@ -66,6 +67,8 @@ pub(crate) struct Shared {
     pub(crate) lockout: Arc<Lockout>,
     pub(crate) tracer: Tracer,
     pub(crate) readiness: Arc<Readiness>,
+    /// A permit for each verification that may run.
+    pub(crate) verifications: Semaphore,
 }
 
 /// Implements every service, each in a module of its own.

@@ -132,11 +132,15 @@ pub(crate) const CACHES_SHRINK_PART_MAX: usize = 16;
 
 // Verification.
 
-/// Digests kept per replica. A verification uses two. Each includes the shard's stock audit: about 100 bytes for each
-/// site where its citizens bought.
-pub(crate) const DIGESTS_KEPT: usize = 2;
+/// Checkpoints kept per replica: those of three verifications. Each is a database snapshot and a sleeping thread.
+pub(crate) const CHECKPOINTS_KEPT: usize = 6;
 
-/// Digests computed at the same time on one node. Each reads a whole shard, which must not delay sales.
+/// How long a checkpoint is kept after a verification last asked for that: the time to continue an interrupted one. Until
+/// then, rows that were replaced or deleted since the checkpoint stay on the disk.
+pub(crate) const CHECKPOINT_KEEP_TIME: Duration = Duration::from_secs(60 * 60);
+
+/// Digests computed at the same time on one node. Each reads a whole shard, which must not delay sales. A stock audit
+/// counts until it is sent, because it has about 100 bytes for each site where the shard's citizens bought.
 pub(crate) const DIGESTS_AT_ONCE: usize = 2;
 
 /// Rows in one part of a stock audit: about 200 KiB.
@@ -405,8 +409,8 @@ pub(crate) const FOUNDING_REPORT_AFTER: Duration = Duration::from_secs(10);
 /// How long a caller waits until a replica has applied a checkpoint. One that is further behind is waiting for a snapshot.
 pub(crate) const CHECKPOINT_WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// How long it then waits for the digest.
-pub(crate) const DIGEST_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long it then waits for the digest, at most.
+pub(crate) const DIGEST_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// How long a proposal to the system shard is repeated.
 pub(crate) const SYSTEM_PROPOSAL_TIMEOUT: Duration = Duration::from_secs(5);

@@ -7,6 +7,7 @@ use minicbor::{Decode, Encode};
 use crate::{
     ids::{ProductId, ProgramId, RuleId, ShardId, SiteCode, SiteKey, SiteType},
     program::Program,
+    ring::RingRange,
     sale::{DenialReason, Sale, SaleKind},
     site::Region,
     stock::{DeliveredRow, StockRecord},
@@ -428,6 +429,9 @@ pub struct StockAudit {
     /// Rows that are still in its outbox.
     #[n(4)]
     pub rows: Vec<DeliveredRow>,
+    /// The shard's part of the ring. Earlier releases do not send it.
+    #[n(5)]
+    pub range: Option<RingRange>,
 }
 
 /// One product at one site.
@@ -454,6 +458,7 @@ impl StockAudit {
         let mut parts = vec![Self {
             clock_ms: self.clock_ms,
             watermarks: self.watermarks,
+            range: self.range,
             ..Self::default()
         }];
         parts.extend(self.stock.chunks(rows_max).map(|stock| Self {
@@ -477,6 +482,7 @@ impl StockAudit {
     /// Adds a part of the same audit.
     pub fn merge(&mut self, part: Self) {
         self.clock_ms = self.clock_ms.max(part.clock_ms);
+        self.range = self.range.or(part.range);
         self.stock.extend(part.stock);
         self.watermarks.extend(part.watermarks);
         self.sold.extend(part.sold);
@@ -501,6 +507,7 @@ mod tests {
         };
         let audit = StockAudit {
             clock_ms: 7,
+            range: Some(RingRange::FULL),
             watermarks: vec![(ShardId(1), 9)],
             sold: (1..=5).map(sold).collect(),
             ..StockAudit::default()

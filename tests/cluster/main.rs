@@ -40,6 +40,7 @@ mod surroundings;
 mod tour;
 mod traces;
 mod upgrade;
+mod verification;
 mod wire;
 
 /// The program under test.

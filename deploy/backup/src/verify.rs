@@ -23,7 +23,7 @@ impl Archive {
     ) -> Result<Vec<(ShardId, ShardSummary)>, BackupError> {
         let mut verified = Vec::new();
         for copy in &backup.manifest.shards {
-            let mut summary = Summarizer::default();
+            let mut summary = Summarizer::without_audit();
             let mut rows_total = 0;
             for number in 0..copy.files.len() {
                 let rows = self.read_rows(copy, number).await?;

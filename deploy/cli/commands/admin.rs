@@ -18,7 +18,7 @@ mod sites;
 mod status;
 mod support_bundle;
 mod upgrade;
-mod verify;
+pub(super) mod verify;
 mod voucher;
 
 use clap::Subcommand;
@@ -96,7 +96,7 @@ pub(crate) enum AdminCommand {
     Backup(backup::BackupCommand),
     /// Compare all replicas, and recount every sale
     #[command(after_help = EXIT_CODES_HELP)]
-    Verify,
+    Verify(verify::VerifyArgs),
     /// Collect what a maintainer needs to find a fault, without national IDs or secrets; works while the cluster is down
     SupportBundle(support_bundle::SupportBundleArgs),
 }
@@ -147,6 +147,6 @@ async fn dispatch(
         AdminCommand::SupportBundle(args) => {
             support_bundle::run(args, context(), output, env).await
         }
-        AdminCommand::Verify => verify::run(&context()?).await,
+        AdminCommand::Verify(args) => verify::run(args, &context()?).await,
     }
 }

@@ -21,14 +21,13 @@ mod totals;
 
 use std::{collections::BTreeSet, num::NonZeroU64, sync::Arc};
 
-use quorate_client::{AdminClient, Operator};
-use quorate_proto::admin::{self, VerifyRequest};
+use quorate_client::Operator;
+use quorate_proto::admin;
 
 use crate::{
     context::CliContext,
     exit::{Exit, Failure},
     synthetic::people::PERSONS_MAX,
-    ui::progress,
 };
 
 use args::Profile;
@@ -59,13 +58,25 @@ pub(crate) async fn run(args: LoadArgs, context: &CliContext) -> Result<Exit, Fa
     context
         .output
         .print_progress(&format!("selling program {}", testbed.program));
-    let before = totals(verifies, operator.as_ref(), context, "counts before").await?;
+    let before = totals(
+        verifies,
+        operator.as_ref(),
+        context,
+        "reading the counts before the load",
+    )
+    .await?;
     let played = player::play(&args, plan, calls, testbed.clone(), context).await?;
     restock::restock(&played.tally.sold_at, &testbed).await;
     if let Some(operator) = operator.as_ref().filter(|_| args.sites.is_some()) {
         testbed.free_places(operator, context).await;
     }
-    let after = totals(verifies, operator.as_ref(), context, "counts after").await?;
+    let after = totals(
+        verifies,
+        operator.as_ref(),
+        context,
+        "reading the counts after the load",
+    )
+    .await?;
     let comparison = before.zip(after).map(|(before, after)| {
         Comparison::new(
             Totals::of_tally(&played.tally),
@@ -126,12 +137,8 @@ async fn totals(
     let Some(operator) = operator.filter(|_| wanted) else {
         return Ok(None);
     };
-    let bar = progress::ticker(what, context.output);
-    let time_limit = context.full_read_time_limit();
-    let verification = operator.call(VerifyRequest {}, AdminClient::verify, time_limit);
-    let verification = verification.await;
-    bar.finish_and_clear();
-    let verification = verification?;
+    context.output.print_progress(what);
+    let verification = super::admin::verify::verification(operator, context).await?;
     let mut data_shards = verification.shards.iter().filter(|it| it.shard != 0);
     if let Some(missing) = data_shards.find(|it| it.totals.is_none()) {
         let why = format!(

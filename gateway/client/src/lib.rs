@@ -62,6 +62,7 @@ mod stock;
 mod terminal;
 mod trace;
 mod turn;
+mod verification;
 
 pub use builder::{EnrollError, TerminalBuilder};
 pub use connection::{Connection, ConnectionOptions, OpenError};
@@ -94,3 +95,4 @@ pub use session::TerminalIdentity;
 pub use slip::{NotASlip, PaperSale, SignedSlip};
 pub use terminal::{TIME_LIMIT, Terminal, new_request_id};
 pub use trace::with_traceparent;
+pub use verification::Verification;

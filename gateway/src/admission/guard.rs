@@ -304,6 +304,7 @@ fn takes_a_stream(path: &str) -> bool {
         "/UploadSlips",
         "/ImportSites",
         "/RestoreBackup",
+        "/RunVerification",
         "/ServerReflectionInfo",
     ]
     .iter()

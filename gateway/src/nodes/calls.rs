@@ -12,7 +12,8 @@ use quorate_proto::{
     ids::{NodeId, ReplicaId, ShardId},
     internal::{
         ActivityRequest, ActivityResponse, AuditStockRequest, AuditStockResponse, CopyShardRequest,
-        DigestRequest, DigestResponse, SnapshotFrame, StatusRequest, StatusResponse,
+        DigestRequest, DigestResponse, KeepCheckpointsRequest, SnapshotFrame, StatusRequest,
+        StatusResponse,
     },
 };
 
@@ -69,30 +70,24 @@ impl Nodes {
             shard: shard.get(),
             log_index,
         };
-        let shortened = time_limit.min(limits::DIGEST_TIMEOUT);
         let connection = self.replica(node, shard)?;
-        let digest = connection.digest(request, shortened);
-        let digest = self.in_time(shortened, digest).await;
-        if shortened == limits::DIGEST_TIMEOUT {
+        let digest = connection.digest(request, time_limit);
+        let digest = self.in_time(time_limit, digest).await;
+        if time_limit >= limits::DIGEST_TIMEOUT {
             self.note_timeout(node, &connection, &digest);
         }
         read_summary(&digest?)
     }
 
-    /// Both sides of the stock identity at `log_index`, as the node's replica of a shard holds them; waits until it has
+    /// Both sides of the stock identity at a checkpoint, as the node's replica of a shard holds them; waits until it has
     /// applied that entry.
     pub(crate) async fn audit_stock(
         &self,
         node: NodeId,
-        shard: ShardId,
-        log_index: u64,
+        request: AuditStockRequest,
         time_limit: Duration,
     ) -> Result<StockAudit, NodeCallError> {
-        let request = AuditStockRequest {
-            shard: shard.get(),
-            log_index,
-        };
-        let connection = self.replica(node, shard)?;
+        let connection = self.replica(node, ShardId(request.shard))?;
         let audit = async {
             let mut parts = connection.audit_stock(request, time_limit).await?;
             let mut audit = StockAudit::default();
@@ -101,7 +96,27 @@ impl Nodes {
             }
             Ok(audit)
         };
-        self.in_time(time_limit, audit).await
+        let audit = self.in_time(time_limit, audit).await;
+        if time_limit >= limits::DIGEST_TIMEOUT {
+            self.note_timeout(node, &connection, &audit);
+        }
+        audit
+    }
+
+    /// Lets a node keep checkpoints for longer, or free them.
+    pub(crate) async fn keep_checkpoints(
+        &self,
+        node: NodeId,
+        request: KeepCheckpointsRequest,
+        time_limit: Duration,
+    ) -> Result<(), NodeCallError> {
+        let kept = self.connected(node)?.keep_checkpoints(request, time_limit);
+        self.in_time(time_limit, kept).await
+    }
+
+    /// Whether a call about the node's replica of a shard would be sent.
+    pub(crate) fn can_ask(&self, node: NodeId, shard: ShardId) -> bool {
+        self.replica(node, shard).is_ok()
     }
 
     /// The rows of the node's replica of a shard, once it has applied the entry at `log_index`.

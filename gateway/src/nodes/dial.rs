@@ -9,8 +9,8 @@ use quorate_proto::{
     internal::{
         ActivityRequest, ActivityResponse, AuditStockRequest, AuditStockResponse, ClusterEvent,
         CommandFrame, CopyShardRequest, DigestRequest, DigestResponse, GatewayReport,
-        ProposeSystemRequest, ProposeSystemResponse, ReplyFrame, SiteFrame, SnapshotFrame,
-        StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest,
+        KeepCheckpointsRequest, ProposeSystemRequest, ProposeSystemResponse, ReplyFrame, SiteFrame,
+        SnapshotFrame, StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest,
     },
 };
 
@@ -187,6 +187,18 @@ pub trait NodeConnection: Send + Sync + 'static {
         'static,
         Result<BoxStream<'static, Result<AuditStockResponse, NodeCallError>>, NodeCallError>,
     >;
+
+    /// Lets the node keep checkpoints for longer, or free them.
+    ///
+    /// # Errors
+    /// See [`NodeCallError`]. By default, a connection cannot do this.
+    fn keep_checkpoints(
+        &self,
+        _request: KeepCheckpointsRequest,
+        _time_limit: Duration,
+    ) -> BoxFuture<'static, Result<(), NodeCallError>> {
+        Box::pin(std::future::ready(Err(NodeCallError::NotConnected)))
+    }
 
     /// The rows of a replica, for a backup.
     ///

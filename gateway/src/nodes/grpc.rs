@@ -20,9 +20,9 @@ use quorate_proto::{
     internal::{
         ActivityRequest, ActivityResponse, AllowFoundingRequest, AuditStockRequest,
         AuditStockResponse, ClusterEvent, CommandFrame, CopyShardRequest, DigestRequest,
-        DigestResponse, GatewayReport, ProposeSystemRequest, ProposeSystemResponse, ReplyFrame,
-        SiteFrame, SnapshotFrame, StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest,
-        cluster_client::ClusterClient, shard_client::ShardClient,
+        DigestResponse, GatewayReport, KeepCheckpointsRequest, ProposeSystemRequest,
+        ProposeSystemResponse, ReplyFrame, SiteFrame, SnapshotFrame, StatusRequest, StatusResponse,
+        WatchRequest, WatchSitesRequest, cluster_client::ClusterClient, shard_client::ShardClient,
     },
     status::{ErrorReason, reason_of},
 };
@@ -208,6 +208,16 @@ impl NodeConnection for GrpcConnection {
                 .boxed())
         }
         .boxed()
+    }
+
+    fn keep_checkpoints(
+        &self,
+        request: KeepCheckpointsRequest,
+        time_limit: Duration,
+    ) -> BoxFuture<'static, Result<(), NodeCallError>> {
+        let mut client = self.cluster();
+        let request = timed(request, time_limit);
+        async move { answer(client.keep_checkpoints(request).await).map(drop) }.boxed()
     }
 
     fn copy_shard(

@@ -58,6 +58,7 @@ use quorate_proto::{
         VerifyRequest, VerifyResponse, admin_server::Admin,
     },
     admin::{FollowLogRequest, FollowLogResponse, FoundClusterRequest, FoundClusterResponse},
+    admin::{RunVerificationRequest, RunVerificationResponse},
     audit::{OperatorAction, POSITION, pseudonym},
     cluster::SettingChange,
     command::GatewayCommand,
@@ -176,6 +177,16 @@ impl Services {
             operator,
             deadline: admission.deadline(request, admission::OPERATOR)?,
         })
+    }
+
+    /// Admits any operator to a verification, unless the shards are still being filled.
+    async fn admit_verification<T: Sync>(&self, request: &Request<T>) -> Result<Admitted, Status> {
+        let admitted = self.admit_reader(request)?;
+        let map = self.shared.shard_map(admitted.deadline).await?;
+        if map.view().is_being_restored() {
+            return Err(errors::being_restored(self.shared.env()));
+        }
+        Ok(admitted)
     }
 
     /// Admits a call that reads much and can wait.
@@ -393,13 +404,22 @@ impl Admin for Services {
         &self,
         request: Request<VerifyRequest>,
     ) -> Result<Response<VerifyResponse>, Status> {
-        let admitted = self.admit_reader(&request)?;
-        let map = self.shared.shard_map(admitted.deadline).await?;
-        if map.view().is_being_restored() {
-            return Err(errors::being_restored(self.shared.env()));
-        }
-        let response = verify::verify(&self.shared, map, admitted.deadline).await;
+        let admitted = self.admit_verification(&request).await?;
+        let response = verify::verify(&self.shared, admitted.deadline).await?;
         Ok(Response::new(response))
+    }
+
+    type RunVerificationStream = BoxStream<'static, Result<RunVerificationResponse, Status>>;
+
+    async fn run_verification(
+        &self,
+        request: Request<Streaming<RunVerificationRequest>>,
+    ) -> Result<Response<Self::RunVerificationStream>, Status> {
+        let (metadata, extensions, saved) = request.into_parts();
+        let request = Request::from_parts(metadata, extensions, ());
+        let admitted = self.admit_verification(&request).await?;
+        let events = verify::reports::start(self.shared.clone(), saved, admitted);
+        Ok(Response::new(Box::pin(events)))
     }
 
     async fn list_programs(

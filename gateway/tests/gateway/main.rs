@@ -25,3 +25,4 @@ mod slips;
 mod stock;
 mod support;
 mod terminals;
+mod verification;

@@ -115,7 +115,7 @@ fn system_summary(digest: u8) -> ShardSummary {
 }
 
 /// Gives the node's replicas of the system shard and shard 1 the usual state.
-fn agree(cluster: &TestCluster, node: u64) {
+pub(crate) fn agree(cluster: &TestCluster, node: u64) {
     cluster.node(node).set_summary(0, &system_summary(7));
     cluster.node(node).set_summary(1, &summary(7));
 }

@@ -81,7 +81,7 @@ fn denied(result: &Result<(), Status>) -> Option<ErrorReason> {
 }
 
 /// Methods for every operator: they show no sales and change nothing. They are not in the audit log.
-const FOR_ALL_OPERATORS: [&str; 11] = [
+const FOR_ALL_OPERATORS: [&str; 12] = [
     "GetActivity",
     "GetAdmission",
     "GetPeppers",
@@ -92,6 +92,7 @@ const FOR_ALL_OPERATORS: [&str; 11] = [
     "ListPrograms",
     "ListSessionLimits",
     "ListSites",
+    "RunVerification",
     "Verify",
 ];
 

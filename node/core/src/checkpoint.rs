@@ -45,22 +45,33 @@ pub fn summarize(
     shard: ShardId,
 ) -> Result<(ShardSummary, StockAudit), CoreError> {
     let facts = ledger::facts(state, shard)?;
-    let mut summary = Summarizer::default();
-    for (first, end) in keys::ranges(shard, facts.range) {
-        let mut failed = None;
-        let scanned = state.scan(&first, &end, &mut |key, value| {
-            summary.add(key, value).map_err(|error| {
-                let end_of_scan = ReadError::new(&error);
-                failed = Some(error);
-                end_of_scan
-            })
-        });
-        match failed {
-            Some(error) => return Err(error),
-            None => scanned?,
-        }
-    }
-    Ok(summary.finish())
+    Summarizer::default().read(state, keys::ranges(shard, facts.range))
+}
+
+/// Reads every row of a shard, in memory that does not depend on their number.
+///
+/// # Errors
+/// The state cannot be read, or a row is damaged.
+pub fn summary(state: &dyn StateReader, shard: ShardId) -> Result<ShardSummary, CoreError> {
+    let ranges = keys::ranges(shard, ledger::facts(state, shard)?.range);
+    Ok(Summarizer::without_audit().read(state, ranges)?.0)
+}
+
+/// Reads only the sites' side of a shard's audit: their stock, and the watermarks.
+///
+/// # Errors
+/// The state cannot be read, or a row is damaged.
+pub fn audit_sites(state: &dyn StateReader, shard: ShardId) -> Result<StockAudit, CoreError> {
+    let facts = ledger::facts(state, shard)?;
+    let mut ranges = vec![keys::watermarks(shard)];
+    ranges.extend(facts.range.map(keys::sites_in));
+    ranges.extend(facts.range.map(keys::stocks_in));
+    let (_, audit) = Summarizer::default().read(state, ranges)?;
+    Ok(StockAudit {
+        clock_ms: facts.clock_ms,
+        range: facts.range,
+        ..audit
+    })
 }
 
 /// SHA-256 over rows in key order, except for the applied point.
@@ -97,11 +108,45 @@ pub struct Summarizer {
     programs: BTreeMap<ProgramId, KnownProgram>,
     records: RecordTotals,
     audit: StockAudit,
+    /// The audit is not needed, and stays without sites and outbox rows.
+    skips_audit: bool,
     /// Site records come before all stock.
     codes: BTreeMap<SiteKey, SiteCode>,
 }
 
 impl Summarizer {
+    /// For callers that need only the summary. It keeps nothing about sites.
+    #[must_use]
+    pub fn without_audit() -> Self {
+        Self {
+            skips_audit: true,
+            ..Self::default()
+        }
+    }
+
+    /// Summarizes the rows of these `[first, end)` ranges.
+    fn read(
+        mut self,
+        state: &dyn StateReader,
+        ranges: Vec<(Vec<u8>, Vec<u8>)>,
+    ) -> Result<(ShardSummary, StockAudit), CoreError> {
+        for (first, end) in ranges {
+            let mut failed = None;
+            let scanned = state.scan(&first, &end, &mut |key, value| {
+                self.add(key, value).map_err(|error| {
+                    let end_of_scan = ReadError::new(&error);
+                    failed = Some(error);
+                    end_of_scan
+                })
+            });
+            match failed {
+                Some(error) => return Err(error),
+                None => scanned?,
+            }
+        }
+        Ok(self.finish())
+    }
+
     /// The summary of the rows so far.
     #[must_use]
     pub fn finish(self) -> (ShardSummary, StockAudit) {
@@ -132,7 +177,9 @@ impl Summarizer {
                 let sale: Sale = codec::decode(value).map_err(damaged)?;
                 let place = (sale.site.code, known.program.product_of(&sale));
                 self.records.add_sale(&sale);
-                self.audit.sold.entry(place).or_default().add_sale(&sale);
+                if !self.skips_audit {
+                    self.audit.sold.entry(place).or_default().add_sale(&sale);
+                }
                 Ok(())
             }
             kind => self.add_other(kind, key, value).map_err(damaged),
@@ -147,6 +194,8 @@ impl Summarizer {
         value: &[u8],
     ) -> Result<(), DecodeError> {
         let malformed = || DecodeError::invalid("key", "is malformed");
+        self.records.outbox_rows += u64::from(kind == Some(StateKind::Outbox));
+        self.records.sites += u64::from(kind == Some(StateKind::Site));
         let audit = &mut self.audit;
         match kind {
             // The facts and the programs of a shard come before all other rows.
@@ -158,11 +207,14 @@ impl Summarizer {
                 self.totals = facts.totals;
                 self.was_split = facts.epoch.follows_split();
                 audit.clock_ms = facts.clock_ms;
+                audit.range = facts.range;
             }
             Some(StateKind::Program) => {
                 let known = KnownProgram::new(codec::decode(value)?);
                 self.programs.insert(known.program.id(), known);
             }
+            // The other kinds add only to the audit.
+            _ if self.skips_audit => check(kind, value)?,
             Some(StateKind::Retired) => {
                 let place = keys::site_of_retired(key).ok_or_else(malformed)?;
                 let retired: SoldUnits = codec::decode(value)?;
@@ -174,14 +226,12 @@ impl Summarizer {
                 audit.watermarks.push((source, watermark.seq));
             }
             Some(StateKind::Outbox) => {
-                self.records.outbox_rows += 1;
                 audit.rows.push(DeliveredRow {
                     seq: keys::outbox_sequence(key).ok_or_else(malformed)?,
                     row: codec::decode(value)?,
                 });
             }
             Some(StateKind::Site) => {
-                self.records.sites += 1;
                 let site = keys::site_of(key).ok_or_else(malformed)?;
                 let record: SiteRecord = codec::decode(value)?;
                 self.codes.insert(site, record.profile.code);
@@ -206,7 +256,9 @@ impl Summarizer {
         for sale in &record.sales {
             let place = (sale.site.code, known.program.product_of(sale));
             self.records.add_sale(sale);
-            self.audit.sold.entry(place).or_default().add_sale(sale);
+            if !self.skips_audit {
+                self.audit.sold.entry(place).or_default().add_sale(sale);
+            }
         }
         for (index, sale) in record.sales.iter().enumerate() {
             // A slip is recorded whatever the rule says.

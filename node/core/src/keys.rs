@@ -422,6 +422,12 @@ pub fn sites_in(range: RingRange) -> (Vec<u8>, Vec<u8>) {
     position_range(&[SITES, SITE_RECORD], range)
 }
 
+/// The `[first, end)` range of the stock of the sites on this part of the ring.
+#[must_use]
+pub fn stocks_in(range: RingRange) -> (Vec<u8>, Vec<u8>) {
+    position_range(&[SITES, SITE_STOCK], range)
+}
+
 /// The `[first, end)` range of the paper sales beyond the ration on this part of the ring.
 #[must_use]
 pub fn over_quota_in(range: RingRange) -> (Vec<u8>, Vec<u8>) {

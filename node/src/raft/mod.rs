@@ -6,6 +6,7 @@
 //! applied index; replica ids are unique within a group and never reused; if the outcome of a proposal is not known, it
 //! is reported as unknown and never as failed.
 
+mod checkpoints;
 mod codec;
 mod committed;
 pub mod decoders;
@@ -32,6 +33,7 @@ mod stopped;
 mod types;
 mod vitals;
 
+pub(crate) use checkpoints::CheckpointError;
 pub(crate) use codec::AppliedPoint;
 pub(crate) use group::{CheckedProposal, Group, GroupParts, Pending, Proposed, ReadRefused};
 pub(crate) use inbound::{FindGroup, Inbound, receive_snapshot};
@@ -39,7 +41,6 @@ pub(crate) use members::{MemberChange, Members};
 pub use observe::{LogPosition, ObservedEntry, ObservedReplica, ObservedState};
 pub use peer::PeerUnreachable;
 pub(crate) use peer::{PeerNetwork, PeerSession, Route, SessionSender, SessionUse};
-pub(crate) use replica_state::Digest;
 pub use replica_stats::OutboxBounds;
 pub(crate) use replica_stats::SiteSubscription;
 pub use snapshot::SnapshotRefused;

@@ -195,7 +195,7 @@ impl Group {
     /// Summarizes the current state. Reads every row, so it is only for small states. `None` while it is being replaced.
     pub(crate) fn observe_state(&self) -> Option<Result<ObservedState, CoreError>> {
         self.state().read(|view, point| {
-            let (summary, _) = checkpoint::summarize(view, self.shard())?;
+            let summary = checkpoint::summary(view, self.shard())?;
             let facts = ledger::facts(view, self.shard())?;
             Ok(ObservedState {
                 at: point.map(position),

@@ -3,29 +3,21 @@
 //! Invariants: the writes of an entry, its outbox rows and the applied point are written in one batch;
 //! [`ReplicaState::read`] sees the state exactly at the index that it reports.
 
-use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
 
-use futures_util::FutureExt as _;
-use quorate_core::checkpoint;
 use quorate_core::{Overlay, StateReader, codec, keys, ledger};
 use quorate_link::env::Env;
-use quorate_proto::counts::{ShardSummary, StockAudit};
 use quorate_proto::ids::ShardId;
 use tokio::sync::{Semaphore, watch};
 
+use super::checkpoints::Checkpoints;
 use super::codec::{AppliedPoint, applied_to_proto};
 use super::replica_stats::{OutboxBounds, ReplicaStats};
 use super::retention::Retention;
 use super::snapshot::point_of;
 use super::types::LogId;
-use crate::limits;
-use crate::storage::{Engine, LogQueue, ReadView, StateView, StorageError, flush};
-
-/// The digest of the state at a log index, or why the state cannot be read.
-pub(crate) type Digest = Result<(ShardSummary, StockAudit), String>;
+use crate::storage::{Engine, LogQueue, StateView, StorageError, flush};
 
 /// See the module. Shared by the state machine and by readers.
 pub(crate) struct ReplicaState {
@@ -36,11 +28,7 @@ pub(crate) struct ReplicaState {
     durable: watch::Sender<AppliedPoint>,
     retention: Mutex<Retention>,
     applied_index: watch::Sender<u64>,
-    digests: watch::Sender<BTreeMap<u64, Arc<Digest>>>,
-    digests_at_once: Arc<Semaphore>,
-    /// The last entry that this process did not apply itself, because it came from disk or with a snapshot. There are
-    /// no digests up to here.
-    not_applied_here: AtomicU64,
+    checkpoints: Checkpoints,
     /// Why this replica cannot go on, although its disk is fine.
     closed: OnceLock<String>,
     /// Number of state machines that may write to this state.
@@ -71,6 +59,7 @@ impl ReplicaState {
         let now = env.monotonic();
         Ok(Self {
             stats: ReplicaStats::open(group, outbox, now),
+            checkpoints: Checkpoints::new(group, digests_at_once, env.clone()),
             env,
             group,
             engine,
@@ -78,13 +67,10 @@ impl ReplicaState {
             durable: watch::Sender::new(point.clone()),
             retention: Mutex::new(Retention::new(log_keep_time, point.clone(), now)),
             applied_index: watch::Sender::new(point.index()),
-            not_applied_here: AtomicU64::new(point.index()),
             rows: RwLock::new(Rows {
                 point,
                 are_being_replaced: false,
             }),
-            digests: watch::Sender::new(BTreeMap::new()),
-            digests_at_once,
             closed: OnceLock::new(),
             writers: watch::Sender::new(0),
         })
@@ -207,24 +193,9 @@ impl ReplicaState {
         self.env.timeout(time, reached).await == Ok(true)
     }
 
-    /// Waits for the digest of the checkpoint at `index`. `None` if there will be none: the entry was skipped by a restart or a
-    /// snapshot, or later digests have taken its place.
-    pub(crate) async fn digest(&self, index: u64) -> Option<Arc<Digest>> {
-        let mut digests = self.digests.subscribe();
-        let known = digests.wait_for(|digests| {
-            digests.contains_key(&index)
-                || self.not_applied_here.load(Ordering::Relaxed) >= index
-                || digests.range(index..).count() >= limits::DIGESTS_KEPT
-        });
-        known.await.ok()?.get(&index).cloned()
-    }
-
-    /// Why the last digest could not be computed, unless a snapshot has replaced the state since.
-    pub(crate) fn unreadable(&self) -> Option<String> {
-        let digests = self.digests.borrow();
-        let replaced_at = self.not_applied_here.load(Ordering::Relaxed);
-        let (_, last) = digests.range(replaced_at..).next_back()?;
-        Result::as_ref(last).err().cloned()
+    /// The states that verifications read.
+    pub(crate) fn checkpoints(&self) -> &Checkpoints {
+        &self.checkpoints
     }
 
     /// Keeps readers out until [`Self::replace_point`].
@@ -243,9 +214,7 @@ impl ReplicaState {
             are_being_replaced: false,
         };
         self.applied_index.send_replace(index);
-        self.not_applied_here.store(index, Ordering::Relaxed);
-        // Wakes callers that wait for a digest that will not be computed.
-        self.digests.send_modify(|_| {});
+        self.checkpoints.clear();
         let outbox = read_outbox(&*self.engine, self.group)?;
         self.stats.replaced(outbox, self.env.monotonic());
         Ok(())
@@ -272,27 +241,16 @@ impl ReplicaState {
         Ok(())
     }
 
-    /// Starts computing the digest of the current state in the background.
-    pub(super) fn start_digest(self: &Arc<Self>, index: u64) -> Result<(), StorageError> {
-        let state = Arc::clone(self);
-        let compute: ReadView = Box::new(move |view| {
-            async move {
-                // The semaphore is never closed.
-                let _permit = state.digests_at_once.acquire().await;
-                let digest = checkpoint::summarize(view, state.group).map_err(|e| e.to_string());
-                if let Err(error) = &digest {
-                    tracing::error!(shard = %state.group, error, "the state cannot be read");
-                }
-                state.digests.send_modify(|digests| {
-                    digests.insert(index, Arc::new(digest));
-                    while digests.len() > limits::DIGESTS_KEPT {
-                        digests.pop_first();
-                    }
-                });
-            }
-            .boxed()
-        });
-        Arc::clone(&self.engine).read_in_background(&self.env, "checkpoint", compute)
+    /// Commits an entry with a checkpoint, and keeps the state as it is then.
+    pub(super) fn commit_checkpoint(
+        &self,
+        overlay: Overlay<'_>,
+        point: &AppliedPoint,
+    ) -> Result<(), StorageError> {
+        // Added first, so that a caller that sees the applied index finds the checkpoint.
+        let reader = self.checkpoints.add(point.index());
+        self.commit(overlay, point)?;
+        Arc::clone(&self.engine).read_in_background(&self.env, "checkpoint", reader)
     }
 }
 

@@ -93,8 +93,7 @@ impl StateMachine {
             replies.extend(responder.map(|responder| (responder, applied)));
             if is_checkpoint {
                 let decided = std::mem::replace(&mut overlay, Overlay::new(&view));
-                self.state.commit(decided, &point)?;
-                self.state.start_digest(entry.log_id.index)?;
+                self.state.commit_checkpoint(decided, &point)?;
             }
         }
         self.state.commit(overlay, &point)?;

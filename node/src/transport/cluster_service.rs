@@ -17,9 +17,9 @@ use quorate_proto::internal::{
     ActivityRequest, ActivityResponse, AllowFoundingRequest, AllowFoundingResponse,
     AuditStockRequest, AuditStockResponse, CertificateReport, ClockReport, ClusterEvent,
     CopyShardRequest, DeliverStockRequest, DeliverStockResponse, DigestRequest, DigestResponse,
-    GatewayReport, ProposeForNodeRequest, ProposeSystemRequest, ProposeSystemResponse,
-    ReplicaReport, ReportActivityResponse, SiteFrame, SnapshotFrame, StatusRequest, StatusResponse,
-    WatchRequest, WatchSitesRequest,
+    GatewayReport, KeepCheckpointsRequest, KeepCheckpointsResponse, ProposeForNodeRequest,
+    ProposeSystemRequest, ProposeSystemResponse, ReplicaReport, ReportActivityResponse, SiteFrame,
+    SnapshotFrame, StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest,
 };
 use quorate_proto::status::{ErrorReason, to_status};
 use tonic::{Request, Response, Status, Streaming};
@@ -30,30 +30,31 @@ use crate::calls::SystemError;
 use crate::clock::{ClockState, shard_clock_fault};
 use crate::limits;
 use crate::metrics::millis;
-use crate::raft::{Digest, Group, LogPosition};
+use crate::raft::{CheckpointError, Group, LogPosition};
 
 impl Services {
-    /// Waits for a replica's digest at a checkpoint.
-    async fn digest_at(
-        &self,
-        shard: ShardId,
-        log_index: u64,
-    ) -> Result<(Arc<Group>, Arc<Digest>), Status> {
+    /// Waits until a replica has applied a checkpoint.
+    async fn replica_at(&self, shard: ShardId, log_index: u64) -> Result<Arc<Group>, Status> {
         let Some(group) = self.node.replicas.group(shard) else {
             return Err(Status::not_found("this node has no replica of the shard"));
         };
-        let env = &self.node.env;
         let (state, wait) = (group.state(), limits::CHECKPOINT_WAIT_MAX);
         if !state.applies_within(log_index, wait).await {
             let detail = format!("the replica has not reached entry {log_index}: verify again");
             return Err(Status::aborted(detail));
         }
-        let digest = state.digest(log_index);
-        match env.timeout(limits::DIGEST_TIMEOUT, digest).await {
-            Ok(Some(digest)) => Ok((group, digest)),
-            Ok(None) => Err(Status::aborted(format!(
-                "the replica has no digest of entry {log_index}, because of a restart, a snapshot or another verification: verify again"
-            ))),
+        Ok(group)
+    }
+
+    /// Waits for a read of a checkpoint.
+    async fn read_in_time<T>(
+        &self,
+        read: impl Future<Output = Result<T, CheckpointError>>,
+    ) -> Result<T, Status> {
+        match self.node.env.timeout(limits::DIGEST_TIMEOUT, read).await {
+            Ok(Ok(found)) => Ok(found),
+            Ok(Err(error @ CheckpointError::NotKept(_))) => Err(Status::aborted(error.to_string())),
+            Ok(Err(CheckpointError::Unreadable(why))) => Err(Status::data_loss(why)),
             Err(_) => Err(Status::deadline_exceeded("the digest is not ready")),
         }
     }
@@ -94,19 +95,39 @@ impl Cluster for Services {
         &self,
         request: Request<AuditStockRequest>,
     ) -> Result<Response<Self::AuditStockStream>, Status> {
-        let AuditStockRequest { shard, log_index } = request.into_inner();
-        let (_, digest) = self.digest_at(ShardId::new(shard), log_index).await?;
-        match &*digest {
-            Ok((_, audit)) => {
-                let parts = audit.clone().into_parts(limits::AUDIT_ROWS_PER_PART);
-                let parts = parts.into_iter().map(|part| {
-                    let part = encoding::encode(&part).into();
-                    Ok(AuditStockResponse { part })
-                });
-                Ok(Response::new(iter(parts).boxed()))
+        let request = request.into_inner();
+        let (shard, log_index) = (ShardId::new(request.shard), request.log_index);
+        let group = self.replica_at(shard, log_index).await?;
+        let checkpoints = group.state().checkpoints();
+        let audit = checkpoints.audit(log_index, request.sites_only);
+        let (audit, permit) = self.read_in_time(audit).await?;
+        let parts = audit.into_parts(limits::AUDIT_ROWS_PER_PART);
+        let parts = parts.into_iter().map(move |part| {
+            // The audit counts until its last part is sent.
+            let _permit = &permit;
+            let part = encoding::encode(&part).into();
+            Ok(AuditStockResponse { part })
+        });
+        Ok(Response::new(iter(parts).boxed()))
+    }
+
+    async fn keep_checkpoints(
+        &self,
+        request: Request<KeepCheckpointsRequest>,
+    ) -> Result<Response<KeepCheckpointsResponse>, Status> {
+        let request = request.into_inner();
+        for named in request.checkpoints {
+            let Some(group) = self.node.replicas.group(ShardId::new(named.shard)) else {
+                continue;
+            };
+            let checkpoints = group.state().checkpoints();
+            if request.release {
+                checkpoints.release(named.log_index);
+            } else {
+                checkpoints.renew(named.log_index);
             }
-            Err(error) => Err(Status::data_loss(error.clone())),
         }
+        Ok(Response::new(KeepCheckpointsResponse {}))
     }
 
     type CopyShardStream = BoxStream<'static, Result<SnapshotFrame, Status>>;
@@ -237,14 +258,13 @@ impl Cluster for Services {
         request: Request<DigestRequest>,
     ) -> Result<Response<DigestResponse>, Status> {
         let DigestRequest { shard, log_index } = request.into_inner();
-        let (group, digest) = self.digest_at(ShardId::new(shard), log_index).await?;
-        match &*digest {
-            Ok((summary, _)) => Ok(Response::new(DigestResponse {
-                replica_id: group.replica().get(),
-                summary: encoding::encode(summary).into(),
-            })),
-            Err(error) => Err(Status::data_loss(error.clone())),
-        }
+        let group = self.replica_at(ShardId::new(shard), log_index).await?;
+        let summary = group.state().checkpoints().summary(log_index);
+        let summary = self.read_in_time(summary).await?;
+        Ok(Response::new(DigestResponse {
+            replica_id: group.replica().get(),
+            summary: encoding::encode(&summary).into(),
+        }))
     }
 }
 
@@ -297,7 +317,7 @@ fn report(group: &Group, now: Duration, now_ms: Option<i64>) -> ReplicaReport {
         .map(|(program, version)| (program.to_string(), version))
         .collect();
     let unreadable = || {
-        let error = group.state().unreadable()?;
+        let error = group.state().checkpoints().unreadable()?;
         Some(format!(
             "{error}; see \"A damaged disk\" in docs/operating/recovery.md"
         ))

@@ -66,7 +66,7 @@ fn method(path: &str) -> Option<(Kind, &'static [&'static str])> {
         "Cluster/Status" | "Cluster/Digest" | "Cluster/AuditStock" | "Cluster/CopyShard" => {
             (Kind::Question, &[GATEWAY])
         }
-        "Cluster/Activity" => (Kind::Question, &[GATEWAY]),
+        "Cluster/Activity" | "Cluster/KeepCheckpoints" => (Kind::Question, &[GATEWAY]),
         "Cluster/ReportActivity" => (Kind::Report, &[GATEWAY]),
         "Cluster/ProposeSystem" | "Cluster/AllowFounding" => (Kind::Change, &[GATEWAY]),
         "Cluster/ProposeForNode" | "Cluster/DeliverStock" => (Kind::Change, &[NODE]),

@@ -244,7 +244,11 @@ impl Cluster {
     }
 
     /// Sends a command or query to the running nodes until the shard's leader answers.
-    async fn ask(&self, shard: ShardId, body: &shard_command::Body) -> shard_reply::Body {
+    pub(crate) async fn ask(
+        &self,
+        shard: ShardId,
+        body: &shard_command::Body,
+    ) -> shard_reply::Body {
         self.retry("asking a shard", async || {
             for (_, node) in self.running() {
                 let command = shard_command(1, shard, body.clone());
@@ -294,7 +298,7 @@ pub(crate) fn site_position(code: SiteCode) -> RingPosition {
     SiteKey::of(&code).position()
 }
 
-fn shard_at(position: RingPosition) -> ShardId {
+pub(crate) fn shard_at(position: RingPosition) -> ShardId {
     let ranges = even_split(SHARDS);
     let index = ranges.iter().position(|range| range.contains(position));
     ShardId::new(index.unwrap() as u32 + 1)

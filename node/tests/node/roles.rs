@@ -10,8 +10,8 @@ use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::shard_client::ShardClient;
 use quorate_proto::internal::{
     ActivityRequest, AuditStockRequest, CallBackRequest, DeliverStockRequest, DigestRequest,
-    IdentifyRequest, PeerFrame, ProposeForNodeRequest, ProposeSystemRequest, StatusRequest,
-    WatchRequest, WatchSitesRequest,
+    IdentifyRequest, KeepCheckpointsRequest, PeerFrame, ProposeForNodeRequest,
+    ProposeSystemRequest, StatusRequest, WatchRequest, WatchSitesRequest,
 };
 use quorate_proto::status::{ErrorReason, reason_of};
 use quorate_proto::version::SupportedVersions;
@@ -91,7 +91,16 @@ async fn allowed(cluster: &Cluster, role: &Role) -> Vec<&'static str> {
                     .audit_stock(AuditStockRequest {
                         shard: 99,
                         log_index: 1,
+                        sites_only: false,
                     })
+                    .await,
+            ),
+        ),
+        (
+            "KeepCheckpoints",
+            refused(
+                calls
+                    .keep_checkpoints(KeepCheckpointsRequest::default())
                     .await,
             ),
         ),
@@ -149,6 +158,7 @@ async fn each_role_may_only_make_its_own_calls() {
         "Status",
         "Digest",
         "AuditStock",
+        "KeepCheckpoints",
         "Shard/Exchange",
     ];
     assert_eq!(allowed(&cluster, &gateway).await, of_gateways);

@@ -1,36 +1,63 @@
 //! `quorate admin verify`: compares all replicas, and the counts with the records.
 
-use data_encoding::HEXLOWER;
-use quorate_client::AdminClient;
-use quorate_proto::admin::{Health, StockVerification, VerifyRequest, VerifyResponse};
+mod follow;
+mod progress_file;
 
+use std::path::PathBuf;
+
+use clap::Args;
+use data_encoding::HEXLOWER;
+use quorate_client::Operator;
+use quorate_proto::admin::{Health, StockVerification, VerifyResponse};
+
+use self::progress_file::ProgressFile;
 use super::majority;
 use crate::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
         output::{Painter, Style, enum_word, facts, table, thousands},
-        progress, show,
+        show,
     },
 };
 
-pub(crate) async fn run(context: &CliContext) -> Result<Exit, Failure> {
-    let (method, time_limit) = (AdminClient::verify, context.full_read_time_limit());
-    let operator = context.operator()?;
-    let notice = async {
-        context.env.sleep(progress::STALL_TIME).await;
-        let text = "still comparing: every replica reads all its rows, and those that are behind are waited for";
-        context.output.print_progress(text);
-        std::future::pending().await
-    };
-    let verification = tokio::select! {
-        biased;
-        verification = operator.call(VerifyRequest {}, method, time_limit) => verification?,
-        never = notice => never,
-    };
+#[derive(Args, Debug)]
+pub(crate) struct VerifyArgs {
+    /// Save the progress in this file, and continue from it if it exists. It is removed when the verification is complete
+    #[arg(long, value_name = "FILE")]
+    progress_file: Option<PathBuf>,
+
+    /// List every site whose stock differs, not only the first 100
+    #[arg(long)]
+    all_differences: bool,
+}
+
+/// Verifies a cluster of any size for another command, and shows the progress. It continues when a gateway or a node fails.
+pub(crate) async fn verification(
+    operator: &Operator,
+    context: &CliContext,
+) -> Result<VerifyResponse, Failure> {
+    Ok(follow::to_the_end(operator, context, None).await?.result)
+}
+
+pub(crate) async fn run(args: VerifyArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let file = args.progress_file.map(ProgressFile::new);
+    let found = follow::to_the_end(&context.operator()?, context, file.as_ref()).await?;
+    let mut verification = found.result;
+    if !found.more_differences.is_empty() {
+        match verification.stock.as_mut().filter(|_| args.all_differences) {
+            Some(stock) => stock.differences.extend(found.more_differences),
+            None => context
+                .output
+                .print_progress("not every difference is listed: use --all-differences"),
+        }
+    }
     context
         .output
         .print_message(&verification, |painter| render(&verification, painter))?;
+    if let Some(file) = file {
+        file.remove()?;
+    }
     if verification.health() == Health::Unknown
         && let Some(advice) = majority::current_advice(context).await
     {

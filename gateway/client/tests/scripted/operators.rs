@@ -408,6 +408,16 @@ impl Admin for Gateway {
         Ok(Response::new(Box::pin(until_error(answers))))
     }
 
+    type RunVerificationStream =
+        Pin<Box<dyn Stream<Item = Result<admin::RunVerificationResponse, Status>> + Send>>;
+
+    async fn run_verification(
+        &self,
+        _: Request<Streaming<admin::RunVerificationRequest>>,
+    ) -> Result<Response<Self::RunVerificationStream>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn verify(
         &self,
         _: Request<admin::VerifyRequest>,

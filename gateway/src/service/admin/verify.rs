@@ -6,38 +6,39 @@
 //!
 //! Every data shard gets two checkpoints, all first ones before all second ones. The stock of the sites is read at the
 //! first, what the citizens bought at the second (see [`stock`]). Replicas are compared at the second.
+//!
+//! Nodes keep their state at the checkpoints, so the shards can be read one after the other, however long that takes
+//! ([`run`]). What was found so far ([`state`]) is sent to the caller ([`reports`]), who can continue at another gateway.
 
+mod checkpoints;
+pub(super) mod reports;
+mod run;
+mod state;
 mod stock;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
-use futures_util::{
-    StreamExt as _,
-    future::{join, join_all},
-    stream,
-};
+use futures_util::future::join_all;
 use quorate_proto::{
-    admin::{
-        DenialCount, Health, ReplicaDigest, ShardVerification, StockVerification, Totals,
-        VerifyResponse,
-    },
-    cluster::{SettingChange, ShardInfo},
-    command::GatewayCommand,
-    counts::{ShardSummary, StockAudit},
+    admin::{DenialCount, Health, ReplicaDigest, ShardVerification, Totals, VerifyResponse},
+    cluster::ShardInfo,
+    counts::ShardSummary,
+    encoding,
     ids::{NodeId, ReplicaId, ShardId},
     program::Program,
-    shard_map::ShardMap,
 };
+use sha2::{Digest as _, Sha256};
+use tonic::Status;
 
-use self::stock::Comparison;
-use super::{program, status::worst};
+use self::{reports::Reporter, run::Run, state::Compared};
+use super::status::worst;
 use crate::{
-    answers,
-    dispatch::Answered,
-    limits,
+    answers, errors, limits,
     nodes::{NodeCallError, ReplicaSummary},
     service::Shared,
 };
+
+const MOVED: &str = "it was moved meanwhile: verify again";
 
 /// The answer of the node that hosts a replica.
 struct Reply {
@@ -48,140 +49,29 @@ struct Reply {
     has_left: bool,
 }
 
-/// The log index of a checkpoint, or why there is none.
-type Checkpoint = Result<u64, String>;
-
-/// Verifies every shard, several at once. Starts again if one is split meanwhile.
-pub(super) async fn verify(
-    shared: &Shared,
-    map: Arc<ShardMap>,
-    deadline: Duration,
-) -> VerifyResponse {
-    let verify = |map: Arc<ShardMap>| async move { verify_shards(shared, &map, deadline).await };
-    shared.shards.directory.between_splits(map, verify).await
-}
-
-async fn verify_shards(shared: &Shared, map: &ShardMap, deadline: Duration) -> VerifyResponse {
-    let shards = map.shards();
-    let write = |info: &ShardInfo| checkpoint(shared, info.shard, deadline);
-    let (system, sites) = join(write(map.system()), join_all(shards.iter().map(write))).await;
-    let citizens = shards.iter().zip(&sites).map(|(info, first)| async {
-        first.clone()?;
-        write(info).await
-    });
-    let citizens = join_all(citizens).await;
-    let stock = compare_stock(shared, map, &sites, &citizens, deadline).await;
-    let mut marked = vec![(map.system().clone(), system)];
-    marked.extend(shards.iter().cloned().zip(citizens));
-    let (verified, summaries): (Vec<_>, Vec<_>) = stream::iter(marked)
-        .map(|(shard, checkpoint)| verify_shard(shared, shard, checkpoint, deadline))
-        .buffered(limits::VERIFY_SHARDS_AT_ONCE)
-        .unzip()
-        .await;
-    let data: Option<Vec<&ShardSummary>> = summaries[1..].iter().map(Option::as_ref).collect();
-    let faults = data.map_or_else(Vec::new, |data| ShardSummary::contradictions_of_all(&data));
-    let sums = if faults.is_empty() {
-        Health::Ok
-    } else {
-        Health::Bad
-    };
-    let totals = verified.iter().filter_map(|shard| shard.totals.as_ref());
-    let healths = verified.iter().map(ShardVerification::health);
-    VerifyResponse {
-        health: worst(healths.chain([stock.health(), sums])).into(),
-        detail: faults.join("; "),
-        totals: Some(sum(totals)),
-        shards: verified,
-        stock: Some(stock),
+/// Verifies every shard in one call. What cannot be read before the deadline is unknown.
+pub(super) async fn verify(shared: &Shared, deadline: Duration) -> Result<VerifyResponse, Status> {
+    let run = Run::until(shared, deadline);
+    let permit = shared.verifications.acquire();
+    let permit = shared.env().timeout(run.time_left() / 2, permit).await;
+    let _permit = permit.map_err(|_| errors::too_many(shared.env()))?;
+    let mut response = run.complete(None, &mut Reporter::unobserved()).await?;
+    if let Some(stock) = &mut response.stock {
+        stock.differences.truncate(limits::STOCK_DIFFERENCES_SHOWN);
     }
+    Ok(response)
 }
 
-/// Writes a checkpoint into the log of a shard. One without a leader leaves most of the time to the others.
-async fn checkpoint(shared: &Shared, shard: ShardId, deadline: Duration) -> Checkpoint {
-    let now = shared.env().monotonic();
-    let deadline = now + limits::CHECKPOINT_TIMEOUT.min(deadline.saturating_sub(now) / 3);
-    let log_index = if shard == ShardId::SYSTEM {
-        let decided = program::decide(shared, &SettingChange::Checkpoint, "", deadline).await;
-        decided.map(|(outcome, _)| outcome.log_index)
-    } else {
-        let id = shared.env().random_u64();
-        let command = GatewayCommand::Checkpoint { id };
-        let written: Result<Answered<()>, _> = shared.write(shard, command, None, deadline).await;
-        written.map(|written| written.position.log_index)
-    };
-    log_index.map_err(|status| format!("no checkpoint: {}", status.message()))
-}
-
-/// `sites` and `citizens` are the two checkpoints of every shard. One shard's audit is in memory at a time.
-async fn compare_stock(
-    shared: &Shared,
-    map: &ShardMap,
-    sites: &[Checkpoint],
-    citizens: &[Checkpoint],
-    deadline: Duration,
-) -> StockVerification {
-    let mut comparison = Comparison::default();
-    for (info, checkpoint) in map.shards().iter().zip(sites) {
-        match audit(shared, info, checkpoint, deadline).await {
-            Ok(audit) => comparison.add_sites(info.shard, audit),
-            Err(why) => comparison.add_missing(info.shard, &why),
-        }
-    }
-    let owner = |position| map.shard_at(position).map(|info| info.shard);
-    for (info, checkpoint) in map.shards().iter().zip(citizens) {
-        match audit(shared, info, checkpoint, deadline).await {
-            Ok(audit) => comparison.add_citizens(info.shard, audit, owner),
-            Err(why) => comparison.add_missing(info.shard, &why),
-        }
-    }
-    comparison.result()
-}
-
-/// A shard's audit, from its first replica that answers. Those that may lack the data are asked last.
-async fn audit(
-    shared: &Shared,
-    shard: &ShardInfo,
-    checkpoint: &Checkpoint,
-    deadline: Duration,
-) -> Result<StockAudit, String> {
-    let log_index = checkpoint.clone()?;
-    let mut why = "it has no replica".to_owned();
-    let mut replicas = shard.replicas.clone();
-    replicas.sort_by_key(|(replica, _)| shard.refilling.contains(replica));
-    for (_, node) in &replicas {
-        let time_left = deadline.saturating_sub(shared.env().monotonic());
-        let nodes = &shared.shards.nodes;
-        let audit = nodes.audit_stock(*node, shard.shard, log_index, time_left);
-        match audit.await {
-            Ok(audit) => return Ok(audit),
-            Err(error) => why = format!("node {node}: {error}"),
-        }
-    }
-    Err(why)
-}
-
-/// Also returns what most replicas hold.
+/// Compares the replicas of a shard at a checkpoint. `programs_then` is the [`programs_digest`] of the cluster view
+/// when the verification began.
 async fn verify_shard(
     shared: &Shared,
-    shard: ShardInfo,
-    checkpoint: Checkpoint,
-    deadline: Duration,
-) -> (ShardVerification, Option<ShardSummary>) {
-    let log_index = match checkpoint {
-        Ok(log_index) => log_index,
-        Err(detail) => {
-            let unknown = ShardVerification {
-                shard: shard.shard.get(),
-                health: Health::Unknown.into(),
-                detail,
-                ..ShardVerification::default()
-            };
-            return (unknown, None);
-        }
-    };
-    let time_left = deadline.saturating_sub(shared.env().monotonic());
+    shard: &ShardInfo,
+    log_index: u64,
+    programs_then: [u8; 32],
+    time_left: Duration,
+) -> Compared {
     let nodes = &shared.shards.nodes;
-    let shard = &shard;
     let call = |(replica, node): (ReplicaId, NodeId)| async move {
         let summary = nodes.summary(node, shard.shard, log_index, time_left);
         let summary = match shard.refilling.contains(&replica) {
@@ -204,14 +94,23 @@ async fn verify_shard(
     };
     let replies = join_all(shard.replicas.iter().copied().map(call)).await;
     let held = held_by_most(&replies);
-    if shard.shard == ShardId::SYSTEM {
-        // Its programs are part of the cluster view.
-        return (compare(shard.shard, log_index, replies, &[]), held);
-    }
-    // The newest view: a program may have changed since the verification began.
     let map = shared.shards.directory.view();
-    let programs = map.as_ref().map_or(&[][..], |map| map.programs());
-    (compare(shard.shard, log_index, replies, programs), held)
+    let programs: &[Program] = match &held {
+        // Its programs are part of the cluster view.
+        _ if shard.shard == ShardId::SYSTEM => &[],
+        Some(held) if programs_digest(&held.programs) == programs_then => &held.programs,
+        // The newest view: a program may have changed just before the checkpoint.
+        _ => map.as_ref().map_or(&[], |map| map.programs()),
+    };
+    let verification = compare(shard.shard, log_index, replies, programs);
+    Compared::new(verification, held)
+}
+
+/// Identifies a set of programs.
+fn programs_digest(programs: &[Program]) -> [u8; 32] {
+    let mut programs: Vec<&Program> = programs.iter().collect();
+    programs.sort_by_key(|program| program.id());
+    Sha256::digest(encoding::encode(&programs)).into()
 }
 
 /// Compares the replicas of one shard, and its programs with those of the system shard.
@@ -254,12 +153,12 @@ fn compare(
 
 fn replica_digest(reply: Reply, expected: Option<[u8; 32]>) -> ReplicaDigest {
     let (health, detail, digest) = match reply.summary {
-        Err(_) if reply.has_left => {
-            let detail = "it was moved meanwhile: verify again".to_owned();
-            (Health::Unknown, detail, Vec::new())
-        }
+        Err(_) if reply.has_left => (Health::Unknown, MOVED.to_owned(), Vec::new()),
         Err(error) if error.was_answered() => (Health::Bad, error.to_string(), Vec::new()),
         Err(error) => (Health::Unknown, error.to_string(), Vec::new()),
+        Ok(found) if found.replica != reply.replica && reply.has_left => {
+            (Health::Unknown, MOVED.to_owned(), Vec::new())
+        }
         Ok(found) if found.replica != reply.replica => {
             let detail = format!("the node runs replica {} instead", found.replica);
             (Health::Bad, detail, Vec::new())

@@ -19,11 +19,11 @@ use quorate_proto::{
     internal::{
         ActivityRequest, ActivityResponse, AuditStockRequest, AuditStockResponse, ClusterEvent,
         CommandFrame, CopyShardRequest, DeliverStockRequest, DeliverStockResponse, DigestRequest,
-        DigestResponse, GatewayReport, Leadership, ProposeForNodeRequest, ProposeSystemRequest,
-        ProposeSystemResponse, QueryReply, Refusal, ReplyFrame, ReportActivityResponse,
-        ShardCommand, ShardReply, SiteFrame, SnapshotFrame, StatusRequest, StatusResponse,
-        WatchRequest, WatchSitesRequest, WriteReply, cluster_server, refusal::Kind, shard_command,
-        shard_reply, shard_server,
+        DigestResponse, GatewayReport, KeepCheckpointsRequest, KeepCheckpointsResponse, Leadership,
+        ProposeForNodeRequest, ProposeSystemRequest, ProposeSystemResponse, QueryReply, Refusal,
+        ReplyFrame, ReportActivityResponse, ShardCommand, ShardReply, SiteFrame, SnapshotFrame,
+        StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest, WriteReply, cluster_server,
+        refusal::Kind, shard_command, shard_reply, shard_server,
     },
     outcome::{
         CommandError, CommandErrorKind, Outcome, PutDeviceOutcome, PutSitesOutcome, RecordOutcome,
@@ -727,6 +727,14 @@ impl cluster_server::Cluster for State {
             })
         });
         Ok(Response::new(Box::pin(stream::iter(parts))))
+    }
+
+    /// As a node of an earlier release.
+    async fn keep_checkpoints(
+        &self,
+        _: Request<KeepCheckpointsRequest>,
+    ) -> Result<Response<KeepCheckpointsResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
     }
 
     async fn deliver_stock(

@@ -1371,5 +1371,6 @@ fn stock_audit() -> StockAudit {
         watermarks: vec![(ShardId(8), 300)],
         sold: [((common::site_code(1), product()), sold_units())].into(),
         rows: delivery().rows,
+        range: None,
     }
 }

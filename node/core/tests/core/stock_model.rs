@@ -168,7 +168,19 @@ impl World {
 
     fn audit(&self, shard: u32) -> StockAudit {
         let rows = &self.shards[&shard];
-        checkpoint::summarize(rows, ShardId(shard)).unwrap().1
+        let (summary, audit) = checkpoint::summarize(rows, ShardId(shard)).unwrap();
+        // The cheaper readings agree with the full one.
+        assert_eq!(checkpoint::summary(rows, ShardId(shard)).unwrap(), summary);
+        let sites = StockAudit {
+            sold: BTreeMap::new(),
+            rows: Vec::new(),
+            ..audit.clone()
+        };
+        assert_eq!(
+            checkpoint::audit_sites(rows, ShardId(shard)).unwrap(),
+            sites
+        );
+        audit
     }
 
     fn id(&mut self) -> u64 {

@@ -3,26 +3,27 @@
 //! The stock of the sites is read first, the citizens' records later. A sale that its site's shard has not applied yet
 //! is still in an outbox, behind the watermark of the site's shard. So the records, less those outbox rows, must match
 //! the stock exactly, while sales go on. Outbox rows are kept for a minute after they were applied: if more time passed
-//! between the two readings, a difference proves nothing and is reported as unknown.
+//! between the two checkpoints, a difference proves nothing and is reported as unknown.
 
 use std::collections::BTreeMap;
 
+use minicbor::{Decode, Encode};
 use quorate_proto::{
     admin::{Health, StockDifference, StockVerification},
     counts::StockAudit,
     ids::{ProductId, RingPosition, ShardId, SiteCode, SiteKey},
-    stock::{OutboxKind, StockRecord},
+    stock::OutboxKind,
 };
 
 use crate::limits;
 
 /// Both sides, as far as they were read.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, PartialEq)]
 pub(super) struct Comparison {
     /// By site and product.
     entries: BTreeMap<(SiteKey, ProductId), Entry>,
-    /// By target and source.
-    watermarks: BTreeMap<(ShardId, ShardId), u64>,
+    /// By source; each list ascends by target.
+    watermarks: BTreeMap<ShardId, Vec<(ShardId, u64)>>,
     /// When the first shard's sites were read, Unix milliseconds.
     sites_at_ms: Option<i64>,
     /// When the last shard's citizens were read, Unix milliseconds.
@@ -30,14 +31,38 @@ pub(super) struct Comparison {
     missing: Vec<String>,
 }
 
-/// One product at one site.
-#[derive(Debug, Default)]
-struct Entry {
+/// One product at one site. The sums wrap around, so that the counts of a damaged record cannot overflow.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Encode, Decode)]
+pub(super) struct Entry {
+    #[n(0)]
     code: Option<SiteCode>,
-    stock: StockRecord,
-    /// According to the citizens' records. Can be below 0 until all shards were added.
-    sold: i128,
-    voided: i128,
+    #[n(1)]
+    on_hand: i64,
+    /// Units sold according to the site, less those in the citizens' records. It must be 0 in the end.
+    #[n(2)]
+    sold: i64,
+    /// The same for voided units.
+    #[n(3)]
+    voided: i64,
+}
+
+/// A piece of a saved [`Comparison`].
+#[derive(Debug, Encode, Decode)]
+pub(super) enum Part {
+    #[n(0)]
+    Entries(#[n(0)] Vec<((SiteKey, ProductId), Entry)>),
+    /// Those of one source.
+    #[n(1)]
+    Watermarks(#[n(0)] ShardId, #[n(1)] Vec<(ShardId, u64)>),
+    #[n(2)]
+    Rest {
+        #[n(0)]
+        sites_at_ms: Option<i64>,
+        #[n(1)]
+        citizens_at_ms: Option<i64>,
+        #[n(2)]
+        missing: Vec<String>,
+    },
 }
 
 impl Comparison {
@@ -46,17 +71,22 @@ impl Comparison {
         let at_ms = audit.clock_ms;
         self.sites_at_ms = Some(self.sites_at_ms.map_or(at_ms, |first| first.min(at_ms)));
         for (source, seq) in audit.watermarks {
-            self.watermarks.insert((shard, source), seq);
+            let targets = self.watermarks.entry(source).or_default();
+            let place = targets.partition_point(|(target, _)| *target < shard);
+            targets.insert(place, (shard, seq));
         }
         for audited in audit.stock {
-            let key = (audited.site, audited.product);
-            let entry = self.entries.entry(key).or_default();
-            entry.code = entry.code.or(audited.code);
-            entry.stock = audited.stock;
+            let entry = Entry {
+                code: audited.code,
+                on_hand: audited.stock.on_hand(),
+                sold: audited.stock.sold.cast_signed(),
+                voided: audited.stock.voided.cast_signed(),
+            };
+            self.entries.insert((audited.site, audited.product), entry);
         }
     }
 
-    /// Adds what a shard's citizens bought, after the sites of all shards were added.
+    /// Adds what a shard's citizens bought, or a part of it, after the sites of all shards were added.
     pub(super) fn add_citizens(
         &mut self,
         source: ShardId,
@@ -67,21 +97,73 @@ impl Comparison {
         self.citizens_at_ms = Some(self.citizens_at_ms.map_or(at_ms, |last| last.max(at_ms)));
         for ((code, product), units) in audit.sold {
             let entry = self.entry(code, product);
-            entry.sold += i128::from(units.sold);
-            entry.voided += i128::from(units.voided);
+            entry.sold = entry.sold.wrapping_sub_unsigned(units.sold);
+            entry.voided = entry.voided.wrapping_sub_unsigned(units.voided);
         }
         for delivered in audit.rows {
             let row = delivered.row;
             let target = owner(SiteKey::of(&row.site_code).position());
-            let applied = target.and_then(|target| self.watermarks.get(&(target, source)));
-            if applied.is_some_and(|applied| delivered.seq <= *applied) {
+            let applied = target.and_then(|target| self.watermark(source, target));
+            if applied.is_some_and(|applied| delivered.seq <= applied) {
                 continue;
             }
-            let units = i128::from(row.sale.quantity);
             let entry = self.entry(row.site_code, row.sale.product);
-            match row.kind {
-                OutboxKind::Sold => entry.sold -= units,
-                OutboxKind::Voided => entry.voided -= units,
+            let units = match row.kind {
+                OutboxKind::Sold => &mut entry.sold,
+                OutboxKind::Voided => &mut entry.voided,
+            };
+            *units = units.wrapping_add(row.sale.quantity.into());
+        }
+    }
+
+    /// Frees what was needed to add the citizens of this shard.
+    pub(super) fn end_citizens(&mut self, source: ShardId) {
+        self.watermarks.remove(&source);
+    }
+
+    fn watermark(&self, source: ShardId, target: ShardId) -> Option<u64> {
+        let targets = self.watermarks.get(&source)?;
+        let place = targets.binary_search_by_key(&target, |(target, _)| *target);
+        Some(targets[place.ok()?].1)
+    }
+
+    /// Whether a shard could not be read, so that reading the others is of no use.
+    pub(super) fn is_incomplete(&self) -> bool {
+        !self.missing.is_empty()
+    }
+
+    /// The pieces from which [`Comparison::add_part`] makes the same comparison.
+    pub(super) fn parts(&self) -> impl Iterator<Item = Part> {
+        let mut entries = self.entries.iter();
+        let entries = std::iter::from_fn(move || {
+            let some = entries.by_ref().take(limits::VERIFY_ROWS_PER_PART);
+            let some: Vec<_> = some.map(|(place, entry)| (*place, *entry)).collect();
+            (!some.is_empty()).then_some(Part::Entries(some))
+        });
+        let watermarks = self.watermarks.iter();
+        let watermarks = watermarks.map(|(source, all)| Part::Watermarks(*source, all.clone()));
+        entries.chain(watermarks).chain([Part::Rest {
+            sites_at_ms: self.sites_at_ms,
+            citizens_at_ms: self.citizens_at_ms,
+            missing: self.missing.clone(),
+        }])
+    }
+
+    /// Adds a piece of a saved comparison.
+    pub(super) fn add_part(&mut self, part: Part) {
+        match part {
+            Part::Entries(entries) => self.entries.extend(entries),
+            Part::Watermarks(source, targets) => {
+                self.watermarks.insert(source, targets);
+            }
+            Part::Rest {
+                sites_at_ms,
+                citizens_at_ms,
+                missing,
+            } => {
+                self.sites_at_ms = sites_at_ms;
+                self.citizens_at_ms = citizens_at_ms;
+                self.missing = missing;
             }
         }
     }
@@ -98,8 +180,9 @@ impl Comparison {
         entry
     }
 
+    /// The result, with every difference.
     pub(super) fn result(self) -> StockVerification {
-        if !self.missing.is_empty() {
+        if self.is_incomplete() {
             return StockVerification {
                 health: Health::Unknown.into(),
                 detail: format!("not compared: {}", self.missing.join("; ")),
@@ -107,12 +190,12 @@ impl Comparison {
             };
         }
         let apart_ms = match (self.sites_at_ms, self.citizens_at_ms) {
-            (Some(sites), Some(citizens)) => citizens - sites,
+            (Some(sites), Some(citizens)) => citizens.saturating_sub(sites),
             _ => 0,
         };
         let compared = self.entries.len() as u64;
         let entries = self.entries.into_iter();
-        let mut differences: Vec<StockDifference> = entries
+        let differences: Vec<StockDifference> = entries
             .filter_map(|((site, product), entry)| entry.difference(site, product))
             .collect();
         let (health, detail) = match differences.len() {
@@ -126,7 +209,6 @@ impl Comparison {
                 format!("{different} of {compared} sites and products differ"),
             ),
         };
-        differences.truncate(limits::STOCK_DIFFERENCES_SHOWN);
         StockVerification {
             health: health.into(),
             detail,
@@ -138,20 +220,18 @@ impl Comparison {
 
 impl Entry {
     fn difference(&self, site: SiteKey, product: ProductId) -> Option<StockDifference> {
-        let stock = &self.stock;
-        if i128::from(stock.sold) == self.sold && i128::from(stock.voided) == self.voided {
+        if (self.sold, self.voided) == (0, 0) {
             return None;
         }
-        let own = i128::from(stock.received) + i128::from(stock.adjusted);
-        let expected = own - self.sold + self.voided;
+        let surplus = self.sold.wrapping_sub(self.voided);
         Some(StockDifference {
             site_code: match self.code {
                 Some(code) => code.to_string(),
                 None => format!("site {site}, never imported"),
             },
             product: product.to_string(),
-            on_hand: stock.on_hand(),
-            expected: i64::try_from(expected).unwrap_or(i64::MAX),
+            on_hand: self.on_hand,
+            expected: self.on_hand.wrapping_add(surplus),
         })
     }
 }
@@ -163,7 +243,7 @@ mod tests {
         counts::{AuditedStock, SoldUnits},
         ids::{ProgramId, RequestId},
         sale::SaleKind,
-        stock::{DeliveredRow, OutboxRow, SiteSale},
+        stock::{DeliveredRow, OutboxRow, SiteSale, StockRecord},
     };
 
     use super::*;
@@ -296,7 +376,7 @@ mod tests {
     }
 
     #[test]
-    fn the_list_of_differences_is_bounded() {
+    fn every_difference_is_listed() {
         let sold = |number: usize| {
             let code = SiteCode::parse(&format!("P-{number}")).unwrap();
             ((code, product()), SoldUnits { sold: 1, voided: 0 })
@@ -306,7 +386,7 @@ mod tests {
             ..StockAudit::default()
         };
         let result = compare(StockAudit::default(), citizens);
-        assert_eq!(result.differences.len(), limits::STOCK_DIFFERENCES_SHOWN);
+        assert_eq!(result.differences.len(), 150);
         assert_eq!(result.compared, 150);
         assert!(result.detail.starts_with("150 of 150"), "{}", result.detail);
     }

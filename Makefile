@@ -16,7 +16,7 @@ RELEASED := 990f90e0
 
 SCREENSHOTS := $(CURDIR)/docs/screenshots
 
-.PHONY: help demo screenshots reference libraries test lint sim mutants fuzz bench bench-peers storm storm-mutant chaos chaos-mutants chaos-clean build deps clean-demo
+.PHONY: help demo screenshots reference libraries test lint sim mutants fuzz bench bench-recovery bench-peers storm storm-mutant chaos chaos-mutants chaos-clean build deps clean-demo
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 14
@@ -116,12 +116,17 @@ bench: build ## run the benchmarks; writes docs/internals/results/
 	@cargo bench --locked --profile release --bench cluster -- $(BENCH_FLAGS)
 	@cargo bench --locked --profile release --bench lockout
 	@cargo bench --locked --profile release --bench population
+	@cargo bench --locked --profile release --bench recovery -- sizes
+	@cargo bench --locked --profile release --bench recovery -- archiver
 	@cargo bench --locked --profile release --bench replicas
 	@cargo bench --locked --profile release --bench scaling
 	@cargo bench --locked --profile release --bench terminals
 	@cargo bench --locked --profile release --package quorate-gateway --bench public
 	@deploy/install-build-deps.sh --browser
 	@web=$$(.ci/need browser) && QUORATE=$(QUORATE) node $$web/bench.mjs docs/internals/results
+
+bench-recovery: build ## measure restore, verify and backup; RECOVERY_FLAGS=archiver measures what the archiver costs
+	@cargo bench --locked --profile release --bench recovery -- $(or $(RECOVERY_FLAGS),sizes)
 
 bench-peers: build ## compare with PostgreSQL, Redis and etcd; PEERS_FLAGS='--rounds 1 --seconds 3' is quick
 	@cargo build --quiet --locked --release --manifest-path tests/peers/Cargo.toml --target-dir $(CARGO_TARGET_DIR)/peers

@@ -41,12 +41,19 @@ impl Cli {
     /// # Errors
     /// It cannot be started.
     pub fn output(&self, arguments: &[&str]) -> anyhow::Result<Output> {
+        Ok(self.command(arguments).output()?)
+    }
+
+    /// A command with `--output=json`, for callers that start it themselves.
+    #[must_use]
+    pub fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
         command
             .envs(self.variables.iter().cloned())
             .args(["--output=json", TIME_LIMIT, "--context"])
             .arg(&self.context);
-        Ok(command.args(arguments).stdin(Stdio::null()).output()?)
+        command.args(arguments).stdin(Stdio::null());
+        command
     }
 
     /// Runs a command that must end with this code, and parses its output; no output is `null`.

@@ -100,9 +100,30 @@ pub fn written_bytes(pid: u32) -> anyhow::Result<u64> {
 /// # Errors
 /// It does not run.
 pub fn resident_bytes(pid: u32) -> anyhow::Result<u64> {
+    memory_bytes(pid, "VmRSS:")
+}
+
+/// The most that [`resident_bytes`] has been since the process started, or since [`forget_peak`].
+///
+/// # Errors
+/// It does not run.
+pub fn peak_resident_bytes(pid: u32) -> anyhow::Result<u64> {
+    memory_bytes(pid, "VmHWM:")
+}
+
+/// Lowers [`peak_resident_bytes`] to the present value.
+///
+/// # Errors
+/// It does not run, or belongs to another user.
+pub fn forget_peak(pid: u32) -> anyhow::Result<()> {
+    let path = format!("/proc/{pid}/clear_refs");
+    fs::write(&path, "5").context(path)
+}
+
+fn memory_bytes(pid: u32, name: &str) -> anyhow::Result<u64> {
     let path = format!("/proc/{pid}/status");
     let text = fs::read_to_string(&path).with_context(|| path.clone())?;
-    let kib = field(&text, "VmRSS:").with_context(|| format!("{path} has no VmRSS"))?;
+    let kib = field(&text, name).with_context(|| format!("{path} has no {name}"))?;
     Ok(kib * 1024)
 }
 

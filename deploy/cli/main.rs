@@ -27,6 +27,7 @@ mod streams;
 mod synthetic;
 mod traces;
 mod ui;
+mod verification;
 
 use clap::CommandFactory as _;
 use futures_util::FutureExt as _;

@@ -138,7 +138,9 @@ async fn totals(
         return Ok(None);
     };
     context.output.print_progress(what);
-    let verification = super::admin::verify::verification(operator, context).await?;
+    let verification = crate::verification::to_the_end(operator, context, None)
+        .await?
+        .result;
     let mut data_shards = verification.shards.iter().filter(|it| it.shard != 0);
     if let Some(missing) = data_shards.find(|it| it.totals.is_none()) {
         let why = format!(

@@ -20,7 +20,7 @@ use quorate_link::Env;
 use quorate_proto::{
     admin::{
         GetStatusRequest, GetStatusResponse, Health, RestoreBackupRequest, RestoreStart, ShardPart,
-        VerifyRequest, VerifyResponse, restore_backup_request::Step,
+        VerifyResponse, restore_backup_request::Step,
     },
     backup::{self, BackupId, RestoreStep, StoredRow},
     encoding,
@@ -34,6 +34,7 @@ use crate::{
     context::{CliContext, CommonOptions},
     exit::{Exit, Failure},
     ui::{output::Output, progress, time},
+    verification,
 };
 
 /// For the answer to one step. Within a minute, a gateway repeats it until a shard has a leader.
@@ -320,8 +321,9 @@ async fn verified(context: &CliContext) -> Result<VerifyResponse, Failure> {
         context.env.sleep(POLL_INTERVAL).await;
     }
     loop {
-        let (method, time_limit) = (AdminClient::verify, context.full_read_time_limit());
-        let verification = operator.call(VerifyRequest {}, method, time_limit).await?;
+        let verification = verification::to_the_end(&operator, context, None)
+            .await?
+            .result;
         if verification.health() != Health::Unknown || context.env.monotonic() > give_up {
             return Ok(verification);
         }

@@ -1,16 +1,11 @@
 //! `quorate admin verify`: compares all replicas, and the counts with the records.
 
-mod follow;
-mod progress_file;
-
 use std::path::PathBuf;
 
 use clap::Args;
 use data_encoding::HEXLOWER;
-use quorate_client::Operator;
 use quorate_proto::admin::{Health, StockVerification, VerifyResponse};
 
-use self::progress_file::ProgressFile;
 use super::majority;
 use crate::{
     context::CliContext,
@@ -19,6 +14,7 @@ use crate::{
         output::{Painter, Style, enum_word, facts, table, thousands},
         show,
     },
+    verification::{ProgressFile, to_the_end},
 };
 
 #[derive(Args, Debug)]
@@ -32,17 +28,9 @@ pub(crate) struct VerifyArgs {
     all_differences: bool,
 }
 
-/// Verifies a cluster of any size for another command, and shows the progress. It continues when a gateway or a node fails.
-pub(crate) async fn verification(
-    operator: &Operator,
-    context: &CliContext,
-) -> Result<VerifyResponse, Failure> {
-    Ok(follow::to_the_end(operator, context, None).await?.result)
-}
-
 pub(crate) async fn run(args: VerifyArgs, context: &CliContext) -> Result<Exit, Failure> {
     let file = args.progress_file.map(ProgressFile::new);
-    let found = follow::to_the_end(&context.operator()?, context, file.as_ref()).await?;
+    let found = to_the_end(&context.operator()?, context, file.as_ref()).await?;
     let mut verification = found.result;
     if !found.more_differences.is_empty() {
         match verification.stock.as_mut().filter(|_| args.all_differences) {

@@ -17,15 +17,15 @@ use crate::{cluster_dir::files, exit::Failure};
 const FIRST_LINE: &[u8] = b"quorate verification 1\n";
 
 /// The path that the operator named. A file with other content is never replaced.
-pub(super) struct ProgressFile(PathBuf);
+pub(crate) struct ProgressFile(PathBuf);
 
 impl ProgressFile {
-    pub(super) const fn new(path: PathBuf) -> Self {
+    pub(crate) const fn new(path: PathBuf) -> Self {
         Self(path)
     }
 
     /// The saved parts; none if the file is missing or empty.
-    pub(super) fn read(&self) -> Result<Vec<RunVerificationRequest>, Failure> {
+    pub(crate) fn read(&self) -> Result<Vec<RunVerificationRequest>, Failure> {
         let refused = |why: &str| Failure::usage(format!("{}: {why}", self.0.display()));
         match self.content() {
             Ok(content) if content.is_empty() => Ok(Vec::new()),
@@ -42,7 +42,7 @@ impl ProgressFile {
     }
 
     /// Replaces the file whole.
-    pub(super) fn write(&self, parts: &[RunVerificationRequest]) -> Result<(), Failure> {
+    pub(crate) fn write(&self, parts: &[RunVerificationRequest]) -> Result<(), Failure> {
         let mut content = FIRST_LINE.to_vec();
         for part in parts {
             content.extend(part.encode_length_delimited_to_vec());
@@ -52,7 +52,7 @@ impl ProgressFile {
         files::replace(&self.0, &content)
     }
 
-    pub(super) fn remove(self) -> Result<(), Failure> {
+    pub(crate) fn remove(self) -> Result<(), Failure> {
         match fs::remove_file(&self.0) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 let why = format!("cannot remove {}: {error}", self.0.display());

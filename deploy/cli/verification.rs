@@ -1,5 +1,7 @@
 //! Follows a verification to its end: shows its progress, saves it, and continues it when a gateway is lost.
 
+mod progress_file;
+
 use std::{mem, time::Duration};
 
 use indicatif::ProgressBar;
@@ -9,7 +11,7 @@ use quorate_proto::admin::{
     run_verification_response::Event,
 };
 
-use super::progress_file::ProgressFile;
+pub(crate) use self::progress_file::ProgressFile;
 use crate::{context::CliContext, exit::Failure, ui::progress};
 
 /// Interruptions in a row, with no further shard compared, after which the command gives up.
@@ -26,10 +28,10 @@ const STILL_COMPARING: &str =
     "still comparing: every replica reads all its rows, and those that are behind are waited for";
 
 /// What a verification has found.
-pub(super) struct Found {
-    pub(super) result: VerifyResponse,
+pub(crate) struct Found {
+    pub(crate) result: VerifyResponse,
     /// Those that the result does not list.
-    pub(super) more_differences: Vec<StockDifference>,
+    pub(crate) more_differences: Vec<StockDifference>,
 }
 
 struct Follower<'a> {
@@ -47,7 +49,7 @@ struct Follower<'a> {
 }
 
 /// Continues the verification in the file, or begins one.
-pub(super) async fn to_the_end(
+pub(crate) async fn to_the_end(
     operator: &Operator,
     context: &CliContext,
     file: Option<&ProgressFile>,

@@ -18,7 +18,7 @@ mod sites;
 mod status;
 mod support_bundle;
 mod upgrade;
-pub(super) mod verify;
+mod verify;
 mod voucher;
 
 use clap::Subcommand;

@@ -3,7 +3,8 @@
 use data_encoding::HEXLOWER;
 use quorate_proto::{
     admin::AuditEntry,
-    audit::{self, Hash, OperatorAction},
+    audit::{self, ERASED, Hash, OperatorAction, Seal},
+    limits::AUDIT_PEOPLE_KEPT_MS,
 };
 
 /// An entry that the log is known to contain.
@@ -37,6 +38,21 @@ pub(crate) struct Chain {
     number: u64,
     /// The first fault.
     broken: Option<String>,
+    /// Of all entries so far.
+    seal: Seal,
+    /// The last entry with an erased subject, until a later entry has sealed it.
+    unsealed: Option<Unsealed>,
+    /// Entries with an erased subject.
+    erased: u64,
+}
+
+/// An entry whose hash cannot be computed any more.
+struct Unsealed {
+    /// What a later entry must say.
+    action: OperatorAction,
+    number: u64,
+    /// The earliest time of this entry or a later one, Unix milliseconds. A wrong clock may have dated the entry itself.
+    written_by_ms: i64,
 }
 
 impl Chain {
@@ -46,12 +62,21 @@ impl Chain {
             last: Hash::default(),
             number: 0,
             broken: None,
+            seal: Seal::default(),
+            unsealed: None,
+            erased: 0,
         }
     }
 
     /// Adds the next entry.
     pub(crate) fn add(&mut self, entry: &AuditEntry) {
-        let hash = expected(entry).hash_after(&self.last);
+        let stored = stored(entry);
+        self.follow_erasure(&stored);
+        let hash = if entry.subject == ERASED {
+            stored.hash
+        } else {
+            stored.hash_after(&self.last)
+        };
         if self.broken.is_none() && (entry.number != self.number + 1 || entry.hash != hash[..]) {
             let number = entry.number;
             self.broken = Some(format!(
@@ -64,6 +89,29 @@ impl Chain {
         }) {
             self.known = None;
         }
+    }
+
+    /// Checks that erased entries are sealed, and were old enough. The last seal covers all entries before it.
+    fn follow_erasure(&mut self, entry: &audit::AuditEntry) {
+        self.seal.add(entry);
+        if entry.action.subject == ERASED {
+            self.erased += 1;
+            self.unsealed = Some(Unsealed {
+                action: self.seal.action(),
+                number: entry.number,
+                written_by_ms: entry.at_ms,
+            });
+        }
+        self.unsealed.take_if(|erased| {
+            erased.written_by_ms = erased.written_by_ms.min(entry.at_ms);
+            let age_ms = entry.at_ms.saturating_sub(erased.written_by_ms);
+            erased.action == entry.action && age_ms >= AUDIT_PEOPLE_KEPT_MS
+        });
+    }
+
+    /// How many entries no longer name their person.
+    pub(crate) const fn erased(&self) -> u64 {
+        self.erased
     }
 
     /// The number of the last entry.
@@ -84,11 +132,17 @@ impl Chain {
                 known.number
             )
         });
-        self.broken.clone().or(missing)
+        let unsealed = self.unsealed.as_ref().map(|erased| {
+            format!(
+                "entry {} was erased too early, or it or one before it was changed",
+                erased.number
+            )
+        });
+        self.broken.clone().or(unsealed).or(missing)
     }
 }
 
-fn expected(entry: &AuditEntry) -> audit::AuditEntry {
+fn stored(entry: &AuditEntry) -> audit::AuditEntry {
     audit::AuditEntry {
         number: entry.number,
         at_ms: entry.at_ms,
@@ -97,7 +151,7 @@ fn expected(entry: &AuditEntry) -> audit::AuditEntry {
             action: entry.action.clone(),
             subject: entry.subject.clone(),
         },
-        hash: Hash::default(),
+        hash: entry.hash[..].try_into().unwrap_or_default(),
     }
 }
 
@@ -113,16 +167,63 @@ mod tests {
             let action = OperatorAction::new("kim", "suspend-site", &format!("site {number}"));
             let entry = audit::AuditEntry::after(last.as_ref(), number, action);
             last = Some(entry.clone());
-            AuditEntry {
-                number: entry.number,
-                at_ms: entry.at_ms,
-                operator: entry.action.operator,
-                action: entry.action.action,
-                subject: entry.action.subject,
-                hash: entry.hash.to_vec().into(),
-            }
+            listed(entry)
         });
         entries.collect()
+    }
+
+    fn listed(entry: audit::AuditEntry) -> AuditEntry {
+        AuditEntry {
+            number: entry.number,
+            at_ms: entry.at_ms,
+            operator: entry.action.operator,
+            action: entry.action.action,
+            subject: entry.action.subject,
+            hash: entry.hash.to_vec().into(),
+        }
+    }
+
+    /// A site, a person, a site, and the entry that has erased the person at this age.
+    fn erased_at(age_ms: i64) -> Vec<AuditEntry> {
+        let mut log: Vec<audit::AuditEntry> = Vec::new();
+        for subject in ["site 1", "person 12", "site 3"] {
+            let action = OperatorAction::new("kim", "look", subject);
+            log.push(audit::AuditEntry::after(log.last(), 0, action));
+        }
+        let mut seal = Seal::default();
+        log[..2].iter().for_each(|entry| seal.add(entry));
+        log.push(audit::AuditEntry::after(log.last(), age_ms, seal.action()));
+        let erase = |entry: audit::AuditEntry| listed(entry.without_person().unwrap_or(entry));
+        log.into_iter().map(erase).collect()
+    }
+
+    #[test]
+    fn every_noted_entry_is_still_found_after_an_erasure() {
+        let log = erased_at(AUDIT_PEOPLE_KEPT_MS);
+        assert_eq!(log[1].subject, ERASED);
+        for entry in &log {
+            let noted = format!("{}:{}", entry.number, HEXLOWER.encode(&entry.hash));
+            assert_eq!(fault(&log, Known::parse(&noted).ok()), None, "{noted}");
+        }
+    }
+
+    #[test]
+    fn an_erasure_hides_no_other_change() {
+        assert!(fault(&erased_at(AUDIT_PEOPLE_KEPT_MS - 1), None).is_some());
+        let changes: [fn(&mut Vec<AuditEntry>); 4] = [
+            |log| log[1].operator = "lee".to_owned(),
+            |log| log[2].subject = ERASED.to_owned(),
+            |log| log.truncate(3),
+            |log| {
+                let action = OperatorAction::new("kim", "look", "site 9");
+                log[0] = listed(audit::AuditEntry::after(None, 0, action));
+            },
+        ];
+        for (index, change) in changes.iter().enumerate() {
+            let mut log = erased_at(AUDIT_PEOPLE_KEPT_MS);
+            change(&mut log);
+            assert!(fault(&log, None).is_some(), "change {index}");
+        }
     }
 
     fn fault(entries: &[AuditEntry], known: Option<Known>) -> Option<String> {

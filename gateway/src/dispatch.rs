@@ -127,7 +127,9 @@ impl Dispatcher {
     ) -> Result<Answered<T>, CallError> {
         let mut progress = Progress::new(Outcome::WRITES);
         let decider = match command {
-            GatewayCommand::RecordSale(_) | GatewayCommand::RecordSlip(_) => Decider::LeaderByRules,
+            GatewayCommand::RecordSale(_)
+            | GatewayCommand::RecordSlip(_)
+            | GatewayCommand::RecordLateSlip(_) => Decider::LeaderByRules,
             _ => Decider::Leader,
         };
         self.call::<Outcome, T>(

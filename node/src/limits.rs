@@ -311,8 +311,11 @@ pub(crate) const LOG_KEEP_TIME: Duration = Duration::from_secs(60);
 /// Entries kept within [`LOG_KEEP_TIME`], approximately. On a busy shard each has a few kilobytes.
 pub(crate) const LOG_KEEP_ENTRIES_MAX: u64 = 50_000;
 
-/// Entries that are kept however old they are. An idle shard writes few.
+/// Entries that are kept beyond that time, until [`LOG_EXPIRY_INTERVAL`] ends it. An idle shard writes few.
 pub(crate) const LOG_KEEP_ENTRIES: u64 = 2_000;
+
+/// Default time between two purges of the entries that were durable at the purge before, however few they are. They name people.
+pub(crate) const LOG_EXPIRY_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// How many entries a follower may be behind before its leader sends a snapshot instead of the log. Until then the leader
 /// keeps every entry that it still has to send: twice what it keeps anyway.
@@ -323,6 +326,26 @@ pub(crate) const FOLLOWER_LAG_BYTES_MAX: u64 = 512 << 20;
 
 /// Precision with which the size of a log is known, bytes. Takes a few kilobytes of memory at the limit above.
 pub(crate) const LOG_SIZE_STEP: u64 = 1 << 20;
+
+// Erasure.
+
+/// Default time after which a leader tells its shard that time has passed, by the cluster's clock. What a leader has measured
+/// since is lost when it stops leading, which delays erasure by as much.
+pub(crate) const SWEEP_INTERVAL: Duration = Duration::from_secs(3600);
+
+/// How often a node looks for shards that have to be told, or have begun a sweep.
+pub(crate) const SWEEP_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Pause after each step of a sweep, for all shards that a node leads together: ten million rows take a little over an hour, and
+/// sales keep nearly all of the time.
+pub(crate) const SWEEP_STEP_PAUSE: Duration = Duration::from_millis(100);
+
+/// How long a shard is left out after a step was not applied, so that one without a majority does not hold up the others.
+pub(crate) const SWEEP_RETRY: Duration = Duration::from_secs(60);
+
+/// Age at which RocksDB rewrites a table. An erased row has left all files after three times as long: its deletion reaches the
+/// last level, the table there is rewritten, and the list of tables, which has their first and last keys, is replaced.
+pub(crate) const TABLE_AGE_MAX: Duration = Duration::from_secs(2 * 24 * 3600);
 
 // Placement of replicas and leaders.
 

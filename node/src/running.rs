@@ -31,8 +31,8 @@ use crate::placement::{
 };
 use crate::raft::{GroupParts, SnapshotThrottle};
 use crate::shard::{
-    ReplicaSet, Upkeep, run_flusher, run_heartbeats, run_leadership_guard, run_outbox_relays,
-    run_reconnections,
+    ReplicaSet, Upkeep, run_flusher, run_heartbeats, run_leadership_guard, run_log_expiry,
+    run_outbox_relays, run_reconnections, run_sweeper,
 };
 use crate::storage::{Engine, LogCommitter, LogQueue, RollbackDetector, StorageError};
 use crate::system::{AddressBook, System, run_view_record};
@@ -215,6 +215,12 @@ impl RunningNode {
         env.spawn("leader balance", run_leader_balance(replicas(), patience));
         let growth = run_growth_watch(replicas(), parts.cluster.shard_limits, patience);
         env.spawn("growth watch", growth);
+        let clock_speed = parts.cluster.clock.map_or(1, |clock| clock.speed);
+        let sweeper = run_sweeper(replicas(), parts.upkeep.sweep_interval, clock_speed);
+        env.spawn("sweeper", sweeper);
+        let engine = Arc::downgrade(&self.engine);
+        let expiry = run_log_expiry(replicas(), engine, parts.upkeep.log_expiry_interval);
+        env.spawn("log expiry", expiry);
         let fingerprint = parts.cluster.fingerprint();
         let founding = run_founding(parts.cluster, self.may_found.subscribe(), replicas());
         env.spawn("founding", founding);

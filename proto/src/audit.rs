@@ -3,6 +3,9 @@
 //! Entries form a chain: the hash of each covers its text and the hash before it. Nobody can change, remove or insert an
 //! entry without changing every later hash, so whoever has noted one hash can check everything before it. The contract
 //! (`AuditEntry` in `admin.proto`) says how, for programs in other languages.
+//!
+//! After [`limits::AUDIT_PEOPLE_KEPT_MS`], an entry about a person loses its subject and keeps its hash, which can then no longer
+//! be computed. A new entry, a [`Seal`], covers the log up to there in its new form.
 
 use data_encoding::HEXLOWER;
 use minicbor::{Decode, Encode};
@@ -18,6 +21,12 @@ pub const POSITION: RingPosition = RingPosition(0);
 
 /// A SHA-256 hash.
 pub type Hash = [u8; 32];
+
+/// What is left of a subject that named a person.
+pub const ERASED: &str = "(erased)";
+
+/// Starts a pseudonym, and so every subject that is about a person.
+const PERSON: &str = "person ";
 
 /// What an operator is about to do. No text contains a control character.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -109,6 +118,45 @@ impl AuditEntry {
             .finalize()
             .into()
     }
+
+    /// The same entry with an erased subject; `None` if it names no person.
+    #[must_use]
+    pub fn without_person(&self) -> Option<Self> {
+        self.action.subject.starts_with(PERSON).then(|| {
+            let mut erased = self.clone();
+            ERASED.clone_into(&mut erased.action.subject);
+            erased
+        })
+    }
+}
+
+/// A hash over the first entries of the log, as they are once people are erased from them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct Seal {
+    /// The number of the last of them; 0: there is none.
+    #[n(0)]
+    pub through: u64,
+    /// Covers their texts and their hashes.
+    #[cbor(n(1), with = "minicbor::bytes")]
+    pub hash: Hash,
+}
+
+impl Seal {
+    /// Covers the next entry too. The result is the same before and after its subject is erased.
+    pub fn add(&mut self, entry: &AuditEntry) {
+        let erased = entry.without_person();
+        let text_hash = erased.as_ref().unwrap_or(entry).hash_after(&self.hash);
+        self.through = entry.number;
+        self.hash = Sha256::digest([text_hash, entry.hash].concat()).into();
+    }
+
+    /// What the log says when people were erased from these entries.
+    #[must_use]
+    pub fn action(&self) -> OperatorAction {
+        let hash = HEXLOWER.encode(&self.hash);
+        let subject = format!("entries to {}, seal {hash}", self.through);
+        OperatorAction::new("quorate", "erase-people", &subject)
+    }
 }
 
 /// Names a person in the audit log. It is always the same for one person, and reveals neither the ID nor the key of the
@@ -120,7 +168,7 @@ pub fn pseudonym(citizen: &CitizenKey) -> String {
         .chain_update(citizen.position().get().to_be_bytes())
         .chain_update(citizen.rest())
         .finalize();
-    format!("person {}", HEXLOWER.encode(&hash[..8]))
+    format!("{PERSON}{}", HEXLOWER.encode(&hash[..8]))
 }
 
 #[cfg(test)]

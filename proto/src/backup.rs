@@ -91,7 +91,7 @@ pub enum RestoreStep {
 /// What a backup holds of the system shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct ClusterSettings {
-    /// By id, without the rules of their time zones: the new cluster takes those of its build.
+    /// Removed ones included, without the rules of their time zones: the new cluster takes those of its build.
     #[n(0)]
     pub programs: Vec<Program>,
     /// See [`ClusterView::session_limits`].
@@ -113,7 +113,7 @@ pub struct ClusterSettings {
 
 impl From<&ClusterView> for ClusterSettings {
     fn from(view: &ClusterView) -> Self {
-        let programs = view.programs.iter();
+        let programs = view.all_programs();
         Self {
             programs: programs.map(Program::without_zone_rules).collect(),
             session_limits: view.session_limits.clone().unwrap_or_default(),

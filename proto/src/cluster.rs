@@ -95,6 +95,9 @@ pub struct ClusterView {
     /// See [`Self::default_program`]. `None` until a program is added or chosen in [`ClusterVersion::THIRD`].
     #[n(21)]
     pub chosen_default: Option<ProgramId>,
+    /// What is left of programs that were removed, oldest first: see [`Program::removed`]. Their ids are never used again.
+    #[cbor(n(22), with = "added_list", has_nil)]
+    pub removed_programs: Vec<Program>,
 }
 
 /// A replica on a disk that its node has started without. If the disk returns, the replica has its place again.
@@ -157,6 +160,11 @@ impl ClusterView {
         HistoryId::parse(&HEXLOWER.encode(&hash[..16])).expect("32 hexadecimal digits are an id")
     }
 
+    /// What every shard must have: the programs, and what is left of removed ones.
+    pub fn all_programs(&self) -> impl Iterator<Item = &Program> {
+        self.programs.iter().chain(&self.removed_programs)
+    }
+
     /// Whether a replica on this node has yet to get its data or its vote. Until then, the disk that it replaces may be needed.
     #[must_use]
     pub fn is_refilling(&self, node: NodeId) -> bool {
@@ -207,7 +215,7 @@ impl ClusterView {
         let epochs = |peppers: Peppers| {
             u64::from(peppers.epoch.get()) + u64::from(peppers.oldest_epoch().get())
         };
-        let programs = self.programs.iter().map(Program::version);
+        let programs = self.all_programs().map(Program::version);
         programs.fold(self.peppers.map_or(0, epochs), u64::saturating_add)
     }
 

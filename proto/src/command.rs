@@ -169,6 +169,20 @@ pub enum CommandBody {
     /// Adds the checks that the leader has denied lately to the counts for reports.
     #[n(25)]
     CountChecks(#[n(0)] DeniedChecks),
+    /// Notes that time has passed, and erases what is due among the next few rows.
+    #[n(26)]
+    Sweep {
+        /// Since the leader's previous such command, by its monotonic clock at the speed of the cluster's clock, milliseconds.
+        #[cbor(n(0), decode_with = "field::time_ms")]
+        elapsed_ms: i64,
+    },
+    /// Records a slip that is too old, and that an operator has accepted.
+    #[n(27)]
+    RecordLateSlip(#[n(0)] RecordSlip),
+    /// Confirms or rejects a slip that [`Query::AwaitedSlips`](crate::query::Query::AwaitedSlips) has listed. The key of its
+    /// person may be of any pepper.
+    #[n(28)]
+    ReviewListedSlip(#[n(0)] ReviewLargeSale),
 }
 
 /// Gives the upper part of a shard's range to a new shard with replicas on the same nodes.

@@ -86,6 +86,26 @@ pub const PEPPER_CHANGE_MS: i64 = DAY_MS;
 /// differences of clocks.
 pub const PEPPER_KEPT_MS: i64 = 37 * DAY_MS;
 
+// Erasure.
+
+/// Days after which sales and denials are erased, unless their program says otherwise: twice the time in which a request can be
+/// repeated.
+pub const ERASE_AFTER_DAYS_DEFAULT: u16 = 70;
+
+/// The fewest days that a program can choose, if no window of it is longer than a week: the 35 days in which a request can be
+/// repeated, and the window whose sales its answer lists.
+pub const ERASE_AFTER_DAYS_MIN: u16 = 42;
+
+/// The most days that a program can choose: ten years. More is a typing error.
+pub const ERASE_AFTER_DAYS_MAX: u16 = 3660;
+
+/// How long an entry of the audit log names a person, milliseconds: two quarterly audits can see it.
+pub const AUDIT_PEOPLE_KEPT_MS: i64 = 180 * DAY_MS;
+
+/// How long an operator's acceptance of a device's slips also covers those that are too old, milliseconds: as long as it covers
+/// any others.
+pub const LATE_SLIPS_ACCEPTED_MS: i64 = 35 * DAY_MS;
+
 // Programs.
 
 /// Longest window of any rule, local days: a month. It must end before a sale in it is forgotten.
@@ -95,7 +115,8 @@ pub const WINDOW_DAYS_MAX: u8 = 31;
 /// entry.
 pub const RULES_MAX: usize = 64;
 
-/// How long a rule stays in its program after it has ended, milliseconds: as long as records keep the sales that name it.
+/// How long a rule stays in its program after it has ended, milliseconds: as long as records keep the sales that name it,
+/// by default.
 pub const ENDED_RULE_KEPT_MS: i64 = 70 * DAY_MS;
 
 /// Products of one program: sizes and kinds; every site keeps stock of each.

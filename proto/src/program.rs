@@ -5,6 +5,7 @@
 
 mod checks;
 pub mod contract;
+mod erasure;
 mod error;
 mod rule;
 #[doc(hidden)]
@@ -64,6 +65,12 @@ pub struct ProgramDraft {
     /// agree on when a day begins.
     #[n(7)]
     pub zone_rules: Option<ZoneRules>,
+    /// Days after which sales and denials are erased; `None`: [`limits::ERASE_AFTER_DAYS_DEFAULT`].
+    #[n(8)]
+    pub erase_after_days: Option<u16>,
+    /// Set if this is what is left of a removed program: when it was removed, Unix milliseconds.
+    #[n(9)]
+    pub removed_at_ms: Option<i64>,
 }
 
 /// A rationed product.
@@ -106,6 +113,7 @@ impl Program {
                 error,
             })?;
         }
+        checks::erase_after_days(draft.erase_after_days, &draft.rules)?;
         Ok(Self { parts: draft, zone })
     }
 

@@ -5,6 +5,7 @@ use minicbor::{Decode, Encode, bytes::ByteArray};
 use crate::{
     audit::AuditEntry,
     backup::StoredRow,
+    command::RecordSlip,
     counts::{DayCounts, DayKey, ShadowRow},
     encoding::field,
     ids::{CitizenKey, DeviceId, ProgramId, SiteCode},
@@ -144,6 +145,9 @@ pub enum Query {
         #[n(0)]
         after: Option<EntryId>,
     },
+    /// Which slips wait for an operator's decision? From cluster version 4 on. → [`Answer::AwaitedSlips`]
+    #[n(14)]
+    AwaitedSlips(#[n(0)] PageRequest),
 }
 
 /// A span of time, Unix milliseconds.
@@ -227,6 +231,9 @@ pub enum Answer {
     /// The next entries; `None`: the log does not have the one that they were to follow.
     #[n(14)]
     Log(#[n(0)] Option<LogRun>),
+    /// As they were uploaded.
+    #[n(15)]
+    AwaitedSlips(#[n(0)] Page<RecordSlip>),
 }
 
 /// A site and one of its devices.
@@ -269,6 +276,7 @@ pub struct StockAnswer {
 }
 
 variants!(Answer {
+    AwaitedSlips(Page<RecordSlip>),
     Check(Verdict),
     Sales(Page<Sale>),
     Device(DeviceAnswer),

@@ -179,3 +179,43 @@ fn rules_that_have_begun_do_not_change_by_a_new_reading() {
         Ok(())
     });
 }
+
+#[test]
+fn an_ended_program_is_removed_with_its_records() {
+    with_cluster(on_a_monday(), async |cluster| {
+        let since_january = FUEL.replace("2020-03-01", "2020-01-01");
+        let file = saved(cluster, &format!("erase_after_days: 90\n{since_january}"))?;
+        run(cluster, &format!("admin program apply {file} --now"))?;
+        let person = citizens::number(1);
+        run(cluster, &format!("sell {person} --program fuel --qty 1"))?;
+        run(cluster, &format!("sell {person} --qty 1"))?;
+        let refused = shown(cluster, "admin program remove fuel")
+            .err()
+            .context("it has not ended")?;
+        ensure!(refused.to_string().contains("has no end"), "{refused}");
+
+        let end = "  - {id: end, from: 2020-02-01T00:00, closed: true}\n";
+        let file = saved(cluster, &format!("{since_january}{end}"))?;
+        run(cluster, &format!("admin program apply {file} --now"))?;
+        let period = run(cluster, "admin program show fuel")?["erase_after_days"].take();
+        ensure!(
+            period == 90,
+            "a file without the key keeps the period: {period}"
+        );
+        for _ in 0..2 {
+            run(cluster, "admin program remove fuel")?;
+        }
+        let refused = shown(cluster, &format!("admin program apply {file} --now"));
+        let refused = refused.err().context("the id is used again")?;
+        ensure!(refused.to_string().contains("was removed"), "{refused}");
+        let one_record_is_left = async |_: &GetStatusResponse| {
+            run(cluster, "admin verify").is_ok_and(|found| found["totals"]["citizens"] == 1)
+        };
+        cluster
+            .await_status("the record is erased", one_record_is_left)
+            .await?;
+        let log = shown(cluster, "admin audit list")?;
+        ensure!(log.contains("remove-program"), "{log}");
+        Ok(())
+    });
+}

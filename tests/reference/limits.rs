@@ -69,6 +69,19 @@ const HIGHLIGHTS: [(&str, &[Highlight]); 3] = [
     ]),
 ];
 
+/// What has no limit in the code: what it is, and how fast it grows.
+#[rustfmt::skip]
+const GROWING: [[&str; 2]; 8] = [
+    ["The audit log, in one shard", "By one entry of at most 1 KiB for each audited call of an operator. `audit person` and `audit verify` read all of it."],
+    ["Units of erased sales", "To one row of about 50 bytes for each shard, site and product that have met in a sale. Further sales add none."],
+    ["Revoked keys of devices", "By about 50 bytes for each. They stay, so that a stolen key is never enrolled again."],
+    ["Sites", "By one record for each that was ever imported, also in the memory of every gateway."],
+    ["Paper sales that await confirmation", "By about 200 bytes for each, until an operator decides it."],
+    ["Counts of shadow rules", "By one row for each shard and shadow rule, until the program is removed."],
+    ["Outboxes", "By about 120 bytes for each sale or void, only while some shard is lost."],
+    ["The archive", "With every backup and log segment, until it is pruned."],
+];
+
 pub(super) fn page() -> Page {
     let sources = ["deploy", "gateway", "node", "proto"]
         .into_iter()
@@ -81,7 +94,7 @@ pub(super) fn page() -> Page {
 
     let mut page = Page::new("Limits", "the limits.rs of each crate");
     page.text(
-        "The first three tables have the limits that most readers meet. The sections after them list the limits of each part,\n\
+        "The first three tables have the limits that most readers meet. The sections at the end list the limits of each part,\n\
          with their reasons. A limit is fixed in the build, unless it is the default of a [configuration key](configuration.md).",
     );
     let scopes = FILES.map(|(path, _)| (path, Scope::of_files([path, PROTO])));
@@ -100,6 +113,14 @@ pub(super) fn page() -> Page {
         });
         page.table(["limit", "value", "name"], rows);
     }
+    page.heading(2, "What grows");
+    page.text(
+        "Everything else is bounded, or is [erased by age](../concepts/privacy.md#how-long).",
+    );
+    page.table(
+        ["what", "how it grows"],
+        GROWING.map(|row| row.map(str::to_owned)),
+    );
     for (path, title) in FILES {
         page.heading(2, title);
         page.text(format_args!("Defined in [`{path}`](../../{path})."));

@@ -79,7 +79,7 @@ pub(crate) enum AdminCommand {
     /// Undo a sale of any site, with reason and case number; it stays on record
     #[command(after_help = EXIT_CODES_HELP)]
     Correct(sales::CorrectArgs),
-    /// Paper sales with more units than one sale may have
+    /// Paper sales that await confirmation: with more units than one sale may have, or very late
     #[command(subcommand)]
     LargeSale(sales::LargeSaleCommand),
     /// Report sales and refusals, and paper sales over the ration

@@ -41,6 +41,10 @@ struct ProgramFile {
     /// Dates such as "2020-05-05", at most `HOLIDAYS_MAX`, on which a rotation with `holidays_open` does not apply.
     #[serde(default)]
     holidays: Vec<String>,
+    /// Days after which a person's sales and denials are erased: from `ERASE_AFTER_DAYS_MIN` to `ERASE_AFTER_DAYS_MAX`, and at
+    /// least 35 more than the longest window. A change also applies to what is stored already. Default: as in the version in the
+    /// cluster, or `ERASE_AFTER_DAYS_DEFAULT` for a new program.
+    erase_after_days: Option<u32>,
     /// The versions of the rule, 1 to `RULES_MAX`, in the order of `from`. The latest active one whose `from` has
     /// passed is in force. A version inherits nothing from the one before it. Once applied, it cannot be removed, and
     /// its `window` and `closed` cannot change.

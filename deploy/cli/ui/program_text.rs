@@ -1,6 +1,7 @@
 //! Describes a program as text, to show and to compare it. Pure.
 
 use jiff::Timestamp;
+use quorate_proto::limits::DAY_MS;
 use quorate_proto::program::{
     BirthYears, Digits, Program, Rotation, RotationDigit, Rule, RuleState, WindowKind,
 };
@@ -21,6 +22,7 @@ pub(crate) fn sections(program: &Program) -> Vec<Section> {
         .collect();
     let schemes: Vec<_> = program.id_schemes().iter().map(|it| it.name()).collect();
     let holidays: Vec<_> = program.holidays().iter().map(ToString::to_string).collect();
+    let erased = format!("after {} days", program.erase_after_ms() / DAY_MS);
     let head = Section {
         name: format!("program {}", program.id()),
         facts: vec![
@@ -28,6 +30,7 @@ pub(crate) fn sections(program: &Program) -> Vec<Section> {
             ("ID schemes", schemes.join(", ")),
             ("products", products.join(", ")),
             ("holidays", holidays.join(", ")),
+            ("erased", erased),
         ],
     };
     let rules = program.rules().iter().map(|rule| section(program, rule));
@@ -59,6 +62,11 @@ pub(crate) fn differences(current: Option<&Program>, wanted: &Program) -> Vec<St
         .filter(|section| !after.iter().any(|other| other.name == section.name));
     lines.extend(gone.map(|section| format!("- {}", section.name)));
     lines
+}
+
+/// The line for the removal of a whole program.
+pub(crate) fn removal(id: &str) -> String {
+    format!("- program {id}, and everything that was recorded under it")
 }
 
 fn section(program: &Program, rule: &Rule) -> Section {

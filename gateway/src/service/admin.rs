@@ -6,6 +6,7 @@
 
 mod activity;
 mod audit;
+mod awaited;
 mod backup;
 mod changes;
 mod citizen;
@@ -58,6 +59,7 @@ use quorate_proto::{
         VerifyRequest, VerifyResponse, admin_server::Admin,
     },
     admin::{FollowLogRequest, FollowLogResponse, FoundClusterRequest, FoundClusterResponse},
+    admin::{RemoveProgramRequest, RemoveProgramResponse},
     admin::{RunVerificationRequest, RunVerificationResponse},
     audit::{OperatorAction, POSITION, pseudonym},
     cluster::SettingChange,
@@ -385,6 +387,17 @@ impl Admin for Services {
         Ok(Response::new(response))
     }
 
+    async fn remove_program(
+        &self,
+        request: Request<RemoveProgramRequest>,
+    ) -> Result<Response<RemoveProgramResponse>, Status> {
+        let call = self.admit(&request, &permissions::REMOVE_PROGRAM).await?;
+        let id = &request.get_ref().program;
+        let admitted = call.record(&self.shared, &format!("program {id}")).await?;
+        let response = program::remove(&self.shared, id, &admitted).await?;
+        Ok(Response::new(response))
+    }
+
     async fn require_approval(
         &self,
         request: Request<RequireApprovalRequest>,
@@ -577,13 +590,24 @@ impl Admin for Services {
             .admit(&request, &permissions::REVIEW_LARGE_SALE)
             .await?;
         let request = request.into_inner();
-        let person = self
-            .shared
-            .person(id, &request.program, call.admitted.deadline)
-            .await?;
+        let person = match (id, &*request.site_code) {
+            (id, "") => {
+                let deadline = call.admitted.deadline;
+                Some(self.shared.person(id, &request.program, deadline).await?)
+            }
+            (None, _) => None,
+            (Some(_), _) => {
+                return Err(errors::invalid(
+                    "site_code",
+                    "give the ID or the site, not both",
+                ));
+            }
+        };
+        // The request id and the reason may lead to the person, so this subject is erased like the others.
+        let unnamed = || format!("person unnamed at site {}", request.site_code);
         let subject = format!(
             "{}, {} paper sale {}, case {}: {}",
-            subject(&person),
+            person.as_ref().map_or_else(unnamed, subject),
             if request.confirmed {
                 "confirming"
             } else {
@@ -594,7 +618,10 @@ impl Admin for Services {
             request.reason
         );
         let admitted = call.record(&self.shared, &subject).await?;
-        let response = citizen::review(&self.shared, person, request, &admitted).await?;
+        let response = match person {
+            Some(person) => citizen::review(&self.shared, person, request, &admitted).await?,
+            None => citizen::review_at_site(&self.shared, request, &admitted).await?,
+        };
         Ok(Response::new(response))
     }
 

@@ -7,6 +7,7 @@ mod clock;
 mod faults;
 mod floods;
 mod http_client;
+mod late_slips;
 mod lockout;
 mod logs;
 mod metrics;

@@ -186,6 +186,7 @@ async fn a_review_takes_the_original_slip_out_of_the_report() {
         confirmed: true,
         reason: "a care home".into(),
         case_number: "117".into(),
+        site_code: String::new(),
     };
     cluster
         .operator()

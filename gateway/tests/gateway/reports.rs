@@ -260,6 +260,7 @@ async fn an_operator_confirms_or_rejects_a_paper_sale() {
             confirmed,
             reason: correct.reason,
             case_number: correct.case_number,
+            site_code: String::new(),
         };
         let answer = client.review_large_sale(request.clone()).await.unwrap();
         let answer = answer.into_inner().result.unwrap();

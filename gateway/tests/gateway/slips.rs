@@ -83,7 +83,10 @@ fn changed(cluster: &TestCluster, number: u8, change: impl FnOnce(&mut Slip)) ->
 }
 
 /// Uploads the slips and returns the answers by sequence.
-async fn upload(cluster: &TestCluster, slips: Vec<Slip>) -> BTreeMap<u64, UploadSlipsResponse> {
+pub(crate) async fn upload(
+    cluster: &TestCluster,
+    slips: Vec<Slip>,
+) -> BTreeMap<u64, UploadSlipsResponse> {
     let mut terminal = cluster.slips().await;
     let messages = slips.into_iter();
     let messages = messages.map(|slip| UploadSlipsRequest { slip: Some(slip) });
@@ -97,7 +100,7 @@ async fn upload(cluster: &TestCluster, slips: Vec<Slip>) -> BTreeMap<u64, Upload
     by_sequence
 }
 
-fn decided(result: SlipResult) -> Reply {
+pub(crate) fn decided(result: SlipResult) -> Reply {
     Reply::Outcome(Outcome::Slip(SlipOutcome {
         result,
         over_by: 0,
@@ -115,7 +118,7 @@ fn script(cluster: &TestCluster, decide: impl Fn(u64) -> Reply + Send + Sync + '
 }
 
 /// The slips that node 1 received.
-fn recorded(cluster: &TestCluster) -> Vec<RecordSlip> {
+pub(crate) fn recorded(cluster: &TestCluster) -> Vec<RecordSlip> {
     let commands = cluster.node(1).commands().into_iter();
     commands
         .filter_map(|command| match command {

@@ -155,7 +155,10 @@ impl Summarizer {
             digest: self.digest.finish(),
             totals: self.totals,
             records: self.records,
-            programs: programs.map(|known| known.program).collect(),
+            programs: programs
+                .map(|known| known.program)
+                .filter(|program| !program.is_removed())
+                .collect(),
             was_split: self.was_split,
         };
         (summary, self.audit)

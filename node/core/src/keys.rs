@@ -261,6 +261,15 @@ pub fn request_of_older_sale(key: &[u8]) -> Option<RequestId> {
     RequestId::from_bytes(*key.last_chunk()?).ok()
 }
 
+/// The key of the citizen record, from a key that [`older_sale`] made.
+pub(crate) fn record_of_older_sale(key: &[u8]) -> Option<Vec<u8>> {
+    (StateKind::of(key)? == StateKind::OlderSale).then(|| {
+        let mut record_key = key[..key.len() - OLDER_SALE_SUFFIX].to_vec();
+        record_key[DATA_KIND_AT] = DATA_CITIZEN;
+        record_key
+    })
+}
+
 /// One slip of the citizen with this record that awaits confirmation.
 #[must_use]
 pub fn unconfirmed_slip(record_key: &[u8], request: RequestId) -> Vec<u8> {
@@ -426,6 +435,18 @@ pub fn sites_in(range: RingRange) -> (Vec<u8>, Vec<u8>) {
 #[must_use]
 pub fn stocks_in(range: RingRange) -> (Vec<u8>, Vec<u8>) {
     position_range(&[SITES, SITE_STOCK], range)
+}
+
+/// The `[first, end)` ranges of the rows on this part of the ring that are erased by age, in key order: citizens, the changes
+/// and the lists of sales of sites, unconfirmed slips.
+pub(crate) fn erased_by_age(range: RingRange) -> [(Vec<u8>, Vec<u8>); 5] {
+    [
+        data_range(range),
+        position_range(&[SITES, SITE_JOURNAL], range),
+        position_range(&[SITES, SITE_SALE], range),
+        over_quota_in(range),
+        unconfirmed_in(range),
+    ]
 }
 
 /// The `[first, end)` range of the paper sales beyond the ration on this part of the ring.

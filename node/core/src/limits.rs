@@ -9,8 +9,8 @@ pub use quorate_proto::limits::*;
 /// stay offline.
 pub const RETENTION_MS: i64 = 35 * DAY_MS;
 
-/// How long expired entries stay in a record, milliseconds. If a wrong clock makes everything look expired, the records
-/// still have what they need once the clock is set back.
+/// How long expired entries stay in a record, milliseconds, unless its program says otherwise. If a wrong clock makes
+/// everything look expired, the records still have what they need once the clock is set back.
 pub const DELETION_MS: i64 = 2 * RETENTION_MS;
 
 /// Corrections of a shard's clock that are kept. They are rare, and read and written with every batch.
@@ -77,6 +77,9 @@ pub const VOID_ATTEMPTS_KEPT_MAX: usize = 8;
 
 /// Programs in one cluster view, which is always sent whole.
 pub const PROGRAMS_MAX: usize = 256;
+
+/// Programs that can be removed in the life of a cluster. About 100 bytes of each stay in the cluster view.
+pub const REMOVED_PROGRAMS_MAX: usize = 1024;
 
 /// Changes that await approval at the same time, for the same reason: one operator can propose any number of programs.
 pub const PENDING_CHANGES_MAX: usize = 16;
@@ -160,6 +163,25 @@ pub const OUTBOX_TRIMMED_MAX: u64 = 1024;
 /// Rows that one command examines for being of a retired pepper: takes the shard a few milliseconds.
 pub const PEPPER_ROWS_EXAMINED_MAX: usize = 256;
 
+/// How long a shard must run with a clock before it erases by it, milliseconds: time enough to notice a wrong one. After a jump
+/// of the clock or a time without a leader, it takes up to twice as long.
+pub const CLOCK_PROBATION_MS: i64 = 7 * DAY_MS;
+
+/// Time from the start of one sweep over a shard to that of the next, milliseconds. The periods of erasure are whole days.
+pub const SWEEP_PERIOD_MS: i64 = DAY_MS;
+
+/// Rows, or entries of the audit log, that one command of a sweep examines: takes the shard a few milliseconds.
+pub const SWEEP_ROWS_MAX: usize = 256;
+
+const _: () = assert!(DELETION_MS == ERASE_AFTER_DAYS_DEFAULT as i64 * DAY_MS);
+const _: () = assert!(
+    ERASE_AFTER_DAYS_MIN as i64 * DAY_MS >= RETENTION_MS + 7 * DAY_MS,
+    "a repeated answer lists the sales of its week"
+);
+const _: () = assert!(
+    DELETION_MS >= RETENTION_MS + WINDOW_MS_MAX,
+    "the default period suits every window"
+);
 const _: () = assert!(
     PEPPER_KEPT_MS > PEPPER_CHANGE_MS + RETENTION_MS + SLIP_AHEAD_MS_MAX,
     "everything under a pepper has expired when it is retired"

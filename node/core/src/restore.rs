@@ -192,7 +192,8 @@ impl Redistribution {
         Ok(())
     }
 
-    /// Takes a program, unless a newer version of it is known.
+    /// Takes a program, unless a newer version of it is known. What is left of a removed one is its newest version, and has the
+    /// new shards erase the rows that a copy still has.
     pub fn add_program(&mut self, program: &Program) {
         let known = self.programs.get(&program.id());
         if known.is_none_or(|known| known.version() < program.version()) {
@@ -261,6 +262,7 @@ impl Redistribution {
         placed: &mut Vec<PlacedRow>,
     ) -> Result<(), CoreError> {
         let program = checkpoint::program_of(&self.programs, key)?;
+        let erase_after_ms = program.erase_after_ms();
         let listed = SiteSale {
             program: program.id(),
             product: program.product_of(sale),
@@ -281,7 +283,7 @@ impl Redistribution {
         let is_kept = |kept_ms: i64| sale.sold_at_ms > self.clock_ms.saturating_sub(kept_ms);
         let (in_list, over_quota) = (
             is_kept(limits::SITE_SALES_KEPT_MS),
-            sale.over_by > 0 && is_kept(limits::DELETION_MS),
+            sale.over_by > 0 && is_kept(erase_after_ms),
         );
         if in_list || over_quota {
             let site = SiteKey::of(&sale.site.code);

@@ -9,6 +9,7 @@ use quorate_proto::{
     command::{Batch, CommandBody},
     encoding::DecodeError,
     ids::ClusterVersion,
+    program::Program,
     stock::StockChangeKind,
     version::SupportedVersions,
 };
@@ -38,7 +39,10 @@ impl Logged for Batch {
             {
                 ClusterVersion::THIRD
             }
-            CommandBody::PutProgram(program) => second_if(program.zone_rules().is_some()),
+            CommandBody::Sweep { .. }
+            | CommandBody::RecordLateSlip(_)
+            | CommandBody::ReviewListedSlip(_) => ClusterVersion::FOURTH,
+            CommandBody::PutProgram(program) => program_since(program),
             _ => ClusterVersion::FIRST,
         });
         versions.max().unwrap_or(ClusterVersion::FIRST)
@@ -62,19 +66,28 @@ fn setting_since(change: &SettingChange) -> ClusterVersion {
     match change {
         SettingChange::Defer { .. } => ClusterVersion::SECOND,
         SettingChange::Protected { change, .. } => match change {
-            ProtectedChange::Program { program, .. } => second_if(program.zone_rules().is_some()),
+            ProtectedChange::Program { program, .. } => program_since(program),
+            ProtectedChange::RemoveProgram { .. } => ClusterVersion::FOURTH,
             ProtectedChange::RequireApproval { .. } => ClusterVersion::FIRST,
             ProtectedChange::DefaultProgram { .. } => ClusterVersion::THIRD,
         },
-        SettingChange::FinishRestore { settings, .. } if settings.chosen_default.is_some() => {
-            ClusterVersion::THIRD
-        }
         SettingChange::FinishRestore { settings, .. } => {
-            let mut programs = settings.programs.iter();
-            second_if(!settings.deferred.is_empty() || programs.any(|it| it.zone_rules().is_some()))
+            let others = match settings.chosen_default {
+                Some(_) => ClusterVersion::THIRD,
+                None => second_if(!settings.deferred.is_empty()),
+            };
+            let programs = settings.programs.iter().map(program_since);
+            programs.fold(others, Ord::max)
         }
         _ => ClusterVersion::FIRST,
     }
+}
+
+fn program_since(program: &Program) -> ClusterVersion {
+    if program.erase_after_days().is_some() || program.is_removed() {
+        return ClusterVersion::FOURTH;
+    }
+    second_if(program.zone_rules().is_some())
 }
 
 const fn second_if(is_new: bool) -> ClusterVersion {

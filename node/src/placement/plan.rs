@@ -338,9 +338,9 @@ pub(super) struct ShardContents {
 
 /// The commands that give a shard what its state lacks: its range, the newest programs and peppers, and the split that is under way.
 /// `info` is `None` for a shard that was split off and is not in the view yet.
-pub(super) fn missing_commands(
+pub(super) fn missing_commands<'p>(
     info: Option<&ShardInfo>,
-    programs: &[Program],
+    programs: impl IntoIterator<Item = &'p Program>,
     peppers: Option<Peppers>,
     contents: &ShardContents,
 ) -> Vec<Command> {

@@ -325,7 +325,8 @@ fn missing(
         system.failure.read_failed(group.shard(), &error);
         CannotPropose
     })?;
-    let commands = plan::missing_commands(info, view.programs(), view.view().peppers, &contents);
+    let programs = view.view().all_programs();
+    let commands = plan::missing_commands(info, programs, view.view().peppers, &contents);
     let is_missing = !commands.is_empty();
     is_missing
         .then(|| proposal(commands, group, system))

@@ -48,7 +48,7 @@ pub(crate) struct GroupParts {
     pub(crate) peers: SharedNetwork,
     /// Limits the digests that are computed at the same time.
     pub(crate) digests: Arc<Semaphore>,
-    /// Entries that stay in the log however old they are.
+    /// Entries that stay in the log until [`Group::expire_log`] purges them.
     pub(crate) log_keep_entries: u64,
     /// How long entries stay in the log after they are durable in the state.
     pub(crate) log_keep_time: Duration,
@@ -138,7 +138,7 @@ pub(crate) struct Group {
     state: Arc<ReplicaState>,
     pub(super) log: GroupLog,
     leadership: watch::Receiver<Leadership>,
-    active_snapshots: Arc<ActiveSnapshots>,
+    pub(super) active_snapshots: Arc<ActiveSnapshots>,
     throttle: Arc<SnapshotThrottle>,
     follower_lag_entries: u64,
     too_far_behind: watch::Sender<BTreeSet<u64>>,

@@ -13,8 +13,12 @@ pub struct Upkeep {
     pub flush_entries: u64,
     /// How long entries stay in the log after they are durable in the state, for followers that were down.
     pub log_keep_time: Duration,
-    /// Number of entries that stay in the log however old they are.
+    /// Number of entries that stay in the log beyond that time.
     pub log_keep_entries: u64,
+    /// Time between two purges of those entries as well.
+    pub log_expiry_interval: Duration,
+    /// Time after which a leader tells its shard that time has passed, by the cluster's clock.
+    pub sweep_interval: Duration,
     /// Recent entries of all logs that are kept in memory, bytes.
     pub log_caches_bytes: usize,
     /// How many entries a follower may be behind before it gets a snapshot.
@@ -34,6 +38,8 @@ impl Default for Upkeep {
             flush_entries: limits::FLUSH_ENTRIES,
             log_keep_time: limits::LOG_KEEP_TIME,
             log_keep_entries: limits::LOG_KEEP_ENTRIES,
+            log_expiry_interval: limits::LOG_EXPIRY_INTERVAL,
+            sweep_interval: limits::SWEEP_INTERVAL,
             log_caches_bytes: limits::LOG_CACHES_BYTES,
             follower_lag_entries: limits::FOLLOWER_LAG_ENTRIES_MAX,
             snapshot_frame_bytes: limits::SNAPSHOT_FRAME_BYTES,

@@ -135,6 +135,15 @@ pub trait Engine: Send + Sync + 'static {
     /// Makes all rows of the state family written before this call durable.
     fn flush_state(&self) -> BoxFuture<'_, Result<(), StorageError>>;
 
+    /// Lets the rows that were deleted so far leave the engine's files, which may take days. May wait for the disk. An engine
+    /// that keeps no deleted rows does nothing.
+    ///
+    /// # Errors
+    /// The rows that remain cannot be written elsewhere.
+    fn release_deleted_rows(&self) -> Result<(), StorageError> {
+        Ok(())
+    }
+
     /// Takes a snapshot of the state family, then runs `read` on it in the background.
     ///
     /// # Errors

@@ -197,6 +197,13 @@ pub enum ProtectedChange {
         #[n(0)]
         program: ProgramId,
     },
+    /// Removes a program that has ended, and erases everything that was recorded under it.
+    #[n(3)]
+    RemoveProgram {
+        /// Its id is never used again.
+        #[n(0)]
+        program: ProgramId,
+    },
 }
 
 /// A change that awaits approval.

@@ -100,6 +100,12 @@ pub enum GatewayCommand {
     /// See [`CommandBody::UnlistSlip`].
     #[n(23)]
     UnlistSlip(#[n(0)] UnlistSlip),
+    /// See [`CommandBody::RecordLateSlip`].
+    #[n(27)]
+    RecordLateSlip(#[n(0)] RecordSlip),
+    /// See [`CommandBody::ReviewListedSlip`].
+    #[n(28)]
+    ReviewListedSlip(#[n(0)] ReviewLargeSale),
 }
 
 impl From<GatewayCommand> for CommandBody {
@@ -107,6 +113,8 @@ impl From<GatewayCommand> for CommandBody {
         match command {
             GatewayCommand::RecordSale(sale) => Self::RecordSale(sale),
             GatewayCommand::RecordSlip(slip) => Self::RecordSlip(slip),
+            GatewayCommand::RecordLateSlip(slip) => Self::RecordLateSlip(slip),
+            GatewayCommand::ReviewListedSlip(review) => Self::ReviewListedSlip(review),
             GatewayCommand::VoidSale(void) => Self::VoidSale(void),
             GatewayCommand::PutSites(sites) => Self::PutSites(sites),
             GatewayCommand::PutDevice(device) => Self::PutDevice(device),

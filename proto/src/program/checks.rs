@@ -45,6 +45,26 @@ pub(super) fn holidays(mut holidays: Vec<Date>) -> Result<Vec<Date>, ProgramErro
     }
 }
 
+/// A repeated request gets its first answer, which lists the sales of its window. None of them may be erased before.
+pub(super) fn erase_after_days(days: Option<u16>, rules: &[Rule]) -> Result<(), ProgramError> {
+    const WEEK_DAYS: u16 = 7;
+    let window_days = |rule: &Rule| match rule.window {
+        WindowKind::CalendarWeek => WEEK_DAYS,
+        WindowKind::RollingDays(days) => days.into(),
+        WindowKind::FixedDates { first, last } => {
+            u16::try_from(days_between(first, last)).unwrap_or(u16::MAX)
+        }
+    };
+    let longest = rules.iter().map(window_days).fold(WEEK_DAYS, u16::max);
+    let days_min = limits::ERASE_AFTER_DAYS_MIN.saturating_add(longest - WEEK_DAYS);
+    let days = days.unwrap_or(limits::ERASE_AFTER_DAYS_DEFAULT);
+    if (days_min..=limits::ERASE_AFTER_DAYS_MAX).contains(&days) {
+        Ok(())
+    } else {
+        Err(ProgramError::EraseAfterDays { days_min })
+    }
+}
+
 pub(super) fn order(earlier: &[Rule], rule: &Rule) -> Result<(), ProgramError> {
     if earlier.iter().any(|other| other.id == rule.id) {
         return Err(ProgramError::Twice { rule: rule.id });
@@ -78,7 +98,7 @@ pub(super) fn rule(rule: &Rule) -> Result<(), RuleError> {
             }
         }
         WindowKind::FixedDates { first, last } => {
-            let days = last.duration_since(first).as_hours() / 24 + 1;
+            let days = days_between(first, last);
             if !in_calendar(first) || !(1..=i64::from(limits::WINDOW_DAYS_MAX)).contains(&days) {
                 return Err(RuleError::Window);
             }
@@ -122,6 +142,11 @@ fn is_range(born: BirthYears) -> bool {
 /// A text of one line for people.
 fn is_label(text: &str) -> bool {
     text.len() <= limits::LABEL_BYTES_MAX && !text.chars().any(char::is_control)
+}
+
+/// Both inclusive.
+fn days_between(first: Date, last: Date) -> i64 {
+    last.duration_since(first).as_hours() / 24 + 1
 }
 
 /// The years whose instants are accepted, with a margin at both ends.

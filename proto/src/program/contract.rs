@@ -51,6 +51,11 @@ impl TryFrom<admin::Program> for Program {
                 .map(|scheme| field.parse("id_schemes", scheme))
                 .collect::<Result<_, _>>()?,
             zone_rules: None,
+            // The largest number is too large as well.
+            erase_after_days: program
+                .erase_after_days
+                .map(|days| u16::try_from(days).unwrap_or(u16::MAX)),
+            removed_at_ms: None,
         };
         Self::new(draft).map_err(|why| FieldError {
             field: field.0,
@@ -72,6 +77,7 @@ impl From<&Program> for admin::Program {
             products: products.collect(),
             holidays: program.holidays().iter().map(Date::to_string).collect(),
             version: program.version(),
+            erase_after_days: program.erase_after_days().map(u32::from),
             id_schemes: program
                 .id_schemes()
                 .iter()
@@ -337,6 +343,7 @@ mod tests {
             holidays: vec!["2020-05-05".to_owned()],
             version: 0,
             id_schemes: vec!["KR-RRN".to_owned(), "VOUCHER".to_owned()],
+            erase_after_days: Some(90),
         }
     }
 

@@ -75,6 +75,15 @@ pub enum ProgramError {
         /// Why.
         error: RuleError,
     },
+    /// Sales would be erased too early, or absurdly late.
+    #[error(
+        "`erase_after_days` must be from {days_min} to {}: a sale is needed during the longest window, and for 35 days after it",
+        limits::ERASE_AFTER_DAYS_MAX
+    )]
+    EraseAfterDays {
+        /// The fewest days that the windows of the program allow.
+        days_min: u16,
+    },
     /// The time zone would change.
     #[error("the time zone of a program cannot change: earlier answers were given in it")]
     TimeZoneChanged,

@@ -41,5 +41,7 @@ pub fn draft(rules: Vec<Rule>) -> ProgramDraft {
         rules,
         id_schemes: vec![IdScheme::KrRrn],
         zone_rules: None,
+        erase_after_days: None,
+        removed_at_ms: None,
     }
 }

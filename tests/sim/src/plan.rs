@@ -181,6 +181,12 @@ impl Plan {
                 snapshot_frame_bytes: 1 << Prng::new(seed).fork("frames").between(4, 18),
                 // A snapshot takes between no time and a few seconds.
                 snapshot_bytes_per_second: 1 << Prng::new(seed).fork("pace").between(15, 24),
+                log_expiry_interval: Duration::from_secs(
+                    Prng::new(seed).fork("log expiry").between(3, 30),
+                ),
+                sweep_interval: Duration::from_millis(
+                    Prng::new(seed).fork("sweep").between(500, 10_000),
+                ),
                 balance_patience: Duration::from_secs(
                     Prng::new(seed).fork("patience").between(2, 8),
                 ),

@@ -101,11 +101,16 @@ async fn verify(known: Option<Known>, context: &CliContext) -> Result<Exit, Fail
         page.entries.iter().for_each(|entry| chain.add(entry));
     }
     let (number, last, fault) = (chain.number(), chain.last(), chain.fault());
-    let result = json!({ "entries": number, "last": last, "fault": fault });
+    let erased = chain.erased();
+    let result = json!({ "entries": number, "erased": erased, "last": last, "fault": fault });
+    let erased = match erased {
+        0 => String::new(),
+        count => format!("; {count} no longer name their person"),
+    };
     context.output.print(&result, |painter| match &fault {
         None => format!(
             "{}\nnote the last entry outside the cluster, and pass it to the next check:\n--known {last}",
-            painter.paint(Style::Good, &format!("{number} entries, none changed or removed"))
+            painter.paint(Style::Good, &format!("{number} entries, none changed or removed{erased}"))
         ),
         Some(fault) => painter.paint(Style::Bad, fault),
     })?;

@@ -96,7 +96,7 @@ pub(crate) enum DeviceCommand {
         reason: String,
     },
 
-    /// Accept the paper sales that a device made before it was revoked, or beyond its limit for a day; upload them
+    /// Accept the paper sales that a device made before it was revoked, beyond its limit for a day, or more than 35 days ago; upload them
     /// afterwards, those of a revoked device from another one of the site
     AcceptSlips {
         /// The site's code

@@ -6,6 +6,7 @@ mod change;
 mod counts;
 mod default;
 mod explain;
+mod remove;
 mod stored;
 mod warnings;
 
@@ -82,6 +83,9 @@ pub(crate) enum ProgramCommand {
     },
     /// Withdraw the newest active rule at once: the one before it is in force again
     Rollback(NamedArgs),
+    /// Remove a program that ended at least 35 days ago, and erase everything that was recorded under it, for good
+    #[command(after_help = EXIT_CODES_HELP)]
+    Remove(NamedArgs),
     /// Count what the shadow rules would have decided
     ShadowCounts(NamedArgs),
     /// List changes that await the approval of a second operator
@@ -137,6 +141,7 @@ pub(crate) async fn run(
             now,
         } => activate(program, rule, at, now, &context()?).await,
         ProgramCommand::Rollback(args) => rollback(args.program, &context()?).await,
+        ProgramCommand::Remove(args) => remove::run(args.program, &context()?).await,
         ProgramCommand::ShadowCounts(args) => counts::run(args.program, &context()?).await,
         ProgramCommand::Changes => approval::list(&context()?).await,
         ProgramCommand::Approve(args) => approval::approve(args, &context()?).await,

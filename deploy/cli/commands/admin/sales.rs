@@ -9,6 +9,7 @@ use quorate_proto::{
         CorrectSaleRequest, ListCitizenSalesRequest, ListCitizenSalesResponse,
         ReviewLargeSaleRequest,
     },
+    ids::SiteCode,
     time::instant,
     v1::SlipOutcome,
 };
@@ -54,6 +55,10 @@ pub(crate) enum LargeSaleCommand {
 pub(crate) struct ReviewArgs {
     #[command(flatten)]
     sale: RecordedSaleArgs,
+
+    /// The site of the sale, in place of the ID and the program
+    #[arg(long, value_name = "CODE", conflicts_with_all = ["id", "program"])]
+    site: Option<SiteCode>,
 
     /// Why; stays on record
     #[arg(long, value_name = "TEXT")]
@@ -121,15 +126,20 @@ pub(super) async fn large_sale(
         LargeSaleCommand::Confirm(args) => (args, true),
         LargeSaleCommand::Reject(args) => (args, false),
     };
-    let sale = args.sale.read(context)?;
-    let request = ReviewLargeSaleRequest {
-        request_id: sale.request_id.to_string(),
-        citizen: Some(sale.citizen.to_message()),
-        program: sale.program.to_string(),
+    let mut request = ReviewLargeSaleRequest {
+        request_id: args.sale.sale.to_string(),
         confirmed,
         reason: args.reason,
         case_number: args.case,
+        ..ReviewLargeSaleRequest::default()
     };
+    if let Some(site) = args.site {
+        request.site_code = site.to_string();
+    } else {
+        let sale = args.sale.read(context)?;
+        request.citizen = Some(sale.citizen.to_message());
+        request.program = sale.program.to_string();
+    }
     let answer = context
         .change(request, AdminClient::review_large_sale)
         .await?;

@@ -90,6 +90,9 @@ fn with_differences(change: &PendingChange, programs: &[admin::Program]) -> Valu
     let wanted = change.program.as_ref();
     let wanted = wanted.and_then(|program| Program::try_from(program.clone()).ok());
     let differences = wanted.as_ref().map(|wanted| {
+        if change.is_removed {
+            return vec![program_text::removal(wanted.id().as_str())];
+        }
         let current = programs
             .iter()
             .find(|program| program.id == wanted.id().as_str());
@@ -129,6 +132,7 @@ mod tests {
             program: Some(read(&text.replace("limit: 2", "limit: 3"))),
             immediate: false,
             becomes_default: false,
+            is_removed: false,
         };
         let shown = with_differences(&change, &[read(text)]);
         assert_eq!(shown["program"], "mask");

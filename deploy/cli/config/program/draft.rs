@@ -81,6 +81,11 @@ pub(super) fn draft(file: &ProgramFile, lines: &Lines) -> Result<Drafted, Remark
         rules,
         id_schemes,
         zone_rules: None,
+        // The largest number is too large as well.
+        erase_after_days: file
+            .erase_after_days
+            .map(|days| u16::try_from(days).unwrap_or(u16::MAX)),
+        removed_at_ms: None,
     };
     Ok(Drafted {
         draft,

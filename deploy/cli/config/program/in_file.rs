@@ -76,6 +76,17 @@ impl ProgramInFile {
             draft.id_schemes = Program::implied_id_schemes(Some(stored)).to_vec();
         }
         keep_spelling_of_notes(&mut draft, stored);
+        let with_stored_period = ProgramDraft {
+            erase_after_days: draft.erase_after_days.or(stored.erase_after_days()),
+            ..draft.clone()
+        };
+        match Program::new(with_stored_period) {
+            Ok(program) => draft = program.to_draft(),
+            Err(error) => self.doubts.push(Remark::new(
+                "id",
+                format!("the cluster refuses this: {error}"),
+            )),
+        }
         let mut starts = self.starts.clone();
         starts::keep_begun(&draft, &mut starts, stored, now_ms);
         self.program = match starts::validate(&draft, &mut starts) {

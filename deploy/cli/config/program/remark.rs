@@ -46,6 +46,7 @@ impl Remark {
                 let index = draft.products.iter().rposition(|it| it.id == product);
                 format!("products.{}", index.unwrap_or_default())
             }
+            ProgramError::EraseAfterDays { .. } => "erase_after_days".to_owned(),
             ProgramError::HolidayCount => "holidays".to_owned(),
             ProgramError::Holiday { date } => {
                 let index = draft.holidays.iter().rposition(|it| *it == date);

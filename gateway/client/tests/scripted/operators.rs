@@ -191,6 +191,13 @@ impl Admin for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn remove_program(
+        &self,
+        _: Request<admin::RemoveProgramRequest>,
+    ) -> Result<Response<admin::RemoveProgramResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn set_default_program(
         &self,
         _: Request<admin::SetDefaultProgramRequest>,

@@ -104,7 +104,8 @@ fn pending(pending: &cluster::PendingChange, map: &ShardMap) -> PendingChange {
         ProtectedChange::Program {
             program, immediate, ..
         } => (Some(Program::from(program)), *immediate),
-        ProtectedChange::DefaultProgram { program } => {
+        ProtectedChange::DefaultProgram { program }
+        | ProtectedChange::RemoveProgram { program } => {
             (map.program(program).map(Program::from), false)
         }
         ProtectedChange::RequireApproval { .. } => (None, false),
@@ -114,6 +115,7 @@ fn pending(pending: &cluster::PendingChange, map: &ShardMap) -> PendingChange {
         operator: pending.operator.clone(),
         program,
         immediate,
+        is_removed: matches!(pending.change, ProtectedChange::RemoveProgram { .. }),
         becomes_default: matches!(pending.change, ProtectedChange::DefaultProgram { .. }),
     }
 }

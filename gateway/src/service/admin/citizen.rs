@@ -8,7 +8,8 @@ use quorate_proto::{
         CorrectSaleRequest, CorrectSaleResponse, ListCitizenSalesResponse, ReviewLargeSaleRequest,
         ReviewLargeSaleResponse,
     },
-    command::{GatewayCommand, ReviewLargeSale, UnlistSlip, VoidSale},
+    command::{GatewayCommand, RecordSlip, ReviewLargeSale, UnlistSlip, VoidSale},
+    ids::ClusterVersion,
     limits,
     query::{Page, Query},
     sale::{Correction, Sale, VoidBy},
@@ -16,7 +17,7 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use super::Admitted;
+use super::{Admitted, awaited};
 use crate::{
     answers,
     auth::Person,
@@ -124,6 +125,47 @@ pub(super) async fn review(
     };
     Ok(ReviewLargeSaleResponse {
         result: Some(recorded(response, reviewed, person.warnings, true)),
+    })
+}
+
+/// The same for a slip that is named by its site and its request id.
+pub(super) async fn review_at_site(
+    shared: &Shared,
+    request: ReviewLargeSaleRequest,
+    admitted: &Admitted,
+) -> Result<ReviewLargeSaleResponse, Status> {
+    let request_id = parse::request_id("request_id", &request.request_id)?;
+    let site = parse::site_code(&request.site_code)?;
+    let by = correction(request.reason, request.case_number, admitted)?;
+    let map = shared.shard_map(admitted.deadline).await?;
+    parse::require_version(&map, ClusterVersion::FOURTH, "site_code")?;
+    let is_it = |slip: &RecordSlip| slip.request_id == request_id && slip.sale.site.code == site;
+    let sale = match awaited::find(shared, &map, is_it, admitted.deadline).await?[..] {
+        [slip] => slip.sale,
+        [] => {
+            let why = "no paper sale of this site with this request id awaits confirmation; it may have been decided before";
+            return Err(errors::invalid("request_id", why));
+        }
+        _ => {
+            let why = "paper sales to several people have this request id: give the person's ID";
+            return Err(errors::invalid("request_id", why));
+        }
+    };
+    let command = GatewayCommand::ReviewListedSlip(ReviewLargeSale {
+        request_id,
+        citizen: sale.citizen,
+        program: sale.program,
+        confirmed: request.confirmed,
+        by,
+        claims: sale.claims,
+    });
+    let reviewed = shared.write(sale.citizen, command, Some(request_id), admitted.deadline);
+    let response = UploadSlipsResponse {
+        request_id: request_id.to_string(),
+        ..UploadSlipsResponse::default()
+    };
+    Ok(ReviewLargeSaleResponse {
+        result: Some(recorded(response, reviewed.await?, Vec::new(), true)),
     })
 }
 

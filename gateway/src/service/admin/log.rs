@@ -30,7 +30,7 @@ pub(super) type Positions = BTreeMap<ShardId, EntryId>;
 /// The positions of a request. Refuses a cluster that cannot be archived yet.
 pub(super) fn positions(request: &FollowLogRequest, map: &ShardMap) -> Result<Positions, Status> {
     parse::require_version(map, ClusterVersion::FOURTH, "founding")?;
-    if map.programs().is_empty() || map.view().founding.is_none() {
+    if map.view().all_programs().next().is_none() || map.view().founding.is_none() {
         let why =
             "the cluster has no program yet, or is being restored: there is nothing to archive";
         return Err(errors::invalid("founding", why));

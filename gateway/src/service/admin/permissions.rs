@@ -50,6 +50,7 @@ pub(super) const REPORT_DAILY: Permission = permission("report-daily", &[Auditor
 
 pub(super) const PUT_PROGRAM: Permission = permission("put-program", &[RuleMaker]);
 pub(super) const SET_DEFAULT_PROGRAM: Permission = permission("set-default-program", &[RuleMaker]);
+pub(super) const REMOVE_PROGRAM: Permission = permission("remove-program", &[RuleMaker]);
 pub(super) const GET_SHADOW_COUNTS: Permission =
     permission("get-shadow-counts", &[Auditor, RuleMaker]);
 pub(super) const APPROVE_CHANGE: Permission = permission("approve-change", &[RuleMaker]);

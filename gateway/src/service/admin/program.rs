@@ -6,9 +6,10 @@ use futures_util::{StreamExt as _, stream};
 use quorate_proto::{
     admin::{
         self, GetShadowCountsRequest, GetShadowCountsResponse, ListProgramsResponse,
-        PutProgramRequest, PutProgramResponse, SetDefaultProgramResponse,
+        PutProgramRequest, PutProgramResponse, RemoveProgramResponse, SetDefaultProgramResponse,
     },
     cluster::{ProtectedChange, SettingChange, SystemOutcome},
+    command::RecordSlip,
     counts::{ShadowCounts, ShadowRow},
     ids::{ClusterVersion, RuleId},
     program::Program,
@@ -17,7 +18,7 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use super::{Admitted, changes};
+use super::{Admitted, awaited, changes};
 use crate::{answers, errors, limits, nodes::SystemError, parse, service::Shared};
 
 /// Adds a program or its next version.
@@ -34,6 +35,12 @@ pub(super) async fn put(
     if program.id_schemes.is_empty() {
         let schemes = Program::implied_id_schemes(stored).iter();
         program.id_schemes = schemes.map(ToString::to_string).collect();
+    }
+    if program.erase_after_days.is_some() {
+        parse::require_version(&map, ClusterVersion::FOURTH, "program.erase_after_days")?;
+    } else {
+        // A client that does not know the field must not shorten the period.
+        program.erase_after_days = stored.and_then(Program::erase_after_days).map(u32::from);
     }
     let mut program = Program::try_from(program)
         .map_err(|error| errors::invalid(&error.field, error.to_string()))?;
@@ -71,6 +78,33 @@ pub(super) async fn set_default(
     let map = changes::propose_protected(shared, &change, "program", admitted).await?;
     Ok(SetDefaultProgramResponse {
         previous: default_id(&before),
+        awaits_approval: changes::awaited(&map, &change),
+    })
+}
+
+/// Removes a program that has ended, unless one of its paper sales still waits for a decision.
+pub(super) async fn remove(
+    shared: &Shared,
+    id: &str,
+    admitted: &Admitted,
+) -> Result<RemoveProgramResponse, Status> {
+    let before = shared.shard_map(admitted.deadline).await?;
+    let mut removed = before.view().removed_programs.iter();
+    if removed.any(|program| program.id().as_str() == id) {
+        return Ok(RemoveProgramResponse::default());
+    }
+    let program = parse::program(&before, id)?.id();
+    parse::require_version(&before, ClusterVersion::FOURTH, "program")?;
+    let is_its = |slip: &RecordSlip| slip.sale.program == program;
+    let slips = awaited::find(shared, &before, is_its, admitted.deadline).await?;
+    if !slips.is_empty() {
+        let why = "paper sales of this program await confirmation: list them with `quorate admin report over-quota`, and \
+                   confirm or reject each first";
+        return Err(errors::invalid("program", why));
+    }
+    let change = ProtectedChange::RemoveProgram { program };
+    let map = changes::propose_protected(shared, &change, "program", admitted).await?;
+    Ok(RemoveProgramResponse {
         awaits_approval: changes::awaited(&map, &change),
     })
 }

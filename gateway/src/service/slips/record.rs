@@ -9,7 +9,8 @@ use std::{
 use quorate_link::ClearId;
 use quorate_proto::{
     command::{GatewayCommand, RecordSlip},
-    ids::DeviceId,
+    ids::{ClusterVersion, DeviceId},
+    limits::LATE_SLIPS_ACCEPTED_MS,
     outcome::{CommandErrorKind, SlipOutcome, SlipResult},
     sale::{Goods, Proxy, SaleRequest, SlipRejection},
     site::Device,
@@ -140,7 +141,8 @@ impl Recorder {
         let parsed = parse(&slip).map_err(|why| Rejected(SlipRejection::Malformed, why))?;
         let deadline = self.slip_deadline();
 
-        let is_confirmed = self.check_signature(&slip, &parsed, deadline).await?;
+        let accepted_until_ms = self.check_signature(&slip, &parsed, deadline).await?;
+        let is_confirmed = accepted_until_ms.is_some();
         let id = shared
             .auth
             .open_sealed(
@@ -158,16 +160,15 @@ impl Recorder {
             buyer: None,
         });
         let sale = shared.sale_request(&person, goods, proxy, self.session.site);
-        let command = |citizen| {
-            GatewayCommand::RecordSlip(RecordSlip {
-                request_id: parsed.request_id,
-                sale: SaleRequest { citizen, ..sale },
-                sold_at_ms: parsed.sold_at_ms,
-                device_id: parsed.device,
-                sequence: slip.sequence,
-                answered_at_ms: parsed.answered_at_ms,
-            })
+        let of = |citizen| RecordSlip {
+            request_id: parsed.request_id,
+            sale: SaleRequest { citizen, ..sale },
+            sold_at_ms: parsed.sold_at_ms,
+            device_id: parsed.device,
+            sequence: slip.sequence,
+            answered_at_ms: parsed.answered_at_ms,
         };
+        let command = |citizen| GatewayCommand::RecordSlip(of(citizen));
         let day = DeviceDay::new(parsed.site, parsed.device, parsed.sold_at_ms);
         if !is_confirmed {
             let taken = shared.paper_sales.take(day);
@@ -180,13 +181,27 @@ impl Recorder {
         if !is_confirmed && !recorded.as_ref().is_ok_and(is_new) {
             shared.paper_sales.give_back(day);
         }
-        let recorded = recorded.map_err(|error| self.call_failed(error))?;
+        let mut recorded = recorded.map_err(|error| self.call_failed(error))?;
+        if recorded.answer.result == SlipResult::Rejected(SlipRejection::TooOld)
+            && accepted_until_ms.is_some_and(|until_ms| self.covers_late_slips(until_ms))
+        {
+            let late = |citizen| GatewayCommand::RecordLateSlip(of(citizen));
+            let again = shared.shards.write_about(&person.record, late, deadline);
+            recorded = again.await.map_err(|error| self.call_failed(error))?;
+        }
         // The lines of a paper list have no sequence.
         if slip.sequence == 0 && is_new(&recorded) {
             let (session, kind) = (&self.session, LookupKind::PaperList);
             shared.lookups.give_back(session, kind, person.citizen);
         }
         Ok((recorded, person.warnings))
+    }
+
+    /// Whether an operator who has accepted the slips from before this time has also accepted those that are too old.
+    fn covers_late_slips(&self, until_ms: i64) -> bool {
+        let map = self.shared.shards.directory.view();
+        map.is_some_and(|map| map.view().cluster_version >= ClusterVersion::FOURTH)
+            && until_ms > self.shared.env().unix_ms() - LATE_SLIPS_ACCEPTED_MS
     }
 
     fn beyond_limit(&self, device: DeviceId, too_many: TooMany) -> NotRecorded {
@@ -208,13 +223,13 @@ impl Recorder {
     }
 
     /// Checks that a device of the session's site signed exactly this slip. If its key is revoked, an operator must
-    /// have accepted the slip. Returns whether one has.
+    /// have accepted the slip. If one has, returns the time up to which they accepted slips, Unix milliseconds.
     async fn check_signature(
         &self,
         slip: &v1::Slip,
         parsed: &ParsedSlip,
         deadline: Duration,
-    ) -> Result<bool, NotRecorded> {
+    ) -> Result<Option<i64>, NotRecorded> {
         let foreign = || {
             let detail = "the device that wrote it does not belong to this site".to_owned();
             Rejected(SlipRejection::ForeignDevice, detail)
@@ -229,9 +244,9 @@ impl Recorder {
         if keys.usable.is_none() && keys.revoked.is_empty() {
             return Err(foreign());
         }
-        let is_before = |until_ms| parsed.sold_at_ms < until_ms;
+        let is_before = |until_ms: &i64| parsed.sold_at_ms < *until_ms;
         if keys.usable.as_ref().is_some_and(has_signed) {
-            return Ok(keys.slips_until_ms.is_some_and(is_before));
+            return Ok(keys.slips_until_ms.filter(is_before));
         }
         let revoked = keys.revoked.iter().find(|it| has_signed(&it.public_key));
         let Some(revoked) = revoked else {
@@ -240,13 +255,13 @@ impl Recorder {
         };
         let revocation = revoked.revoked.as_ref();
         let accepted_until_ms = revocation.and_then(|revocation| revocation.slips_until_ms);
-        if !accepted_until_ms.is_some_and(is_before) {
+        if !accepted_until_ms.as_ref().is_some_and(is_before) {
             let device = parsed.device;
             return Err(NotDecided(format!(
                 "device \"{device}\" was revoked: keep the slip until an operator has accepted its slips"
             )));
         }
-        Ok(true)
+        Ok(accepted_until_ms)
     }
 
     /// The keys of a device of the session's site.

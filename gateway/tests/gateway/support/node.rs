@@ -178,14 +178,15 @@ fn outcome_of(command: &CommandBody) -> Outcome {
                 undone_at_ms: None,
             })
         }
-        CommandBody::RecordSlip(_) | CommandBody::ReviewLargeSale(_) => {
-            Outcome::Slip(SlipOutcome {
-                result: SlipResult::Accepted,
-                over_by: 0,
-                remaining: 1,
-                irregularity: None,
-            })
-        }
+        CommandBody::RecordSlip(_)
+        | CommandBody::RecordLateSlip(_)
+        | CommandBody::ReviewLargeSale(_)
+        | CommandBody::ReviewListedSlip(_) => Outcome::Slip(SlipOutcome {
+            result: SlipResult::Accepted,
+            over_by: 0,
+            remaining: 1,
+            irregularity: None,
+        }),
         CommandBody::VoidSale(_) => Outcome::Void(VoidOutcome {
             refused: None,
             quantity: 2,
@@ -239,6 +240,7 @@ fn answer_to(query: &Query) -> Answer {
         Query::KeyBlocked { .. } => Answer::KeyBlocked(false),
         Query::Devices { .. } => Answer::Devices(DevicesAnswer { devices: None }),
         Query::SiteSales { .. } => Answer::SiteSales(last_page(Vec::new())),
+        Query::AwaitedSlips(_) => Answer::AwaitedSlips(last_page(Vec::new())),
         Query::OverQuota { .. } => Answer::OverQuota(last_page(Vec::new())),
         Query::Audit { .. } => Answer::Audit(Vec::new()),
         Query::LogPosition => Answer::LogPosition,

@@ -13,9 +13,9 @@ use super::{
     calendar::Calendar,
     judge::{self, Bought},
     record::{CitizenRecord, Denial, EarlyVoid},
-    rows::{self, KnownProgram},
+    rows::KnownProgram,
 };
-use crate::{error::CoreError, limits, state::StateReader};
+use crate::{error::CoreError, limits};
 
 /// A citizen's record, and which of it is inside the retention time.
 #[derive(Debug)]
@@ -29,6 +29,9 @@ pub(super) struct Account {
     now_ms: i64,
     /// Entries of this instant or earlier are expired.
     expired_ms: i64,
+    /// Entries of this instant or earlier are erased; not after `expired_ms`. `None` before the fourth cluster version, which
+    /// goes by `now_ms` and [`limits::DELETION_MS`].
+    pub(super) erased_ms: Option<i64>,
     /// Sales in `record` that still have a row of their own; see [`super::older`].
     pub(super) taken_back: Vec<RequestId>,
 }
@@ -74,18 +77,9 @@ impl Account {
             record,
             now_ms,
             expired_ms,
+            erased_ms: None,
             taken_back: Vec::new(),
         }
-    }
-
-    /// The citizen record at this key, as of now; empty if there is none.
-    pub(super) fn load(
-        state: &dyn StateReader,
-        key: &[u8],
-        now_ms: i64,
-    ) -> Result<Self, CoreError> {
-        let record = rows::load(state, key)?;
-        Ok(Self::new(record.unwrap_or_default(), now_ms))
     }
 
     /// Adds a sale that was recorded before all others.
@@ -110,8 +104,9 @@ impl Account {
     }
 
     /// Entries of this instant or earlier expired long ago; see [`limits::DELETION_MS`].
-    const fn deleted_ms(&self) -> i64 {
-        self.now_ms.saturating_sub(limits::DELETION_MS)
+    fn deleted_ms(&self) -> i64 {
+        let by_clock_ms = self.now_ms.saturating_sub(limits::DELETION_MS);
+        self.erased_ms.unwrap_or(by_clock_ms)
     }
 
     /// Whether everything about a sale expired long ago, also the attempts to undo it.
@@ -120,6 +115,21 @@ impl Account {
         let mut attempts = sale.void_attempts.iter();
         kept_from_ms(sale) <= deleted_ms
             && attempts.all(|attempt| attempt.decided_at_ms <= deleted_ms)
+    }
+
+    /// Whether the record itself has an entry that expired long ago.
+    pub(super) fn has_deletable(&self) -> bool {
+        let record = &self.record;
+        let denied = record.denials.iter().map(|it| it.decided_at_ms);
+        let voids = record.early_voids.iter().flatten();
+        let mut times = denied.chain(voids.map(|it| it.decided_at_ms));
+        times.any(|at_ms| at_ms <= self.deleted_ms())
+            || record.sales.iter().any(|sale| self.is_deletable(sale))
+    }
+
+    /// The last sale with this request id, also if it has expired.
+    pub(super) fn stored_sale(&self, id: RequestId) -> Option<&Sale> {
+        self.record.sales.iter().rfind(|sale| sale.request_id == id)
     }
 
     /// Sales inside the retention time, oldest first, undone ones included.
@@ -273,8 +283,8 @@ impl Account {
     }
 
     /// Drops entries that expired long ago before the record is written; see [`limits::DELETION_MS`]. An old sale stays
-    /// while an attempt to undo it is not as old, and while it is in one window with such an entry, whose repeated answer
-    /// lists it.
+    /// while an attempt to undo it is not as old, and, before the fourth cluster version, while it is in one window with such
+    /// an entry, whose repeated answer lists it. From then on, the period of the program allows for its windows.
     pub(super) fn retire(&mut self, known: &KnownProgram) -> Result<Retired, CoreError> {
         let deleted_ms = self.deleted_ms();
         self.record.early_voids.take_if(|voids| {
@@ -293,8 +303,8 @@ impl Account {
         let kept = kept.map(|sale| sale.sold_at_ms);
         let kept = kept.chain(self.record.denials.iter().map(|d| d.decided_at_ms));
         let keep_from = match kept.min() {
-            Some(oldest) => longest_window_start(known, oldest)?,
-            None => i64::MAX,
+            Some(oldest) if self.erased_ms.is_none() => longest_window_start(known, oldest)?,
+            _ => i64::MAX,
         };
 
         let (mut retired, mut index) = (Retired::default(), 0);

@@ -106,9 +106,8 @@ impl<'v> Answerer<'v> {
                 let key = keys::citizen(citizen, program);
                 // The pepper may have been replaced since the previous page.
                 let after = &keys::with_citizen(after.clone(), citizen);
-                Answer::Sales(reports::citizen_sales(
-                    state, &key, &account, now_ms, after,
-                )?)
+                let at = (self.facts.version, now_ms);
+                Answer::Sales(reports::citizen_sales(state, &key, &account, at, after)?)
             }
             Query::Device {
                 site_code,
@@ -169,6 +168,9 @@ impl<'v> Answerer<'v> {
             }
             Query::OverQuota { sold, page } => {
                 Answer::OverQuota(reports::over_quota(state, &self.facts, *sold, page)?)
+            }
+            Query::AwaitedSlips(page) => {
+                Answer::AwaitedSlips(reports::awaited_slips(state, &self.facts, page)?)
             }
             Query::LogPosition => Answer::LogPosition,
             // The state has no entries. A node answers this from its log.

@@ -1,4 +1,4 @@
-//! Adds entries to the audit log. An entry is never changed or deleted.
+//! Adds entries to the audit log, and erases the people that old ones name. An entry is never deleted or otherwise changed.
 
 use quorate_proto::{
     audit::{AuditEntry, OperatorAction, POSITION},
@@ -10,7 +10,7 @@ use super::{
     rows,
     step::Step,
 };
-use crate::{error::CoreError, keys, limits};
+use crate::{codec, error::CoreError, keys, limits};
 
 pub(super) fn record(
     step: &mut Step<'_, '_>,
@@ -44,4 +44,33 @@ pub(super) fn append(
     rows::store(step.overlay, keys::audit_entry(entry.number), &entry);
     rows::store(step.overlay, keys::last_audit_entry(), &entry);
     Ok(())
+}
+
+/// Erases the people in the next few entries that are old enough, and seals the result. Returns whether more may be due.
+pub(super) fn erase_people(step: &mut Step<'_, '_>) -> Result<bool, CoreError> {
+    if !step.facts.owns(POSITION) {
+        return Ok(false);
+    }
+    let mut seal = step.facts.erasure.get_or_insert_default().audit;
+    let next = keys::audit_entries_after(seal.through);
+    let decode = |_: &[u8], value: &[u8]| codec::decode::<AuditEntry>(value);
+    let entries = rows::read(&*step.overlay, &next, limits::SWEEP_ROWS_MAX, decode)?;
+    // An entry from a clock that was ahead is older than every entry after it.
+    let erased_ms = step.trusted_ms() - limits::AUDIT_PEOPLE_KEPT_MS;
+    let Some(last_due) = entries.iter().rposition(|entry| entry.at_ms <= erased_ms) else {
+        return Ok(false);
+    };
+    let mut at_last_erased = None;
+    for entry in &entries[..=last_due] {
+        seal.add(entry);
+        if let Some(erased) = entry.without_person() {
+            rows::store(step.overlay, keys::audit_entry(entry.number), &erased);
+            at_last_erased = Some(seal);
+        }
+    }
+    step.facts.erasure.get_or_insert_default().audit = seal;
+    if let Some(seal) = at_last_erased {
+        append(step, step.now_ms, seal.action())?;
+    }
+    Ok(true)
 }

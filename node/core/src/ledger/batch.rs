@@ -17,7 +17,7 @@ use super::{
     rows::{self, KnownProgram},
     sale, sessions, site, slip, split,
     step::Step,
-    stock, unconfirmed, void,
+    stock, sweep, unconfirmed, void,
 };
 use crate::{error::CoreError, keys, state::Overlay};
 
@@ -51,7 +51,10 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
     }
     match &command.body {
         CommandBody::RecordSale(command) => sale::record(step, command),
-        CommandBody::RecordSlip(command) => slip::record(step, command),
+        CommandBody::RecordSlip(command) => slip::record(step, command, slip::Late::Rejected),
+        CommandBody::RecordLateSlip(command) => slip::record(step, command, slip::Late::Accepted),
+        CommandBody::ReviewListedSlip(command) => unconfirmed::review_listed(step, command),
+        CommandBody::Sweep { elapsed_ms } => sweep::sweep(step, *elapsed_ms),
         CommandBody::VoidSale(command) => void::void(step, command),
         CommandBody::ReviewLargeSale(command) => unconfirmed::review(step, command),
         CommandBody::PutSites(profiles) => site::put_sites(step, profiles),
@@ -95,10 +98,13 @@ fn put_program(step: &mut Step<'_, '_>, program: &Program) -> Result<Outcome, Un
         let stored = &stored.program;
         program.supersedes(stored) && (may_drop_rules || stored.check_successor(program).is_ok())
     };
-    if step.program(&id)?.is_none_or(replaces) {
+    if step.program_or_removed(&id)?.is_none_or(replaces) {
         rows::store(step.overlay, keys::program(step.shard, &id), program);
         let known = KnownProgram::new(program.clone());
         step.programs.insert(id, Rc::new(known));
+        if program.is_removed() {
+            sweep::remove_program(step, &id)?;
+        }
     }
     Ok(Outcome::Done)
 }

@@ -111,10 +111,14 @@ fn list_at(
 /// Drops sales that were listed long enough, a bounded number at a time.
 fn drop_old_sales(step: &mut Step<'_, '_>, site: &SiteKey) -> Result<(), CoreError> {
     let before = |kept_ms: i64| step.now_ms.saturating_sub(kept_ms);
-    let ranges = [
-        keys::site_sales(site, 0, before(limits::SITE_SALES_KEPT_MS)),
-        keys::over_quotas(site, before(limits::DELETION_MS)),
-    ];
+    let mut ranges = vec![keys::site_sales(
+        site,
+        0,
+        before(limits::SITE_SALES_KEPT_MS),
+    )];
+    if !step.facts.sweeps() {
+        ranges.push(keys::over_quotas(site, before(limits::DELETION_MS)));
+    }
     for range in ranges {
         rows::delete(step.overlay, &range, limits::LISTED_DROPPED_MAX)?;
     }

@@ -158,17 +158,26 @@ pub(super) fn follow(step: &mut Step<'_, '_>, peppers: Peppers) -> Result<Outcom
     )?;
     step.facts.deleting_after = (!next.is_empty()).then(|| next.into());
     rows.retain(|(key, _)| keys::epoch_of_citizen_key(key).is_some_and(|epoch| epoch < oldest));
+    if step.facts.sweeps() {
+        rows.retain(|(key, value)| !is_awaited_slip(key, value));
+    }
     delete(step, rows)?;
     Ok(Outcome::Done)
 }
 
+/// Such a slip outlives its pepper, until an operator has decided it.
+fn is_awaited_slip(key: &[u8], value: &[u8]) -> bool {
+    StateKind::of(key) == Some(StateKind::UnconfirmedSlip)
+        && codec::decode(value).is_ok_and(|slip: UnconfirmedSlip| slip.is_awaited())
+}
+
 /// Deletes rows about people. Their sales stay in the sums.
-fn delete(step: &mut Step<'_, '_>, rows: Vec<Row>) -> Result<(), CoreError> {
+pub(super) fn delete(step: &mut Step<'_, '_>, rows: Vec<Row>) -> Result<(), CoreError> {
     let mut retired = Retired::default();
     for (key, value) in rows {
         // Unconfirmed slips are in no sum.
         if let Some(program) = keys::program_of_citizen_key(&key)
-            && let Some(known) = step.program(&program)?
+            && let Some(known) = step.program_or_removed(&program)?
         {
             let sales = match StateKind::of(&key) {
                 Some(StateKind::OlderSale) => codec::decode(&value).map(|sale| vec![sale]),
@@ -241,7 +250,7 @@ fn unusable_page() -> CommandError {
     CommandError::new(CommandErrorKind::NotCopied, why)
 }
 
-fn current_epoch(facts: &ShardFacts) -> PepperEpoch {
+pub(super) fn current_epoch(facts: &ShardFacts) -> PepperEpoch {
     facts
         .peppers
         .map_or(PepperEpoch::FIRST, |peppers| peppers.epoch)
@@ -269,7 +278,7 @@ fn check_key(
 }
 
 /// The first rows of ascending ranges that come after a key.
-fn page(
+pub(super) fn page(
     state: &dyn StateReader,
     ranges: impl IntoIterator<Item = (Vec<u8>, Vec<u8>)>,
     after: &[u8],

@@ -17,6 +17,7 @@ use quorate_proto::{
     stock::StockChange,
 };
 
+use super::erasure::Erasure;
 use crate::{
     codec::{ENTRY_BYTES, Stored},
     limits,
@@ -43,6 +44,17 @@ pub struct CitizenRecord {
     /// The last [`limits::EARLY_VOIDS_KEPT_MAX`], oldest first; never empty.
     #[n(4)]
     pub early_voids: Option<Vec<EarlyVoid>>,
+}
+
+impl CitizenRecord {
+    /// Whether nothing is recorded about the person.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.sales.is_empty()
+            && self.denials.is_empty()
+            && self.older.is_none()
+            && self.early_voids.is_none()
+    }
 }
 
 /// A site's attempt to undo a sale that the shard did not know. If the sale was only delayed, it must not be granted any more.
@@ -90,7 +102,7 @@ pub struct DayUnits {
     pub rule: Option<RuleId>,
 }
 
-/// A slip with more units than one sale may have, which no operator has confirmed.
+/// A slip that no operator has confirmed. It has more units than one sale may have, or is so old that it may be a duplicate.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct UnconfirmedSlip {
     /// As it was uploaded.
@@ -105,16 +117,36 @@ pub struct UnconfirmedSlip {
     /// Set if an operator rejected it.
     #[n(3)]
     pub rejected: Option<VoidAttempt>,
-    /// Whether reports leave it out: it is a copy of a slip under the previous pepper, or its copy was reviewed.
+    /// Whether reports leave it out: it is a copy of a slip under the previous pepper, or its copy was reviewed, or it was
+    /// booked without a record.
     #[n(4)]
     pub unlisted: bool,
 }
 
 impl UnconfirmedSlip {
-    /// Whether it is inside the retention time.
+    /// Whether reports list it as waiting for an operator's decision.
     #[must_use]
-    pub fn is_live(&self, now_ms: i64) -> bool {
-        self.is_younger_than(limits::RETENTION_MS, now_ms)
+    pub fn is_awaited(&self) -> bool {
+        self.rejected.is_none() && !self.unlisted
+    }
+
+    /// Whether it can be listed and reviewed: inside the retention time, and from the fourth cluster version on for as long as
+    /// it is awaited.
+    #[must_use]
+    pub fn is_live(&self, version: ClusterVersion, now_ms: i64) -> bool {
+        if version < ClusterVersion::FOURTH {
+            return self.is_younger_than(limits::RETENTION_MS, now_ms);
+        }
+        self.is_awaited() || self.last_changed_ms() > now_ms.saturating_sub(limits::RETENTION_MS)
+    }
+
+    /// When it was sold, uploaded or rejected, whichever is latest. Unix milliseconds.
+    #[must_use]
+    pub fn last_changed_ms(&self) -> i64 {
+        let rejected_ms = self.rejected.as_ref().map_or(0, |it| it.decided_at_ms);
+        self.uploaded_at_ms
+            .max(self.slip.sold_at_ms)
+            .max(rejected_ms)
     }
 
     /// Whether it expired long ago; see [`limits::DELETION_MS`].
@@ -290,6 +322,9 @@ pub struct ShardFacts {
     /// Set while the records of retired peppers are being deleted: the last key that was examined.
     #[n(13)]
     pub deleting_after: Option<ByteVec>,
+    /// `None` until the first sweep.
+    #[n(14)]
+    pub erasure: Option<Erasure>,
 }
 
 /// The backup that a shard was filled from.
@@ -329,6 +364,19 @@ impl ShardFacts {
     #[must_use]
     pub fn owns(&self, position: RingPosition) -> bool {
         self.range.is_some_and(|range| range.contains(position))
+    }
+
+    /// Whether rows are erased by sweeps and the trusted time, as from the fourth cluster version on.
+    #[must_use]
+    pub fn sweeps(&self) -> bool {
+        self.version >= ClusterVersion::FOURTH
+    }
+
+    /// Whether a sweep is under way.
+    #[must_use]
+    pub fn is_sweeping(&self) -> bool {
+        let erasure = self.erasure.as_ref();
+        erasure.is_some_and(|erasure| erasure.sweeping_after.is_some())
     }
 
     /// Whether the shard is being filled from a backup.

@@ -1,9 +1,10 @@
 //! Reports, page by page: sales by day, shadow rules, the sales of a person or a site, and paper sales beyond the ration.
 
 use quorate_proto::{
+    command::RecordSlip,
     counts::{DayCounts, DayKey, ShadowRow},
     encoding::DecodeError,
-    ids::{ProgramId, ShardId, SiteKey},
+    ids::{ClusterVersion, ProgramId, ShardId, SiteKey},
     query::{Page, PageRequest, TimeRange},
     sale::{Sale, SaleKind},
     site::{SiteProfile, SiteRecord},
@@ -56,7 +57,7 @@ pub(super) fn citizen_sales(
     state: &dyn StateReader,
     key: &[u8],
     account: &Account,
-    now_ms: i64,
+    (version, now_ms): (ClusterVersion, i64),
     after: &[u8],
 ) -> Result<Page<Sale>, CoreError> {
     let page = PageRequest {
@@ -76,7 +77,10 @@ pub(super) fn citizen_sales(
     if next.is_empty() {
         let decode = |_: &[u8], value: &[u8]| codec::decode::<UnconfirmedSlip>(value);
         let slips = read_page(state, keys::unconfirmed_slips(key), &page, decode)?;
-        let live = slips.rows.into_iter().filter(|slip| slip.is_live(now_ms));
+        let live = slips
+            .rows
+            .into_iter()
+            .filter(|slip| slip.is_live(version, now_ms));
         rows.extend(live.map(UnconfirmedSlip::into_sale));
         next = slips.next;
     }
@@ -168,9 +172,8 @@ fn unconfirmed_slips(
     })?;
     let sold = sold.from_ms..sold.to_ms;
     let awaited = slips.rows.into_iter().filter(|it| {
-        it.rejected.is_none()
-            && !it.unlisted
-            && it.is_live(facts.clock_ms)
+        it.is_awaited()
+            && it.is_live(facts.version, facts.clock_ms)
             && sold.contains(&it.sold_at_ms())
     });
     let mut rows = Vec::new();
@@ -204,6 +207,22 @@ fn unconfirmed_slips(
     Ok(Page {
         rows,
         next: slips.next,
+    })
+}
+
+/// The slips that await confirmation, with the keys of their people.
+pub(super) fn awaited_slips(
+    state: &dyn StateReader,
+    facts: &ShardFacts,
+    page: &PageRequest,
+) -> Result<Page<RecordSlip>, CoreError> {
+    let range = facts.range.map(keys::unconfirmed_in).unwrap_or_default();
+    let decode = |_: &[u8], value: &[u8]| codec::decode::<UnconfirmedSlip>(value);
+    let Page { rows, next } = read_page(state, range, page, decode)?;
+    let awaited = rows.into_iter().filter(UnconfirmedSlip::is_awaited);
+    Ok(Page {
+        rows: awaited.map(|stored| stored.slip).collect(),
+        next,
     })
 }
 

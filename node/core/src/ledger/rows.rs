@@ -81,7 +81,7 @@ pub fn program_versions(
         .collect())
 }
 
-/// The programs of a shard.
+/// The programs of a shard, and what is left of removed ones.
 ///
 /// # Errors
 /// The state cannot be read, or is damaged.
@@ -118,8 +118,18 @@ pub(crate) fn load_programs(
     Ok(known.map(|known| (known.program.id(), known)).collect())
 }
 
-/// One program of a shard.
+/// One program of a shard, unless it was removed.
 pub(super) fn load_program(
+    state: &dyn StateReader,
+    shard: ShardId,
+    id: &ProgramId,
+) -> Result<Option<KnownProgram>, CoreError> {
+    let known = load_program_or_removed(state, shard, id)?;
+    Ok(known.filter(|known| !known.program.is_removed()))
+}
+
+/// One program of a shard, or what is left of it.
+pub(super) fn load_program_or_removed(
     state: &dyn StateReader,
     shard: ShardId,
     id: &ProgramId,

@@ -7,6 +7,7 @@
 
 use quorate_proto::{
     command::RecordSlip,
+    ids::PepperEpoch,
     outcome::{Outcome, SlipOutcome, SlipResult},
     sale::{DenialReason, Goods, Sale, SaleKind, SaleRequest, SlipRejection},
 };
@@ -22,8 +23,20 @@ use super::{
 };
 use crate::{error::CoreError, keys, limits};
 
+/// What happens to a slip that was sold before the retention time.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Late {
+    Rejected,
+    /// By an operator. It is recorded if it is certainly no duplicate, and awaits confirmation otherwise.
+    Accepted,
+}
+
 /// Records a slip, or answers that it was recorded before or why it cannot be.
-pub(super) fn record(step: &mut Step<'_, '_>, command: &RecordSlip) -> Result<Outcome, Undecided> {
+pub(super) fn record(
+    step: &mut Step<'_, '_>,
+    command: &RecordSlip,
+    late: Late,
+) -> Result<Outcome, Undecided> {
     step.check_person(&command.sale.citizen, &command.sale.program)?;
     let Some(known) = step.program(&command.sale.program)? else {
         return Ok(rejected(SlipRejection::UnknownProgram, 0));
@@ -48,7 +61,12 @@ pub(super) fn record(step: &mut Step<'_, '_>, command: &RecordSlip) -> Result<Ou
         None => {}
     }
     if command.sold_at_ms <= step.now_ms.saturating_sub(limits::RETENTION_MS) {
-        return Ok(rejected(SlipRejection::TooOld, remaining));
+        if late == Late::Rejected {
+            return Ok(rejected(SlipRejection::TooOld, remaining));
+        }
+        if let Some(sale) = account.stored_sale(command.request_id) {
+            return Ok(repeat(sale, command, goods, remaining));
+        }
     }
     if command.sold_at_ms > step.now_ms.saturating_add(limits::SLIP_AHEAD_MS_MAX) {
         return Ok(rejected(SlipRejection::InTheFuture, remaining));
@@ -59,11 +77,27 @@ pub(super) fn record(step: &mut Step<'_, '_>, command: &RecordSlip) -> Result<Ou
     }
     let mut slip = *command;
     slip.sale.goods = goods;
-    if unconfirmed::needs_review(step, &key, &known, &slip)? {
+    let may_be_erased = late == Late::Accepted && slip.sold_at_ms <= complete_after_ms(step);
+    if may_be_erased || unconfirmed::needs_review(step, &key, &known, &slip)? {
         return Ok(unconfirmed::keep(step, &key, &known, slip, remaining)?);
     }
     let sale = recorded(&slip, step.now_ms, &account, &known)?;
     Ok(add(step, key, account, &known, &command.sale, sale)?)
+}
+
+/// Every sale that was made after this instant is found by its request id, whatever periods its program has had. Unix milliseconds.
+fn complete_after_ms(step: &Step<'_, '_>) -> i64 {
+    let peppers = step.facts.peppers;
+    let kept_ms = if peppers.is_some_and(|it| it.oldest_epoch() > PepperEpoch::FIRST) {
+        // A retired pepper takes its records with it.
+        limits::PEPPER_KEPT_MS - limits::PEPPER_CHANGE_MS
+    } else {
+        i64::from(limits::ERASE_AFTER_DAYS_MIN) * limits::DAY_MS
+    };
+    // The lines of a paper list get other request ids under another pepper.
+    let previous = peppers.and_then(|it| it.previous);
+    let replaced_ms = previous.map_or(0, |it| it.replaced_at_ms + limits::PEPPER_CHANGE_MS);
+    replaced_ms.max(step.now_ms - kept_ms)
 }
 
 /// Adds a slip to the record, and answers.

@@ -1,7 +1,8 @@
 //! Splits a shard, and estimates its size to decide when.
 //!
 //! Rows of citizens and sites are keyed by ring position, so they stay where they are. The new shard gets a copy of everything
-//! else that decisions depend on: the clock, the version, the programs and the watermarks. What was counted, and the outbox,
+//! else that decisions depend on: the clock, the version, the programs, the watermarks and the state of erasure.
+//! What was counted, and the outbox,
 //! stay with the old shard; reports add up all shards.
 
 use quorate_proto::{

@@ -13,7 +13,7 @@ use super::{
     account::{Account, Retired},
     errors::Undecided,
     older, pepper,
-    record::ShardFacts,
+    record::{CitizenRecord, ShardFacts},
     rows::{self, KnownProgram},
     tallies::Tallies,
 };
@@ -60,15 +60,24 @@ impl<'s, 'v> Step<'s, 'v> {
         Ok(())
     }
 
-    /// A program, read at its first use in the batch; `None`: this shard does not have it.
+    /// A program, read at its first use in the batch; `None`: this shard does not have it, or it was removed.
     pub(super) fn program(
+        &mut self,
+        id: &ProgramId,
+    ) -> Result<Option<Rc<KnownProgram>>, CoreError> {
+        let known = self.program_or_removed(id)?;
+        Ok(known.filter(|known| !known.program.is_removed()))
+    }
+
+    /// The same, or what is left of a removed program.
+    pub(super) fn program_or_removed(
         &mut self,
         id: &ProgramId,
     ) -> Result<Option<Rc<KnownProgram>>, CoreError> {
         if let Some(known) = self.programs.get(id) {
             return Ok(Some(known.clone()));
         }
-        let known = rows::load_program(&*self.overlay, self.shard, id)?.map(Rc::new);
+        let known = rows::load_program_or_removed(&*self.overlay, self.shard, id)?.map(Rc::new);
         self.programs
             .extend(known.clone().map(|known| (*id, known)));
         Ok(known)
@@ -90,24 +99,55 @@ impl<'s, 'v> Step<'s, 'v> {
         known: &KnownProgram,
         requests: &[RequestId],
     ) -> Result<Account, CoreError> {
-        let mut account = Account::load(&*self.overlay, key, self.now_ms)?;
+        let record = rows::load(&*self.overlay, key)?;
+        let mut account = self.account_of(record.unwrap_or_default(), known);
         for id in requests {
             older::take_back(&*self.overlay, key, &mut account, *id, known)?;
         }
         Ok(account)
     }
 
+    /// A citizen's record as of this batch.
+    pub(super) fn account_of(&self, record: CitizenRecord, known: &KnownProgram) -> Account {
+        let mut account = Account::new(record, self.now_ms);
+        account.erased_ms = self.facts.sweeps().then(|| self.erased_through_ms(known));
+        account
+    }
+
+    /// The time by which the shard erases, Unix milliseconds; see [`super::erasure`].
+    pub(super) fn trusted_ms(&self) -> i64 {
+        let erasure = self.facts.erasure.as_ref();
+        erasure.map_or(0, |it| it.trusted_ms.min(self.now_ms))
+    }
+
+    /// What a program has recorded at this instant or earlier is erased, Unix milliseconds.
+    pub(super) fn erased_through_ms(&self, known: &KnownProgram) -> i64 {
+        self.trusted_ms() - known.program.erase_after_ms()
+    }
+
     /// Writes a record back, without entries that expired long ago.
     pub(super) fn store_account(
         &mut self,
         key: Vec<u8>,
-        mut account: Account,
+        account: Account,
         known: &KnownProgram,
     ) -> Result<(), CoreError> {
+        let record = self.trimmed(&key, account, known)?;
+        rows::store(self.overlay, key, &record);
+        Ok(())
+    }
+
+    /// The record without entries that expired long ago, and without those that it has no room for. The caller must write it.
+    pub(super) fn trimmed(
+        &mut self,
+        key: &[u8],
+        mut account: Account,
+        known: &KnownProgram,
+    ) -> Result<CitizenRecord, CoreError> {
         let mut retired = account.retire(known)?;
-        older::make_room(self.overlay, &key, &mut account, known, &mut retired)?;
-        rows::store(self.overlay, key, &account.record);
-        self.note_retired(&retired)
+        older::make_room(self.overlay, key, &mut account, known, &mut retired)?;
+        self.note_retired(&retired)?;
+        Ok(account.record)
     }
 
     /// Counts sales that were dropped from the records.

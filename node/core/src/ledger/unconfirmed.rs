@@ -4,6 +4,8 @@
 //! the stock until an operator has confirmed it. Until then the slip is kept as it was uploaded, in a row of its own,
 //! and listed with the person's sales and in the report of sales beyond the ration. A confirmed slip is recorded like
 //! any other; one that was rejected is remembered, so that uploading it again changes nothing.
+//!
+//! From the fourth cluster version on, a slip waits for as long as it takes, and a late one that may be a duplicate waits too.
 
 use quorate_proto::{
     command::{RecordSlip, ReviewLargeSale, UnlistSlip},
@@ -13,14 +15,15 @@ use quorate_proto::{
 };
 
 use super::{
-    account::{Account, Known},
+    account::{Account, Known, Retired},
     errors::{Undecided, check_owner, conflict, unknown_program},
+    pepper,
     record::UnconfirmedSlip,
     rows::{self, KnownProgram},
     slip,
     step::Step,
 };
-use crate::{codec, error::CoreError, keys, limits, state::StateReader};
+use crate::{codec, error::CoreError, keys, limits};
 
 /// Whether an operator must confirm the slip. Uploading it again, perhaps under another rule, does not change that.
 pub(super) fn needs_review(
@@ -31,8 +34,7 @@ pub(super) fn needs_review(
 ) -> Result<bool, CoreError> {
     let row = keys::unconfirmed_slip(key, slip.request_id);
     Ok(is_too_large(known, slip, step.now_ms)
-        || load(&*step.overlay, &row, step.now_ms)?
-            .is_some_and(|kept| content(&kept.slip) == content(slip)))
+        || load(step, &row)?.is_some_and(|kept| content(&kept.slip) == content(slip)))
 }
 
 /// Whether the slip has more units than the rule in force allowed in one sale. If none was, the largest sale of any
@@ -58,7 +60,7 @@ pub(super) fn keep(
     remaining: u32,
 ) -> Result<Outcome, CoreError> {
     let row = keys::unconfirmed_slip(key, slip.request_id);
-    let stored = load(&*step.overlay, &row, step.now_ms)?;
+    let stored = load(step, &row)?;
     let result = match stored {
         Some(stored) if content(&stored.slip) != content(&slip) => {
             SlipResult::Rejected(SlipRejection::RequestIdConflict)
@@ -68,7 +70,9 @@ pub(super) fn keep(
         }
         Some(_) => SlipResult::AwaitsConfirmation,
         None => {
-            delete_old(step, key)?;
+            if !step.facts.sweeps() {
+                delete_old(step, key)?;
+            }
             let named = slip.sale.goods.product;
             let uploaded = UnconfirmedSlip {
                 slip,
@@ -81,7 +85,13 @@ pub(super) fn keep(
             SlipResult::AwaitsConfirmation
         }
     };
-    Ok(answer(result, remaining))
+    let is_only_late = step.facts.sweeps() && !is_too_large(known, &slip, step.now_ms);
+    Ok(Outcome::Slip(SlipOutcome {
+        result,
+        over_by: 0,
+        remaining,
+        irregularity: (!is_only_late).then_some(DenialReason::QuantityTooLarge),
+    }))
 }
 
 /// Records a slip that an operator confirms, or remembers that it was rejected. A slip that was rejected can still be
@@ -91,25 +101,90 @@ pub(super) fn review(
     command: &ReviewLargeSale,
 ) -> Result<Outcome, Undecided> {
     step.check_person(&command.citizen, &command.program)?;
+    decide(step, command)
+}
+
+/// The same for a key that the shard has listed. Under the current pepper, the slip was kept after the person's record had been
+/// copied, so no copy is needed now.
+pub(super) fn review_listed(
+    step: &mut Step<'_, '_>,
+    command: &ReviewLargeSale,
+) -> Result<Outcome, Undecided> {
+    check_owner(&step.facts, command.citizen.position())?;
+    if command.citizen.epoch() == pepper::current_epoch(&step.facts) {
+        decide(step, command)
+    } else {
+        decide_without_record(step, command)
+    }
+}
+
+/// Decides a slip under an earlier pepper, whose person cannot be found without the ID. Once it counts towards no ration and
+/// its copies have expired, it is booked against the stock alone.
+fn decide_without_record(
+    step: &mut Step<'_, '_>,
+    command: &ReviewLargeSale,
+) -> Result<Outcome, Undecided> {
+    let known = step.program(&command.program)?;
+    let known = known.ok_or_else(|| unknown_program(&command.program))?;
+    let key = keys::citizen(&command.citizen, &command.program);
+    let row = keys::unconfirmed_slip(&key, command.request_id);
+    let stored: Option<UnconfirmedSlip> = rows::load(&*step.overlay, &row)?;
+    let mut stored = stored.ok_or_else(unknown_slip)?;
+    let rejected = answer(SlipResult::Rejected(SlipRejection::NotConfirmed), 0);
+    match (
+        stored.rejected.is_some(),
+        stored.unlisted,
+        command.confirmed,
+    ) {
+        (false, false, _) => {}
+        (true, _, false) => return Ok(rejected),
+        (false, true, true) => return Ok(answer(SlipResult::Duplicate, 0)),
+        _ => return Err(unknown_slip().into()),
+    }
+    if stored.last_changed_ms() > step.now_ms.saturating_sub(limits::RETENTION_MS) {
+        let why = "the pepper was replaced after this paper sale: until 35 days after its upload, it needs the person's ID";
+        return Err(CommandError::new(CommandErrorKind::UnknownSlip, why).into());
+    }
+    if !command.confirmed {
+        stored.rejected = Some(rejection(step, command, 0));
+        rows::store(step.overlay, row, &stored);
+        return Ok(rejected);
+    }
+    stored.unlisted = true;
+    rows::store(step.overlay, row, &stored);
+    let sale = stored.into_sale();
+    step.note_sale(&sale, &known)?;
+    let mut retired = Retired::default();
+    retired.add(&sale, &known);
+    step.note_retired(&retired)?;
+    Ok(answer(SlipResult::Accepted, 0))
+}
+
+fn rejection(step: &Step<'_, '_>, command: &ReviewLargeSale, remaining: u32) -> VoidAttempt {
+    VoidAttempt {
+        request_id: command.request_id,
+        by: VoidBy::Administrator(command.by.clone()),
+        remaining,
+        decided_at_ms: step.now_ms,
+        refused: None,
+    }
+}
+
+/// Decides a slip whose person has their record in this shard.
+fn decide(step: &mut Step<'_, '_>, command: &ReviewLargeSale) -> Result<Outcome, Undecided> {
     let known = step.program(&command.program)?;
     let known = known.ok_or_else(|| unknown_program(&command.program))?;
     let key = keys::citizen(&command.citizen, &command.program);
     let mut account = step.account(&key, &known, &[command.request_id])?;
     let row = keys::unconfirmed_slip(&key, command.request_id);
-    let Some(mut stored) = load(&*step.overlay, &row, step.now_ms)? else {
+    let Some(mut stored) = load(step, &row)? else {
         return repeat(&account, command, &known, step.now_ms);
     };
     let claims = stored.slip.sale.claims;
     if !command.confirmed {
         let remaining = account.remaining(&known, claims, step.now_ms)?;
         if stored.rejected.is_none() {
-            stored.rejected = Some(VoidAttempt {
-                request_id: command.request_id,
-                by: VoidBy::Administrator(command.by.clone()),
-                remaining,
-                decided_at_ms: step.now_ms,
-                refused: None,
-            });
+            stored.rejected = Some(rejection(step, command, remaining));
             rows::store(step.overlay, row, &stored);
         }
         let rejected = SlipResult::Rejected(SlipRejection::NotConfirmed);
@@ -123,6 +198,10 @@ pub(super) fn review(
         }
         Some(Known::Void { .. }) => return Err(conflict("a void").into()),
         Some(Known::Denial { index }) => account.remove_denial(index),
+        None if step.facts.sweeps() && account.stored_sale(command.request_id).is_some() => {
+            step.overlay.delete(row);
+            return Ok(answer(SlipResult::Duplicate, 0));
+        }
         None => {}
     }
     let mut sale = slip::recorded(&stored.slip, stored.uploaded_at_ms, &account, &known)?;
@@ -143,7 +222,7 @@ pub(super) fn unlist(step: &mut Step<'_, '_>, command: &UnlistSlip) -> Result<Ou
     check_owner(&step.facts, command.citizen.position())?;
     let key = keys::citizen(&command.citizen, &command.program);
     let row = keys::unconfirmed_slip(&key, command.request_id);
-    if let Some(mut stored) = load(&*step.overlay, &row, step.now_ms)? {
+    if let Some(mut stored) = load(step, &row)? {
         stored.unlisted = true;
         rows::store(step.overlay, row, &stored);
     }
@@ -168,17 +247,17 @@ fn repeat(
             irregularity: sale.irregularity,
         }));
     }
-    let why = "no paper sale with this request id awaits confirmation";
-    Err(CommandError::new(CommandErrorKind::UnknownSlip, why).into())
+    Err(unknown_slip().into())
 }
 
-fn load(
-    state: &dyn StateReader,
-    row: &[u8],
-    now_ms: i64,
-) -> Result<Option<UnconfirmedSlip>, CoreError> {
-    let stored: Option<UnconfirmedSlip> = rows::load(state, row)?;
-    Ok(stored.filter(|slip| slip.is_live(now_ms)))
+fn unknown_slip() -> CommandError {
+    let why = "no paper sale with this request id awaits confirmation";
+    CommandError::new(CommandErrorKind::UnknownSlip, why)
+}
+
+fn load(step: &Step<'_, '_>, row: &[u8]) -> Result<Option<UnconfirmedSlip>, CoreError> {
+    let stored: Option<UnconfirmedSlip> = rows::load(&*step.overlay, row)?;
+    Ok(stored.filter(|slip| slip.is_live(step.facts.version, step.now_ms)))
 }
 
 /// Deletes slips that expired long ago among the first of this person.

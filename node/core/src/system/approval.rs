@@ -94,6 +94,7 @@ fn make(mut view: ClusterView, change: &ProtectedChange, at_ms: i64) -> Decided 
             programs::put(view, program, *expected_version, Some(proposed))
         }
         ProtectedChange::DefaultProgram { program } => programs::choose_default(view, *program),
+        ProtectedChange::RemoveProgram { program } => programs::remove(view, *program, at_ms),
         ProtectedChange::RequireApproval { required } => {
             if view.approval_required == *required {
                 return Ok(None);
@@ -115,6 +116,7 @@ enum Target {
 fn target(change: &ProtectedChange) -> Target {
     match change {
         ProtectedChange::Program { program, .. } => Target::Program(program.id()),
+        ProtectedChange::RemoveProgram { program } => Target::Program(*program),
         ProtectedChange::RequireApproval { .. } => Target::Approval,
         ProtectedChange::DefaultProgram { .. } => Target::DefaultProgram,
     }

@@ -49,6 +49,7 @@ pub(super) fn first_view(
         nodes: nodes.into_values().collect(),
         shards,
         programs: Vec::new(),
+        removed_programs: Vec::new(),
         session_limits: None,
         approval_required: false,
         pending_changes: Vec::new(),

@@ -28,6 +28,19 @@ pub(super) fn put(
     expected_version: u64,
     proposed: Option<Proposed>,
 ) -> Decided {
+    if was_removed(&view, program.id()) {
+        return Err(format!(
+            "program {} was removed, and its id cannot be used again: choose another one",
+            program.id()
+        ));
+    }
+    if program.is_removed() {
+        if proposed.is_some() {
+            return Err("a program cannot be removed by a new version of it".to_owned());
+        }
+        view.removed_programs.push(program.clone());
+        return Ok(Some(view));
+    }
     let known = view.programs.iter().position(|p| p.id() == program.id());
     let version = known.map_or(0, |at| view.programs[at].version());
     let zone_rules = known.and_then(|at| view.programs[at].zone_rules());
@@ -89,6 +102,46 @@ pub(super) fn choose_default(mut view: ClusterView, id: ProgramId) -> Decided {
     }
     view.chosen_default = Some(id);
     Ok(Some(view))
+}
+
+/// Removes a program once no request under it can be repeated, and no slip is in time. `at_ms`: now, Unix milliseconds.
+pub(super) fn remove(mut view: ClusterView, id: ProgramId, at_ms: i64) -> Decided {
+    if was_removed(&view, id) {
+        return Ok(None);
+    }
+    let index = view.programs.iter().position(|program| program.id() == id);
+    let program = view
+        .programs
+        .remove(index.ok_or_else(|| format!("there is no program \"{id}\""))?);
+    let Some(end_ms) = program.ends_at_ms() else {
+        return Err(format!(
+            "program {id} has no end: first add a last rule with `closed: true`"
+        ));
+    };
+    let earliest_ms = end_ms.saturating_add(limits::RETENTION_MS);
+    if at_ms < earliest_ms {
+        return Err(format!(
+            "program {id} can be removed from {} on: terminals may upload its slips for 35 days after its end",
+            local(&program, earliest_ms)
+        ));
+    }
+    let is_default = view.chosen_default.map_or(index == Some(0), |it| it == id);
+    if is_default && !view.programs.is_empty() {
+        return Err(format!(
+            "{id} is the default program: first choose another one with `quorate admin program default`"
+        ));
+    }
+    if view.removed_programs.len() >= limits::REMOVED_PROGRAMS_MAX {
+        let most = limits::REMOVED_PROGRAMS_MAX;
+        return Err(format!("a cluster can remove at most {most} programs"));
+    }
+    view.chosen_default.take_if(|chosen| *chosen == id);
+    view.removed_programs.push(program.removed(at_ms));
+    Ok(Some(view))
+}
+
+fn was_removed(view: &ClusterView, id: ProgramId) -> bool {
+    view.removed_programs.iter().any(|it| it.id() == id)
 }
 
 /// Gives newer rules to the programs of a time zone; `None` if none needs them. Their versions stay: no operator has changed them.

@@ -20,7 +20,7 @@ pub(super) fn begin(mut view: ClusterView, backup: BackupId) -> Decided {
                     .to_owned(),
             );
         }
-        None if view.programs.is_empty() => {}
+        None if view.all_programs().next().is_none() => {}
         _ => {
             return Err(
                 "this cluster has data, and a backup is never restored over data: found a new cluster, with another \

@@ -5,6 +5,7 @@ mod default_program;
 mod lost;
 mod operations;
 mod pepper;
+mod removal;
 mod restore;
 mod upgrade;
 

@@ -189,14 +189,18 @@ pub(crate) fn correct(id: u64, who: u64, sale_id: u64) -> CommandBody {
 
 /// An operator's decision on a slip with more units than one sale may have.
 pub(crate) fn review(slip_id: u64, who: u64, confirmed: bool) -> CommandBody {
-    CommandBody::ReviewLargeSale(ReviewLargeSale {
+    CommandBody::ReviewLargeSale(slip_review(slip_id, who, confirmed))
+}
+
+pub(crate) fn slip_review(slip_id: u64, who: u64, confirmed: bool) -> ReviewLargeSale {
+    ReviewLargeSale {
         request_id: request(slip_id),
         citizen: citizen(who),
         program: mask(),
         confirmed,
         by: correction(),
         claims: CLAIMS,
-    })
+    }
 }
 
 pub(crate) fn correction() -> Correction {

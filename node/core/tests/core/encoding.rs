@@ -220,11 +220,12 @@ fn check_variants<T: Value>(samples: &[T]) {
 
 /// Of all cluster versions.
 fn every_command() -> Vec<CommandBody> {
-    let third = samples::third_batches().into_iter();
-    let third = third
+    let later = samples::third_batches().into_iter();
+    let later = later
+        .chain(samples::fourth_batches())
         .flat_map(|(_, batch)| batch.commands)
         .map(|it| it.body);
-    samples::commands().into_iter().chain(third).collect()
+    samples::commands().into_iter().chain(later).collect()
 }
 
 #[test]
@@ -251,6 +252,7 @@ fn a_gateway_cannot_express_the_commands_of_nodes() {
                 | CommandBody::DeliverStock(_)
                 | CommandBody::AcknowledgeOutbox { .. }
                 | CommandBody::Split(_)
+                | CommandBody::Sweep { .. }
                 | CommandBody::CountChecks(_)
         );
         let sent = decode_lenient::<GatewayCommand>("command", &encode(&command));

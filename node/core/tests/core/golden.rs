@@ -179,6 +179,16 @@ fn values_of_the_third_version_are_unchanged() {
 }
 
 #[test]
+fn values_of_the_fourth_version_are_unchanged() {
+    let mut vectors = samples::fourth_values();
+    let batches = samples::fourth_batches().into_iter();
+    vectors.extend(batches.map(|(name, batch)| (name, codec::encode(&batch))));
+    let commands = samples::fourth_system_commands().into_iter();
+    vectors.extend(commands.map(|(name, command)| (name, codec::encode(&command))));
+    check("values-fourth.hex", &vectors);
+}
+
+#[test]
 fn sent_values_are_unchanged() {
     check("sent.hex", &samples::sent_values());
 }

@@ -29,7 +29,7 @@ const PEOPLE: u64 = 3;
 /// More sales than a record and two pages hold, and more rows than one command examines.
 const MANY: u64 = (limits::SALES_KEPT_MAX + limits::PEPPER_ROWS_EXAMINED_MAX + 1) as u64;
 
-fn key(who: u64, epoch: u16) -> CitizenKey {
+pub(crate) fn key(who: u64, epoch: u16) -> CitizenKey {
     citizen(who + 100 * u64::from(epoch - 1)).in_epoch(PepperEpoch(epoch))
 }
 
@@ -58,11 +58,11 @@ impl Shard {
         self.facts().peppers.map_or(1, |it| it.epoch.get())
     }
 
-    fn replace_pepper(&mut self) {
+    pub(crate) fn replace_pepper(&mut self) {
         self.apply(CommandBody::FollowPeppers(peppers(self.epoch() + 1)));
     }
 
-    fn retire_pepper(&mut self) {
+    pub(crate) fn retire_pepper(&mut self) {
         let retired = Peppers {
             previous: None,
             ..peppers(self.epoch())
@@ -103,7 +103,7 @@ impl Shard {
         key(who, self.epoch())
     }
 
-    fn apply_about(&mut self, who: u64, command: CommandBody) -> Outcome {
+    pub(crate) fn apply_about(&mut self, who: u64, command: CommandBody) -> Outcome {
         let key = self.copy_record(who);
         self.apply(with_key(command, key))
     }

@@ -349,6 +349,7 @@ pub(crate) fn queries() -> Vec<Query> {
             entries_max: 500,
         },
         Query::LogPosition,
+        Query::AwaitedSlips(common::first_page(500)),
         Query::FrozenRecord {
             citizen: citizen(7),
             program: mask(),
@@ -411,6 +412,7 @@ pub(crate) fn answers() -> Vec<Answer> {
         Answer::Audit(vec![audit_entry()]),
         Answer::LogPosition,
         Answer::FrozenRecord(frozen_record()),
+        Answer::AwaitedSlips(page(unconfirmed_slip().slip)),
         Answer::Error(command_error()),
     ]
 }
@@ -742,6 +744,7 @@ pub(crate) fn shard_facts() -> ShardFacts {
         version: ClusterVersion(2),
         peppers: Some(common::peppers(2)),
         deleting_after: Some(vec![1].into()),
+        erasure: None,
     }
 }
 
@@ -936,6 +939,99 @@ pub(crate) fn third_batches() -> Vec<(&'static str, Batch)> {
     vec![
         ("batch-count-checks", batch(counts)),
         ("batch-change-held", batch(held)),
+    ]
+}
+
+/// The stored values that the fourth cluster version has extended.
+pub(crate) fn fourth_values() -> Vec<(&'static str, Vec<u8>)> {
+    let view = ClusterView {
+        removed_programs: vec![program().removed(NINE_MS)],
+        ..second_view()
+    };
+    let erasure = quorate_core::ledger::Erasure {
+        trusted_ms: NINE_MS - 2,
+        on_probation_ms: NINE_MS - 1,
+        probation_left_ms: 3,
+        sweep_began_ms: NINE_MS,
+        sweeping_after: Some(vec![1].into()),
+        audit: quorate_proto::audit::Seal {
+            through: 4,
+            hash: [5; 32],
+        },
+    };
+    let facts = ShardFacts {
+        erasure: Some(erasure),
+        ..shard_facts()
+    };
+    vec![
+        ("view-fourth", codec::encode(&view)),
+        ("facts-fourth", codec::encode(&facts)),
+    ]
+}
+
+/// One for each command that the fourth cluster version has added or extended.
+pub(crate) fn fourth_batches() -> Vec<(&'static str, Batch)> {
+    let period = Program::new(ProgramDraft {
+        erase_after_days: Some(90),
+        ..program().to_draft()
+    });
+    let review = common::slip_review(1, 7, true);
+    let batch = |body| Batch {
+        time_ms: NINE_MS,
+        commands: vec![common::command(body)],
+    };
+    vec![
+        (
+            "batch-sweep",
+            batch(CommandBody::Sweep {
+                elapsed_ms: 3_600_000,
+            }),
+        ),
+        (
+            "batch-late-slip",
+            batch(CommandBody::RecordLateSlip(unconfirmed_slip().slip)),
+        ),
+        (
+            "batch-review-listed",
+            batch(CommandBody::ReviewListedSlip(review)),
+        ),
+        (
+            "batch-put-period",
+            batch(CommandBody::PutProgram(period.unwrap())),
+        ),
+        (
+            "batch-put-removed",
+            batch(CommandBody::PutProgram(program().removed(NINE_MS))),
+        ),
+    ]
+}
+
+/// Those that need the fourth cluster version.
+pub(crate) fn fourth_system_commands() -> Vec<(&'static str, SystemCommand)> {
+    let remove = SettingChange::Protected {
+        change: ProtectedChange::RemoveProgram {
+            program: common::mask(),
+        },
+        operator: "kim".to_owned(),
+        proposed_at_ms: NINE_MS,
+    };
+    let restore = SettingChange::FinishRestore {
+        backup: BackupId::new([8; 16]),
+        settings: ClusterSettings {
+            programs: vec![program().removed(NINE_MS)],
+            chosen_default: Some(common::mask()),
+            ..ClusterSettings::default()
+        },
+    };
+    vec![
+        (
+            "system-remove-program",
+            SystemCommand::ChangeSetting(remove),
+        ),
+        (
+            "system-restore-fourth",
+            SystemCommand::ChangeSetting(restore),
+        ),
     ]
 }
 

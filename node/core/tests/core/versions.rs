@@ -64,3 +64,13 @@ fn what_the_second_version_cannot_decode_needs_the_third() {
         assert_eq!(batch.since(), ClusterVersion::THIRD, "{name}");
     }
 }
+
+#[test]
+fn what_the_third_version_cannot_decode_needs_the_fourth() {
+    for (name, command) in samples::fourth_system_commands() {
+        assert_eq!(command.since(), ClusterVersion::FOURTH, "{name}");
+    }
+    for (name, batch) in samples::fourth_batches() {
+        assert_eq!(batch.since(), ClusterVersion::FOURTH, "{name}");
+    }
+}

@@ -19,6 +19,8 @@ pub(super) fn program(old: stored::Program) -> Result<Program, DecodeError> {
     };
     let draft = ProgramDraft {
         zone_rules: None,
+        erase_after_days: None,
+        removed_at_ms: None,
         id: parse("program", &old.id)?,
         version: old.version,
         time_zone: old.time_zone,

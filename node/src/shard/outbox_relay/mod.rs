@@ -71,7 +71,12 @@ pub(crate) async fn deliver_locally(replicas: &ReplicaSet, delivery: ShardDelive
 
 /// Queues a command with this many outbox rows and waits for its outcome. Returns true if it was applied, false if it
 /// may or may not have been.
-async fn apply(replicas: &ReplicaSet, shard: ShardId, command: Command, rows: usize) -> bool {
+pub(super) async fn apply(
+    replicas: &ReplicaSet,
+    shard: ShardId,
+    command: Command,
+    rows: usize,
+) -> bool {
     let Some(requests) = replicas.requests(shard) else {
         return false;
     };

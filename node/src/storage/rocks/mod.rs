@@ -9,6 +9,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, mpsc};
+use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
@@ -73,6 +74,18 @@ impl RocksEngine {
     /// # Errors
     /// A database cannot be opened, or is damaged.
     pub fn open(dir: &Path, tuning: StorageTuning) -> Result<Self, StorageError> {
+        Self::open_with_table_age(dir, tuning, limits::TABLE_AGE_MAX)
+    }
+
+    /// As [`RocksEngine::open`], with the age at which tables are rewritten.
+    ///
+    /// # Errors
+    /// A database cannot be opened, or is damaged.
+    pub fn open_with_table_age(
+        dir: &Path,
+        tuning: StorageTuning,
+        table_age_max: Duration,
+    ) -> Result<Self, StorageError> {
         let cache = Cache::new_lru_cache(tuning.block_cache_bytes);
         let mut options = Options::default();
         options.create_if_missing(true);
@@ -91,9 +104,10 @@ impl RocksEngine {
         options.set_log_level(LogLevel::Warn);
         options.set_stats_dump_period_sec(0);
 
-        let open = |name: &str, family_options: Options| {
+        let open = |name: &str, options: &Options, mut family_options: Options| {
             let path = dir.join("db").join(name);
-            open_database(&path, &options, |options| {
+            options::rewrite_old_tables(&mut family_options, table_age_max);
+            open_database(&path, options, |options| {
                 let family = ColumnFamilyDescriptor::new(name, family_options.clone());
                 DB::open_cf_descriptors(options, &path, [family])
             })
@@ -102,8 +116,12 @@ impl RocksEngine {
         let mut table_options = state_options.clone();
         table_options.set_bytes_per_sync(BYTES_PER_SYNC);
         fs::create_dir_all(dir.join("db")).map_err(|e| StorageError::new(OPENING, e))?;
-        let log = open(LOG_FAMILY, options::log_options(&tuning, &cache))?;
-        let state = open(STATE_FAMILY, state_options)?;
+        let log = open(LOG_FAMILY, &options, options::log_options(&tuning, &cache))?;
+        let state = open(
+            STATE_FAMILY,
+            &options::with_short_manifest(options),
+            state_options,
+        )?;
         // The threads exist now. Compaction must not compete with requests for the processor.
         quorate_link::env::lower_priority_of_threads(COMPACTION_THREADS);
         Ok(Self {
@@ -340,6 +358,21 @@ impl Engine for RocksEngine {
 
     fn flush_state(&self) -> BoxFuture<'_, Result<(), StorageError>> {
         async move { self.flush() }.boxed()
+    }
+
+    fn release_deleted_rows(&self) -> Result<(), StorageError> {
+        let failed = |e| StorageError::new("releasing deleted rows", e);
+        // This drops the write-ahead files. The state has none.
+        let (log, family) = self.family(Family::Log);
+        log.flush_cf(family).map_err(failed)?;
+        for (database, family) in [Family::Log, Family::State].map(|it| self.family(it)) {
+            // RocksDB merges old tables only into a level that has tables, and a young database may have none below the first.
+            let tables = database.live_files().map_err(failed)?;
+            if tables.iter().all(|table| table.level == 0) {
+                database.compact_range_cf(family, None::<&[u8]>, None::<&[u8]>);
+            }
+        }
+        Ok(())
     }
 
     fn read_in_background(

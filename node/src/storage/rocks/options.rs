@@ -1,5 +1,7 @@
 //! RocksDB options of the two families.
 
+use std::time::Duration;
+
 use rocksdb::{
     BlockBasedIndexType, BlockBasedOptions, Cache, DBCompressionType, DBRecoveryMode, Options,
 };
@@ -64,6 +66,21 @@ pub(super) fn state_options(tuning: &StorageTuning, cache: &Cache) -> Options {
     options.set_compression_type(DBCompressionType::Lz4);
     avoid_write_stalls(&mut options);
     options
+}
+
+/// Lets deleted rows leave the tables of a family that nobody writes to. The TTL moves a deletion down to the row that it
+/// deletes. A table with deletions may be moved to the last level as it is; periodic compaction rewrites it there.
+pub(super) fn rewrite_old_tables(options: &mut Options, age_max: Duration) {
+    options.set_ttl(age_max.as_secs());
+    options.set_periodic_compaction_seconds(age_max.as_secs());
+}
+
+/// The same options, with which RocksDB replaces its manifest when that has grown by half, which rewriting all tables once
+/// achieves. The manifest has the first and last key of every table since it was begun, and those may be keys of people.
+pub(super) fn with_short_manifest(mut options: Options) -> Options {
+    let short = "max_manifest_file_size=1;max_manifest_space_amp_pct=50";
+    let options = options.get_options_from_string(short);
+    options.expect("RocksDB has these options")
 }
 
 /// Default options, with which RocksDB remembers where it last inserted a key with the same first bytes, and searches from there.

@@ -5,6 +5,7 @@ mod bugs;
 mod cluster_views;
 mod dead_shard;
 mod engines;
+mod erasure;
 mod forged_term;
 mod founding;
 mod gateway;

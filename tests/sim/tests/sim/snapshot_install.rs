@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_core::keys;
 use quorate_core::version::SUPPORTED;
 use quorate_node::ClusterConfig;
-use quorate_node::seams::RunningNode;
+use quorate_node::seams::{RunningNode, Upkeep};
 use quorate_proto::ids::ShardId;
 use quorate_proto::internal::{PeerFrame, SnapshotHeader};
 use quorate_proto::version::SupportedVersions;
@@ -20,7 +20,7 @@ use quorate_sim::net::{Network, NetworkConditions, ProcessId};
 use quorate_sim::plan::START_UNIX_MS;
 use quorate_sim::prng::Prng;
 
-use crate::support::{self, start_with};
+use crate::support::{self, start_with_upkeep};
 
 const CALM: NetworkConditions = NetworkConditions {
     delay_min: Duration::from_micros(100),
@@ -51,6 +51,7 @@ pub(crate) struct Cluster {
     pub(crate) network: Network,
     pub(crate) disks: BTreeMap<u64, Arc<SimDisk>>,
     pub(crate) config: ClusterConfig,
+    pub(crate) upkeep: Upkeep,
     frames: Arc<Frames>,
 }
 
@@ -64,6 +65,7 @@ impl Cluster {
             network,
             disks: disks.collect(),
             config: support::cluster(shards),
+            upkeep: support::upkeep(),
             frames: Arc::default(),
         }
     }
@@ -94,13 +96,14 @@ impl Cluster {
             coverage: Coverage::default(),
         };
         let disk = &self.disks[&node];
-        let starting = start_with(
+        let starting = start_with_upkeep(
             &self.executor,
             disk,
             (node, incarnation),
             Arc::new(calls),
             self.config.clone(),
             supported,
+            self.upkeep,
         );
         self.run(Duration::from_millis(200));
         let started = starting.lock().unwrap().take().unwrap();

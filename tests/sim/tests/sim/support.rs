@@ -71,12 +71,38 @@ pub(crate) fn start(
 pub(crate) fn start_with(
     executor: &Executor,
     disk: &SimDisk,
-    (node, incarnation): (u64, u64),
+    disk_of: (u64, u64),
     calls: Arc<dyn Calls>,
     cluster: ClusterConfig,
     supported: SupportedVersions,
 ) -> Slot {
+    start_with_upkeep(executor, disk, disk_of, calls, cluster, supported, upkeep())
+}
+
+/// Logs are purged at once, so that a new replica needs a snapshot.
+pub(crate) fn upkeep() -> Upkeep {
+    Upkeep {
+        flush_interval: Duration::from_millis(500),
+        flush_entries: 1,
+        log_keep_time: Duration::ZERO,
+        log_keep_entries: 0,
+        follower_lag_entries: 500,
+        ..Upkeep::default()
+    }
+}
+
+/// The same with this upkeep.
+pub(crate) fn start_with_upkeep(
+    executor: &Executor,
+    disk: &SimDisk,
+    (node, incarnation): (u64, u64),
+    calls: Arc<dyn Calls>,
+    cluster: ClusterConfig,
+    supported: SupportedVersions,
+    upkeep: Upkeep,
+) -> Slot {
     let env = executor.tasks().env(node);
+    let env = cluster.clock.map_or(env.clone(), |it| env.on_set_clock(it));
     let parts = NodeParts {
         node: NodeId::new(node),
         advertise: format!("node-{node}:1"),
@@ -88,15 +114,7 @@ pub(crate) fn start_with(
         engine: disk.open(env.clone()),
         calls,
         addresses: addresses(),
-        // Logs are purged at once, so that a new replica needs a snapshot.
-        upkeep: Upkeep {
-            flush_interval: Duration::from_millis(500),
-            flush_entries: 1,
-            log_keep_time: Duration::ZERO,
-            log_keep_entries: 0,
-            follower_lag_entries: 500,
-            ..Upkeep::default()
-        },
+        upkeep,
         env: env.clone(),
         cluster,
         tracer: Default::default(),

@@ -63,6 +63,7 @@ impl<'a> Put<'a> {
         }
 
         let status = await_shards(id.as_str(), put.version, &operator, context).await?;
+        check_period(self.program, context).await?;
         let is_new = before.find(id).is_none();
         let mut default = before.default;
         if is_new {
@@ -93,6 +94,23 @@ impl<'a> Put<'a> {
         })?;
         Ok(Exit::Ok)
     }
+}
+
+/// A gateway of an earlier release drops `erase_after_days` without a word.
+async fn check_period(program: &Program, context: &CliContext) -> Result<(), Failure> {
+    let (id, wanted) = (program.id(), program.erase_after_days());
+    if wanted.is_some()
+        && Stored::read(context)
+            .await?
+            .get(id)?
+            .erase_after_days()
+            .is_none()
+    {
+        let what =
+            format!("program {id} is applied, but the gateway does not know `erase_after_days`");
+        return Err(Failure::usage(what).next("finish the upgrade, and apply the file again"));
+    }
+    Ok(())
 }
 
 fn taken_over(id: ProgramId, former: ProgramId) -> Warning {

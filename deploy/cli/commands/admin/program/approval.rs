@@ -63,6 +63,9 @@ fn description(change: &PendingChange, stored: &Stored) -> Result<String, Failur
     let Some(program) = &change.program else {
         return Ok("one operator may change programs again".to_owned());
     };
+    if change.is_removed {
+        return Ok(program_text::removal(&program.id));
+    }
     if change.becomes_default {
         let present = stored.default.map_or_else(String::new, |id| id.to_string());
         let wanted = &program.id;

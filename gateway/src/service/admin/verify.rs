@@ -95,14 +95,18 @@ async fn verify_shard(
     let replies = join_all(shard.replicas.iter().copied().map(call)).await;
     let held = held_by_most(&replies);
     let map = shared.shards.directory.view();
-    let programs: &[Program] = match &held {
+    let programs: Vec<Program> = match &held {
         // Its programs are part of the cluster view.
-        _ if shard.shard == ShardId::SYSTEM => &[],
-        Some(held) if programs_digest(&held.programs) == programs_then => &held.programs,
+        _ if shard.shard == ShardId::SYSTEM => Vec::new(),
+        Some(held) if programs_digest(&held.programs) == programs_then => held.programs.clone(),
         // The newest view: a program may have changed just before the checkpoint.
-        _ => map.as_ref().map_or(&[], |map| map.programs()),
+        _ => map
+            .iter()
+            .flat_map(|map| map.view().all_programs())
+            .cloned()
+            .collect(),
     };
-    let verification = compare(shard.shard, log_index, replies, programs);
+    let verification = compare(shard.shard, log_index, replies, &programs);
     Compared::new(verification, held)
 }
 
@@ -253,7 +257,7 @@ fn compare_programs(programs: &[Program], held: &[Program]) -> (Vec<String>, Vec
     }
     for program in programs {
         let id = program.id();
-        if held.iter().all(|held| held.id() != id) {
+        if !program.is_removed() && held.iter().all(|held| held.id() != id) {
             outdated.push(format!(
                 "program {id} is still missing: verify again in a few seconds"
             ));

@@ -32,6 +32,7 @@ use quorate_proto::{
         ClusterVersion, Epoch, FoundingId, GroundId, NodeId, ProductId, ReplicaId, RingPosition,
         RuleId, ShardId, SiteType,
     },
+    log::{EntryId, LogEntry, LogRun, LogWatermark, LoggedBatch},
     operation::{
         Operation, OperationKind, OperationResult, Plan, ReplicaMove, ShardSplit, Waiting,
     },
@@ -349,6 +350,9 @@ pub(crate) fn queries() -> Vec<Query> {
             entries_max: 500,
         },
         Query::LogPosition,
+        Query::Log {
+            after: Some(log_run().after),
+        },
         Query::AwaitedSlips(common::first_page(500)),
         Query::FrozenRecord {
             citizen: citizen(7),
@@ -356,6 +360,30 @@ pub(crate) fn queries() -> Vec<Query> {
             after: b"after".to_vec(),
         },
     ]
+}
+
+fn log_run() -> LogRun {
+    let id = |index| EntryId {
+        term: 2,
+        leader: 3,
+        index,
+    };
+    let batch = LoggedBatch {
+        version: ClusterVersion::FOURTH,
+        bytes: vec![1, 2],
+    };
+    LogRun {
+        shard: ShardId(1),
+        after: id(4),
+        entries: vec![LogEntry {
+            id: id(5),
+            batch: Some(batch),
+        }],
+        watermark: Some(LogWatermark {
+            range: RingRange::FULL,
+            until_ms: NINE_MS,
+        }),
+    }
 }
 
 /// One answer of each kind.
@@ -411,6 +439,7 @@ pub(crate) fn answers() -> Vec<Answer> {
         Answer::OverQuota(page((Some(site_profile()), listed))),
         Answer::Audit(vec![audit_entry()]),
         Answer::LogPosition,
+        Answer::Log(Some(log_run())),
         Answer::FrozenRecord(frozen_record()),
         Answer::AwaitedSlips(page(unconfirmed_slip().slip)),
         Answer::Error(command_error()),

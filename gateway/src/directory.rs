@@ -389,6 +389,7 @@ pub(crate) mod tests {
             joining: None,
             splitting: None,
             chosen_leader: None,
+            repair: None,
         };
         let data = (1..).zip(even_split(shards));
         let data = data.map(|(shard, range)| info(shard, Some(range)));
@@ -480,13 +481,14 @@ pub(crate) mod tests {
     fn new_fields_of_a_view_are_skipped() {
         let known = ClusterView {
             chosen_default: "mask".parse().ok(),
+            last_repair: Some(1),
             ..view(3, "demo", 2).view().clone()
         };
         let known = ShardMap::new(&known).unwrap();
         let mut bytes = encoding::encode(known.view());
-        // An array of up to 23 fields has their number in its first byte.
-        assert_eq!(bytes[0], 0x96, "set the last field of the view");
-        bytes[0] = 0x97;
+        // An array of 24 to 255 fields has their number in its second byte.
+        assert_eq!(bytes[..2], [0x98, 24], "set the last field of the view");
+        bytes[1] += 1;
         bytes.push(7);
         let event = ClusterEvent {
             view: Some(bytes.into()),

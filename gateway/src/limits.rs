@@ -575,6 +575,9 @@ pub(crate) const PROPOSAL_TIME_MIN: Duration = Duration::from_millis(250);
 /// Time for a node to report its status before it counts as unknown.
 pub(crate) const NODE_STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// Time for a node to list what it has for a repair. Longer than for its status: a node that misses it is no source.
+pub(crate) const INVENTORY_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// How often a gateway reads its counters and reports to the nodes, milliseconds.
 pub(crate) const ACTIVITY_INTERVAL_MS: u32 = 1000;
 

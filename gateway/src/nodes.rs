@@ -13,6 +13,7 @@ mod grpc;
 pub(crate) mod pipeline;
 mod propose;
 mod reach;
+pub(crate) mod repair;
 mod reports;
 mod seeds;
 mod sites;

@@ -7,6 +7,7 @@ use std::{sync::Arc, time::Duration};
 
 use quorate_link::{Env, TaskHandle};
 use quorate_proto::{
+    admin::{LostShard, RepairShardsResponse},
     cluster::SettingChange,
     command::GatewayCommand,
     ids::{CitizenKey, RingPosition},
@@ -19,6 +20,7 @@ pub use crate::dispatch::RecordKeys;
 pub use crate::nodes::dial::{
     Dial, Incoming, LinkError, NodeCallError, NodeConnection, SystemError,
 };
+pub use crate::nodes::repair::RepairError;
 use crate::{
     directory::{Directory, Target},
     dispatch::{Answered, CallError, Dispatcher},
@@ -155,6 +157,29 @@ impl Dispatch {
         deadline: Duration,
     ) -> Result<(Answer, LogPosition), DispatchError> {
         answer(self.dispatcher.read_about(keys, query, deadline).await)
+    }
+
+    /// The shards without a majority, and how they would be repaired.
+    ///
+    /// # Errors
+    /// See [`RepairError`].
+    pub async fn plan_repair(&self) -> Result<Vec<LostShard>, RepairError> {
+        self.dispatcher.nodes.plan_repair(&[]).await
+    }
+
+    /// Repairs the shards of a plan, and waits until each has a leader. `deadline` is by the monotonic clock.
+    ///
+    /// # Errors
+    /// See [`RepairError`].
+    pub async fn repair(
+        &self,
+        planned: &[LostShard],
+        deadline: Duration,
+    ) -> Result<RepairShardsResponse, RepairError> {
+        self.dispatcher
+            .nodes
+            .repair(planned, "operator", deadline)
+            .await
     }
 
     /// Proposes a command to the system shard. Returns the version of the view that contains the change.

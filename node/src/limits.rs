@@ -365,6 +365,9 @@ pub(crate) const RECONCILE_DELETING_INTERVAL: Duration = Duration::from_millis(1
 /// How many entries a new replica may be behind when it becomes a voter.
 pub(crate) const PROMOTION_LAG_MAX: u64 = 64;
 
+/// Entries at the end of a log in which the plan of a repair looks for the time of the last command. Those of elections have none.
+pub(crate) const INVENTORY_ENTRIES: u64 = 16;
+
 /// Age of the last answer up to which a replica counts as answering: an append may take [`APPEND_SILENCE_MAX`], and another
 /// one follows.
 pub(crate) const ANSWER_AGE_MAX: Duration = Duration::from_secs(4);

@@ -20,6 +20,7 @@ use crate::{
     operation::Operation,
     pepper::Peppers,
     program::Program,
+    repair::{RepairSource, ShardRepair},
     ring::RingRange,
     version::SupportedVersions,
 };
@@ -29,7 +30,7 @@ pub use commands::{PendingChange, ProtectedChange, SettingChange, SystemCommand,
 /// The state of the cluster that nodes and gateways need. It is small and always sent whole.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct ClusterView {
-    /// Increases by one with every change.
+    /// Increases by one with every change, and by more when the system shard is repaired.
     #[n(0)]
     pub version: u64,
     /// Identity of the cluster.
@@ -98,6 +99,9 @@ pub struct ClusterView {
     /// What is left of programs that were removed, oldest first: see [`Program::removed`]. Their ids are never used again.
     #[cbor(n(22), with = "added_list", has_nil)]
     pub removed_programs: Vec<Program>,
+    /// See [`Self::repairs`]. `None` until the first one.
+    #[n(23)]
+    pub last_repair: Option<u64>,
 }
 
 /// A replica on a disk that its node has started without. If the disk returns, the replica has its place again.
@@ -155,6 +159,7 @@ impl ClusterView {
         let founding = self.founding.map_or(0, FoundingId::get);
         let hash = Sha256::new()
             .chain_update(founding.to_be_bytes())
+            .chain_update(self.repairs().to_be_bytes())
             .chain_update(&self.cluster_id)
             .finalize();
         HistoryId::parse(&HEXLOWER.encode(&hash[..16])).expect("32 hexadecimal digits are an id")
@@ -200,6 +205,12 @@ impl ClusterView {
                     })
         };
         !info.has_majority(|node| !is_lost(node))
+    }
+
+    /// The number of repairs so far. Each may have lost acknowledged writes.
+    #[must_use]
+    pub fn repairs(&self) -> u64 {
+        self.last_repair.unwrap_or(0)
     }
 
     /// Whether a replica is among [`Self::absent`].
@@ -323,6 +334,9 @@ pub struct ShardInfo {
     /// See [`ShardInfo::preferred_leader`].
     #[n(9)]
     pub chosen_leader: Option<NodeId>,
+    /// `None`: it has never lost its majority for good.
+    #[n(10)]
+    pub repair: Option<ShardRepair>,
 }
 
 /// A replica that receives a shard's data on another node. It never has a vote before it is one of
@@ -335,10 +349,10 @@ pub struct JoiningReplica {
     /// Its node.
     #[n(1)]
     pub node: NodeId,
-    /// The node whose replica it replaces once it has the data.
+    /// The node whose replica it replaces once it has the data; 0: none, because the shard grows after a repair.
     #[n(2)]
     pub replaces: NodeId,
-    /// The [`Operation`] that moves it.
+    /// The [`Operation`] that moves it; 0 if it replaces no replica.
     #[n(3)]
     pub operation: u64,
 }
@@ -360,6 +374,25 @@ impl ShardInfo {
             .iter()
             .find(|(id, _)| *id == replica)
             .map(|(_, node)| *node)
+    }
+
+    /// Whether a repair has given up this replica. It may still run, but must not act for the shard.
+    #[must_use]
+    pub fn has_given_up(&self, replica: ReplicaId) -> bool {
+        self.repair.is_some_and(|repair| replica < repair.replica)
+    }
+
+    /// The source of the repair that is under way; `None` if there is none.
+    #[must_use]
+    pub fn pending_repair(&self) -> Option<RepairSource> {
+        self.repair?.pending
+    }
+
+    /// How many more replicas the shard is to get after a repair.
+    #[must_use]
+    pub fn replicas_lacking(&self) -> usize {
+        let wanted = self.repair.map_or(0, |repair| repair.replicas_wanted);
+        (wanted as usize).saturating_sub(self.replicas.len())
     }
 
     /// Whether more than half of the replicas are on such nodes.

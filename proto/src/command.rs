@@ -16,6 +16,7 @@ use crate::{
     pepper::Peppers,
     program::Program,
     query::Page,
+    repair::{Refill, Reopen},
     ring::RingRange,
     sale::{Claims, Correction, SaleRequest, VoidBy},
     site::{RevocationOrder, SiteProfile},
@@ -183,6 +184,19 @@ pub enum CommandBody {
     /// person may be of any pepper.
     #[n(28)]
     ReviewListedSlip(#[n(0)] ReviewLargeSale),
+    /// Begins the epoch of a repair.
+    #[n(29)]
+    Reopen(#[n(0)] Reopen),
+    /// Fills a repaired shard from the archive.
+    #[n(30)]
+    Refill(#[n(0)] Refill),
+    /// Takes back the acknowledgement of all rows that the outbox still has: a repaired shard may have lost them.
+    #[n(31)]
+    RewindOutbox {
+        /// The number of repairs in the cluster. The outbox is rewound once for each.
+        #[n(0)]
+        repairs: u64,
+    },
 }
 
 /// Gives the upper part of a shard's range to a new shard with replicas on the same nodes.
@@ -454,10 +468,15 @@ impl Command {
             CommandBody::Restore(Restore {
                 step: RestoreStep::Rows(rows),
                 ..
-            }) if rows.len() > limits::RESTORED_ROWS_MAX => Err(DecodeError::invalid(
-                "rows of a backup",
-                "are too many for one command",
-            )),
+            })
+            | CommandBody::Refill(Refill { rows, .. })
+                if rows.len() > limits::RESTORED_ROWS_MAX =>
+            {
+                Err(DecodeError::invalid(
+                    "rows of a backup",
+                    "are too many for one command",
+                ))
+            }
             _ => Ok(()),
         }
     }

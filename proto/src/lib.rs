@@ -36,6 +36,7 @@ pub mod pepper;
 pub mod program;
 pub mod query;
 mod redact;
+pub mod repair;
 pub mod ring;
 pub mod sale;
 pub mod shard_map;

@@ -67,6 +67,10 @@ pub const SITES_PER_COMMAND_MAX: usize = 1000;
 /// Rows in one delivery from another shard's outbox. At about 120 bytes a row well below the size of a log entry.
 pub const DELIVERED_ROWS_MAX: usize = 512;
 
+/// How far each repair advances terms, epochs, view versions and the numbers of outbox rows: further than the replicas that it gives
+/// up can get. At one step a second, they need 30 years.
+pub const REPAIR_STEP: u64 = 1_000_000_000;
+
 /// Rows of a backup in one command. Usually their size is the limit: see [`RESTORED_BYTES`].
 pub const RESTORED_ROWS_MAX: usize = 4096;
 

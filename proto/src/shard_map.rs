@@ -77,7 +77,7 @@ impl ShardMap {
         self.programs().iter().find(|program| program.id() == *id)
     }
 
-    /// The version of the view. Every change increases it by one.
+    /// The version of the view. Every change increases it.
     #[must_use]
     pub fn version(&self) -> u64 {
         self.view.version
@@ -120,10 +120,10 @@ impl ShardMap {
         &self.view.shards[1..]
     }
 
-    /// Whether every position belongs to the same shard in both maps of a cluster. Ranges change only by splits.
+    /// Whether every position belongs to the same shard and epoch in both maps of a cluster. Only splits and repairs change them.
     #[must_use]
     pub fn has_same_ranges(&self, other: &Self) -> bool {
-        self.shards().len() == other.shards().len()
+        self.shards().len() == other.shards().len() && self.view.repairs() == other.view.repairs()
     }
 
     /// All nodes, ordered by id.

@@ -26,6 +26,7 @@ mod page;
 mod paper;
 mod programs;
 mod public;
+mod repair;
 mod replacement;
 mod replay;
 mod resend;

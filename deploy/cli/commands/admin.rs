@@ -11,6 +11,7 @@ mod majority;
 mod operations;
 mod pepper;
 mod program;
+mod repair;
 mod report;
 mod sales;
 mod sessions;
@@ -45,7 +46,7 @@ pub(crate) enum AdminCommand {
     /// List, add, replace, drain, return or remove a node
     #[command(subcommand)]
     Node(operations::NodeCommand),
-    /// Split a shard, or move one of its replicas or its leadership
+    /// Split or repair a shard, or move one of its replicas or its leadership
     #[command(subcommand)]
     Shard(operations::ShardCommand),
     /// Give every node its share of the replicas; starts by itself when a new node joins

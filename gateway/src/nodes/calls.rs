@@ -169,7 +169,7 @@ impl Nodes {
         }
     }
 
-    async fn in_time<T>(
+    pub(super) async fn in_time<T>(
         &self,
         time_limit: Duration,
         call: impl Future<Output = Result<T, NodeCallError>>,

@@ -9,8 +9,9 @@ use quorate_proto::{
     internal::{
         ActivityRequest, ActivityResponse, AuditStockRequest, AuditStockResponse, ClusterEvent,
         CommandFrame, CopyShardRequest, DigestRequest, DigestResponse, GatewayReport,
-        KeepCheckpointsRequest, ProposeSystemRequest, ProposeSystemResponse, ReplyFrame, SiteFrame,
-        SnapshotFrame, StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest,
+        InventoryResponse, KeepCheckpointsRequest, ProposeSystemRequest, ProposeSystemResponse,
+        RepairSystemRequest, RepairSystemResponse, ReplyFrame, SiteFrame, SnapshotFrame,
+        StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest,
     },
 };
 
@@ -129,6 +130,25 @@ pub trait NodeConnection: Send + Sync + 'static {
     /// # Errors
     /// See [`NodeCallError`]. By default, a connection cannot do this.
     fn allow_founding(&self) -> BoxFuture<'static, Result<(), NodeCallError>> {
+        Box::pin(async { Err(NodeCallError::NotConnected) })
+    }
+
+    /// What the node has, for the plan of a repair.
+    ///
+    /// # Errors
+    /// See [`NodeCallError`]. By default, a connection cannot do this.
+    fn inventory(&self) -> BoxFuture<'static, Result<InventoryResponse, NodeCallError>> {
+        Box::pin(async { Err(NodeCallError::NotConnected) })
+    }
+
+    /// Has the node publish the view of a repaired system shard.
+    ///
+    /// # Errors
+    /// See [`NodeCallError`]. By default, a connection cannot do this.
+    fn repair_system(
+        &self,
+        _request: RepairSystemRequest,
+    ) -> BoxFuture<'static, Result<RepairSystemResponse, NodeCallError>> {
         Box::pin(async { Err(NodeCallError::NotConnected) })
     }
 

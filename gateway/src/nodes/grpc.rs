@@ -20,9 +20,10 @@ use quorate_proto::{
     internal::{
         ActivityRequest, ActivityResponse, AllowFoundingRequest, AuditStockRequest,
         AuditStockResponse, ClusterEvent, CommandFrame, CopyShardRequest, DigestRequest,
-        DigestResponse, GatewayReport, KeepCheckpointsRequest, ProposeSystemRequest,
-        ProposeSystemResponse, ReplyFrame, SiteFrame, SnapshotFrame, StatusRequest, StatusResponse,
-        WatchRequest, WatchSitesRequest, cluster_client::ClusterClient, shard_client::ShardClient,
+        DigestResponse, GatewayReport, InventoryRequest, InventoryResponse, KeepCheckpointsRequest,
+        ProposeSystemRequest, ProposeSystemResponse, RepairSystemRequest, RepairSystemResponse,
+        ReplyFrame, SiteFrame, SnapshotFrame, StatusRequest, StatusResponse, WatchRequest,
+        WatchSitesRequest, cluster_client::ClusterClient, shard_client::ShardClient,
     },
     status::{ErrorReason, reason_of},
 };
@@ -152,6 +153,19 @@ impl NodeConnection for GrpcConnection {
             }
         }
         .boxed()
+    }
+
+    fn inventory(&self) -> BoxFuture<'static, Result<InventoryResponse, NodeCallError>> {
+        let mut client = self.cluster();
+        async move { answer(client.inventory(InventoryRequest {}).await) }.boxed()
+    }
+
+    fn repair_system(
+        &self,
+        request: RepairSystemRequest,
+    ) -> BoxFuture<'static, Result<RepairSystemResponse, NodeCallError>> {
+        let mut client = self.cluster();
+        async move { answer(client.repair_system(request).await) }.boxed()
     }
 
     fn status(

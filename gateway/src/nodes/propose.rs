@@ -78,7 +78,11 @@ impl Nodes {
         if schedules_rules(command, map) {
             self.check_spread(map)?;
         }
-        let leader = self.leader_of(ShardId::SYSTEM);
+        let leader = self.context.directory.leader(ShardId::SYSTEM);
+        // A leader that a repair has given up may not know it yet.
+        let leader = leader
+            .filter(|it| !map.system().has_given_up(it.replica))
+            .map(|it| it.node);
         let hosts = map.system().placed().map(|(_, node)| node);
         let others = hosts.filter(|node| Some(*node) != leader && !self.is_silent(*node));
         Ok(leader.into_iter().chain(others).collect())

@@ -19,6 +19,7 @@ mod operations;
 mod pepper;
 mod permissions;
 mod program;
+mod repair;
 mod report;
 mod sessions;
 mod site_list;
@@ -59,6 +60,10 @@ use quorate_proto::{
         VerifyRequest, VerifyResponse, admin_server::Admin,
     },
     admin::{FollowLogRequest, FollowLogResponse, FoundClusterRequest, FoundClusterResponse},
+    admin::{
+        PlanRepairRequest, PlanRepairResponse, RefillShardRequest, RefillShardResponse,
+        RepairShardsRequest, RepairShardsResponse,
+    },
     admin::{RemoveProgramRequest, RemoveProgramResponse},
     admin::{RunVerificationRequest, RunVerificationResponse},
     audit::{OperatorAction, POSITION, pseudonym},
@@ -579,6 +584,33 @@ impl Admin for Services {
         let map = self.shared.shard_map(admitted.deadline).await?;
         let response = clock::set_back(&self.shared, &map, request, &admitted).await?;
         Ok(Response::new(response))
+    }
+
+    async fn plan_repair(
+        &self,
+        request: Request<PlanRepairRequest>,
+    ) -> Result<Response<PlanRepairResponse>, Status> {
+        let admitted = self.admit_reader(&request)?;
+        let response = repair::plan(&self.shared, request.get_ref(), admitted.deadline).await?;
+        Ok(Response::new(response))
+    }
+
+    async fn repair_shards(
+        &self,
+        request: Request<RepairShardsRequest>,
+    ) -> Result<Response<RepairShardsResponse>, Status> {
+        let call = self.admit(&request, &permissions::REPAIR_SHARDS).await?;
+        let response = repair::repair(&self.shared, request.get_ref(), &call.admitted).await?;
+        Ok(Response::new(response))
+    }
+
+    async fn refill_shard(
+        &self,
+        request: Request<RefillShardRequest>,
+    ) -> Result<Response<RefillShardResponse>, Status> {
+        let call = self.admit(&request, &permissions::REPAIR_SHARDS).await?;
+        repair::refill(&self.shared, request.get_ref(), call.admitted.deadline).await?;
+        Ok(Response::new(RefillShardResponse {}))
     }
 
     async fn review_large_sale(

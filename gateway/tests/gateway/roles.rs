@@ -81,7 +81,7 @@ fn denied(result: &Result<(), Status>) -> Option<ErrorReason> {
 }
 
 /// Methods for every operator: they show no sales and change nothing. They are not in the audit log.
-const FOR_ALL_OPERATORS: [&str; 12] = [
+const FOR_ALL_OPERATORS: [&str; 13] = [
     "GetActivity",
     "GetAdmission",
     "GetPeppers",
@@ -92,6 +92,7 @@ const FOR_ALL_OPERATORS: [&str; 12] = [
     "ListPrograms",
     "ListSessionLimits",
     "ListSites",
+    "PlanRepair",
     "RunVerification",
     "Verify",
 ];
@@ -133,11 +134,13 @@ async fn an_operator_needs_a_role_and_leaves_an_entry() {
             assert!(entries.is_empty(), "{method}: {entries:?}");
         } else {
             assert!((1..=2).contains(&admitted.len()), "{method}: {admitted:?}");
-            // An empty request may be refused before it is recorded, but only because it names nobody, no backup, no cluster or no pepper.
+            // An empty request may be refused before it is recorded, but only because it names nobody, no backup, no shard, no cluster or no pepper.
             let named_nobody = [
                 "ListCitizenSales",
                 "CorrectSale",
                 "ReviewLargeSale",
+                "RepairShards",
+                "RefillShard",
                 "RestoreBackup",
                 "FollowLog",
                 "ReplacePepper",

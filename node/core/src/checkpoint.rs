@@ -105,6 +105,8 @@ pub struct Summarizer {
     digest: RowDigest,
     totals: ShardTotals,
     was_split: bool,
+    /// For the numbers under which outbox rows are delivered.
+    facts: ShardFacts,
     programs: BTreeMap<ProgramId, KnownProgram>,
     records: RecordTotals,
     audit: StockAudit,
@@ -204,6 +206,7 @@ impl Summarizer {
             // The facts and the programs of a shard come before all other rows.
             Some(StateKind::Facts) => {
                 let facts: ShardFacts = codec::decode(value)?;
+                self.facts = facts.clone();
                 self.records.outbox_rows += facts.outbox_trimmed;
                 let restored = facts.restored.map(|restored| restored.outbox_rows);
                 self.records.outbox_rows += restored.unwrap_or_default();
@@ -230,7 +233,9 @@ impl Summarizer {
             }
             Some(StateKind::Outbox) => {
                 audit.rows.push(DeliveredRow {
-                    seq: keys::outbox_sequence(key).ok_or_else(malformed)?,
+                    seq: self
+                        .facts
+                        .delivered_seq(keys::outbox_sequence(key).ok_or_else(malformed)?),
                     row: codec::decode(value)?,
                 });
             }

@@ -25,6 +25,7 @@ mod judge;
 mod older;
 mod pepper;
 mod record;
+mod repair;
 mod reports;
 mod restore;
 mod rows;
@@ -52,6 +53,7 @@ pub use record::{
     CitizenRecord, ClockCorrection, CountedSession, DayUnits, Denial, EarlyVoid, OlderSales,
     RestoredBackup, RevokedKey, ShardFacts, SiteSessions, StockJournal, UnconfirmedSlip, Watermark,
 };
+pub use repair::{RefillPlan, RepairFacts};
 pub use rows::{facts, program_versions, programs};
 pub use sites::{site_keys, site_state};
 pub use split::estimated_bytes;

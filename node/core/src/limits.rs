@@ -100,6 +100,12 @@ pub const SIZE_SAMPLE_ROWS: usize = 256;
 /// Replicas of a shard: any one of them may fail.
 pub const REPLICAS: usize = 3;
 
+/// Replica ids of each shard that a repair of the system shard leaves unused: more than its old majority can assign, if it still runs.
+pub const REPAIR_REPLICA_IDS_SKIPPED: u64 = 1_000;
+
+/// The same for the ids of new shards: after repair `n` of the system shard, they start at `n` times this.
+pub const REPAIR_SHARD_IDS_SKIPPED: u32 = 10_000;
+
 /// Nodes in one cluster view.
 pub const NODES_MAX: usize = 1024;
 

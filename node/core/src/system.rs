@@ -13,6 +13,7 @@ mod operations;
 mod pepper;
 mod planner;
 mod programs;
+mod repair;
 mod restore;
 mod splits;
 mod upgrade;
@@ -32,6 +33,7 @@ use crate::{
 };
 
 pub use bootstrap::first_hosts;
+pub use repair::repaired_view;
 
 /// The cluster view; `None` before the cluster has been formed.
 ///
@@ -55,6 +57,13 @@ pub fn apply(
     command: &SystemCommand,
 ) -> Result<SystemOutcome, CoreError> {
     let current = view(&*overlay)?;
+    if let (None, SystemCommand::AdoptView(view)) = (&current, command) {
+        overlay.put(keys::cluster_view(), codec::encode(&**view));
+        return Ok(SystemOutcome {
+            view_version: view.version,
+            ..SystemOutcome::default()
+        });
+    }
     let view_version = current.as_ref().map_or(0, |view| view.version);
     let must_wait = current
         .as_ref()
@@ -72,6 +81,7 @@ pub fn apply(
         Ok(None) => (None, view_version),
         Ok(Some(mut changed)) => {
             disks::advance(&mut changed);
+            repair::advance(&mut changed);
             operations::advance(&mut changed);
             upgrade::advance(&mut changed);
             changed.version = view_version + 1;
@@ -105,7 +115,7 @@ fn decide(
         };
     };
     match command {
-        SystemCommand::Bootstrap { .. } => Ok(None),
+        SystemCommand::Bootstrap { .. } | SystemCommand::AdoptView(_) => Ok(None),
         SystemCommand::RegisterNode {
             node,
             fingerprint,
@@ -182,6 +192,10 @@ fn change_setting(view: ClusterView, change: &SettingChange) -> Decided {
             write,
             proposed_at_ms,
         } => deferred::add(view, write, *proposed_at_ms),
+        SettingChange::RepairShards {
+            repair,
+            proposed_at_ms,
+        } => repair::repair_shards(view, repair, *proposed_at_ms),
         SettingChange::BeginRestore { backup } => restore::begin(view, *backup),
         SettingChange::FinishRestore { backup, settings } => {
             restore::finish(view, *backup, settings)
@@ -238,6 +252,9 @@ fn replica_filled(mut view: ClusterView, shard: ShardId, replica: ReplicaId) -> 
         return Ok(None);
     }
     info.refilling.retain(|other| *other != replica);
+    if let Some(repair) = &mut info.repair {
+        repair.pending = None;
+    }
     disks::forget_replaced(&mut view, shard);
     Ok(Some(view))
 }

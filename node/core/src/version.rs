@@ -34,6 +34,9 @@ impl Logged for Batch {
     fn since(&self) -> ClusterVersion {
         let versions = self.commands.iter().map(|command| match &command.body {
             CommandBody::CountChecks(_) => ClusterVersion::THIRD,
+            CommandBody::Reopen(_) | CommandBody::Refill(_) | CommandBody::RewindOutbox { .. } => {
+                ClusterVersion::FOURTH
+            }
             CommandBody::ChangeStock { change, .. }
                 if matches!(change.kind, StockChangeKind::HeldChanged(..)) =>
             {
@@ -56,6 +59,7 @@ impl Logged for SystemCommand {
             | Self::UpdateZoneRules { .. }
             | Self::NodesUnresponsive { .. }
             | Self::DeferredWritten { .. } => ClusterVersion::SECOND,
+            Self::AdoptView(_) => ClusterVersion::FOURTH,
             Self::ChangeSetting(change) => setting_since(change),
             _ => ClusterVersion::FIRST,
         }
@@ -65,6 +69,7 @@ impl Logged for SystemCommand {
 fn setting_since(change: &SettingChange) -> ClusterVersion {
     match change {
         SettingChange::Defer { .. } => ClusterVersion::SECOND,
+        SettingChange::RepairShards { .. } => ClusterVersion::FOURTH,
         SettingChange::Protected { change, .. } => match change {
             ProtectedChange::Program { program, .. } => program_since(program),
             ProtectedChange::RemoveProgram { .. } => ClusterVersion::FOURTH,

@@ -10,13 +10,14 @@
 //! * `node` creates the replicas that the view places here, and deletes those that were replaced.
 //! * `reconciler` carries out the steps that a shard's leader takes for its group: members, leadership, range and
 //!   programs. It reports what the system shard waits for.
+//! * `repair` starts a shard again with one replica, after an operator has given up the others.
 //! * `silence` reports nodes that do not answer, so that they are avoided and in the end replaced.
 //! * `completion` adds to the view what a new cluster version or a new build brings.
 //! * `growth` reports shards that should be split, and `leaders` returns shards to their preferred leaders.
 //!
 //! Invariants: every step can be repeated, so an interrupted one is taken again by the same node or the next leader;
 //! no replica is created from a view that does not know this node's current disk; none is deleted before its group has
-//! committed members without it.
+//! committed members without it, or a repair has given it up.
 
 mod address;
 mod completion;
@@ -30,6 +31,7 @@ mod pace;
 mod plan;
 mod reconciler;
 mod registration;
+mod repair;
 mod silence;
 
 pub(crate) use completion::run_view_completion;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use quorate_proto::shard_map::{ShardInfo, ShardMap};
 
 use super::plan::{self, LocalNode};
+use super::repair::{follow_repairs, restarting_on};
 use crate::failure::{AFTER_REMOVAL, Cause, REMOVED};
 use crate::shard::ReplicaSet;
 use crate::storage::StorageError;
@@ -63,8 +64,14 @@ async fn place_replicas(
             replicas: here.collect(),
         }
     };
+    follow_repairs(view, incarnation, replicas).await?;
     let mut surplus = plan::surplus_replicas(shards(), &local());
     surplus.extend(plan::outdated_replicas(view.view(), &local()));
+    surplus.retain(|(shard, it)| {
+        !view
+            .shard(*shard)
+            .is_some_and(|info| info.has_given_up(*it))
+    });
     for (shard, replica) in surplus {
         replicas.remove(shard, replica).await?;
     }
@@ -73,7 +80,7 @@ async fn place_replicas(
         let replica = info.replica_on(node);
         replica.is_some_and(|replica| view.view().is_absent(info.shard, replica))
     };
-    let shards = || shards().filter(|info| !is_absent(info));
+    let shards = || shards().filter(|info| !is_absent(info) && restarting_on(info, node).is_none());
     let known_incarnation = view.node(node).map(|node| node.incarnation);
     // A node that has skipped a split with a snapshot needs an empty replica of the new shard, which may have no majority
     // otherwise. On the other nodes, that range is claimed.

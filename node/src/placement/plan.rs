@@ -432,6 +432,7 @@ mod tests {
             joining: None,
             splitting: None,
             chosen_leader: None,
+            repair: None,
         }
     }
 

@@ -130,6 +130,9 @@ impl Reconciler {
         let Some(info) = view.shard(shard) else {
             return self.report_split().await;
         };
+        if info.has_given_up(self.group.replica()) {
+            return limits::RECONCILE_IDLE_INTERVAL;
+        }
         if info.epoch.follows_split() {
             self.group.prevent_replay().await;
         }
@@ -138,6 +141,9 @@ impl Reconciler {
         }
         let members = self.usable_members();
         let mut reports = plan::reports(view.view(), info, &members, self.system.this);
+        if info.pending_repair().is_some() && !self.is_repaired(info) {
+            reports.clear();
+        }
         if is_due {
             reports.extend(self.silent_replicas(view, info, &members));
         }
@@ -179,6 +185,15 @@ impl Reconciler {
             }
             Proposed::NotLeader(_) | Proposed::Unknown => limits::RECONCILE_RETRY,
         }
+    }
+
+    /// Whether this replica has applied the repair of its shard, and has all its rows.
+    fn is_repaired(&self, info: &ShardInfo) -> bool {
+        let facts = self
+            .group
+            .state()
+            .read(|state, _| ledger::facts(state, info.shard));
+        matches!(facts, Some(Ok(facts)) if facts.epoch >= info.epoch && !facts.is_refilling())
     }
 
     async fn change_members(&self, info: &ShardInfo, is_due: bool) -> Result<(), String> {

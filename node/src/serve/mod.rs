@@ -7,6 +7,7 @@ mod backup;
 mod events;
 mod gateway;
 mod peer;
+mod repair;
 mod site_feed;
 
 use futures_util::future::join_all;
@@ -105,7 +106,7 @@ impl RunningNode {
 /// Checks that a node proposes only what concerns itself, and reports only about its own shards.
 fn check_proposal(from: NodeId, command: &SystemCommand, view: &ClusterView) -> Result<(), String> {
     match command {
-        SystemCommand::Bootstrap { .. } => {
+        SystemCommand::Bootstrap { .. } | SystemCommand::AdoptView(_) => {
             Err("only the leader of the system shard writes the first cluster view".to_owned())
         }
         SystemCommand::ChangeSetting(_) => Err("only a gateway changes settings".to_owned()),

@@ -126,7 +126,12 @@ fn rows(engine: &dyn Engine) -> Result<Vec<(ShardId, pb::HostedReplica)>, Storag
 }
 
 /// Notes that this node has a replica. Returns false if it, or a later one of the shard, was deleted here.
-pub(super) async fn record(
+pub(super) async fn record(parts: &GroupParts, hosted: Hosted) -> Result<bool, StorageError> {
+    record_with(parts, hosted, Vec::new()).await
+}
+
+/// The same, in one step with these changes of its log.
+pub(super) async fn record_with(
     parts: &GroupParts,
     Hosted {
         shard,
@@ -134,6 +139,7 @@ pub(super) async fn record(
         range,
         epoch,
     }: Hosted,
+    log: Vec<RowOp>,
 ) -> Result<bool, StorageError> {
     let known = read(&*parts.engine, shard)?;
     if known.is_some_and(|known| known.deleted && replica.get() <= known.replica) {
@@ -146,7 +152,7 @@ pub(super) async fn record(
         range_last: range.map_or(0, |range| range.last().get()),
         ..pb::HostedReplica::default()
     };
-    write(parts, shard, &row, Vec::new()).await?;
+    write(parts, shard, &row, log).await?;
     Ok(true)
 }
 

@@ -21,8 +21,10 @@ use super::reader::run_reader;
 use super::request_queue::RequestQueue;
 use crate::failure::Cause;
 use crate::limits;
-use crate::raft::{AppliedPoint, FindGroup, Group, GroupParts, MemberAddress, prepared_replica};
-use crate::storage::{StorageError, flush};
+use crate::raft::{
+    AppliedPoint, FindGroup, FirstEntries, Group, GroupParts, MemberAddress, prepared_replica,
+};
+use crate::storage::{KeyRange, StorageError, flush};
 use crate::system::System;
 
 /// Opens, creates, finds, stops and deletes the replicas of this node.
@@ -131,8 +133,39 @@ impl ReplicaSet {
         Ok(())
     }
 
+    /// Opens the first replica of a repaired shard. It takes over the state and the log of the shard's replica on this node, if there
+    /// is one. Otherwise it is created as by [`ReplicaSet::create`].
+    ///
+    /// One synced write changes the replica's id and its log, so after a crash the node has either the old replica or the new one.
+    pub(crate) async fn restart_alone(
+        &self,
+        new: Hosted,
+        entries: FirstEntries,
+    ) -> Result<(), StorageError> {
+        let Ok(_creating) = self.creation.acquire().await else {
+            return Ok(());
+        };
+        let Hosted { shard, replica, .. } = new;
+        match self.group(shard) {
+            Some(source) => drop(self.retire(&source).await?),
+            None if self.is_claimed(new.range)? => return Ok(()),
+            None => {}
+        }
+        let log = entries.into_rows(shard, &self.parts).await?;
+        if hosted::record_with(&self.parts, new, log).await? {
+            tracing::warn!(%shard, %replica, "repairing a shard: this replica is its only voter");
+            self.open(new).await?.campaign().await;
+        }
+        Ok(())
+    }
+
+    /// The part of the ring that each shard may write to on this node.
+    pub(crate) fn claims(&self) -> Result<BTreeMap<ShardId, RingRange>, StorageError> {
+        hosted::claims(&*self.parts.engine)
+    }
+
     fn is_claimed(&self, range: Option<RingRange>) -> Result<bool, StorageError> {
-        let claims = hosted::claims(&*self.parts.engine)?;
+        let claims = self.claims()?;
         Ok(range.is_some_and(|range| claims.values().any(|claim| claim.overlaps(range))))
     }
 
@@ -203,13 +236,18 @@ impl ReplicaSet {
             return Ok(());
         };
         tracing::info!(%shard, %replica, "deleting a replica that was replaced");
-        self.write().remove(&shard);
+        let owned = self.retire(&group).await?;
+        hosted::delete(&self.parts, shard, replica, owned).await
+    }
+
+    /// Stops a replica, and takes it out of the set. Returns the key ranges of its state.
+    async fn retire(&self, group: &Group) -> Result<Vec<KeyRange>, StorageError> {
+        self.write().remove(&group.shard());
         self.share_log_caches();
-        if shard == ShardId::SYSTEM {
+        if group.shard() == ShardId::SYSTEM {
             self.system.replica.send_replace(None);
         }
-        let owned = group.retire().await?;
-        hosted::delete(&self.parts, shard, replica, owned).await
+        group.retire().await
     }
 
     async fn open(&self, hosted: Hosted) -> Result<Arc<Group>, StorageError> {

@@ -99,6 +99,7 @@ mod tests {
             joining: None,
             splitting: None,
             chosen_leader: None,
+            repair: None,
         };
         let view = ClusterView {
             nodes: vec![NodeInfo {

@@ -48,7 +48,9 @@ impl System {
             .borrow()
             .clone()
             .ok_or(SystemError::NotLeader)?;
-        if !group.leadership().borrow().here {
+        let view = self.views.borrow().clone();
+        let is_given_up = view.is_some_and(|map| map.system().has_given_up(group.replica()));
+        if is_given_up || !group.leadership().borrow().here {
             return Err(SystemError::NotLeader);
         }
         let proposal = CheckedProposal::new(group.cluster_version(), &self.stamped(command)?)

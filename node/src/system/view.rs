@@ -80,7 +80,7 @@ impl System {
     }
 
     /// Publishes a view if it is newer than the current one.
-    pub(super) fn publish(&self, view: &ClusterView) -> Result<(), ShardMapError> {
+    pub(crate) fn publish(&self, view: &ClusterView) -> Result<(), ShardMapError> {
         let is_newer = |known: &Option<Arc<ShardMap>>| {
             let known = known.as_ref();
             known.is_none_or(|known| known.version() < view.version)

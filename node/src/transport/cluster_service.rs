@@ -17,8 +17,9 @@ use quorate_proto::internal::{
     ActivityRequest, ActivityResponse, AllowFoundingRequest, AllowFoundingResponse,
     AuditStockRequest, AuditStockResponse, CertificateReport, ClockReport, ClusterEvent,
     CopyShardRequest, DeliverStockRequest, DeliverStockResponse, DigestRequest, DigestResponse,
-    GatewayReport, KeepCheckpointsRequest, KeepCheckpointsResponse, ProposeForNodeRequest,
-    ProposeSystemRequest, ProposeSystemResponse, ReplicaReport, ReportActivityResponse, SiteFrame,
+    GatewayReport, InventoryRequest, InventoryResponse, KeepCheckpointsRequest,
+    KeepCheckpointsResponse, ProposeForNodeRequest, ProposeSystemRequest, ProposeSystemResponse,
+    RepairSystemRequest, RepairSystemResponse, ReplicaReport, ReportActivityResponse, SiteFrame,
     SnapshotFrame, StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest,
 };
 use quorate_proto::status::{ErrorReason, to_status};
@@ -209,6 +210,28 @@ impl Cluster for Services {
     ) -> Result<Response<AllowFoundingResponse>, Status> {
         self.node.allow_founding();
         Ok(Response::new(AllowFoundingResponse {}))
+    }
+
+    async fn inventory(
+        &self,
+        _: Request<InventoryRequest>,
+    ) -> Result<Response<InventoryResponse>, Status> {
+        let inventory = self.node.inventory();
+        let inventory = inventory.ok_or_else(|| Status::unavailable("its disk hangs"))?;
+        let inventory = encoding::encode(&inventory).into();
+        Ok(Response::new(InventoryResponse { inventory }))
+    }
+
+    async fn repair_system(
+        &self,
+        request: Request<RepairSystemRequest>,
+    ) -> Result<Response<RepairSystemResponse>, Status> {
+        let repair = encoding::decode("repair", &request.get_ref().repair).map_err(malformed)?;
+        let number = self
+            .node
+            .repair_system(&repair)
+            .map_err(Status::failed_precondition)?;
+        Ok(Response::new(RepairSystemResponse { number }))
     }
 
     async fn propose_for_node(

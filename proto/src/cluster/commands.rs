@@ -4,7 +4,7 @@ use std::num::NonZeroU32;
 
 use minicbor::{Decode, Encode};
 
-use super::NodeInfo;
+use super::{ClusterView, NodeInfo};
 use crate::{
     backup::{BackupId, ClusterSettings},
     deferred::DeferredWrite,
@@ -12,6 +12,7 @@ use crate::{
     operation::{OperationKind, Plan},
     pepper::PepperName,
     program::{Program, ZoneRules},
+    repair::DataRepair,
 };
 
 /// A change of the cluster view: the payload of a log entry of the system shard.
@@ -164,6 +165,9 @@ pub enum SystemCommand {
         #[n(1)]
         through: u64,
     },
+    /// Creates the view of a system shard that was repaired. Ignored if there is one.
+    #[n(16)]
+    AdoptView(#[n(0)] Box<ClusterView>),
 }
 
 /// A change for which a cluster can require a second operator.
@@ -350,6 +354,16 @@ pub enum SettingChange {
         #[n(1)]
         proposed_at_ms: i64,
     },
+    /// Gives up the replicas of data shards, and starts each again with one replica.
+    #[n(15)]
+    RepairShards {
+        /// Which shards, and from what.
+        #[n(0)]
+        repair: DataRepair,
+        /// Set by the node that proposes it, Unix milliseconds.
+        #[n(1)]
+        proposed_at_ms: i64,
+    },
 }
 
 impl SettingChange {
@@ -374,6 +388,7 @@ impl SettingChange {
             | Self::Approve { proposed_at_ms, .. }
             | Self::ReplacePepper { proposed_at_ms, .. }
             | Self::Defer { proposed_at_ms, .. }
+            | Self::RepairShards { proposed_at_ms, .. }
             | Self::RetirePepper { proposed_at_ms } => Some(proposed_at_ms),
             Self::LimitSessions { .. }
             | Self::Discard { .. }

@@ -7,7 +7,8 @@ use super::{
     ReviewLargeSale, RevokeDevice, SetClockBack, UnlistSlip, VoidSale,
 };
 use crate::{
-    audit::OperatorAction, backup::Restore, ids::SiteCode, site::SiteProfile, stock::StockChange,
+    audit::OperatorAction, backup::Restore, ids::SiteCode, repair::Refill, site::SiteProfile,
+    stock::StockChange,
 };
 
 /// A command from a gateway. It cannot move ranges, programs or outbox rows between shards: only nodes do. Variants and
@@ -106,6 +107,9 @@ pub enum GatewayCommand {
     /// See [`CommandBody::ReviewListedSlip`].
     #[n(28)]
     ReviewListedSlip(#[n(0)] ReviewLargeSale),
+    /// See [`CommandBody::Refill`].
+    #[n(30)]
+    Refill(#[n(0)] Refill),
 }
 
 impl From<GatewayCommand> for CommandBody {
@@ -140,6 +144,7 @@ impl From<GatewayCommand> for CommandBody {
             GatewayCommand::ReviewLargeSale(review) => Self::ReviewLargeSale(review),
             GatewayCommand::RecordAction(action) => Self::RecordAction(action),
             GatewayCommand::Restore(step) => Self::Restore(step),
+            GatewayCommand::Refill(step) => Self::Refill(step),
             GatewayCommand::CopyRecord(copy) => Self::CopyRecord(copy),
             GatewayCommand::UnlistSlip(slip) => Self::UnlistSlip(slip),
         }

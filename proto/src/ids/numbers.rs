@@ -113,7 +113,7 @@ impl Epoch {
         Self(self.0 + 1)
     }
 
-    /// Whether the range is the result of a split. The first shards of a cluster start at epoch 1.
+    /// Whether the range is the result of a split, or may be after a repair. The first shards of a cluster start at epoch 1.
     #[must_use]
     pub const fn follows_split(self) -> bool {
         self.0 > 1

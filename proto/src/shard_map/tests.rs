@@ -20,6 +20,7 @@ fn info(shard: u32, range: Option<RingRange>) -> ShardInfo {
         joining: None,
         splitting: None,
         chosen_leader: None,
+        repair: None,
     }
 }
 

@@ -380,6 +380,13 @@ impl Cluster {
         if let Some(node) = view.unresponsive.first() {
             return Some(format!("node {node} still counts as unresponsive"));
         }
+        let is_stray = |seen: &ObservedReplica| view.shards.iter().all(|it| it.shard != seen.shard);
+        if let Some((node, seen)) = replicas.iter().find(|(_, seen)| is_stray(seen)) {
+            return Some(format!(
+                "node {node} has a replica of shard {}, which does not exist",
+                seen.shard
+            ));
+        }
         let mut shards = view.shards.iter();
         shards.find_map(|shard| missing_in(shard, &replicas))
     }
@@ -421,6 +428,9 @@ pub fn missing_in(shard: &ShardInfo, replicas: &[(ProcessId, ObservedReplica)]) 
     let id = shard.shard;
     if shard.splitting.is_some() {
         return Some(format!("shard {id} is being split"));
+    }
+    if shard.replicas_lacking() > 0 {
+        return Some(format!("shard {id} lacks replicas since its repair"));
     }
     let of_shard = || replicas.iter().filter(move |(_, seen)| seen.shard == id);
     let Some((_, leader)) = of_shard()

@@ -51,11 +51,17 @@ pub enum Event {
     RedundancyReturned,
     /// A run had a cluster with more than five nodes.
     LargeCluster,
+    /// A data shard was repaired from its last replica.
+    ShardRepaired,
+    /// The system shard was repaired.
+    SystemRepaired,
+    /// A repair lost a write that a client had an answer to.
+    WriteLost,
 }
 
 impl Event {
     /// Every event.
-    pub const ALL: [Event; 21] = [
+    pub const ALL: [Event; 24] = [
         Event::Election,
         Event::SnapshotInstalled,
         Event::Purged,
@@ -77,6 +83,9 @@ impl Event {
         Event::ShardLost,
         Event::RedundancyReturned,
         Event::LargeCluster,
+        Event::ShardRepaired,
+        Event::SystemRepaired,
+        Event::WriteLost,
     ];
 }
 

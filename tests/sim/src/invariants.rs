@@ -13,6 +13,7 @@ mod members;
 mod outbox;
 mod purge;
 mod ranges;
+mod repairs;
 mod times;
 
 pub use purge::LOG_ENTRIES_MAX;
@@ -95,6 +96,7 @@ struct State {
     committed: committed::Committed,
     applied: applied::Applied,
     ranges: ranges::Ranges,
+    repairs: repairs::Repairs,
     outbox: outbox::Outbox,
     times: times::Times,
     /// The voters of each group.
@@ -102,6 +104,21 @@ struct State {
     /// Processes whose disks are not of the cluster.
     strangers: BTreeSet<ProcessId>,
     found: Vec<Violation>,
+}
+
+impl State {
+    /// Starts a new history of a shard that was repaired.
+    fn forget(&mut self, shard: ShardId) {
+        self.acknowledged.forget(shard);
+        self.applied.forget(shard);
+        self.committed.forget(shard);
+        self.log_matching.forget(shard);
+        self.outbox.forget(shard);
+        self.members.remove(&shard);
+        if shard.is_system() {
+            self.ranges.forget_epochs();
+        }
+    }
 }
 
 impl Invariants {
@@ -172,6 +189,12 @@ impl Invariants {
         }
     }
 
+    /// Whether a repair has given up a replica. It is not checked any more.
+    #[must_use]
+    pub fn has_given_up(&self, shard: ShardId, replica: u64) -> bool {
+        self.lock().repairs.has_given_up(shard, replica)
+    }
+
     /// The first index of the entries to pass to [`Invariants::replica`].
     pub fn entries_wanted(&self, run: NodeRun, shard: ShardId) -> u64 {
         self.lock().log_matching.next(run, shard)
@@ -207,9 +230,11 @@ impl Invariants {
         let State {
             committed,
             members,
+            repairs,
             found,
             ..
         } = &mut *state;
+        repairs.answered(shard, term, found);
         let members = members.entry(shard).or_default();
         committed.answered(&*self.shared.disks, members, shard, index, term, found);
     }
@@ -275,6 +300,9 @@ impl Invariants {
     /// Checks a cluster view of a node.
     pub fn view(&self, node: ProcessId, view: &ClusterView) {
         let mut state = self.lock();
+        for shard in state.repairs.view(view) {
+            state.forget(shard);
+        }
         let State { ranges, found, .. } = &mut *state;
         ranges.view(node, view, found);
     }
@@ -296,12 +324,16 @@ impl MessageObserver for Invariants {
         let State {
             acknowledged,
             elections,
+            repairs,
             found,
             ..
         } = &mut *state;
         for envelope in &frame.envelopes {
             let shard = ShardId::new(envelope.group);
             let replica = envelope.from_replica;
+            if repairs.has_given_up(shard, replica) {
+                continue;
+            }
             let vote = match &envelope.body {
                 Some(envelope::Body::Append(append) | envelope::Body::Heartbeat(append)) => {
                     if let Some(id) = &append.leader_commit {

@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use quorate_check::history::{Call, History, Record, Reply};
+use quorate_check::history::{Call, History, Position, Record, Reply};
 use quorate_check::rules::{Rule, Rules, WindowKind};
 use quorate_link::Env;
 use quorate_proto::ids::RequestId;
@@ -120,6 +120,7 @@ impl Load {
     /// Starts every client.
     pub fn start(self: &Arc<Self>) {
         self.lock().running = self.plan.load.clients as usize;
+        self.lock().stopped = false;
         for number in 0..self.plan.load.clients {
             let client = Client::new(number, self.clone());
             self.env.spawn("client", client.run());
@@ -132,6 +133,35 @@ impl Load {
         while self.lock().running > 0 {
             self.env.sleep(RETRY_PAUSE).await;
         }
+    }
+
+    /// Takes the answers at these positions out of the history, because a repair has lost them. Their requests count as unanswered,
+    /// and are repeated in their order, as terminals do. Returns the number of those.
+    pub fn lose_answers(&self, is_lost: impl Fn(Position) -> bool) -> usize {
+        let mut state = self.lock();
+        let mut lost = Vec::new();
+        state.records.retain_mut(|record| {
+            if !record.reply.position().is_some_and(&is_lost) {
+                return true;
+            }
+            let Record {
+                client,
+                citizen,
+                call,
+                ..
+            } = *record;
+            let cause = "a repair has lost it".to_owned();
+            record.reply = Reply::Unknown { cause };
+            lost.extend(call.request().map(|_| Open {
+                client,
+                citizen,
+                call,
+            }));
+            call.request().is_some()
+        });
+        let count = lost.len();
+        state.open.splice(..0, lost);
+        count
     }
 
     /// Repeats every request with an unknown outcome. The cluster must be healthy.

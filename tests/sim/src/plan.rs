@@ -80,6 +80,8 @@ pub struct Plan {
     pub faults: Vec<PlannedFault>,
     /// Faults that begin after the cluster has recovered from the others, and last while its progress is checked.
     pub outage: Vec<PlannedFault>,
+    /// Selects the details of a loss of two nodes at the end, which an operator repairs; `None`: there is none.
+    pub repair: Option<u64>,
 }
 
 /// The error of a clock.
@@ -151,7 +153,7 @@ impl Plan {
         for clock in wrong.skip(usize::from(!has_outage)) {
             clock.skew_ms %= SKEW_MS_RIGHT;
         }
-        Self {
+        let mut plan = Self {
             seed,
             nodes,
             zones: if nodes == 5 && prng.one_in(2) { 5 } else { 3 },
@@ -216,7 +218,20 @@ impl Plan {
                 faults
             },
             outage,
-        }
+            repair: None,
+        };
+        plan.repair = plan.draw_repair();
+        plan
+    }
+
+    /// In one of three runs that allow it: a repair needs its cluster version, and a right clock on the node that is left.
+    fn draw_repair(&self) -> Option<u64> {
+        let mut prng = Prng::new(self.seed).fork("repair");
+        let mut clocks = self.clocks.range(1..=self.nodes);
+        let is_possible = self.outage.is_empty()
+            && self.first_build == SUPPORTED
+            && clocks.all(|(_, clock)| clock.skew_ms.abs() <= SKEW_MS_RIGHT);
+        (is_possible && prng.one_in(3)).then(|| prng.u64())
     }
 
     /// Every node.

@@ -1,11 +1,12 @@
 //! Runs one seed.
 //!
 //! Phases: the cluster starts and gets its program and sites; clients make calls while faults are injected; all faults are
-//! ended and all nodes started; in some runs, progress is checked during an outage; every unknown outcome is resolved, the
+//! ended and all nodes started; in some runs, progress is checked during an outage, or lost shards are repaired; every unknown outcome is resolved, the
 //! outboxes drain, replicas are compared, and the history is checked.
 
 mod outage;
 mod rehearsal;
+mod repair;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -290,6 +291,10 @@ impl Driver {
                 .report(violation.invariant, violation.detail);
             return 0;
         }
+        if let Err(what) = self.check_repair().await {
+            self.invariants.report("lost shards are repaired", what);
+            return 0;
+        }
         self.finish().await
     }
 
@@ -446,6 +451,9 @@ impl Driver {
         let clients: BTreeSet<u32> = history.records.iter().map(|record| record.client).collect();
         for site in 0..SITES {
             match self.shelf(site).await {
+                Some(shelf) if self.plan.repair.is_some() => {
+                    self.check_repaired_shelf(site, &shelf, &history.records);
+                }
                 Some(shelf) => history.facts.push(Fact::Shelf(Shelf {
                     clients: clients
                         .iter()

@@ -78,6 +78,13 @@ impl Shelves {
         acknowledged
     }
 
+    /// Counts every request as unanswered: a repair may have lost any of them.
+    pub fn forget_answers(&self) {
+        for received in self.lock().iter_mut() {
+            received.acknowledged = false;
+        }
+    }
+
     /// Repeats every request without an answer. Returns whether all have been answered.
     pub async fn settle(&self, cluster: &Cluster, choice: u64) -> bool {
         let open: Vec<Received> = {

@@ -78,7 +78,7 @@ pub(super) fn advice(status: &GetStatusResponse) -> Option<String> {
         });
     let steps = steps.collect::<Vec<_>>().join(" and ");
     Some(format!(
-        "{shards} no majority: {steps} (if the disks are lost, see docs/operating/recovery.md)"
+        "{shards} no majority: {steps} (if the disks are lost, run `quorate admin shard repair`)"
     ))
 }
 

@@ -15,7 +15,7 @@ use quorate_proto::{
     ring::RingRange,
 };
 
-use super::{join, status};
+use super::{join, repair, status};
 use crate::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -66,7 +66,7 @@ pub(crate) struct NodeArgs {
     start: StartArgs,
 }
 
-#[derive(Clone, Copy, Debug, Subcommand)]
+#[derive(Debug, Subcommand)]
 pub(crate) enum ShardCommand {
     /// Split a shard in two, or as many as it takes to reach a number; no data is copied, and shards cannot be merged again
     Split {
@@ -115,6 +115,8 @@ pub(crate) enum ShardCommand {
         #[command(flatten)]
         start: StartArgs,
     },
+    /// Start shards again that have lost their majority for good; shows first what may be lost
+    Repair(repair::RepairArgs),
 }
 
 #[derive(Clone, Copy, Debug, Subcommand)]
@@ -174,6 +176,7 @@ pub(crate) async fn shard(command: ShardCommand, context: &CliContext) -> Result
             };
             (OperationKind::MoveReplica(wanted), start)
         }
+        ShardCommand::Repair(args) => return repair::run(args, context).await,
         ShardCommand::TransferLeader { shard, to, start } => {
             let (shard, to) = (ShardId(shard), NodeId(to));
             (OperationKind::TransferLeader { shard, to }, start)

@@ -163,6 +163,27 @@ impl Admin for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn plan_repair(
+        &self,
+        _: Request<admin::PlanRepairRequest>,
+    ) -> Result<Response<admin::PlanRepairResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn repair_shards(
+        &self,
+        _: Request<admin::RepairShardsRequest>,
+    ) -> Result<Response<admin::RepairShardsResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn refill_shard(
+        &self,
+        _: Request<admin::RefillShardRequest>,
+    ) -> Result<Response<admin::RefillShardResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn list_changes(
         &self,
         _: Request<admin::ListChangesRequest>,

@@ -5,7 +5,7 @@ use quorate_link::{
     OperatorRole::{self, Auditor, Cluster, Registrar, RuleMaker, Support},
 };
 
-use crate::metrics::LastBackup;
+use crate::{metrics::LastBackup, nodes::repair};
 
 /// What the audit log calls an attempt without the permission. Its subject is the action that was attempted.
 pub(super) const REFUSED: &str = "refused";
@@ -64,6 +64,7 @@ pub(super) const CANCEL_OPERATION: Permission = permission("cancel-operation", &
 pub(super) const HOLD_UPGRADE: Permission = permission("hold-upgrade", &[Cluster]);
 pub(super) const FINISH_UPGRADE: Permission = permission("finish-upgrade", &[Cluster]);
 pub(super) const SET_CLOCK_BACK: Permission = permission("set-clock-back", &[Cluster]);
+pub(super) const REPAIR_SHARDS: Permission = permission(repair::ACTION, &[Cluster]);
 pub(super) const REPLACE_PEPPER: Permission = permission("replace-pepper", &[Cluster]);
 pub(super) const RETIRE_PEPPER: Permission = permission("retire-pepper", &[Cluster]);
 pub(super) const COPY_SHARDS: Permission = permission("copy-shards", &[Cluster]);

@@ -14,6 +14,7 @@ use quorate_proto::{
     ids::{NodeId, ReplicaId, ShardId},
     internal::{ReplicaReport, StatusResponse},
     program::Program,
+    repair::RepairSource,
     shard_map::ShardMap,
     time::timestamp,
 };
@@ -261,6 +262,14 @@ fn shard_status(view: &ClusterView, shard: &ShardInfo, reports: &Reports) -> Sha
         Some((_, replica)) if !replica.clock_fault.is_empty() => {
             (Health::Bad, replica.clock_fault.clone())
         }
+        Some(_) if shard.pending_repair() == Some(RepairSource::Archive) => (
+            Health::Bad,
+            "is being repaired from the archive; if `quorate admin shard repair` has ended, run it again".to_owned(),
+        ),
+        Some(_) if shard.replicas_lacking() > 0 => (
+            Health::Bad,
+            format!("was repaired, and has only {all} of {} replicas so far", all + shard.replicas_lacking()),
+        ),
         _ => shard_health(leader.is_some(), voters(shard.shard, reports), members),
     };
     ShardStatus {

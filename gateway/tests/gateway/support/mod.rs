@@ -434,6 +434,7 @@ pub(crate) fn view(addresses: &[String], shards: u32) -> ClusterView {
         joining: None,
         splitting: None,
         chosen_leader: None,
+        repair: None,
     };
     let data = (1..).zip(even_split(shards));
     let data = data.map(|(id, range)| shard(id, Some(range)));

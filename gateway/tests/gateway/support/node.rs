@@ -19,8 +19,9 @@ use quorate_proto::{
     internal::{
         ActivityRequest, ActivityResponse, AuditStockRequest, AuditStockResponse, ClusterEvent,
         CommandFrame, CopyShardRequest, DeliverStockRequest, DeliverStockResponse, DigestRequest,
-        DigestResponse, GatewayReport, KeepCheckpointsRequest, KeepCheckpointsResponse, Leadership,
-        ProposeForNodeRequest, ProposeSystemRequest, ProposeSystemResponse, QueryReply, Refusal,
+        DigestResponse, GatewayReport, InventoryRequest, InventoryResponse, KeepCheckpointsRequest,
+        KeepCheckpointsResponse, Leadership, ProposeForNodeRequest, ProposeSystemRequest,
+        ProposeSystemResponse, QueryReply, Refusal, RepairSystemRequest, RepairSystemResponse,
         ReplyFrame, ReportActivityResponse, ShardCommand, ShardReply, SiteFrame, SnapshotFrame,
         StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest, WriteReply, cluster_server,
         refusal::Kind, shard_command, shard_reply, shard_server,
@@ -668,6 +669,20 @@ impl cluster_server::Cluster for State {
         &self,
         _: Request<ProposeForNodeRequest>,
     ) -> Result<Response<ProposeSystemResponse>, Status> {
+        Err(not_scripted())
+    }
+
+    async fn inventory(
+        &self,
+        _: Request<InventoryRequest>,
+    ) -> Result<Response<InventoryResponse>, Status> {
+        Err(not_scripted())
+    }
+
+    async fn repair_system(
+        &self,
+        _: Request<RepairSystemRequest>,
+    ) -> Result<Response<RepairSystemResponse>, Status> {
         Err(not_scripted())
     }
 

@@ -85,6 +85,7 @@ impl<'v> Answerer<'v> {
     }
 
     fn try_answer(&mut self, query: &Query, now_ms: i64) -> Result<Answer, Undecided> {
+        self.facts.check_refilled(None)?;
         let (state, shard) = (self.state, self.shard);
         Ok(match query {
             Query::Check(sale) => {

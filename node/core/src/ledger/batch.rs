@@ -13,7 +13,7 @@ use quorate_proto::{
 use super::{
     audit, clock, deliver, devices,
     errors::{Undecided, answered},
-    pepper, restore,
+    pepper, repair, restore,
     rows::{self, KnownProgram},
     sale, sessions, site, slip, split,
     step::Step,
@@ -49,6 +49,7 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
     if step.facts.is_being_restored() {
         restore::check_meanwhile(&command.body)?;
     }
+    step.facts.check_refilled(Some(&command.body))?;
     match &command.body {
         CommandBody::RecordSale(command) => sale::record(step, command),
         CommandBody::RecordSlip(command) => slip::record(step, command, slip::Late::Rejected),
@@ -78,6 +79,9 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
         CommandBody::BlockKey { public_key } => devices::block_key(step, public_key),
         CommandBody::RecordAction(action) => audit::record(step, action),
         CommandBody::Restore(command) => restore::restore(step, command),
+        CommandBody::Reopen(command) => Ok(repair::reopen(step, command)),
+        CommandBody::Refill(command) => repair::refill(step, command),
+        CommandBody::RewindOutbox { repairs } => Ok(repair::rewind_outbox(step, *repairs)),
         CommandBody::Split(command) => split::split(step, *command),
         CommandBody::FollowPeppers(peppers) => pepper::follow(step, *peppers),
         CommandBody::CopyRecord(command) => pepper::copy(step, command),

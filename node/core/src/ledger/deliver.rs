@@ -42,7 +42,10 @@ pub(super) fn deliver(
     let watermark = rows::load_watermark(&*step.overlay, step.shard, delivery.source)?;
     let mut stocks: BTreeMap<(SiteKey, ProductId), StockRecord> = BTreeMap::new();
     let rows = delivery.rows.iter().zip(sites);
-    for (DeliveredRow { row, .. }, site) in rows.filter(|(it, _)| it.seq > watermark) {
+    for (DeliveredRow { seq, row }, site) in rows.filter(|(it, _)| it.seq > watermark) {
+        if *seq > limits::REPAIR_STEP && is_listed(&*step.overlay, &site, row)? {
+            continue;
+        }
         let product = row.sale.product;
         let stock = match stocks.entry((site, product)) {
             Entry::Occupied(known) => known.into_mut(),
@@ -77,6 +80,14 @@ pub(super) fn deliver(
         rows::store(step.overlay, key, &Watermark { seq });
     }
     Ok(Outcome::Done)
+}
+
+/// Whether the site has counted a row of a repaired shard before, under another number: the repair did not know that the row was
+/// committed, or it was lost and a terminal has sent the sale again.
+fn is_listed(state: &dyn StateReader, site: &SiteKey, row: &OutboxRow) -> Result<bool, CoreError> {
+    let key = keys::site_sale(site, row.sold_at_ms, row.request_id);
+    let listed: Option<SiteSale> = rows::load(state, &key)?;
+    Ok(listed.is_some_and(|sale| sale.voided_at_ms.is_some() == (row.kind == OutboxKind::Voided)))
 }
 
 /// Adds a sale to the lists of its site, or marks it there as undone.

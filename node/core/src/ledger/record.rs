@@ -18,6 +18,7 @@ use quorate_proto::{
 };
 
 use super::erasure::Erasure;
+use super::repair::RepairFacts;
 use crate::{
     codec::{ENTRY_BYTES, Stored},
     limits,
@@ -325,6 +326,9 @@ pub struct ShardFacts {
     /// `None` until the first sweep.
     #[n(14)]
     pub erasure: Option<Erasure>,
+    /// `None` until a shard of the cluster is repaired.
+    #[n(15)]
+    pub repairs: Option<RepairFacts>,
 }
 
 /// The backup that a shard was filled from.

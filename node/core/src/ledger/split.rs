@@ -36,18 +36,26 @@ pub(super) fn split(step: &mut Step<'_, '_>, split: Split) -> Result<Outcome, Un
     }
     step.facts.range = Some(lower);
     step.facts.epoch = step.facts.epoch.next();
-    let new = ShardFacts {
-        range: Some(upper),
-        outbox_rows: 0,
-        outbox_acknowledged: 0,
-        outbox_trimmed: 0,
-        outbox_trim_next: 0,
-        totals: ShardTotals::default(),
-        restored: None,
-        ..step.facts.clone()
-    };
+    let new = step.facts.split_off(upper);
     rows::store(step.overlay, keys::facts(new_shard), &new);
     Ok(Outcome::Done)
+}
+
+impl ShardFacts {
+    /// The first facts of a shard that is split off with this range.
+    pub(super) fn split_off(&self, range: RingRange) -> Self {
+        Self {
+            range: Some(range),
+            outbox_rows: 0,
+            outbox_acknowledged: 0,
+            outbox_trimmed: 0,
+            outbox_trim_next: 0,
+            totals: ShardTotals::default(),
+            restored: None,
+            repairs: None,
+            ..self.clone()
+        }
+    }
 }
 
 /// The size of the citizens' rows on this part of the ring, before compression.

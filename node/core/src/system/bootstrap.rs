@@ -66,6 +66,7 @@ pub(super) fn first_view(
         unresponsive: Vec::new(),
         deferred: Vec::new(),
         chosen_default: None,
+        last_repair: None,
     })
 }
 
@@ -129,5 +130,6 @@ fn place(shard: ShardId, range: Option<RingRange>, hosts: &[Host<'_>]) -> ShardI
         joining: None,
         splitting: None,
         chosen_leader: None,
+        repair: None,
     }
 }

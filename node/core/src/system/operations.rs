@@ -10,7 +10,7 @@
 //! Only so many moves and operations run at once. Those that cannot make progress, because a shard lacks its majority or a node
 //! does not answer, are not counted, so a lost shard holds up no other.
 //!
-//! Invariants: a joining replica belongs to an operation that is under way, and a shard has at most one; no replica is
+//! Invariants: a joining replica belongs to an operation that is under way or to a repair, and a shard has at most one; no replica is
 //! given up while another one of its shard lacks data; every shard can have each of its replicas on a node of its own
 //! that is not drained.
 
@@ -151,6 +151,9 @@ pub(super) fn replica_ready(mut view: ClusterView, shard: ShardId, replica: Repl
             *placed = (joining.replica, joining.node);
         }
     }
+    if joining.replaces == planner::NO_NODE {
+        info.replicas.push((joining.replica, joining.node));
+    }
     info.refilling.push(joining.replica);
     info.joining = None;
     if let Some(operation) = find(&mut view, joining.operation) {
@@ -180,6 +183,9 @@ pub(super) fn replica_silent(mut view: ClusterView, shard: ShardId, replica: Rep
     let JoiningReplica {
         node, operation, ..
     } = joining;
+    if let Some(repair) = &mut info.repair {
+        repair.avoided = Some(node);
+    }
     if let Some(operation) = find(&mut view, operation) {
         operation.silent.retain(|silent| *silent != node);
         operation.silent.push(node);
@@ -513,7 +519,8 @@ fn check_known(view: &ClusterView, node: NodeId) -> Result<(), String> {
 
 /// Refuses to give up a node if a shard could then not have each replica on a node of its own.
 fn check_enough_without(view: &ClusterView, node: NodeId) -> Result<(), String> {
-    let needed = view.shards.iter().map(|info| info.replicas.len()).max();
+    let wanted = |info: &ShardInfo| info.replicas.len() + info.replicas_lacking();
+    let needed = view.shards.iter().map(wanted).max();
     let needed = needed.unwrap_or(0);
     let stays = |id: NodeId| id != node && !view.drained.contains(&id);
     let left = view.nodes.iter().filter(|info| stays(info.id)).count();

@@ -14,6 +14,9 @@ use quorate_proto::{
     operation::{OperationKind, ReplicaMove},
 };
 
+/// In place of the node from which a replica moves, if the shard gets one more. No node has this id.
+pub(super) const NO_NODE: NodeId = NodeId(0);
+
 /// The remaining moves, in order. Those that have begun are not among them. `silent`: nodes that did not answer when they
 /// were to get a replica, the last one at the end.
 pub(super) fn moves(
@@ -25,11 +28,7 @@ pub(super) fn moves(
     match kind {
         OperationKind::DrainNode { node } => {
             // A balance waits for such a node instead: nothing would give it its share later.
-            for (id, host) in &mut layout.hosts {
-                if view.unresponsive.contains(id) {
-                    host.silence = usize::MAX;
-                }
-            }
+            layout.avoid(&view.unresponsive);
             layout.vacate(*node)
         }
         OperationKind::MoveReplica(wanted) => {
@@ -44,6 +43,14 @@ pub(super) fn moves(
         | OperationKind::SplitShard(_)
         | OperationKind::SplitUntil { .. } => Vec::new(),
     }
+}
+
+/// The node for one more replica of the shard at this index of the view; `None` if no free node answers. `silent`: as for [`moves`].
+pub(super) fn additional_host(view: &ClusterView, at: usize, silent: &[NodeId]) -> Option<NodeId> {
+    let mut layout = Layout::new(view, silent);
+    layout.avoid(&view.unresponsive);
+    let target = layout.target(at, NO_NODE);
+    target.filter(|node| !view.unresponsive.contains(node))
 }
 
 /// Whether a move leaves its shard in fewer zones.
@@ -129,6 +136,15 @@ impl<'v> Layout<'v> {
         Self {
             hosts: hosts.collect(),
             shards,
+        }
+    }
+
+    /// Makes these nodes the last choice for a replica.
+    fn avoid(&mut self, nodes: &[NodeId]) {
+        for (id, host) in &mut self.hosts {
+            if nodes.contains(id) {
+                host.silence = usize::MAX;
+            }
         }
     }
 

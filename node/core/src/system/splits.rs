@@ -10,6 +10,7 @@ use quorate_proto::{
     ring::RingRange,
 };
 
+use super::repair;
 use crate::limits;
 
 /// The remaining splits, in order. Those that have begun are not among them.
@@ -114,7 +115,7 @@ fn ranges(view: &ClusterView) -> impl Iterator<Item = (ShardId, RingRange)> {
 
 fn next_shard(view: &ClusterView) -> ShardId {
     let last = ranges(view).map(|(shard, _)| shard.get()).max();
-    ShardId(last.unwrap_or(0) + 1)
+    ShardId(last.unwrap_or(0) + 1).max(repair::first_free_shard(view))
 }
 
 fn shards_max(view: &ClusterView, replicas_per_node: usize) -> usize {

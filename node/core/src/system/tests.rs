@@ -6,6 +6,7 @@ mod lost;
 mod operations;
 mod pepper;
 mod removal;
+mod repair;
 mod restore;
 mod upgrade;
 

@@ -235,6 +235,7 @@ fn logged_commands_are_decoded_strictly() {
     let commands: Vec<_> = samples::system_commands()
         .into_iter()
         .chain(samples::second_system_commands())
+        .chain(samples::fourth_system_commands())
         .map(|(_, command)| command)
         .collect();
     commands.iter().for_each(check_stored);
@@ -254,6 +255,8 @@ fn a_gateway_cannot_express_the_commands_of_nodes() {
                 | CommandBody::Split(_)
                 | CommandBody::Sweep { .. }
                 | CommandBody::CountChecks(_)
+                | CommandBody::Reopen(_)
+                | CommandBody::RewindOutbox { .. }
         );
         let sent = decode_lenient::<GatewayCommand>("command", &encode(&command));
         match sent {
@@ -283,6 +286,8 @@ fn stored_values_are_decoded_strictly() {
     check_stored(&samples::program_with_everything());
     check_stored(&samples::view());
     check_stored(&samples::second_view());
+    check_stored(&samples::repaired_view());
+    check_stored(&samples::repaired_facts());
     check_stored(&samples::program_with_zone_rules());
 }
 

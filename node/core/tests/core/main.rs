@@ -19,6 +19,7 @@ mod model;
 mod ownership;
 mod paper;
 mod pepper;
+mod repair;
 mod repeats;
 mod restore;
 mod rules;

@@ -7,8 +7,8 @@ use quorate_core::{
     codec, keys,
     ledger::{
         CitizenRecord, ClockCorrection, CountedSession, DayUnits, Denial, EarlyVoid, OlderSales,
-        RestoredBackup, RevokedKey, ShardFacts, SiteSessions, StockJournal, UnconfirmedSlip,
-        Watermark,
+        RepairFacts, RestoredBackup, RevokedKey, ShardFacts, SiteSessions, StockJournal,
+        UnconfirmedSlip, Watermark,
     },
 };
 use quorate_proto::{
@@ -48,6 +48,7 @@ use quorate_proto::{
     query::{
         Answer, DeviceAnswer, DevicesAnswer, Page, PageRequest, Query, StockAnswer, TimeRange,
     },
+    repair::{DataRepair, Refill, Reopen, RepairSource, RepairedShard, ShardRepair},
     ring::RingRange,
     sale::{
         Claims, Confirmation, Copied, DenialReason, Goods, Proxy, Sale, SaleKind, SaleRequest,
@@ -774,6 +775,7 @@ pub(crate) fn shard_facts() -> ShardFacts {
         peppers: Some(common::peppers(2)),
         deleting_after: Some(vec![1].into()),
         erasure: None,
+        repairs: None,
     }
 }
 
@@ -858,6 +860,7 @@ pub(crate) fn view() -> ClusterView {
         shards: vec![ShardInfo {
             splitting: Some(SPLIT),
             chosen_leader: Some(NodeId(2)),
+            repair: None,
             shard: ShardId(1),
             range: Some(RingRange::FULL),
             epoch: Epoch(1),
@@ -995,6 +998,8 @@ pub(crate) fn fourth_values() -> Vec<(&'static str, Vec<u8>)> {
     vec![
         ("view-fourth", codec::encode(&view)),
         ("facts-fourth", codec::encode(&facts)),
+        ("view-repaired", codec::encode(&repaired_view())),
+        ("facts-repaired", codec::encode(&repaired_facts())),
     ]
 }
 
@@ -1009,7 +1014,7 @@ pub(crate) fn fourth_batches() -> Vec<(&'static str, Batch)> {
         time_ms: NINE_MS,
         commands: vec![common::command(body)],
     };
-    vec![
+    let erasure = [
         (
             "batch-sweep",
             batch(CommandBody::Sweep {
@@ -1032,7 +1037,8 @@ pub(crate) fn fourth_batches() -> Vec<(&'static str, Batch)> {
             "batch-put-removed",
             batch(CommandBody::PutProgram(program().removed(NINE_MS))),
         ),
-    ]
+    ];
+    erasure.into_iter().chain(repair_batches()).collect()
 }
 
 /// Those that need the fourth cluster version.
@@ -1052,7 +1058,7 @@ pub(crate) fn fourth_system_commands() -> Vec<(&'static str, SystemCommand)> {
             ..ClusterSettings::default()
         },
     };
-    vec![
+    let erasure = [
         (
             "system-remove-program",
             SystemCommand::ChangeSetting(remove),
@@ -1061,6 +1067,83 @@ pub(crate) fn fourth_system_commands() -> Vec<(&'static str, SystemCommand)> {
             "system-restore-fourth",
             SystemCommand::ChangeSetting(restore),
         ),
+    ];
+    erasure
+        .into_iter()
+        .chain(repair_system_commands())
+        .collect()
+}
+
+pub(crate) fn repaired_view() -> ClusterView {
+    let mut view = second_view();
+    view.last_repair = Some(1);
+    view.shards[0].repair = Some(ShardRepair {
+        number: 1,
+        replica: ReplicaId(1_004),
+        pending: Some(RepairSource::Replica),
+        replicas_wanted: 3,
+        avoided: Some(NodeId(2)),
+    });
+    view
+}
+
+pub(crate) fn repaired_facts() -> ShardFacts {
+    let repairs = RepairFacts {
+        is_refilling: true,
+        rewound_for: 1,
+        outbox_offsets: vec![(2, 3)],
+    };
+    ShardFacts {
+        repairs: Some(repairs),
+        ..shard_facts()
+    }
+}
+
+fn repair_batches() -> [(&'static str, Batch); 3] {
+    let reopen = CommandBody::Reopen(Reopen {
+        range: RingRange::FULL,
+        epoch: Epoch(7),
+        outbox_rows: Some(2),
+    });
+    let refill = CommandBody::Refill(Refill {
+        epoch: Epoch(7),
+        rows: vec![StoredRow {
+            key: vec![1, 2],
+            value: vec![3],
+        }],
+        facts: Some(vec![4].into()),
+    });
+    let rewind = CommandBody::RewindOutbox { repairs: 1 };
+    let batch = |body| Batch {
+        time_ms: NINE_MS,
+        commands: vec![common::command(body)],
+    };
+    [
+        ("batch-reopen", batch(reopen)),
+        ("batch-refill", batch(refill)),
+        ("batch-rewind-outbox", batch(rewind)),
+    ]
+}
+
+fn repair_system_commands() -> [(&'static str, SystemCommand); 2] {
+    let shard = RepairedShard {
+        shard: ShardId(1),
+        range: RingRange::FULL,
+        node: NodeId(2),
+        source: RepairSource::Archive,
+    };
+    let repair = SettingChange::RepairShards {
+        repair: DataRepair {
+            repairs_before: 1,
+            shards: vec![shard],
+            action: OperatorAction::new("kim", "repair-shards", "shard 1"),
+        },
+        proposed_at_ms: NINE_MS,
+    };
+    let adopt = SystemCommand::AdoptView(Box::new(repaired_view()));
+    [
+        ("system-repair-shards", SystemCommand::ChangeSetting(repair)),
+        ("system-adopt-view", adopt),
     ]
 }
 

@@ -101,5 +101,6 @@ fn placement(old: stored::ShardRecord) -> Result<ShardInfo, DecodeError> {
         joining: None,
         splitting: None,
         chosen_leader: None,
+        repair: None,
     })
 }

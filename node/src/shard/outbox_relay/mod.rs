@@ -8,6 +8,8 @@
 //! Rows written within [`limits::OUTBOX_GATHER_TIME`] are delivered together, at the same moment as those of the node's other
 //! shards. A shard that does not answer delays only its own rows: they are dropped from memory, and read again from the outbox
 //! for each new attempt.
+//!
+//! After a repair of any shard, the outbox is delivered again from its oldest row: the repaired shard may have lost some.
 
 mod deliveries;
 mod queues;
@@ -18,7 +20,8 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
-use quorate_core::{CoreError, ledger};
+use quorate_core::CoreError;
+use quorate_core::ledger::{self, ShardFacts};
 use quorate_proto::command::{Command, CommandBody, DeliverStock};
 use quorate_proto::encoding;
 use quorate_proto::ids::{Epoch, NodeId, ShardId, SiteKey};
@@ -127,7 +130,7 @@ enum Event {
 enum Ended {
     /// Another replica leads.
     Deposed,
-    /// The ranges of the shards have changed.
+    /// The ranges or epochs of the shards have changed, or the outbox was rewound.
     NewRanges,
     /// The replica has stopped.
     Stopped,
@@ -177,6 +180,13 @@ impl OutboxRelay {
         else {
             return Ok(Ended::Stopped);
         };
+        let Some(facts) = self.facts()? else {
+            return Ok(Ended::Deposed);
+        };
+        if facts.rewound_for() < map.view().repairs() {
+            self.rewind(map.view().repairs()).await;
+            return Ok(Ended::NewRanges);
+        }
         let mut outbox = self.group.state().stats().outbox();
         let mut queues = RelayQueues::new(outbox.borrow().acknowledged);
         // The last row that was acknowledged, or is being acknowledged.
@@ -196,7 +206,8 @@ impl OutboxRelay {
                 acknowledged = queues.applied_through();
                 running.push(self.acknowledge(acknowledged).boxed());
             }
-            let untrimmed = bounds.acknowledged > bounds.trimmed;
+            // A shard that does not answer may be repaired, and then need acknowledged rows again.
+            let untrimmed = bounds.acknowledged > bounds.trimmed && !queues.has_failures();
             tokio::select! {
                 biased;
                 deposed = leadership.wait_for(|now| !now.here) => {
@@ -251,7 +262,7 @@ impl OutboxRelay {
                 }
                 // Acknowledged rows are deleted by later acknowledgements, so an idle shard repeats the last one.
                 () = env.sleep(limits::OUTBOX_TRIM_INTERVAL), if untrimmed => {
-                    if !acknowledging {
+                    if !acknowledging && !self.misses_a_majority() {
                         acknowledging = true;
                         running.push(self.acknowledge(queues.applied_through()).boxed());
                     }
@@ -264,8 +275,44 @@ impl OutboxRelay {
             }
             for next in queues.deliveries() {
                 let epoch = map.shard(next.target).map(|info| info.epoch);
-                running.push(self.deliver(epoch, next).boxed());
+                running.push(self.deliver(epoch, next, &facts).boxed());
             }
+        }
+    }
+
+    /// `None` if a snapshot from a new leader is being installed.
+    fn facts(&self) -> Result<Option<ShardFacts>, CoreError> {
+        let facts = self
+            .group
+            .state()
+            .read(|state, _| ledger::facts(state, self.group.shard()));
+        facts.transpose()
+    }
+
+    /// Whether most nodes of any data shard have stopped answering this one. Its repair would need acknowledged rows again.
+    fn misses_a_majority(&self) -> bool {
+        let system = &*self.replicas.system;
+        let (heard_at, now) = (system.contacts.responsive_at(), system.env.monotonic());
+        let answers = |node| {
+            let at = heard_at.get(&node);
+            at.is_none_or(|at| now < *at + limits::ANSWER_AGE_MAX)
+        };
+        let is_lost = |info: &ShardInfo| !info.shard.is_system() && !info.has_majority(answers);
+        let view = system.views.borrow().clone();
+        view.is_some_and(|map| map.view().shards.iter().any(is_lost))
+    }
+
+    async fn rewind(&self, repairs: u64) {
+        let command = Command {
+            epoch: Epoch(0),
+            body: CommandBody::RewindOutbox { repairs },
+        };
+        if !apply(&self.replicas, self.group.shard(), command, 0).await {
+            self.replicas
+                .system
+                .env
+                .sleep(limits::DELIVERY_PAUSE_MAX)
+                .await;
         }
     }
 
@@ -285,8 +332,17 @@ impl OutboxRelay {
     }
 
     /// `epoch`: of the range for which the rows were chosen.
-    async fn deliver(&self, epoch: Option<Epoch>, next: NextDelivery) -> Event {
+    async fn deliver(
+        &self,
+        epoch: Option<Epoch>,
+        mut next: NextDelivery,
+        facts: &ShardFacts,
+    ) -> Event {
         let (target, through) = (next.target, next.through);
+        next.through = facts.delivered_seq(through);
+        for row in &mut next.rows {
+            row.seq = facts.delivered_seq(row.seq);
+        }
         // The newest view: replicas can move while the relay runs.
         let view = self.replicas.system.views.borrow().clone();
         let info = view.as_ref().and_then(|view| view.shard(target));

@@ -197,6 +197,11 @@ impl RelayQueues {
         queue.failures
     }
 
+    /// Whether the last delivery to any target has failed.
+    pub(super) fn has_failures(&self) -> bool {
+        self.targets.values().any(|queue| queue.failures > 0)
+    }
+
     /// Allows the next delivery to a target after a failure.
     pub(super) fn resume(&mut self, target: ShardId) {
         if let Some(queue) = self.targets.get_mut(&target) {

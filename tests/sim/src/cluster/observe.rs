@@ -85,7 +85,10 @@ impl Cluster {
                 for (event, count) in [
                     (Event::ReplicaReplaced, replaced.count()),
                     (Event::ReplicaMoved, moved.count()),
-                    (Event::ShardSplit, view.shards.len() - known.shards.len()),
+                    (
+                        Event::ShardSplit,
+                        view.shards.len().saturating_sub(known.shards.len()),
+                    ),
                     (
                         Event::VersionRose,
                         usize::from(
@@ -139,10 +142,10 @@ impl Cluster {
         seen: &ObservedReplica,
         last: &mut LastSeen,
     ) {
-        if !self.is_running(run) {
+        let invariants = &self.parts.invariants;
+        if !self.is_running(run) || invariants.has_given_up(seen.shard, seen.replica.get()) {
             return;
         }
-        let invariants = &self.parts.invariants;
         let first = invariants.entries_wanted(run, seen.shard);
         let first = first.max(seen.purged.map_or(0, |purged| purged + 1));
         let end = seen.last_index.map_or(0, |last| last + 1);

@@ -171,12 +171,18 @@ impl FaultInjector {
     pub async fn silence(&self, nodes: &[ProcessId], lose_power: bool) -> Outage {
         let plan = self.cluster.plan();
         let all: Vec<ProcessId> = plan.node_ids().chain(plan.gateway_ids()).collect();
-        let cut = Cut::begin(self.cluster.network(), both(beside(nodes, &all)));
+        let outage = self.separate(nodes, &all);
         if lose_power {
             for node in nodes {
                 self.cluster.stop(*node, StopKind::PowerCut).await;
             }
         }
+        outage
+    }
+
+    /// Makes machines drop all packets from and to those of `others` that are not among them.
+    pub fn separate(&self, nodes: &[ProcessId], others: &[ProcessId]) -> Outage {
+        let cut = Cut::begin(self.cluster.network(), both(beside(nodes, others)));
         Outage {
             lost: nodes.iter().copied().collect(),
             silent: nodes.iter().copied().collect(),

@@ -23,6 +23,11 @@ pub(super) struct Acknowledged {
 }
 
 impl Acknowledged {
+    /// Starts a new history of a shard.
+    pub(super) fn forget(&mut self, shard: ShardId) {
+        self.committed.remove(&shard);
+    }
+
     /// A replica acknowledges all entries up to this one.
     pub(super) fn acknowledges(&mut self, shard: ShardId, replica: u64, entry: &LogId) {
         let known = self.acknowledged.entry((shard, replica)).or_default();

@@ -21,6 +21,11 @@ pub(super) struct Applied {
 }
 
 impl Applied {
+    /// Starts a new history of a shard.
+    pub(super) fn forget(&mut self, shard: ShardId) {
+        self.digests.retain(|(of, _), _| *of != shard);
+    }
+
     pub(super) fn replica(
         &mut self,
         run: NodeRun,

@@ -19,6 +19,12 @@ pub(super) struct Committed {
 }
 
 impl Committed {
+    /// Starts a new history of a shard.
+    pub(super) fn forget(&mut self, shard: ShardId) {
+        self.entries.retain(|(of, _), _| *of != shard);
+        self.checked.remove(&shard);
+    }
+
     pub(super) fn replica(
         &mut self,
         run: NodeRun,

@@ -23,6 +23,11 @@ pub(super) struct LogMatching {
 }
 
 impl LogMatching {
+    /// Starts a new history of a shard.
+    pub(super) fn forget(&mut self, shard: ShardId) {
+        self.next.retain(|(_, of), _| *of != shard);
+    }
+
     pub(super) fn next(&self, run: NodeRun, shard: ShardId) -> u64 {
         self.next.get(&(run, shard)).copied().unwrap_or(0)
     }

@@ -14,9 +14,17 @@ pub(super) struct Outbox {
     last: BTreeMap<(NodeRun, ShardId, u64), OutboxBounds>,
     /// By applied index: the outbox, and the node on which it was observed first.
     at: BTreeMap<(ShardId, u64), (OutboxBounds, ProcessId)>,
+    /// Whether acknowledgements may be taken back, because a shard was repaired.
+    may_rewind: bool,
 }
 
 impl Outbox {
+    /// Starts a new history of a shard. From now on, every outbox may be rewound.
+    pub(super) fn forget(&mut self, shard: ShardId) {
+        self.at.retain(|(of, _), _| *of != shard);
+        self.may_rewind = true;
+    }
+
     pub(super) fn replica(
         &mut self,
         run: NodeRun,
@@ -27,7 +35,7 @@ impl Outbox {
         let replica = (run, seen.shard, seen.replica.get());
         let before = *self.last.entry(replica).or_insert(now);
         let grew = now.newest >= before.newest
-            && now.acknowledged >= before.acknowledged
+            && (now.acknowledged >= before.acknowledged || self.may_rewind)
             && now.trimmed >= before.trimmed;
         if !grew || now.trimmed > now.acknowledged || now.acknowledged > now.newest {
             found.push(Violation {

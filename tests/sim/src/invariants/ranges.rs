@@ -21,6 +21,11 @@ pub(super) struct Ranges {
 }
 
 impl Ranges {
+    /// A repaired system shard may lack the last splits.
+    pub(super) fn forget_epochs(&mut self) {
+        self.epochs.clear();
+    }
+
     pub(super) fn view(&mut self, node: ProcessId, view: &ClusterView, found: &mut Vec<Violation>) {
         let mut broken = |detail: String| {
             found.push(Violation {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_node::seams::ObservedEntry;
 use quorate_proto::ids::ShardId;
+use quorate_proto::limits::REPAIR_STEP;
 
 use super::Violation;
 
@@ -28,7 +29,9 @@ impl Times {
     ) {
         for entry in entries {
             let at = entry.position;
-            let Some(time_ms) = entry.time_ms else {
+            // The entries that a repair adds repeat the shard's time.
+            let is_stamped = at.term == 0 || !at.term.is_multiple_of(REPAIR_STEP);
+            let Some(time_ms) = entry.time_ms.filter(|_| is_stamped) else {
                 continue;
             };
             let is_new = self.checked.insert((shard, at.term, at.index));

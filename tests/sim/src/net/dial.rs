@@ -14,8 +14,9 @@ use quorate_proto::encoding;
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::{
     AuditStockRequest, AuditStockResponse, ClusterEvent, CommandFrame, CopyShardRequest,
-    DigestRequest, DigestResponse, ProposeSystemRequest, ProposeSystemResponse, ReplyFrame,
-    SiteFrame, SnapshotFrame, StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest,
+    DigestRequest, DigestResponse, InventoryResponse, ProposeSystemRequest, ProposeSystemResponse,
+    RepairSystemRequest, RepairSystemResponse, ReplyFrame, SiteFrame, SnapshotFrame, StatusRequest,
+    StatusResponse, WatchRequest, WatchSitesRequest,
 };
 
 use super::{Broken, Connection, Network, ProcessId};
@@ -128,6 +129,36 @@ impl NodeConnection for GatewayLink {
                     Err(SystemError::OutcomeUnknown)
                 }
             }
+        }
+        .boxed()
+    }
+
+    fn inventory(&self) -> BoxFuture<'static, Result<InventoryResponse, NodeCallError>> {
+        let (network, connection) = (self.network.clone(), self.connection);
+        async move {
+            let ask = |node: Arc<RunningNode>| async move { node.inventory() }.boxed();
+            let answer = network.call(connection, ask).await.ok().flatten();
+            let inventory = encoding::encode(&answer.ok_or(NodeCallError::TimedOut)?).into();
+            Ok(InventoryResponse { inventory })
+        }
+        .boxed()
+    }
+
+    fn repair_system(
+        &self,
+        request: RepairSystemRequest,
+    ) -> BoxFuture<'static, Result<RepairSystemResponse, NodeCallError>> {
+        let (network, connection) = (self.network.clone(), self.connection);
+        async move {
+            let repair =
+                encoding::decode("repair", &request.repair).expect("gateways send valid repairs");
+            let ask = |node: Arc<RunningNode>| async move { node.repair_system(&repair) }.boxed();
+            let answer = network
+                .call(connection, ask)
+                .await
+                .or(Err(NodeCallError::TimedOut))?;
+            let number = answer.map_err(NodeCallError::Refused)?;
+            Ok(RepairSystemResponse { number })
         }
         .boxed()
     }

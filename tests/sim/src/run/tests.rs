@@ -5,3 +5,4 @@ mod disk_views;
 mod driver;
 mod outages;
 mod pepper;
+mod repairs;

@@ -33,6 +33,7 @@ pub(crate) fn view(version: u64, shards: u32, replicas: &[(u64, u64)]) -> Cluste
         joining: None,
         splitting: None,
         chosen_leader: None,
+        repair: None,
     };
     let data = (1..)
         .zip(even_split(shards))
@@ -47,6 +48,7 @@ pub(crate) fn view(version: u64, shards: u32, replicas: &[(u64, u64)]) -> Cluste
             joining: None,
             splitting: None,
             chosen_leader: None,
+            repair: None,
         });
     let node = |id| NodeInfo {
         id: NodeId::new(id),

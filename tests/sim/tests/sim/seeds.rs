@@ -28,7 +28,7 @@ const OUTAGES: [u64; 3] = [98, 233, 79];
 const THREADS: u64 = 4;
 
 /// Events that need not happen in so few seeds.
-const RARE: [&str; 7] = [
+const RARE: [&str; 8] = [
     "RollingRestart",
     "DiskFull",
     "BitFlip",
@@ -36,6 +36,7 @@ const RARE: [&str; 7] = [
     "InstallRedone",
     "VersionRose",
     "VolumeOutdated",
+    "WriteLost",
 ];
 
 #[test]

@@ -288,7 +288,7 @@ impl Found {
             [] => return,
             // A new disk cannot join a shard without a majority.
             _ if !status.shards_without_leader.is_empty() => {
-                "start each with its own disk".to_owned()
+                "start each with its own disk; if the disks are lost, run `quorate admin shard repair`".to_owned()
             }
             [node] => format!(
                 "start it, and stop no other node; if its machine is lost, run `quorate admin node replace {}`",

@@ -25,6 +25,7 @@ fn view(version: u64, parts: &[Part]) -> ClusterView {
         joining: None,
         splitting: None,
         chosen_leader: None,
+        repair: None,
     };
     let data = parts.iter().map(|&(id, epoch, first, last)| {
         let range = RingRange::new(RingPosition::new(first), RingPosition::new(last));

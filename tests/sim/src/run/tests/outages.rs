@@ -17,7 +17,7 @@ use crate::point_of_sale::{citizen_key, request_id};
 const SECOND: Duration = Duration::from_secs(1);
 
 /// A cluster in three zones with right clocks and a calm network, which replaces no silent node.
-fn plan(nodes: u64, shards: u32) -> Plan {
+pub(super) fn plan(nodes: u64, shards: u32) -> Plan {
     let drawn = Plan::new(7);
     Plan {
         nodes,
@@ -46,6 +46,7 @@ fn plan(nodes: u64, shards: u32) -> Plan {
         shard_limits: ShardLimits::default(),
         faults: Vec::new(),
         outage: Vec::new(),
+        repair: None,
         ..drawn
     }
 }
@@ -106,7 +107,7 @@ async fn until(driver: &Driver, seconds: u32, missing: impl Fn() -> Option<Strin
     }
 }
 
-fn hosts(driver: &Driver, shard: u32) -> Vec<ProcessId> {
+pub(super) fn hosts(driver: &Driver, shard: u32) -> Vec<ProcessId> {
     let shards = driver.cluster.shards();
     let info = shards
         .iter()

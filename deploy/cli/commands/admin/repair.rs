@@ -1,0 +1,164 @@
+//! `quorate admin shard repair`: starts shards again that have lost their majority for good.
+//!
+//! The archive is read before anything is changed. A repair that was interrupted is simply started again.
+
+mod refill;
+
+use std::path::PathBuf;
+
+use clap::Args;
+use quorate_client::AdminClient;
+use quorate_proto::{
+    admin::{
+        LostShard, PlanRepairRequest, PlanRepairResponse, RepairShardsRequest, lost_shard::Source,
+    },
+    ids::Epoch,
+};
+
+use self::refill::ArchivedShards;
+use crate::{
+    archive,
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{
+        output::{Style, table},
+        time,
+    },
+};
+
+const WARNING: &str = "\
+What came after these entries is lost, also sales that were acknowledged. A node that starts with its own disk loses nothing:
+try that first. After a repair, the replicas that were given up are deleted as soon as their nodes return.";
+
+#[derive(Args, Debug)]
+pub(crate) struct RepairArgs {
+    /// Repair this shard, and those that it depends on; can be repeated [default: all that have no majority]
+    #[arg(long, value_name = "N")]
+    shard: Vec<u32>,
+
+    /// The archive, for shards without any replica: a directory, or s3://BUCKET/PREFIX
+    #[arg(long, value_name = "PLACE", requires = "key")]
+    from: Option<PathBuf>,
+
+    /// The file with the key of the archive
+    #[arg(long, value_name = "FILE", requires = "from")]
+    key: Option<PathBuf>,
+
+    /// Change nothing, and print the plan
+    #[arg(long)]
+    dry_run: bool,
+
+    /// Give up the lost replicas, and all that only they have
+    #[arg(long, conflicts_with = "dry_run")]
+    yes: bool,
+}
+
+pub(crate) async fn run(args: RepairArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let request = PlanRepairRequest { shards: args.shard };
+    let mut plan = context.admin(request, AdminClient::plan_repair).await?;
+    let (output, is_archived) = (context.output, |it: &LostShard| {
+        it.source() == Source::Archive
+    });
+    let mut archived = None;
+    if let Some((place, key)) = args.from.zip(args.key)
+        && plan.shards.iter().any(is_archived)
+    {
+        let archive = archive::open(&place, &key, &context.env)?;
+        let shards = ArchivedShards::choose(archive, context).await?;
+        for lost in plan.shards.iter_mut().filter(|it| is_archived(it)) {
+            shards.describe(lost).await?;
+        }
+        archived = Some(shards);
+    }
+    if args.dry_run || plan.shards.is_empty() {
+        output.print_message(&plan, |_| render_plan(&plan, context))?;
+        return Ok(Exit::Ok);
+    }
+    output.print_progress(&render_plan(&plan, context));
+    if let Some(lost) = plan
+        .shards
+        .iter()
+        .find(|it| is_archived(it) && archived.is_none())
+    {
+        let why = format!(
+            "shard {} has no replica left; nothing was changed",
+            lost.shard
+        );
+        let next = "name the archive with --from and --key, or the other shards with --shard";
+        return Err(Failure::usage(why).next(next));
+    }
+    if !args.yes {
+        let next = "if these replicas are lost for good, run the command again with --yes";
+        return Err(Failure::usage("nothing was changed").next(next));
+    }
+    repair(plan.shards, archived, context)
+        .await
+        .map_err(interrupted)
+}
+
+async fn repair(
+    planned: Vec<LostShard>,
+    archived: Option<ArchivedShards>,
+    context: &CliContext,
+) -> Result<Exit, Failure> {
+    let request = RepairShardsRequest { shards: planned };
+    let (operator, time_limit) = (context.operator()?, context.full_read_time_limit());
+    let mut repaired = operator
+        .change(request, AdminClient::repair_shards, time_limit)
+        .await?;
+    let epoch = Epoch(repaired.epoch);
+    for lost in repaired
+        .shards
+        .iter_mut()
+        .filter(|it| it.source() == Source::Archive)
+    {
+        let archived = archived
+            .as_ref()
+            .expect("the gateway refuses a source that was not planned");
+        archived.refill(lost, epoch, context).await?;
+    }
+    context.output.print_message(&repaired, |painter| {
+        let headline = painter.paint(Style::Good, "REPAIRED: these shards work again");
+        format!(
+            "{headline}\n{}\n\nEach has one replica, and gets the others now: watch `quorate admin status`.\n\
+             Then `quorate admin verify` names the sites whose stock differs from the sales that are left.",
+            render_shards(&repaired.shards, context)
+        )
+    })?;
+    Ok(Exit::Ok)
+}
+
+fn interrupted(failure: Failure) -> Failure {
+    if failure.exit == Exit::Usage {
+        return failure;
+    }
+    let what = format!("the repair is not complete: {}", failure.what);
+    Failure { what, ..failure }.next("run the same command again: it repairs what is still lost")
+}
+
+fn render_plan(plan: &PlanRepairResponse, context: &CliContext) -> String {
+    if plan.shards.is_empty() {
+        return "every shard has a majority; there is nothing to repair".to_owned();
+    }
+    format!("{}\n\n{WARNING}", render_shards(&plan.shards, context))
+}
+
+fn render_shards(shards: &[LostShard], context: &CliContext) -> String {
+    let rows = shards.iter().map(|lost| {
+        let source = match lost.source() {
+            Source::Replica => format!("the replica on node {}", lost.source_node),
+            Source::View => format!("the cluster view of node {}", lost.source_node),
+            Source::Archive | Source::Unspecified => "the archive".to_owned(),
+        };
+        let given_up: Vec<String> = lost.given_up.iter().map(u64::to_string).collect();
+        [
+            lost.shard.to_string(),
+            source,
+            lost.last_entry.to_string(),
+            time::short(lost.last_entry_at, &context.time_zone),
+            given_up.join(", "),
+        ]
+    });
+    let head = ["shard", "from", "last entry", "of", "given up on nodes"];
+    table(head, &[0, 2], rows)
+}

@@ -1,0 +1,130 @@
+//! Reads shards without any replica from the archive, and sends their rows to the repaired ones. One shard is in memory at a time.
+
+use quorate_backup::{Archive, Recovery, RecoveryTarget, Replayed, ReplayedShard, row_error};
+use quorate_client::AdminClient;
+use quorate_core::{
+    codec, keys,
+    ledger::{RefillPlan, ShardFacts},
+    limits::{RESTORED_BYTES, RESTORED_ROWS_MAX},
+};
+use quorate_proto::{
+    admin::{GetStatusRequest, LostShard, RefillShardRequest},
+    encoding,
+    ids::{Epoch, RingPosition, ShardId},
+    repair::Refill,
+    ring::RingRange,
+    time::timestamp,
+};
+
+use crate::{context::CliContext, exit::Failure, ui::progress};
+
+/// The newest state of this cluster in an archive.
+pub(super) struct ArchivedShards {
+    archive: Archive,
+    recovery: Recovery,
+}
+
+impl ArchivedShards {
+    pub(super) async fn choose(archive: Archive, context: &CliContext) -> Result<Self, Failure> {
+        let status = context
+            .admin(GetStatusRequest {}, AdminClient::get_status)
+            .await?;
+        let target = RecoveryTarget {
+            cluster_id: Some(status.cluster_id),
+            ..RecoveryTarget::default()
+        };
+        let recovery = archive.recovery(&target).await?;
+        Ok(Self { archive, recovery })
+    }
+
+    /// Reads all that the archive has of a shard, and notes where it ends.
+    pub(super) async fn describe(&self, lost: &mut LostShard) -> Result<(), Failure> {
+        self.read(lost).await.map(drop)
+    }
+
+    /// Sends the rows of a shard that was repaired with this epoch, and opens it.
+    pub(super) async fn refill(
+        &self,
+        lost: &mut LostShard,
+        epoch: Epoch,
+        context: &CliContext,
+    ) -> Result<(), Failure> {
+        let (replayed, archived) = self.read(lost).await?;
+        let plan = RefillPlan {
+            archived: archived.shard,
+            shard: ShardId(lost.shard),
+            range: range_of(lost)?,
+            epoch,
+        };
+        let operator = context.operator()?;
+        let send = async |step: Refill| {
+            let request = RefillShardRequest {
+                shard: lost.shard,
+                step: encoding::encode(&step).into(),
+            };
+            let time_limit = context.full_read_time_limit();
+            operator
+                .change(request, AdminClient::refill_shard, time_limit)
+                .await
+        };
+        let bar = progress::ticker("rows sent", context.output);
+        let (mut rows, mut bytes, mut facts) = (Vec::new(), 0, ShardFacts::default());
+        for (key, value) in replayed.rows(archived.shard) {
+            if key == keys::facts(archived.shard) {
+                facts = codec::decode(value)
+                    .map_err(|error| row_error(archived.shard)(error.into()))?;
+            }
+            let Some(row) = plan.row(key, value) else {
+                continue;
+            };
+            bytes += row.size();
+            rows.push(row);
+            bar.inc(1);
+            if bytes >= RESTORED_BYTES || rows.len() >= RESTORED_ROWS_MAX {
+                send(plan.step(std::mem::take(&mut rows))).await?;
+                bytes = 0;
+            }
+        }
+        send(plan.step(rows)).await?;
+        send(plan.last_step(&facts)).await?;
+        bar.finish_and_clear();
+        Ok(())
+    }
+
+    /// Replays the archived shard that has the range of a lost one, and notes in `lost` where it ends.
+    async fn read(&self, lost: &mut LostShard) -> Result<(Replayed, ReplayedShard), Failure> {
+        let range = range_of(lost)?;
+        let includes =
+            |outer: RingRange| outer.contains(range.first()) && outer.contains(range.last());
+        let foreign = || {
+            Failure::usage(format!(
+                "no shard in the archive has the range of shard {}",
+                lost.shard
+            ))
+            .next("name the archive of this cluster")
+        };
+        let mut copies = self.recovery.base().manifest.shards.iter();
+        let copy = copies
+            .find(|copy| includes(copy.range))
+            .ok_or_else(foreign)?;
+        let replayed = self.recovery.replay(&self.archive, copy).await?;
+        let found = replayed.shards().iter().find(|it| includes(it.range));
+        let archived = *found.ok_or_else(foreign)?;
+        lost.last_entry = archived.log_index;
+        lost.last_entry_at = Some(timestamp(archived.complete_until_ms));
+        Ok((replayed, archived))
+    }
+}
+
+fn range_of(lost: &LostShard) -> Result<RingRange, Failure> {
+    let range = RingRange::new(
+        RingPosition(lost.range_first),
+        RingPosition(lost.range_last),
+    );
+    range.ok_or_else(|| {
+        Failure::unexpected(format!(
+            "the gateway names no range of shard {}",
+            lost.shard
+        ))
+    })
+}

@@ -1,0 +1,61 @@
+//! Passes an operator's repair on to the nodes (`docs/internals/adr/0031`).
+
+use std::time::Duration;
+
+use quorate_proto::{
+    admin::{
+        PlanRepairRequest, PlanRepairResponse, RefillShardRequest, RepairShardsRequest,
+        RepairShardsResponse,
+    },
+    command::GatewayCommand,
+    encoding,
+    ids::ShardId,
+};
+use tonic::Status;
+
+use super::Admitted;
+use crate::{dispatch::Answered, errors, nodes::repair::RepairError, service::Shared};
+
+pub(super) async fn plan(
+    shared: &Shared,
+    request: &PlanRepairRequest,
+    deadline: Duration,
+) -> Result<PlanRepairResponse, Status> {
+    shared.shard_map(deadline).await?;
+    let named: Vec<ShardId> = request.shards.iter().copied().map(ShardId).collect();
+    let planned = shared.shards.nodes.plan_repair(&named).await;
+    let shards = planned.map_err(|error| status(error, shared))?;
+    Ok(PlanRepairResponse { shards })
+}
+
+/// The repair writes its entries of the audit log itself, together with the change: the shard of the log may be among the lost ones.
+pub(super) async fn repair(
+    shared: &Shared,
+    request: &RepairShardsRequest,
+    admitted: &Admitted,
+) -> Result<RepairShardsResponse, Status> {
+    let nodes = &shared.shards.nodes;
+    let repaired = nodes.repair(&request.shards, &admitted.operator, admitted.deadline);
+    repaired.await.map_err(|error| status(error, shared))
+}
+
+/// A shard takes rows only after a repair that is in the audit log, so the steps have no entries.
+pub(super) async fn refill(
+    shared: &Shared,
+    request: &RefillShardRequest,
+    deadline: Duration,
+) -> Result<(), Status> {
+    let step = encoding::decode("step", &request.step);
+    let step = step.map_err(|error| errors::invalid("step", error.to_string()))?;
+    let (shard, command) = (ShardId(request.shard), GatewayCommand::Refill(step));
+    let _: Answered<()> = shared.write(shard, command, None, deadline).await?;
+    Ok(())
+}
+
+fn status(error: RepairError, shared: &Shared) -> Status {
+    match error {
+        RepairError::Refused(why) => errors::invalid("shards", why),
+        RepairError::Unavailable => errors::unavailable(shared.env()),
+        RepairError::OutcomeUnknown => errors::outcome_unknown(None),
+    }
+}

@@ -1,0 +1,208 @@
+//! Shards that have lost their majority for good are repaired in place, while the others sell.
+
+use std::{
+    collections::BTreeMap,
+    sync::atomic::{AtomicBool, Ordering},
+};
+
+use anyhow::{Context as _, ensure};
+use quorate_harness::{
+    citizens,
+    cluster::{Cluster, ClusterOptions},
+    probe::citizen_of_each_shard,
+    shelves::drained,
+    with_cluster,
+};
+use quorate_proto::admin::GetStatusResponse;
+use serde_json::Value;
+
+use crate::{PROGRAM, backup::Archive};
+
+const REPAIR: [&str; 3] = ["admin", "shard", "repair"];
+
+fn five_nodes() -> ClusterOptions {
+    ClusterOptions {
+        nodes: 5,
+        shards: 4,
+        limit: 10_000,
+        ..ClusterOptions::new(PROGRAM)
+    }
+}
+
+fn repair<'a>(options: &[&'a str]) -> Vec<&'a str> {
+    [&REPAIR[..], options].concat()
+}
+
+/// The shards that have at least `count` replicas on these nodes.
+fn shards_on(status: &GetStatusResponse, nodes: &[u64], count: usize) -> Vec<u32> {
+    let shards = status.shards.iter().filter(|shard| {
+        let replicas = shard.replicas.iter();
+        replicas.filter(|it| nodes.contains(&it.node_id)).count() >= count
+    });
+    shards.map(|shard| shard.shard).collect()
+}
+
+/// Sells one unit, and returns how many remain.
+fn sell(cluster: &Cluster, buyer: u64) -> anyhow::Result<u64> {
+    let id = citizens::number(buyer);
+    let sold = cluster.cli().run(0, &["sell", &id, "--qty", "1"])?;
+    sold["verdict"]["remaining"]
+        .as_u64()
+        .with_context(|| format!("no verdict in {sold}"))
+}
+
+fn sell_everywhere(
+    cluster: &Cluster,
+    buyers: &BTreeMap<u32, u64>,
+) -> anyhow::Result<BTreeMap<u32, u64>> {
+    let sold = buyers
+        .iter()
+        .map(|(shard, buyer)| Ok((*shard, sell(cluster, *buyer)?)));
+    sold.collect()
+}
+
+/// Kills nodes once every replica has every sale, and returns the plan when it has all these shards.
+async fn lose(cluster: &mut Cluster, nodes: &[u64], lost: &[u32]) -> anyhow::Result<Vec<Value>> {
+    drained(cluster).await?;
+    cluster.verify().await?;
+    for node in nodes {
+        cluster.node(*node).kill();
+    }
+    let plan = || {
+        let plan = cluster.cli().run(0, &repair(&["--dry-run"]))?;
+        plan["shards"].as_array().cloned().context("no shards")
+    };
+    let is_noticed = async |_: &GetStatusResponse| {
+        plan().is_ok_and(|plan| plan.iter().map(|it| &it["shard"]).eq(lost))
+    };
+    cluster
+        .await_status("the plan has the lost shards", is_noticed)
+        .await?;
+    plan()
+}
+
+#[test]
+fn two_of_five_nodes_are_lost_and_return_after_the_repair() {
+    with_cluster(five_nodes(), async |cluster| {
+        let (cli, gone) = (cluster.cli(), [1, 2]);
+        let lost = shards_on(&cluster.await_whole().await?, &gone, 2);
+        let buyers = citizen_of_each_shard(cluster, 0).await?;
+        let (healthy, buyer) = buyers
+            .iter()
+            .find(|(it, _)| !lost.contains(it))
+            .context("all are lost")?;
+        ensure!(
+            lost.starts_with(&[0, 1]),
+            "the system shard and that of the audit log"
+        );
+        let mut remaining = sell_everywhere(cluster, &buyers)?;
+
+        let plan = lose(cluster, &gone, &lost).await?;
+        ensure!(
+            plan[1]["source"] == "SOURCE_REPLICA" && plan[1]["last_entry_at"].is_string(),
+            "{plan:?}"
+        );
+        let unconfirmed = cli.error(2, &REPAIR)?;
+        ensure!(unconfirmed.contains("--yes"), "{unconfirmed}");
+        let refused = cli.error(2, &repair(&["--yes", "--shard", &healthy.to_string()]))?;
+        ensure!(refused.contains("has a majority"), "{refused}");
+        let has_only_lost = async |status: &GetStatusResponse| status.shards_without_leader == lost;
+        cluster
+            .await_status("nothing has changed", has_only_lost)
+            .await?;
+
+        let is_repaired = AtomicBool::new(false);
+        let (repaired, sold) = std::thread::scope(|scope| {
+            let repairing = scope.spawn(|| {
+                let repaired = cli.run(0, &repair(&["--yes"]));
+                is_repaired.store(true, Ordering::Relaxed);
+                repaired
+            });
+            let mut sold = sell(cluster, *buyer);
+            while sold.is_ok() && !is_repaired.load(Ordering::Relaxed) {
+                sold = sell(cluster, *buyer);
+            }
+            (repairing.join().expect("it does not panic"), sold)
+        });
+        ensure!(repaired?["shards"].as_array().map(Vec::len) == Some(lost.len()));
+        remaining.insert(*healthy, sold?);
+        let one_less =
+            |left: &BTreeMap<u32, u64>| left.iter().map(|(it, left)| (*it, left - 1)).collect();
+        remaining = one_less(&remaining);
+        ensure!(sell_everywhere(cluster, &buyers)? == remaining);
+        ensure!(cli.run(0, &repair(&["--yes"]))?["shards"] == Value::Array(Vec::new()));
+
+        for node in gone {
+            cluster.node(node).start(&[])?;
+        }
+        ensure!(sell_everywhere(cluster, &buyers)? == one_less(&remaining));
+        cluster.await_whole().await?;
+        cluster.verify().await?;
+        let is_logged = async |_: &GetStatusResponse| {
+            let log = cli
+                .run(0, &["admin", "audit", "list"])
+                .map(|log| log.to_string());
+            log.is_ok_and(|log| {
+                log.contains("the system shard from view") && log.contains("shard 1 from node 3")
+            })
+        };
+        cluster
+            .await_status("the audit log has the repair", is_logged)
+            .await?;
+        cli.run(0, &["admin", "audit", "verify"])?;
+        Ok(())
+    });
+}
+
+#[test]
+fn a_shard_without_a_replica_is_repaired_from_the_archive() {
+    with_cluster(five_nodes(), async |cluster| {
+        let (cli, gone) = (cluster.cli(), [1, 2, 3]);
+        let status = cluster.await_whole().await?;
+        let (lost, emptied) = (shards_on(&status, &gone, 2), shards_on(&status, &gone, 3));
+        ensure!(emptied.contains(&1));
+        let buyers = citizen_of_each_shard(cluster, 0).await?;
+        let archived = sell_everywhere(cluster, &buyers)?;
+        let archive = Archive::new(cluster)?;
+        archive.create(cluster)?;
+        let last = sell_everywhere(cluster, &buyers)?;
+
+        let plan = lose(cluster, &gone, &lost).await?;
+        ensure!(plan[1]["source"] == "SOURCE_ARCHIVE", "{plan:?}");
+        let refused = cli.error(2, &repair(&["--yes"]))?;
+        ensure!(refused.contains("--from"), "{refused}");
+        let repaired = cli.run(0, &archive.arguments(&repair(&["--yes", "--from"])))?;
+        ensure!(
+            repaired["shards"][1]["last_entry_at"].is_string(),
+            "{repaired}"
+        );
+        for (shard, remaining) in sell_everywhere(cluster, &buyers)? {
+            let kept = if emptied.contains(&shard) {
+                &archived
+            } else {
+                &last
+            };
+            ensure!(remaining == kept[&shard] - 1, "shard {shard}");
+        }
+
+        for node in gone {
+            cluster.node(node).start(&[])?;
+        }
+        cluster.await_whole().await?;
+        drained(cluster).await?;
+        // The site has counted the sales after the backup, unless it was in the lost shard itself.
+        let verified = cli.output(&["admin", "verify"])?;
+        let verified: Value = serde_json::from_slice(&verified.stdout)?;
+        let shards = verified["shards"].as_array().context("no shards")?;
+        ensure!(
+            shards.iter().all(|it| it["health"] == "HEALTH_OK"),
+            "{verified}"
+        );
+        let differences = verified["stock"]["differences"]
+            .as_array()
+            .context("no stock")?;
+        let is_named = differences.len() == 1 && differences[0]["site_code"].is_string();
+        ensure!(verified["health"] == "HEALTH_OK" || is_named, "{verified}");
+        Ok(())
+    });
+}

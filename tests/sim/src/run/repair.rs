@@ -1,0 +1,213 @@
+//! The phase in which two nodes are lost under load, an operator repairs their shards, and the nodes return.
+//!
+//! Only answers that the source of a repair lacks are taken out of the history. Everything else is checked as in any run, but for
+//! the stock: a site may have counted a sale that was lost.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::join;
+use quorate_check::facts::Shelf;
+use quorate_check::history::{Call, Position, Record, Reply};
+use quorate_proto::admin::{LostShard, lost_shard::Source};
+
+use super::{Driver, HEAL_TIME_MAX};
+use crate::cluster::StopKind;
+use crate::coverage::Event;
+use crate::faults::{FaultKind, Outage};
+use crate::load::Load;
+use crate::net::ProcessId;
+use crate::plan::PlannedFault;
+use crate::prng::Prng;
+
+/// After this time, all nodes know which others answer.
+pub(super) const NOTICE_TIME: Duration = Duration::from_secs(6);
+/// For one call of the operator.
+const REPAIR_TIME_MAX: Duration = Duration::from_secs(10);
+/// Longest time for which the last replica misses writes before the others are lost.
+const BEHIND_MAX: Duration = Duration::from_millis(2_500);
+
+/// The term and index of the last entry that each repaired shard has kept.
+type Kept = BTreeMap<u32, (u64, u64)>;
+
+impl Driver {
+    /// Runs the repair of the plan, if it has one.
+    pub(super) async fn check_repair(&self) -> Result<(), String> {
+        let Some(choice) = self.plan.repair else {
+            return Ok(());
+        };
+        let mut prng = Prng::new(choice).fork("repair");
+        self.load.start();
+        let outage = self.lose_majority(&mut prng).await;
+        self.load.stop().await;
+        // A node that is left alone is not dialled, and so does not lead after a restart.
+        let crash = (self.plan.nodes > 3 && prng.one_in(2)).then(|| {
+            let left = self.plan.node_ids().filter(|it| !outage.lost.contains(it));
+            let left: Vec<ProcessId> = left.collect();
+            (
+                *prng.pick(&left),
+                prng.duration(Duration::ZERO, Duration::from_millis(150)),
+            )
+        });
+        if self.repair(crash).await? {
+            self.load.sell_everywhere().await?;
+            return self.bring_back(outage).await;
+        }
+        self.injector().end(outage).await;
+        Ok(())
+    }
+
+    /// Silences two nodes of one shard, often during a split or a move, and while the third one is behind.
+    async fn lose_majority(&self, prng: &mut Prng) -> Outage {
+        let (injector, shards) = (self.injector(), self.cluster.shards());
+        let hosts = prng.pick(&shards).replicas.iter();
+        let mut hosts: Vec<ProcessId> = hosts.map(|(_, node)| node.get()).collect();
+        hosts.rotate_left(prng.index(3));
+        let behind = prng.duration(Duration::ZERO, BEHIND_MAX) * u32::from(prng.one_in(2));
+        let operation = PlannedFault {
+            at: (BEHIND_MAX + behind)
+                .saturating_sub(prng.tailed(Duration::from_millis(100), BEHIND_MAX)),
+            lasts: Duration::ZERO,
+            kind: *prng.pick(&[FaultKind::Split, FaultKind::Split, FaultKind::MoveReplica]),
+            choice: prng.u64(),
+        };
+        let operations = prng.one_in(2).then_some(operation).into_iter().collect();
+        let lose = async {
+            self.env.sleep(BEHIND_MAX).await;
+            if !behind.is_zero() {
+                let lag = injector.silence(&hosts[..1], false).await;
+                self.env.sleep(behind).await;
+                let outage = injector.silence(&hosts[1..], prng.one_in(2)).await;
+                injector.end(lag).await;
+                return outage;
+            }
+            injector.silence(&hosts[1..], prng.one_in(2)).await
+        };
+        let (outage, ()) = join(lose, injector.clone().run(operations)).await;
+        self.log
+            .write(format_args!("lost for good: nodes {:?}", outage.lost));
+        outage
+    }
+
+    /// Repairs until no shard is lost. `crash`: a node that loses power so long after the first attempt has begun. Returns false
+    /// if a shard needs the archive, which is not simulated; nothing is changed then.
+    pub(super) async fn repair(
+        &self,
+        mut crash: Option<(ProcessId, Duration)>,
+    ) -> Result<bool, String> {
+        let deadline = self.env.monotonic() + HEAL_TIME_MAX;
+        let mut kept = Kept::new();
+        loop {
+            self.env.sleep(NOTICE_TIME).await;
+            self.wait(deadline, "shards are still lost").await?;
+            let (gateway, env) = self.cluster.gateway(0).ok_or("no gateway runs")?;
+            let planned = gateway
+                .plan_repair()
+                .await
+                .map_err(|error| error.to_string())?;
+            self.log.write(format_args!("planned: {planned:?}"));
+            if planned.is_empty() {
+                self.lose_answers(&kept);
+                return Ok(true);
+            }
+            if planned.iter().any(|lost| lost.source() == Source::Archive) {
+                return kept
+                    .is_empty()
+                    .then_some(false)
+                    .ok_or(format!("a source is gone: {planned:?}"));
+            }
+            for lost in &planned {
+                kept.entry(lost.shard)
+                    .or_insert_with(|| self.last_entry(lost));
+            }
+            let repair = gateway.repair(&planned, env.monotonic() + REPAIR_TIME_MAX);
+            let (repaired, ()) = join(repair, self.crash(crash.take())).await;
+            self.log.write(format_args!(
+                "repaired: {:?}",
+                repaired.map(|it| it.shards.len())
+            ));
+        }
+    }
+
+    async fn crash(&self, crash: Option<(ProcessId, Duration)>) {
+        if let Some((node, after)) = crash {
+            self.env.sleep(after).await;
+            self.cluster.stop(node, StopKind::PowerCut).await;
+            self.env.sleep(Duration::from_millis(300)).await;
+            self.cluster.start(node).await;
+        }
+    }
+
+    /// The term and index of the last entry that the source of a shard has of it.
+    fn last_entry(&self, lost: &LostShard) -> (u64, u64) {
+        let source = self
+            .cluster
+            .running()
+            .into_iter()
+            .filter(|(node, _)| *node == lost.source_node);
+        let mut held = source
+            .filter_map(|(_, node)| node.inventory())
+            .flat_map(|it| it.replicas);
+        let held = held.find(|held| held.shard.get() == lost.shard);
+        held.map_or((0, 0), |held| (held.last_term, held.last_index))
+    }
+
+    /// An entry that was committed is in a log if it is not after the log's end, neither by its term nor by its index.
+    fn lose_answers(&self, kept: &Kept) {
+        let shards = self.cluster.shards();
+        let is_lost = |at: Position| match kept.get(&at.shard) {
+            Some((term, index)) => at.term > *term || at.index > *index,
+            None => shards.iter().all(|info| info.shard.get() != at.shard),
+        };
+        self.coverage
+            .event(Event::WriteLost, self.load.lose_answers(is_lost) as u64);
+        self.cluster.shelves().forget_answers();
+        for shard in kept.keys() {
+            let event = if *shard == 0 {
+                Event::SystemRepaired
+            } else {
+                Event::ShardRepaired
+            };
+            self.coverage.event(event, 1);
+        }
+    }
+
+    /// The lost nodes return. At first they reach only each other and the gateways, so they elect leaders by their old view.
+    pub(super) async fn bring_back(&self, outage: Outage) -> Result<(), String> {
+        let injector = self.injector();
+        let lost: Vec<ProcessId> = outage.lost.iter().copied().collect();
+        let apart = injector.separate(&lost, &self.plan.node_ids().collect::<Vec<_>>());
+        injector.end(outage).await;
+        self.env.sleep(NOTICE_TIME).await;
+        self.load.sell_everywhere().await?;
+        injector.end(apart).await;
+        Ok(())
+    }
+
+    /// Checks that a site has all goods that it has received, and every sale that is recorded for it.
+    pub(super) fn check_repaired_shelf(&self, site: u64, shelf: &Shelf, records: &[Record]) {
+        let of_site = records.iter().filter(|it| Load::site_of(it.client) == site);
+        let mut sold = of_site.filter_map(|record| match (&record.call, &record.reply) {
+            (Call::Sell { request, .. }, Reply::Verdict(verdict)) => {
+                verdict.granted().then_some(request)
+            }
+            (Call::Slip { request, .. }, Reply::HandedIn(slip)) => {
+                slip.recorded().then_some(request)
+            }
+            _ => None,
+        });
+        if let Some(request) = sold.find(|it| shelf.listed.iter().all(|sale| sale.request != **it))
+        {
+            self.invariants
+                .report("stock", format!("site {site} lacks the sale {request}"));
+        }
+        let received = self.cluster.shelves().received(site);
+        if shelf.received != received {
+            let detail = format!(
+                "site {site} has received {}, not {received}",
+                shelf.received
+            );
+            self.invariants.report("stock", detail);
+        }
+    }
+}

@@ -339,7 +339,7 @@ groups:
       - alert: QuorateCertificateExpiresSoon
         expr: |
           min by (cluster, job, instance) (
-            {__name__=~"quorate_(node|gateway)_(certificate|authority)_expiry_timestamp_seconds"}
+            {__name__=~"quorate_(node|gateway|archive)_(certificate|authority)_expiry_timestamp_seconds"}
           ) - time() < 30 * 86400
         for: 10m
         labels:

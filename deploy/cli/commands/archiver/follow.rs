@@ -7,6 +7,7 @@ use std::{
 
 use quorate_backup::{Collector, Segment};
 use quorate_client::{AdminClient, AdminError, Pages};
+use quorate_link::{certs::Certificate, rotation::CertificateState};
 use quorate_proto::{
     admin::{FollowLogRequest, FollowLogResponse, FollowedCluster, LogPosition},
     encoding::{self, DecodeError},
@@ -15,7 +16,10 @@ use quorate_proto::{
 };
 
 use super::{Archiver, Inbox, Retry, limits};
-use crate::exit::{Exit, Failure};
+use crate::{
+    context::CliContext,
+    exit::{Exit, Failure},
+};
 
 const STEP: &str = "read the cluster's log";
 
@@ -135,11 +139,30 @@ type Messages = Pages<FollowLogResponse, AdminError>;
 
 async fn open(archiver: &Archiver, request: FollowLogRequest) -> Result<Messages, Failure> {
     let context = &archiver.context;
-    let operator = context.operator()?;
+    let operator = context.operator();
+    archiver
+        .status
+        .note_certificate(certificate(context).filter(|_| operator.is_ok()));
+    let operator = operator?;
     let opened = operator.pages(request, AdminClient::follow_log, limits::FOLLOW_TIME_MAX);
     // The gateway may first wait for a lost audit log.
     let opened = context.env.timeout(limits::OPEN_TIME_MAX, opened).await;
     Ok(opened.map_err(|_| Failure::new(Exit::Unavailable, "no gateway answers"))??)
+}
+
+/// The operator's certificate, as its files have it now.
+fn certificate(context: &CliContext) -> Option<CertificateState> {
+    let material = context.file.operator().ok()?;
+    let own = Certificate::from_pem(&material.cert_pem).ok()?;
+    let authorities = Certificate::all_in(&material.ca_pem).ok()?;
+    let issuers = authorities.iter().filter(|it| it.holder() == own.issuer());
+    let authority_expires_ms = issuers.map(Certificate::expires_ms).max();
+    Some(CertificateState {
+        valid_from_ms: 0,
+        expires_ms: own.expires_ms(),
+        authority_expires_ms: authority_expires_ms.unwrap_or(own.expires_ms()),
+        refused: None,
+    })
 }
 
 async fn next(messages: &mut Messages, archiver: &Archiver) -> Result<FollowLogResponse, Failure> {

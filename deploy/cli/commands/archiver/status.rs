@@ -9,6 +9,7 @@ use quorate_backup::{LogStart, Segment};
 use quorate_link::{
     Env,
     monitoring::{Monitored, Page},
+    rotation::CertificateState,
 };
 use quorate_proto::ids::FoundingId;
 
@@ -47,6 +48,7 @@ struct State {
     lag_at_start: Duration,
     gaps: u64,
     store_errors: u64,
+    certificate: Option<CertificateState>,
 }
 
 impl Status {
@@ -78,7 +80,7 @@ impl Status {
             complete_at: None,
             restorable_at: None,
             lag_at_start: from_ms(behind_ms).saturating_sub(uptime),
-            ..*state
+            ..std::mem::take(&mut *state)
         };
     }
 
@@ -102,6 +104,15 @@ impl Status {
         let mut state = self.state();
         state.base = Some(base);
         state.advance();
+    }
+
+    /// `None`: its files cannot be used.
+    pub(super) fn note_certificate(&self, certificate: Option<CertificateState>) {
+        let mut state = self.state();
+        match (certificate, &mut state.certificate) {
+            (None, Some(last)) => last.refused = Some("the files cannot be used".to_owned()),
+            (certificate, last) => *last = certificate,
+        }
     }
 
     pub(super) fn count_store_error(&self) {
@@ -170,7 +181,8 @@ impl State {
     }
 
     fn metrics(&self, now: Duration) -> Page {
-        let mut page = Page::new("quorate_archive", now.saturating_sub(self.started), None);
+        let uptime = now.saturating_sub(self.started);
+        let mut page = Page::new("quorate_archive", uptime, self.certificate.as_ref());
         page.gauge(
             "lag_seconds",
             "Time since the last instant to which every shard can be restored",

@@ -53,7 +53,7 @@ pub(crate) fn open(place: &Path, key: &Path, env: &Env) -> Result<Archive, Failu
         ));
     }
     // Otherwise, backups that are meant for another place would stay on this machine.
-    if text.contains("://") && !place.exists() {
+    if (text.contains("://") || text.contains("s3:")) && !place.exists() {
         return Err(
             Failure::usage(format!("{text} is no directory and no bucket")).next(format!(
                 "write {SCHEME}BUCKET/PREFIX, and name the store in AWS_ENDPOINT_URL"
@@ -95,8 +95,9 @@ impl From<BackupError> for Failure {
         let next = match &error {
             BackupError::SeveralClusters { .. } => Some("choose one with --cluster"),
             BackupError::LogEnds { .. } => Some(
-                "name that instant or an earlier one with --to, or one after the next base backup",
+                "name that instant with --to, or look for a later backup with `quorate admin backup list`",
             ),
+            BackupError::NotFound(what) if what == "backup" => Some("is this the right place?"),
             _ => None,
         };
         Self {

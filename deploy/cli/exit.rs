@@ -150,7 +150,9 @@ fn advice(reason: Option<ErrorReason>) -> Option<&'static str> {
         ErrorReason::UnknownProgram => {
             Some("`quorate admin status` lists the programs; choose one with --program")
         }
-        ErrorReason::UnknownSite => Some("import it with `quorate admin sites import`"),
+        ErrorReason::UnknownSite => Some(
+            "import it with `quorate admin sites import`, or wait if the cluster has yet to be restored",
+        ),
         ErrorReason::UnknownDevice => {
             Some("enrol this device with `quorate admin device enroll`, or choose another context")
         }

@@ -253,6 +253,25 @@ fn the_log_goes_on_without_a_gap_after_an_outage_of_the_store_or_the_gateway() {
             archiver.process.log()
         );
         archiver.process.stop(&env).await?;
+
+        // A deleted segment is a gap.
+        let segments = fs::read_dir(place.join("log"))?.map(|file| Ok(file?.path()));
+        let mut segments = segments.collect::<anyhow::Result<Vec<_>>>()?;
+        segments.sort();
+        fs::remove_file(&segments[segments.len() - 2])?;
+        let refused = cluster
+            .cli()
+            .error(6, &archiver.archive.arguments(&["restore", "--dry-run"]))?;
+        ensure!(refused.contains("is missing"), "{refused}");
+        archiver.process.start(&[])?;
+        archiver.await_current(cluster).await?;
+        ensure!(
+            archiver.counter("gaps") == 1.0,
+            "{}",
+            archiver.process.log()
+        );
+        archiver.process.stop(&env).await?;
+
         let successor = cluster.successor(1).await?;
         // A timer's backup of the new cluster is not taken.
         let empty = archiver.archive.create(&successor)?;

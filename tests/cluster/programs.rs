@@ -189,7 +189,7 @@ fn an_ended_program_is_removed_with_its_records() {
         let person = citizens::number(1);
         run(cluster, &format!("sell {person} --program fuel --qty 1"))?;
         run(cluster, &format!("sell {person} --qty 1"))?;
-        let refused = shown(cluster, "admin program remove fuel")
+        let refused = shown(cluster, "admin program remove fuel --yes")
             .err()
             .context("it has not ended")?;
         ensure!(refused.to_string().contains("has no end"), "{refused}");
@@ -203,7 +203,7 @@ fn an_ended_program_is_removed_with_its_records() {
             "a file without the key keeps the period: {period}"
         );
         for _ in 0..2 {
-            run(cluster, "admin program remove fuel")?;
+            run(cluster, "admin program remove fuel --yes")?;
         }
         let refused = shown(cluster, &format!("admin program apply {file} --now"));
         let refused = refused.err().context("the id is used again")?;

@@ -16,7 +16,7 @@ use quorate_harness::{
 use quorate_proto::admin::GetStatusResponse;
 use serde_json::Value;
 
-use crate::{PROGRAM, backup::Archive};
+use crate::{PROGRAM, archive::Archiver, backup::Archive};
 
 const REPAIR: [&str; 3] = ["admin", "shard", "repair"];
 
@@ -204,5 +204,45 @@ fn a_shard_without_a_replica_is_repaired_from_the_archive() {
         let is_named = differences.len() == 1 && differences[0]["site_code"].is_string();
         ensure!(verified["health"] == "HEALTH_OK" || is_named, "{verified}");
         Ok(())
+    });
+}
+
+#[test]
+fn the_archived_log_is_preferred_to_a_replica_that_is_behind() {
+    with_cluster(five_nodes(), async |cluster| {
+        let (cli, gone) = (cluster.cli(), [1, 3]);
+        let lost = shards_on(&cluster.await_whole().await?, &gone, 2);
+        let buyers = citizen_of_each_shard(cluster, 0).await?;
+        let archiver = Archiver::start(cluster).await?;
+        cluster.node(2).kill();
+        let remaining = sell_everywhere(cluster, &buyers)?;
+        archiver.await_current(cluster).await?;
+        for node in gone {
+            cluster.node(node).kill();
+        }
+        cluster.node(2).start(&[])?;
+        let is_noticed = async |_: &GetStatusResponse| {
+            let plan = cli.run(0, &repair(&["--dry-run"])).unwrap_or_default();
+            let shards = plan["shards"].as_array().cloned().unwrap_or_default();
+            shards.iter().map(|it| &it["shard"]).eq(&lost) && shards[1]["source_node"] == 2
+        };
+        cluster
+            .await_status("only node 2 has shard 1", is_noticed)
+            .await?;
+
+        let from_archive = archiver.archive.arguments(&repair(&["--yes", "--from"]));
+        let repaired = cli.run(0, &from_archive)?;
+        ensure!(
+            repaired["shards"][1]["source"] == "SOURCE_ARCHIVE",
+            "{repaired}"
+        );
+        for (shard, now) in sell_everywhere(cluster, &buyers)? {
+            ensure!(
+                now == remaining[&shard] - 1,
+                "shard {shard} has lost a sale"
+            );
+        }
+        // The log of the repaired shard is a new one, so the archive needs a new base.
+        archiver.await_current(cluster).await
     });
 }

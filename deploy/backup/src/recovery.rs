@@ -21,7 +21,7 @@ use self::log::ArchivedLog;
 use crate::{
     archive::{Archive, Backup, backup_id},
     error::BackupError,
-    log::LogStart,
+    log::{LogStart, names::SEGMENTS},
     seal::Kind,
 };
 
@@ -45,6 +45,7 @@ pub struct Recovery {
     log: Option<ArchivedLog>,
     newer_backup: Option<String>,
     empty_backup: Option<String>,
+    lacks_log: bool,
 }
 
 impl Archive {
@@ -57,6 +58,10 @@ impl Archive {
             return Ok(Recovery::without_log(self.backup(Some(name)).await?));
         }
         let choice = choice::choose(self, target).await?;
+        let lacks_log = match &choice.base {
+            Some((_, start)) => self.segments(*start).await?.is_empty(),
+            None => target.at_ms.is_none() && !self.store.list(SEGMENTS).await?.is_empty(),
+        };
         let mut recovery = match choice.base {
             Some((base, start)) => self.with_log(base, start, target.to_ms).await?,
             None => Recovery::without_log(choice.newest.clone()),
@@ -72,6 +77,7 @@ impl Archive {
             }
         }
         recovery.empty_backup = choice.empty;
+        recovery.lacks_log = lacks_log;
         Ok(recovery)
     }
 
@@ -89,6 +95,7 @@ impl Archive {
             log: Some(log),
             newer_backup: None,
             empty_backup: None,
+            lacks_log: false,
         })
     }
 }
@@ -101,6 +108,7 @@ impl Recovery {
             log: None,
             newer_backup: None,
             empty_backup: None,
+            lacks_log: false,
         }
     }
 
@@ -159,6 +167,12 @@ impl Recovery {
     #[must_use]
     pub fn empty_backup(&self) -> Option<&str> {
         self.empty_backup.as_deref()
+    }
+
+    /// Whether files of a log seem to be lost: its base has no segment, or the archive has segments and no base for them.
+    #[must_use]
+    pub const fn lacks_log(&self) -> bool {
+        self.lacks_log
     }
 
     /// Whether a later backup has all its log entries.

@@ -387,6 +387,17 @@ fn a_missing_or_damaged_segment_is_named_with_the_instant_before_it() {
 }
 
 #[test]
+fn a_log_without_its_segments_or_its_link_is_reported() {
+    for folder in ["log", "log-starts"] {
+        let mut scene = Scene::new();
+        scene.work(1);
+        assert!(!scene.recover(None).unwrap().lacks_log());
+        fs::remove_dir_all(scene.dir.path().join(folder)).unwrap();
+        assert!(scene.recover(None).unwrap().lacks_log(), "{folder}");
+    }
+}
+
+#[test]
 fn a_backup_is_preferred_to_a_log_that_ends_before_it() {
     let mut scene = Scene::new();
     scene.work(1);

@@ -79,8 +79,10 @@ pub(crate) async fn run(
     process::forbid_core_dumps()?;
     let file = config::load::<ArchiverFile>(&args.config)?;
     let context = file.resolve(&file.value.context);
+    let archive = archive::open(&file.place(), &file.resolve(&file.value.key), &env)?;
+    file.check_place()?;
     let archiver = Arc::new(Archiver {
-        archive: archive::open(&file.place(), &file.resolve(&file.value.key), &env)?,
+        archive,
         context: CliContext::from_file(&context, common.timeout, output, env.clone())?,
         file: file.value,
         status: Arc::new(Status::new(env.clone())),

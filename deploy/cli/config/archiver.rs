@@ -8,7 +8,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use super::file::Loaded;
+use super::{error::ConfigError, file::Loaded};
 
 const HOUR_MS: i64 = 3_600_000;
 const BASE_EVERY_HOURS_DEFAULT: u16 = 24;
@@ -48,11 +48,27 @@ impl ArchiverFile {
 impl Loaded<ArchiverFile> {
     /// The place, with a directory resolved.
     pub(crate) fn place(&self) -> PathBuf {
-        let place: &Path = &self.value.place;
-        if place.to_string_lossy().contains("://") {
-            place.to_owned()
+        if self.is_url() {
+            self.value.place.clone()
         } else {
-            self.resolve(place)
+            self.resolve(&self.value.place)
         }
+    }
+
+    /// Refuses a directory whose parent is missing: with a typing error or without its mount, the archive would be on this machine.
+    pub(crate) fn check_place(&self) -> Result<(), ConfigError> {
+        let place = self.place();
+        let is_missing = |parent: &&Path| *parent != Path::new("") && !parent.exists();
+        match place.parent().filter(is_missing) {
+            Some(parent) if !self.is_url() => Err(self.invalid(format!(
+                "`place`: there is no directory {}",
+                parent.display()
+            ))),
+            _ => Ok(()),
+        }
+    }
+
+    fn is_url(&self) -> bool {
+        self.value.place.to_string_lossy().contains("://")
     }
 }

@@ -105,7 +105,7 @@ impl Nodes {
         if shards.is_empty() {
             return Err(RepairError::Refused("no shard is named".to_owned()));
         }
-        let survey = self.survey().await?;
+        let survey = self.survey().await?.following(planned);
         let losses = survey.plan(&shards).map_err(RepairError::Refused)?;
         if let Some(loss) = losses
             .iter()

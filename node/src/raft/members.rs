@@ -133,8 +133,14 @@ impl Group {
     /// Whether this replica leads, and a majority has confirmed it within this time.
     pub(crate) fn is_confirmed_within(&self, time: Duration) -> bool {
         let metrics = self.raft().metrics();
-        let acked_at = metrics.borrow_watched().last_quorum_acked;
-        acked_at.is_some_and(|at| at.elapsed() < time)
+        let metrics = metrics.borrow_watched();
+        // The only voter of a repaired shard gets no answers, and needs none.
+        let mut voters = metrics.membership_config.membership().voter_ids();
+        let leads_alone = metrics.state.is_leader() && voters.all(|voter| voter == metrics.id);
+        leads_alone
+            || metrics
+                .last_quorum_acked
+                .is_some_and(|at| at.elapsed() < time)
     }
 
     /// Changes the members and waits until the change is committed. `seen`: the members on which the decision is based.

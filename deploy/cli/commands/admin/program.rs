@@ -85,7 +85,7 @@ pub(crate) enum ProgramCommand {
     Rollback(NamedArgs),
     /// Remove a program that ended at least 35 days ago, and erase everything that was recorded under it, for good
     #[command(after_help = EXIT_CODES_HELP)]
-    Remove(NamedArgs),
+    Remove(remove::RemoveArgs),
     /// Count what the shadow rules would have decided
     ShadowCounts(NamedArgs),
     /// List changes that await the approval of a second operator
@@ -141,7 +141,7 @@ pub(crate) async fn run(
             now,
         } => activate(program, rule, at, now, &context()?).await,
         ProgramCommand::Rollback(args) => rollback(args.program, &context()?).await,
-        ProgramCommand::Remove(args) => remove::run(args.program, &context()?).await,
+        ProgramCommand::Remove(args) => remove::run(&args, &context()?).await,
         ProgramCommand::ShadowCounts(args) => counts::run(args.program, &context()?).await,
         ProgramCommand::Changes => approval::list(&context()?).await,
         ProgramCommand::Approve(args) => approval::approve(args, &context()?).await,
@@ -289,6 +289,13 @@ fn show(program: &Program, output: Output) -> Result<Exit, Failure> {
     Ok(Exit::Ok)
 }
 
+/// A file without `erase_after_days` keeps the period that the cluster has.
+fn with_period_of(current: &Program, wanted: &Program) -> Option<Program> {
+    let mut draft = wanted.to_draft();
+    draft.erase_after_days = draft.erase_after_days.or(current.erase_after_days());
+    Program::new(draft).ok()
+}
+
 async fn diff(file: &Path, context: &CliContext) -> Result<Exit, Failure> {
     let (file, stored) = successor(file, context).await?;
     let warnings = Warnings::show(file.warnings(), context.output);
@@ -296,6 +303,7 @@ async fn diff(file: &Path, context: &CliContext) -> Result<Exit, Failure> {
     let current = stored.find(wanted.id());
     if let Some(current) = current {
         wanted = wanted.without_rules_dropped_from(current, now_ms(context));
+        wanted = with_period_of(current, &wanted).unwrap_or(wanted);
     }
     let lines = program_text::differences(current, &wanted);
     let result = warnings.added_to(json!({ "program": wanted.id().to_string(), "changes": lines }));

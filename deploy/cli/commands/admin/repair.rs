@@ -28,7 +28,8 @@ use crate::{
 
 const WARNING: &str = "\
 What came after these entries is lost, also sales that were acknowledged. A node that starts with its own disk loses nothing:
-try that first. After a repair, the replicas that were given up are deleted as soon as their nodes return.";
+try that first. After a repair, the replicas that were given up are deleted as soon as their nodes return.
+With --from, a shard is taken from the archive if that is newer than its last replica.";
 
 #[derive(Args, Debug)]
 pub(crate) struct RepairArgs {
@@ -36,7 +37,7 @@ pub(crate) struct RepairArgs {
     #[arg(long, value_name = "N")]
     shard: Vec<u32>,
 
-    /// The archive, for shards without any replica: a directory, or s3://BUCKET/PREFIX
+    /// The archive, for shards that have no replica left, or only an older one: a directory, or s3://BUCKET/PREFIX
     #[arg(long, value_name = "PLACE", requires = "key")]
     from: Option<PathBuf>,
 
@@ -61,12 +62,16 @@ pub(crate) async fn run(args: RepairArgs, context: &CliContext) -> Result<Exit, 
     });
     let mut archived = None;
     if let Some((place, key)) = args.from.zip(args.key)
-        && plan.shards.iter().any(is_archived)
+        && !plan.shards.is_empty()
     {
         let archive = archive::open(&place, &key, &context.env)?;
         let shards = ArchivedShards::choose(archive, context).await?;
-        for lost in plan.shards.iter_mut().filter(|it| is_archived(it)) {
-            shards.describe(lost).await?;
+        for lost in plan
+            .shards
+            .iter_mut()
+            .filter(|it| it.source() != Source::View)
+        {
+            shards.offer(lost).await?;
         }
         archived = Some(shards);
     }
@@ -138,7 +143,7 @@ fn interrupted(failure: Failure) -> Failure {
 
 fn render_plan(plan: &PlanRepairResponse, context: &CliContext) -> String {
     if plan.shards.is_empty() {
-        return "every shard has a majority; there is nothing to repair".to_owned();
+        return "every shard has a majority, or has lost it only in the last seconds; there is nothing to repair".to_owned();
     }
     format!("{}\n\n{WARNING}", render_shards(&plan.shards, context))
 }
@@ -148,6 +153,9 @@ fn render_shards(shards: &[LostShard], context: &CliContext) -> String {
         let source = match lost.source() {
             Source::Replica => format!("the replica on node {}", lost.source_node),
             Source::View => format!("the cluster view of node {}", lost.source_node),
+            Source::Archive if lost.last_entry_at.is_none() => {
+                "nothing: name the archive with --from".to_owned()
+            }
             Source::Archive | Source::Unspecified => "the archive".to_owned(),
         };
         let given_up: Vec<String> = lost.given_up.iter().map(u64::to_string).collect();

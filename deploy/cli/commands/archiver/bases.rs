@@ -1,6 +1,6 @@
 //! Makes a base backup at the start, after a gap, and on the schedule, and prunes the archive after each.
 
-use std::convert::Infallible;
+use std::{collections::BTreeSet, convert::Infallible};
 
 use indicatif::ProgressBar;
 use quorate_backup::LogStart;
@@ -11,14 +11,36 @@ use crate::{archive::copy, exit::Failure};
 pub(super) async fn make_all(archiver: &Archiver) -> Infallible {
     let env = &archiver.context.env;
     let mut retry = Retry::new("make a base backup", limits::BASE_RETRY_PAUSE_MAX);
+    let mut next_inspection = env.monotonic();
     loop {
         env.sleep(limits::CHECK_INTERVAL).await;
+        if env.monotonic() >= next_inspection {
+            inspect(archiver).await;
+            next_inspection = env.monotonic() + limits::INSPECTION_INTERVAL;
+        }
         if let Some(start) = archiver.status.due_base(archiver.file.base_every_ms()) {
             match make(archiver, start).await {
                 Ok(()) => retry.reset(),
                 Err(failure) => retry.after(&failure, env).await,
             }
         }
+    }
+}
+
+/// Treats segments that somebody has deleted as a gap.
+async fn inspect(archiver: &Archiver) {
+    let Some((start, end)) = archiver.status.needed_segments() else {
+        return;
+    };
+    match archiver.archive.segments(start).await {
+        Ok(names) => {
+            let stored: BTreeSet<u64> = names.iter().map(|name| name.number).collect();
+            if let Some(number) = (start.segment..end).find(|it| !stored.contains(it)) {
+                tracing::error!(number, "a segment is missing from the archive");
+                archiver.status.discard_base();
+            }
+        }
+        Err(error) => tracing::warn!(%error, "cannot check that the log is still there"),
     }
 }
 

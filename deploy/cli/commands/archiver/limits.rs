@@ -36,3 +36,6 @@ pub(super) const END_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// Time for some gateway to accept the call for the log.
 pub(super) const OPEN_TIME_MAX: Duration = Duration::from_secs(20);
+
+/// How often the archiver checks that the segments since the last base are still there. Listing those of a day takes 29 requests.
+pub(super) const INSPECTION_INTERVAL: Duration = Duration::from_secs(600);

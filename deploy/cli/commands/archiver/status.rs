@@ -106,6 +106,20 @@ impl Status {
         state.advance();
     }
 
+    /// The first segment of the newest base, and the number after the last stored one.
+    pub(super) fn needed_segments(&self) -> Option<(LogStart, u64)> {
+        let state = self.state();
+        let (next, segment) = (state.next?, state.base?.first_segment);
+        Some((LogStart { segment, ..next }, next.segment))
+    }
+
+    /// Notes that the log of the newest base is no longer whole.
+    pub(super) fn discard_base(&self) {
+        let mut state = self.state();
+        state.base = None;
+        state.gaps += 1;
+    }
+
     /// `None`: its files cannot be used.
     pub(super) fn note_certificate(&self, certificate: Option<CertificateState>) {
         let mut state = self.state();
@@ -195,7 +209,7 @@ impl State {
         );
         page.counter(
             "gaps_total",
-            "Times that entries were purged or replaced before they were archived, so that a new base backup was needed",
+            "Times that entries were lost to the archive, so that a new base backup was needed",
             self.gaps,
         );
         page.counter(

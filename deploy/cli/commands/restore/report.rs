@@ -113,6 +113,10 @@ fn warnings(recovery: &Recovery) -> Vec<String> {
             named.collect::<Vec<_>>().join(", ")
         ));
     }
+    if recovery.lacks_log() {
+        let why = "an archiver has written here, but no log follows this backup: are files of `log` or `log-starts` missing?";
+        warnings.push(why.to_owned());
+    }
     if let Some(name) = recovery.newer_backup() {
         warnings.push(format!(
             "backup {name} is newer than the log in some shards, and older in others; --backup takes it instead"

@@ -102,6 +102,13 @@ impl ProgramInFile {
     /// Adds a warning if the cluster will not replace its `stored` version by this one. The cluster's own error has no line.
     pub(crate) fn question_as_successor(&mut self, stored: &Program, now_ms: i64) {
         let wanted = self.program.without_rules_dropped_from(stored, now_ms);
+        let shorter = wanted.erase_after_days();
+        if let Some(days) = shorter.filter(|_| wanted.erase_after_ms() < stored.erase_after_ms()) {
+            let message = format!(
+                "the period becomes shorter: stored sales that are older than {days} days will be erased for good"
+            );
+            self.doubts.push(Remark::new("erase_after_days", message));
+        }
         let stored = stored.without_ended_rules(&wanted, now_ms - ENDED_RULE_KEPT_MS);
         if let Err(error) = stored.check_successor(&wanted) {
             let mut refusal = Remark::of_error(error, &self.program.to_draft());

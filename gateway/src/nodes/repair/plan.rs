@@ -22,6 +22,8 @@ pub(super) struct Survey {
     inventories: BTreeMap<NodeId, Inventory>,
     /// The nodes that do not answer the gateway, but another node.
     heard: Vec<NodeId>,
+    /// Shards that start from the archive even if a replica is left.
+    from_archive: Vec<ShardId>,
 }
 
 /// A shard without a majority, and how it starts again.
@@ -74,7 +76,19 @@ impl Survey {
             splitting,
             inventories,
             heard,
+            from_archive: Vec::new(),
         })
+    }
+
+    /// Takes over the shards of a plan that are to come from the archive. Only the operator knows whether it is newer.
+    pub(super) fn following(self, planned: &[LostShard]) -> Self {
+        let archived = planned
+            .iter()
+            .filter(|it| it.source() == lost_shard::Source::Archive);
+        Self {
+            from_archive: archived.map(|it| ShardId(it.shard)).collect(),
+            ..self
+        }
     }
 
     /// The number of repairs so far.
@@ -210,9 +224,10 @@ impl Survey {
     }
 
     fn data_loss(&self, info: &ShardInfo, earlier: &[Loss]) -> Loss {
+        let takes_replica = !self.from_archive.contains(&info.shard);
         let own = self
             .held(info.shard)
-            .filter(|(_, held)| self.can_be_source(info, held));
+            .filter(|(_, held)| takes_replica && self.can_be_source(info, held));
         if let Some((node, held)) = own.max_by_key(recency) {
             let spans = [held.range, self.split_around(info)].into_iter().flatten();
             return Loss {
@@ -230,7 +245,7 @@ impl Survey {
             it.source == RepairSource::Replica
                 && held.any(|(node, held)| node == it.host && includes(held.range, info.range))
         };
-        if let Some(old) = earlier.iter().rfind(has_rows) {
+        if let Some(old) = earlier.iter().rfind(has_rows).filter(|_| takes_replica) {
             return Loss {
                 shard: info.shard,
                 range: info.range,

@@ -1,16 +1,37 @@
 //! Removes a program that has ended.
 
+use clap::Args;
 use quorate_client::AdminClient;
 use quorate_proto::{admin::RemoveProgramRequest, ids::ProgramId};
 
-use super::approval::awaits;
+use super::{approval::awaits, stored::Stored};
 use crate::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::output::Style,
 };
 
-pub(super) async fn run(id: ProgramId, context: &CliContext) -> Result<Exit, Failure> {
+#[derive(Args, Debug)]
+pub(crate) struct RemoveArgs {
+    /// The program's id
+    program: ProgramId,
+
+    /// Erase its sales, also recent ones if its end was dated back. That cannot be undone
+    #[arg(long)]
+    yes: bool,
+}
+
+pub(super) async fn run(args: &RemoveArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let id = args.program;
+    if !args.yes {
+        Stored::read(context).await?.get(id)?;
+        let what = format!(
+            "this erases every sale of program {id} for good, however recent; nothing was changed"
+        );
+        return Err(
+            Failure::usage(what).next("export its reports, and run the command again with --yes")
+        );
+    }
     let request = RemoveProgramRequest {
         program: id.to_string(),
     };

@@ -1,4 +1,4 @@
-//! Reads shards without any replica from the archive, and sends their rows to the repaired ones. One shard is in memory at a time.
+//! Reads lost shards from the archive, and sends their rows to the repaired ones. One shard is in memory at a time.
 
 use quorate_backup::{Archive, Recovery, RecoveryTarget, Replayed, ReplayedShard, row_error};
 use quorate_client::AdminClient;
@@ -8,7 +8,7 @@ use quorate_core::{
     limits::{RESTORED_BYTES, RESTORED_ROWS_MAX},
 };
 use quorate_proto::{
-    admin::{GetStatusRequest, LostShard, RefillShardRequest},
+    admin::{GetStatusRequest, LostShard, RefillShardRequest, lost_shard::Source},
     encoding,
     ids::{Epoch, RingPosition, ShardId},
     repair::Refill,
@@ -37,9 +37,25 @@ impl ArchivedShards {
         Ok(Self { archive, recovery })
     }
 
-    /// Reads all that the archive has of a shard, and notes where it ends.
-    pub(super) async fn describe(&self, lost: &mut LostShard) -> Result<(), Failure> {
-        self.read(lost).await.map(drop)
+    /// Reads all that the archive has of a shard, and makes it the source unless a replica has as much.
+    pub(super) async fn offer(&self, lost: &mut LostShard) -> Result<(), Failure> {
+        let mut offered = LostShard {
+            source: Source::Archive.into(),
+            source_node: 0,
+            ..lost.clone()
+        };
+        self.read(&mut offered).await?;
+        // The index alone may be one of a log that an earlier repair has replaced.
+        let time = |it: &LostShard| it.last_entry_at.map(|at| (at.seconds, at.nanos));
+        let is_newer = offered.last_entry > lost.last_entry && time(&offered) > time(lost);
+        if lost.source() == Source::Replica && is_newer {
+            offered.given_up.push(lost.source_node);
+            offered.given_up.sort_unstable();
+        }
+        if lost.source() == Source::Archive || is_newer {
+            *lost = offered;
+        }
+        Ok(())
     }
 
     /// Sends the rows of a shard that was repaired with this epoch, and opens it.

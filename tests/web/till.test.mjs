@@ -37,6 +37,15 @@ async function restore(page) {
 const showsLeft = (page, units) => page.locator(".stock b").getByText(String(units), { exact: true }).waitFor();
 const left = async (page) => Number(await page.locator(".stock b").innerText());
 
+/** Sets the computer's clock. The till is kept from noticing the new day, at which it would reload itself at any moment. */
+async function setClock(page, time) {
+  await page.evaluate(() => {
+    const today = new Date().toDateString();
+    Date.prototype.toDateString = () => today;
+  });
+  await page.clock.setSystemTime(time);
+}
+
 test("the first load is small", async () => {
   const page = await open({ serviceWorkers: "block" });
   const bodies = [];
@@ -342,7 +351,7 @@ test("a slip gets the right time if the clock is a day ahead", async () => {
   const page = await open({ serviceWorkers: "block" });
   await enrol(page, site);
   await cut(page);
-  await page.clock.setSystemTime(Date.now() + 24 * 60 * 60 * 1000);
+  await setClock(page, Date.now() + 24 * 60 * 60 * 1000);
   await sell(page, customer(8), "paper");
   await restore(page);
   // The ledger cannot record it yet, and the till learns the time from the next answer.
@@ -358,7 +367,7 @@ test("a slip gets the right time if the clock is a day ahead", async () => {
 test("a till is not asked to set its clock if only the ledger's differs, as in a trial", async () => {
   const page = await open({ serviceWorkers: "block" });
   const aheadMs = 24 * 60 * 60 * 1000;
-  await page.clock.setSystemTime(Date.now() + aheadMs);
+  await setClock(page, Date.now() + aheadMs);
   await page.route("**/quorate.v1.*/*", async (route) => {
     const response = await route.fetch();
     const date = new Date(Date.now() + aheadMs).toUTCString();
@@ -380,7 +389,7 @@ test("a clock that falls back while the browser is closed gives no second ration
   await enrol(page, site);
   await sell(page, customer(30));
   await cut(page);
-  await page.clock.setSystemTime(Date.now() - 4 * 24 * 60 * 60 * 1000);
+  await setClock(page, Date.now() - 4 * 24 * 60 * 60 * 1000);
   await page.reload();
   await sell(page, customer(31), "paper");
   // The answer about the stock would tell the time.
@@ -401,11 +410,11 @@ test("a clock that falls back while the browser is closed gives no second ration
 test("a till knows the time before its first customer, and keeps its list when the clock is corrected", async () => {
   const page = await open({ serviceWorkers: "block" });
   const bornLater = "1104283900001";
-  await page.clock.setSystemTime(new Date("2009-01-01"));
+  await setClock(page, new Date("2009-01-01"));
   await enrol(page, site);
   await page.getByText("시계가 5분 넘게 틀립니다").waitFor();
   await sell(page, bornLater);
-  await page.clock.setSystemTime(Date.now());
+  await setClock(page, Date.now());
   await page.reload();
   await page.locator("aside li.own", { hasText: "2011" }).waitFor();
   await page.context().close();
@@ -415,10 +424,10 @@ test("the clerk corrects a slip that was written with a wrong clock", async () =
   const page = await open({ serviceWorkers: "block", timezoneId: "America/New_York" });
   await enrol(page, site);
   await cut(page);
-  await page.clock.setSystemTime(Date.now() + 6 * 24 * 60 * 60 * 1000);
+  await setClock(page, Date.now() + 6 * 24 * 60 * 60 * 1000);
   await sell(page, customer(33), "paper");
   // Somebody sets the clock right, so that no answer shows how wrong it was.
-  await page.clock.setSystemTime(Date.now());
+  await setClock(page, Date.now());
   await page.reload();
   await restore(page);
   await page.getByText("판매 시각이 미래입니다").waitFor();

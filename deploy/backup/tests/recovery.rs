@@ -2,14 +2,16 @@
 //! among backups.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-use std::{collections::BTreeMap, fs};
+use std::{collections::BTreeMap, fs, path::Path};
 
 use futures_executor::block_on;
 use quorate_backup::{
     Archive, BackupError, Collector, Directory, LogStart, Manifest, Recovery, RecoveryTarget,
 };
 use quorate_core::{
-    Overlay, codec,
+    Overlay,
+    checkpoint::Summarizer,
+    codec,
     keys::{self, StateKind},
     ledger,
 };
@@ -436,5 +438,36 @@ fn neither_an_empty_backup_nor_that_of_another_cluster_is_taken_silently() {
         };
         let recovery = block_on(scene.archive.recovery(&target)).unwrap();
         assert_eq!(recovery.base().manifest.cluster_id, id);
+    }
+}
+
+/// The fixture has a base of one shard with one sale, and a log with a split and eight more sales.
+#[test]
+fn an_archive_with_segments_of_format_1_is_replayed() {
+    const AFTER_SIX_SALES_MS: i64 = 1_591_146_014_146;
+    let place = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released/e/archive");
+    let archive = Archive::new(Directory::new(&place), &[7; 32]);
+    for (to_ms, sales, units) in [(Some(AFTER_SIX_SALES_MS), 6, 10), (None, 9, 13)] {
+        let target = RecoveryTarget {
+            to_ms,
+            ..RecoveryTarget::default()
+        };
+        let recovery = block_on(archive.recovery(&target)).unwrap();
+        let copy = &recovery.base().manifest.shards[0];
+        let replayed = block_on(recovery.replay(&archive, copy)).unwrap();
+        let mut found = (0, 0, 0);
+        for shard in replayed.shards() {
+            let mut summary = Summarizer::default();
+            for (key, value) in replayed.rows(shard.shard) {
+                summary.add(key, value).unwrap();
+            }
+            let (summary, _) = summary.finish();
+            found = (
+                found.0 + 1,
+                found.1 + summary.records.grants,
+                found.2 + summary.totals.units_granted,
+            );
+        }
+        assert_eq!(found, (2, sales, units), "{to_ms:?}");
     }
 }

@@ -85,6 +85,21 @@ async fn d_backup_in_a_new_cluster() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+async fn e_disks_after_a_clean_stop() -> anyhow::Result<()> {
+    check("e", "stopped.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn e_disks_after_a_crash() -> anyhow::Result<()> {
+    check("e", "crashed.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn e_backup_in_a_new_cluster() -> anyhow::Result<()> {
+    check("e", "restored.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
 async fn lost_slips_are_noticed() -> anyhow::Result<()> {
     let (mut transcript, scene) = open("b", "stopped.jsonl").await?;
     let exchanges = &mut transcript.exchanges;

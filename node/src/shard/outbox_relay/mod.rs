@@ -193,6 +193,8 @@ impl OutboxRelay {
         let mut acknowledged = queues.applied_through();
         let mut acknowledging = false;
         let mut gathering = false;
+        // The bounds, and since when they are so. Entries that write no row wake this loop too, and must not delay the trimming.
+        let mut idle = (*outbox.borrow(), env.monotonic());
         let mut running: FuturesUnordered<BoxFuture<'_, Event>> = FuturesUnordered::new();
         loop {
             let bounds = *outbox.borrow_and_update();
@@ -208,6 +210,11 @@ impl OutboxRelay {
             }
             // A shard that does not answer may be repaired, and then need acknowledged rows again.
             let untrimmed = bounds.acknowledged > bounds.trimmed && !queues.has_failures();
+            if bounds != idle.0 || !untrimmed {
+                idle = (bounds, env.monotonic());
+            }
+            let until_trim =
+                (idle.1 + limits::OUTBOX_TRIM_INTERVAL).saturating_sub(env.monotonic());
             tokio::select! {
                 biased;
                 deposed = leadership.wait_for(|now| !now.here) => {
@@ -261,7 +268,8 @@ impl OutboxRelay {
                     }
                 }
                 // Acknowledged rows are deleted by later acknowledgements, so an idle shard repeats the last one.
-                () = env.sleep(limits::OUTBOX_TRIM_INTERVAL), if untrimmed => {
+                () = env.sleep(until_trim), if untrimmed => {
+                    idle.1 = env.monotonic();
                     if !acknowledging && !self.misses_a_majority() {
                         acknowledging = true;
                         running.push(self.acknowledge(queues.applied_through()).boxed());

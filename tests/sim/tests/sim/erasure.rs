@@ -61,8 +61,8 @@ fn traces(cluster: &Cluster, nodes: &Nodes, purchases: &[RecordSale]) -> [usize;
     })
 }
 
-#[test]
-fn after_a_year_no_row_and_no_log_entry_names_a_buyer_of_the_first_month() {
+/// A shard with a program, on a fast clock.
+fn fast_cluster() -> (Cluster, Nodes) {
     let mut cluster = Cluster::new(1);
     cluster.config.clock = Some(SetClock {
         starts_at_ms: START_UNIX_MS,
@@ -77,10 +77,29 @@ fn after_a_year_no_row_and_no_log_entry_names_a_buyer_of_the_first_month() {
         sweep_interval: Duration::from_secs(12 * 3600),
         ..cluster.upkeep
     };
-    let mut nodes: Nodes = (1..=3).map(|node| cluster.start(node, 1)).collect();
+    let nodes: Nodes = (1..=3).map(|node| cluster.start(node, 1)).collect();
     cluster.run(Duration::from_secs(4));
     put_program(&mut cluster, &nodes);
+    (cluster, nodes)
+}
 
+/// The entries of the sweep must not keep the outbox from being trimmed.
+#[test]
+fn the_last_sale_of_a_shard_leaves_its_outbox() {
+    let (mut cluster, nodes) = fast_cluster();
+    let last = purchase(1);
+    ask(
+        &mut cluster,
+        &nodes,
+        &[write(&CommandBody::RecordSale(last))],
+    );
+    cluster.run(150 * DAY);
+    assert_eq!(traces(&cluster, &nodes, &[last])[0], 0);
+}
+
+#[test]
+fn after_a_year_no_row_and_no_log_entry_names_a_buyer_of_the_first_month() {
+    let (mut cluster, mut nodes) = fast_cluster();
     let first_month: Vec<_> = (1..=5).map(purchase).collect();
     for record in &first_month {
         let look = OperatorAction::new("kim", "look", &pseudonym(&record.sale.citizen));

@@ -29,6 +29,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     config.enable_type_names();
     tonic_prost_build::configure()
         .bytes(".")
+        .btree_map(".quorate.v1.Names")
         // A derived `Debug` would print the national ID.
         .skip_debug(["quorate.v1.CitizenId"])
         .compile_fds_with_config(descriptors, config)?;

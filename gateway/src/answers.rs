@@ -1,20 +1,28 @@
 //! The answers of shards as messages of the contract.
 
+mod extended;
+mod stock;
+
+use std::sync::Arc;
+
 use jiff::tz::TimeZone;
 use quorate_proto::{
     admin::DenialCount,
     counts::ReasonCounts,
-    ids::{ProductId, RequestId, SiteCode},
-    outcome::{StockOutcome, VoidOutcome},
-    sale::{Sale, Verdict},
-    site::SiteState,
-    stock::{ListedSale, StockRecord},
+    ids::{ProductId, ProgramId, RequestId, SiteCode},
+    outcome::VoidOutcome,
+    program::Program,
+    quantity::Decimals,
+    sale::{Goods, Sale, Verdict},
+    shard_map::ShardMap,
     time::timestamp,
     v1::{self, Decision},
 };
-use tonic::Status;
 
-use crate::{dispatch::Answered, errors};
+use crate::dispatch::Answered;
+
+pub(crate) use extended::{settled, standings};
+pub(crate) use stock::{notice_set, site_sale, site_stock, stock_changed};
 
 /// Who sees a person's sales.
 #[derive(Clone, Debug)]
@@ -27,15 +35,36 @@ pub(crate) struct Reader {
     pub(crate) first_product: Option<ProductId>,
     /// Of the program.
     pub(crate) zone: TimeZone,
+    /// Where to find the program, if it is extended.
+    pub(crate) extended: Option<(Arc<ShardMap>, ProgramId)>,
 }
 
+impl Reader {
+    /// Of a product; `None`: of the first one.
+    pub(crate) fn decimals(&self, product: Option<ProductId>) -> Decimals {
+        let program = self.extended_program();
+        program.map_or(Decimals::NONE, |it| it.measure(product).decimals)
+    }
+
+    fn extended_program(&self) -> Option<&Program> {
+        let (map, id) = self.extended.as_ref()?;
+        map.program(id)
+    }
+}
+
+/// The answer to a request for these lines.
 pub(crate) fn verdict(
     answered: Answered<Verdict>,
+    lines: impl Iterator<Item = Goods> + Clone,
     reader: &Reader,
     warnings: &[v1::Warning],
 ) -> v1::Verdict {
     let verdict = answered.answer;
     let window = verdict.window;
+    let decimals = reader.decimals(lines.clone().next().and_then(|it| it.product));
+    let rest = reader
+        .extended_program()
+        .map(|program| extended::verdict(&verdict, lines, program));
     v1::Verdict {
         decision: match verdict.denied {
             None => Decision::Granted,
@@ -43,8 +72,8 @@ pub(crate) fn verdict(
         }
         .into(),
         reason: verdict.denied.map_or(0, i32::from),
-        remaining: verdict.remaining,
-        limit: verdict.limit,
+        remaining: decimals.whole_down(verdict.remaining),
+        limit: decimals.whole_down(verdict.limit),
         next_eligible_time: verdict.next_eligible_ms.map(timestamp),
         window_start: window.map(|window| timestamp(window.start_ms)),
         window_end: window.map(|window| timestamp(window.end_ms)),
@@ -55,79 +84,53 @@ pub(crate) fn verdict(
         purchases: purchases(&verdict.sales, reader),
         position: Some(answered.position),
         warnings: warnings.iter().map(|warning| i32::from(*warning)).collect(),
+        ..rest.unwrap_or_default()
     }
 }
 
 pub(crate) fn purchases(sales: &[Sale], reader: &Reader) -> Vec<v1::Purchase> {
     let own_site = reader.own_site.as_ref();
+    let program = reader.extended_program();
     let purchase = |sale: &Sale| {
-        let elsewhere = own_site.is_some_and(|own_site| *own_site != sale.site.code);
-        match elsewhere && !reader.in_full {
-            true => sale.to_purchase_elsewhere(reader.first_product, &reader.zone),
-            false => sale.to_purchase(own_site, reader.first_product),
+        if own_site.is_some_and(|own_site| *own_site != sale.site.code) && !reader.in_full {
+            let purchase = sale.to_purchase_elsewhere(reader.first_product, &reader.zone);
+            return match program {
+                Some(program) => sale.with_lines(purchase, program),
+                None => purchase,
+            };
+        }
+        let mut purchase = sale.to_purchase(own_site, reader.first_product);
+        if own_site.is_none() {
+            purchase.site_code = sale.site.code.to_string();
+        }
+        match program {
+            Some(program) => sale.with_details(purchase, program),
+            None => purchase,
         }
     };
     sales.iter().map(purchase).collect()
 }
 
-pub(crate) fn voided(answered: Answered<VoidOutcome>, request_id: RequestId) -> v1::VoidResponse {
+pub(crate) fn voided(
+    answered: Answered<VoidOutcome>,
+    reader: &Reader,
+    request_id: RequestId,
+) -> v1::VoidResponse {
     let void = answered.answer;
+    let decimals = reader.decimals(void.lines.first().map(|line| line.product));
+    let lines = reader
+        .extended_program()
+        .map(|program| extended::lines(&void.lines, program));
     v1::VoidResponse {
         voided: void.refused.is_none(),
         refusal: void.refused.map_or(0, i32::from),
-        quantity: void.quantity,
-        remaining: void.remaining,
+        quantity: decimals.whole_up(void.quantity),
+        remaining: decimals.whole_down(void.remaining),
         decided_at: Some(timestamp(void.decided_at_ms)),
         position: Some(answered.position),
         request_id: request_id.to_string(),
         repeated_answer: void.repeated,
-    }
-}
-
-pub(crate) fn stock_changed(
-    answered: Answered<StockOutcome>,
-    request_id: RequestId,
-) -> Result<v1::StockResponse, Status> {
-    let StockOutcome::Changed { stock, repeated } = answered.answer else {
-        return Err(errors::site_unknown());
-    };
-    let stock = stock.ok_or_else(|| errors::outcome_unknown(Some(request_id)))?;
-    Ok(v1::StockResponse {
-        stock: Some(product_stock(&stock)),
-        request_id: request_id.to_string(),
-        repeated_answer: repeated,
-        position: Some(answered.position),
-    })
-}
-
-pub(crate) fn notice_set(
-    answered: Answered<StockOutcome>,
-    request_id: RequestId,
-) -> Result<v1::SetNoticeResponse, Status> {
-    let StockOutcome::Changed { repeated, .. } = answered.answer else {
-        return Err(errors::site_unknown());
-    };
-    Ok(v1::SetNoticeResponse {
-        request_id: request_id.to_string(),
-        repeated_answer: repeated,
-        position: Some(answered.position),
-    })
-}
-
-pub(crate) fn site_stock(
-    site: SiteState,
-    now_ms: i64,
-    position: v1::LogPosition,
-) -> v1::GetStockResponse {
-    v1::GetStockResponse {
-        read_at: Some(timestamp(now_ms)),
-        site_code: site.profile.code.to_string(),
-        site_name: site.profile.name,
-        site_type: site.profile.site_type.to_string(),
-        suspended: site.suspended,
-        notice: site.notice,
-        products: site.products.iter().map(product_stock).collect(),
-        position: Some(position),
+        lines: lines.unwrap_or_default(),
     }
 }
 
@@ -137,37 +140,6 @@ pub(crate) fn denial_counts(counts: &ReasonCounts) -> Vec<DenialCount> {
         count,
     };
     counts.iter().map(count).collect()
-}
-
-fn product_stock((product, stock): &(ProductId, StockRecord)) -> v1::ProductStock {
-    v1::ProductStock {
-        product: product.to_string(),
-        received: stock.received,
-        adjusted: stock.adjusted,
-        sold: stock.sold,
-        voided: stock.voided,
-        on_hand: stock.on_hand(),
-        held: stock.held,
-        available: stock.available(),
-        sales_stopped: stock.sales_stopped,
-        last_received_at: stock.last_received_ms.map(timestamp),
-        updated_at: Some(timestamp(stock.updated_at_ms)),
-    }
-}
-
-/// A sale, as shown to terminals of its site. `in_full`: also what the person has bought elsewhere.
-pub(crate) fn site_sale(listed: ListedSale, in_full: bool) -> v1::SiteSale {
-    let sale = listed.sale;
-    v1::SiteSale {
-        request_id: listed.request_id.to_string(),
-        product: sale.product.to_string(),
-        quantity: sale.quantity,
-        sold_at: Some(timestamp(listed.sold_at_ms)),
-        kind: v1::SaleKind::from(sale.kind).into(),
-        voided_at: sale.voided_at_ms.map(timestamp),
-        over_by: if in_full { sale.over_by } else { 0 },
-        program: sale.program.to_string(),
-    }
 }
 
 #[cfg(test)]
@@ -221,7 +193,9 @@ mod tests {
                 remaining: 1,
                 decided_at_ms: 9,
                 refused: None,
+                more_remaining: Vec::new(),
             }],
+            details: None,
         }
     }
 
@@ -231,6 +205,7 @@ mod tests {
             in_full: false,
             first_product: ProductId::parse("kf-mask").ok(),
             zone: TimeZone::get("Asia/Seoul").unwrap(),
+            extended: None,
         }
     }
 
@@ -286,9 +261,15 @@ mod tests {
             }),
             next_eligible_ms: Some(2000),
             sales: vec![sale("A"), sale("B")],
+            details: None,
         };
         let warning = v1::Warning::IdChecksumMismatch;
-        let message = verdict(answered(denied), &reader(Some("A")), &[warning]);
+        let message = verdict(
+            answered(denied),
+            std::iter::empty(),
+            &reader(Some("A")),
+            &[warning],
+        );
         assert_eq!(message.decision(), Decision::Denied);
         assert_eq!(message.reason(), v1::DenialReason::OverLimit);
         assert_eq!(message.next_eligible_time, Some(timestamp(2000)));
@@ -316,8 +297,14 @@ mod tests {
             window: None,
             next_eligible_ms: None,
             sales: Vec::new(),
+            details: None,
         };
-        let message = verdict(answered(closed), &reader(Some("A")), &[]);
+        let message = verdict(
+            answered(closed),
+            std::iter::empty(),
+            &reader(Some("A")),
+            &[],
+        );
         assert_eq!((message.window_start, message.window_end), (None, None));
     }
 }

@@ -25,6 +25,7 @@ use quorate_proto::{
     id_scheme::IdScheme,
     ids::{CitizenKey, DeviceId, GroundId, ProgramId, RequestId},
     pepper::{PepperName, Peppers},
+    program::Program,
     sale::{Claims, Proxy, SaleSite},
     site::KeyId,
     status::{ErrorReason, to_status},
@@ -69,6 +70,8 @@ pub(crate) struct Person {
     /// Of the ID.
     pub(crate) id_scheme: IdScheme,
     pub(crate) claims: Claims,
+    /// Of the card that was shown; `None`: the ID was typed.
+    pub(crate) card_serial: Option<u32>,
     /// What the clerk should look at.
     pub(crate) warnings: Vec<v1::Warning>,
 }
@@ -208,10 +211,9 @@ impl Auth {
                 "a citizen is required",
             ));
         };
-        let id = self
-            .parse_id(&scheme, number)
-            .map_err(|error| invalid_id("citizen", error))?;
-        let program = ProgramId::parse(program).map_err(|error| {
+        let program = ProgramId::parse(program);
+        let id = self.parse_id("citizen", &scheme, number, program.ok())?;
+        let program = program.map_err(|error| {
             let message = format!("a program's id {error}");
             errors::wrong_field(ErrorReason::UnknownProgram, "program", message)
         })?;
@@ -227,6 +229,7 @@ impl Auth {
             record,
             id_scheme: id.scheme,
             claims: id.claims,
+            card_serial: None,
             warnings,
         })
     }
@@ -236,23 +239,40 @@ impl Auth {
         &self,
         ClearId { scheme, number }: ClearId,
     ) -> Result<Vec<String>, Status> {
-        let id = self.parse_id(&scheme, number);
-        let id = id.map_err(|error| invalid_id("citizen", error))?;
+        let map = self.directory.view();
+        let mut programs = map.iter().flat_map(|map| map.programs());
+        let program = programs.find(|program| program.defined_scheme(&scheme).is_some());
+        let id = self.parse_id("citizen", &scheme, number, program.map(Program::id))?;
         let keys = self.keys().citizen_keys(&id);
         Ok(keys.iter().map(|(_, key)| audit::pseudonym(key)).collect())
     }
 
+    /// Reads the ID in a field, by a built-in scheme or by one of the program.
     fn parse_id(
         &self,
+        field: &str,
         scheme: &str,
         number: Zeroizing<String>,
-    ) -> Result<NationalId, NationalIdError> {
-        NationalId::parse(
-            scheme,
-            number,
-            self.env.unix_ms(),
-            &self.keys.borrow().vouchers,
-        )
+        program: Option<ProgramId>,
+    ) -> Result<NationalId, Status> {
+        let parsed = if let (Err(unknown), Some(id)) = (scheme.parse::<IdScheme>(), program) {
+            let map = self.directory.view();
+            let program = map.as_ref().and_then(|map| map.program(&id));
+            let program = program.ok_or_else(errors::program_unknown)?;
+            match program.defined_scheme(scheme) {
+                Some(defined) => NationalId::parse_defined(defined, number),
+                None if program.is_extended() => Err(NationalIdError::NotOfProgram),
+                None => Err(NationalIdError::Scheme(unknown)),
+            }
+        } else {
+            NationalId::parse(
+                scheme,
+                number,
+                self.env.unix_ms(),
+                &self.keys.borrow().vouchers,
+            )
+        };
+        parsed.map_err(|error| invalid_id(field, error))
     }
 
     /// Who buys for the person. Only what the buyer's ID says about their day is kept.
@@ -260,6 +280,7 @@ impl Auth {
         &self,
         proxy: Option<&v1::Proxy>,
         buyer: Option<ClearId>,
+        program: ProgramId,
     ) -> Result<Option<Proxy>, Status> {
         let Some(proxy) = proxy else {
             return Ok(None);
@@ -268,9 +289,8 @@ impl Auth {
             errors::invalid("proxy.ground", format!("the ground of a proxy {error}"))
         })?;
         let claims = buyer.map(|ClearId { scheme, number }| {
-            let id = self.parse_id(&scheme, number);
+            let id = self.parse_id("proxy.buyer", &scheme, number, Some(program));
             id.map(|id| id.claims)
-                .map_err(|error| invalid_id("proxy.buyer", error))
         });
         Ok(Some(Proxy {
             ground,

@@ -7,6 +7,7 @@ use quorate_proto::{
     ids::{DeviceId, SiteCode},
     internal,
     program::Program,
+    sale::contract::Ordered,
     v1,
 };
 use zeroize::Zeroizing;
@@ -61,7 +62,9 @@ fn record(bytes: &[u8]) {
         return;
     };
     let _ = parse::request_id("request_id", &request.request_id);
-    let _ = parse::goods(&request);
+    let _ = Ordered::from(&request)
+        .read(None)
+        .map_err(parse::wrong_lines);
     if let Some(id) = request.citizen.take() {
         let _ = NationalId::parse(
             &id.scheme,
@@ -86,7 +89,7 @@ fn slip_upload(bytes: &[u8]) {
 
 fn read_slip(slip: &v1::Slip) {
     let _ = parse::slip::parse(slip);
-    let _ = parse::goods(slip);
+    let _ = Ordered::from(slip).read(None).map_err(parse::wrong_lines);
     let signed = quorate_proto::slip::signed_bytes(slip);
     signed_by(&DEVICE, &signed, &slip.signature);
 }

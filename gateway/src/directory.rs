@@ -421,6 +421,7 @@ pub(crate) mod tests {
                 .map(|id| admin::Product {
                     id: (*id).to_owned(),
                     name: String::new(),
+                    ..Default::default()
                 })
                 .collect(),
             rules: vec![admin::RuleVersion {

@@ -235,6 +235,9 @@ fn rejected(error: CommandError, request_id: Option<RequestId>) -> Status {
             "product",
             "there is no such product",
         ),
+        CommandErrorKind::UnknownException => {
+            invalid("exception", "the program has no such exception")
+        }
         CommandErrorKind::UnknownSlip => wrong_field(
             ErrorReason::InvalidField,
             "request_id",

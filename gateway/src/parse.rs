@@ -8,7 +8,7 @@ pub(crate) mod stock;
 use quorate_proto::{
     ids::{ClusterVersion, DeviceId, ProductId, ProgramId, RequestId, SiteCode, TextError},
     program::Program,
-    sale::{Goods, contract::GoodsError},
+    sale::contract::LinesError,
     shard_map::ShardMap,
     status::ErrorReason,
     text::{self, find_id},
@@ -33,17 +33,14 @@ pub(crate) fn device_id(text: &str) -> Result<DeviceId, Status> {
         .map_err(|error| errors::invalid("device_id", format!("a device's id {error}")))
 }
 
-/// The product and quantity of a check or a sale.
-pub(crate) fn goods<'m, M>(message: &'m M) -> Result<Goods, Status>
-where
-    Goods: TryFrom<&'m M, Error = GoodsError>,
-{
-    Goods::try_from(message).map_err(|error| match error {
-        GoodsError::Quantity => {
-            errors::wrong_field(ErrorReason::InvalidQuantity, "quantity", error.to_string())
+/// What is wrong with the lines of a check, a sale or a settlement.
+pub(crate) fn wrong_lines(error: LinesError) -> Status {
+    match error.field() {
+        field @ "quantity" => {
+            errors::wrong_field(ErrorReason::InvalidQuantity, field, error.to_string())
         }
-        GoodsError::Id { field, .. } => errors::invalid(field, error.to_string()),
-    })
+        field => errors::invalid(field, error.to_string()),
+    }
 }
 
 /// The program of that id, which must exist.

@@ -3,9 +3,9 @@
 use jiff::civil::Date;
 use quorate_proto::{
     ids::SiteType,
-    program::{BirthYearLimit, Digits, Program, ProxyGround, RotationDigit, Rule},
+    program::{BirthYearLimit, Digits, Limit, Program, ProxyGround, RotationDigit, Rule},
     time::timestamp,
-    v1::{AllowedProxy, DayDigits, DenialReason, LimitByBirthYear, RulePeriod},
+    v1::{AllowedProxy, DayDigits, DenialReason, LimitByBirthYear, LimitOfPeriod, RulePeriod},
 };
 
 use crate::{limits, parse::dates};
@@ -43,12 +43,21 @@ fn terms(
     site_type: SiteType,
     date: Date,
 ) -> Result<RulePeriod, DenialReason> {
-    let rule = rule
-        .filter(|rule| !rule.closed)
-        .ok_or(DenialReason::ProgramClosed)?;
-    let first_day = rule.window.first_day(date);
-    let first_day = first_day.and_then(|day| dates::bounds_ms(day, program.zone()));
-    let (window_start_ms, _) = first_day.ok_or(DenialReason::ProgramClosed)?;
+    let rule = rule.filter(|rule| rule.is_open_on(date));
+    let rule = rule.ok_or(DenialReason::ProgramClosed)?;
+    let window_start = |limit: &Limit| {
+        let (first_day, _) = limit.per.days_around(date)?;
+        Some(timestamp(dates::bounds_ms(first_day, program.zone())?.0))
+    };
+    // Terminals that know only one limit get the largest, so that they refuse nobody wrongly.
+    let limits = rule.limits(None);
+    let amounts = limits.iter().filter(|limit| !limit.counts_visits());
+    let largest = amounts.max_by_key(|limit| limit.allowed(1));
+    let largest = largest.ok_or(DenialReason::ProgramClosed)?;
+    let listed = rule.allow.iter().map(|limit| LimitOfPeriod {
+        limit: Some(limit.into()),
+        window_start: window_start(limit),
+    });
     if !rule.site_types.is_empty() && !rule.site_types.contains(&site_type) {
         return Err(DenialReason::SiteTypeNotAllowed);
     }
@@ -60,11 +69,12 @@ fn terms(
         })
     });
     Ok(RulePeriod {
-        limit: rule.limit,
+        limit: largest.allowed(1).whole_down(),
+        limits: listed.collect(),
         birth_year_limits: rule.birth_year_limits.iter().map(limit).collect(),
         largest_sale: rule.sale_quantity_max,
         single_visit: rule.single_visit,
-        window_start: Some(timestamp(window_start_ms)),
+        window_start: window_start(largest),
         day_digits,
         proxies: rule.proxies.iter().map(proxy).collect(),
         proxy_either_day: rule.proxy_either_day,
@@ -153,6 +163,7 @@ mod tests {
             digit: RotationDigit::BirthYear,
             days,
             holidays_open: true,
+            dates: None,
         };
         let periods = periods(vec![Rule {
             rotation: Some(rotation),

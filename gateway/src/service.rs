@@ -10,6 +10,7 @@ mod pepper;
 mod ration;
 mod server;
 mod sessions;
+mod settle;
 mod slips;
 mod stock;
 pub(crate) mod till;
@@ -25,7 +26,10 @@ use quorate_proto::{
     pepper::Peppers,
     program::{Program, Rule},
     query::{Answer, Query},
-    sale::{Goods, Proxy, SaleRequest, SaleSite},
+    sale::{
+        Proxy, SaleRequest, SaleSite,
+        contract::{LinesError, Ordered},
+    },
     shard_map::ShardMap,
     v1::Warning,
 };
@@ -188,8 +192,12 @@ impl Shared {
     /// A terminal of `own_site`, or an operator if that is `None`, to whom sales under a program are shown.
     fn reader(&self, program: ProgramId, own_site: Option<SiteCode>) -> Reader {
         let map = self.shards.directory.view();
-        let program = map.as_ref().and_then(|map| map.program(&program));
+        let (id, program) = (program, map.as_ref().and_then(|map| map.program(&program)));
         Reader {
+            extended: map
+                .clone()
+                .filter(|_| program.is_some_and(Program::is_extended))
+                .map(|map| (map, id)),
             own_site,
             in_full: self.purchases_in_full,
             first_product: program.map(|program| program.first_product()),
@@ -202,13 +210,26 @@ impl Shared {
         map.is_some_and(|map| map.programs().iter().any(condition))
     }
 
+    /// The sale that a message asks for.
     fn sale_request(
         &self,
         person: &Person,
-        mut goods: Goods,
+        ordered: Ordered<'_>,
         mut proxy: Option<Proxy>,
         site: SaleSite,
-    ) -> SaleRequest {
+    ) -> Result<SaleRequest, LinesError> {
+        let map = self.shards.directory.view();
+        let program = map
+            .as_ref()
+            .and_then(|map| map.program(&person.record.program));
+        let (mut goods, mut terms) = ordered.read(program)?;
+        if let Some(terms) = &mut terms {
+            terms.card_serial = person.card_serial;
+            if let Some(ground) = &mut terms.exception {
+                let is_known = || program.is_some_and(|it| it.exception(*ground).is_some());
+                *ground = harmless_id(*ground, ground.as_str(), is_known);
+            }
+        }
         if let Some(product) = goods.product {
             let is_known = || self.any_program(|program| program.has_product(product));
             goods.product = Some(harmless_id(product, product.as_str(), is_known));
@@ -218,7 +239,7 @@ impl Shared {
             let is_known = || self.any_program(|program| program.rules().iter().any(has_ground));
             *ground = harmless_id(*ground, ground.as_str(), is_known);
         }
-        SaleRequest {
+        Ok(SaleRequest {
             citizen: person.citizen,
             program: person.record.program,
             goods,
@@ -228,7 +249,8 @@ impl Shared {
             site_suspended: self.snapshot.is_suspended(&site.code),
             id_scheme: person.id_scheme,
             id_mismatch: person.warnings.contains(&Warning::IdChecksumMismatch),
-        }
+            terms: terms.map(Box::new),
+        })
     }
 
     /// `request_id` is that of the command, if it has one.

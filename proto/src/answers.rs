@@ -49,6 +49,14 @@ impl v1::VoidResponse {
     }
 }
 
+impl v1::SettleResponse {
+    /// True if it says either that the sale was settled or that it was refused. The reason may be of a later version.
+    #[must_use]
+    pub const fn is_decided(&self) -> bool {
+        self.settled == (self.refusal == 0)
+    }
+}
+
 impl v1::UploadSlipsResponse {
     /// True if it has an outcome, and a reason if and only if the slip was rejected.
     #[must_use]

@@ -11,11 +11,15 @@ use crate::{
     backup::{Restore, RestoreStep, StoredRow},
     counts::DeniedChecks,
     encoding::{DecodeError, field},
-    ids::{CitizenKey, DeviceId, Epoch, ProgramId, RequestId, RingPosition, ShardId, SiteCode},
+    ids::{
+        CitizenKey, DeviceId, Epoch, ProductId, ProgramId, RequestId, RingPosition, ShardId,
+        SiteCode,
+    },
     limits,
     pepper::Peppers,
     program::Program,
     query::Page,
+    register::{BlockCards, ImportRegisterRows, SetRegisterRow},
     repair::{Refill, Reopen},
     ring::RingRange,
     sale::{Claims, Correction, SaleRequest, VoidBy},
@@ -197,6 +201,18 @@ pub enum CommandBody {
         #[n(0)]
         repairs: u64,
     },
+    /// Lowers a sale to what was handed over.
+    #[n(32)]
+    SettleSale(#[n(0)] SettleSale),
+    /// Sets a holder's row of the register.
+    #[n(33)]
+    SetRegisterRow(#[n(0)] SetRegisterRow),
+    /// Sets the rows of many holders.
+    #[n(34)]
+    ImportRegisterRows(#[n(0)] ImportRegisterRows),
+    /// Blocks a holder's cards.
+    #[n(35)]
+    BlockCards(#[n(0)] BlockCards),
 }
 
 /// Gives the upper part of a shard's range to a new shard with replicas on the same nodes.
@@ -211,7 +227,7 @@ pub struct Split {
 }
 
 /// Decides a sale and records it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct RecordSale {
     /// Identifies this sale; a repeated request gets the first answer again.
     #[n(0)]
@@ -222,7 +238,7 @@ pub struct RecordSale {
 }
 
 /// Records a sale that was made on paper.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct RecordSlip {
     /// Identifies this sale; chosen when the slip was written.
     #[n(0)]
@@ -274,6 +290,32 @@ pub struct VoidSale {
     /// What the person's ID says; what remains may depend on it.
     #[n(5)]
     pub claims: Claims,
+}
+
+/// Lowers a sale to what was handed over.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct SettleSale {
+    /// Identifies this settlement, not the sale.
+    #[n(0)]
+    pub request_id: RequestId,
+    /// Whose ration it is.
+    #[n(1)]
+    pub citizen: CitizenKey,
+    /// Under which program.
+    #[n(2)]
+    pub program: ProgramId,
+    /// The sale.
+    #[n(3)]
+    pub sale_request_id: RequestId,
+    /// Who settles it.
+    #[n(4)]
+    pub by: VoidBy,
+    /// What the person's ID says; what remains may depend on it.
+    #[n(5)]
+    pub claims: Claims,
+    /// Every product of the sale with its steps, in any order.
+    #[n(6)]
+    pub lines: Vec<(ProductId, u32)>,
 }
 
 /// Confirms or rejects a slip with more units than one sale may have. Repeating it is safe.
@@ -461,6 +503,20 @@ impl Command {
                 "a range has an epoch of 1 or more",
             )),
             CommandBody::ChangeStock { change, .. } => check_change(&change.kind),
+            CommandBody::RecordSale(RecordSale { sale, .. })
+            | CommandBody::RecordSlip(RecordSlip { sale, .. })
+            | CommandBody::RecordLateSlip(RecordSlip { sale, .. }) => check_lines(sale),
+            CommandBody::SettleSale(settle) if settle.lines.len() > limits::LINES_MAX => {
+                Err(DecodeError::invalid("lines", "are too many for one sale"))
+            }
+            CommandBody::ImportRegisterRows(import)
+                if import.rows.len() > limits::REGISTER_ROWS_PER_COMMAND_MAX =>
+            {
+                Err(DecodeError::invalid(
+                    "rows of the register",
+                    "are too many for one command",
+                ))
+            }
             CommandBody::CopyRecord(copy) if copy.page.rows.len() > limits::COPIED_ROWS_MAX => Err(
                 DecodeError::invalid("rows of a record", "are too many for one command"),
             ),
@@ -502,6 +558,15 @@ impl DeliverStock {
     }
 }
 
+fn check_lines(sale: &SaleRequest) -> Result<(), DecodeError> {
+    let or_less = sale.terms.as_ref().is_some_and(|terms| terms.or_less);
+    let lines_max = if or_less { 1 } else { limits::LINES_MAX };
+    if sale.more().len() >= lines_max {
+        return Err(DecodeError::invalid("lines", "are too many for one sale"));
+    }
+    Ok(())
+}
+
 fn check_change(change: &StockChangeKind) -> Result<(), DecodeError> {
     match change {
         StockChangeKind::Received(_, 0) => {
@@ -509,12 +574,9 @@ fn check_change(change: &StockChangeKind) -> Result<(), DecodeError> {
         }
         StockChangeKind::Adjusted(_, StockAdjustment { delta, .. })
         | StockChangeKind::HeldChanged(_, delta)
-            if !(1..=limits::STOCK_QUANTITY_MAX).contains(&delta.unsigned_abs()) =>
+            if !(1..=limits::STOCK_STEPS_MAX).contains(&delta.unsigned_abs()) =>
         {
-            let why = format!(
-                "must not be 0 or beyond {} units",
-                limits::STOCK_QUANTITY_MAX
-            );
+            let why = format!("must not be 0 or beyond {} steps", limits::STOCK_STEPS_MAX);
             Err(DecodeError::invalid("delta", why))
         }
         _ => Ok(()),

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use minicbor::{Decode, Encode};
 
 use crate::{
-    ids::{ProductId, ProgramId, RuleId, ShardId, SiteCode, SiteKey, SiteType},
+    ids::{GroundId, ProductId, ProgramId, RuleId, ShardId, SiteCode, SiteKey, SiteType},
     program::Program,
     ring::RingRange,
-    sale::{DenialReason, Sale, SaleKind},
+    sale::{DenialReason, Sale, SaleKind, SoldLine},
     site::Region,
     stock::{DeliveredRow, StockRecord},
 };
@@ -71,7 +71,7 @@ pub struct DayCounts {
     /// Units of them.
     #[n(3)]
     pub paper_units: u64,
-    /// Slips beyond the ration.
+    /// Slips and exceptions beyond the ration.
     #[n(4)]
     pub over_quota_sales: u64,
     /// Sales and slips undone.
@@ -89,12 +89,22 @@ pub struct DayCounts {
     /// Of the denials, those of checks; `None`: there were none.
     #[n(9)]
     pub denied_checks: Option<u64>,
+    /// Sales under an extended program, by product. The units above are then the whole units of their first lines, rounded up.
+    #[n(10)]
+    pub products: Option<BTreeMap<ProductId, SoldUnits>>,
+    /// Sales with an exception, by its ground.
+    #[n(11)]
+    pub exceptions: Option<BTreeMap<GroundId, u64>>,
+    /// Sites at which a sale left less of a product than its level `few`.
+    #[n(12)]
+    pub sold_out_sites: Option<u64>,
 }
 
 impl DayCounts {
-    /// Counts a recorded sale.
-    pub fn add_sale(&mut self, sale: &Sale) {
-        let units = u64::from(sale.quantity());
+    /// Counts a recorded sale of this program.
+    pub fn add_sale(&mut self, sale: &Sale, program: &Program) {
+        let decimals = program.measure(sale.goods.product).decimals;
+        let units = u64::from(decimals.whole_up(sale.quantity()));
         match sale.kind {
             SaleKind::Online => {
                 self.online_sales += 1;
@@ -103,15 +113,47 @@ impl DayCounts {
             SaleKind::Paper => {
                 self.paper_sales += 1;
                 self.paper_units += units;
-                self.over_quota_sales += u64::from(sale.over_by > 0);
             }
         }
+        self.over_quota_sales += u64::from(sale.over_by > 0);
+        if let Some(ground) = sale.exception() {
+            *self
+                .exceptions
+                .get_or_insert_default()
+                .entry(ground)
+                .or_default() += 1;
+        }
+        self.add_lines(sale, program, |line| SoldUnits {
+            sold: line.granted.into(),
+            voided: 0,
+        });
+    }
+
+    /// Counts that a sale was settled.
+    pub fn add_settlement(&mut self, sale: &Sale, program: &Program) {
+        self.over_quota_sales += u64::from(sale.over_by == 0 && sale.over_by_as_settled() > 0);
+        self.add_lines(sale, program, |line| {
+            SoldUnits::of_settlement(line.granted, line.kept)
+        });
     }
 
     /// Counts that a sale was undone.
-    pub fn add_void(&mut self, sale: &Sale) {
+    pub fn add_void(&mut self, sale: &Sale, program: &Program) {
+        let decimals = program.measure(sale.goods.product).decimals;
         self.voids += 1;
-        self.voided_units += u64::from(sale.quantity());
+        self.voided_units += u64::from(decimals.whole_up(sale.quantity()));
+        self.add_lines(sale, program, |line| SoldUnits {
+            sold: 0,
+            voided: line.kept.into(),
+        });
+    }
+
+    fn add_lines(&mut self, sale: &Sale, program: &Program, units: fn(SoldLine) -> SoldUnits) {
+        for line in sale.lines().filter(|_| sale.details.is_some()) {
+            let product = line.product.unwrap_or_else(|| program.first_product());
+            let products = self.products.get_or_insert_default();
+            products.entry(product).or_default().add(&units(line));
+        }
     }
 
     /// Adds other counts.
@@ -127,6 +169,23 @@ impl DayCounts {
         self.id_mismatches += more.id_mismatches;
         if let Some(checks) = more.denied_checks {
             *self.denied_checks.get_or_insert(0) += checks;
+        }
+        for (product, units) in more.products.iter().flatten() {
+            self.products
+                .get_or_insert_default()
+                .entry(*product)
+                .or_default()
+                .add(units);
+        }
+        for (ground, sales) in more.exceptions.iter().flatten() {
+            *self
+                .exceptions
+                .get_or_insert_default()
+                .entry(*ground)
+                .or_default() += sales;
+        }
+        if let Some(sites) = more.sold_out_sites {
+            *self.sold_out_sites.get_or_insert(0) += sites;
         }
     }
 }
@@ -212,15 +271,19 @@ pub struct SoldUnits {
 }
 
 impl SoldUnits {
-    /// Counts one sale.
+    /// What a settlement takes from the stock or gives back.
+    #[must_use]
+    pub fn of_settlement(granted: u32, kept: u32) -> Self {
+        Self {
+            sold: kept.saturating_sub(granted).into(),
+            voided: granted.saturating_sub(kept).into(),
+        }
+    }
+
+    /// Counts one sale, whatever the products of its lines.
     pub fn add_sale(&mut self, sale: &Sale) {
-        let units = u64::from(sale.quantity());
-        if sale.was_sold_here() {
-            self.sold += units;
-        }
-        if sale.was_voided_here() {
-            self.voided += units;
-        }
+        sale.stock_moved_here()
+            .for_each(|(_, units)| self.add(&units));
     }
 
     /// Adds other units.
@@ -263,12 +326,16 @@ pub struct ShardTotals {
     /// Units of them.
     #[n(9)]
     pub units_retired: u64,
+    /// Outbox rows of settlements, and of the lines after the first of sales and voids; `None`: there were none.
+    #[n(10)]
+    pub further_rows: Option<u64>,
 }
 
 impl ShardTotals {
     /// Counts a recorded sale.
     pub fn add_sale(&mut self, sale: &Sale) {
-        let units = u64::from(sale.quantity());
+        let units = sale.units();
+        self.add_rows(sale.more().len() as u64);
         match sale.kind {
             SaleKind::Online => {
                 self.grants += 1;
@@ -285,7 +352,19 @@ impl ShardTotals {
     /// Counts that a sale was undone.
     pub fn add_void(&mut self, sale: &Sale) {
         self.voids += 1;
-        self.units_voided += u64::from(sale.quantity());
+        self.units_voided += sale.units();
+        self.add_rows(sale.more().len() as u64);
+    }
+
+    /// Counts that a sale was settled.
+    pub fn add_settlement(&mut self, sale: &Sale) {
+        self.add_rows(sale.more().len() as u64 + 1);
+    }
+
+    fn add_rows(&mut self, rows: u64) {
+        if rows > 0 {
+            *self.further_rows.get_or_insert(0) += rows;
+        }
     }
 
     /// Adds other totals.
@@ -300,12 +379,17 @@ impl ShardTotals {
         self.denials.add(&more.denials);
         self.grants_retired += more.grants_retired;
         self.units_retired += more.units_retired;
+        self.add_rows(more.further_rows.unwrap_or(0));
     }
 
-    /// Sales and voids: each writes one outbox row.
+    /// Sales, settlements and voids: each writes one outbox row for each line.
     #[must_use]
     pub const fn outbox_rows(&self) -> u64 {
-        self.grants + self.slips + self.voids
+        let further = match self.further_rows {
+            Some(rows) => rows,
+            None => 0,
+        };
+        self.grants + self.slips + self.voids + further
     }
 }
 
@@ -339,7 +423,7 @@ impl RecordTotals {
     pub fn add_sale(&mut self, sale: &Sale) {
         if sale.was_sold_here() {
             self.grants += 1;
-            self.units += u64::from(sale.quantity());
+            self.units += sale.units();
         }
     }
 }

@@ -82,10 +82,11 @@ pub fn sized_list<'b, Ctx, T: Decode<'b, Ctx>>(
 
 /// For a list that was added to a stored type, as `#[cbor(with = "…", has_nil)]`. An empty list at the end is left out, so that
 /// earlier builds can decode the value.
-pub(crate) mod added_list {
+pub mod added_list {
     use minicbor::{Decode, Decoder, Encode, Encoder, encode::Write};
 
-    pub(crate) fn encode<Ctx, T: Encode<Ctx>, W: Write>(
+    /// Encodes the list.
+    pub fn encode<Ctx, T: Encode<Ctx>, W: Write>(
         list: &[T],
         e: &mut Encoder<W>,
         ctx: &mut Ctx,
@@ -93,18 +94,21 @@ pub(crate) mod added_list {
         list.encode(e, ctx)
     }
 
-    pub(crate) fn decode<'b, Ctx, T: Decode<'b, Ctx>>(
+    /// Decodes the list.
+    pub fn decode<'b, Ctx, T: Decode<'b, Ctx>>(
         d: &mut Decoder<'b>,
         ctx: &mut Ctx,
     ) -> Result<Vec<T>, minicbor::decode::Error> {
         Vec::decode(d, ctx)
     }
 
-    pub(crate) const fn is_nil<T>(list: &[T]) -> bool {
+    /// Whether it is left out.
+    pub const fn is_nil<T>(list: &[T]) -> bool {
         list.is_empty()
     }
 
-    pub(crate) const fn nil<T>() -> Option<Vec<T>> {
+    /// The value of a list that was left out.
+    pub const fn nil<T>() -> Option<Vec<T>> {
         Some(Vec::new())
     }
 }
@@ -238,6 +242,13 @@ pub(crate) mod field {
         check(text, is_line, "a text is not one line")
     }
 
+    /// Members of a household.
+    pub(crate) fn members<'b, Ctx>(d: &mut Decoder<'b>, ctx: &mut Ctx) -> Result<u16, Error> {
+        let members = u16::decode(d, ctx)?;
+        let inside = (1..=limits::MEMBERS_MAX).contains(&members);
+        check(members, inside, "a household has too many members or none")
+    }
+
     /// Requested rows of one page.
     pub(crate) fn page_rows<'b, Ctx>(d: &mut Decoder<'b>, ctx: &mut Ctx) -> Result<u32, Error> {
         let rows = u32::decode(d, ctx)?;
@@ -248,7 +259,7 @@ pub(crate) mod field {
     /// Units in one change of stock.
     pub(crate) fn stock_units<'b, Ctx>(d: &mut Decoder<'b>, ctx: &mut Ctx) -> Result<u32, Error> {
         let units = u32::decode(d, ctx)?;
-        let inside = units <= limits::STOCK_QUANTITY_MAX;
+        let inside = units <= limits::STOCK_STEPS_MAX;
         check(units, inside, "a change of stock has too many units")
     }
 }

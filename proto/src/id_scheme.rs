@@ -1,9 +1,13 @@
 //! The schemes of national IDs.
 
+mod defined;
+
 use std::str::FromStr;
 
 use minicbor::{Decode, Encode};
 use thiserror::Error;
+
+pub use defined::{CheckDigit, DefinedScheme, SchemeError, Shape};
 
 /// Who issued an ID, and therefore its format. A person has one ration for each ID, so a program accepts only schemes
 /// that give a person one ID.
@@ -19,6 +23,9 @@ pub enum IdScheme {
     /// A voucher of a household, issued by the gateways; it is not tied to a person.
     #[n(3)]
     Voucher,
+    /// A [`DefinedScheme`] of the program. Only gateways and terminals tell those apart.
+    #[n(4)]
+    Defined,
 }
 
 /// Letters and digits of a voucher's number, without the hyphens between its groups.
@@ -30,20 +37,21 @@ pub const VOUCHER_CHARACTERS: usize = 20;
 pub struct UnknownIdScheme;
 
 impl IdScheme {
-    /// Every scheme.
+    /// Every built-in scheme.
     pub const ALL: [Self; 3] = [Self::KrRrn, Self::TwNid, Self::Voucher];
 
     /// What a new program accepts if it names no schemes: those of release 2891c27, whose programs could not name any. A
     /// scheme that is added later does not belong here.
     pub const IMPLIED: [Self; 3] = [Self::KrRrn, Self::TwNid, Self::Voucher];
 
-    /// The name in the contract. No name is the beginning of another, so name and ID can be concatenated for hashing.
+    /// The name of a built-in scheme in the contract. No name is the beginning of another, so name and ID can be concatenated for hashing.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::KrRrn => "KR-RRN",
             Self::TwNid => "TW-NID",
             Self::Voucher => "VOUCHER",
+            Self::Defined => "a scheme of the program",
         }
     }
 }

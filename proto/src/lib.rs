@@ -5,6 +5,7 @@
 //! - Vocabulary, each defined once with its encoding: [`sale`], [`site`], [`stock`], [`program`], [`command`],
 //!   [`outcome`], [`query`], [`counts`], [`cluster`], [`operation`], [`deferred`]; [`encoding`] says how it is stored and
 //!   sent.
+//! - [`quantity`], exact decimals; the [`register`] of holders, and their [`card`]s.
 //! - [`id_scheme`], the schemes of national IDs, and [`national_id`], how their numbers are read; [`text`], the check of
 //!   what people write; [`audit`], the log of what operators did; [`backup`]; [`version`], the
 //!   cluster versions that a build supports; [`activity`], the calls that gateways count.
@@ -19,6 +20,7 @@ pub mod activity;
 mod answers;
 pub mod audit;
 pub mod backup;
+pub mod card;
 mod closed_enum;
 pub mod cluster;
 pub mod command;
@@ -34,8 +36,10 @@ pub mod operation;
 pub mod outcome;
 pub mod pepper;
 pub mod program;
+pub mod quantity;
 pub mod query;
 mod redact;
+pub mod register;
 pub mod repair;
 pub mod ring;
 pub mod sale;

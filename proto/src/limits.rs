@@ -27,6 +27,9 @@ pub const STOCK_TEXT_BYTES_MAX: usize = 200;
 /// Units in one change of stock: a thousand times what a site gets in a day. Sums then stay far inside 63 bits.
 pub const STOCK_QUANTITY_MAX: u32 = 1_000_000;
 
+/// The same in steps of a product with decimals.
+pub const STOCK_STEPS_MAX: u32 = STOCK_QUANTITY_MAX * 10_u32.pow(DECIMALS_MAX as u32);
+
 /// Longest case number of a correction, bytes.
 pub const CASE_NUMBER_BYTES_MAX: usize = 64;
 
@@ -112,7 +115,7 @@ pub const LATE_SLIPS_ACCEPTED_MS: i64 = 35 * DAY_MS;
 
 // Programs.
 
-/// Longest window of any rule, local days: a month. It must end before a sale in it is forgotten.
+/// Longest `window` of a rule, local days: a month. It ends before a sale in it expires. A verdict lists the sales of as many days.
 pub const WINDOW_DAYS_MAX: u8 = 31;
 
 /// Rule versions of one program: a change every working day for three months. All of them are read with each log
@@ -140,6 +143,54 @@ pub const LABEL_BYTES_MAX: usize = 160;
 
 /// Units a rule may allow in one window. Keeps every sum over a record far inside 64 bits.
 pub const RULE_LIMIT_MAX: u32 = 1_000_000;
+
+/// Longest period of a limit in the list `allow`, local days: a year.
+pub const PERIOD_DAYS_MAX: u16 = 366;
+
+/// Limits in the list `allow` of one rule. Each that applies to a holder is stored with every sale.
+pub const ALLOW_MAX: usize = 32;
+
+/// Products in one sale. A slip with as many, and with a card, stays below 1,024 bytes.
+pub const LINES_MAX: usize = 6;
+
+/// Digits after the point of a quantity. The largest quantity then has 10^9 steps, which fit into 31 bits.
+pub const DECIMALS_MAX: u8 = 3;
+
+/// Largest weight of a product. A line then counts at most 10^24 trillionths, far inside 128 bits.
+pub const WEIGHT_MAX: u32 = 1_000_000;
+
+/// Classes of holders in one program.
+pub const CLASSES_MAX: usize = 64;
+
+/// Members of one household.
+pub const MEMBERS_MAX: u16 = 999;
+
+/// Grounds of exceptions in one program.
+pub const EXCEPTIONS_MAX: usize = 32;
+
+/// Schemes of IDs that one program defines.
+pub const DEFINED_SCHEMES_MAX: usize = 8;
+
+/// Shapes, and check digits, of one defined scheme. Every ID is matched against them.
+pub const SHAPES_MAX: usize = 16;
+
+/// Characters of an ID of a defined scheme, and of the scheme's name. A card has room for as many.
+pub const DEFINED_ID_CHARACTERS_MAX: usize = 24;
+
+/// Languages of one program.
+pub const LANGUAGES_MAX: usize = 8;
+
+/// All names in all languages of one program, bytes. The program is read with each log entry, and sent with each login.
+pub const NAMES_BYTES_MAX: usize = 16 << 10;
+
+/// Longest unit or icon, bytes.
+pub const SYMBOL_BYTES_MAX: usize = 32;
+
+/// Longest card, bytes: a QR code of this size can be read from a cheap print.
+pub const CARD_BYTES_MAX: usize = 200;
+
+/// Rows of the register in one command: about 50 KiB, which take a shard a few milliseconds.
+pub const REGISTER_ROWS_PER_COMMAND_MAX: usize = 1000;
 
 /// Longest time zone name, bytes; the longest of the IANA database has 32.
 pub const TIME_ZONE_BYTES_MAX: usize = 64;

@@ -51,6 +51,14 @@ pub enum IdFault {
     /// Not the shape of a voucher.
     #[error("a voucher has 20 letters and digits")]
     VoucherShape,
+    /// It matches no shape of a scheme that the program defines.
+    #[error("the number does not have the form of this kind of ID")]
+    Shape,
+    /// It fails a check of such a scheme.
+    #[error(
+        "the number's check digit does not match: compare it with the document, and enter it again"
+    )]
+    CheckDigit,
 }
 
 /// A number as it was typed, pasted or scanned, in the form that is read: [`text::narrow`], in upper case, and without dashes,
@@ -77,6 +85,8 @@ pub fn read(scheme: IdScheme, number: &str, now_ms: i64) -> Result<Reading, IdFa
         IdScheme::KrRrn => korea::read(number.as_bytes(), now_ms),
         IdScheme::TwNid => taiwan::read(number.as_bytes()),
         IdScheme::Voucher => voucher(number.as_bytes()),
+        // Only its definition can read it.
+        IdScheme::Defined => Err(IdFault::Shape),
     }
 }
 

@@ -3,8 +3,12 @@
 use minicbor::{Decode, Encode};
 
 use crate::{
+    encoding::added_list,
     ids::{DeviceId, ProductId},
-    sale::{DenialReason, SlipRejection, Verdict, VoidRefusal},
+    register::{ImportOutcome, RowOutcome},
+    sale::{
+        DenialDetail, DenialReason, LineBalance, SettleRefusal, SlipRejection, Verdict, VoidRefusal,
+    },
     site::Revocation,
     stock::StockRecord,
 };
@@ -48,6 +52,15 @@ pub enum Outcome {
     /// Of copying a part of a record.
     #[n(11)]
     Copy(#[n(0)] CopyOutcome),
+    /// Of a settlement.
+    #[n(12)]
+    Settle(#[n(0)] SettleOutcome),
+    /// Of a change of one row of the register.
+    #[n(13)]
+    RegisterRow(#[n(0)] RowOutcome),
+    /// Of an import into the register.
+    #[n(14)]
+    RegisterImport(#[n(0)] ImportOutcome),
 }
 
 /// The result of a sale.
@@ -79,6 +92,12 @@ pub struct SlipOutcome {
     /// Why it would have been denied, other than for the quantity; as found when it was recorded.
     #[n(3)]
     pub irregularity: Option<DenialReason>,
+    /// Says more than `irregularity`.
+    #[n(4)]
+    pub irregularity_detail: Option<DenialDetail>,
+    /// Of the first line, whose steps `over_by` and `remaining` are; `None`: the program's first product.
+    #[n(5)]
+    pub product: Option<ProductId>,
 }
 
 /// Whether a slip was recorded.
@@ -102,7 +121,7 @@ pub enum SlipResult {
 }
 
 /// The result of a void.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct VoidOutcome {
     /// Why not; `None`: the sale is undone.
     #[n(0)]
@@ -118,6 +137,27 @@ pub struct VoidOutcome {
     pub decided_at_ms: i64,
     /// Whether it was decided earlier, for the same request id.
     #[n(4)]
+    pub repeated: bool,
+    /// Every line of a sale under an extended program. `quantity` and `remaining` are steps of the first one, or, without
+    /// lines, of the program's first product.
+    #[cbor(n(5), with = "added_list", has_nil)]
+    pub lines: Vec<LineBalance>,
+}
+
+/// The result of a settlement.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct SettleOutcome {
+    /// Why not; `None`: the sale is settled.
+    #[n(0)]
+    pub refused: Option<SettleRefusal>,
+    /// What each line counts now; empty if the sale is not known, or is another site's.
+    #[n(1)]
+    pub lines: Vec<LineBalance>,
+    /// Unix milliseconds.
+    #[n(2)]
+    pub decided_at_ms: i64,
+    /// Whether it was decided earlier, for the same request id.
+    #[n(3)]
     pub repeated: bool,
 }
 
@@ -284,6 +324,9 @@ pub enum CommandErrorKind {
     /// What the person has under the previous pepper has not been copied yet.
     #[n(9)]
     NotCopied,
+    /// The program has no exception with this ground.
+    #[n(10)]
+    UnknownException,
 }
 
 impl CommandError {
@@ -326,6 +369,9 @@ variants!(Outcome {
     Clock(ClockOutcome),
     Revocation(RevocationOutcome),
     Copy(CopyOutcome),
+    Settle(SettleOutcome),
+    RegisterRow(RowOutcome),
+    RegisterImport(ImportOutcome),
 });
 
 impl TryFrom<Outcome> for () {

@@ -7,25 +7,35 @@ mod checks;
 pub mod contract;
 mod erasure;
 mod error;
+mod extended;
+mod limit;
+mod product;
 mod rule;
 #[doc(hidden)]
 pub mod sample;
+mod successor;
 mod zone;
 
 use jiff::{civil::Date, tz::TimeZone};
 use minicbor::{Decode, Decoder, Encode, Encoder, encode::Write};
 
 use crate::{
-    id_scheme::IdScheme,
-    ids::{ProductId, ProgramId, RuleId},
+    encoding::added_list,
+    id_scheme::{DefinedScheme, IdScheme},
+    ids::{ClassId, ProductId, ProgramId, RuleId},
     limits,
+    quantity::Decimals,
     sale::Sale,
 };
 
-pub use error::{ProgramError, RuleError};
+pub use error::{LimitError, ProgramError, RuleError};
+pub use extended::{CardUse, Exception, Names};
+pub use limit::{Allowance, Limit, Period};
+pub use product::{Measure, Product, StockLevels};
+pub(crate) use rule::optional_date;
 pub use rule::{
-    BirthYearLimit, BirthYears, Digits, ProxyGround, Rotation, RotationDigit, Rule, RuleState,
-    WindowKind,
+    BirthYearLimit, BirthYears, Digits, ProxyGround, Rotation, RotationDates, RotationDigit, Rule,
+    RuleState, WindowKind,
 };
 pub use zone::ZoneRules;
 
@@ -35,6 +45,8 @@ pub struct Program {
     /// The holidays ascend, and the time zone has its canonical name.
     parts: ProgramDraft,
     zone: TimeZone,
+    /// See [`Program::is_extended`].
+    is_extended: bool,
 }
 
 /// A program that has not been checked.
@@ -58,7 +70,7 @@ pub struct ProgramDraft {
     /// By effective instant.
     #[n(5)]
     pub rules: Vec<Rule>,
-    /// The accepted schemes of IDs, one or more.
+    /// The accepted built-in schemes of IDs; one or more, unless the program defines its own.
     #[n(6)]
     pub id_schemes: Vec<IdScheme>,
     /// The offsets of the time zone; `None`: those of this build. The cluster sets them, so that replicas of different builds
@@ -71,17 +83,30 @@ pub struct ProgramDraft {
     /// Set if this is what is left of a removed program: when it was removed, Unix milliseconds.
     #[n(9)]
     pub removed_at_ms: Option<i64>,
-}
-
-/// A rationed product.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct Product {
-    /// Identifies the product.
-    #[n(0)]
-    pub id: ProductId,
-    /// Display name.
-    #[n(1)]
-    pub name: String,
+    /// The unit of amounts, and of products that name none; `None`: pieces.
+    #[n(10)]
+    pub unit: Option<String>,
+    /// Of products that name none; `None`: whole units.
+    #[n(11)]
+    pub decimals: Option<Decimals>,
+    /// The classes of holders, without [`ClassId::other`].
+    #[cbor(n(12), with = "added_list", has_nil)]
+    pub classes: Vec<ClassId>,
+    /// Further accepted schemes of IDs. Cards name them by their index.
+    #[cbor(n(13), with = "added_list", has_nil)]
+    pub defined_schemes: Vec<DefinedScheme>,
+    /// `None`: it has no cards.
+    #[n(14)]
+    pub cards: Option<CardUse>,
+    /// Grounds that a clerk may state.
+    #[cbor(n(15), with = "added_list", has_nil)]
+    pub exceptions: Vec<Exception>,
+    /// The languages of pages, the default first.
+    #[cbor(n(16), with = "added_list", has_nil)]
+    pub languages: Vec<Names>,
+    /// A symbol for pages, such as an emoji.
+    #[n(17)]
+    pub icon: Option<String>,
 }
 
 impl Program {
@@ -101,20 +126,26 @@ impl Program {
         let zone = zone.ok_or(ProgramError::TimeZone)?;
         draft.time_zone = zone.iana_name().ok_or(ProgramError::TimeZone)?.to_owned();
         checks::products(&draft.products)?;
-        checks::id_schemes(&draft.id_schemes)?;
+        checks::id_schemes(&draft.id_schemes, &draft.defined_schemes)?;
+        extended::check(&draft)?;
         draft.holidays = checks::holidays(draft.holidays)?;
         if draft.rules.is_empty() || draft.rules.len() > limits::RULES_MAX {
             return Err(ProgramError::RuleCount);
         }
         for (index, rule) in draft.rules.iter().enumerate() {
             checks::order(&draft.rules[..index], rule)?;
-            checks::rule(rule).map_err(|error| ProgramError::Rule {
+            let checked = checks::rule(rule).and_then(|()| limit::check_all(rule, &draft));
+            checked.map_err(|error| ProgramError::Rule {
                 rule: rule.id,
                 error,
             })?;
         }
         checks::erase_after_days(draft.erase_after_days, &draft.rules)?;
-        Ok(Self { parts: draft, zone })
+        Ok(Self {
+            is_extended: extended::uses_a_later_key(&draft),
+            parts: draft,
+            zone,
+        })
     }
 
     /// The parts, to be changed or encoded.
@@ -144,6 +175,7 @@ impl Program {
         }
         Some(Self {
             zone: zone::load(self.time_zone(), Some(rules))?,
+            is_extended: self.is_extended,
             parts: ProgramDraft {
                 zone_rules: Some(rules.clone()),
                 ..self.to_draft()
@@ -181,6 +213,7 @@ impl Program {
         kept.parts
             .rules
             .retain(|rule| !ended.contains(rule) || newer.rule(rule.id).is_some());
+        kept.is_extended = extended::uses_a_later_key(&kept.parts);
         kept
     }
 
@@ -242,7 +275,7 @@ impl Program {
         id == self.first_product() || self.parts.products.iter().any(|product| product.id == id)
     }
 
-    /// The accepted schemes of IDs, as listed.
+    /// The accepted built-in schemes of IDs, as listed.
     #[must_use]
     pub fn id_schemes(&self) -> &[IdScheme] {
         &self.parts.id_schemes
@@ -258,7 +291,10 @@ impl Program {
     /// Whether a person with an ID of this scheme has a ration.
     #[must_use]
     pub fn accepts(&self, scheme: IdScheme) -> bool {
-        self.parts.id_schemes.contains(&scheme)
+        match scheme {
+            IdScheme::Defined => !self.parts.defined_schemes.is_empty(),
+            built_in => self.parts.id_schemes.contains(&built_in),
+        }
     }
 
     /// Local dates, ascending.
@@ -307,38 +343,6 @@ impl Program {
     #[must_use]
     pub fn rule(&self, id: RuleId) -> Option<&Rule> {
         self.parts.rules.iter().find(|rule| rule.id == id)
-    }
-
-    /// Checks whether `newer` may replace this program. A repeated request gets its first answer again, by the rule
-    /// version and time zone of that time, and stock is kept by product. Therefore the time zone, the first product and
-    /// all known products stay, and a known rule version stays, keeps its window and stays open or closed. Its limits,
-    /// its instant and its state may change.
-    ///
-    /// # Errors
-    /// Names the change that is not allowed.
-    pub fn check_successor(&self, newer: &Self) -> Result<(), ProgramError> {
-        if newer.parts.time_zone != self.parts.time_zone {
-            return Err(ProgramError::TimeZoneChanged);
-        }
-        if newer.first_product() != self.first_product() {
-            return Err(ProgramError::FirstProductChanged);
-        }
-        for product in &self.parts.products {
-            if !newer.has_product(product.id) {
-                let product = product.id;
-                return Err(ProgramError::ProductRemoved { product });
-            }
-        }
-        for rule in &self.parts.rules {
-            match newer.rule(rule.id) {
-                None => return Err(ProgramError::Removed { rule: rule.id }),
-                Some(same) if same.window != rule.window || same.closed != rule.closed => {
-                    return Err(ProgramError::WindowChanged { rule: rule.id });
-                }
-                Some(_) => {}
-            }
-        }
-        Ok(())
     }
 }
 
@@ -402,15 +406,7 @@ mod tests {
                 "holiday 2020-05-05",
             ),
             (
-                |p| {
-                    p.products = vec![
-                        Product {
-                            id: p.id.into(),
-                            name: "Mask".to_owned()
-                        };
-                        2
-                    ]
-                },
+                |p| p.products = vec![Product::new(p.id.into(), "Mask"); 2],
                 "product mask",
             ),
         ];

@@ -11,7 +11,8 @@ use crate::{
     ids::{CitizenKey, DeviceId, ProgramId, SiteCode},
     log::{EntryId, LogRun},
     outcome::{CommandError, variants},
-    sale::{Sale, SaleRequest, Verdict},
+    register::HolderAnswer,
+    sale::{Claims, Sale, SaleRequest, Verdict},
     site::{Device, SiteProfile, SiteState},
     stock::ListedSale,
 };
@@ -148,6 +149,19 @@ pub enum Query {
     /// Which slips wait for an operator's decision? From cluster version 4 on. → [`Answer::AwaitedSlips`]
     #[n(14)]
     AwaitedSlips(#[n(0)] PageRequest),
+    /// What does the help desk need to know of this holder? From cluster version 5 on. → [`Answer::Holder`]
+    #[n(15)]
+    Holder {
+        /// The holder.
+        #[n(0)]
+        citizen: CitizenKey,
+        /// Under which program.
+        #[n(1)]
+        program: ProgramId,
+        /// What their ID says.
+        #[n(2)]
+        claims: Claims,
+    },
 }
 
 /// A span of time, Unix milliseconds.
@@ -234,6 +248,9 @@ pub enum Answer {
     /// As they were uploaded.
     #[n(15)]
     AwaitedSlips(#[n(0)] Page<RecordSlip>),
+    /// The row, the limits and the denials of a holder.
+    #[n(16)]
+    Holder(#[n(0)] HolderAnswer),
 }
 
 /// A site and one of its devices.
@@ -290,6 +307,7 @@ variants!(Answer {
     Audit(Vec<AuditEntry>),
     FrozenRecord(Page<StoredRow>),
     Log(Option<LogRun>),
+    Holder(HolderAnswer),
 });
 
 impl TryFrom<Answer> for () {

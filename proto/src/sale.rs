@@ -1,6 +1,7 @@
 //! Sales: the request, the decision, and the record.
 
 pub mod contract;
+mod extended;
 
 use std::num::NonZeroU32;
 
@@ -8,14 +9,20 @@ use minicbor::{Decode, Encode};
 
 use crate::{
     closed_enum::closed_enum,
-    encoding::field,
+    encoding::{added_list, field},
     id_scheme::IdScheme,
     ids::{CitizenKey, GroundId, ProductId, ProgramId, RequestId, RuleId, SiteCode, SiteType},
     limits,
     site::Region,
 };
 
-/// Product and quantity of a sale. Both are compared when a request is repeated.
+pub use extended::{
+    Balance, DenialDetail, LineBalance, SaleDetails, SettleRefusal, Settlement, SoldLine, Standing,
+    Terms, VerdictDetails,
+};
+
+/// Product and quantity of a sale, or of one of its lines. Both are compared when a request is repeated. Here and in all
+/// other units of a sale, a product with decimals is counted in its [steps](crate::quantity).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Goods {
     /// Units.
@@ -37,7 +44,7 @@ impl From<NonZeroU32> for Goods {
 }
 
 /// A requested sale: in a check, a sale or a paper slip.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct SaleRequest {
     /// Whose ration it is.
     #[n(0)]
@@ -45,7 +52,7 @@ pub struct SaleRequest {
     /// Under which program.
     #[n(1)]
     pub program: ProgramId,
-    /// Product and quantity.
+    /// The first line.
     #[n(2)]
     pub goods: Goods,
     /// Where.
@@ -66,6 +73,9 @@ pub struct SaleRequest {
     /// Whether the ID has a wrong check digit. Korean numbers issued since October 2020 have none, so this only counts.
     #[n(8)]
     pub id_mismatch: bool,
+    /// Set if the gateway knows the program as extended.
+    #[n(9)]
+    pub terms: Option<Box<Terms>>,
 }
 
 /// Where a sale is made: a copy of the parts of the site's profile that rules and reports need.
@@ -148,9 +158,12 @@ pub struct Verdict {
     /// sale was denied, but not where waiting cannot help and asking for less can.
     #[n(6)]
     pub next_eligible_ms: Option<i64>,
-    /// Sales in the window that were not undone at that time, newest first.
+    /// Sales in the last month of the window that were not undone at that time, newest first.
     #[n(7)]
     pub sales: Vec<Sale>,
+    /// Set if the program is extended. The units above are then steps of the first line's product, by its tightest limit.
+    #[n(8)]
+    pub details: Option<Box<VerdictDetails>>,
 }
 
 /// A recorded sale. Fields that most sales do not have come last, because they then take no space.
@@ -159,7 +172,7 @@ pub struct Sale {
     /// Identifies the sale.
     #[n(0)]
     pub request_id: RequestId,
-    /// What was sold.
+    /// The first line, as it was granted. [`Sale::lines`] has all, as they count.
     #[n(1)]
     pub goods: Goods,
     /// Where.
@@ -184,7 +197,7 @@ pub struct Sale {
     /// The rule version in force when it was made; `None`: none was, and it is a slip.
     #[n(8)]
     pub rule: Option<RuleId>,
-    /// Slips only: units above what was left in the window of the sale when it was recorded.
+    /// Slips and exceptions only: units above what was left in the window of the sale when it was recorded.
     #[n(9)]
     pub over_by: u32,
     /// As answered, Unix milliseconds.
@@ -208,6 +221,9 @@ pub struct Sale {
     /// Set if it was copied from the person's record under an earlier pepper.
     #[n(16)]
     pub copied: Option<Copied>,
+    /// Set if the program was extended.
+    #[n(17)]
+    pub details: Option<Box<SaleDetails>>,
 }
 
 /// What had happened to a sale when it was copied. Sums over all records count this with the original only.
@@ -229,7 +245,7 @@ impl Sale {
         self.postdated_ms.unwrap_or(self.sold_at_ms)
     }
 
-    /// Units sold.
+    /// Units of the first line, as it was granted.
     #[must_use]
     pub fn quantity(&self) -> u32 {
         self.goods.quantity.get()
@@ -291,9 +307,12 @@ pub struct VoidAttempt {
     /// Why not; `None`: it undid the sale.
     #[n(4)]
     pub refused: Option<VoidRefusal>,
+    /// As `remaining`, for each further line.
+    #[cbor(n(5), with = "added_list", has_nil)]
+    pub more_remaining: Vec<u32>,
 }
 
-/// Who undoes a sale.
+/// Who undoes or settles a sale.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum VoidBy {
     /// The site that sold, on the day of the sale. A slip: also on the day on which it was recorded.

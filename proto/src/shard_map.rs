@@ -11,8 +11,10 @@ use thiserror::Error;
 pub use crate::cluster::{NodeInfo, ShardInfo};
 use crate::{
     cluster::ClusterView,
+    ids::ProductId,
     ids::{NodeId, ProgramId, RingPosition, ShardId},
-    program::Program,
+    program::{Measure, Program},
+    quantity::Decimals,
 };
 
 /// A validated cluster view.
@@ -75,6 +77,20 @@ impl ShardMap {
     #[must_use]
     pub fn program(&self, id: &ProgramId) -> Option<&Program> {
         self.programs().iter().find(|program| program.id() == *id)
+    }
+
+    /// The measure of a product, by any program that has it: they all agree on its decimals.
+    #[must_use]
+    pub fn measure(&self, product: ProductId) -> Option<Measure<'_>> {
+        let program = self.programs().iter().find(|it| it.has_product(product))?;
+        Some(program.measure(Some(product)))
+    }
+
+    /// The decimals of a product; none if no program has it.
+    #[must_use]
+    pub fn decimals(&self, product: ProductId) -> Decimals {
+        self.measure(product)
+            .map_or(Decimals::NONE, |it| it.decimals)
     }
 
     /// The version of the view. Every change increases it.

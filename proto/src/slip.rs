@@ -2,11 +2,12 @@
 //!
 //! They start with a prefix that a device uses for no other signature. For each field except the signature, its number
 //! in the message (1 byte), its length (4 bytes, big-endian) and its value follow. `answered_at` is left out if it is
-//! absent. Slips that differ in any of these fields therefore have different signed bytes.
+//! absent, and `exception` if it is empty. Each line is a field 14 whose value is its product, a zero byte and its quantity. Slips
+//! that differ in any of these fields therefore have different signed bytes.
 
 use prost_types::Timestamp;
 
-use crate::v1::Slip;
+use crate::v1::{Line, Slip};
 
 /// The prefix. Because of it, the signature of a slip is not valid for anything else.
 const CONTEXT: &[u8] = b"quorate-slip-v1";
@@ -32,6 +33,8 @@ pub fn signed_bytes(slip: &Slip) -> Vec<u8> {
         sealed_citizen,
         signature: _,
         answered_at,
+        lines,
+        exception,
     } = slip;
     let texts = site_code.len() + device_id.len() + request_id.len() + program.len();
     let more = product.len() + proxy_ground.len() + sealing_key_id.len() + sealed_citizen.len();
@@ -54,6 +57,15 @@ pub fn signed_bytes(slip: &Slip) -> Vec<u8> {
     signed.field(11, sealed_citizen);
     if let Some(at) = answered_at {
         signed.field(13, &instant(at));
+    }
+    for Line { product, quantity } in lines {
+        signed.field(
+            14,
+            &[product.as_bytes(), &[0], quantity.as_bytes()].concat(),
+        );
+    }
+    if !exception.is_empty() {
+        signed.field(15, exception.as_bytes());
     }
     signed.0
 }
@@ -100,7 +112,7 @@ mod tests {
             sealing_key_id: "0011223344556677".to_owned(),
             sealed_citizen: vec![0xa5; 4].into(),
             signature: vec![1; 64].into(),
-            answered_at: None,
+            ..Slip::default()
         }
     }
 
@@ -128,7 +140,7 @@ mod tests {
     #[test]
     fn every_field_except_the_signature_is_signed() {
         let base = signed_bytes(&slip());
-        let changes: [fn(&mut Slip); 13] = [
+        let changes: [fn(&mut Slip); 15] = [
             |slip| slip.site_code.push('x'),
             |slip| slip.device_id.push('x'),
             |slip| slip.sequence += 1,
@@ -142,6 +154,8 @@ mod tests {
             |slip| slip.sealing_key_id.push('x'),
             |slip| slip.sealed_citizen = vec![0xa5; 5].into(),
             |slip| slip.answered_at = slip.sold_at,
+            |slip| slip.lines.push(Line::default()),
+            |slip| slip.exception.push('x'),
         ];
         for (index, change) in changes.into_iter().enumerate() {
             let mut changed = slip();

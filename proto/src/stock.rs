@@ -4,13 +4,15 @@ use minicbor::{Decode, Encode};
 
 use crate::{
     closed_enum::closed_enum,
+    counts::SoldUnits,
     encoding::field,
     ids::{DeviceId, ProductId, ProgramId, RequestId, SiteCode},
     limits,
-    sale::SaleKind,
+    program::Program,
+    sale::{Sale, SaleKind},
 };
 
-/// One product at one site. On hand is a sum and never stored.
+/// One product at one site, in its [steps](crate::quantity). On hand is a sum and never stored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct StockRecord {
     /// Units received since the site was created.
@@ -22,7 +24,7 @@ pub struct StockRecord {
     /// Units sold, undone sales included.
     #[n(2)]
     pub sold: u64,
-    /// Units of undone sales.
+    /// Units of undone sales, and those that settlements gave back.
     #[n(3)]
     pub voided: u64,
     /// Units reserved by number tickets that were handed out.
@@ -40,6 +42,9 @@ pub struct StockRecord {
     /// When the latest sale was made, undone ones included, Unix milliseconds.
     #[n(8)]
     pub last_sold_ms: Option<i64>,
+    /// The last local day on which a sale left less than the level `few`, as yyyymmdd.
+    #[n(9)]
+    pub sold_out_date: Option<u32>,
 }
 
 impl StockRecord {
@@ -49,7 +54,7 @@ impl StockRecord {
         // With 128 bits, so that the counts of a damaged record cannot overflow.
         let into = i128::from(self.received) + i128::from(self.voided);
         let sum = into - i128::from(self.sold) + i128::from(self.adjusted);
-        // No site has 2^63 units: each change moves at most a million.
+        // No site has 2^63 units: each change moves at most a billion.
         sum.clamp(i64::MIN.into(), i64::MAX.into()) as i64
     }
 
@@ -89,7 +94,7 @@ pub struct StockChange {
     pub device_id: Option<DeviceId>,
 }
 
-/// What a site changes. Quantities are at most [`limits::STOCK_QUANTITY_MAX`].
+/// What a site changes. Quantities are steps of the product, at most [`limits::STOCK_QUANTITY_MAX`] whole units.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum StockChangeKind {
     /// Goods were received: 1 or more units.
@@ -157,9 +162,12 @@ pub enum OutboxKind {
     /// Units came back.
     #[n(1)]
     Voided,
+    /// Fewer units have left than were granted, or, by a slip, more.
+    #[n(2)]
+    Settled,
 }
 
-/// What a sale or a void reports to the shard of its site.
+/// What a sale, a settlement or a void reports to the shard of its site, for each line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct OutboxRow {
     /// What happened.
@@ -182,6 +190,27 @@ pub struct OutboxRow {
     pub sale: SiteSale,
 }
 
+impl OutboxRow {
+    /// What it takes from the stock, and what it gives back.
+    #[must_use]
+    pub fn units(&self) -> SoldUnits {
+        let SiteSale {
+            quantity, granted, ..
+        } = self.sale;
+        match self.kind {
+            OutboxKind::Sold => SoldUnits {
+                sold: quantity.into(),
+                voided: 0,
+            },
+            OutboxKind::Voided => SoldUnits {
+                sold: 0,
+                voided: quantity.into(),
+            },
+            OutboxKind::Settled => SoldUnits::of_settlement(granted.unwrap_or(quantity), quantity),
+        }
+    }
+}
+
 /// An outbox row and its place in the outbox.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct DeliveredRow {
@@ -193,7 +222,7 @@ pub struct DeliveredRow {
     pub row: OutboxRow,
 }
 
-/// A sale in the list of its site. It does not identify the buyer.
+/// A sale, or one of its lines, in the list of its site. It does not identify the buyer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct SiteSale {
     /// Under which program.
@@ -202,18 +231,44 @@ pub struct SiteSale {
     /// The product.
     #[n(1)]
     pub product: ProductId,
-    /// Units.
+    /// Units, as settled.
     #[n(2)]
     pub quantity: u32,
     /// How it was made.
     #[n(3)]
     pub kind: SaleKind,
-    /// Units beyond the ration; paper only.
+    /// Units beyond the ration. Only the first line has them.
     #[n(4)]
     pub over_by: u32,
     /// When it was undone, Unix milliseconds.
     #[n(5)]
     pub voided_at_ms: Option<i64>,
+    /// Its index in the sale; `None`: it is the first line.
+    #[n(6)]
+    pub line: Option<u8>,
+    /// Set once the sale is settled: the units before.
+    #[n(7)]
+    pub granted: Option<u32>,
+}
+
+impl SiteSale {
+    /// Each line of a sale as its site lists it, before any void is noted.
+    pub fn lines_of<'s>(sale: &'s Sale, program: &'s Program) -> impl Iterator<Item = Self> + 's {
+        sale.lines().zip(0..).map(move |(line, index)| Self {
+            program: program.id(),
+            product: line.product.unwrap_or_else(|| program.first_product()),
+            quantity: line.kept,
+            kind: sale.kind,
+            over_by: if index == 0 {
+                sale.over_by_as_settled()
+            } else {
+                0
+            },
+            voided_at_ms: None,
+            line: (index > 0).then_some(index),
+            granted: sale.settlement().map(|_| line.granted),
+        })
+    }
 }
 
 /// A sale of a site's list with its key.

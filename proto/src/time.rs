@@ -38,6 +38,13 @@ pub fn date_of_number(number: u32) -> Option<Date> {
     Date::new(year, month, day).ok()
 }
 
+/// A date in the usual form, such as 2020-05-05, so that it reads the same when it is shown again. `None` for any other text.
+#[must_use]
+pub fn parse_date(text: &str) -> Option<Date> {
+    let date = text.parse::<Date>().ok()?;
+    (date.year() >= 0 && date.to_string() == text).then_some(date)
+}
+
 /// The instant of a message for calendar arithmetic; `None`: it is not set or not valid.
 #[must_use]
 pub fn instant(time: Option<Timestamp>) -> Option<jiff::Timestamp> {

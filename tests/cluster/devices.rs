@@ -84,6 +84,7 @@ async fn refusals(
         request_id: id(),
         product: String::new(),
         quantity: 1,
+        ..Default::default()
     };
     let notice = v1::SetNoticeRequest {
         request_id: id(),

@@ -205,6 +205,7 @@ mod tests {
                 .map(|id| ProductSummary {
                     id: (*id).to_owned(),
                     name: String::new(),
+                    ..Default::default()
                 })
                 .collect(),
             ..ProgramSummary::default()

@@ -269,6 +269,7 @@ pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<E
                 request_id,
                 product,
                 quantity: units,
+                ..Default::default()
             };
             let headline = format!("RECEIVED: {units}");
             change
@@ -291,6 +292,7 @@ pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<E
                 delta,
                 reason,
                 note,
+                ..Default::default()
             };
             let headline = format!("ADJUSTED: {delta:+}");
             change
@@ -304,6 +306,7 @@ pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<E
                 request_id,
                 product,
                 held: units,
+                ..Default::default()
             };
             let headline = format!("HELD: {units}");
             change
@@ -318,6 +321,7 @@ pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<E
                 request_id,
                 product,
                 delta,
+                ..Default::default()
             };
             let headline = format!("RELEASED: {units}");
             change

@@ -46,6 +46,7 @@ impl Ticket {
             request_id: self.request_id.to_string(),
             product: goods.product_text(),
             delta: 0_i32.saturating_sub_unsigned(self.quantity),
+            ..Default::default()
         };
         let method = StockClient::change_held;
         match terminal

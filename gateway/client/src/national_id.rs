@@ -123,7 +123,10 @@ impl NationalId {
                     digits: national_id::TAIWANESE_CHARACTERS,
                 }
             }
-            IdFault::KoreanCharacter | IdFault::TaiwaneseShape => IdShapeError::Character,
+            IdFault::KoreanCharacter
+            | IdFault::TaiwaneseShape
+            | IdFault::Shape
+            | IdFault::CheckDigit => IdShapeError::Character,
             IdFault::ImpossibleDate => IdShapeError::ImpossibleDate,
             IdFault::FutureDate => IdShapeError::FutureDate,
             IdFault::VoucherShape => IdShapeError::Voucher,

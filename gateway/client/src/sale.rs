@@ -54,6 +54,7 @@ macro_rules! sale_message {
             product: sale.product.map_or_else(String::new, |id| id.to_string()),
             quantity: sale.quantity,
             $($field: $value,)*
+            ..Default::default()
         }
     }};
 }

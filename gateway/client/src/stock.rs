@@ -78,6 +78,7 @@ impl Terminal {
             request_id: request_id.to_string(),
             product: product.to_string(),
             quantity,
+            ..Default::default()
         };
         self.write(request_id, request, StockClient::receive_stock, time_limit)
             .await
@@ -102,6 +103,7 @@ impl Terminal {
             delta,
             reason: reason.into(),
             note: note.to_owned(),
+            ..Default::default()
         };
         self.write(request_id, request, StockClient::adjust_stock, time_limit)
             .await
@@ -122,6 +124,7 @@ impl Terminal {
             request_id: request_id.to_string(),
             product: product.to_string(),
             held,
+            ..Default::default()
         };
         self.write(request_id, request, StockClient::set_held, time_limit)
             .await
@@ -142,6 +145,7 @@ impl Terminal {
             request_id: request_id.to_string(),
             product: product.to_string(),
             delta,
+            ..Default::default()
         };
         self.write(request_id, request, StockClient::change_held, time_limit)
             .await

@@ -291,7 +291,7 @@ fn kind_of(path: &str) -> Option<Kind> {
     let (service, method) = path.trim_start_matches('/').split_once('/')?;
     match (service, method) {
         _ if path == WAIT_FOR_CAPACITY => None,
-        ("quorate.v1.Ration", "Record" | "Void") => Some(Kind::Sale),
+        ("quorate.v1.Ration", "Record" | "Void" | "Settle") => Some(Kind::Sale),
         ("quorate.v1.Ration" | "quorate.v1.Stock", _) => Some(Kind::Check),
         ("quorate.v1.Sessions", _) => Some(Kind::Login),
         _ => None,

@@ -8,7 +8,7 @@ mod voucher;
 
 use hmac::Mac as _;
 use quorate_proto::{
-    id_scheme::{IdScheme, UnknownIdScheme},
+    id_scheme::{DefinedScheme, IdScheme, UnknownIdScheme},
     ids::CitizenKey,
     national_id::{self, IdFault},
     sale::Claims,
@@ -22,6 +22,8 @@ pub(crate) use voucher::Vouchers;
 /// A well-formed national ID.
 pub(crate) struct NationalId {
     pub(crate) scheme: IdScheme,
+    /// The name of a scheme that the program defines.
+    defined_as: Option<String>,
     /// As it is hashed. Always collected from a slice: a buffer that grows would leave a copy in memory.
     canonical: Zeroizing<Vec<u8>>,
     /// What rules may use.
@@ -37,6 +39,9 @@ pub(crate) enum NationalIdError {
     /// Not supported.
     #[error(transparent)]
     Scheme(UnknownIdScheme),
+    /// Neither built in, nor defined by this extended program.
+    #[error("the program has no ID scheme of this name")]
+    NotOfProgram,
     /// Not a number of its scheme.
     #[error(transparent)]
     Number(#[from] IdFault),
@@ -52,7 +57,7 @@ impl NationalIdError {
     /// The field of an ID's message that is at fault.
     pub(crate) fn field(self) -> &'static str {
         match self {
-            NationalIdError::Scheme(_) => "scheme",
+            NationalIdError::Scheme(_) | NationalIdError::NotOfProgram => "scheme",
             _ => "number",
         }
     }
@@ -77,9 +82,29 @@ impl NationalId {
         let reading = national_id::read(scheme, &number, now_unix_ms)?;
         Ok(NationalId {
             scheme,
+            defined_as: None,
             canonical: Zeroizing::new(number.as_bytes().to_vec()),
             claims: reading.claims,
             checksum_matches: reading.check_digit_fits,
+        })
+    }
+
+    /// As [`NationalId::parse`], for a scheme that a program defines.
+    ///
+    /// # Errors
+    /// Names the problem and never repeats the ID.
+    pub(crate) fn parse_defined(
+        scheme: &DefinedScheme,
+        number: Zeroizing<String>,
+    ) -> Result<NationalId, NationalIdError> {
+        let number = DefinedScheme::normalize(&number);
+        let reading = scheme.read(&number)?;
+        Ok(NationalId {
+            scheme: IdScheme::Defined,
+            defined_as: Some(scheme.name.clone()),
+            canonical: Zeroizing::new(number.as_bytes().to_vec()),
+            claims: reading.claims,
+            checksum_matches: true,
         })
     }
 }
@@ -98,10 +123,18 @@ impl CitizenHasher {
     }
 
     /// The first 16 bytes of `HMAC-SHA256(pepper, scheme ‖ ID)`: the scheme's ASCII name, then the ID's ASCII
-    /// characters without hyphen, letters in upper case.
+    /// characters without hyphen, letters in upper case. Before the name of a defined scheme come a zero byte and its length, because
+    /// it may be the beginning of another name.
     pub(crate) fn key(&self, id: &NationalId) -> CitizenKey {
         let mut mac = self.keyed.clone();
-        mac.update(id.scheme.name().as_bytes());
+        match &id.defined_as {
+            Some(name) => {
+                // A name has at most 24 bytes.
+                mac.update(&[0, name.len() as u8]);
+                mac.update(name.as_bytes());
+            }
+            None => mac.update(id.scheme.name().as_bytes()),
+        }
         mac.update(&id.canonical);
         let mut key = [0; 16];
         key.copy_from_slice(&mac.finalize().into_bytes()[..16]);

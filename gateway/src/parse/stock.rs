@@ -4,6 +4,7 @@ use jiff::tz::TimeZone;
 use quorate_proto::{
     ids::{ClusterVersion, RequestId},
     limits::{STOCK_QUANTITY_MAX, STOCK_TEXT_BYTES_MAX},
+    quantity::Decimals,
     query::TimeRange,
     shard_map::ShardMap,
     status::ErrorReason,
@@ -24,18 +25,18 @@ pub(crate) fn received(
 ) -> Result<(RequestId, StockChangeKind), Status> {
     let request_id = request_id("request_id", &message.request_id)?;
     let product = product(map, &message.product)?;
-    if !(1..=STOCK_QUANTITY_MAX).contains(&message.quantity) {
-        let text = "the quantity must be 1 to 1,000,000";
-        return Err(errors::wrong_field(
-            ErrorReason::InvalidQuantity,
+    let wrong = |field, text| errors::wrong_field(ErrorReason::InvalidQuantity, field, text);
+    let written = (message.quantity.into(), message.decimal_quantity.as_str());
+    match steps(written, map.decimals(product)).map_err(|why| wrong("decimal_quantity", why))? {
+        Some(steps @ 1..) => Ok((
+            request_id,
+            StockChangeKind::Received(product, steps.unsigned_abs()),
+        )),
+        _ => Err(wrong(
             "quantity",
-            text,
-        ));
+            "the quantity must be 1 to 1,000,000".to_owned(),
+        )),
     }
-    Ok((
-        request_id,
-        StockChangeKind::Received(product, message.quantity),
-    ))
 }
 
 pub(crate) fn adjusted(
@@ -44,7 +45,7 @@ pub(crate) fn adjusted(
 ) -> Result<(RequestId, StockChangeKind), Status> {
     let request_id = request_id("request_id", &message.request_id)?;
     let product = product(map, &message.product)?;
-    let delta = delta(message.delta)?;
+    let delta = delta(message.delta, &message.decimal_delta, map.decimals(product))?;
     let reason = u32::try_from(message.reason).ok();
     let reason = reason
         .and_then(AdjustmentReason::from_number)
@@ -71,10 +72,16 @@ pub(crate) fn held(
 ) -> Result<(RequestId, StockChangeKind), Status> {
     let request_id = request_id("request_id", &message.request_id)?;
     let product = product(map, &message.product)?;
-    if message.held > STOCK_QUANTITY_MAX {
-        return Err(errors::invalid("held", "at most 1,000,000 can be held"));
+    let written = (message.held.into(), message.decimal_held.as_str());
+    match steps(written, map.decimals(product))
+        .map_err(|why| errors::invalid("decimal_held", why))?
+    {
+        Some(steps @ 0..) => Ok((
+            request_id,
+            StockChangeKind::Held(product, steps.unsigned_abs()),
+        )),
+        _ => Err(errors::invalid("held", "at most 1,000,000 can be held")),
     }
-    Ok((request_id, StockChangeKind::Held(product, message.held)))
 }
 
 pub(crate) fn held_changed(
@@ -83,17 +90,41 @@ pub(crate) fn held_changed(
 ) -> Result<(RequestId, StockChangeKind), Status> {
     let request_id = request_id("request_id", &message.request_id)?;
     let product = product(map, &message.product)?;
-    let change = StockChangeKind::HeldChanged(product, delta(message.delta)?);
+    let delta = delta(message.delta, &message.decimal_delta, map.decimals(product))?;
+    let change = StockChangeKind::HeldChanged(product, delta);
     require_version(map, ClusterVersion::THIRD, "delta")?;
     Ok((request_id, change))
 }
 
-fn delta(units: i32) -> Result<i32, Status> {
-    if !(1..=STOCK_QUANTITY_MAX).contains(&units.unsigned_abs()) {
-        let text = "the change must be -1,000,000 to 1,000,000 and not 0";
-        return Err(errors::invalid("delta", text));
+fn delta(units: i32, text: &str, decimals: Decimals) -> Result<i32, Status> {
+    let steps = steps((units.into(), text), decimals);
+    let steps = steps.map_err(|why| errors::invalid("decimal_delta", why))?;
+    let why = "the change must be -1,000,000 to 1,000,000 and not 0";
+    steps
+        .filter(|steps| *steps != 0)
+        .ok_or_else(|| errors::invalid("delta", why))
+}
+
+/// The steps of a quantity that is given in whole units or as a text. `None`: the whole units are too many.
+///
+/// # Errors
+/// What is wrong with the text.
+fn steps((units, text): (i64, &str), decimals: Decimals) -> Result<Option<i32>, String> {
+    if text.is_empty() {
+        let is_bounded = units.unsigned_abs() <= STOCK_QUANTITY_MAX.into();
+        let steps = i32::try_from(units * i64::from(decimals.steps_per_unit()));
+        return Ok(steps.ok().filter(|_| is_bounded));
     }
-    Ok(units)
+    if units != 0 {
+        return Err("a quantity is given either in whole units or with decimals".to_owned());
+    }
+    let (sign, digits) = text
+        .strip_prefix('-')
+        .map_or((1, text), |digits| (-1, digits));
+    let steps = decimals
+        .parse(digits)
+        .map_err(|why| format!("the quantity {why}"))?;
+    Ok(i32::try_from(steps).ok().map(|steps| sign * steps))
 }
 
 pub(crate) fn stopped(
@@ -163,6 +194,7 @@ mod tests {
                 request_id: ID.into(),
                 product: named.into(),
                 quantity: 5,
+                ..Default::default()
             };
             let (_, change) = received(message, &map()).unwrap();
             let product = ProductId::parse(meant).unwrap();
@@ -177,6 +209,7 @@ mod tests {
                 request_id: ID.into(),
                 product: String::new(),
                 quantity,
+                ..Default::default()
             };
             let read = received(message, &map());
             assert_eq!(read.is_ok(), ok, "{quantity}");
@@ -190,6 +223,7 @@ mod tests {
                 request_id: ID.into(),
                 product: String::new(),
                 held: held_units,
+                ..Default::default()
             };
             let read = held(message, &map());
             assert_eq!(read.is_ok(), ok, "{held_units}");
@@ -220,6 +254,7 @@ mod tests {
                 delta,
                 reason,
                 note: note.into(),
+                ..Default::default()
             };
             let read = adjusted(message, &map());
             let named = read.err().map(|status| field(&status));

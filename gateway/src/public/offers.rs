@@ -65,6 +65,10 @@ mod tests {
         let product = |id: &&str| Product {
             id: product(id),
             name: String::new(),
+            unit: None,
+            decimals: None,
+            weight: None,
+            levels: None,
         };
         let draft = ProgramDraft {
             id: ProgramId::parse(id).unwrap(),

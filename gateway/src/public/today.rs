@@ -163,6 +163,7 @@ mod tests {
                 digit: RotationDigit::BirthYear,
                 days,
                 holidays_open: true,
+                dates: None,
             }),
             ..sample::rule("r1", at("2020-03-09T00:00:00"), 2)
         };

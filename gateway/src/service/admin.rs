@@ -14,6 +14,7 @@ mod clock;
 mod deferred;
 mod devices;
 mod founding;
+mod holder;
 mod log;
 mod operations;
 mod pepper;
@@ -35,7 +36,7 @@ use futures_util::stream::BoxStream;
 use quorate_link::OperatorRole;
 use quorate_proto::{
     admin::{
-        AcceptDeviceSlipsRequest, AcceptDeviceSlipsResponse, ApproveChangeRequest,
+        self, AcceptDeviceSlipsRequest, AcceptDeviceSlipsResponse, ApproveChangeRequest,
         ApproveChangeResponse, CancelOperationRequest, CancelOperationResponse, CopyShardsRequest,
         CopyShardsResponse, CorrectSaleRequest, CorrectSaleResponse, DiscardChangeRequest,
         DiscardChangeResponse, EnrollDeviceRequest, EnrollDeviceResponse, FinishUpgradeRequest,
@@ -570,6 +571,82 @@ impl Admin for Services {
         );
         let admitted = call.record(&self.shared, &subject).await?;
         let response = citizen::correct(&self.shared, &person, request, &admitted).await?;
+        Ok(Response::new(response))
+    }
+
+    async fn settle_sale(
+        &self,
+        mut request: Request<admin::SettleSaleRequest>,
+    ) -> Result<Response<admin::SettleSaleResponse>, Status> {
+        let id = take_id(&mut request.get_mut().citizen);
+        let call = self.admit(&request, &permissions::SETTLE_SALE).await?;
+        let (shared, request) = (&*self.shared, request.into_inner());
+        let person = shared
+            .person(id, &request.program, call.admitted.deadline)
+            .await?;
+        let subject = format!(
+            "{}, sale {}, case {}: {}",
+            subject(&person),
+            request.sale_request_id,
+            request.case_number,
+            request.reason
+        );
+        let admitted = call.record(shared, &subject).await?;
+        let response = citizen::settle(shared, &person, request, &admitted).await?;
+        Ok(Response::new(response))
+    }
+
+    async fn get_holder(
+        &self,
+        mut request: Request<admin::GetHolderRequest>,
+    ) -> Result<Response<admin::GetHolderResponse>, Status> {
+        let id = take_id(&mut request.get_mut().citizen);
+        let call = self.admit(&request, &permissions::GET_HOLDER).await?;
+        let (shared, request) = (&*self.shared, request.into_inner());
+        let person = shared
+            .person(id, &request.program, call.admitted.deadline)
+            .await?;
+        let subject = subject(&person);
+        let admitted = call.record(shared, &subject).await?;
+        let response = holder::get(shared, &person, &admitted).await?;
+        Ok(Response::new(response))
+    }
+
+    async fn set_register_row(
+        &self,
+        mut request: Request<admin::SetRegisterRowRequest>,
+    ) -> Result<Response<admin::SetRegisterRowResponse>, Status> {
+        let id = take_id(&mut request.get_mut().citizen);
+        let call = self.admit(&request, &permissions::SET_REGISTER_ROW).await?;
+        let (shared, request) = (&*self.shared, request.into_inner());
+        let person = shared
+            .person(id, &request.program, call.admitted.deadline)
+            .await?;
+        let entitlement = holder::entitlement(shared, &request, call.admitted.deadline).await?;
+        let subject = format!(
+            "{}, {}: {}",
+            subject(&person),
+            holder::describe(&entitlement),
+            request.reason
+        );
+        let admitted = call.record(shared, &subject).await?;
+        let response = holder::set(shared, &person, entitlement, &admitted).await?;
+        Ok(Response::new(response))
+    }
+
+    async fn block_cards(
+        &self,
+        mut request: Request<admin::BlockCardsRequest>,
+    ) -> Result<Response<admin::BlockCardsResponse>, Status> {
+        let id = take_id(&mut request.get_mut().citizen);
+        let call = self.admit(&request, &permissions::BLOCK_CARDS).await?;
+        let (shared, request) = (&*self.shared, request.into_inner());
+        let person = shared
+            .person(id, &request.program, call.admitted.deadline)
+            .await?;
+        let subject = format!("{}: {}", subject(&person), request.reason);
+        let admitted = call.record(shared, &subject).await?;
+        let response = holder::block_cards(shared, &person, &request, &admitted).await?;
         Ok(Response::new(response))
     }
 

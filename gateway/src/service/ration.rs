@@ -1,11 +1,12 @@
-//! Check, record, void and list, and the wait of a terminal that was rejected.
+//! Check, record, void, settle and list, and the wait of a terminal that was rejected.
 
 use quorate_link::ClearId;
 use quorate_proto::{
     command::{GatewayCommand, RecordSale, VoidSale},
+    ids::RequestId,
     outcome::{RecordOutcome, VoidOutcome},
     query::{Page, Query},
-    sale::{Sale, SaleRequest, Verdict, VoidBy},
+    sale::{Sale, Verdict, VoidBy},
     status::ErrorReason,
     time::timestamp,
     v1::{
@@ -16,7 +17,7 @@ use quorate_proto::{
 };
 use tonic::{Request, Response, Status};
 
-use super::Services;
+use super::{Services, Shared, settle};
 use crate::{
     answers, auth::take_id, dispatch::Answered, errors, parse, quota::LookupKind, rule_periods,
 };
@@ -35,11 +36,13 @@ impl Ration for Services {
         let person = shared
             .look_up(&call, LookupKind::Read, id, &request.program)
             .await?;
-        let proxy = shared.auth.proxy(request.proxy.as_ref(), buyer)?;
-        let goods = parse::goods(&request)?;
-        let sale = shared.sale_request(&person, goods, proxy, call.session.site);
+        let proxy = shared
+            .auth
+            .proxy(request.proxy.as_ref(), buyer, person.record.program)?;
+        let sale = shared.sale_request(&person, (&request).into(), proxy, call.session.site);
+        let sale = sale.map_err(parse::wrong_lines)?;
 
-        let query = |citizen| Query::Check(SaleRequest { citizen, ..sale });
+        let query = |citizen| Query::Check(sale.of(citizen));
         let verdict = shared.read_about(&person, query, call.deadline).await;
         let verdict: Answered<Verdict> = verdict.inspect_err(|_| {
             let (session, kind) = (&call.session, LookupKind::Read);
@@ -48,7 +51,7 @@ impl Ration for Services {
         let denial = verdict.answer.denied.map_or(0, i32::from);
         shared.metrics.check_verdicts.add(denial);
         let reader = shared.reader(sale.program, Some(sale.site.code));
-        let verdict = answers::verdict(verdict, &reader, &person.warnings);
+        let verdict = answers::verdict(verdict, sale.lines(), &reader, &person.warnings);
         Ok(Response::new(CheckResponse {
             verdict: Some(verdict),
         }))
@@ -67,12 +70,14 @@ impl Ration for Services {
         let person = shared
             .look_up(&call, LookupKind::Sale, id, &request.program)
             .await?;
-        let proxy = shared.auth.proxy(request.proxy.as_ref(), buyer)?;
-        let goods = parse::goods(&request)?;
-        let sale = shared.sale_request(&person, goods, proxy, call.session.site);
+        let proxy = shared
+            .auth
+            .proxy(request.proxy.as_ref(), buyer, person.record.program)?;
+        let sale = shared.sale_request(&person, (&request).into(), proxy, call.session.site);
+        let sale = sale.map_err(parse::wrong_lines)?;
 
         let command = |citizen| {
-            let sale = SaleRequest { citizen, ..sale };
+            let sale = sale.of(citizen);
             GatewayCommand::RecordSale(RecordSale { request_id, sale })
         };
         let recorded = shared
@@ -105,7 +110,7 @@ impl Ration for Services {
             position: recorded.position,
         };
         let reader = shared.reader(sale.program, Some(sale.site.code));
-        let verdict = answers::verdict(verdict, &reader, &person.warnings);
+        let verdict = answers::verdict(verdict, sale.lines(), &reader, &person.warnings);
         Ok(Response::new(RecordResponse {
             verdict: Some(verdict),
             request_id: request_id.to_string(),
@@ -124,23 +129,7 @@ impl Ration for Services {
         let request = request.into_inner();
         let request_id = parse::request_id("request_id", &request.request_id)?;
         let sale_request_id = parse::request_id("sale_request_id", &request.sale_request_id)?;
-        let sealed = request.sealed_citizen.filter(|_| id.is_none());
-        let id = match sealed {
-            Some(SealedCitizen {
-                sealing_key_id,
-                sealed,
-            }) => {
-                let opened = shared
-                    .auth
-                    .open_sealed(&sealing_key_id, &sealed, sale_request_id);
-                let invalid = |why| {
-                    let reason = ErrorReason::InvalidCitizenId;
-                    errors::wrong_field(reason, "sealed_citizen", why)
-                };
-                Some(opened.map_err(invalid)?)
-            }
-            None => id,
-        };
+        let id = shared.typed_or_sealed(id, request.sealed_citizen, sale_request_id)?;
         let person = shared
             .look_up(&call, LookupKind::Sale, id, &request.program)
             .await?;
@@ -162,7 +151,30 @@ impl Ration for Services {
             let (session, kind) = (&call.session, LookupKind::Sale);
             shared.lookups.give_back(session, kind, person.citizen);
         })?;
-        Ok(Response::new(answers::voided(voided, request_id)))
+        let reader = shared.reader(person.record.program, Some(call.session.site.code));
+        Ok(Response::new(answers::voided(voided, &reader, request_id)))
+    }
+
+    async fn settle(
+        &self,
+        mut request: Request<v1::SettleRequest>,
+    ) -> Result<Response<v1::SettleResponse>, Status> {
+        let id = take_id(&mut request.get_mut().citizen);
+        let shared = &*self.shared;
+        let call = shared.terminal_call(&request).await?;
+        let request = request.into_inner();
+        let ids = settle::Ids::read(&request.request_id, &request.sale_request_id)?;
+        let id = shared.typed_or_sealed(id, request.sealed_citizen, ids.sale)?;
+        let (session, kind) = (&call.session, LookupKind::Sale);
+        let person = shared.look_up(&call, kind, id, &request.program).await?;
+
+        let by = VoidBy::Site(session.site.code);
+        let settled = settle::settle(shared, &person, ids, &request.lines, by, call.deadline).await;
+        // Only an answer about a sale that this site has not made could serve to look people up.
+        if !settled.as_ref().is_ok_and(|answer| answer.lines.is_empty()) {
+            shared.lookups.give_back(session, kind, person.citizen);
+        }
+        settled.map(Response::new)
     }
 
     async fn list_sales(
@@ -235,6 +247,30 @@ impl Ration for Services {
             .wait_for_capacity(&call.session, call.deadline)
             .await;
         Ok(Response::new(WaitForCapacityResponse {}))
+    }
+}
+
+impl Shared {
+    /// The ID of a request about an earlier sale: as it was typed, or else as the terminal has sealed it for that sale.
+    fn typed_or_sealed(
+        &self,
+        typed: Option<ClearId>,
+        sealed: Option<SealedCitizen>,
+        sale_request_id: RequestId,
+    ) -> Result<Option<ClearId>, Status> {
+        let Some(SealedCitizen {
+            sealing_key_id,
+            sealed,
+        }) = sealed.filter(|_| typed.is_none())
+        else {
+            return Ok(typed);
+        };
+        let opened = self
+            .auth
+            .open_sealed(&sealing_key_id, &sealed, sale_request_id);
+        let invalid =
+            |why| errors::wrong_field(ErrorReason::InvalidCitizenId, "sealed_citizen", why);
+        opened.map(Some).map_err(invalid)
     }
 }
 

@@ -14,7 +14,6 @@ use quorate_proto::{
     command::{CountSession, GatewayCommand},
     ids::{DeviceId, SiteCode, SiteType},
     outcome::SessionOutcome,
-    program::{Product, Program, RuleState},
     query::DeviceAnswer,
     sale::SaleSite,
     site::KeyId,
@@ -22,7 +21,7 @@ use quorate_proto::{
     time::timestamp,
     v1::{
         EnrollWithCodeRequest, EnrollWithCodeResponse, GetChallengeRequest, GetChallengeResponse,
-        OpenSessionRequest, OpenSessionResponse, ProductSummary, ProgramSummary, SealingKey,
+        OpenSessionRequest, OpenSessionResponse, ProgramSummary, SealingKey,
         sessions_server::Sessions,
     },
 };
@@ -151,6 +150,7 @@ impl Sessions for Services {
             previous_paper_list_key,
             programs: shared.programs(),
             history_id: shared.history_id(),
+            ..Default::default()
         }))
     }
 
@@ -165,20 +165,6 @@ impl Sessions for Services {
     }
 }
 
-/// In the order of the rules, each once.
-fn proxy_grounds(program: &Program) -> Vec<String> {
-    let active = program.rules().iter();
-    let active = active.filter(|rule| rule.state == RuleState::Active);
-    let mut grounds = Vec::new();
-    for proxy in active.flat_map(|rule| &rule.proxies) {
-        let ground = proxy.id.to_string();
-        if !grounds.contains(&ground) {
-            grounds.push(ground);
-        }
-    }
-    grounds
-}
-
 impl Shared {
     /// Empty while this gateway knows no cluster.
     fn history_id(&self) -> String {
@@ -189,22 +175,7 @@ impl Shared {
     fn programs(&self) -> Vec<ProgramSummary> {
         let map = self.shards.directory.view();
         let programs = map.iter().flat_map(|map| map.programs_default_first());
-        let product = |product: &Product| ProductSummary {
-            id: product.id.to_string(),
-            name: product.name.clone(),
-        };
-        let summary = |program: &Program| ProgramSummary {
-            id: program.id().to_string(),
-            products: program.products().iter().map(product).collect(),
-            proxy_grounds: proxy_grounds(program),
-            time_zone: program.time_zone().to_owned(),
-            id_schemes: program
-                .id_schemes()
-                .iter()
-                .map(ToString::to_string)
-                .collect(),
-        };
-        programs.map(summary).collect()
+        programs.map(ProgramSummary::from).collect()
     }
 
     /// Counts a session if sites of this type may have only so many. Returns its lifetime, milliseconds.

@@ -2,7 +2,7 @@
 //!
 //! The site is that of the session, and "today" is its shard's day, not the gateway's.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use futures_util::stream::{BoxStream, try_unfold};
 use quorate_proto::{
@@ -31,7 +31,7 @@ impl Services {
         &self,
         request: Request<T>,
         read: impl FnOnce(T, &ShardMap) -> Result<(RequestId, StockChangeKind), Status>,
-    ) -> Result<(Answered<StockOutcome>, RequestId), Status> {
+    ) -> Result<(Answered<StockOutcome>, Arc<ShardMap>, RequestId), Status> {
         let shared = &*self.shared;
         let call = shared.terminal_call(&request).await?;
         let map = shared.shard_map(call.deadline).await?;
@@ -49,7 +49,7 @@ impl Services {
         let changed = shared
             .write(site_code, command, Some(request_id), call.deadline)
             .await?;
-        Ok((changed, request_id))
+        Ok((changed, map, request_id))
     }
 
     async fn change_product<T: Sync>(
@@ -57,8 +57,8 @@ impl Services {
         request: Request<T>,
         read: impl FnOnce(T, &ShardMap) -> Result<(RequestId, StockChangeKind), Status>,
     ) -> Result<Response<StockResponse>, Status> {
-        let (changed, request_id) = self.change(request, read).await?;
-        answers::stock_changed(changed, request_id).map(Response::new)
+        let (changed, map, request_id) = self.change(request, read).await?;
+        answers::stock_changed(changed, &map, request_id).map(Response::new)
     }
 }
 
@@ -128,7 +128,7 @@ impl Stock for Services {
         request: Request<SetNoticeRequest>,
     ) -> Result<Response<SetNoticeResponse>, Status> {
         let read = |message, _: &ShardMap| parse::stock::notice(message);
-        let (changed, request_id) = self.change(request, read).await?;
+        let (changed, _, request_id) = self.change(request, read).await?;
         answers::notice_set(changed, request_id).map(Response::new)
     }
 
@@ -140,8 +140,10 @@ impl Stock for Services {
         let call = shared.terminal_call(&request).await?;
         let found = find(shared, call.session.site.code, call.deadline).await?;
         let site = found.answer.site.ok_or_else(errors::site_unknown)?;
+        let map = shared.shard_map(call.deadline).await?;
         Ok(Response::new(answers::site_stock(
             site,
+            &map,
             found.answer.now_ms,
             found.position,
         )))
@@ -186,7 +188,8 @@ impl Stock for Services {
             };
             let page: Answered<Page<ListedSale>> = shared.read(site_code, query, deadline).await?;
             let Page { rows, next } = page.answer;
-            let shown = |sale| answers::site_sale(sale, shared.purchases_in_full);
+            let map = shared.shard_map(deadline).await?;
+            let shown = |sale| answers::site_sale(sale, &map, shared.purchases_in_full);
             let response = ListSiteSalesResponse {
                 sales: rows.into_iter().map(shown).collect(),
             };

@@ -71,10 +71,11 @@ async fn an_awaited_slip_holds_up_the_removal_of_its_program_and_is_decided_with
     let cluster = TestCluster::start().await;
     finish_upgrade(&cluster).await;
     upload(&cluster, vec![slip(&cluster, 1)]).await;
-    let awaited = recorded(&cluster)[0];
+    let awaited = recorded(&cluster).remove(0);
+    let listed = awaited.clone();
     cluster.script(1, move |received| match received.query() {
         Some(Query::AwaitedSlips(_)) => {
-            Reply::Answer(Answer::AwaitedSlips(last_page(vec![awaited])))
+            Reply::Answer(Answer::AwaitedSlips(last_page(vec![listed.clone()])))
         }
         _ => succeed(received),
     });

@@ -216,6 +216,8 @@ fn audits(sold: u64) -> [Option<StockAudit>; 2] {
             kind: SaleKind::Online,
             over_by: 0,
             voided_at_ms: None,
+            granted: None,
+            line: None,
         },
     };
     let citizens = StockAudit {

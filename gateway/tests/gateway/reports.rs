@@ -117,7 +117,9 @@ fn corrected_sale() -> Sale {
             remaining: 2,
             decided_at_ms: 9_000,
             refused: None,
+            more_remaining: Vec::new(),
         }],
+        details: None,
     }
 }
 
@@ -250,6 +252,8 @@ async fn an_operator_confirms_or_rejects_a_paper_sale() {
                 over_by: 1,
                 remaining: 0,
                 irregularity: Some(DenialReason::QuantityTooLarge),
+                irregularity_detail: None,
+                product: None,
             }))
         });
         let correct = correct();
@@ -304,6 +308,8 @@ fn paper_sale(shard: u32, number: u8) -> (Option<SiteProfile>, ListedSale) {
             kind: SaleKind::Paper,
             over_by: 2,
             voided_at_ms: None,
+            granted: None,
+            line: None,
         },
         awaits_confirmation: false,
     };

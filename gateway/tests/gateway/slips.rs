@@ -65,6 +65,7 @@ fn sealed(cluster: &TestCluster, number: u8, citizen: &str, key: &SealingKey) ->
             .into(),
         signature: Default::default(),
         answered_at: None,
+        ..Default::default()
     };
     sign(&mut slip, &device_key());
     slip
@@ -106,6 +107,8 @@ pub(crate) fn decided(result: SlipResult) -> Reply {
         over_by: 0,
         remaining: 0,
         irregularity: None,
+        irregularity_detail: None,
+        product: None,
     }))
 }
 
@@ -186,6 +189,8 @@ async fn every_outcome_of_a_shard_is_passed_on() {
             over_by: 1,
             remaining: 0,
             irregularity: Some(DenialReason::NotYourDay),
+            irregularity_detail: None,
+            product: None,
         })),
         other => decided(SlipResult::Rejected(rejections[other as usize - 3].0)),
     });
@@ -220,6 +225,8 @@ async fn the_answer_to_a_slip_does_not_say_what_the_person_has_left() {
             over_by: 1,
             remaining: 2,
             irregularity: None,
+            irregularity_detail: None,
+            product: None,
         }))
     });
     let slips = (1..=5).map(|number| slip(&cluster, number)).collect();
@@ -408,7 +415,7 @@ async fn an_id_in_the_wrong_field_reaches_no_node() {
         [slip.program, slip.product, slip.proxy_ground] = [CITIZEN; 3].map(String::from);
     });
     upload(&cluster, vec![scanned]).await;
-    let sale = recorded(&cluster)[0].sale;
+    let sale = recorded(&cluster).remove(0).sale;
     let (product, proxy) = (sale.goods.product.unwrap(), sale.proxy.unwrap());
     assert_eq!(
         [

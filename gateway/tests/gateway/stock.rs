@@ -39,6 +39,7 @@ fn receive(quantity: u32) -> ReceiveStockRequest {
         request_id: REQUEST_ID.into(),
         product: String::new(),
         quantity,
+        ..Default::default()
     }
 }
 
@@ -66,6 +67,7 @@ async fn changes_reach_the_shard_with_site_and_device_of_the_session() {
         delta: -5,
         reason: v1::AdjustmentReason::Damaged.into(),
         note: "wet".into(),
+        ..Default::default()
     };
     let request = terminal.request(adjust);
     terminal.client.adjust_stock(request).await.unwrap();
@@ -73,6 +75,7 @@ async fn changes_reach_the_shard_with_site_and_device_of_the_session() {
         request_id: id.clone(),
         product: String::new(),
         held: 40,
+        ..Default::default()
     };
     let request = terminal.request(held);
     terminal.client.set_held(request).await.unwrap();
@@ -240,6 +243,8 @@ fn sale(number: u8, kind: SaleKind) -> ListedSale {
             kind,
             over_by: 0,
             voided_at_ms: None,
+            granted: None,
+            line: None,
         },
         awaits_confirmation: false,
     }

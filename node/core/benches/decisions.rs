@@ -116,6 +116,7 @@ fn sale(number: u64) -> SaleRequest {
         site_suspended: false,
         id_scheme: IdScheme::KrRrn,
         id_mismatch: false,
+        terms: None,
     }
 }
 

@@ -19,7 +19,7 @@ use quorate_proto::{
     encoding::DecodeError,
     ids::{ProgramId, ShardId, SiteCode, SiteKey},
     program::Program,
-    sale::{Sale, SaleKind},
+    sale::Sale,
     site::SiteRecord,
     stock::{DeliveredRow, OutboxRow, SiteSale, StockRecord},
 };
@@ -180,10 +180,9 @@ impl Summarizer {
             Some(StateKind::OlderSale) => {
                 let known = program_of(&self.programs, key)?;
                 let sale: Sale = codec::decode(value).map_err(damaged)?;
-                let place = (sale.site.code, known.program.product_of(&sale));
                 self.records.add_sale(&sale);
                 if !self.skips_audit {
-                    self.audit.sold.entry(place).or_default().add_sale(&sale);
+                    ledger::add_stock_moved(&mut self.audit.sold, &sale, &known.program);
                 }
                 Ok(())
             }
@@ -262,19 +261,13 @@ impl Summarizer {
         self.records.citizens += 1;
         let known = program_of(&self.programs, key)?;
         for sale in &record.sales {
-            let place = (sale.site.code, known.program.product_of(sale));
             self.records.add_sale(sale);
             if !self.skips_audit {
-                self.audit.sold.entry(place).or_default().add_sale(sale);
+                ledger::add_stock_moved(&mut self.audit.sold, sale, &known.program);
             }
         }
-        for (index, sale) in record.sales.iter().enumerate() {
-            // A slip is recorded whatever the rule says.
-            if sale.kind == SaleKind::Paper {
-                continue;
-            }
-            let units = ledger::units_at_grant(record, index, known)?;
-            if units > u64::from(sale.limit) {
+        for index in 0..record.sales.len() {
+            if ledger::exceeded_its_rule(record, index, known)? {
                 self.records.records_over_limit += 1;
                 break;
             }

@@ -14,8 +14,8 @@
 //! 0x02 ‖ group (4) ‖ sequence (8)                          outbox rows
 //! 0x03 ‖ kind (1) ‖ ring position (8) ‖ rest of key (8) ‖ … sites, by position too
 //!        kind 0x01 site record, 0x02 stock ‖ product, 0x03 stock journal,
-//!        0x04 sale ‖ sold at (8) ‖ request id (16), 0x05 paper sale beyond the ration ‖ the same,
-//!        0x06 sessions
+//!        0x04 sale ‖ sold at (8) ‖ request id (16) ‖ line (1; not for the first),
+//!        0x05 sale beyond the ration ‖ sold at (8) ‖ request id (16), 0x06 sessions
 //! 0x03 ‖ 0x07 ‖ public key (32)                            revoked keys of devices, by their first 8 bytes
 //! 0x04 ‖ ring position (8) ‖ 0x01 ‖ rest of key (8) ‖ epoch of the pepper (2) ‖ program id ‖ 0x00 ‖ request id (16)
 //!                                                         slips that await an operator's confirmation
@@ -100,6 +100,8 @@ const SITE_PREFIX: usize = 2 + 16;
 
 /// Bytes of the key of a sale in its site's list: prefix, time, request id.
 const SITE_SALE_KEY: usize = SITE_PREFIX + 8 + 16;
+/// The same for a line after the first.
+const SITE_LINE_KEY: usize = SITE_SALE_KEY + 1;
 
 /// The last log entry that is applied to the state of this group.
 #[must_use]
@@ -401,6 +403,14 @@ pub fn site_sale(site: &SiteKey, sold_at_ms: i64, request: RequestId) -> Vec<u8>
     sale_key(SITE_SALE, site, sold_at_ms, request)
 }
 
+/// One line of a sale in its site's list; `None`: the first.
+#[must_use]
+pub fn site_line(site: &SiteKey, sold_at_ms: i64, request: RequestId, line: Option<u8>) -> Vec<u8> {
+    let mut key = site_sale(site, sold_at_ms, request);
+    key.extend(line);
+    key
+}
+
 /// The `[first, end)` range of a site's sales made at `from_ms` or later and before `to_ms`.
 #[must_use]
 pub fn site_sales(site: &SiteKey, from_ms: i64, to_ms: i64) -> (Vec<u8>, Vec<u8>) {
@@ -488,7 +498,7 @@ pub fn sale_of(key: &[u8]) -> Option<(i64, RequestId)> {
     if !matches!(kind, Some(StateKind::SiteSale | StateKind::OverQuotaSale)) {
         return None;
     }
-    let (time, request) = key[SITE_PREFIX..].split_first_chunk::<8>()?;
+    let (time, request) = key[SITE_PREFIX..SITE_SALE_KEY].split_first_chunk::<8>()?;
     let sold_at_ms = i64::try_from(u64::from_be_bytes(*time)).ok()?;
     Some((sold_at_ms, RequestId::try_from(request).ok()?))
 }
@@ -618,7 +628,7 @@ impl StateKind {
                 (SITE_RECORD, SITE_PREFIX) => Some(Self::Site),
                 (SITE_STOCK, 19..) => Some(Self::Stock),
                 (SITE_JOURNAL, SITE_PREFIX) => Some(Self::StockJournal),
-                (SITE_SALE, SITE_SALE_KEY) => Some(Self::SiteSale),
+                (SITE_SALE, SITE_SALE_KEY | SITE_LINE_KEY) => Some(Self::SiteSale),
                 (SITE_OVER_QUOTA, SITE_SALE_KEY) => Some(Self::OverQuotaSale),
                 (SITE_SESSIONS, SITE_PREFIX) => Some(Self::Sessions),
                 (SITE_REVOKED_KEY, REVOKED_KEY) => Some(Self::RevokedKey),

@@ -16,6 +16,7 @@ mod clock;
 mod decide;
 mod deliver;
 mod devices;
+mod eligible;
 mod erasure;
 mod errors;
 mod explain;
@@ -24,21 +25,26 @@ mod import;
 mod judge;
 mod older;
 mod pepper;
+mod ration;
 mod record;
+mod register;
 mod repair;
 mod reports;
 mod restore;
 mod rows;
 mod sale;
 mod sessions;
+mod settle;
 mod site;
 mod sites;
 mod slip;
+mod sold_out;
 mod split;
 mod step;
 mod stock;
 mod sweep;
 mod tallies;
+mod totals;
 mod unconfirmed;
 mod void;
 
@@ -50,13 +56,15 @@ pub use erasure::Erasure;
 pub use explain::{Explanation, Situation, explain};
 pub use import::citizen_rows;
 pub use record::{
-    CitizenRecord, ClockCorrection, CountedSession, DayUnits, Denial, EarlyVoid, OlderSales,
-    RestoredBackup, RevokedKey, ShardFacts, SiteSessions, StockJournal, UnconfirmedSlip, Watermark,
+    CitizenRecord, ClockCorrection, CountedSession, DayUnits, Denial, DenialDetails, EarlyVoid,
+    OlderSales, RestoredBackup, RevokedKey, ShardFacts, SiteSessions, StockJournal,
+    UnconfirmedSlip, Watermark,
 };
 pub use repair::{RefillPlan, RepairFacts};
 pub use rows::{facts, program_versions, programs};
 pub use sites::{site_keys, site_state};
 pub use split::estimated_bytes;
 
-pub(crate) use history::units_at_grant;
+pub(crate) use account::add_stock_moved;
+pub(crate) use history::exceeded_its_rule;
 pub(crate) use rows::{KnownProgram, damaged, load};

@@ -5,7 +5,7 @@ pub use quorate_proto::limits::*;
 // Time and retention.
 
 /// How long a sale, denial or void is remembered after it was recorded, milliseconds. A repeated request gets its first
-/// answer again for this long. 35 days are five calendar weeks: longer than any window, and longer than a terminal may
+/// answer again for this long. 35 days are five calendar weeks: longer than any `window`, and longer than a terminal may
 /// stay offline.
 pub const RETENTION_MS: i64 = 35 * DAY_MS;
 
@@ -20,12 +20,18 @@ pub const CLOCK_CORRECTIONS_KEPT_MAX: usize = 8;
 /// with each step, and operators have no other work there yet.
 pub const RESTORE_ACTIONS_MAX: usize = 256;
 
-/// Longest window of any rule, milliseconds: [`WINDOW_DAYS_MAX`] days during which clocks are set back.
+/// Longest `window` of a rule, milliseconds: [`WINDOW_DAYS_MAX`] days during which clocks are set back.
 pub const WINDOW_MS_MAX: i64 = (WINDOW_DAYS_MAX as i64 + 1) * DAY_MS;
 
 /// How far ahead the next possible sale is searched for, milliseconds: longer than any window and than the time between
 /// two rule versions. If there is none in two months, the answer has no date.
 pub const ELIGIBLE_MS_MAX: i64 = 60 * DAY_MS;
+
+/// The same for a program with lists of limits: a year, and two months.
+pub const ELIGIBLE_LONG_MS_MAX: i64 = 430 * DAY_MS;
+
+/// How long after a sale its site can settle it, milliseconds: a pump's last sale of the day is settled by the next.
+pub const SETTLE_MS_MAX: i64 = DAY_MS;
 
 /// How far ahead of the shard's clock a slip may be dated, milliseconds: the error of a clock that somebody set by hand. A
 /// slip that is dated later waits at its terminal until this close to its time.

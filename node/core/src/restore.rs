@@ -44,8 +44,8 @@ pub struct Redistribution {
     programs: BTreeMap<ProgramId, Program>,
     /// The newest that any copy has.
     peppers: Option<Peppers>,
-    /// Rows of the sites' lists for sales that were undone under a later pepper. They replace those of the originals.
-    voided_later: Vec<(Vec<u8>, SiteSale)>,
+    /// Rows of the sites' lists for sales that were settled or undone under a later pepper. They replace those of the originals.
+    changed_later: Vec<(Vec<u8>, SiteSale)>,
     /// The clock of the old shard that is being read, Unix milliseconds.
     clock_ms: i64,
     sold: BTreeMap<(SiteCode, ProductId), SoldUnits>,
@@ -96,7 +96,7 @@ impl Redistribution {
             totals: ShardTotals::default(),
             programs: BTreeMap::new(),
             peppers: None,
-            voided_later: Vec::new(),
+            changed_later: Vec::new(),
             clock_ms: 0,
             sold: BTreeMap::new(),
             stock: BTreeMap::new(),
@@ -208,7 +208,7 @@ impl Redistribution {
     /// A row belongs to no shard.
     pub fn finish(mut self) -> Result<Remainder, CoreError> {
         let mut rows = Vec::new();
-        for (key, listed) in std::mem::take(&mut self.voided_later) {
+        for (key, listed) in std::mem::take(&mut self.changed_later) {
             self.place(key, codec::encode(&listed), &mut rows)?;
         }
         for ((code, product), units) in std::mem::take(&mut self.sold) {
@@ -263,40 +263,35 @@ impl Redistribution {
     ) -> Result<(), CoreError> {
         let program = checkpoint::program_of(&self.programs, key)?;
         let erase_after_ms = program.erase_after_ms();
-        let listed = SiteSale {
-            program: program.id(),
-            product: program.product_of(sale),
-            quantity: sale.quantity(),
-            kind: sale.kind,
-            over_by: sale.over_by,
-            voided_at_ms: sale.voided_at_ms(),
-        };
-        let units = self.sold.entry((sale.site.code, listed.product));
-        units.or_default().add_sale(sale);
+        let lines: Vec<_> = SiteSale::lines_of(sale, program).collect();
+        ledger::add_stock_moved(&mut self.sold, sale, program);
         let citizen = self.owner(keys::position_of(key), key)?;
         if sale.was_sold_here() {
             citizen.totals.add_sale(sale);
         }
+        if sale.was_settled_here() {
+            citizen.totals.add_settlement(sale);
+        }
         if sale.was_voided_here() {
             citizen.totals.add_void(sale);
         }
-        let is_kept = |kept_ms: i64| sale.sold_at_ms > self.clock_ms.saturating_sub(kept_ms);
-        let (in_list, over_quota) = (
-            is_kept(limits::SITE_SALES_KEPT_MS),
-            sale.over_by > 0 && is_kept(erase_after_ms),
-        );
-        if in_list || over_quota {
-            let site = SiteKey::of(&sale.site.code);
-            let (at_ms, id) = (sale.sold_at_ms, sale.request_id);
+        let clock_ms = self.clock_ms;
+        let is_kept = |kept_ms: i64| sale.sold_at_ms > clock_ms.saturating_sub(kept_ms);
+        let site = SiteKey::of(&sale.site.code);
+        let (at_ms, id) = (sale.sold_at_ms, sale.request_id);
+        for mut listed in lines {
+            listed.voided_at_ms = sale.voided_at_ms();
+            let is_over_quota = listed.over_by > 0 && is_kept(erase_after_ms);
             let lists = [
-                in_list.then(|| keys::site_sale(&site, at_ms, id)),
-                over_quota.then(|| keys::over_quota(&site, at_ms, id)),
+                is_kept(limits::SITE_SALES_KEPT_MS)
+                    .then(|| keys::site_line(&site, at_ms, id, listed.line)),
+                is_over_quota.then(|| keys::over_quota(&site, at_ms, id)),
             ];
             for key in lists.into_iter().flatten() {
                 if sale.was_sold_here() {
                     self.place(key, codec::encode(&listed), placed)?;
-                } else if sale.was_voided_here() {
-                    self.voided_later.push((key, listed));
+                } else if sale.was_voided_here() || sale.was_settled_here() {
+                    self.changed_later.push((key, listed));
                 }
             }
         }
@@ -370,6 +365,9 @@ fn left_over(all: &ShardTotals, counted: &ShardTotals) -> ShardTotals {
         denials: all.denials.clone(),
         grants_retired: all.grants_retired,
         units_retired: all.units_retired,
+        further_rows: (all.further_rows)
+            .map(|rows| rows.saturating_sub(counted.further_rows.unwrap_or(0)))
+            .filter(|rows| *rows > 0),
     }
 }
 

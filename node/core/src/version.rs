@@ -6,20 +6,24 @@
 
 use quorate_proto::{
     cluster::{ProtectedChange, SettingChange, SystemCommand},
-    command::{Batch, CommandBody},
+    command::{Batch, CommandBody, RecordSale, RecordSlip},
     encoding::DecodeError,
+    id_scheme::IdScheme,
     ids::ClusterVersion,
     program::Program,
-    stock::StockChangeKind,
+    stock::{OutboxKind, OutboxRow, StockAdjustment, StockChangeKind},
     version::SupportedVersions,
 };
 
-use crate::codec::{self, Stored};
+use crate::{
+    codec::{self, Stored},
+    limits,
+};
 
 /// The cluster versions that this build supports.
 pub const SUPPORTED: SupportedVersions = SupportedVersions {
     first: ClusterVersion::FIRST,
-    last: ClusterVersion::FOURTH,
+    last: ClusterVersion::FIFTH,
 };
 
 /// What a log entry contains.
@@ -33,6 +37,7 @@ pub trait Logged: Stored {
 impl Logged for Batch {
     fn since(&self) -> ClusterVersion {
         let versions = self.commands.iter().map(|command| match &command.body {
+            body if is_of_fifth(body) => ClusterVersion::FIFTH,
             CommandBody::CountChecks(_) => ClusterVersion::THIRD,
             CommandBody::Reopen(_) | CommandBody::Refill(_) | CommandBody::RewindOutbox { .. } => {
                 ClusterVersion::FOURTH
@@ -49,6 +54,35 @@ impl Logged for Batch {
             _ => ClusterVersion::FIRST,
         });
         versions.max().unwrap_or(ClusterVersion::FIRST)
+    }
+}
+
+/// Whether a command has something that only extended programs lead to.
+fn is_of_fifth(command: &CommandBody) -> bool {
+    match command {
+        CommandBody::SettleSale(_)
+        | CommandBody::SetRegisterRow(_)
+        | CommandBody::ImportRegisterRows(_)
+        | CommandBody::BlockCards(_) => true,
+        CommandBody::RecordSale(RecordSale { sale, .. })
+        | CommandBody::RecordSlip(RecordSlip { sale, .. })
+        | CommandBody::RecordLateSlip(RecordSlip { sale, .. }) => {
+            sale.terms.is_some() || sale.id_scheme == IdScheme::Defined
+        }
+        CommandBody::DeliverStock(delivery) => delivery.rows.iter().any(|it| {
+            let OutboxRow { kind, sale, .. } = it.row;
+            kind == OutboxKind::Settled || sale.line.is_some() || sale.granted.is_some()
+        }),
+        CommandBody::ChangeStock { change, .. } => {
+            let steps = match change.kind {
+                StockChangeKind::Received(_, steps) | StockChangeKind::Held(_, steps) => steps,
+                StockChangeKind::Adjusted(_, StockAdjustment { delta, .. })
+                | StockChangeKind::HeldChanged(_, delta) => delta.unsigned_abs(),
+                StockChangeKind::SalesStopped(..) | StockChangeKind::Notice(_) => 0,
+            };
+            steps > limits::STOCK_QUANTITY_MAX
+        }
+        _ => false,
     }
 }
 
@@ -89,6 +123,9 @@ fn setting_since(change: &SettingChange) -> ClusterVersion {
 }
 
 fn program_since(program: &Program) -> ClusterVersion {
+    if program.is_extended() {
+        return ClusterVersion::FIFTH;
+    }
     if program.erase_after_days().is_some() || program.is_removed() {
         return ClusterVersion::FOURTH;
     }

@@ -36,6 +36,7 @@ pub(crate) fn sale(
         site_suspended: false,
         id_scheme: IdScheme::KrRrn,
         id_mismatch: false,
+        terms: None,
     };
     CommandBody::RecordSale(RecordSale { request_id, sale })
 }

@@ -116,9 +116,12 @@ pub const EXPIRY_WARNING: Duration = Duration::from_secs(30 * 24 * 3600);
 /// How often they are warned in the log.
 pub const EXPIRY_WARNING_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
-/// A scheme and number are padded to this many bytes before sealing. The longest scheme has 7 bytes and the
+/// A scheme and number are padded to this many bytes before sealing. The longest scheme has 24 bytes and the
 /// longest number 32; the rest lets mistyped numbers reach the gateway, which reports what is wrong.
 pub const SEALED_TEXT_BYTES: usize = 96;
+
+/// The same for a card, which has at most 200 bytes.
+pub const SEALED_CARD_TEXT_BYTES: usize = 224;
 
 const _: () = assert!(
     HANDSHAKES_MAX < CONNECTIONS_MAX,

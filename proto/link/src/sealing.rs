@@ -10,7 +10,10 @@ use hpke::{
     Deserializable as _, Kem as _, OpModeR, OpModeS, Serializable as _, aead::ChaCha20Poly1305,
     kdf::HkdfSha256, kem::X25519HkdfSha256, single_shot_open, single_shot_seal_with_rng,
 };
-use quorate_proto::ids::RequestId;
+use quorate_proto::{
+    card::{self, Card},
+    ids::RequestId,
+};
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
@@ -26,6 +29,10 @@ const TAG_BYTES: usize = 16;
 
 /// Length of every sealed ID.
 pub const SEALED_BYTES: usize = ENCAPSULATED_BYTES + limits::SEALED_TEXT_BYTES + TAG_BYTES;
+
+/// Length of every sealed card.
+pub const SEALED_CARD_BYTES: usize =
+    ENCAPSULATED_BYTES + limits::SEALED_CARD_TEXT_BYTES + TAG_BYTES;
 
 /// The gateways' public key, to which IDs are sealed.
 #[derive(Clone, PartialEq, Eq)]
@@ -147,7 +154,7 @@ impl SealingSecret {
     /// # Errors
     /// See [`UnsealError`].
     pub fn open(&self, sealed: &[u8], request_id: RequestId) -> Result<ClearId, UnsealError> {
-        if sealed.len() != SEALED_BYTES {
+        if ![SEALED_BYTES, SEALED_CARD_BYTES].contains(&sealed.len()) {
             return Err(UnsealError);
         }
         let (encapsulated, sealed) = sealed.split_at(ENCAPSULATED_BYTES);
@@ -194,17 +201,23 @@ fn info(request_id: RequestId) -> Vec<u8> {
     [CONTEXT, request_id.as_bytes()].concat()
 }
 
-/// Encodes each part as its length (1 byte) and its bytes, followed by zeros.
-fn pack(scheme: &str, number: &str) -> Option<Zeroizing<[u8; limits::SEALED_TEXT_BYTES]>> {
-    let mut text = Zeroizing::new([0; limits::SEALED_TEXT_BYTES]);
+/// Encodes each part as its length (1 byte) and its bytes, followed by zeros. A card is packed as its bytes, not as its text.
+fn pack(scheme: &str, number: &str) -> Option<Zeroizing<Vec<u8>>> {
+    let card = Card::read(number).ok().filter(|_| scheme == card::SCHEME);
+    let card = card.map(|card| card.to_bytes());
+    let (number, padded_bytes) = match &card {
+        Some(card) => (&card[..], limits::SEALED_CARD_TEXT_BYTES),
+        None => (number.as_bytes(), limits::SEALED_TEXT_BYTES),
+    };
+    let mut text = Zeroizing::new(vec![0; padded_bytes]);
     let mut at = 0;
-    for part in [scheme, number] {
+    for part in [scheme.as_bytes(), number] {
         let end = at + 1 + part.len();
         if end > text.len() {
             return None;
         }
         text[at] = u8::try_from(part.len()).ok()?;
-        text[at + 1..end].copy_from_slice(part.as_bytes());
+        text[at + 1..end].copy_from_slice(part);
         at = end;
     }
     Some(text)
@@ -217,16 +230,21 @@ pub(crate) fn unpack(text: &[u8]) -> Option<ClearId> {
     if rest.iter().any(|byte| *byte != 0) {
         return None;
     }
+    let number =
+        if text.len() == limits::SEALED_CARD_TEXT_BYTES && scheme == card::SCHEME.as_bytes() {
+            Card::from_bytes(number).ok()?.to_text()
+        } else {
+            std::str::from_utf8(number).ok()?.to_owned()
+        };
     Some(ClearId {
-        scheme: scheme.to_owned(),
-        number: Zeroizing::new(number.to_owned()),
+        scheme: std::str::from_utf8(scheme).ok()?.to_owned(),
+        number: Zeroizing::new(number),
     })
 }
 
-fn part(text: &[u8]) -> Option<(&str, &[u8])> {
+fn part(text: &[u8]) -> Option<(&[u8], &[u8])> {
     let (length, rest) = text.split_first()?;
-    let (part, rest) = rest.split_at_checked(usize::from(*length))?;
-    Some((std::str::from_utf8(part).ok()?, rest))
+    rest.split_at_checked(usize::from(*length))
 }
 
 #[cfg(test)]

@@ -4,10 +4,15 @@ use minicbor::{Decode, Encode};
 
 use super::{
     AcceptDeviceSlips, CommandBody, CopyRecord, CountSession, PutDevice, RecordSale, RecordSlip,
-    ReviewLargeSale, RevokeDevice, SetClockBack, UnlistSlip, VoidSale,
+    ReviewLargeSale, RevokeDevice, SetClockBack, SettleSale, UnlistSlip, VoidSale,
 };
 use crate::{
-    audit::OperatorAction, backup::Restore, ids::SiteCode, repair::Refill, site::SiteProfile,
+    audit::OperatorAction,
+    backup::Restore,
+    ids::SiteCode,
+    register::{BlockCards, ImportRegisterRows, SetRegisterRow},
+    repair::Refill,
+    site::SiteProfile,
     stock::StockChange,
 };
 
@@ -110,6 +115,18 @@ pub enum GatewayCommand {
     /// See [`CommandBody::Refill`].
     #[n(30)]
     Refill(#[n(0)] Refill),
+    /// See [`CommandBody::SettleSale`].
+    #[n(32)]
+    SettleSale(#[n(0)] SettleSale),
+    /// See [`CommandBody::SetRegisterRow`].
+    #[n(33)]
+    SetRegisterRow(#[n(0)] SetRegisterRow),
+    /// See [`CommandBody::ImportRegisterRows`].
+    #[n(34)]
+    ImportRegisterRows(#[n(0)] ImportRegisterRows),
+    /// See [`CommandBody::BlockCards`].
+    #[n(35)]
+    BlockCards(#[n(0)] BlockCards),
 }
 
 impl From<GatewayCommand> for CommandBody {
@@ -147,6 +164,10 @@ impl From<GatewayCommand> for CommandBody {
             GatewayCommand::Refill(step) => Self::Refill(step),
             GatewayCommand::CopyRecord(copy) => Self::CopyRecord(copy),
             GatewayCommand::UnlistSlip(slip) => Self::UnlistSlip(slip),
+            GatewayCommand::SettleSale(sale) => Self::SettleSale(sale),
+            GatewayCommand::SetRegisterRow(row) => Self::SetRegisterRow(row),
+            GatewayCommand::ImportRegisterRows(rows) => Self::ImportRegisterRows(rows),
+            GatewayCommand::BlockCards(cards) => Self::BlockCards(cards),
         }
     }
 }

@@ -93,6 +93,9 @@ impl ClusterVersion {
 
     /// Adds the erasure of personal data and the repair of shards.
     pub const FOURTH: Self = Self(4);
+
+    /// Adds extended programs: lists of limits, decimals, the register, cards, baskets and settlements.
+    pub const FIFTH: Self = Self(5);
 }
 
 impl PepperEpoch {

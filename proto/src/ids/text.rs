@@ -154,12 +154,25 @@ text_id! {
     ProductId, 32, |byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-'
 }
 text_id! {
-    /// A ground on which one person may buy for another: 1 to 32 lower-case ASCII letters, digits and hyphens.
+    /// A ground of a proxy or of an exception: 1 to 32 lower-case ASCII letters, digits and hyphens.
     GroundId, 32, |byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-'
 }
 text_id! {
     /// A version of a program's rule: 1 to 32 ASCII letters, digits, hyphens and dots.
     RuleId, 32, |byte| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'.'
+}
+
+text_id! {
+    /// A class of holders: 1 to 32 lower-case ASCII letters, digits and hyphens.
+    ClassId, 32, |byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-'
+}
+
+impl ClassId {
+    /// The class of holders who are not in the register. Every program has it.
+    #[must_use]
+    pub fn other() -> Self {
+        Self::parse("other").expect("it is a valid id")
+    }
 }
 
 impl From<ProgramId> for ProductId {

@@ -3,9 +3,12 @@
 use jiff::civil::Date;
 
 use super::{
-    BirthYears, Product, ProgramError, ProxyGround, Rule, RuleError, RuleState, WindowKind,
+    BirthYears, Digits, Product, ProgramError, ProxyGround, Rule, RuleError, RuleState, WindowKind,
 };
-use crate::{id_scheme::IdScheme, limits};
+use crate::{
+    id_scheme::{DefinedScheme, IdScheme},
+    limits,
+};
 
 pub(super) fn products(products: &[Product]) -> Result<(), ProgramError> {
     if products.len() > limits::PRODUCTS_MAX {
@@ -24,12 +27,24 @@ pub(super) fn products(products: &[Product]) -> Result<(), ProgramError> {
     Ok(())
 }
 
-pub(super) fn id_schemes(schemes: &[IdScheme]) -> Result<(), ProgramError> {
-    let twice = (1..schemes.len()).any(|index| schemes[..index].contains(&schemes[index]));
-    match schemes.is_empty() || twice {
-        true => Err(ProgramError::IdSchemes),
-        false => Ok(()),
+pub(super) fn id_schemes(
+    built_in: &[IdScheme],
+    defined: &[DefinedScheme],
+) -> Result<(), ProgramError> {
+    let names: Vec<_> = defined.iter().map(|scheme| &scheme.name).collect();
+    let is_valid = built_in.len() + defined.len() > 0
+        && !built_in.contains(&IdScheme::Defined)
+        && defined.len() <= limits::DEFINED_SCHEMES_MAX
+        && has_no_repeats(built_in)
+        && has_no_repeats(&names);
+    if !is_valid {
+        return Err(ProgramError::IdSchemes);
     }
+    let mut defined = defined.iter().enumerate();
+    defined.try_for_each(|(index, scheme)| {
+        let checked = scheme.check();
+        checked.map_err(|error| ProgramError::Scheme { index, error })
+    })
 }
 
 pub(super) fn holidays(mut holidays: Vec<Date>) -> Result<Vec<Date>, ProgramError> {
@@ -45,17 +60,14 @@ pub(super) fn holidays(mut holidays: Vec<Date>) -> Result<Vec<Date>, ProgramErro
     }
 }
 
-/// A repeated request gets its first answer, which lists the sales of its window. None of them may be erased before.
+/// A repeated request gets its first answer, which lists the sales of its window, of a month at most. None of them may be erased before.
 pub(super) fn erase_after_days(days: Option<u16>, rules: &[Rule]) -> Result<(), ProgramError> {
     const WEEK_DAYS: u16 = 7;
-    let window_days = |rule: &Rule| match rule.window {
-        WindowKind::CalendarWeek => WEEK_DAYS,
-        WindowKind::RollingDays(days) => days.into(),
-        WindowKind::FixedDates { first, last } => {
-            u16::try_from(days_between(first, last)).unwrap_or(u16::MAX)
-        }
-    };
-    let longest = rules.iter().map(window_days).fold(WEEK_DAYS, u16::max);
+    let longest = rules
+        .iter()
+        .map(Rule::window_days_max)
+        .fold(WEEK_DAYS, u16::max);
+    let longest = longest.min(limits::WINDOW_DAYS_MAX.into());
     let days_min = limits::ERASE_AFTER_DAYS_MIN.saturating_add(longest - WEEK_DAYS);
     let days = days.unwrap_or(limits::ERASE_AFTER_DAYS_DEFAULT);
     if (days_min..=limits::ERASE_AFTER_DAYS_MAX).contains(&days) {
@@ -84,7 +96,7 @@ pub(super) fn order(earlier: &[Rule], rule: &Rule) -> Result<(), ProgramError> {
 pub(super) fn rule(rule: &Rule) -> Result<(), RuleError> {
     let limit_is_valid = |limit: u32| (1..=limits::RULE_LIMIT_MAX).contains(&limit);
     let in_force = !rule.closed;
-    if in_force && !limit_is_valid(rule.limit) {
+    if in_force && rule.allow.is_empty() && !limit_is_valid(rule.limit) {
         return Err(RuleError::Limit);
     }
     if in_force && rule.sale_quantity_max == 0 {
@@ -112,9 +124,14 @@ pub(super) fn rule(rule: &Rule) -> Result<(), RuleError> {
             return Err(RuleError::BirthYearLimits);
         }
     }
-    let types = &rule.site_types;
-    if (1..types.len()).any(|index| types[..index].contains(&types[index])) {
+    if !has_no_repeats(&rule.site_types) {
         return Err(RuleError::SiteTypes);
+    }
+    if rule
+        .rotation
+        .is_some_and(|it| it.dates.is_some() && it.days != [Digits::ALL; 7])
+    {
+        return Err(RuleError::Rotation);
     }
     check_proxies(&rule.proxies)
 }
@@ -139,8 +156,12 @@ fn is_range(born: BirthYears) -> bool {
     }
 }
 
+pub(super) fn has_no_repeats<T: PartialEq>(items: &[T]) -> bool {
+    (1..items.len()).all(|index| !items[..index].contains(&items[index]))
+}
+
 /// A text of one line for people.
-fn is_label(text: &str) -> bool {
+pub(super) fn is_label(text: &str) -> bool {
     text.len() <= limits::LABEL_BYTES_MAX && !text.chars().any(char::is_control)
 }
 
@@ -150,6 +171,6 @@ fn days_between(first: Date, last: Date) -> i64 {
 }
 
 /// The years whose instants are accepted, with a margin at both ends.
-fn in_calendar(date: Date) -> bool {
+pub(super) fn in_calendar(date: Date) -> bool {
     (1971..9000).contains(&date.year())
 }

@@ -1,13 +1,15 @@
 //! Programs in the operators' contract: [`admin::Program`] from and to [`Program`].
 
+mod extended;
+
 use jiff::civil::Date;
 use thiserror::Error;
 
 use super::{
-    BirthYearLimit, BirthYears, Digits, Product, Program, ProgramDraft, ProxyGround, Rotation,
-    RotationDigit, Rule, RuleState, WindowKind,
+    BirthYearLimit, BirthYears, Digits, Program, ProgramDraft, ProxyGround, Rotation,
+    RotationDates, RotationDigit, Rule, RuleState, WindowKind,
 };
-use crate::{admin, id_scheme::IdScheme, ids::SiteType};
+use crate::{admin, id_scheme::IdScheme, ids::SiteType, time::parse_date};
 
 /// A field that is missing or malformed, or an invariant that the program breaks.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -26,11 +28,7 @@ impl TryFrom<admin::Program> for Program {
     fn try_from(program: admin::Program) -> Result<Self, FieldError> {
         let products = program.products.into_iter().enumerate();
         let products = products.map(|(index, product)| {
-            let field = Field(format!("program.products[{index}]"));
-            Ok(Product {
-                id: field.parse("id", &product.id)?,
-                name: product.name,
-            })
+            extended::read_product(&Field(format!("program.products[{index}]")), product)
         });
         let field = Field("program".to_owned());
         let holidays = program.holidays.iter();
@@ -56,6 +54,14 @@ impl TryFrom<admin::Program> for Program {
                 .erase_after_days
                 .map(|days| u16::try_from(days).unwrap_or(u16::MAX)),
             removed_at_ms: None,
+            unit: optional(program.unit),
+            decimals: field.decimals(program.decimals)?,
+            classes: field.parse_all("classes", &program.classes)?,
+            defined_schemes: extended::read_schemes(&field, &program.id_scheme_definitions)?,
+            cards: extended::read_cards(&field, program.cards)?,
+            exceptions: extended::read_exceptions(&field, &program.exceptions)?,
+            languages: program.languages.into_iter().map(Into::into).collect(),
+            icon: optional(program.icon),
         };
         Self::new(draft).map_err(|why| FieldError {
             field: field.0,
@@ -66,10 +72,7 @@ impl TryFrom<admin::Program> for Program {
 
 impl From<&Program> for admin::Program {
     fn from(program: &Program) -> Self {
-        let products = program.products().iter().map(|product| admin::Product {
-            id: product.id.to_string(),
-            name: product.name.clone(),
-        });
+        let products = program.products().iter().map(extended::write_product);
         Self {
             id: program.id().to_string(),
             time_zone: program.time_zone().to_owned(),
@@ -83,6 +86,14 @@ impl From<&Program> for admin::Program {
                 .iter()
                 .map(IdScheme::to_string)
                 .collect(),
+            unit: program.unit().unwrap_or_default().to_owned(),
+            decimals: program.parts.decimals.map(|it| it.get().into()),
+            classes: program.classes().iter().map(ToString::to_string).collect(),
+            id_scheme_definitions: program.defined_schemes().iter().map(Into::into).collect(),
+            cards: extended::write_cards(program.cards()),
+            exceptions: program.exceptions().iter().map(Into::into).collect(),
+            languages: program.languages().iter().map(Into::into).collect(),
+            icon: program.icon().unwrap_or_default().to_owned(),
         }
     }
 }
@@ -107,10 +118,15 @@ impl Field {
     }
 
     fn date(&self, part: &str, text: &str) -> Result<Date, FieldError> {
-        let date = text.parse::<Date>().ok();
-        // Only the usual form: a date must read the same when it is shown again.
-        date.filter(|date| date.to_string() == text)
-            .ok_or_else(|| self.wrong(part, "must be a date such as 2020-05-05"))
+        parse_date(text).ok_or_else(|| self.wrong(part, "must be a date such as 2020-05-05"))
+    }
+
+    fn parse_all<T: std::str::FromStr<Err: ToString>>(
+        &self,
+        part: &str,
+        texts: &[String],
+    ) -> Result<Vec<T>, FieldError> {
+        texts.iter().map(|text| self.parse(part, text)).collect()
     }
 
     fn years(&self, part: &str, first: u32, last: u32) -> Result<BirthYears, FieldError> {
@@ -124,6 +140,11 @@ impl Field {
             last: year(last)?,
         })
     }
+}
+
+/// `None` for an empty text.
+fn optional(text: String) -> Option<String> {
+    Some(text).filter(|text| !text.is_empty())
 }
 
 fn read_rule(field: &Field, rule: admin::RuleVersion) -> Result<Rule, FieldError> {
@@ -162,6 +183,7 @@ fn read_rule(field: &Field, rule: admin::RuleVersion) -> Result<Rule, FieldError
                 first: field.date("window", &dates.first)?,
                 last: field.date("window", &dates.last)?,
             },
+            None if !rule.allow.is_empty() => WindowKind::CalendarWeek,
             None => return Err(field.wrong("window", "a window is required")),
         },
         birth_year_limits: limits.collect::<Result<_, _>>()?,
@@ -182,6 +204,11 @@ fn read_rule(field: &Field, rule: admin::RuleVersion) -> Result<Rule, FieldError
             admin::RuleState::Withdrawn => RuleState::Withdrawn,
         },
         closed: rule.closed,
+        allow: (rule.allow.iter().enumerate())
+            .map(|(index, limit)| {
+                extended::read_limit(&Field(format!("{}.allow[{index}]", field.0)), limit)
+            })
+            .collect::<Result<_, _>>()?,
     })
 }
 
@@ -211,6 +238,7 @@ fn read_rotation(field: &Field, rotation: &admin::Rotation) -> Result<Rotation, 
         digit,
         days: days.map(|digits| digits.unwrap_or(Digits::ALL)),
         holidays_open: rotation.holidays_open,
+        dates: rotation.odd_even_dates.then_some(RotationDates::OddEven),
     })
 }
 
@@ -236,7 +264,7 @@ fn write_rule(rule: &Rule) -> admin::RuleVersion {
         effective_from_ms: rule.effective_from_ms,
         limit: rule.limit,
         sale_quantity_max: rule.sale_quantity_max,
-        window: Some(match rule.window {
+        window: rule.allow.is_empty().then(|| match rule.window {
             WindowKind::CalendarWeek => Window::CalendarWeek(admin::CalendarWeek {}),
             WindowKind::RollingDays(days) => {
                 Window::RollingDays(admin::RollingDays { days: days.into() })
@@ -259,6 +287,7 @@ fn write_rule(rule: &Rule) -> admin::RuleVersion {
         }
         .into(),
         closed: rule.closed,
+        allow: rule.allow.iter().map(Into::into).collect(),
     }
 }
 
@@ -278,6 +307,7 @@ fn write_rotation(rotation: &Rotation) -> admin::Rotation {
             })
             .collect(),
         holidays_open: rotation.holidays_open,
+        odd_even_dates: rotation.dates == Some(RotationDates::OddEven),
     }
 }
 
@@ -306,6 +336,7 @@ mod tests {
                     digits: vec![1, 6],
                 }],
                 holidays_open: true,
+                odd_even_dates: false,
             }),
             single_visit: true,
             site_types: vec!["01".to_owned(), "12".to_owned()],
@@ -318,6 +349,7 @@ mod tests {
             proxy_either_day: true,
             state: admin::RuleState::Shadow.into(),
             closed: true,
+            allow: Vec::new(),
         };
         use admin::rule_version::Window;
         let dates = admin::FixedDates {
@@ -339,11 +371,13 @@ mod tests {
             products: vec![admin::Product {
                 id: "kf94".to_owned(),
                 name: "KF94".to_owned(),
+                ..admin::Product::default()
             }],
             holidays: vec!["2020-05-05".to_owned()],
             version: 0,
             id_schemes: vec!["KR-RRN".to_owned(), "VOUCHER".to_owned()],
             erase_after_days: Some(90),
+            ..admin::Program::default()
         }
     }
 

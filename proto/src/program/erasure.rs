@@ -37,14 +37,12 @@ impl Program {
     /// was away, and in a backup whose shards were copied at different times.
     #[must_use]
     pub fn removed(&self, at_ms: i64) -> Self {
-        let product = Product {
-            id: self.first_product(),
-            name: String::new(),
-        };
+        let product = Product::new(self.first_product(), "");
         let closed = Rule {
             closed: true,
             proxies: Vec::new(),
             birth_year_limits: Vec::new(),
+            allow: Vec::new(),
             ..self.rules()[0].clone()
         };
         let rest = Self::new(ProgramDraft {
@@ -56,6 +54,9 @@ impl Program {
             zone_rules: None,
             erase_after_days: None,
             removed_at_ms: Some(at_ms),
+            classes: Vec::new(),
+            exceptions: Vec::new(),
+            languages: Vec::new(),
             ..self.to_draft()
         });
         rest.expect("its parts are those of a valid program")

@@ -4,7 +4,8 @@ use jiff::civil::Date;
 use thiserror::Error;
 
 use crate::{
-    ids::{GroundId, ProductId, RuleId},
+    id_scheme::SchemeError,
+    ids::{ClassId, GroundId, ProductId, RuleId},
     limits,
 };
 
@@ -115,6 +116,90 @@ pub enum ProgramError {
         /// The rule.
         rule: RuleId,
     },
+    /// A scheme of IDs that the program defines is not valid.
+    #[error("{error}")]
+    Scheme {
+        /// Among the defined schemes.
+        index: usize,
+        /// Why.
+        error: SchemeError,
+    },
+    /// A unit or the icon cannot be shown.
+    #[error(
+        "a unit or an icon is one line of 1 to {} bytes",
+        limits::SYMBOL_BYTES_MAX
+    )]
+    Symbol,
+    /// A weight is out of bounds.
+    #[error(
+        "the weight of product {product} must be above 0, and at most {}",
+        limits::WEIGHT_MAX
+    )]
+    Weight {
+        /// The product.
+        product: ProductId,
+    },
+    /// The levels of stock are out of order.
+    #[error("the levels of product {product} must ascend: few, some, plenty, from 1 on")]
+    Levels {
+        /// The product.
+        product: ProductId,
+    },
+    /// Too many classes, or one twice.
+    #[error(
+        "a program lists at most {} classes, each once; `other` is built in, for holders who are not in the register",
+        limits::CLASSES_MAX
+    )]
+    Classes,
+    /// Too many exceptions, or one twice.
+    #[error(
+        "a program lists at most {} exceptions, each ground once",
+        limits::EXCEPTIONS_MAX
+    )]
+    Exceptions,
+    /// A language is listed twice, or a tag or name is not valid.
+    #[error(
+        "each language is listed once, by a tag such as es or zh-TW, and each name is one line of at most {} bytes",
+        limits::LABEL_BYTES_MAX
+    )]
+    Languages,
+    /// Too many languages or names.
+    #[error(
+        "a program has at most {} languages, with {} bytes of names together",
+        limits::LANGUAGES_MAX,
+        limits::NAMES_BYTES_MAX
+    )]
+    TooManyNames,
+    /// The unit would change.
+    #[error("the unit of a program cannot change: earlier sales were counted in it")]
+    UnitChanged,
+    /// A product would be measured differently.
+    #[error(
+        "the unit, decimals and weight of product {product} cannot change, because its sales and stock are stored in them; add \
+         another product"
+    )]
+    MeasureChanged {
+        /// The product.
+        product: ProductId,
+    },
+    /// A class would be removed, renamed or moved.
+    #[error("classes can only be appended: the register and printed cards name the present ones")]
+    ClassesChanged,
+    /// A defined scheme would be removed, moved or changed.
+    #[error(
+        "an ID scheme that the program defines can only get more shapes, and new schemes come after it: another name would give \
+         every holder a fresh ration"
+    )]
+    SchemesChanged,
+    /// The list `allow` of a known rule version would change in more than its numbers.
+    #[error(
+        "in `allow` of rule {rule}, only the amounts and the numbers of sales can change, because earlier answers refer to its \
+         entries; add a rule version"
+    )]
+    AllowChanged {
+        /// The rule.
+        rule: RuleId,
+    },
 }
 
 /// Why a rule version is not valid.
@@ -151,5 +236,66 @@ pub enum RuleError {
     Proxy {
         /// The ground.
         ground: GroundId,
+    },
+    /// Both forms of limits.
+    #[error("it has `allow`, so it cannot have `limit`, `limits`, `window` or `visit`")]
+    TwoForms,
+    /// The list has too many entries, or no amount.
+    #[error(
+        "`allow` has at most {} entries, and at least one with an amount: what no amount covers is refused",
+        limits::ALLOW_MAX
+    )]
+    Allow,
+    /// The largest sale is out of bounds.
+    #[error("the largest sale is above {}", limits::RULE_LIMIT_MAX)]
+    SaleTooLarge,
+    /// An entry of the list is not valid.
+    #[error("entry {} of `allow`: {error}", index + 1)]
+    Entry {
+        /// From 0.
+        index: usize,
+        /// Why.
+        error: LimitError,
+    },
+    /// Both forms of a rotation.
+    #[error("a rotation has either `days` or `dates`")]
+    Rotation,
+}
+
+/// Why an entry of a rule's list `allow` is not valid.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+pub enum LimitError {
+    /// The amount or the number of sales is out of bounds.
+    #[error(
+        "the amount or the number of sales must be above 0, and at most {}",
+        limits::RULE_LIMIT_MAX
+    )]
+    Number,
+    /// The period is empty, too long or outside the calendar.
+    #[error(
+        "the period must span 1 to {} days or 1 to 12 months, from a date in the years 1971 to 8999",
+        limits::PERIOD_DAYS_MAX
+    )]
+    Period,
+    /// Some months lack the first day of the period.
+    #[error("a period of months must begin on the 1st to the 28th, which every month has")]
+    MonthStart,
+    /// A limit of visits names products.
+    #[error("`sales` counts visits, whatever is sold, so it cannot have `of` or `times`")]
+    VisitsOfProducts,
+    /// A class or product is listed twice.
+    #[error("a class or a product is listed twice")]
+    Twice,
+    /// The program has no such class.
+    #[error("{class} is not among the program's classes")]
+    UnknownClass {
+        /// The class.
+        class: ClassId,
+    },
+    /// The program has no such product.
+    #[error("{product} is not among the program's products")]
+    UnknownProduct {
+        /// The product.
+        product: ProductId,
     },
 }

@@ -3,7 +3,11 @@
 use jiff::{ToSpan as _, civil::Date};
 use minicbor::{Decode, Encode};
 
-use crate::ids::{GroundId, RuleId, SiteType};
+use super::Limit;
+use crate::{
+    encoding::added_list,
+    ids::{GroundId, RuleId, SiteType},
+};
 
 /// One rule version: in force from its instant until that of the next active one.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -17,7 +21,7 @@ pub struct Rule {
     /// Units a person may take in one window.
     #[n(2)]
     pub limit: u32,
-    /// Largest quantity of one sale.
+    /// Largest quantity of one sale, in whole units of the program: the sum of its lines times their weights.
     #[n(3)]
     pub sale_quantity_max: u32,
     /// The span of time over which sales add up.
@@ -47,6 +51,10 @@ pub struct Rule {
     /// No sales at all: the end of a program, or a pause.
     #[n(12)]
     pub closed: bool,
+    /// Limits that must all hold. If there are any, `limit` is 0, `window` is the week, and neither means anything; decide by
+    /// [`Rule::limits`].
+    #[cbor(n(13), with = "added_list", has_nil)]
+    pub allow: Vec<Limit>,
 }
 
 /// Whether a rule is enforced.
@@ -168,6 +176,18 @@ pub struct Rotation {
     /// On the program's holidays there is no restriction.
     #[n(2)]
     pub holidays_open: bool,
+    /// Set if the date decides, and not the weekday. Every weekday then has all digits.
+    #[n(3)]
+    pub dates: Option<RotationDates>,
+}
+
+/// How the date decides who may buy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(index_only)]
+pub enum RotationDates {
+    /// Odd digits on odd dates, even digits on even dates.
+    #[n(0)]
+    OddEven,
 }
 
 impl Rotation {
@@ -176,6 +196,9 @@ impl Rotation {
     pub fn digits_on(&self, date: Date, is_holiday: bool) -> Digits {
         if self.holidays_open && is_holiday {
             return Digits::ALL;
+        }
+        if self.dates == Some(RotationDates::OddEven) {
+            return Digits(0b01_0101_0101 << (date.day() % 2));
         }
         let weekday = date.weekday().to_monday_zero_offset();
         self.days[usize::from(weekday.unsigned_abs())]
@@ -247,6 +270,45 @@ pub(super) mod date {
 
     pub(crate) fn decode<C>(d: &mut Decoder<'_>, _: &mut C) -> Result<Date, Error> {
         date_of_number(d.u32()?).ok_or_else(|| Error::message("not a date"))
+    }
+}
+
+/// Encodes a date that may be missing.
+pub(crate) mod optional_date {
+    use jiff::civil::Date;
+    use minicbor::{
+        Decoder, Encoder,
+        data::Type,
+        decode::Error,
+        encode::{self, Write},
+    };
+
+    use super::date;
+
+    pub(crate) fn encode<C, W: Write>(
+        optional: &Option<Date>,
+        e: &mut Encoder<W>,
+        ctx: &mut C,
+    ) -> Result<(), encode::Error<W::Error>> {
+        match optional {
+            Some(day) => date::encode(day, e, ctx),
+            None => e.null()?.ok(),
+        }
+    }
+
+    pub(crate) fn decode<C>(d: &mut Decoder<'_>, ctx: &mut C) -> Result<Option<Date>, Error> {
+        if d.datatype()? == Type::Null {
+            return d.null().map(|()| None);
+        }
+        date::decode(d, ctx).map(Some)
+    }
+
+    pub(crate) const fn is_nil(optional: &Option<Date>) -> bool {
+        optional.is_none()
+    }
+
+    pub(crate) const fn nil() -> Option<Option<Date>> {
+        Some(None)
     }
 }
 

@@ -1,6 +1,6 @@
 //! The plain program that tests and benchmarks start from.
 
-use super::{ProgramDraft, Rule, RuleState, WindowKind};
+use super::{Limit, ProgramDraft, Rule, RuleState, WindowKind};
 use crate::{
     id_scheme::IdScheme,
     ids::{ProgramId, RuleId},
@@ -26,6 +26,20 @@ pub fn rule(id: &str, effective_from_ms: i64, limit: u32) -> Rule {
         proxy_either_day: false,
         state: RuleState::Active,
         closed: false,
+        allow: Vec::new(),
+    }
+}
+
+/// Lets holders buy within these limits, and up to 1,000 at once.
+///
+/// # Panics
+/// `id` is not a valid id.
+#[must_use]
+pub fn allowing(id: &str, effective_from_ms: i64, allow: Vec<Limit>) -> Rule {
+    Rule {
+        sale_quantity_max: 1000,
+        allow,
+        ..rule(id, effective_from_ms, 0)
     }
 }
 
@@ -43,5 +57,13 @@ pub fn draft(rules: Vec<Rule>) -> ProgramDraft {
         zone_rules: None,
         erase_after_days: None,
         removed_at_ms: None,
+        unit: None,
+        decimals: None,
+        classes: Vec::new(),
+        defined_schemes: Vec::new(),
+        cards: None,
+        exceptions: Vec::new(),
+        languages: Vec::new(),
+        icon: None,
     }
 }

@@ -1,5 +1,7 @@
 //! Sales in the terminals' contract: the goods of a request, and a recorded sale as a [`v1::Purchase`].
 
+mod lines;
+
 use std::num::NonZeroU32;
 
 use jiff::{Timestamp, tz::TimeZone};
@@ -8,9 +10,12 @@ use thiserror::Error;
 use super::{Confirmation, Goods, Sale, SlipRejection};
 use crate::{
     ids::{ProductId, SiteCode, TextError},
+    program::Program,
     time::timestamp,
     v1,
 };
+
+pub use lines::{LinesError, Ordered, settled_lines};
 
 /// Why a message does not name goods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
@@ -66,7 +71,7 @@ impl TryFrom<&v1::Slip> for Goods {
 
 impl Goods {
     /// An empty product is the program's first one.
-    fn read(quantity: u32, product: &str) -> Result<Self, GoodsError> {
+    pub(super) fn read(quantity: u32, product: &str) -> Result<Self, GoodsError> {
         Ok(Self {
             quantity: NonZeroU32::new(quantity).ok_or(GoodsError::Quantity)?,
             product: optional_id("product", product)?,
@@ -141,6 +146,48 @@ impl Sale {
                 Some(Confirmation::Given(by)) => by.case_number.clone(),
                 _ => String::new(),
             },
+            ..v1::Purchase::default()
+        }
+    }
+
+    /// Adds the lines of an extended program to [`Sale::to_purchase_elsewhere`], and rounds its quantity up.
+    #[must_use]
+    pub fn with_lines(&self, purchase: v1::Purchase, program: &Program) -> v1::Purchase {
+        let first = self.lines().next().map_or(0, |line| line.kept);
+        let lines = self.lines().map(|it| program.line(it.product, it.kept));
+        v1::Purchase {
+            quantity: program.measure(self.goods.product).decimals.whole_up(first),
+            lines: lines.collect(),
+            ..purchase
+        }
+    }
+
+    /// Adds all that an extended program records to [`Sale::to_purchase`].
+    #[must_use]
+    pub fn with_details(&self, purchase: v1::Purchase, program: &Program) -> v1::Purchase {
+        let decimals = program.measure(self.goods.product).decimals;
+        let (details, settlement) = (self.details.as_ref(), self.settlement());
+        let granted = self.lines().filter(|_| settlement.is_some());
+        let correction = settlement.and_then(|it| it.by.correction());
+        v1::Purchase {
+            over_by: decimals.whole_up(self.over_by_as_settled()),
+            decimal_over_by: decimals.text(self.over_by_as_settled()),
+            exception: self
+                .exception()
+                .map(|it| it.to_string())
+                .unwrap_or_default(),
+            settled_at: settlement.map(|it| timestamp(it.decided_at_ms)),
+            granted_lines: granted
+                .map(|it| program.line(it.product, it.granted))
+                .collect(),
+            or_less: details.is_some_and(|it| it.asked.is_some()),
+            irregularity_detail: details
+                .and_then(|it| it.irregularity_detail)
+                .map_or(0, i32::from),
+            settlement_case_number: correction
+                .map(|it| it.case_number.clone())
+                .unwrap_or_default(),
+            ..self.with_lines(purchase, program)
         }
     }
 }

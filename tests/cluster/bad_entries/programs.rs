@@ -119,6 +119,7 @@ const INVALID: [(Spoil, &str, &str); 23] = [
                     digits: vec![1],
                 }],
                 holidays_open: false,
+                ..Default::default()
             });
         },
         "program.rules[0].rotation.days",
@@ -133,6 +134,7 @@ const INVALID: [(Spoil, &str, &str); 23] = [
                     digits: vec![10],
                 }],
                 holidays_open: false,
+                ..Default::default()
             });
         },
         "program.rules[0].rotation.days",
@@ -143,6 +145,7 @@ const INVALID: [(Spoil, &str, &str); 23] = [
             let soap = Product {
                 id: "soap".to_owned(),
                 name: "Soap".to_owned(),
+                ..Default::default()
             };
             it.products = vec![soap.clone(), soap];
         },
@@ -172,6 +175,7 @@ const INVALID_CHANGES: [(Spoil, &str); 5] = [
             it.products = vec![Product {
                 id: "soap".to_owned(),
                 name: "Soap".to_owned(),
+                ..Default::default()
             }];
         },
         "first product of a program cannot change",

@@ -43,6 +43,7 @@ async fn both(raw: &Raw, cluster: &Cluster, entry: &Entry) -> [Result<Verdict, S
         quantity: 1,
         product: entry.product.to_owned(),
         proxy: entry.proxy.clone(),
+        ..Default::default()
     };
     let record = RecordRequest {
         request_id: new_id(cluster),
@@ -51,6 +52,7 @@ async fn both(raw: &Raw, cluster: &Cluster, entry: &Entry) -> [Result<Verdict, S
         quantity: 1,
         product: check.product.clone(),
         proxy: check.proxy.clone(),
+        ..Default::default()
     };
     let mut client = raw.ration();
     let checked = client.check(raw.request(check)).await;

@@ -70,6 +70,7 @@ impl<'a> Writer<'a> {
             sealed_citizen: sealed.into(),
             signature: Vec::new().into(),
             answered_at: None,
+            ..Default::default()
         };
         spoil(&mut slip);
         self.sign(&mut slip);

@@ -36,6 +36,7 @@ fn received(cluster: &Cluster, quantity: u32) -> ReceiveStockRequest {
         request_id: new_id(cluster),
         product: String::new(),
         quantity,
+        ..Default::default()
     }
 }
 
@@ -46,6 +47,7 @@ fn adjusted(cluster: &Cluster, delta: i32, reason: i32, note: &str) -> AdjustSto
         delta,
         reason,
         note: note.to_owned(),
+        ..Default::default()
     }
 }
 
@@ -72,6 +74,7 @@ pub(crate) async fn wrong_changes(raw: &Raw, cluster: &Cluster) -> anyhow::Resul
             request_id: request_id.to_owned(),
             product: product.to_owned(),
             quantity: 1,
+            ..Default::default()
         };
         let error = client.receive_stock(raw.request(message)).await;
         let error = error.expect_err("a request id or a product");
@@ -112,6 +115,7 @@ pub(crate) async fn wrong_changes(raw: &Raw, cluster: &Cluster) -> anyhow::Resul
             request_id: new_id(cluster),
             product: String::new(),
             held,
+            ..Default::default()
         };
         let error = client.set_held(raw.request(message)).await;
         expect(&error.expect_err("held"), InvalidField, Some("held"), "");

@@ -158,6 +158,7 @@ impl PointOfSale {
             site_suspended: false,
             id_scheme: IdScheme::KrRrn,
             id_mismatch: false,
+            terms: None,
         }
     }
 }

@@ -36,6 +36,7 @@ async fn receive(site: usize, quantity: u32, testbed: &Testbed) -> Result<(), Wr
         request_id: id.to_string(),
         product: first_product(testbed.program, &terminal),
         quantity,
+        ..Default::default()
     };
     let method = StockClient::receive_stock;
     // After a load that was too high, the gateways ask terminals to wait.

@@ -69,6 +69,7 @@ pub(super) async fn run(args: CountArgs, context: &CliContext) -> Result<Exit, F
             delta,
             reason: AdjustmentReason::Counted.into(),
             note: String::new(),
+            ..Default::default()
         };
         let answer = change
             .send(message, StockClient::adjust_stock, context)

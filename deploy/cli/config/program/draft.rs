@@ -54,6 +54,10 @@ pub(super) fn draft(file: &ProgramFile, lines: &Lines) -> Result<Drafted, Remark
                 format!("product {:?}: the id {error}; {LOWER_CASE_ID}", product.id)
             })?,
             name: label(&product.name),
+            unit: None,
+            decimals: None,
+            weight: None,
+            levels: None,
         })
     })?;
 
@@ -86,6 +90,14 @@ pub(super) fn draft(file: &ProgramFile, lines: &Lines) -> Result<Drafted, Remark
             .erase_after_days
             .map(|days| u16::try_from(days).unwrap_or(u16::MAX)),
         removed_at_ms: None,
+        unit: None,
+        decimals: None,
+        classes: Vec::new(),
+        defined_schemes: Vec::new(),
+        cards: None,
+        exceptions: Vec::new(),
+        languages: Vec::new(),
+        icon: None,
     };
     Ok(Drafted {
         draft,
@@ -167,6 +179,7 @@ fn rule(entry: &RuleEntry, from_ms: i64, doubts: &mut Vec<Remark>) -> Result<Rul
             State::Withdrawn => RuleState::Withdrawn,
         },
         closed: entry.closed,
+        allow: Vec::new(),
     })
 }
 
@@ -259,6 +272,7 @@ fn rotation(entry: &RotationEntry) -> Result<Rotation, Remark> {
         },
         days,
         holidays_open: entry.holidays_open,
+        dates: None,
     })
 }
 

@@ -90,11 +90,15 @@ fn explain(program: &Program, case: &Case, hour: i8) -> ledger::Explanation {
         },
         site_type: SiteType::try_from(case.site_type).unwrap(),
         proxy: None,
-        quantity: case.quantity,
+        lines: vec![std::num::NonZeroU32::new(case.quantity).unwrap().into()],
+        or_less: false,
+        exception: None,
+        card_serial: None,
+        row: Default::default(),
         bought: case
             .bought
             .iter()
-            .map(|(date, units)| (at(*date, 9), *units))
+            .map(|(date, units)| (at(*date, 9), None, *units))
             .collect(),
     };
     ledger::explain(program, &situation).unwrap()
@@ -242,7 +246,11 @@ fn proxies_and_their_day() {
                     id_digit: None,
                 }),
             }),
-            quantity: 1,
+            lines: vec![std::num::NonZeroU32::MIN.into()],
+            or_less: false,
+            exception: None,
+            card_serial: None,
+            row: Default::default(),
             bought: Vec::new(),
         };
         ledger::explain(&program, &situation).unwrap().denied

@@ -37,16 +37,27 @@ impl Remark {
         };
         let key = match error {
             ProgramError::TimeZone | ProgramError::TimeZoneChanged => "time_zone".to_owned(),
-            ProgramError::IdSchemes => "id_schemes".to_owned(),
+            ProgramError::IdSchemes
+            | ProgramError::Scheme { .. }
+            | ProgramError::SchemesChanged => "id_schemes".to_owned(),
             ProgramError::ProductCount | ProgramError::ProductRemoved { .. } => {
                 "products".to_owned()
             }
             ProgramError::FirstProductChanged => "products.0".to_owned(),
-            ProgramError::ProductTwice { product } | ProgramError::ProductName { product } => {
+            ProgramError::ProductTwice { product }
+            | ProgramError::ProductName { product }
+            | ProgramError::Weight { product }
+            | ProgramError::Levels { product }
+            | ProgramError::MeasureChanged { product } => {
                 let index = draft.products.iter().rposition(|it| it.id == product);
                 format!("products.{}", index.unwrap_or_default())
             }
             ProgramError::EraseAfterDays { .. } => "erase_after_days".to_owned(),
+            ProgramError::Symbol | ProgramError::UnitChanged => "unit".to_owned(),
+            ProgramError::Classes | ProgramError::ClassesChanged => "classes".to_owned(),
+            ProgramError::Exceptions => "exceptions".to_owned(),
+            ProgramError::Languages | ProgramError::TooManyNames => "languages".to_owned(),
+            ProgramError::AllowChanged { rule } => rule_key(rule, "allow"),
             ProgramError::HolidayCount => "holidays".to_owned(),
             ProgramError::Holiday { date } => {
                 let index = draft.holidays.iter().rposition(|it| *it == date);
@@ -72,7 +83,9 @@ impl Remark {
 const fn key_of(error: RuleError) -> &'static str {
     match error {
         RuleError::Limit => "limit",
-        RuleError::SaleQuantity => "largest_sale",
+        RuleError::SaleQuantity | RuleError::SaleTooLarge => "largest_sale",
+        RuleError::TwoForms | RuleError::Allow | RuleError::Entry { .. } => "allow",
+        RuleError::Rotation => "rotation",
         RuleError::Window => "window",
         RuleError::BirthYearLimits => "limits",
         RuleError::SiteTypes => "site_types",

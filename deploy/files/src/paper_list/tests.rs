@@ -24,6 +24,7 @@ fn read_with(bytes: &[u8], change: impl FnOnce(&mut ListContext)) -> Result<Pape
     let products = [("adult", "대형"), ("child", "소형")].map(|(id, name)| ProductSummary {
         id: id.to_owned(),
         name: name.to_owned(),
+        ..Default::default()
     });
     let (key, zone) = (key(), TimeZone::get("Asia/Seoul").unwrap());
     let mut context = ListContext {

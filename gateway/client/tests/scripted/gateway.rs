@@ -310,6 +310,13 @@ impl Ration for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn settle(
+        &self,
+        _: Request<v1::SettleRequest>,
+    ) -> Result<Response<v1::SettleResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn get_rules(
         &self,
         _: Request<v1::GetRulesRequest>,
@@ -383,6 +390,7 @@ impl Sessions for Gateway {
             previous_paper_list_key: None,
             history_id: self.shared.history_id.lock().expect("not poisoned").clone(),
             programs: Vec::new(),
+            ..Default::default()
         }))
     }
 }

@@ -344,6 +344,34 @@ impl Admin for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn settle_sale(
+        &self,
+        _: Request<admin::SettleSaleRequest>,
+    ) -> Result<Response<admin::SettleSaleResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn get_holder(
+        &self,
+        _: Request<admin::GetHolderRequest>,
+    ) -> Result<Response<admin::GetHolderResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn set_register_row(
+        &self,
+        _: Request<admin::SetRegisterRowRequest>,
+    ) -> Result<Response<admin::SetRegisterRowResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn block_cards(
+        &self,
+        _: Request<admin::BlockCardsRequest>,
+    ) -> Result<Response<admin::BlockCardsResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn correct_sale(
         &self,
         request: Request<admin::CorrectSaleRequest>,

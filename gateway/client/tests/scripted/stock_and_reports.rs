@@ -21,6 +21,7 @@ fn goods_in(request_id: RequestId) -> ReceiveStockRequest {
         request_id: request_id.to_string(),
         product: "kf-mask".to_owned(),
         quantity: 250,
+        ..Default::default()
     }
 }
 

@@ -81,6 +81,7 @@ impl Vouchers {
         };
         Ok(NationalId {
             scheme: IdScheme::Voucher,
+            defined_as: None,
             canonical,
             claims: Claims::default(),
             checksum_matches: true,

@@ -6,7 +6,7 @@ use futures_util::{Stream, stream::try_unfold};
 use quorate_proto::{
     admin::{
         CorrectSaleRequest, CorrectSaleResponse, ListCitizenSalesResponse, ReviewLargeSaleRequest,
-        ReviewLargeSaleResponse,
+        ReviewLargeSaleResponse, SettleSaleRequest, SettleSaleResponse,
     },
     command::{GatewayCommand, RecordSlip, ReviewLargeSale, UnlistSlip, VoidSale},
     ids::ClusterVersion,
@@ -23,7 +23,7 @@ use crate::{
     auth::Person,
     dispatch::Answered,
     errors, parse,
-    service::{Shared, slips::record::recorded},
+    service::{Shared, settle, slips::record::recorded},
 };
 
 /// Every sale of the person, page by page.
@@ -78,7 +78,26 @@ pub(super) async fn correct(
         .write_about(person, command, request_id, admitted.deadline)
         .await?;
     Ok(CorrectSaleResponse {
-        result: Some(answers::voided(voided, request_id)),
+        result: Some(answers::voided(
+            voided,
+            &shared.reader(person.record.program, None),
+            request_id,
+        )),
+    })
+}
+
+/// Lowers a sale of any site. The reason, the case number and the operator's name are stored with the sale.
+pub(super) async fn settle(
+    shared: &Shared,
+    person: &Person,
+    request: SettleSaleRequest,
+    admitted: &Admitted,
+) -> Result<SettleSaleResponse, Status> {
+    let ids = settle::Ids::read(&request.request_id, &request.sale_request_id)?;
+    let by = VoidBy::Administrator(correction(request.reason, request.case_number, admitted)?);
+    let settled = settle::settle(shared, person, ids, &request.lines, by, admitted.deadline);
+    Ok(SettleSaleResponse {
+        result: Some(settled.await?),
     })
 }
 
@@ -124,7 +143,12 @@ pub(super) async fn review(
         ..UploadSlipsResponse::default()
     };
     Ok(ReviewLargeSaleResponse {
-        result: Some(recorded(response, reviewed, person.warnings, true)),
+        result: Some(recorded(
+            response,
+            reviewed,
+            person.warnings,
+            &shared.reader(person.record.program, None),
+        )),
     })
 }
 
@@ -140,8 +164,9 @@ pub(super) async fn review_at_site(
     let map = shared.shard_map(admitted.deadline).await?;
     parse::require_version(&map, ClusterVersion::FOURTH, "site_code")?;
     let is_it = |slip: &RecordSlip| slip.request_id == request_id && slip.sale.site.code == site;
-    let sale = match awaited::find(shared, &map, is_it, admitted.deadline).await?[..] {
-        [slip] => slip.sale,
+    let found = awaited::find(shared, &map, is_it, admitted.deadline).await?;
+    let sale = match &found[..] {
+        [slip] => &slip.sale,
         [] => {
             let why = "no paper sale of this site with this request id awaits confirmation; it may have been decided before";
             return Err(errors::invalid("request_id", why));
@@ -165,7 +190,12 @@ pub(super) async fn review_at_site(
         ..UploadSlipsResponse::default()
     };
     Ok(ReviewLargeSaleResponse {
-        result: Some(recorded(response, reviewed.await?, Vec::new(), true)),
+        result: Some(recorded(
+            response,
+            reviewed.await?,
+            Vec::new(),
+            &shared.reader(sale.program, None),
+        )),
     })
 }
 

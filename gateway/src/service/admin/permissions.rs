@@ -43,6 +43,11 @@ pub(super) const ISSUE_VOUCHERS: Permission = permission("issue-vouchers", &[Reg
 
 pub(super) const LIST_CITIZEN_SALES: Permission = permission("list-citizen-sales", &[Support]);
 pub(super) const CORRECT_SALE: Permission = permission("correct-sale", &[Support]);
+pub(super) const SETTLE_SALE: Permission = permission("settle-sale", &[Support]);
+pub(super) const GET_HOLDER: Permission = permission("get-holder", &[Registrar, Support]);
+pub(super) const SET_REGISTER_ROW: Permission =
+    permission("set-register-row", &[Registrar, Support]);
+pub(super) const BLOCK_CARDS: Permission = permission("block-cards", &[Registrar, Support]);
 pub(super) const REVIEW_LARGE_SALE: Permission = permission("review-large-sale", &[Support]);
 pub(super) const REPORT_OVER_QUOTA: Permission =
     permission("report-over-quota", &[Auditor, Support]);

@@ -32,7 +32,7 @@ pub(super) async fn put(
         .ok_or_else(|| errors::invalid("program", "a program is required"))?;
     let map = shared.shard_map(admitted.deadline).await?;
     let stored = program.id.parse().ok().and_then(|id| map.program(&id));
-    if program.id_schemes.is_empty() {
+    if program.id_schemes.is_empty() && program.id_scheme_definitions.is_empty() {
         let schemes = Program::implied_id_schemes(stored).iter();
         program.id_schemes = schemes.map(ToString::to_string).collect();
     }

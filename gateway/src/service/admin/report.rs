@@ -28,6 +28,8 @@ pub(super) struct Report {
     admitted: Admitted,
     /// The shards when it started.
     shards: Vec<(ShardId, Epoch)>,
+    /// The programs when it started.
+    map: ShardMap,
 }
 
 impl Report {
@@ -36,6 +38,7 @@ impl Report {
             shared,
             admitted,
             shards: shards_of(map),
+            map: map.clone(),
         })
     }
 

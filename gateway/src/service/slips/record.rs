@@ -12,7 +12,7 @@ use quorate_proto::{
     ids::{ClusterVersion, DeviceId},
     limits::LATE_SLIPS_ACCEPTED_MS,
     outcome::{CommandErrorKind, SlipOutcome, SlipResult},
-    sale::{Goods, Proxy, SaleRequest, SlipRejection},
+    sale::{Proxy, SlipRejection},
     site::Device,
     slip::signed_bytes,
     status::{ErrorReason, reason_of},
@@ -22,6 +22,7 @@ use tonic::Status;
 
 use crate::{
     admission::{Caller, Kind},
+    answers::Reader,
     auth::{Person, Session, signed_by},
     dispatch::{Answered, CallError},
     errors, limits,
@@ -125,18 +126,17 @@ impl Recorder {
             ..UploadSlipsResponse::default()
         };
         match self.record(slip).await {
-            Ok((recorded, warnings)) => {
-                let in_full = self.shared.purchases_in_full;
-                self::recorded(response, recorded, warnings, in_full)
+            Ok((recorded, person)) => {
+                let reader = self
+                    .shared
+                    .reader(person.record.program, Some(self.session.site.code));
+                self::recorded(response, recorded, person.warnings, &reader)
             }
             Err(error) => not_recorded(response, error),
         }
     }
 
-    async fn record(
-        &self,
-        slip: v1::Slip,
-    ) -> Result<(Answered<SlipOutcome>, Vec<v1::Warning>), NotRecorded> {
+    async fn record(&self, slip: v1::Slip) -> Result<(Answered<SlipOutcome>, Person), NotRecorded> {
         let shared = &*self.shared;
         let parsed = parse(&slip).map_err(|why| Rejected(SlipRejection::Malformed, why))?;
         let deadline = self.slip_deadline();
@@ -152,17 +152,16 @@ impl Recorder {
             )
             .map_err(|why| Rejected(SlipRejection::UnreadableId, why))?;
         let person = self.person(id, &slip.program, deadline).await?;
-        let goods =
-            Goods::try_from(&slip).map_err(|error| Rejected(error.into(), error.to_string()))?;
         // The buyer's ID is not on a slip.
         let proxy = parsed.proxy_ground.map(|ground| Proxy {
             ground,
             buyer: None,
         });
-        let sale = shared.sale_request(&person, goods, proxy, self.session.site);
+        let sale = shared.sale_request(&person, (&slip).into(), proxy, self.session.site);
+        let sale = sale.map_err(|error| Rejected(error.into(), error.to_string()))?;
         let of = |citizen| RecordSlip {
             request_id: parsed.request_id,
-            sale: SaleRequest { citizen, ..sale },
+            sale: sale.of(citizen),
             sold_at_ms: parsed.sold_at_ms,
             device_id: parsed.device,
             sequence: slip.sequence,
@@ -194,7 +193,7 @@ impl Recorder {
             let (session, kind) = (&self.session, LookupKind::PaperList);
             shared.lookups.give_back(session, kind, person.citizen);
         }
-        Ok((recorded, person.warnings))
+        Ok((recorded, person))
     }
 
     /// Whether an operator who has accepted the slips from before this time has also accepted those that are too old.
@@ -334,6 +333,7 @@ impl Recorder {
                 | CommandErrorKind::WrongPepper
                 | CommandErrorKind::NotCopied
                 | CommandErrorKind::UnknownSlip
+                | CommandErrorKind::UnknownException
                 | CommandErrorKind::NotRestored => None,
             },
         };
@@ -357,14 +357,17 @@ fn is_new(recorded: &Answered<SlipOutcome>) -> bool {
 }
 
 /// The shard's answer, added to what identifies the slip. A terminal needs to know whether the sale exceeded the ration, and
-/// not by how much, nor what the person has left: with slips, a device could look up anybody. `in_full`: the caller may know.
+/// not by how much, nor what the person has left: with slips, a device could look up anybody.
 pub(in crate::service) fn recorded(
     response: UploadSlipsResponse,
     recorded: Answered<SlipOutcome>,
     warnings: Vec<v1::Warning>,
-    in_full: bool,
+    reader: &Reader,
 ) -> UploadSlipsResponse {
     let slip = recorded.answer;
+    let in_full = reader.in_full || reader.own_site.is_none();
+    let decimals = reader.decimals(slip.product);
+    let exactly = |steps: u32| (in_full && reader.extended.is_some()).then(|| decimals.text(steps));
     let (outcome, rejection) = match slip.result {
         SlipResult::Accepted => (v1::SlipOutcome::Accepted, None),
         SlipResult::Duplicate => (v1::SlipOutcome::Duplicate, None),
@@ -376,17 +379,25 @@ pub(in crate::service) fn recorded(
         slip.result,
         SlipResult::Rejected(_) | SlipResult::AwaitsConfirmation
     );
+    let remaining = if is_recorded { slip.remaining } else { 0 };
     UploadSlipsResponse {
         outcome: outcome.into(),
         rejection: rejection.map_or(0, i32::from),
         detail: rejection.map_or_else(String::new, |rejection| rejection.text().to_owned()),
         irregularity: slip.irregularity.map_or(0, i32::from),
-        over_by: if in_full { slip.over_by } else { 0 },
-        remaining: if in_full && is_recorded {
-            slip.remaining
+        irregularity_detail: slip.irregularity_detail.map_or(0, i32::from),
+        over_by: if in_full {
+            decimals.whole_up(slip.over_by)
         } else {
             0
         },
+        remaining: if in_full {
+            decimals.whole_down(remaining)
+        } else {
+            0
+        },
+        decimal_over_by: exactly(slip.over_by).unwrap_or_default(),
+        decimal_remaining: exactly(remaining).unwrap_or_default(),
         position: Some(recorded.position),
         warnings: warnings.into_iter().map(i32::from).collect(),
         ..response

@@ -187,6 +187,8 @@ fn outcome_of(command: &CommandBody) -> Outcome {
             over_by: 0,
             remaining: 1,
             irregularity: None,
+            irregularity_detail: None,
+            product: None,
         }),
         CommandBody::VoidSale(_) => Outcome::Void(VoidOutcome {
             refused: None,
@@ -194,6 +196,7 @@ fn outcome_of(command: &CommandBody) -> Outcome {
             remaining: 2,
             decided_at_ms: 1,
             repeated: false,
+            lines: Vec::new(),
         }),
         CommandBody::PutSites(sites) => Outcome::PutSites(PutSitesOutcome {
             added: u32::try_from(sites.len()).unwrap(),
@@ -245,6 +248,14 @@ fn answer_to(query: &Query) -> Answer {
         Query::OverQuota { .. } => Answer::OverQuota(last_page(Vec::new())),
         Query::Audit { .. } => Answer::Audit(Vec::new()),
         Query::LogPosition => Answer::LogPosition,
+        Query::Holder { .. } => Answer::Holder(quorate_proto::register::HolderAnswer {
+            row: None,
+            class: quorate_proto::ids::ClassId::other(),
+            rule: None,
+            standings: Vec::new(),
+            denials: Vec::new(),
+            now_ms: 0,
+        }),
         Query::Log { .. } => Answer::Log(None),
         Query::FrozenRecord { .. } => Answer::FrozenRecord(last_page(Vec::new())),
     }
@@ -286,6 +297,7 @@ pub(crate) fn stock() -> StockRecord {
         updated_at_ms: 1_583_887_200_000,
         last_received_ms: Some(1_583_883_600_000),
         last_sold_ms: Some(1_583_887_200_000),
+        sold_out_date: None,
     }
 }
 
@@ -302,6 +314,7 @@ fn granted(remaining: u32) -> Verdict {
         }),
         next_eligible_ms: None,
         sales: Vec::new(),
+        details: None,
     }
 }
 

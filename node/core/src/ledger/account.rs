@@ -6,14 +6,16 @@ use std::collections::BTreeMap;
 use quorate_proto::{
     counts::SoldUnits,
     ids::{ProductId, RequestId, SiteCode},
-    sale::{Claims, Sale, VoidBy},
+    program::Program,
+    sale::{Claims, Sale, SoldLine, VoidBy},
 };
 
 use super::{
     calendar::Calendar,
-    judge::{self, Bought},
+    ration::{self, Holder, Line},
     record::{CitizenRecord, Denial, EarlyVoid},
     rows::KnownProgram,
+    totals,
 };
 use crate::{error::CoreError, limits};
 
@@ -42,6 +44,7 @@ pub(super) enum Known {
     Sale { index: usize },
     Denial { index: usize },
     Void { sale: usize, attempt: usize },
+    Settlement { sale: usize },
 }
 
 /// Sales that were dropped from the record, and their units, without copies.
@@ -56,12 +59,26 @@ pub(super) struct Retired {
 impl Retired {
     /// Adds a sale that is being dropped.
     pub(super) fn add(&mut self, sale: &Sale, known: &KnownProgram) {
-        let place = (sale.site.code, known.program.product_of(sale));
         if sale.was_sold_here() {
             self.sales += 1;
-            self.units += u64::from(sale.quantity());
+            self.units += sale.units();
         }
-        self.by_stock.entry(place).or_default().add_sale(sale);
+        add_stock_moved(&mut self.by_stock, sale, &known.program);
+    }
+}
+
+/// Adds what a record's sale has moved at its site, for each of its products.
+pub(crate) fn add_stock_moved(
+    by_stock: &mut BTreeMap<(SiteCode, ProductId), SoldUnits>,
+    sale: &Sale,
+    program: &Program,
+) {
+    for (product, units) in sale.stock_moved_here() {
+        let product = product.unwrap_or_else(|| program.first_product());
+        by_stock
+            .entry((sale.site.code, product))
+            .or_default()
+            .add(&units);
     }
 }
 
@@ -109,22 +126,24 @@ impl Account {
         self.erased_ms.unwrap_or(by_clock_ms)
     }
 
-    /// Whether everything about a sale expired long ago, also the attempts to undo it.
+    /// Whether everything about a sale expired long ago, also its settlement and the attempts to undo it.
     pub(super) fn is_deletable(&self, sale: &Sale) -> bool {
         let deleted_ms = self.deleted_ms();
-        let mut attempts = sale.void_attempts.iter();
-        kept_from_ms(sale) <= deleted_ms
-            && attempts.all(|attempt| attempt.decided_at_ms <= deleted_ms)
+        kept_from_ms(sale) <= deleted_ms && sale.changes_ms().all(|at_ms| at_ms <= deleted_ms)
     }
 
     /// Whether the record itself has an entry that expired long ago.
-    pub(super) fn has_deletable(&self) -> bool {
+    pub(super) fn has_deletable(&self, known: &KnownProgram) -> bool {
         let record = &self.record;
         let denied = record.denials.iter().map(|it| it.decided_at_ms);
         let voids = record.early_voids.iter().flatten();
         let mut times = denied.chain(voids.map(|it| it.decided_at_ms));
         times.any(|at_ms| at_ms <= self.deleted_ms())
             || record.sales.iter().any(|sale| self.is_deletable(sale))
+            || record
+                .totals
+                .iter()
+                .any(|day| !self.can_count(day.last_ms, known))
     }
 
     /// The last sale with this request id, also if it has expired.
@@ -158,6 +177,12 @@ impl Account {
                     attempt,
                 });
             }
+            if sale
+                .settlement()
+                .is_some_and(|it| it.request_id == id && self.is_recent(it.decided_at_ms))
+            {
+                return Some(Known::Settlement { sale: index });
+            }
         }
         self.live_denials()
             .iter()
@@ -167,13 +192,17 @@ impl Account {
             })
     }
 
-    /// The instant at which a sale is decided: now, or a little later, so that every void before it has an
+    /// The instant at which a sale is decided: now, or a little later, so that every void and settlement before it has an
     /// earlier stamp, and every sale and denial before it no later one. Much later if the shard's clock was set back.
     pub(super) fn decision_ms(&self) -> i64 {
         let sold = self.last_sale_ms().max(self.last_denial_ms());
         let sold = sold.unwrap_or(i64::MIN);
-        let voided = self.record.sales.iter().filter_map(Sale::voided_at_ms);
-        let after_voids = voided.max().map_or(i64::MIN, |last| last + 1);
+        let sales = self.record.sales.iter();
+        let changed = sales.map(|it| {
+            it.voided_at_ms()
+                .max(it.settlement().map(|it| it.decided_at_ms))
+        });
+        let after_voids = changed.flatten().max().map_or(i64::MIN, |last| last + 1);
         self.now_ms.max(sold).max(after_voids)
     }
 
@@ -183,7 +212,7 @@ impl Account {
         decided_ms.max(after_denials)
     }
 
-    /// The instant at which a void is decided: not before any sale or denial.
+    /// The instant at which a void or a settlement is decided: not before any sale or denial.
     pub(super) fn void_decision_ms(&self) -> i64 {
         let sold = self.last_sale_ms().unwrap_or(i64::MIN);
         let denied = self.last_denial_ms().unwrap_or(i64::MIN);
@@ -235,26 +264,60 @@ impl Account {
             .map(|denial| denial.decided_at_ms)
     }
 
-    /// Sales that count towards a window: not expired and not undone.
-    pub(super) fn bought(&self) -> Vec<Bought> {
-        let live = self.live_sales().iter();
-        live.filter(|sale| sale.voided_at_ms().is_none())
-            .map(|sale| Bought {
-                sold_at_ms: sale.sold_at_ms,
-                quantity: sale.quantity(),
-            })
-            .chain(self.older_bought())
-            .collect()
+    /// The holder with the sales that count towards a window: those that were not undone. Only lists of limits can have windows
+    /// that outlast the retention time, so only for them do expired sales count too.
+    pub(super) fn holder(&self, known: &KnownProgram, claims: Claims) -> Holder {
+        self.holder_without(known, claims, None)
     }
 
-    /// Older sales that count towards a window, summed up by day.
-    fn older_bought(&self) -> impl Iterator<Item = Bought> + '_ {
-        let days = self.record.older.iter().flat_map(|older| &older.days);
-        let days = days.filter(|day| self.is_recent(day.last_ms));
-        days.map(|day| Bought {
-            sold_at_ms: day.last_ms,
-            quantity: u32::try_from(day.units).unwrap_or(u32::MAX),
-        })
+    /// The same without the live sale of this request.
+    pub(super) fn holder_without(
+        &self,
+        known: &KnownProgram,
+        claims: Claims,
+        left_out: Option<RequestId>,
+    ) -> Holder {
+        let (record, counts_expired) = (&self.record, known.program.lists_limits());
+        let mut holder = Holder {
+            claims,
+            row: record.row.as_deref().copied().unwrap_or_default(),
+            bought: Vec::new(),
+        };
+        for (index, sale) in record.sales.iter().enumerate() {
+            let counts = if index < self.live_sales_from {
+                counts_expired
+            } else {
+                Some(sale.request_id) != left_out
+            };
+            if counts && sale.void().is_none() {
+                let line = |it: SoldLine| Line::new(&known.program, it.product, it.kept.into());
+                holder.add(sale.sold_at_ms, sale.lines().map(line));
+            }
+        }
+        let older = record.older.iter().flat_map(|older| &older.days);
+        let days = older.chain(&record.totals);
+        let days = days.filter(|day| counts_expired || self.is_recent(day.last_ms));
+        holder
+            .bought
+            .extend(days.map(|day| totals::bought(day, known)));
+        holder
+    }
+
+    /// Keeps the units of a sale that is being dropped, if a window can still contain it.
+    pub(super) fn fold(&mut self, sale: &Sale, known: &KnownProgram) -> Result<(), CoreError> {
+        if self.can_count(sale.sold_at_ms, known) {
+            totals::add(&mut self.record.totals, sale, None, known)?;
+        }
+        Ok(())
+    }
+
+    /// Whether a sale of this instant can be in one window with a sale or a slip that is still to come. It goes by the time
+    /// by which the shard erases, so a wrong clock loses nothing.
+    fn can_count(&self, sold_at_ms: i64, known: &KnownProgram) -> bool {
+        let program = &known.program;
+        let trusted_ms = self.deleted_ms().saturating_add(program.erase_after_ms());
+        let window_ms = (i64::from(program.window_days_max()) + 1) * limits::DAY_MS;
+        program.lists_limits() && sold_at_ms > trusted_ms - limits::RETENTION_MS - window_ms
     }
 
     /// Sales that this site has undone on the local day of the instant.
@@ -272,14 +335,28 @@ impl Account {
             .count())
     }
 
-    /// Units that the rule in force at the instant leaves to this citizen.
+    /// Steps of a product that the rule in force at the instant leaves to this citizen; `None`: of the first product.
     pub(super) fn remaining(
         &self,
         known: &KnownProgram,
         claims: Claims,
+        product: Option<ProductId>,
         at_ms: i64,
     ) -> Result<u32, CoreError> {
-        judge::remaining(known, claims, &self.bought(), at_ms)
+        let holder = self.holder(known, claims);
+        Ok(ration::remaining(known, &holder, std::iter::once(product), at_ms)?[0])
+    }
+
+    /// The same for the product of each line of a sale.
+    pub(super) fn remaining_of_lines(
+        &self,
+        known: &KnownProgram,
+        claims: Claims,
+        sale: &Sale,
+        at_ms: i64,
+    ) -> Result<Vec<u32>, CoreError> {
+        let products = sale.lines().map(|line| line.product);
+        ration::remaining(known, &self.holder(known, claims), products, at_ms)
     }
 
     /// Drops entries that expired long ago before the record is written; see [`limits::DELETION_MS`]. An old sale stays
@@ -291,6 +368,9 @@ impl Account {
             voids.retain(|void| void.decided_at_ms > deleted_ms);
             voids.is_empty()
         });
+        let mut totals = std::mem::take(&mut self.record.totals);
+        totals.retain(|day| self.can_count(day.last_ms, known));
+        self.record.totals = totals;
         let denials = &mut self.record.denials;
         let old_denials = denials.partition_point(|denial| denial.decided_at_ms <= deleted_ms);
         denials.drain(..old_denials);
@@ -307,19 +387,20 @@ impl Account {
             _ => i64::MAX,
         };
 
-        let (mut retired, mut index) = (Retired::default(), 0);
-        self.record.sales.retain(|sale| {
-            let mut attempts = sale.void_attempts.iter();
-            let keep = index >= young_from
-                || sale.sold_at_ms >= keep_from
-                || attempts.any(|attempt| attempt.decided_at_ms > deleted_ms);
-            index += 1;
-            if !keep {
-                retired.add(sale, known);
-            }
-            keep
-        });
-        self.live_sales_from -= index - self.record.sales.len();
+        let is_dropped = |sale: &mut Sale| {
+            sale.sold_at_ms < keep_from && sale.changes_ms().all(|at_ms| at_ms <= deleted_ms)
+        };
+        let dropped: Vec<Sale> = self
+            .record
+            .sales
+            .extract_if(..young_from, is_dropped)
+            .collect();
+        self.live_sales_from -= dropped.len();
+        let mut retired = Retired::default();
+        for sale in &dropped {
+            self.fold(sale, known)?;
+            retired.add(sale, known);
+        }
         Ok(retired)
     }
 }
@@ -339,8 +420,13 @@ fn kept_from_ms(sale: &Sale) -> i64 {
 fn longest_window_start(known: &KnownProgram, at_ms: i64) -> Result<i64, CoreError> {
     let mut start_ms = at_ms;
     for rule in known.program.rules() {
-        if let Some(window) = known.calendar.window(rule.window, at_ms)? {
-            start_ms = start_ms.min(window.start_ms);
+        // Closed rules count too.
+        if rule
+            .window
+            .first_day(known.calendar.day(at_ms)?.date)
+            .is_some()
+        {
+            start_ms = start_ms.min(known.calendar.window(rule.window.into(), at_ms)?.start_ms);
         }
     }
     Ok(start_ms)

@@ -17,13 +17,11 @@ use quorate_proto::{
 use super::{
     account::Account,
     check_counter::CheckCounter,
-    decide::{Decision, decide, recorded_goods},
+    decide::{self, Decision},
     errors::{Undecided, answered, check_owner, check_site, unknown_program},
-    history,
-    judge::Asked,
-    pepper,
+    history, pepper,
     record::{RevokedKey, ShardFacts},
-    reports,
+    register, reports,
     rows::{self, KnownProgram},
     sites,
 };
@@ -90,13 +88,20 @@ impl<'v> Answerer<'v> {
         Ok(match query {
             Query::Check(sale) => {
                 let (account, known) = self.open(&sale.citizen, &sale.program, now_ms)?;
-                recorded_goods(&known.program, sale.goods)?;
-                let bought = account.bought();
-                let decided = decide(&account, &bought, &known, &Asked::from(sale))?;
+                let sale = &decide::recorded(&known.program, sale)?;
+                let decided = decide::decide(&account, &known, sale)?;
                 if let Some(checks) = &mut self.checks {
-                    checks.count(sale, &known, &bought, &decided)?;
+                    checks.count(sale, &known, &decided)?;
                 }
-                Answer::Check(verdict(account, &decided))
+                Answer::Check(verdict(account, &decided, &known)?)
+            }
+            Query::Holder {
+                citizen,
+                program,
+                claims,
+            } => {
+                let (account, known) = self.open(citizen, program, now_ms)?;
+                Answer::Holder(register::holder(&account, &known, *claims)?)
             }
             Query::Sales {
                 citizen,
@@ -209,15 +214,25 @@ impl<'v> Answerer<'v> {
 }
 
 /// The answer to a check: nothing is deducted.
-fn verdict(account: Account, decision: &Decision<'_>) -> Verdict {
-    Verdict {
+fn verdict(
+    account: Account,
+    decision: &Decision<'_>,
+    known: &KnownProgram,
+) -> Result<Verdict, CoreError> {
+    let window = decision.judged.window();
+    let listed = history::listed_part(window, known, decision.decided_at_ms)?;
+    Ok(Verdict {
         denied: decision.result.err(),
-        remaining: decision.judged.remaining,
-        limit: decision.judged.limit,
+        remaining: decision.judged.remaining(),
+        limit: decision.judged.limit(),
         decided_at_ms: decision.decided_at_ms,
         rule: decision.judged.rule.map(|rule| rule.id),
-        window: decision.judged.window,
+        window,
         next_eligible_ms: decision.next_eligible_ms,
-        sales: history::sales_now(account.record, decision.judged.window),
-    }
+        sales: history::sales_now(account.record, listed),
+        details: known
+            .program
+            .is_extended()
+            .then(|| Box::new(decision.details())),
+    })
 }

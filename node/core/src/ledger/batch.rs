@@ -13,9 +13,9 @@ use quorate_proto::{
 use super::{
     audit, clock, deliver, devices,
     errors::{Undecided, answered},
-    pepper, repair, restore,
+    pepper, register, repair, restore,
     rows::{self, KnownProgram},
-    sale, sessions, site, slip, split,
+    sale, sessions, settle, site, slip, split,
     step::Step,
     stock, sweep, unconfirmed, void,
 };
@@ -90,6 +90,10 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
             Ok(Outcome::Done)
         }
         CommandBody::UnlistSlip(command) => unconfirmed::unlist(step, command),
+        CommandBody::SettleSale(command) => settle::settle(step, command),
+        CommandBody::SetRegisterRow(command) => register::set(step, command),
+        CommandBody::ImportRegisterRows(command) => register::import(step, command),
+        CommandBody::BlockCards(command) => register::block_cards(step, command),
     }
 }
 

@@ -6,7 +6,10 @@
 use std::cell::RefCell;
 
 use jiff::{Timestamp, ToSpan as _, civil::Date, tz::TimeZone};
-use quorate_proto::{program::WindowKind, sale::Window};
+use quorate_proto::{
+    program::{Period, Rule},
+    sale::Window,
+};
 
 use crate::error::CoreError;
 
@@ -38,26 +41,31 @@ impl Calendar {
         }
     }
 
-    /// The window of this kind that holds the instant; `None`: none does.
-    pub(crate) fn window(&self, kind: WindowKind, at_ms: i64) -> Result<Option<Window>, CoreError> {
+    /// The window of this period in which a sale at the instant is decided.
+    pub(crate) fn window(&self, period: Period, at_ms: i64) -> Result<Window, CoreError> {
         let today = self.day(at_ms)?;
-        let (first, last) = match kind {
-            WindowKind::CalendarWeek => return Ok(Some(today.week)),
-            WindowKind::RollingDays(days) => (
-                add_days(today.date, 1 - i64::from(days), at_ms)?,
-                today.date,
-            ),
-            WindowKind::FixedDates { first, last } => {
-                if !(first..=last).contains(&today.date) {
-                    return Ok(None);
-                }
-                (first, last)
-            }
-        };
-        Ok(Some(Window {
+        if period == Period::WEEK {
+            return Ok(today.week);
+        }
+        let days = period.days_around(today.date);
+        let (first, last) = days.ok_or(CoreError::Time { time_ms: at_ms })?;
+        Ok(Window {
             start_ms: self.day_of(first, at_ms)?.span.start_ms,
             end_ms: self.day_of(last, at_ms)?.span.end_ms,
-        }))
+        })
+    }
+
+    /// The window of a rule without a list of limits; `None`: the rule allows no sales at the instant.
+    pub(crate) fn window_of(&self, rule: &Rule, at_ms: i64) -> Result<Option<Window>, CoreError> {
+        let is_open = rule.is_open_on(self.day(at_ms)?.date);
+        is_open
+            .then(|| self.window(rule.window.into(), at_ms))
+            .transpose()
+    }
+
+    /// The first instant of the day that is so many days after a date; `at_ms` is for the error.
+    pub(crate) fn days_after(&self, date: Date, days: i64, at_ms: i64) -> Result<i64, CoreError> {
+        self.start_of_day(add_days(date, days, at_ms)?, at_ms)
     }
 
     /// The day that holds the instant.
@@ -131,6 +139,7 @@ mod tests {
     use super::*;
     use crate::limits;
     use jiff::tz::TimeZoneDatabase;
+    use quorate_proto::program::{WindowKind, sample};
 
     fn ms(zoned: &str) -> i64 {
         zoned.parse::<jiff::Timestamp>().unwrap().as_millisecond()
@@ -142,8 +151,7 @@ mod tests {
 
     impl Calendar {
         fn week(&self, at_ms: i64) -> Result<Window, CoreError> {
-            let week = self.window(WindowKind::CalendarWeek, at_ms)?;
-            Ok(week.unwrap())
+            self.window(Period::WEEK, at_ms)
         }
     }
 
@@ -223,15 +231,18 @@ mod tests {
     fn rolling_windows_end_with_the_day_and_fixed_dates_with_the_last_date() {
         let calendar = calendar("Asia/Seoul");
         let noon = ms("2020-03-11T12:00:00+09:00");
-        let rolling = calendar.window(WindowKind::RollingDays(7), noon).unwrap();
+        let rolling = calendar.window(Period::Rolling(7), noon).unwrap();
         let expected = Window {
             start_ms: ms("2020-03-05T00:00:00+09:00"),
             end_ms: ms("2020-03-12T00:00:00+09:00"),
         };
-        assert_eq!(rolling, Some(expected));
-        let fixed = WindowKind::FixedDates {
-            first: jiff::civil::date(2020, 3, 6),
-            last: jiff::civil::date(2020, 3, 8),
+        assert_eq!(rolling, expected);
+        let fixed = Rule {
+            window: WindowKind::FixedDates {
+                first: jiff::civil::date(2020, 3, 6),
+                last: jiff::civil::date(2020, 3, 8),
+            },
+            ..sample::rule("fixed", 0, 2)
         };
         let span = Window {
             start_ms: ms("2020-03-06T00:00:00+09:00"),
@@ -243,7 +254,7 @@ mod tests {
             (span.end_ms - 1, Some(span)),
             (span.end_ms, None),
         ] {
-            assert_eq!(calendar.window(fixed, at_ms).unwrap(), window);
+            assert_eq!(calendar.window_of(&fixed, at_ms).unwrap(), window);
         }
         assert_eq!(
             calendar.day(noon).unwrap().date,

@@ -9,12 +9,7 @@ use quorate_proto::{
     sale::{DenialReason, SaleRequest},
 };
 
-use super::{
-    decide::Decision,
-    judge::{Asked, Bought},
-    rows::KnownProgram,
-    tallies,
-};
+use super::{decide::Decision, rows::KnownProgram, tallies};
 use crate::{error::CoreError, limits};
 
 /// The denied checks of one shard that are not in its log yet.
@@ -46,13 +41,12 @@ impl CheckCounter {
         &mut self,
         sale: &SaleRequest,
         known: &KnownProgram,
-        bought: &[Bought],
         decision: &Decision<'_>,
     ) -> Result<(), CoreError> {
         let Err(reason) = decision.result else {
             return Ok(());
         };
-        if reason == DenialReason::OverLimit && decision.judged.remaining > 0 {
+        if reason == DenialReason::OverLimit && decision.judged.remaining() > 0 {
             return Ok(());
         }
         let day = tallies::day_key(known, decision.decided_at_ms, &sale.site)?;
@@ -62,7 +56,7 @@ impl CheckCounter {
         }
         let DeniedChecks { days, shadows } = &mut self.counted;
         days.entry((sale.program, day)).or_default().add_one(reason);
-        tallies::count_shadows(shadows, known, &Asked::from(sale), bought, decision)
+        tallies::count_shadows(shadows, known, decision)
     }
 
     fn is_new(&mut self, visit: Visit) -> bool {

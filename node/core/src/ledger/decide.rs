@@ -1,21 +1,30 @@
-//! Decides a sale without recording it. Checks, sales and explanations use it.
+//! Decides a sale without recording it. Checks and sales use it.
+
+use std::num::NonZeroU32;
 
 use quorate_proto::{
+    ids::{GroundId, SiteCode},
     outcome::{CommandError, CommandErrorKind},
     program::{Program, Rule},
-    sale::{DenialReason, Goods},
+    quantity::Decimals,
+    sale::{DenialReason, Goods, Sale, SaleRequest, VerdictDetails},
 };
 
 use super::{
     account::Account,
-    errors::Undecided,
-    judge::{self, Asked, Bought, Judgement, Want},
+    eligible,
+    errors::{Undecided, unknown_program},
+    judge::{self, Asked, Judgement},
+    ration::Holder,
+    record::Denial,
     rows::KnownProgram,
 };
 
 /// The decision on a sale, before anything is recorded.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Decision<'p> {
+    pub(super) asked: Asked,
+    pub(super) holder: Holder,
     pub(super) result: Result<&'p Rule, DenialReason>,
     /// By the rule in force.
     pub(super) judged: Judgement<'p>,
@@ -24,15 +33,36 @@ pub(super) struct Decision<'p> {
     pub(super) decided_at_ms: i64,
 }
 
-/// Decides without recording. Refuses a quantity that no sale may have.
+/// What must be the same when a request is repeated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Content<'s> {
+    first: Goods,
+    more: &'s [Goods],
+    or_less: bool,
+    exception: Option<GroundId>,
+    site: SiteCode,
+    proxy_ground: Option<GroundId>,
+}
+
+/// Decides without recording. Refuses a quantity that no sale may have, and a ground that the program does not list.
 pub(super) fn decide<'p>(
     account: &Account,
-    bought: &[Bought],
     known: &'p KnownProgram,
-    asked: &Asked,
+    sale: &SaleRequest,
 ) -> Result<Decision<'p>, Undecided> {
+    if sale
+        .exception()
+        .is_some_and(|ground| known.program.exception(ground).is_none())
+    {
+        let why = "the program has no such exception";
+        return Err(CommandError::new(CommandErrorKind::UnknownException, why).into());
+    }
     let at_ms = account.decision_ms();
-    let judged = judge::judge(known, asked, bought, at_ms)?;
+    let (asked, holder) = (
+        Asked::new(&known.program, sale),
+        account.holder(known, sale.claims),
+    );
+    let judged = judge::judge(known, &asked, &holder, at_ms)?;
     if judged.denied == Some(DenialReason::QuantityTooLarge) {
         let most = judged.rule.map_or(0, |rule| rule.sale_quantity_max);
         let why = format!("one sale holds at most {most} units");
@@ -42,13 +72,13 @@ pub(super) fn decide<'p>(
         (None, Some(rule)) => Ok(rule),
         (denied, _) => Err(denied.unwrap_or(DenialReason::ProgramClosed)),
     };
-    let next_eligible_ms = if result.is_err() {
-        let want = wanted(&judged, asked);
-        judge::first_eligible(known, asked, bought, want, at_ms)?
-    } else {
-        None
+    let next_eligible_ms = match result {
+        Ok(_) => None,
+        Err(_) => eligible::after_denial(known, &asked, &holder, &judged, at_ms)?,
     };
     Ok(Decision {
+        asked,
+        holder,
         result,
         judged,
         next_eligible_ms,
@@ -56,26 +86,91 @@ pub(super) fn decide<'p>(
     })
 }
 
-/// A request for more than a whole window allows cannot be granted by waiting, unless a later rule allows as much.
-pub(super) fn wanted(judged: &Judgement<'_>, asked: &Asked) -> Want {
-    let over_limit = judged.denied == Some(DenialReason::OverLimit);
-    if over_limit && asked.quantity > judged.limit && judged.remaining > 0 {
-        Want::All
-    } else {
-        Want::AsMuch
+impl Decision<'_> {
+    /// The quantity of the first line that `or_less` grants.
+    pub(super) fn granted(&self) -> Option<NonZeroU32> {
+        let steps = u32::try_from(self.judged.lines[0].steps).ok()?;
+        NonZeroU32::new(steps).filter(|_| self.asked.or_less && self.result.is_ok())
+    }
+
+    /// For the answer under an extended program, by the ration as it is now.
+    pub(super) fn details(&self) -> VerdictDetails {
+        let Judgement {
+            ration,
+            lines,
+            detail,
+            ..
+        } = &self.judged;
+        VerdictDetails {
+            detail: *detail,
+            balance: ration.as_ref().map(|ration| ration.balance(lines)),
+            granted: self.granted(),
+        }
     }
 }
 
-/// Goods as they are recorded: the program's first product is never named, so naming it or not is the same sale.
-pub(super) fn recorded_goods(program: &Program, goods: Goods) -> Result<Goods, CommandError> {
-    match goods.product {
-        Some(id) if !program.has_product(id) => Err(CommandError::new(
-            CommandErrorKind::UnknownProduct,
-            format!("program \"{}\" has no product \"{id}\"", program.id()),
-        )),
-        product => Ok(Goods {
-            product: product.filter(|id| *id != program.first_product()),
-            ..goods
-        }),
+/// A request as it is recorded: the program's first product is never named, so naming it or not is the same sale; and it has
+/// terms if the program is extended, whatever the gateway knew.
+pub(super) fn recorded(program: &Program, sale: &SaleRequest) -> Result<SaleRequest, CommandError> {
+    let mut recorded = sale.clone();
+    let more = recorded.terms.iter_mut().flat_map(|terms| &mut terms.more);
+    for goods in std::iter::once(&mut recorded.goods).chain(more) {
+        if let Some(id) = goods.product.filter(|id| !program.has_product(*id)) {
+            let why = format!("program \"{}\" has no product \"{id}\"", program.id());
+            return Err(CommandError::new(CommandErrorKind::UnknownProduct, why));
+        }
+        goods.product.take_if(|id| *id == program.first_product());
+    }
+    if program.is_extended() && sale.terms.is_none() {
+        // The gateway does not know the program's decimals, and has sent whole units.
+        if program.measure(sale.goods.product).decimals != Decimals::NONE {
+            return Err(unknown_program(&program.id()));
+        }
+        recorded.terms = Some(Box::default());
+    }
+    Ok(recorded)
+}
+
+impl<'s> From<&'s SaleRequest> for Content<'s> {
+    fn from(sale: &'s SaleRequest) -> Self {
+        Self {
+            first: sale.goods,
+            more: sale.more(),
+            or_less: sale.terms.as_ref().is_some_and(|terms| terms.or_less),
+            exception: sale.exception(),
+            site: sale.site.code,
+            proxy_ground: sale.proxy.map(|proxy| proxy.ground),
+        }
+    }
+}
+
+impl<'s> From<&'s Sale> for Content<'s> {
+    fn from(sale: &'s Sale) -> Self {
+        let asked = sale.details.as_ref().and_then(|details| details.asked);
+        Self {
+            first: Goods {
+                quantity: asked.unwrap_or(sale.goods.quantity),
+                ..sale.goods
+            },
+            more: sale.more(),
+            or_less: asked.is_some(),
+            exception: sale.exception(),
+            site: sale.site.code,
+            proxy_ground: sale.proxy_ground,
+        }
+    }
+}
+
+impl<'s> From<&'s Denial> for Content<'s> {
+    fn from(denial: &'s Denial) -> Self {
+        let terms = denial.details.as_ref().map(|details| &details.terms);
+        Self {
+            first: denial.goods,
+            more: terms.map_or(&[], |terms| &terms.more),
+            or_less: terms.is_some_and(|terms| terms.or_less),
+            exception: terms.and_then(|terms| terms.exception),
+            site: denial.site_code,
+            proxy_ground: denial.proxy_ground,
+        }
     }
 }

@@ -21,7 +21,7 @@ use quorate_proto::{
 use super::{
     errors::{Undecided, check_site},
     record::Watermark,
-    rows,
+    rows, sold_out,
     step::Step,
 };
 use crate::{
@@ -59,15 +59,14 @@ pub(super) fn deliver(
                 entry.insert(known)
             }
         };
-        let units = u64::from(row.sale.quantity);
-        match row.kind {
-            OutboxKind::Sold => {
-                stock.sold += units;
-                // Paper sales arrive late.
-                stock.last_sold_ms = stock.last_sold_ms.max(Some(row.sold_at_ms));
-            }
-            OutboxKind::Voided => stock.voided += units,
+        let (before, units) = (stock.available(), row.units());
+        stock.sold += units.sold;
+        stock.voided += units.voided;
+        if row.kind == OutboxKind::Sold {
+            // Paper sales arrive late.
+            stock.last_sold_ms = stock.last_sold_ms.max(Some(row.sold_at_ms));
         }
+        sold_out::note(step, &site, row, stock, before)?;
         stock.updated_at_ms = step.now_ms;
         list(step, &site, row)?;
     }
@@ -85,15 +84,19 @@ pub(super) fn deliver(
 /// Whether the site has counted a row of a repaired shard before, under another number: the repair did not know that the row was
 /// committed, or it was lost and a terminal has sent the sale again.
 fn is_listed(state: &dyn StateReader, site: &SiteKey, row: &OutboxRow) -> Result<bool, CoreError> {
-    let key = keys::site_sale(site, row.sold_at_ms, row.request_id);
+    let key = keys::site_line(site, row.sold_at_ms, row.request_id, row.sale.line);
     let listed: Option<SiteSale> = rows::load(state, &key)?;
-    Ok(listed.is_some_and(|sale| sale.voided_at_ms.is_some() == (row.kind == OutboxKind::Voided)))
+    Ok(listed.is_some_and(|sale| match row.kind {
+        OutboxKind::Sold => sale.voided_at_ms.is_none(),
+        OutboxKind::Voided => sale.voided_at_ms.is_some(),
+        OutboxKind::Settled => sale.granted.is_some(),
+    }))
 }
 
-/// Adds a sale to the lists of its site, or marks it there as undone.
+/// Adds a sale to the lists of its site, or marks it there as settled or undone.
 fn list(step: &mut Step<'_, '_>, site: &SiteKey, row: &OutboxRow) -> Result<(), CoreError> {
     let kept = |kept_ms: i64| row.sold_at_ms > step.now_ms.saturating_sub(kept_ms);
-    let key = keys::site_sale(site, row.sold_at_ms, row.request_id);
+    let key = keys::site_line(site, row.sold_at_ms, row.request_id, row.sale.line);
     list_at(step.overlay, key, row, kept(limits::SITE_SALES_KEPT_MS))?;
     if row.sale.over_by > 0 {
         let key = keys::over_quota(site, row.sold_at_ms, row.request_id);
@@ -111,8 +114,15 @@ fn list_at(
     // After a split, a void is in another outbox than its sale, and may arrive first.
     let listed: Option<SiteSale> = rows::load(&*overlay, &key)?;
     if let Some(mut sale) = listed.or(kept.then_some(row.sale)) {
-        if row.kind == OutboxKind::Voided {
-            sale.voided_at_ms = Some(row.at_ms);
+        match row.kind {
+            OutboxKind::Sold => {}
+            OutboxKind::Voided => sale.voided_at_ms = Some(row.at_ms),
+            OutboxKind::Settled => {
+                sale = SiteSale {
+                    voided_at_ms: sale.voided_at_ms,
+                    ..row.sale
+                };
+            }
         }
         rows::store(overlay, key, &sale);
     }

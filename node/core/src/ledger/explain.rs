@@ -3,14 +3,16 @@
 use jiff::{Timestamp, civil::Date};
 use quorate_proto::{
     id_scheme::IdScheme,
-    ids::{RuleId, SiteType},
+    ids::{GroundId, ProductId, RuleId, SiteType},
     program::{BirthYears, Digits, Program, Rotation, RotationDigit, Rule, WindowKind},
-    sale::{Claims, DenialReason, Proxy, Window},
+    register::RegisterRow,
+    sale::{Balance, Claims, DenialDetail, DenialReason, Goods, Proxy, Window},
 };
 
 use super::{
-    decide::wanted,
-    judge::{self, Asked, Bought, Judgement},
+    eligible,
+    judge::{self, Asked, Judgement},
+    ration::{self, Holder, Line, Ration},
     rows::KnownProgram,
 };
 use crate::error::CoreError;
@@ -38,10 +40,18 @@ pub struct Situation {
     pub site_type: SiteType,
     /// Who buys for the person, if it is a proxy.
     pub proxy: Option<Proxy>,
-    /// Units.
-    pub quantity: u32,
-    /// Earlier sales that were not undone: time in Unix milliseconds, and units.
-    pub bought: Vec<(i64, u32)>,
+    /// One or more, each of a product of the program, in its steps.
+    pub lines: Vec<Goods>,
+    /// As much of the only line as fits.
+    pub or_less: bool,
+    /// The ground that the clerk states.
+    pub exception: Option<GroundId>,
+    /// Of the card that is shown; `None`: the ID is typed.
+    pub card_serial: Option<u32>,
+    /// The default if the holder is not in the register.
+    pub row: RegisterRow,
+    /// Earlier sales that were not undone: time in Unix milliseconds, product and steps. `None`: the first product.
+    pub bought: Vec<(i64, Option<ProductId>, u32)>,
 }
 
 /// What would be decided, and why.
@@ -53,10 +63,16 @@ pub struct Explanation {
     pub rule: Option<RuleId>,
     /// The span of time over which sales add up.
     pub window: Option<Window>,
-    /// Units that the rule allows this person in the window.
+    /// Steps of the first line that the tightest amount allows this person in the window.
     pub limit: u32,
-    /// Units available before this sale.
+    /// Steps of the first line that are available before this sale.
     pub remaining: u32,
+    /// Steps of the first line that were judged: fewer than were asked for with `or_less`.
+    pub quantity: u32,
+    /// Says more than `denied`.
+    pub detail: Option<DenialDetail>,
+    /// Before this sale; `None`: the program is closed, or the card is not valid.
+    pub balance: Option<Balance>,
     /// Denials: when such a sale could be granted, Unix milliseconds.
     pub next_eligible_ms: Option<i64>,
     /// The clause that decided, with its data.
@@ -67,46 +83,61 @@ pub struct Explanation {
 ///
 /// # Errors
 /// The instant lies outside the calendar.
+///
+/// # Panics
+/// The situation has no line.
 pub fn explain(program: &Program, situation: &Situation) -> Result<Explanation, CoreError> {
     let known = KnownProgram::new(program.clone());
+    let exception = situation.exception.and_then(|it| program.exception(it));
+    let lines = situation.lines.iter();
     let asked = Asked {
         id_scheme: situation.id_scheme,
-        claims: situation.claims,
+        card_serial: situation.card_serial,
         site_type: situation.site_type,
         site_suspended: false,
         proxy: situation.proxy,
-        quantity: situation.quantity,
+        lines: lines
+            .map(|it| Line::new(program, it.product, it.quantity.get().into()))
+            .collect(),
+        or_less: situation.or_less,
+        lifts_limits: exception.is_some_and(|it| it.lifts_limits),
     };
-    let bought: Vec<Bought> = situation
-        .bought
-        .iter()
-        .map(|&(sold_at_ms, quantity)| Bought {
-            sold_at_ms,
-            quantity,
-        })
-        .collect();
+    let mut holder = Holder {
+        claims: situation.claims,
+        row: situation.row,
+        bought: Vec::new(),
+    };
+    for &(sold_at_ms, product, steps) in &situation.bought {
+        holder.add(sold_at_ms, [Line::new(program, product, steps.into())]);
+    }
     let at_ms = situation.at_ms;
-    let judged = judge::judge(&known, &asked, &bought, at_ms)?;
+    let judged = judge::judge(&known, &asked, &holder, at_ms)?;
     let next_eligible_ms = match judged.denied {
         None => None,
-        Some(_) => {
-            let want = wanted(&judged, &asked);
-            judge::first_eligible(&known, &asked, &bought, want, at_ms)?
-        }
+        Some(_) => eligible::after_denial(&known, &asked, &holder, &judged, at_ms)?,
     };
     let date = known.calendar.day(at_ms)?.date;
     Ok(Explanation {
         denied: judged.denied,
         rule: judged.rule.map(|rule| rule.id),
-        window: judged.window,
-        limit: judged.limit,
-        remaining: judged.remaining,
+        window: judged.window(),
+        limit: judged.limit(),
+        remaining: judged.remaining(),
+        quantity: u32::try_from(judged.lines[0].steps).unwrap_or(u32::MAX),
+        detail: judged.detail,
+        balance: judged.ration.as_ref().map(|it| it.balance(&judged.lines)),
         next_eligible_ms,
-        clause: clause(program, &judged, &asked, date),
+        clause: clause(program, &judged, &asked, situation.claims, date),
     })
 }
 
-fn clause(program: &Program, judged: &Judgement<'_>, asked: &Asked, date: Date) -> String {
+fn clause(
+    program: &Program,
+    judged: &Judgement<'_>,
+    asked: &Asked,
+    claims: Claims,
+    date: Date,
+) -> String {
     let Some(rule) = judged.rule else {
         return "program: no rule is in force yet".to_owned();
     };
@@ -119,8 +150,15 @@ fn clause(program: &Program, judged: &Judgement<'_>, asked: &Asked, date: Date) 
             )
         }
         Some(DenialReason::SiteSuspended) => "site: it is suspended".to_owned(),
+        Some(DenialReason::IdSchemeNotAccepted) if judged.detail.is_some() => {
+            match asked.card_serial {
+                Some(_) if program.cards().is_none() => "cards: the program has none".to_owned(),
+                Some(_) => "cards: this one is blocked".to_owned(),
+                None => "cards: one is required, and the ID was typed".to_owned(),
+            }
+        }
         Some(DenialReason::IdSchemeNotAccepted) => {
-            let accepted: Vec<_> = program.id_schemes().iter().map(|it| it.name()).collect();
+            let accepted: Vec<_> = program.id_scheme_names().collect();
             format!(
                 "ID schemes: {} are accepted, and this is {}",
                 accepted.join(", "),
@@ -135,27 +173,62 @@ fn clause(program: &Program, judged: &Judgement<'_>, asked: &Asked, date: Date) 
                 asked.site_type
             )
         }
-        Some(DenialReason::ProxyNotAllowed) => proxy(rule, asked),
-        Some(DenialReason::NotYourDay) => rule
-            .rotation
-            .as_ref()
-            .map_or_else(String::new, |rotation| not_their_day(rotation, asked, date)),
-        Some(DenialReason::AlreadyVisited) => {
-            format!(
-                "visits: one in a window, and it was made{}",
-                during(program, judged)
-            )
+        Some(DenialReason::ProxyNotAllowed) => proxy(rule, asked, claims),
+        Some(DenialReason::NotYourDay) => {
+            rule.rotation.as_ref().map_or_else(String::new, |rotation| {
+                not_their_day(rotation, claims, date)
+            })
         }
-        Some(DenialReason::OverLimit) | None => {
-            let taken = judged.limit - judged.remaining.min(judged.limit);
-            format!(
-                "limit: {taken} of {} taken{}, {} asked for",
-                judged.limit,
-                during(program, judged),
-                asked.quantity
-            )
+        Some(DenialReason::AlreadyVisited | DenialReason::OverLimit) | None => {
+            let ration = judged.ration.as_ref();
+            ration.map_or_else(String::new, |it| limit(program, rule, it, judged))
         }
     }
+}
+
+/// The limit that denies the sale, or else the tightest one.
+fn limit(program: &Program, rule: &Rule, ration: &Ration<'_>, judged: &Judgement<'_>) -> String {
+    let lines = &judged.lines;
+    if let Some(line) = lines.iter().find(|line| !ration.covers(line.product)) {
+        return format!(
+            "allow: no amount for the class {} covers {}",
+            ration.class, line.product
+        );
+    }
+    let exceeded = ration.exceeded(lines).map(|(_, share, _)| share).next();
+    let deciding = ration
+        .spent_visits()
+        .or(exceeded)
+        .or(ration.tightest(lines[0].product));
+    let mut shares = ration.shares();
+    let Some((limit, share)) = shares.find(|(_, it)| Some(it.index) == deciding.map(|it| it.index))
+    else {
+        return String::new();
+    };
+    let during = during(program, share.window);
+    let (allowed, taken) = (
+        share.allowed.to_amount(),
+        share.allowed.minus(share.left).to_amount(),
+    );
+    let name = match (rule.allow.is_empty(), limit.counts_visits()) {
+        (true, true) => return format!("visits: one in a window, and it was made{during}"),
+        (true, false) => "limit".to_owned(),
+        (false, _) => format!("entry {} of allow", share.index + 1),
+    };
+    let lifted = if judged.denied.is_none() && exceeded.is_some() {
+        "; the exception lifts it"
+    } else {
+        ""
+    };
+    if limit.counts_visits() {
+        return format!("{name}: {taken} of {allowed} visits made{during}{lifted}");
+    }
+    let unit = program
+        .unit()
+        .map(|unit| format!(" {unit}"))
+        .unwrap_or_default();
+    let asked = ration::counted_by(limit, lines).to_amount();
+    format!("{name}: {taken} of {allowed}{unit} taken{during}, {asked} asked for{lifted}")
 }
 
 fn closed(rule: &Rule) -> String {
@@ -167,7 +240,7 @@ fn closed(rule: &Rule) -> String {
     }
 }
 
-fn proxy(rule: &Rule, asked: &Asked) -> String {
+fn proxy(rule: &Rule, asked: &Asked, claims: Claims) -> String {
     let Some(proxy) = asked.proxy else {
         return String::new();
     };
@@ -192,7 +265,7 @@ fn proxy(rule: &Rule, asked: &Asked) -> String {
         );
     }
     let born: Vec<_> = same.iter().map(|listed| years(listed.born)).collect();
-    let year = asked.claims.birth_year.unwrap_or_default();
+    let year = claims.birth_year.unwrap_or_default();
     format!(
         "proxies: {} holds for persons born {}, and this one was born in {year}",
         proxy.ground,
@@ -201,13 +274,17 @@ fn proxy(rule: &Rule, asked: &Asked) -> String {
 }
 
 /// "on Monday persons born in years ending in 1 or 6; 1987 ends in 7 → Tuesday".
-fn not_their_day(rotation: &Rotation, asked: &Asked, date: Date) -> String {
+fn not_their_day(rotation: &Rotation, claims: Claims, date: Date) -> String {
     let weekday = usize::from(date.weekday().to_monday_zero_offset().unsigned_abs());
     let digits = |digits: Digits| {
         let digits: Vec<_> = digits.iter().map(|digit| digit.to_string()).collect();
         digits.join(" or ")
     };
-    let digit = judge::digit_of(rotation, asked.claims).unwrap_or_default();
+    let digit = judge::digit_of(rotation, claims).unwrap_or_default();
+    if rotation.dates.is_some() {
+        let parity = if date.day() % 2 == 0 { "even" } else { "odd" };
+        return format!("rotation: {date} is for {parity} digits, and this holder's is {digit}");
+    }
     // Days without a restriction are omitted.
     let theirs = (0..7)
         .filter(|day| rotation.days[*day] != Digits::ALL && rotation.days[*day].contains(digit));
@@ -222,10 +299,7 @@ fn not_their_day(rotation: &Rotation, asked: &Asked, date: Date) -> String {
     let (whose, person) = match rotation.digit {
         RotationDigit::BirthYear => (
             "born in years ending in",
-            format!(
-                "{} ends in {digit}",
-                asked.claims.birth_year.unwrap_or_default()
-            ),
+            format!("{} ends in {digit}", claims.birth_year.unwrap_or_default()),
         ),
         RotationDigit::Id => ("whose ID ends in", format!("this one ends in {digit}")),
     };
@@ -246,13 +320,12 @@ fn years(born: BirthYears) -> String {
 }
 
 /// " from 2020-03-09 to 2020-03-15", both inclusive.
-fn during(program: &Program, judged: &Judgement<'_>) -> String {
+fn during(program: &Program, window: Window) -> String {
     let date = |at_ms: i64| {
         let at = Timestamp::from_millisecond(at_ms).ok()?;
         Some(at.to_zoned(program.zone().clone()).date())
     };
-    let window = judged.window;
-    let dates = window.and_then(|w| Some((date(w.start_ms)?, date(w.end_ms - 1)?)));
+    let dates = date(window.start_ms).zip(date(window.end_ms - 1));
     dates.map_or_else(String::new, |(first, last)| {
         format!(" from {first} to {last}")
     })

@@ -2,15 +2,21 @@
 //!
 //! A repeated request gets its first answer again, with the sales of that time, and several entries may fall into one
 //! millisecond. Entries are therefore stamped so that their order can be derived: at equal stamps sales come first,
-//! then denials, then voids; an entry that would break this order is stamped one millisecond after the previous one.
+//! then denials, then voids and settlements; an entry that would break this order is stamped one millisecond after the previous one.
 //! [`Account`](super::account::Account) sets the stamps, this module reads them.
 
 use quorate_proto::{
-    program::Rule,
-    sale::{Sale, Verdict, Window},
+    ids::RuleId,
+    program::{Period, Rule},
+    quantity::{Amount, Counted},
+    sale::{Balance, Sale, SaleKind, Verdict, VerdictDetails, Window},
 };
 
-use super::{record::CitizenRecord, rows::KnownProgram};
+use super::{
+    ration::{self, Line},
+    record::CitizenRecord,
+    rows::KnownProgram,
+};
 use crate::{error::CoreError, limits};
 
 /// The point in a record's history from which the sales of a window are listed.
@@ -22,6 +28,17 @@ enum Viewpoint {
     Denial(i64),
 }
 
+impl Viewpoint {
+    /// Whether a void or a settlement with this stamp had happened by then.
+    fn has_seen(self, record: &CitizenRecord, changed_ms: i64) -> bool {
+        changed_ms
+            < match self {
+                Self::Sale(index) => record.sales[index].recorded_at_ms,
+                Self::Denial(at_ms) => at_ms,
+            }
+    }
+}
+
 /// The answer to the sale at this index: the same at any later time.
 pub(super) fn grant_verdict(
     record: &CitizenRecord,
@@ -29,7 +46,13 @@ pub(super) fn grant_verdict(
     known: &KnownProgram,
 ) -> Result<Verdict, CoreError> {
     let sale = &record.sales[index];
-    let window = window_of_sale(sale, known)?;
+    let details = sale.details.as_ref().map(|details| VerdictDetails {
+        detail: None,
+        balance: details.balance.clone(),
+        granted: details.asked.map(|_| sale.goods.quantity),
+    });
+    let window = window_of(details.as_ref(), sale.rule, known, sale.sold_at_ms)?;
+    let listed = listed_part(window, known, sale.sold_at_ms)?;
     Ok(Verdict {
         denied: None,
         remaining: sale.remaining,
@@ -38,7 +61,8 @@ pub(super) fn grant_verdict(
         window,
         rule: sale.rule,
         decided_at_ms: sale.sold_at_ms,
-        sales: sales_in(record, window, Viewpoint::Sale(index)),
+        sales: sales_in(record, listed, Viewpoint::Sale(index)),
+        details: details.map(Box::new),
     })
 }
 
@@ -49,10 +73,9 @@ pub(super) fn denial_verdict(
     known: &KnownProgram,
 ) -> Result<Verdict, CoreError> {
     let denial = &record.denials[index];
-    let window = match denial.rule.and_then(|id| known.program.rule(id)) {
-        Some(rule) => window_of(rule, known, denial.decided_at_ms)?,
-        None => None,
-    };
+    let details = denial.details.as_ref().map(|it| it.verdict.clone());
+    let window = window_of(details.as_ref(), denial.rule, known, denial.decided_at_ms)?;
+    let listed = listed_part(window, known, denial.decided_at_ms)?;
     Ok(Verdict {
         denied: Some(denial.reason),
         remaining: denial.remaining,
@@ -61,13 +84,32 @@ pub(super) fn denial_verdict(
         window,
         rule: denial.rule,
         decided_at_ms: denial.decided_at_ms,
-        sales: sales_in(record, window, Viewpoint::Denial(denial.decided_at_ms)),
+        sales: sales_in(record, listed, Viewpoint::Denial(denial.decided_at_ms)),
+        details: details.map(Box::new),
     })
 }
 
 /// Newest first by time of sale: slips may be recorded long after later sales.
 pub(super) fn newest_first(sales: &mut [Sale]) {
     sales.sort_by_key(|sale| std::cmp::Reverse(sale.sold_at_ms));
+}
+
+/// The part of a window whose sales a verdict at this instant lists. Earlier ones may be erased before it is repeated.
+pub(super) fn listed_part(
+    window: Option<Window>,
+    known: &KnownProgram,
+    at_ms: i64,
+) -> Result<Option<Window>, CoreError> {
+    let Some(window) = window.filter(|_| known.program.is_extended()) else {
+        return Ok(window);
+    };
+    let month = known
+        .calendar
+        .window(Period::Rolling(limits::WINDOW_DAYS_MAX.into()), at_ms)?;
+    Ok(Some(Window {
+        start_ms: window.start_ms.max(month.start_ms),
+        ..window
+    }))
 }
 
 /// Sales of the window that are not undone, newest first. Takes the record, so that a check copies no sale.
@@ -79,7 +121,56 @@ pub(super) fn sales_now(record: CitizenRecord, window: Option<Window>) -> Vec<Sa
     for_verdict(sales)
 }
 
-/// Sales of the window that had been made and not undone at the viewpoint, newest first.
+/// Whether the online sale at this index was granted beyond a limit. Dropped sales are missing from the sums, so a correct sale is
+/// never reported.
+pub(crate) fn exceeded_its_rule(
+    record: &CitizenRecord,
+    index: usize,
+    known: &KnownProgram,
+) -> Result<bool, CoreError> {
+    let sale = &record.sales[index];
+    // The id of a dropped rule may have been given to a new one with another window.
+    let is_reused =
+        |rule: &Rule| rule.effective_from_ms - sale.sold_at_ms > limits::ENDED_RULE_KEPT_MS;
+    let rule = sale.rule.and_then(|id| known.program.rule(id));
+    // A slip is recorded whatever the rule says, and an exception can lift it.
+    let is_exempt = sale.kind == SaleKind::Paper || sale.over_by > 0;
+    let Some(rule) = rule.filter(|rule| !is_reused(rule) && !is_exempt) else {
+        return Ok(false);
+    };
+    let then = |window| sales_in(record, Some(window), Viewpoint::Sale(index));
+    let Some(balance) = sale.details.as_ref().and_then(|it| it.balance.as_ref()) else {
+        let window = known.calendar.window_of(rule, sale.sold_at_ms)?;
+        let counted = window
+            .iter()
+            .flat_map(|it| counted(record, *it, Viewpoint::Sale(index)));
+        return Ok(counted.map(Sale::units).sum::<u64>() > u64::from(sale.limit));
+    };
+    let lines = |sale: &Sale| -> Vec<Line> {
+        let lines = sale.lines().filter(|line| line.kept > 0);
+        lines
+            .map(|it| Line::new(&known.program, it.product, it.kept.into()))
+            .collect()
+    };
+    let limits = rule.limits(None);
+    Ok(balance.standings.iter().any(|standing| {
+        let Some(limit) = limits.get(usize::from(standing.limit)) else {
+            return false;
+        };
+        let used = |sale: &Sale| match lines(sale) {
+            lines if limit.counts_visits() && !lines.is_empty() => Amount::ONE.into(),
+            lines => ration::counted_by(limit, &lines),
+        };
+        // A limit that the sale does not use may have been exceeded before, by a slip.
+        let is_used = limit.counts_visits()
+            || sale
+                .lines()
+                .any(|it| limit.covers(it.product.unwrap_or(known.program.first_product())));
+        is_used && then(standing.window).iter().map(used).sum::<Counted>() > standing.allowed.into()
+    }))
+}
+
+/// Sales of the window that had been made and not undone at the viewpoint, as they were then, newest first.
 fn sales_in(record: &CitizenRecord, window: Option<Window>, viewpoint: Viewpoint) -> Vec<Sale> {
     let Some(window) = window else {
         return Vec::new();
@@ -88,6 +179,11 @@ fn sales_in(record: &CitizenRecord, window: Option<Window>, viewpoint: Viewpoint
     // Sales are large, and `collect` would allocate room for at least four.
     let mut sales = Vec::with_capacity(counted().count());
     counted().for_each(|sale| sales.push(sale.clone()));
+    for details in sales.iter_mut().filter_map(|sale| sale.details.as_mut()) {
+        details
+            .settlement
+            .take_if(|it| !viewpoint.has_seen(record, it.decided_at_ms));
+    }
     for_verdict(sales)
 }
 
@@ -97,43 +193,39 @@ fn for_verdict(mut sales: Vec<Sale>) -> Vec<Sale> {
         // None of the attempts to undo it had succeeded.
         sale.void_attempts.clear();
         sale.copied = None;
+        if let Some(details) = &mut sale.details {
+            details.balance = None;
+            details
+                .settlement
+                .iter_mut()
+                .for_each(|it| it.copied = false);
+        }
     }
     newest_first(&mut sales);
     sales
 }
 
-/// The window in which a sale was made; `None`: the program was closed, and it is a slip, or its rule was dropped long after it.
-fn window_of_sale(sale: &Sale, known: &KnownProgram) -> Result<Option<Window>, CoreError> {
-    match sale.rule.and_then(|id| known.program.rule(id)) {
-        Some(rule) => window_of(rule, known, sale.sold_at_ms),
-        None => Ok(None),
-    }
-}
-
-fn window_of(rule: &Rule, known: &KnownProgram, at_ms: i64) -> Result<Option<Window>, CoreError> {
-    if rule.closed {
-        return Ok(None);
-    }
-    known.calendar.window(rule.window, at_ms)
-}
-
-/// Units that counted in the window of a sale right after it was granted, including itself. Dropped sales are missing
-/// from the sum, so it is never too high.
-pub(crate) fn units_at_grant(
-    record: &CitizenRecord,
-    index: usize,
+/// The window of an answer. Under an extended program it is stored; otherwise it follows from the rule. `None`: the program was
+/// closed, or the rule was dropped long after the answer.
+fn window_of(
+    details: Option<&VerdictDetails>,
+    rule: Option<RuleId>,
     known: &KnownProgram,
-) -> Result<u64, CoreError> {
-    let sale = &record.sales[index];
-    // The id of a dropped rule may have been given to a new one with another window.
-    let is_reused =
-        |rule: &Rule| rule.effective_from_ms - sale.sold_at_ms > limits::ENDED_RULE_KEPT_MS;
-    let rule = sale.rule.and_then(|id| known.program.rule(id));
-    let Some(window) = window_of_sale(sale, known)?.filter(|_| !rule.is_some_and(is_reused)) else {
-        return Ok(0);
+    at_ms: i64,
+) -> Result<Option<Window>, CoreError> {
+    let tightest = |balance: &Balance| {
+        let mut standings = balance.standings.iter();
+        Some(
+            standings
+                .find(|it| Some(it.limit) == balance.tightest)?
+                .window,
+        )
     };
-    let counted = counted(record, window, Viewpoint::Sale(index));
-    Ok(counted.map(|sale| u64::from(sale.quantity())).sum())
+    match (details, rule.and_then(|id| known.program.rule(id))) {
+        (Some(details), _) => Ok(details.balance.as_ref().and_then(tightest)),
+        (None, Some(rule)) => known.calendar.window_of(rule, at_ms),
+        (None, None) => Ok(None),
+    }
 }
 
 /// Sales of the window that had been made and not undone at the viewpoint, the last recorded first.
@@ -144,18 +236,14 @@ fn counted(
 ) -> impl Iterator<Item = &Sale> {
     let sales = record.sales.iter().enumerate().rev();
     let sales = sales.filter(move |(index, sale)| {
-        let voided = sale.voided_at_ms();
-        window.contains(sale.sold_at_ms)
-            && match viewpoint {
-                Viewpoint::Sale(at) => {
-                    let recorded_ms = record.sales[at].recorded_at_ms;
-                    *index <= at && voided.is_none_or(|voided_ms| voided_ms >= recorded_ms)
-                }
-                Viewpoint::Denial(at_ms) => {
-                    sale.recorded_at_ms <= at_ms
-                        && voided.is_none_or(|voided_ms| voided_ms >= at_ms)
-                }
-            }
+        let was_made = match viewpoint {
+            Viewpoint::Sale(at) => *index <= at,
+            Viewpoint::Denial(at_ms) => sale.recorded_at_ms <= at_ms,
+        };
+        let was_undone = sale
+            .voided_at_ms()
+            .is_some_and(|at_ms| viewpoint.has_seen(record, at_ms));
+        window.contains(sale.sold_at_ms) && was_made && !was_undone
     });
     sales.map(|(_, sale)| sale)
 }

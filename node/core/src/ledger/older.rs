@@ -11,8 +11,9 @@ use quorate_proto::{ids::RequestId, sale::Sale};
 
 use super::{
     account::{Account, Retired},
-    record::{DayUnits, OlderSales},
+    record::OlderSales,
     rows::{self, KnownProgram},
+    totals,
 };
 use crate::{
     codec,
@@ -38,7 +39,7 @@ pub(super) fn take_back(
     }
     let sale: Option<Sale> = rows::load(state, &keys::older_sale(key, id))?;
     if let Some(sale) = sale {
-        subtract(older, &sale, known)?;
+        totals::subtract(&mut older.days, &sale, known)?;
         account.taken_back.push(id);
         account.insert_oldest(sale);
     }
@@ -69,6 +70,7 @@ pub(super) fn make_room(
         // After its retention time a request id may name another sale.
         let mut kept = account.record.sales.iter();
         if account.is_deletable(&sale) || kept.any(|kept| kept.request_id == sale.request_id) {
+            account.fold(&sale, known)?;
             retired.add(&sale, known);
             continue;
         }
@@ -87,7 +89,7 @@ pub(super) fn store(
     sale: &Sale,
     known: &KnownProgram,
 ) -> Result<(), CoreError> {
-    add(older, sale, known)?;
+    totals::add(&mut older.days, sale, sale.rule, known)?;
     older.rows += 1;
     rows::store(overlay, keys::older_sale(key, sale.request_id), sale);
     Ok(())
@@ -97,7 +99,7 @@ pub(super) fn store(
 fn delete_old(
     overlay: &mut Overlay<'_>,
     key: &[u8],
-    account: &Account,
+    account: &mut Account,
     older: &mut OlderSales,
     known: &KnownProgram,
     retired: &mut Retired,
@@ -113,67 +115,12 @@ fn delete_old(
     for (row, value) in rows {
         let sale: Sale = codec::decode(&value).map_err(|fault| rows::damaged(&row, fault))?;
         if account.is_deletable(&sale) {
-            subtract(older, &sale, known)?;
+            totals::subtract(&mut older.days, &sale, known)?;
+            account.fold(&sale, known)?;
             retired.add(&sale, known);
             older.rows -= 1;
             overlay.delete(row);
         }
     }
     Ok(())
-}
-
-/// Counts a sale, unless it was undone.
-fn add(older: &mut OlderSales, sale: &Sale, known: &KnownProgram) -> Result<(), CoreError> {
-    if sale.voided_at_ms().is_some() {
-        return Ok(());
-    }
-    let units = u64::from(sale.quantity());
-    match day_of(older, sale, known)? {
-        Some(index) => {
-            let day = &mut older.days[index];
-            day.last_ms = day.last_ms.max(sale.sold_at_ms);
-            day.sales += 1;
-            day.units += units;
-        }
-        None => older.days.push(DayUnits {
-            last_ms: sale.sold_at_ms,
-            sales: 1,
-            units,
-            rule: sale.rule,
-        }),
-    }
-    Ok(())
-}
-
-/// Stops counting a sale.
-fn subtract(older: &mut OlderSales, sale: &Sale, known: &KnownProgram) -> Result<(), CoreError> {
-    if sale.voided_at_ms().is_some() {
-        return Ok(());
-    }
-    let index = day_of(older, sale, known)?.ok_or_else(|| {
-        let id = sale.request_id;
-        CoreError::Contradiction(format!(
-            "the older sale {id} is missing in the sum of its day"
-        ))
-    })?;
-    let day = &mut older.days[index];
-    day.sales -= 1;
-    day.units -= u64::from(sale.quantity());
-    // A sum stays as long as any of its sales. Otherwise a later slip of that day would start a smaller sum, and
-    // subtracting an earlier sale from it would overflow.
-    if day.sales == 0 {
-        older.days.remove(index);
-    }
-    Ok(())
-}
-
-/// The sum that holds this sale: of the same local day and the same rule.
-fn day_of(
-    older: &OlderSales,
-    sale: &Sale,
-    known: &KnownProgram,
-) -> Result<Option<usize>, CoreError> {
-    let day = known.calendar.day(sale.sold_at_ms)?.span;
-    let mut days = older.days.iter();
-    Ok(days.position(|it| day.contains(it.last_ms) && it.rule == sale.rule))
 }

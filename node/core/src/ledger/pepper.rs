@@ -11,7 +11,7 @@ use quorate_proto::{
     outcome::{CommandError, CommandErrorKind, CopyOutcome, Outcome},
     pepper::Peppers,
     query::Page,
-    sale::{Copied, Sale},
+    sale::Sale,
 };
 
 use super::{
@@ -112,13 +112,15 @@ pub(super) fn copy(step: &mut Step<'_, '_>, command: &CopyRecord) -> Result<Outc
     for part in parts.ok_or_else(unusable_page)? {
         match part {
             Part::Record(frozen) => {
-                record.sales = frozen.sales.into_iter().map(copied).collect();
+                record.sales = frozen.sales.into_iter().map(Sale::into_copy).collect();
                 record.denials = frozen.denials;
                 record.early_voids = frozen.early_voids;
+                record.row = frozen.row;
+                record.totals = frozen.totals;
             }
             Part::OlderSale(sale) => {
                 let older = record.older.get_or_insert_default();
-                older::store(step.overlay, &key, older, &copied(*sale), &known)?;
+                older::store(step.overlay, &key, older, &sale.into_copy(), &known)?;
             }
             Part::Slip(mut stored) => {
                 stored.slip.sale.citizen = *citizen;
@@ -207,15 +209,17 @@ impl Part {
         let is_rule = |id| version >= ClusterVersion::SECOND || known.program.rule(id).is_some();
         let is_denial = |it: &Denial| is_time(it.decided_at_ms) && it.rule.is_none_or(is_rule);
         let is_sale = |sale: &Sale| {
-            let voids = sale.void_attempts.iter().map(|it| it.decided_at_ms);
-            let mut times = voids.chain([sale.sold_at_ms, sale.recorded_at_ms]);
+            let mut times = sale
+                .changes_ms()
+                .chain([sale.sold_at_ms, sale.recorded_at_ms]);
             times.all(is_time) && sale.rule.is_none_or(is_rule)
         };
         match StateKind::of(&row.key)? {
             StateKind::Citizen => {
                 let record: CitizenRecord = codec::decode(&row.value).ok()?;
-                let is_valid =
-                    record.sales.iter().all(is_sale) && record.denials.iter().all(is_denial);
+                let is_valid = record.sales.iter().all(is_sale)
+                    && record.denials.iter().all(is_denial)
+                    && record.totals.iter().all(|day| is_time(day.last_ms));
                 is_valid.then_some(Self::Record(record))
             }
             StateKind::OlderSale => {
@@ -229,14 +233,6 @@ impl Part {
             _ => None,
         }
     }
-}
-
-fn copied(mut sale: Sale) -> Sale {
-    sale.copied = Some(match sale.void() {
-        Some(_) => Copied::Voided,
-        None => Copied::Sold,
-    });
-    sale
 }
 
 fn progress(record: CitizenRecord) -> Outcome {

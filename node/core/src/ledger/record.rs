@@ -6,14 +6,18 @@ use quorate_proto::{
     backup::BackupId,
     command::RecordSlip,
     counts::ShardTotals,
-    encoding::{DecodeError, sized_list},
+    encoding::{DecodeError, added_list, sized_list},
     ids::{
         ClusterVersion, DeviceId, Epoch, GroundId, ProductId, RequestId, RingPosition, RuleId,
         SiteCode,
     },
     pepper::Peppers,
+    register::RegisterRow,
     ring::RingRange,
-    sale::{Confirmation, DenialReason, Goods, Sale, SaleKind, VoidAttempt},
+    sale::{
+        Confirmation, DenialReason, Goods, Sale, SaleDetails, SaleKind, Terms, VerdictDetails,
+        VoidAttempt,
+    },
     stock::StockChange,
 };
 
@@ -45,6 +49,12 @@ pub struct CitizenRecord {
     /// The last [`limits::EARLY_VOIDS_KEPT_MAX`], oldest first; never empty.
     #[n(4)]
     pub early_voids: Option<Vec<EarlyVoid>>,
+    /// The holder's row of the register.
+    #[n(5)]
+    pub row: Option<Box<RegisterRow>>,
+    /// What erased sales still count towards windows of more than a month. They name no rule.
+    #[cbor(n(6), with = "added_list", has_nil)]
+    pub totals: Vec<DayUnits>,
 }
 
 impl CitizenRecord {
@@ -55,6 +65,8 @@ impl CitizenRecord {
             && self.denials.is_empty()
             && self.older.is_none()
             && self.early_voids.is_none()
+            && self.row.is_none()
+            && self.totals.is_empty()
     }
 }
 
@@ -78,7 +90,7 @@ pub struct OlderSales {
     /// Their rows; never 0.
     #[n(0)]
     pub rows: u64,
-    /// What of them counts towards the ration. One for each local day and rule in force.
+    /// What of them counts towards the ration. One for each local day, rule in force and product.
     #[n(1)]
     pub days: Vec<DayUnits>,
     /// Rows up to and including this one were checked last for having expired; `None`: continue with the first.
@@ -86,7 +98,7 @@ pub struct OlderSales {
     pub checked: Option<RequestId>,
 }
 
-/// Sales of one local day, under one rule. Every window contains all of them or none.
+/// Sales of one local day, under one rule and of one product. Every window contains all of them or none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct DayUnits {
     /// Time of the last of them, Unix milliseconds.
@@ -101,6 +113,12 @@ pub struct DayUnits {
     /// The rule version that these sales name.
     #[n(3)]
     pub rule: Option<RuleId>,
+    /// `None`: the program's first.
+    #[n(4)]
+    pub product: Option<ProductId>,
+    /// Of `sales`, the lines whose visit is counted with another product.
+    #[n(5)]
+    pub further_lines: Option<u64>,
 }
 
 /// A slip that no operator has confirmed. It has more units than one sale may have, or is so old that it may be a duplicate.
@@ -170,13 +188,18 @@ impl UnconfirmedSlip {
     /// The sale that it would be.
     #[must_use]
     pub fn into_sale(self) -> Sale {
+        let sold_at_ms = self.sold_at_ms();
         let RecordSlip {
             request_id,
             sale,
             sold_at_ms: dated_ms,
             ..
         } = self.slip;
-        let sold_at_ms = self.sold_at_ms();
+        let details = sale.terms.map(|terms| SaleDetails {
+            more: terms.more,
+            exception: terms.exception,
+            ..SaleDetails::default()
+        });
         Sale {
             request_id,
             goods: sale.goods,
@@ -195,12 +218,13 @@ impl UnconfirmedSlip {
             void_attempts: self.rejected.into_iter().collect(),
             postdated_ms: (dated_ms > sold_at_ms).then_some(dated_ms),
             copied: None,
+            details: details.map(Box::new),
         }
     }
 }
 
 /// A denied sale, kept so that repeating the request repeats the answer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Denial {
     /// Identifies the request.
     #[n(0)]
@@ -232,6 +256,20 @@ pub struct Denial {
     /// The ground of the proxy, if one asked for the sale.
     #[n(9)]
     pub proxy_ground: Option<GroundId>,
+    /// Set if the program was extended.
+    #[n(10)]
+    pub details: Option<Box<DenialDetails>>,
+}
+
+/// The rest of a denial under an extended program.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct DenialDetails {
+    /// As requested.
+    #[n(0)]
+    pub terms: Terms,
+    /// As answered.
+    #[n(1)]
+    pub verdict: VerdictDetails,
 }
 
 /// Changes that a site made to its stock inside the retention time, oldest first.

@@ -178,8 +178,8 @@ fn unconfirmed_slips(
     });
     let mut rows = Vec::new();
     for kept in awaited {
-        let UnconfirmedSlip { slip, product, .. } = kept;
-        let (sale, site) = (slip.sale, slip.sale.site);
+        let UnconfirmedSlip { slip, product, .. } = &kept;
+        let (sale, site) = (&slip.sale, slip.sale.site);
         rows.push((
             Some(SiteProfile {
                 code: site.code,
@@ -194,11 +194,13 @@ fn unconfirmed_slips(
                 sold_at_ms: kept.sold_at_ms(),
                 sale: SiteSale {
                     program: sale.program,
-                    product,
+                    product: *product,
                     quantity: sale.goods.quantity.get(),
                     kind: SaleKind::Paper,
                     over_by: 0,
                     voided_at_ms: None,
+                    line: None,
+                    granted: None,
                 },
                 awaits_confirmation: true,
             },

@@ -4,16 +4,16 @@ use quorate_proto::{
     command::RecordSale,
     outcome::{Outcome, RecordOutcome},
     program::Rule,
-    sale::{Sale, SaleKind, SaleRequest, Verdict},
+    sale::{DenialReason, Goods, Sale, SaleDetails, SaleKind, SaleRequest, Verdict},
 };
 
 use super::{
     account::{Account, Known},
-    decide::{Decision, decide, recorded_goods},
+    decide::{self, Content, Decision},
+    eligible,
     errors::{Undecided, conflict, unknown_program},
-    history,
-    judge::{self, Asked, Bought, Want},
-    record::Denial,
+    history, ration,
+    record::{Denial, DenialDetails},
     rows::KnownProgram,
     step::Step,
 };
@@ -25,8 +25,11 @@ pub(super) fn record(step: &mut Step<'_, '_>, command: &RecordSale) -> Result<Ou
     step.check_person(&sale.citizen, &sale.program)?;
     let known = step.program(&sale.program)?;
     let known = known.ok_or_else(|| unknown_program(&sale.program))?;
-    let goods = recorded_goods(&known.program, sale.goods)?;
-    let sale = &SaleRequest { goods, ..*sale };
+    let command = &RecordSale {
+        request_id: *request_id,
+        sale: decide::recorded(&known.program, sale)?,
+    };
+    let sale = &command.sale;
     let key = keys::citizen(&sale.citizen, &sale.program);
     let mut account = step.account(&key, &known, &[*request_id])?;
     if let Some(earlier) = account.known(*request_id) {
@@ -39,38 +42,15 @@ pub(super) fn record(step: &mut Step<'_, '_>, command: &RecordSale) -> Result<Ou
     if account.was_voided_early(*request_id, sale.site.code) {
         return Err(conflict("a sale that was undone before it arrived").into());
     }
-    let asked = Asked::from(sale);
-    let bought = account.bought();
-    let decision = decide(&account, &bought, &known, &asked)?;
-    step.tallies.shadows(&known, &asked, &bought, &decision)?;
-    let proxy_ground = sale.proxy.map(|proxy| proxy.ground);
+    let decision = decide::decide(&account, &known, sale)?;
+    step.tallies.shadows(&known, &decision)?;
     let verdict = match decision.result {
         Ok(rule) => {
-            let (remaining, next_eligible_ms) =
-                left_by_grant(&decision, rule, &known, &asked, bought)?;
-            let sale = Sale {
-                request_id: *request_id,
-                goods,
-                site: sale.site,
-                sold_at_ms: decision.decided_at_ms,
-                recorded_at_ms: account.sale_stamp_ms(decision.decided_at_ms),
-                kind: SaleKind::Online,
-                remaining,
-                limit: decision.judged.limit,
-                rule: Some(rule.id),
-                next_eligible_ms,
-                proxy_ground,
-                over_by: 0,
-                irregularity: None,
-                confirmation: None,
-                postdated_ms: None,
-                void_attempts: Vec::new(),
-                copied: None,
-            };
-            step.note_sale(&sale, &known)?;
-            step.note_id(&command.sale, &known, sale.sold_at_ms)?;
+            let granted = granted(command, decision, rule, &account, &known)?;
+            step.note_sale(&granted, &known)?;
+            step.note_id(sale, &known, granted.sold_at_ms)?;
             account.record.sales.reserve_exact(1);
-            account.record.sales.push(sale);
+            account.record.sales.push(granted);
             let newest = account.record.sales.len() - 1;
             history::grant_verdict(&account.record, newest, &known)?
         }
@@ -80,18 +60,7 @@ pub(super) fn record(step: &mut Step<'_, '_>, command: &RecordSale) -> Result<Ou
                 .tallies
                 .day(&known, decision.decided_at_ms, &sale.site)?;
             day.denials.add_one(reason);
-            account.add_denial(Denial {
-                request_id: *request_id,
-                goods,
-                site_code: sale.site.code,
-                reason,
-                remaining: decision.judged.remaining,
-                limit: decision.judged.limit,
-                decided_at_ms: decision.decided_at_ms,
-                next_eligible_ms: decision.next_eligible_ms,
-                rule: decision.judged.rule.map(|rule| rule.id),
-                proxy_ground,
-            });
+            account.add_denial(denied(command, &decision, reason));
             let newest = account.record.denials.len() - 1;
             history::denial_verdict(&account.record, newest, &known)?
         }
@@ -104,36 +73,96 @@ pub(super) fn record(step: &mut Step<'_, '_>, command: &RecordSale) -> Result<Ou
     }))
 }
 
-/// Units left after a grant, and, if there are none, when the next sale could be made.
-fn left_by_grant(
-    decision: &Decision<'_>,
+/// The sale with what it leaves, and, if that is nothing, when the next one could be made.
+fn granted(
+    RecordSale { request_id, sale }: &RecordSale,
+    mut decision: Decision<'_>,
     rule: &Rule,
+    account: &Account,
     known: &KnownProgram,
-    asked: &Asked,
-    mut bought: Vec<Bought>,
-) -> Result<(u32, Option<i64>), CoreError> {
-    let left = decision.judged.remaining - asked.quantity;
-    if left > 0 && !rule.single_visit {
-        return Ok((left, None));
-    }
+) -> Result<Sale, CoreError> {
     let at_ms = decision.decided_at_ms;
-    bought.push(Bought {
-        sold_at_ms: at_ms,
-        quantity: asked.quantity,
-    });
-    let next = Asked {
-        quantity: 1,
-        ..*asked
+    let Decision {
+        asked,
+        holder,
+        judged,
+        ..
+    } = &mut decision;
+    let over_by = if asked.lifts_limits {
+        ration::over_by(known, holder, &judged.lines, at_ms)?
+    } else {
+        0
     };
-    let first = judge::first_eligible(known, &next, &bought, Want::AsMuch, at_ms)?;
-    Ok((0, first))
+    if let Some(ration) = &mut judged.ration {
+        ration.take(&judged.lines);
+    }
+    let (limit, remaining) = (judged.limit(), judged.remaining());
+    let mut next_eligible_ms = None;
+    if remaining == 0 {
+        holder.add(at_ms, judged.lines.iter().copied());
+        next_eligible_ms = eligible::after_grant(known, asked, holder, at_ms)?;
+    }
+    let details = sale.terms.as_ref().map(|terms| SaleDetails {
+        more: terms.more.clone(),
+        balance: decision.details().balance,
+        asked: terms.or_less.then_some(sale.goods.quantity),
+        exception: terms.exception,
+        ..SaleDetails::default()
+    });
+    Ok(Sale {
+        request_id: *request_id,
+        goods: Goods {
+            quantity: decision.granted().unwrap_or(sale.goods.quantity),
+            ..sale.goods
+        },
+        site: sale.site,
+        sold_at_ms: at_ms,
+        recorded_at_ms: account.sale_stamp_ms(at_ms),
+        kind: SaleKind::Online,
+        remaining,
+        limit,
+        rule: Some(rule.id),
+        next_eligible_ms,
+        proxy_ground: sale.proxy.map(|proxy| proxy.ground),
+        over_by,
+        irregularity: None,
+        confirmation: None,
+        postdated_ms: None,
+        void_attempts: Vec::new(),
+        copied: None,
+        details: details.map(Box::new),
+    })
+}
+
+fn denied(
+    RecordSale { request_id, sale }: &RecordSale,
+    decision: &Decision<'_>,
+    reason: DenialReason,
+) -> Denial {
+    let details = sale.terms.as_ref().map(|terms| DenialDetails {
+        terms: (**terms).clone(),
+        verdict: decision.details(),
+    });
+    Denial {
+        request_id: *request_id,
+        goods: sale.goods,
+        site_code: sale.site.code,
+        reason,
+        remaining: decision.judged.remaining(),
+        limit: decision.judged.limit(),
+        decided_at_ms: decision.decided_at_ms,
+        next_eligible_ms: decision.next_eligible_ms,
+        rule: decision.judged.rule.map(|rule| rule.id),
+        proxy_ground: sale.proxy.map(|proxy| proxy.ground),
+        details: details.map(Box::new),
+    }
 }
 
 /// When the sale was undone, if the request is repeated after that.
 fn undone_at_ms(account: &Account, earlier: Known) -> Option<i64> {
     match earlier {
         Known::Sale { index } => account.record.sales[index].voided_at_ms(),
-        Known::Denial { .. } | Known::Void { .. } => None,
+        Known::Denial { .. } | Known::Void { .. } | Known::Settlement { .. } => None,
     }
 }
 
@@ -144,27 +173,16 @@ fn repeat(
     known: &KnownProgram,
     earlier: Known,
 ) -> Result<Verdict, Undecided> {
-    let content = (
-        sale.goods,
-        sale.site.code,
-        sale.proxy.map(|proxy| proxy.ground),
-    );
-    let record = &account.record;
+    let (record, content) = (&account.record, Content::from(sale));
     match earlier {
-        Known::Sale { index } => {
-            let first = &record.sales[index];
-            if (first.goods, first.site.code, first.proxy_ground) != content {
-                return Err(conflict("another sale").into());
-            }
+        Known::Sale { index } if Content::from(&record.sales[index]) == content => {
             Ok(history::grant_verdict(record, index, known)?)
         }
-        Known::Denial { index } => {
-            let first = &record.denials[index];
-            if (first.goods, first.site_code, first.proxy_ground) != content {
-                return Err(conflict("another sale").into());
-            }
+        Known::Denial { index } if Content::from(&record.denials[index]) == content => {
             Ok(history::denial_verdict(record, index, known)?)
         }
+        Known::Sale { .. } | Known::Denial { .. } => Err(conflict("another sale").into()),
         Known::Void { .. } => Err(conflict("a void").into()),
+        Known::Settlement { .. } => Err(conflict("a settlement").into()),
     }
 }

@@ -8,16 +8,18 @@
 use quorate_proto::{
     command::RecordSlip,
     ids::PepperEpoch,
-    outcome::{Outcome, SlipOutcome, SlipResult},
-    sale::{DenialReason, Goods, Sale, SaleKind, SaleRequest, SlipRejection},
+    outcome::{CommandErrorKind, Outcome, SlipOutcome, SlipResult},
+    sale::{DenialReason, Sale, SaleDetails, SaleKind, SaleRequest, SlipRejection},
 };
 
 use super::{
     account::{Account, Known},
-    decide::recorded_goods,
+    decide::{self, Content},
     errors::Undecided,
-    judge::{self, Asked, Bought},
+    judge::{self, Asked},
+    ration,
     rows::KnownProgram,
+    settle,
     step::Step,
     unconfirmed,
 };
@@ -44,17 +46,34 @@ pub(super) fn record(
     let claims = command.sale.claims;
     let key = keys::citizen(&command.sale.citizen, &command.sale.program);
     let mut account = step.account(&key, &known, &[command.request_id])?;
-    let remaining = account.remaining(&known, claims, step.now_ms)?;
-    let Ok(goods) = recorded_goods(&known.program, command.sale.goods) else {
-        return Ok(rejected(SlipRejection::UnknownProduct, remaining));
+    let mut slip = command.clone();
+    slip.sale = match decide::recorded(&known.program, &command.sale) {
+        Ok(sale) => sale,
+        Err(error) if error.kind == CommandErrorKind::UnknownProgram => {
+            return Ok(rejected(SlipRejection::UnknownProgram, 0));
+        }
+        Err(_) => {
+            let remaining = account.remaining(&known, claims, None, step.now_ms)?;
+            return Ok(rejected(SlipRejection::UnknownProduct, remaining));
+        }
     };
+    let remaining = account.remaining(&known, claims, slip.sale.goods.product, step.now_ms)?;
     match account.known(command.request_id) {
+        Some(Known::Sale { index }) if settle::is_open_for(&account.record.sales[index], &slip) => {
+            if unconfirmed::needs_review(step, &key, &known, &slip)? {
+                return Ok(unconfirmed::keep(step, &key, &known, slip, remaining)?);
+            }
+            return Ok(settle::by_slip(step, key, account, index, &slip, &known)?);
+        }
         Some(Known::Sale { index }) => {
-            let sale = &account.record.sales[index];
-            return Ok(repeat(sale, command, goods, remaining));
+            return Ok(repeat(&account.record.sales[index], &slip, remaining));
         }
         Some(Known::Void { .. }) => {
             return Ok(rejected(SlipRejection::RequestIdConflict, remaining));
+        }
+        // The slip that has settled a sale is known for longer than the sale.
+        Some(Known::Settlement { sale }) => {
+            return Ok(repeat(&account.record.sales[sale], &slip, remaining));
         }
         // Denied online and sold all the same: the sale replaces the denial.
         Some(Known::Denial { index }) => account.remove_denial(index),
@@ -65,7 +84,7 @@ pub(super) fn record(
             return Ok(rejected(SlipRejection::TooOld, remaining));
         }
         if let Some(sale) = account.stored_sale(command.request_id) {
-            return Ok(repeat(sale, command, goods, remaining));
+            return Ok(repeat(sale, &slip, remaining));
         }
     }
     if command.sold_at_ms > step.now_ms.saturating_add(limits::SLIP_AHEAD_MS_MAX) {
@@ -75,8 +94,6 @@ pub(super) fn record(
     if command.answered_at_ms.is_some_and(behind) {
         return Ok(rejected(SlipRejection::ClockBehind, remaining));
     }
-    let mut slip = *command;
-    slip.sale.goods = goods;
     let may_be_erased = late == Late::Accepted && slip.sold_at_ms <= complete_after_ms(step);
     if may_be_erased || unconfirmed::needs_review(step, &key, &known, &slip)? {
         return Ok(unconfirmed::keep(step, &key, &known, slip, remaining)?);
@@ -109,21 +126,20 @@ pub(super) fn add(
     request: &SaleRequest,
     sale: Sale,
 ) -> Result<Outcome, CoreError> {
-    let (irregularity, over_by) = (sale.irregularity, sale.over_by);
+    let recorded = duplicate(&sale, 0);
     step.note_sale(&sale, known)?;
     step.note_id(request, known, sale.sold_at_ms)?;
     account.record.sales.push(sale);
-    let remaining = account.remaining(known, request.claims, step.now_ms)?;
+    let remaining = account.remaining(known, request.claims, request.goods.product, step.now_ms)?;
     step.store_account(key, account, known)?;
     Ok(Outcome::Slip(SlipOutcome {
-        result: if over_by > 0 {
+        result: if recorded.over_by > 0 {
             SlipResult::OverQuotaRecorded
         } else {
             SlipResult::Accepted
         },
-        irregularity,
-        over_by,
         remaining,
+        ..recorded
     }))
 }
 
@@ -135,21 +151,27 @@ pub(super) fn recorded(
     known: &KnownProgram,
 ) -> Result<Sale, CoreError> {
     let (goods, sold_at_ms) = (command.sale.goods, command.counts_at_ms(uploaded_at_ms));
-    let quantity = goods.quantity.get();
-    let asked = Asked::from(&command.sale);
-    let bought = account.bought();
-    let judged = judge::judge(known, &asked, &bought, sold_at_ms)?;
-    let late = Bought {
-        sold_at_ms,
-        quantity,
+    // Whatever the slip says, all of it was sold, and what exceeds the limits is reported.
+    let asked = Asked {
+        or_less: false,
+        ..Asked::new(&known.program, &command.sale)
     };
-    let over_by = judge::over_by(known, asked.claims, &bought, late)?;
+    let holder = account.holder(known, command.sale.claims);
+    let judged = judge::judge(known, &asked, &holder, sold_at_ms)?;
+    let over_by = ration::over_by(known, &holder, &asked.lines, sold_at_ms)?;
     let is_about_quantity = |reason: &DenialReason| {
-        matches!(
-            reason,
-            DenialReason::OverLimit | DenialReason::AlreadyVisited
-        )
+        judged.detail.is_none()
+            && matches!(
+                reason,
+                DenialReason::OverLimit | DenialReason::AlreadyVisited
+            )
     };
+    let details = command.sale.terms.as_ref().map(|terms| SaleDetails {
+        more: terms.more.clone(),
+        exception: terms.exception,
+        irregularity_detail: judged.detail,
+        ..SaleDetails::default()
+    });
     Ok(Sale {
         request_id: command.request_id,
         goods,
@@ -157,8 +179,8 @@ pub(super) fn recorded(
         sold_at_ms,
         recorded_at_ms: account.sale_stamp_ms(account.decision_ms()),
         kind: SaleKind::Paper,
-        remaining: judged.remaining.saturating_sub(quantity),
-        limit: judged.limit,
+        remaining: judged.remaining().saturating_sub(goods.quantity.get()),
+        limit: judged.limit(),
         rule: judged.rule.map(|rule| rule.id),
         next_eligible_ms: None,
         proxy_ground: command.sale.proxy.map(|proxy| proxy.ground),
@@ -168,31 +190,50 @@ pub(super) fn recorded(
         void_attempts: Vec::new(),
         postdated_ms: (command.sold_at_ms > sold_at_ms).then_some(command.sold_at_ms),
         copied: None,
+        details: details.map(Box::new),
     })
 }
 
 /// A slip whose request id is recorded already, on paper or online: a duplicate, or a conflict if its content differs.
 /// The device's clock is part of a slip, but not of a sale that was decided here.
-fn repeat(sale: &Sale, command: &RecordSlip, goods: Goods, remaining: u32) -> Outcome {
-    let ground = command.sale.proxy.map(|proxy| proxy.ground);
-    let content = (goods, command.sale.site.code, ground);
-    let other_time = sale.kind == SaleKind::Paper && sale.dated_ms() != command.sold_at_ms;
-    if (sale.goods, sale.site.code, sale.proxy_ground) != content || other_time {
+fn repeat(sale: &Sale, slip: &RecordSlip, remaining: u32) -> Outcome {
+    let other_time = sale.kind == SaleKind::Paper && sale.dated_ms() != slip.sold_at_ms;
+    let is_same = Content::from(sale) == Content::from(&slip.sale) && !other_time;
+    if sale.request_id != slip.request_id || !(is_same || settle::is_settled_as(sale, slip)) {
         return rejected(SlipRejection::RequestIdConflict, remaining);
     }
-    Outcome::Slip(SlipOutcome {
+    Outcome::Slip(duplicate(sale, remaining))
+}
+
+/// The answer to a slip that was recorded as this sale before.
+pub(super) fn duplicate(sale: &Sale, remaining: u32) -> SlipOutcome {
+    let details = sale.details.as_ref();
+    SlipOutcome {
         result: SlipResult::Duplicate,
-        over_by: sale.over_by,
+        over_by: sale.over_by_as_settled(),
         remaining,
         irregularity: sale.irregularity,
+        irregularity_detail: details.and_then(|it| it.irregularity_detail),
+        product: sale.goods.product.filter(|_| details.is_some()),
+    }
+}
+
+/// An answer without a recorded sale.
+pub(super) const fn unrecorded(
+    result: SlipResult,
+    remaining: u32,
+    irregularity: Option<DenialReason>,
+) -> Outcome {
+    Outcome::Slip(SlipOutcome {
+        result,
+        over_by: 0,
+        remaining,
+        irregularity,
+        irregularity_detail: None,
+        product: None,
     })
 }
 
-fn rejected(rejection: SlipRejection, remaining: u32) -> Outcome {
-    Outcome::Slip(SlipOutcome {
-        result: SlipResult::Rejected(rejection),
-        over_by: 0,
-        remaining,
-        irregularity: None,
-    })
+const fn rejected(rejection: SlipRejection, remaining: u32) -> Outcome {
+    unrecorded(SlipResult::Rejected(rejection), remaining, None)
 }

@@ -167,7 +167,7 @@ impl<'s, 'v> Step<'s, 'v> {
     pub(super) fn note_sale(&mut self, sale: &Sale, known: &KnownProgram) -> Result<(), CoreError> {
         self.facts.totals.add_sale(sale);
         let day = self.tallies.day(known, sale.sold_at_ms, &sale.site)?;
-        day.add_sale(sale);
+        day.add_sale(sale, &known.program);
         self.append_outbox(OutboxKind::Sold, sale, known, sale.sold_at_ms);
         Ok(())
     }
@@ -195,29 +195,39 @@ impl<'s, 'v> Step<'s, 'v> {
     ) -> Result<(), CoreError> {
         self.facts.totals.add_void(sale);
         let day = self.tallies.day(known, sale.sold_at_ms, &sale.site)?;
-        day.add_void(sale);
+        day.add_void(sale, &known.program);
         self.append_outbox(OutboxKind::Voided, sale, known, at_ms);
         Ok(())
     }
 
+    /// Counts that a sale is settled, and reports it to the shard of its site.
+    pub(super) fn note_settlement(
+        &mut self,
+        sale: &Sale,
+        known: &KnownProgram,
+        at_ms: i64,
+    ) -> Result<(), CoreError> {
+        self.facts.totals.add_settlement(sale);
+        let day = self.tallies.day(known, sale.sold_at_ms, &sale.site)?;
+        day.add_settlement(sale, &known.program);
+        self.append_outbox(OutboxKind::Settled, sale, known, at_ms);
+        Ok(())
+    }
+
+    /// One row for each line.
     fn append_outbox(&mut self, kind: OutboxKind, sale: &Sale, known: &KnownProgram, at_ms: i64) {
-        let row = OutboxRow {
-            kind,
-            at_ms,
-            site_code: sale.site.code,
-            request_id: sale.request_id,
-            sold_at_ms: sale.sold_at_ms,
-            sale: SiteSale {
-                program: known.program.id(),
-                product: known.program.product_of(sale),
-                quantity: sale.quantity(),
-                kind: sale.kind,
-                over_by: sale.over_by,
-                voided_at_ms: None,
-            },
-        };
-        self.facts.outbox_rows += 1;
-        let key = keys::outbox(self.shard, self.facts.outbox_rows);
-        rows::store(self.overlay, key, &row);
+        for line in SiteSale::lines_of(sale, &known.program) {
+            let row = OutboxRow {
+                kind,
+                at_ms,
+                site_code: sale.site.code,
+                request_id: sale.request_id,
+                sold_at_ms: sale.sold_at_ms,
+                sale: line,
+            };
+            self.facts.outbox_rows += 1;
+            let key = keys::outbox(self.shard, self.facts.outbox_rows);
+            rows::store(self.overlay, key, &row);
+        }
     }
 }

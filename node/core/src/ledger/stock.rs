@@ -16,7 +16,7 @@ use super::{
     rows,
     step::Step,
 };
-use crate::{keys, limits};
+use crate::{error::CoreError, keys, limits};
 
 /// Applies a change. Repeating it answers with the stock as it is now.
 pub(super) fn change(
@@ -57,7 +57,7 @@ pub(super) fn change(
             }
             let mut stock = known.unwrap_or_default();
             if !repeated {
-                apply(&mut stock, kind, step.now_ms);
+                apply(step, &mut stock, kind)?;
                 rows::store(step.overlay, row, &stock);
             }
             Some((product, stock))
@@ -78,7 +78,12 @@ pub(super) fn change(
     Ok(Outcome::Stock(StockOutcome::Changed { stock, repeated }))
 }
 
-fn apply(stock: &mut StockRecord, kind: &StockChangeKind, now_ms: i64) {
+fn apply(
+    step: &Step<'_, '_>,
+    stock: &mut StockRecord,
+    kind: &StockChangeKind,
+) -> Result<(), CoreError> {
+    let now_ms = step.now_ms;
     stock.updated_at_ms = now_ms;
     match kind {
         StockChangeKind::Received(_, quantity) => {
@@ -87,13 +92,19 @@ fn apply(stock: &mut StockRecord, kind: &StockChangeKind, now_ms: i64) {
         }
         StockChangeKind::Adjusted(_, adjustment) => stock.adjusted += i64::from(adjustment.delta),
         StockChangeKind::Held(_, held) => stock.held = *held,
-        StockChangeKind::HeldChanged(_, delta) => {
+        StockChangeKind::HeldChanged(product, delta) => {
+            let mut programs = rows::load_programs(&*step.overlay, step.shard)?.into_values();
+            let known = programs.find(|known| known.program.has_product(*product));
+            let steps = known.map_or(1, |it| {
+                it.program.measure(Some(*product)).decimals.steps_per_unit()
+            });
             let held = stock.held.saturating_add_signed(*delta);
-            stock.held = held.min(limits::STOCK_QUANTITY_MAX);
+            stock.held = held.min(limits::STOCK_QUANTITY_MAX * steps);
         }
         StockChangeKind::SalesStopped(_, stopped) => stock.sales_stopped = *stopped,
         StockChangeKind::Notice(_) => {}
     }
+    Ok(())
 }
 
 fn set_notice(step: &mut Step<'_, '_>, row: Vec<u8>, mut record: SiteRecord, notice: &str) {

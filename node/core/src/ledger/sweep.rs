@@ -18,6 +18,7 @@ use super::{
     pepper,
     record::{CitizenRecord, StockJournal, UnconfirmedSlip},
     rows::{self, KnownProgram},
+    settle,
     step::Step,
 };
 use crate::{
@@ -89,7 +90,7 @@ fn sweep_citizen(step: &mut Step<'_, '_>, key: Vec<u8>, value: Vec<u8>) -> Resul
         return store(step, record_key, account, &known);
     }
     let account = step.account_of(decode(&key, &value)?, &known);
-    if account.has_deletable() || account.record.is_empty() {
+    if account.has_deletable(&known) || account.record.is_empty() {
         store(step, key, account, &known)?;
     }
     Ok(())
@@ -120,7 +121,7 @@ fn marks_a_copy(step: &Step<'_, '_>, epoch: Option<PepperEpoch>) -> bool {
 
 fn sweep_slip(step: &mut Step<'_, '_>, key: Vec<u8>, value: &[u8]) -> Result<(), CoreError> {
     let stored: UnconfirmedSlip = decode(&key, value)?;
-    let sale = stored.slip.sale;
+    let sale = &stored.slip.sale;
     let Some(known) = step.program_or_removed(&sale.program)? else {
         return Ok(());
     };
@@ -133,7 +134,9 @@ fn sweep_slip(step: &mut Step<'_, '_>, key: Vec<u8>, value: &[u8]) -> Result<(),
             stored.slip.request_id,
         );
         let account = step.account(&record_key, &known, &[id])?;
-        account.stored_sale(id).is_some()
+        account
+            .stored_sale(id)
+            .is_some_and(|sale| !(account.is_live(sale) && settle::is_open_for(sale, &stored.slip)))
     } else {
         stored.last_changed_ms() <= step.erased_through_ms(&known)
     };

@@ -11,7 +11,7 @@ use quorate_proto::{
 
 use super::{
     decide::Decision,
-    judge::{self, Asked, Bought},
+    judge,
     rows::{self, KnownProgram},
 };
 use crate::{error::CoreError, keys, state::Overlay};
@@ -39,11 +39,9 @@ impl Tallies {
     pub(super) fn shadows(
         &mut self,
         known: &KnownProgram,
-        asked: &Asked,
-        bought: &[Bought],
         decision: &Decision<'_>,
     ) -> Result<(), CoreError> {
-        count_shadows(&mut self.shadows, known, asked, bought, decision)
+        count_shadows(&mut self.shadows, known, decision)
     }
 
     /// Adds what a leader has counted in its memory.
@@ -91,13 +89,11 @@ pub(super) fn day_key(
 pub(super) fn count_shadows(
     counts: &mut BTreeMap<(ProgramId, RuleId), ShadowCounts>,
     known: &KnownProgram,
-    asked: &Asked,
-    bought: &[Bought],
     decision: &Decision<'_>,
 ) -> Result<(), CoreError> {
     let at_ms = decision.decided_at_ms;
     for rule in known.program.shadows_at(at_ms) {
-        let judged = judge::judge_by(Some(rule), known, asked, bought, at_ms)?;
+        let judged = judge::judge_by(Some(rule), known, &decision.asked, &decision.holder, at_ms)?;
         let of_rule = counts.entry((known.program.id(), rule.id)).or_default();
         of_rule.add_decision(decision.result.err(), judged.denied);
     }

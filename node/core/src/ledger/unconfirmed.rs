@@ -9,18 +9,19 @@
 
 use quorate_proto::{
     command::{RecordSlip, ReviewLargeSale, UnlistSlip},
-    ids::{GroundId, SiteCode},
-    outcome::{CommandError, CommandErrorKind, Outcome, SlipOutcome, SlipResult},
-    sale::{Confirmation, DenialReason, Goods, SlipRejection, VoidAttempt, VoidBy},
+    outcome::{CommandError, CommandErrorKind, Outcome, SlipResult},
+    sale::{Confirmation, DenialReason, SlipRejection, VoidAttempt, VoidBy},
 };
 
 use super::{
     account::{Account, Known, Retired},
+    decide::Content,
     errors::{Undecided, check_owner, conflict, unknown_program},
+    judge::{self, Asked},
     pepper,
     record::UnconfirmedSlip,
     rows::{self, KnownProgram},
-    slip,
+    settle, slip,
     step::Step,
 };
 use crate::{codec, error::CoreError, keys, limits};
@@ -42,13 +43,15 @@ pub(super) fn needs_review(
 fn is_too_large(known: &KnownProgram, slip: &RecordSlip, now_ms: i64) -> bool {
     let in_force = known.program.rule_at(slip.counts_at_ms(now_ms));
     let most = match in_force.filter(|rule| !rule.closed) {
-        Some(rule) => Some(rule.sale_quantity_max),
+        Some(rule) => Some(judge::largest_sale(rule)),
         None => {
             let rules = known.program.rules().iter();
-            rules.map(|rule| rule.sale_quantity_max).max()
+            rules.map(judge::largest_sale).max()
         }
     };
-    most.is_some_and(|most| slip.sale.goods.quantity.get() > most)
+    most.is_some_and(|most| {
+        judge::is_too_large(&Asked::new(&known.program, &slip.sale).lines, most)
+    })
 }
 
 /// Keeps a slip until it is confirmed, or repeats the answer to the same slip.
@@ -61,6 +64,7 @@ pub(super) fn keep(
 ) -> Result<Outcome, CoreError> {
     let row = keys::unconfirmed_slip(key, slip.request_id);
     let stored = load(step, &row)?;
+    let is_only_late = step.facts.sweeps() && !is_too_large(known, &slip, step.now_ms);
     let result = match stored {
         Some(stored) if content(&stored.slip) != content(&slip) => {
             SlipResult::Rejected(SlipRejection::RequestIdConflict)
@@ -85,13 +89,8 @@ pub(super) fn keep(
             SlipResult::AwaitsConfirmation
         }
     };
-    let is_only_late = step.facts.sweeps() && !is_too_large(known, &slip, step.now_ms);
-    Ok(Outcome::Slip(SlipOutcome {
-        result,
-        over_by: 0,
-        remaining,
-        irregularity: (!is_only_late).then_some(DenialReason::QuantityTooLarge),
-    }))
+    let irregularity = (!is_only_late).then_some(DenialReason::QuantityTooLarge);
+    Ok(slip::unrecorded(result, remaining, irregularity))
 }
 
 /// Records a slip that an operator confirms, or remembers that it was rejected. A slip that was rejected can still be
@@ -167,6 +166,7 @@ fn rejection(step: &Step<'_, '_>, command: &ReviewLargeSale, remaining: u32) -> 
         remaining,
         decided_at_ms: step.now_ms,
         refused: None,
+        more_remaining: Vec::new(),
     }
 }
 
@@ -182,7 +182,8 @@ fn decide(step: &mut Step<'_, '_>, command: &ReviewLargeSale) -> Result<Outcome,
     };
     let claims = stored.slip.sale.claims;
     if !command.confirmed {
-        let remaining = account.remaining(&known, claims, step.now_ms)?;
+        let remaining =
+            account.remaining(&known, claims, stored.slip.sale.goods.product, step.now_ms)?;
         if stored.rejected.is_none() {
             stored.rejected = Some(rejection(step, command, remaining));
             rows::store(step.overlay, row, &stored);
@@ -191,12 +192,26 @@ fn decide(step: &mut Step<'_, '_>, command: &ReviewLargeSale) -> Result<Outcome,
         return Ok(answer(rejected, remaining));
     }
     match account.known(command.request_id) {
+        Some(Known::Sale { index })
+            if settle::is_open_for(&account.record.sales[index], &stored.slip) =>
+        {
+            step.overlay.delete(row);
+            return Ok(settle::by_slip(
+                step,
+                key,
+                account,
+                index,
+                &stored.slip,
+                &known,
+            )?);
+        }
         // Sold online after all, under a rule that allows as much.
         Some(Known::Sale { .. }) => {
             step.overlay.delete(row);
             return repeat(&account, command, &known, step.now_ms);
         }
         Some(Known::Void { .. }) => return Err(conflict("a void").into()),
+        Some(Known::Settlement { .. }) => return Err(conflict("a settlement").into()),
         Some(Known::Denial { index }) => account.remove_denial(index),
         None if step.facts.sweeps() && account.stored_sale(command.request_id).is_some() => {
             step.overlay.delete(row);
@@ -240,12 +255,8 @@ fn repeat(
         && command.confirmed
     {
         let sale = &account.record.sales[index];
-        return Ok(Outcome::Slip(SlipOutcome {
-            result: SlipResult::Duplicate,
-            over_by: sale.over_by,
-            remaining: account.remaining(known, command.claims, now_ms)?,
-            irregularity: sale.irregularity,
-        }));
+        let remaining = account.remaining(known, command.claims, sale.goods.product, now_ms)?;
+        return Ok(Outcome::Slip(slip::duplicate(sale, remaining)));
     }
     Err(unknown_slip().into())
 }
@@ -280,17 +291,10 @@ fn delete_old(step: &mut Step<'_, '_>, key: &[u8]) -> Result<(), CoreError> {
 }
 
 /// What must be the same when a slip is uploaded again.
-fn content(slip: &RecordSlip) -> (Goods, SiteCode, Option<GroundId>, i64) {
-    let sale = &slip.sale;
-    let ground = sale.proxy.map(|proxy| proxy.ground);
-    (sale.goods, sale.site.code, ground, slip.sold_at_ms)
+fn content(slip: &RecordSlip) -> (Content<'_>, i64) {
+    (Content::from(&slip.sale), slip.sold_at_ms)
 }
 
-fn answer(result: SlipResult, remaining: u32) -> Outcome {
-    Outcome::Slip(SlipOutcome {
-        result,
-        over_by: 0,
-        remaining,
-        irregularity: Some(DenialReason::QuantityTooLarge),
-    })
+const fn answer(result: SlipResult, remaining: u32) -> Outcome {
+    slip::unrecorded(result, remaining, Some(DenialReason::QuantityTooLarge))
 }

@@ -12,6 +12,8 @@ use super::{
     calendar::Calendar,
     errors::{Undecided, conflict, unknown_program},
     record::EarlyVoid,
+    rows::KnownProgram,
+    settle,
     step::Step,
 };
 use crate::{error::CoreError, keys, limits};
@@ -28,13 +30,13 @@ pub(super) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcom
     let requests = [command.request_id, command.sale_request_id];
     let mut account = step.account(&key, &known, &requests)?;
     if let Some(earlier) = account.known(command.request_id) {
-        return repeat(&account, command, earlier);
+        return repeat(&account, command, &known, earlier);
     }
     let at_ms = account.void_decision_ms();
     let sale_request_id = command.sale_request_id;
     let named = account.known(sale_request_id);
     let Some(Known::Sale { index }) = named else {
-        let remaining = account.remaining(&known, command.claims, at_ms)?;
+        let remaining = account.remaining(&known, command.claims, None, at_ms)?;
         if let (None, VoidBy::Site(site_code)) = (named, &command.by)
             && step.facts.version >= ClusterVersion::THIRD
             && !account.was_voided_early(sale_request_id, *site_code)
@@ -52,6 +54,7 @@ pub(super) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcom
             remaining,
             decided_at_ms: at_ms,
             repeated: false,
+            lines: Vec::new(),
         }));
     };
 
@@ -65,13 +68,16 @@ pub(super) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcom
         refused,
         remaining: 0,
         decided_at_ms: at_ms,
+        more_remaining: Vec::new(),
     });
     let newest = attempts.len() - 1;
     // Only now is what the void gives back part of what remains.
-    let remaining = account.remaining(&known, command.claims, at_ms)?;
+    let sale = &account.record.sales[index];
+    let mut remaining = account.remaining_of_lines(&known, command.claims, sale, at_ms)?;
     let sale = &mut account.record.sales[index];
-    sale.void_attempts[newest].remaining = remaining;
-    let outcome = outcome(sale, newest, false);
+    sale.void_attempts[newest].remaining = remaining.remove(0);
+    sale.void_attempts[newest].more_remaining = remaining;
+    let outcome = outcome(sale, newest, &known, false);
     if refused.is_none() {
         step.note_void(sale, &known, at_ms)?;
     }
@@ -127,7 +133,12 @@ fn make_room(attempts: &mut Vec<VoidAttempt>) {
 }
 
 /// The answer given before, if it was given to the same content.
-fn repeat(account: &Account, command: &VoidSale, earlier: Known) -> Result<Outcome, Undecided> {
+fn repeat(
+    account: &Account,
+    command: &VoidSale,
+    known: &KnownProgram,
+    earlier: Known,
+) -> Result<Outcome, Undecided> {
     let Known::Void { sale, attempt } = earlier else {
         return Err(conflict("a sale").into());
     };
@@ -136,20 +147,27 @@ fn repeat(account: &Account, command: &VoidSale, earlier: Known) -> Result<Outco
     if sale.request_id != command.sale_request_id || first.by != command.by {
         return Err(conflict("another void").into());
     }
-    Ok(outcome(sale, attempt, true))
+    Ok(outcome(sale, attempt, known, true))
 }
 
 /// The answer to an attempt to undo this sale.
-fn outcome(sale: &Sale, attempt: usize, repeated: bool) -> Outcome {
+fn outcome(sale: &Sale, attempt: usize, known: &KnownProgram, repeated: bool) -> Outcome {
     let attempt = &sale.void_attempts[attempt];
+    let remaining = [&[attempt.remaining][..], &attempt.more_remaining].concat();
+    let mut lines = settle::lines(sale, &remaining, known);
+    if attempt.refused.is_some() {
+        lines.iter_mut().for_each(|line| line.quantity = 0);
+    }
+    let quantity = lines[0].quantity;
+    if !known.program.is_extended() {
+        lines.clear();
+    }
     Outcome::Void(VoidOutcome {
         refused: attempt.refused,
-        quantity: match attempt.refused {
-            None => sale.quantity(),
-            Some(_) => 0,
-        },
+        quantity,
         remaining: attempt.remaining,
         decided_at_ms: attempt.decided_at_ms,
         repeated,
+        lines,
     })
 }

@@ -57,6 +57,7 @@ pub(super) fn put(
         ));
     }
 
+    check_shared_products(&view, &program)?;
     let newer = program.with_version(version + 1);
     match known {
         Some(at) => {
@@ -90,6 +91,23 @@ pub(super) fn put(
         }
     }
     Ok(Some(view))
+}
+
+/// A site has one stock of a product, in its steps, whichever program sells it.
+fn check_shared_products(view: &ClusterView, program: &Program) -> Result<(), String> {
+    for other in view.programs.iter().filter(|it| it.id() != program.id()) {
+        let decimals = |of: &Program, product| of.measure(Some(product)).decimals;
+        let mut shared = program.product_ids().filter(|it| other.has_product(*it));
+        if let Some(product) = shared.find(|it| decimals(program, *it) != decimals(other, *it)) {
+            return Err(format!(
+                "product {product} has {} decimals in program {}, and sites keep one stock of it: use the same decimals, or \
+                 another id",
+                decimals(other, product).get(),
+                other.id()
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Makes a program the default.

@@ -141,6 +141,7 @@ pub(crate) fn sale_request(who: u64, quantity: u32, at_site: u64) -> SaleRequest
         site_suspended: false,
         id_scheme: IdScheme::KrRrn,
         id_mismatch: false,
+        terms: None,
     }
 }
 

@@ -34,6 +34,7 @@ fn rotating() -> Rule {
             digit: RotationDigit::BirthYear,
             days,
             holidays_open: true,
+            dates: None,
         }),
         single_visit: true,
         ..rule("march", MONDAY_MS, 2, 2)

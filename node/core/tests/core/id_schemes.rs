@@ -45,7 +45,7 @@ fn recorded_sales_with_a_wrong_check_digit_are_counted() {
     };
     for id in 1..=3 {
         // The third is denied.
-        shard.apply(record_sale(id, mistyped));
+        shard.apply(record_sale(id, mistyped.clone()));
     }
     shard.sell(4, 8, 1);
     shard.record_slip(RecordSlip {

@@ -158,16 +158,25 @@ fn a_slip_that_is_too_old_is_recorded_once_after_an_operator_has_accepted_it() {
     shard.pass_days(36);
     let (known, late) = (slip(1, 1, 1, NINE_MS), slip(2, 2, 2, NINE_MS));
     let too_old = SlipResult::Rejected(SlipRejection::TooOld);
-    assert_eq!(shard.record_slip(late).result, too_old);
-    assert_eq!(upload_accepted(&mut shard, known), SlipResult::Duplicate);
-    assert_eq!(upload_accepted(&mut shard, late), SlipResult::Accepted);
+    assert_eq!(shard.record_slip(late.clone()).result, too_old);
+    assert_eq!(
+        upload_accepted(&mut shard, known.clone()),
+        SlipResult::Duplicate
+    );
+    assert_eq!(
+        upload_accepted(&mut shard, late.clone()),
+        SlipResult::Accepted
+    );
     for _ in 0..2 {
-        assert_eq!(upload_accepted(&mut shard, late), SlipResult::Duplicate);
+        assert_eq!(
+            upload_accepted(&mut shard, late.clone()),
+            SlipResult::Duplicate
+        );
         shard.pass_days(36);
     }
     // Both are erased, so only an operator can tell them from a new one.
     let new = slip(3, 3, 1, NINE_MS);
-    for slip in [known, late, new, new] {
+    for slip in [known, late, new.clone(), new.clone()] {
         assert_eq!(
             upload_accepted(&mut shard, slip),
             SlipResult::AwaitsConfirmation

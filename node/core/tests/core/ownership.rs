@@ -247,6 +247,7 @@ fn a_record_over_its_limit_is_counted() {
         refused: None,
         remaining: 2,
         decided_at_ms: first_ms + 5,
+        more_remaining: Vec::new(),
     });
     for (second_at, over) in [(10, 0), (3, 1)] {
         record.sales[1].recorded_at_ms = first_ms + second_at;

@@ -230,12 +230,16 @@ pub(crate) fn outcomes() -> Vec<Outcome> {
             over_by: 2,
             remaining: 1,
             irregularity: Some(DenialReason::ProgramClosed),
+            irregularity_detail: None,
+            product: None,
         }),
         Outcome::Slip(SlipOutcome {
             result: SlipResult::Rejected(SlipRejection::TooOld),
             over_by: 0,
             remaining: 1,
             irregularity: None,
+            irregularity_detail: None,
+            product: None,
         }),
         Outcome::Void(VoidOutcome {
             refused: Some(VoidRefusal::TooLate),
@@ -243,6 +247,7 @@ pub(crate) fn outcomes() -> Vec<Outcome> {
             remaining: 1,
             decided_at_ms: NINE_MS,
             repeated: true,
+            lines: Vec::new(),
         }),
         Outcome::PutSites(PutSitesOutcome {
             added: 1,
@@ -296,6 +301,7 @@ fn verdict() -> Verdict {
         }),
         next_eligible_ms: Some(NINE_MS + 1),
         sales: citizen_record().sales,
+        details: None,
     }
 }
 
@@ -461,6 +467,7 @@ pub(crate) fn citizen_record() -> CitizenRecord {
         remaining: 1,
         decided_at_ms,
         refused,
+        more_remaining: Vec::new(),
     };
     let request_without_product = sale_request(7, 2, 1);
     let sale = Sale {
@@ -484,6 +491,7 @@ pub(crate) fn citizen_record() -> CitizenRecord {
             attempt(3, Some(VoidRefusal::OtherSite), NINE_MS + 2),
             attempt(4, None, NINE_MS + 3),
         ],
+        details: None,
     };
     let slip = Sale {
         request_id: request(2),
@@ -515,6 +523,7 @@ pub(crate) fn citizen_record() -> CitizenRecord {
         next_eligible_ms: Some(NINE_MS + 5),
         rule,
         proxy_ground: Some(ground()),
+        details: None,
     };
     CitizenRecord {
         denials: vec![denial(5, Some(rule_id())), denial(6, None)],
@@ -527,10 +536,14 @@ pub(crate) fn citizen_record() -> CitizenRecord {
                 sales: 1,
                 units: 2,
                 rule: Some(rule_id()),
+                further_lines: None,
+                product: None,
             }],
             checked: Some(request(8)),
         }),
         early_voids: None,
+        row: None,
+        totals: Vec::new(),
     }
 }
 
@@ -610,6 +623,7 @@ pub(crate) fn stock_record() -> StockRecord {
         updated_at_ms: NINE_MS + 1,
         last_received_ms: Some(NINE_MS),
         last_sold_ms: Some(NINE_MS + 1),
+        sold_out_date: None,
     }
 }
 
@@ -650,6 +664,8 @@ pub(crate) fn site_sale() -> SiteSale {
         kind: SaleKind::Paper,
         over_by: 1,
         voided_at_ms: Some(NINE_MS),
+        granted: None,
+        line: None,
     }
 }
 
@@ -706,6 +722,9 @@ pub(crate) fn day_counts() -> DayCounts {
         denials: reason_counts(),
         id_mismatches: 8,
         denied_checks: None,
+        exceptions: None,
+        products: None,
+        sold_out_sites: None,
     }
 }
 
@@ -759,6 +778,7 @@ pub(crate) fn shard_facts() -> ShardFacts {
             denials: reason_counts(),
             grants_retired: 8,
             units_retired: 9,
+            further_rows: None,
         },
         clock_corrections: vec![ClockCorrection {
             before_ms: NINE_MS + 1,
@@ -803,6 +823,7 @@ pub(crate) fn program_with_everything() -> Program {
             digit: RotationDigit::Id,
             days,
             holidays_open: true,
+            dates: None,
         }),
         single_visit: true,
         site_types: vec![SiteType::PHARMACY, SiteType::MART],
@@ -831,6 +852,10 @@ pub(crate) fn program_with_everything() -> Program {
         products: vec![Product {
             id: product(),
             name: "KF94".to_owned(),
+            unit: None,
+            decimals: None,
+            weight: None,
+            levels: None,
         }],
         holidays: vec!["2020-05-05".parse().unwrap()],
         ..common::draft(&[rolling, fixed], 3)

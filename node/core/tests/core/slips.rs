@@ -28,10 +28,10 @@ fn rejected(outcome: SlipOutcome) -> SlipRejection {
 fn a_slip_counts_once_and_against_later_sales() {
     let mut shard = Shard::new(2, 2);
     let paper = slip(1, 7, 1, NINE_MS - 3_600_000);
-    let first = shard.record_slip(paper);
+    let first = shard.record_slip(paper.clone());
     assert_eq!((first.result, first.remaining), (SlipResult::Accepted, 1));
     assert_eq!(shard.check(7, 2).denied, Some(DenialReason::OverLimit));
-    let again = shard.record_slip(paper);
+    let again = shard.record_slip(paper.clone());
     assert_eq!((again.result, again.remaining), (SlipResult::Duplicate, 1));
     shard.sell(2, 7, 1);
 
@@ -243,8 +243,8 @@ fn a_slip_from_a_fast_clock_takes_nothing_from_next_week() {
     shard.now_ms = next_week_ms - 1000;
     shard.sell(1, 7, 2);
     let (paper, large) = (slip(2, 7, 2, next_week_ms), slip(3, 7, 3, next_week_ms));
-    assert_eq!(shard.record_slip(paper).over_by, 2);
-    shard.record_slip(large);
+    assert_eq!(shard.record_slip(paper.clone()).over_by, 2);
+    shard.record_slip(large.clone());
 
     shard.now_ms = next_week_ms + 1000;
     shard.apply(review(3, 7, true));
@@ -273,7 +273,10 @@ fn a_large_slip_from_a_fast_clock_still_awaits_confirmation_under_the_next_rule(
 fn a_slip_from_a_fast_clock_is_recorded_once() {
     let mut shard = Shard::new(2, 2);
     let paper = slip(1, 7, 1, NINE_MS + limits::SLIP_AHEAD_MS_MAX);
-    assert_eq!(shard.record_slip(paper).result, SlipResult::Accepted);
+    assert_eq!(
+        shard.record_slip(paper.clone()).result,
+        SlipResult::Accepted
+    );
     for (ms, expected) in [
         (0, SlipResult::Duplicate),
         (limits::SLIP_AHEAD_MS_MAX - 1, SlipResult::Duplicate),
@@ -283,7 +286,7 @@ fn a_slip_from_a_fast_clock_is_recorded_once() {
         ),
     ] {
         shard.now_ms = NINE_MS + limits::RETENTION_MS + ms;
-        assert_eq!(shard.record_slip(paper).result, expected);
+        assert_eq!(shard.record_slip(paper.clone()).result, expected);
     }
     assert_eq!(shard.facts().totals.slips, 1);
 }
@@ -305,12 +308,15 @@ fn the_order_of_slips_does_not_matter() {
         while !left.is_empty() {
             divisor /= left.len();
             let paper = left.remove(order / divisor % left.len().max(1));
-            let first = shard.record_slip(paper);
+            let first = shard.record_slip(paper.clone());
             assert!(!matches!(
                 first.result,
                 SlipResult::Duplicate | SlipResult::Rejected(_)
             ));
-            assert_eq!(shard.record_slip(paper).result, SlipResult::Duplicate);
+            assert_eq!(
+                shard.record_slip(paper.clone()).result,
+                SlipResult::Duplicate
+            );
         }
         let totals = shard.facts().totals;
         ends.push((
@@ -436,6 +442,10 @@ fn products_share_the_ration_but_not_the_stock() {
     let kf = |id: &str| Product {
         id: id.parse().unwrap(),
         name: String::new(),
+        unit: None,
+        decimals: None,
+        weight: None,
+        levels: None,
     };
     let program = Program::new(ProgramDraft {
         products: vec![kf("kf94"), kf("kf80")],

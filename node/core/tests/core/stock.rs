@@ -87,6 +87,8 @@ fn row(seq: u64, at_site: u64, quantity: u32, kind: OutboxKind, sold_at_ms: i64)
                 kind: SaleKind::Online,
                 over_by: 0,
                 voided_at_ms: None,
+                granted: None,
+                line: None,
             },
         },
     }
@@ -169,6 +171,7 @@ fn on_hand_is_the_sum_of_all_changes() {
             last_received_ms: Some(NINE_MS),
             last_sold_ms: Some(NINE_MS),
             updated_at_ms: NINE_MS,
+            sold_out_date: None,
         }
     );
     assert_eq!(after.unwrap().on_hand(), 240);

@@ -25,7 +25,7 @@ use quorate_proto::{
     ids::{ProductId, RingPosition, ShardId, SiteCode, SiteKey},
     outcome::{Outcome, SlipResult},
     ring::even_split,
-    stock::{DeliveredRow, OutboxKind, StockChange, StockChangeKind},
+    stock::{DeliveredRow, StockChange, StockChangeKind},
 };
 
 pub(crate) const SHARDS: u32 = 3;
@@ -354,11 +354,9 @@ impl World {
                 if row.seq > applied.map_or(0, |(_, seq)| *seq) {
                     let site = SiteKey::of(&row.row.site_code);
                     let units = pending.entry(site).or_default();
-                    let quantity = i64::from(row.row.sale.quantity);
-                    match row.row.kind {
-                        OutboxKind::Sold => units.0 += quantity,
-                        OutboxKind::Voided => units.1 += quantity,
-                    }
+                    let moved = row.row.units();
+                    units.0 += moved.sold as i64;
+                    units.1 += moved.voided as i64;
                 }
             }
         }

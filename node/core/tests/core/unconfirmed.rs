@@ -58,7 +58,7 @@ fn an_invented_quantity_is_listed_and_does_not_count() {
     let mut shard = Shard::new(2, 2);
     let paper = slip(1, 7, INVENTED, NINE_MS - 1);
     for _ in 0..2 {
-        let outcome = shard.record_slip(paper);
+        let outcome = shard.record_slip(paper.clone());
         assert_eq!(outcome.result, SlipResult::AwaitsConfirmation);
         assert_eq!((outcome.over_by, outcome.remaining), (0, 2));
     }
@@ -85,14 +85,17 @@ fn an_invented_quantity_is_listed_and_does_not_count() {
 fn a_confirmed_slip_counts_once_from_then_on() {
     let mut shard = Shard::new(4, 2);
     let paper = slip(1, 7, 3, NINE_MS - 1);
-    shard.record_slip(paper);
+    shard.record_slip(paper.clone());
     shard.sell(2, 7, 2);
     let outcome = reviewed(&mut shard, 1, true);
     assert_eq!(outcome.result, SlipResult::OverQuotaRecorded);
     assert_eq!((outcome.over_by, outcome.remaining), (1, 0));
     let again = reviewed(&mut shard, 1, true);
     assert_eq!((again.result, again.over_by), (SlipResult::Duplicate, 1));
-    assert_eq!(shard.record_slip(paper).result, SlipResult::Duplicate);
+    assert_eq!(
+        shard.record_slip(paper.clone()).result,
+        SlipResult::Duplicate
+    );
 
     let sold = shard.outbox_row(2).unwrap();
     assert_eq!(
@@ -119,10 +122,10 @@ fn a_confirmed_slip_counts_once_from_then_on() {
 fn a_rejected_slip_never_counts_unless_it_is_confirmed_after_all() {
     let mut shard = Shard::new(2, 2);
     let paper = slip(1, 7, 3, NINE_MS - 1);
-    shard.record_slip(paper);
+    shard.record_slip(paper.clone());
     assert_eq!(reviewed(&mut shard, 1, false).result, NOT_CONFIRMED);
     assert_eq!(reviewed(&mut shard, 1, false).result, NOT_CONFIRMED);
-    assert_eq!(shard.record_slip(paper).result, NOT_CONFIRMED);
+    assert_eq!(shard.record_slip(paper.clone()).result, NOT_CONFIRMED);
     assert_eq!(shard.check(7, 1).remaining, 2);
     assert_eq!(reported(&shard), []);
     assert!(shard.sales(7)[0].voided_at_ms().is_some());

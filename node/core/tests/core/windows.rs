@@ -146,6 +146,7 @@ fn to_rule(dated: &Dated) -> Rule {
             }
         }),
         holidays_open: false,
+        dates: None,
     });
     Rule {
         window: match plan.kind {

@@ -15,6 +15,8 @@ pub(super) fn record(old: stored::CitizenRecord) -> Result<CitizenRecord, Decode
         denials: each(old.denials, denial)?,
         older: None,
         copying_after: None,
+        row: None,
+        totals: Vec::new(),
     })
 }
 
@@ -43,6 +45,7 @@ fn sale(old: stored::Sale) -> Result<Sale, DecodeError> {
         confirmation: None,
         postdated_ms: None,
         copied: None,
+        details: None,
     })
 }
 
@@ -61,6 +64,7 @@ fn void_attempt(old: stored::VoidAttempt) -> Result<VoidAttempt, DecodeError> {
         },
         remaining: old.remaining,
         decided_at_ms: old.decided_at_ms,
+        more_remaining: Vec::new(),
     })
 }
 
@@ -76,5 +80,6 @@ fn denial(old: stored::Denial) -> Result<Denial, DecodeError> {
         next_eligible_ms: old.next_eligible_ms,
         rule: parse_optional("rule", &old.rule_version)?,
         proxy_ground: parse_optional("proxy ground", &old.proxy_ground)?,
+        details: None,
     })
 }

@@ -15,6 +15,10 @@ pub(super) fn program(old: stored::Program) -> Result<Program, DecodeError> {
         Ok(Product {
             id: parse("product", &old.id)?,
             name: old.name,
+            unit: None,
+            decimals: None,
+            weight: None,
+            levels: None,
         })
     };
     let draft = ProgramDraft {
@@ -28,6 +32,14 @@ pub(super) fn program(old: stored::Program) -> Result<Program, DecodeError> {
         holidays: each(old.holidays, |date| parse("holiday", &date))?,
         rules: each(old.rules, rule)?,
         id_schemes: IdScheme::IMPLIED.to_vec(),
+        unit: None,
+        decimals: None,
+        classes: Vec::new(),
+        defined_schemes: Vec::new(),
+        cards: None,
+        exceptions: Vec::new(),
+        languages: Vec::new(),
+        icon: None,
     };
     Program::new(draft).map_err(|why| DecodeError::invalid("program", why))
 }
@@ -65,6 +77,7 @@ fn rule(old: stored::Rule) -> Result<Rule, DecodeError> {
             _ => return valid("state of a rule", None),
         },
         closed: old.closed,
+        allow: Vec::new(),
     })
 }
 
@@ -95,6 +108,7 @@ fn rotation(old: stored::Rotation) -> Result<Rotation, DecodeError> {
         },
         days,
         holidays_open: old.holidays_open,
+        dates: None,
     })
 }
 

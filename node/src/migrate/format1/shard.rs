@@ -38,6 +38,7 @@ fn totals(old: stored::ShardTotals) -> Result<ShardTotals, DecodeError> {
         denials: fields::reason_counts(&old.denials)?,
         grants_retired: old.grants_retired,
         units_retired: old.units_retired,
+        further_rows: None,
     })
 }
 
@@ -54,6 +55,9 @@ pub(super) fn day_counts(old: stored::DayCounts) -> Result<DayCounts, DecodeErro
         denials: fields::reason_counts(&old.denials)?,
         // They were not counted.
         id_mismatches: 0,
+        exceptions: None,
+        products: None,
+        sold_out_sites: None,
     })
 }
 

@@ -57,6 +57,7 @@ pub(super) fn stock(old: stored::StockRecord) -> StockRecord {
         last_received_ms: old.last_received_ms,
         // It was not stored. The next sale sets it.
         last_sold_ms: None,
+        sold_out_date: None,
     }
 }
 
@@ -105,6 +106,8 @@ pub(super) fn sale(old: stored::SiteSale) -> Result<SiteSale, DecodeError> {
         kind: fields::sale_kind(old.kind)?,
         over_by: old.over_by,
         voided_at_ms: old.voided_at_ms,
+        granted: None,
+        line: None,
     })
 }
 

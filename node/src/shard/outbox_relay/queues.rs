@@ -246,6 +246,8 @@ mod tests {
                     kind: SaleKind::Online,
                     over_by: 0,
                     voided_at_ms: None,
+                    granted: None,
+                    line: None,
                 },
             },
         }

@@ -67,6 +67,7 @@ pub(crate) fn sale(number: u64, site: SiteCode) -> CommandBody {
         site_suspended: false,
         id_scheme: IdScheme::KrRrn,
         id_mismatch: false,
+        terms: None,
     };
     CommandBody::RecordSale(RecordSale {
         request_id: request_id(START_UNIX_MS, number),

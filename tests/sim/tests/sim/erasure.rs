@@ -91,7 +91,7 @@ fn the_last_sale_of_a_shard_leaves_its_outbox() {
     ask(
         &mut cluster,
         &nodes,
-        &[write(&CommandBody::RecordSale(last))],
+        &[write(&CommandBody::RecordSale(last.clone()))],
     );
     cluster.run(150 * DAY);
     assert_eq!(traces(&cluster, &nodes, &[last])[0], 0);
@@ -104,7 +104,7 @@ fn after_a_year_no_row_and_no_log_entry_names_a_buyer_of_the_first_month() {
     for record in &first_month {
         let look = OperatorAction::new("kim", "look", &pseudonym(&record.sale.citizen));
         let commands = [
-            CommandBody::RecordSale(*record),
+            CommandBody::RecordSale(record.clone()),
             CommandBody::RecordAction(look),
         ];
         ask(&mut cluster, &nodes, &commands.each_ref().map(write));
@@ -121,7 +121,7 @@ fn after_a_year_no_row_and_no_log_entry_names_a_buyer_of_the_first_month() {
     ask(
         &mut cluster,
         &nodes,
-        &[write(&CommandBody::RecordSale(recent))],
+        &[write(&CommandBody::RecordSale(recent.clone()))],
     );
     cluster.run(40 * DAY);
 

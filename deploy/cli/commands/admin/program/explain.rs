@@ -111,9 +111,17 @@ impl ExplainArgs {
             },
             site_type: self.site_type,
             proxy: self.proxy.map(|ground| Proxy { ground, buyer }),
-            quantity: self.quantity,
+            lines: vec![
+                std::num::NonZeroU32::new(self.quantity)
+                    .unwrap_or(std::num::NonZeroU32::MIN)
+                    .into(),
+            ],
+            or_less: false,
+            exception: None,
+            card_serial: None,
+            row: Default::default(),
             bought: bought
-                .map(|(at, units)| Ok((instant(at)?, *units)))
+                .map(|(at, units)| Ok((instant(at)?, None, *units)))
                 .collect::<Result<_, Failure>>()?,
         })
     }

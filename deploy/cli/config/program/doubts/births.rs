@@ -17,7 +17,7 @@ pub(crate) const YEARS_OF_BIRTH: RangeInclusive<u16> = 1800..=2099;
 pub(crate) const fn gives_birth_year(scheme: IdScheme) -> bool {
     match scheme {
         IdScheme::KrRrn => true,
-        IdScheme::TwNid | IdScheme::Voucher => false,
+        IdScheme::TwNid | IdScheme::Voucher | IdScheme::Defined => false,
     }
 }
 

@@ -11,7 +11,7 @@ use super::{Remark, gives_birth_year, listed, skipped, start};
 /// Whether an ID of this scheme ends in a digit that a rotation can use.
 pub(crate) const fn gives_last_digit(scheme: IdScheme) -> bool {
     match scheme {
-        IdScheme::KrRrn | IdScheme::TwNid => true,
+        IdScheme::KrRrn | IdScheme::TwNid | IdScheme::Defined => true,
         IdScheme::Voucher => false,
     }
 }

@@ -4,7 +4,7 @@ use std::{collections::VecDeque, sync::Arc};
 
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use quorate_proto::{
-    admin::{DailyCounts, ReportDailyRequest, ReportDailyResponse},
+    admin::{DailyCounts, ExceptionCount, ProductCount, ReportDailyRequest, ReportDailyResponse},
     counts::{DayCounts, DayKey},
     ids::{ProgramId, ShardId},
     limits::PAGE_ROWS_MAX,
@@ -74,7 +74,10 @@ pub(in crate::service::admin) fn daily(
             let rows = merge.take(PAGE_ROWS_MAX as usize);
             if !rows.is_empty() {
                 let response = ReportDailyResponse {
-                    days: rows.into_iter().map(message).collect(),
+                    days: rows
+                        .into_iter()
+                        .map(|row| message(row, &report.map))
+                        .collect(),
                 };
                 return Ok(Some((response, (report, merge))));
             }
@@ -178,7 +181,24 @@ impl Merge {
     }
 }
 
-fn message((key, counts): (DayKey, DayCounts)) -> DailyCounts {
+fn message((key, counts): (DayKey, DayCounts), map: &ShardMap) -> DailyCounts {
+    let products = counts
+        .products
+        .iter()
+        .flatten()
+        .map(|(product, units)| ProductCount {
+            product: product.to_string(),
+            sold: map.decimals(*product).text(units.sold),
+            returned: map.decimals(*product).text(units.voided),
+        });
+    let exceptions = counts
+        .exceptions
+        .iter()
+        .flatten()
+        .map(|(ground, sales)| ExceptionCount {
+            ground: ground.to_string(),
+            sales: *sales,
+        });
     let date = date_of_number(key.date);
     DailyCounts {
         date: date.map_or_else(String::new, |date| date.to_string()),
@@ -194,6 +214,9 @@ fn message((key, counts): (DayKey, DayCounts)) -> DailyCounts {
         denials: answers::denial_counts(&counts.denials),
         id_mismatches: counts.id_mismatches,
         denied_checks: counts.denied_checks.unwrap_or(0),
+        products: products.collect(),
+        exceptions: exceptions.collect(),
+        sold_out_sites: counts.sold_out_sites.unwrap_or(0),
     }
 }
 

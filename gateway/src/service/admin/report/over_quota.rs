@@ -8,9 +8,11 @@ use quorate_proto::{
     ids::ShardId,
     limits::PAGE_ROWS_MAX,
     query::{Page, PageRequest, Query, TimeRange},
+    shard_map::ShardMap,
     site::SiteProfile,
     stock::ListedSale,
     time::{timestamp, unix_ms},
+    v1::SaleKind,
 };
 use tonic::Status;
 
@@ -62,7 +64,7 @@ pub(in crate::service::admin) fn over_quota(
         async move { report.check_whole().await }
     };
     // Reads the first pages of several shards at once; most shards have only one.
-    let reader = report.clone();
+    let (reader, writer) = (report.clone(), report.clone());
     let first_pages = stream::iter(report.shards())
         .map(move |shard| {
             let report = reader.clone();
@@ -76,8 +78,12 @@ pub(in crate::service::admin) fn over_quota(
         .map_ok(move |(shard, first)| pages(report.clone(), shard, sold, first))
         .try_flatten()
         .try_filter(|page| future::ready(!page.rows.is_empty()))
-        .map_ok(|page| ReportOverQuotaResponse {
-            sales: page.rows.into_iter().map(message).collect(),
+        .map_ok(move |page| ReportOverQuotaResponse {
+            sales: page
+                .rows
+                .into_iter()
+                .map(|row| message(row, &writer.map))
+                .collect(),
         });
     let error_at_the_end =
         stream::once(end).filter_map(|checked| future::ready(checked.err().map(Err)));
@@ -103,8 +109,8 @@ fn pages(
     stream::once(future::ready(Ok(first))).chain(rest)
 }
 
-fn message((site, listed): (Option<SiteProfile>, ListedSale)) -> OverQuotaSale {
-    let sale = listed.sale;
+fn message((site, listed): (Option<SiteProfile>, ListedSale), map: &ShardMap) -> OverQuotaSale {
+    let (sale, decimals) = (listed.sale, map.decimals(listed.sale.product));
     let site = site.map(|site| OverQuotaSale {
         site_code: site.code.to_string(),
         site_name: site.name,
@@ -115,8 +121,11 @@ fn message((site, listed): (Option<SiteProfile>, ListedSale)) -> OverQuotaSale {
     OverQuotaSale {
         product: sale.product.to_string(),
         sold_at: Some(timestamp(listed.sold_at_ms)),
-        quantity: sale.quantity,
-        over_by: sale.over_by,
+        quantity: decimals.whole_up(sale.quantity),
+        over_by: decimals.whole_up(sale.over_by),
+        decimal_quantity: decimals.text(sale.quantity),
+        decimal_over_by: decimals.text(sale.over_by),
+        kind: SaleKind::from(sale.kind).into(),
         request_id: listed.request_id.to_string(),
         voided_at: sale.voided_at_ms.map(timestamp),
         awaits_confirmation: listed.awaits_confirmation,

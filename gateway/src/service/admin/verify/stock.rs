@@ -12,7 +12,6 @@ use quorate_proto::{
     admin::{Health, StockDifference, StockVerification},
     counts::StockAudit,
     ids::{ProductId, RingPosition, ShardId, SiteCode, SiteKey},
-    stock::OutboxKind,
 };
 
 use crate::limits;
@@ -108,11 +107,8 @@ impl Comparison {
                 continue;
             }
             let entry = self.entry(row.site_code, row.sale.product);
-            let units = match row.kind {
-                OutboxKind::Sold => &mut entry.sold,
-                OutboxKind::Voided => &mut entry.voided,
-            };
-            *units = units.wrapping_add(row.sale.quantity.into());
+            entry.sold = entry.sold.wrapping_add_unsigned(row.units().sold);
+            entry.voided = entry.voided.wrapping_add_unsigned(row.units().voided);
         }
     }
 
@@ -246,6 +242,8 @@ mod tests {
         stock::{DeliveredRow, OutboxRow, SiteSale, StockRecord},
     };
 
+    use quorate_proto::stock::OutboxKind;
+
     use super::*;
 
     const SITES: ShardId = ShardId(1);
@@ -296,6 +294,8 @@ mod tests {
                     kind: SaleKind::Online,
                     over_by: 0,
                     voided_at_ms: None,
+                    granted: None,
+                    line: None,
                 },
             },
         };

@@ -56,6 +56,7 @@ fn slip() -> v1::UploadSlipsResponse {
         detail: "too old".to_owned(),
         position: Some(position()),
         warnings: vec![v1::Warning::IdChecksumMismatch.into()],
+        ..Default::default()
     }
 }
 
@@ -73,6 +74,7 @@ fn session() -> v1::OpenSessionResponse {
         previous_paper_list_key: None,
         history_id: "first".to_owned(),
         programs: Vec::new(),
+        ..Default::default()
     }
 }
 
@@ -90,6 +92,7 @@ fn verdict() -> v1::Verdict {
         purchases: vec![purchase()],
         position: Some(position()),
         warnings: vec![v1::Warning::IdChecksumMismatch.into()],
+        ..Default::default()
     }
 }
 
@@ -103,6 +106,7 @@ fn voided() -> v1::VoidResponse {
         position: Some(position()),
         request_id: request(),
         repeated_answer: true,
+        ..Default::default()
     }
 }
 
@@ -124,6 +128,7 @@ fn purchase() -> v1::Purchase {
         void_case_number: "k9".to_owned(),
         awaits_confirmation: true,
         confirmation_case_number: "k8".to_owned(),
+        ..Default::default()
     }
 }
 

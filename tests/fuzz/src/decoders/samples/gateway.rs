@@ -91,6 +91,7 @@ fn record() -> v1::RecordRequest {
             ground: "family".to_owned(),
             buyer: Some(citizen()),
         }),
+        ..Default::default()
     }
 }
 

@@ -1,0 +1,91 @@
+//! The parts of answers that only extended programs have.
+
+use quorate_proto::{
+    ids::{RequestId, RuleId},
+    outcome::SettleOutcome,
+    program::Program,
+    sale::{Goods, LineBalance, Standing, Verdict},
+    time::timestamp,
+    v1,
+};
+
+use crate::dispatch::Answered;
+
+/// A verdict with only the extended fields, for a request of these lines.
+pub(super) fn verdict(
+    verdict: &Verdict,
+    asked: impl Iterator<Item = Goods>,
+    program: &Program,
+) -> v1::Verdict {
+    let details = verdict.details.as_deref();
+    let balance = details.and_then(|details| details.balance.as_ref());
+    let asked = asked.enumerate().map(|(index, goods)| LineBalance {
+        product: goods.product.unwrap_or_else(|| program.first_product()),
+        quantity: details
+            .and_then(|it| it.granted)
+            .unwrap_or(goods.quantity)
+            .get(),
+        // An answer that is repeated from before the program was extended has no balance.
+        remaining: balance
+            .and_then(|it| it.remaining.get(index).copied())
+            .unwrap_or(verdict.remaining),
+    });
+    let standings = balance.map(|it| standings(&it.standings, it.tightest, verdict.rule, program));
+    v1::Verdict {
+        detail: details.and_then(|it| it.detail).map_or(0, i32::from),
+        lines: lines(&asked.collect::<Vec<_>>(), program),
+        standings: standings.unwrap_or_default(),
+        holder_class: balance.map(|it| it.class.to_string()).unwrap_or_default(),
+        members: balance.map_or(0, |it| it.members.into()),
+        ..v1::Verdict::default()
+    }
+}
+
+/// What is left of the limits of a rule. If this gateway does not know the rule, they are not described.
+pub(crate) fn standings(
+    standings: &[Standing],
+    tightest: Option<u8>,
+    rule: Option<RuleId>,
+    program: &Program,
+) -> Vec<v1::Standing> {
+    let rule = rule.and_then(|id| program.rule(id));
+    let limits = rule.map(|rule| rule.limits(None)).unwrap_or_default();
+    let standing = |standing: &Standing| v1::Standing {
+        limit: limits.get(usize::from(standing.limit)).map(Into::into),
+        allowed: standing.allowed.to_string(),
+        remaining: standing.left.to_string(),
+        window_start: Some(timestamp(standing.window.start_ms)),
+        window_end: Some(timestamp(standing.window.end_ms)),
+        tightest: tightest == Some(standing.limit),
+    };
+    standings.iter().map(standing).collect()
+}
+
+pub(crate) fn settled(
+    answered: Answered<SettleOutcome>,
+    program: &Program,
+    request_id: RequestId,
+) -> v1::SettleResponse {
+    let settled = answered.answer;
+    v1::SettleResponse {
+        settled: settled.refused.is_none(),
+        refusal: settled.refused.map_or(0, i32::from),
+        lines: lines(&settled.lines, program),
+        decided_at: Some(timestamp(settled.decided_at_ms)),
+        position: Some(answered.position),
+        request_id: request_id.to_string(),
+        repeated_answer: settled.repeated,
+    }
+}
+
+pub(super) fn lines(lines: &[LineBalance], program: &Program) -> Vec<v1::LineBalance> {
+    let line = |line: &LineBalance| {
+        let decimals = program.measure(Some(line.product)).decimals;
+        v1::LineBalance {
+            product: line.product.to_string(),
+            quantity: decimals.text(line.quantity),
+            remaining: decimals.text(line.remaining),
+        }
+    };
+    lines.iter().map(line).collect()
+}

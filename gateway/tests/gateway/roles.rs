@@ -138,6 +138,10 @@ async fn an_operator_needs_a_role_and_leaves_an_entry() {
             let named_nobody = [
                 "ListCitizenSales",
                 "CorrectSale",
+                "SettleSale",
+                "GetHolder",
+                "SetRegisterRow",
+                "BlockCards",
                 "ReviewLargeSale",
                 "RepairShards",
                 "RefillShard",

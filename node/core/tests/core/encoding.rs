@@ -42,6 +42,12 @@ fn check<T: Value>(value: &T) {
     for refused in [with_unknown_field(&bytes), not_canonical(&bytes)] {
         let mut lenient = 0;
         for other in refused {
+            // A null at the end of a list of optional items is one more item.
+            if decode::<T>("value", &other)
+                .is_ok_and(|read| read != *value && encode(&read) == other)
+            {
+                continue;
+            }
             assert!(decode::<T>("value", &other).is_err(), "{other:02x?}");
             if let Ok(read) = decode_lenient::<T>("value", &other) {
                 assert_eq!(read, *value);
@@ -225,7 +231,12 @@ fn every_command() -> Vec<CommandBody> {
         .chain(samples::fourth_batches())
         .flat_map(|(_, batch)| batch.commands)
         .map(|it| it.body);
-    samples::commands().into_iter().chain(later).collect()
+    let fifth = crate::fifth::Story::told().commands;
+    samples::commands()
+        .into_iter()
+        .chain(later)
+        .chain(fifth)
+        .collect()
 }
 
 #[test]
@@ -293,9 +304,10 @@ fn stored_values_are_decoded_strictly() {
 
 #[test]
 fn queries_answers_and_outcomes_survive_encoding() {
-    check_variants(&samples::queries());
-    check_variants(&samples::answers());
-    check_variants(&samples::outcomes());
+    let fifth = crate::fifth::Story::told();
+    check_variants(&[samples::queries(), fifth.queries].concat());
+    check_variants(&[samples::answers(), fifth.answers].concat());
+    check_variants(&[samples::outcomes(), fifth.outcomes].concat());
 }
 
 #[test]
@@ -442,7 +454,7 @@ fn changes_of_stock_are_bounded() {
             },
         })
     };
-    let most = limits::STOCK_QUANTITY_MAX;
+    let most = limits::STOCK_STEPS_MAX;
     let longest = limits::STOCK_TEXT_BYTES_MAX;
     for valid in [
         Received(product, most),

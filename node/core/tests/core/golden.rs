@@ -189,6 +189,11 @@ fn values_of_the_fourth_version_are_unchanged() {
 }
 
 #[test]
+fn values_of_the_fifth_version_are_unchanged() {
+    check("values-fifth.hex", &crate::fifth::Story::told().encoded());
+}
+
+#[test]
 fn sent_values_are_unchanged() {
     check("sent.hex", &samples::sent_values());
 }

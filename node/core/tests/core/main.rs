@@ -11,6 +11,8 @@ mod early_voids;
 mod edges;
 mod encoding;
 mod erasure;
+mod extended;
+mod fifth;
 mod golden;
 mod id_schemes;
 mod in_flight;

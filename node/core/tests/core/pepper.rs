@@ -38,6 +38,9 @@ fn with_key(mut command: CommandBody, key: CitizenKey) -> CommandBody {
         CommandBody::RecordSale(it) => it.sale.citizen = key,
         CommandBody::RecordSlip(it) => it.sale.citizen = key,
         CommandBody::VoidSale(it) => it.citizen = key,
+        CommandBody::SettleSale(it) => it.citizen = key,
+        CommandBody::SetRegisterRow(it) => it.citizen = key,
+        CommandBody::BlockCards(it) => it.citizen = key,
         CommandBody::ReviewLargeSale(it) => it.citizen = key,
         other => panic!("not about a person: {other:?}"),
     }

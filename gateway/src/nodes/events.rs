@@ -41,6 +41,7 @@ impl Events {
     ) -> Result<Events, EventsEnd> {
         let request = WatchRequest {
             cluster_id: context.cluster_id.clone(),
+            reads_extended_programs: true,
         };
         let opened = connection.watch(request).await;
         opened.map(Events).map_err(EventsEnd::Broken)

@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::{BoxStream, once, unfold};
-use quorate_proto::cluster::ClusterView;
+use quorate_proto::cluster::{ClusterView, ProtectedChange};
 use quorate_proto::deferred::DeferredWrite;
 use quorate_proto::encoding;
 use quorate_proto::ids::FoundingId;
-use quorate_proto::internal::{ClusterEvent, Leadership};
+use quorate_proto::internal::{ClusterEvent, Leadership, WatchRequest};
 use quorate_proto::shard_map::ShardMap;
 use tokio::sync::watch;
 
@@ -30,17 +30,12 @@ impl RunningNode {
     }
 
     /// As [`RunningNode::watch_for_node`], without what operators did during an outage: a public gateway must not see that.
-    pub fn watch_for_gateway(&self) -> BoxStream<'static, ClusterEvent> {
-        self.once_introduced(self.events(|view| {
-            let mut view = view.clone();
-            view.deferred.retain_mut(|kept| match &mut kept.write {
-                DeferredWrite::Revocation(revocation) => {
-                    "deferred".clone_into(&mut revocation.order.reason);
-                    true
-                }
-                DeferredWrite::Action(_) | DeferredWrite::BlockedKey(_) => false,
-            });
-            encoding::encode(&view)
+    /// A gateway of an earlier release gets no extended programs either: it would drop the whole view, or misread their sales.
+    pub fn watch_for_gateway(&self, request: &WatchRequest) -> BoxStream<'static, ClusterEvent> {
+        self.once_introduced(self.events(if request.reads_extended_programs {
+            |view| encoding::encode(&for_gateway(view))
+        } else {
+            |view| encoding::encode(&without_extended_programs(for_gateway(view)))
         }))
     }
 
@@ -71,6 +66,28 @@ impl RunningNode {
         })
         .boxed()
     }
+}
+
+fn for_gateway(view: &ClusterView) -> ClusterView {
+    let mut view = view.clone();
+    view.deferred.retain_mut(|kept| match &mut kept.write {
+        DeferredWrite::Revocation(revocation) => {
+            "deferred".clone_into(&mut revocation.order.reason);
+            true
+        }
+        DeferredWrite::Action(_) | DeferredWrite::BlockedKey(_) => false,
+    });
+    view
+}
+
+fn without_extended_programs(mut view: ClusterView) -> ClusterView {
+    view.programs.retain(|program| !program.is_extended());
+    view.removed_programs
+        .retain(|program| !program.is_extended());
+    view.pending_changes.retain(|pending| {
+        !matches!(&pending.change, ProtectedChange::Program { program, .. } if program.is_extended())
+    });
+    view
 }
 
 /// One subscriber, and what was last sent to it.
@@ -132,5 +149,33 @@ impl Watcher {
             founding: founding.map_or(0, FoundingId::get),
             leaderships,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use quorate_proto::program::{Program, ProgramDraft, sample};
+
+    use super::*;
+
+    #[test]
+    fn a_gateway_of_an_earlier_release_gets_only_programs_that_it_can_read() {
+        let plain = sample::draft(vec![sample::rule("r1", 0, 2)]);
+        let extended = Program::new(ProgramDraft {
+            id: "fuel".parse().unwrap(),
+            unit: Some("L".to_owned()),
+            ..plain.clone()
+        });
+        let (plain, extended) = (Program::new(plain).unwrap(), extended.unwrap());
+        let view = without_extended_programs(ClusterView {
+            chosen_default: Some(extended.id()),
+            removed_programs: vec![extended.removed(1)],
+            programs: vec![extended, plain.clone()],
+            ..ClusterView::default()
+        });
+        assert_eq!(view.all_programs().collect::<Vec<_>>(), [&plain]);
+        assert_eq!(view.default_program(), Some(&plain));
     }
 }

@@ -173,7 +173,9 @@ impl Cluster for Services {
         self.check_cluster(&request.get_ref().cluster_id)?;
         let events = match peer_role(&request, &self.node.system.cluster_id)? {
             Role::Node(_) => self.node.watch_for_node(),
-            role => self.gateways.listing(role, self.node.watch_for_gateway()),
+            role => self
+                .gateways
+                .listing(role, self.node.watch_for_gateway(request.get_ref())),
         };
         Ok(Response::new(events.map(Ok).boxed()))
     }

@@ -234,6 +234,7 @@ impl Calls for NodeCalls {
             let mut client = shared.dial_cluster(node).await?;
             let request = WatchRequest {
                 cluster_id: shared.cluster_id.clone(),
+                reads_extended_programs: true,
             };
             let events = client
                 .watch(request)

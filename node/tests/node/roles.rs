@@ -47,6 +47,7 @@ async fn allowed(cluster: &Cluster, role: &Role) -> Vec<&'static str> {
     let cluster_id = CLUSTER_ID.to_owned();
     let watch = WatchRequest {
         cluster_id: cluster_id.clone(),
+        reads_extended_programs: true,
     };
     let watch_sites = WatchSitesRequest { cluster_id };
     let refusals = [

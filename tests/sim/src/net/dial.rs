@@ -84,10 +84,11 @@ impl NodeConnection for GatewayLink {
     ) -> BoxFuture<'static, Result<Incoming<ClusterEvent>, LinkError>> {
         let (network, connection) = (self.network.clone(), self.connection);
         async move {
-            let asked = stream::once(async move { request }).boxed();
+            let sent = request.clone();
+            let asked = stream::once(async move { sent }).boxed();
             let handler = Box::new(
-                |node: &Arc<RunningNode>, _: BoxStream<'static, WatchRequest>| {
-                    node.watch_for_gateway()
+                move |node: &Arc<RunningNode>, _: BoxStream<'static, WatchRequest>| {
+                    node.watch_for_gateway(&request)
                 },
             );
             let opened = network.open(connection, asked, handler).await;

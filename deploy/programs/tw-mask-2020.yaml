@@ -1,5 +1,8 @@
 # The mask ration of Taiwan in 2020: rolling windows, and weekdays by the last digit of the ID.
 # The higher limit for children is not included, because the ID does not contain the year of birth.
+# Source: one purchase in seven days, https://cna.com.tw/news/ahel/202002045007.aspx
+# Not verified: how purchases before 9 April counted after it. The end on 1 June looks too early: a study has purchases until
+# 19 July, https://bmcpublichealth.biomedcentral.com/articles/10.1186/s12889-021-11808-3
 # quorate admin program apply deploy/programs/tw-mask-2020.yaml
 
 id: tw-mask-2020

@@ -134,6 +134,12 @@ impl Table<'_> {
             ("Vec", Some(inner), _) => {
                 return format!("list of {}", self.kind(inner, path, true, meaning));
             }
+            ("NameOr", Some(inner), _) => {
+                let name = if is_list { "names" } else { "name" };
+                return format!("{name} or {}", self.kind(inner, path, is_list, meaning));
+            }
+            ("BTreeMap", ..) => "strings by key",
+            ("Decimal", ..) => "decimal number",
             (_, _, Some(Item::Struct(_))) => {
                 let path = path.to_owned();
                 self.nested.push(Nested {

@@ -3,17 +3,23 @@
 //! Invariant: a program that is returned here has passed the cluster's validation, so that the cluster refuses it only for
 //! its instants.
 
-use std::path::Path;
+use std::{collections::BTreeMap, path::Path};
 
 use quorate_proto::program::Program;
 use serde::Deserialize;
 
+use self::name_or::NameOr;
 use super::error::ConfigError;
 
+mod allow;
 mod doubts;
 mod draft;
+mod goods;
+mod holders;
 mod in_file;
+mod languages;
 mod lines;
+mod name_or;
 mod remark;
 mod starts;
 mod syntax;
@@ -29,25 +35,46 @@ struct ProgramFile {
     id: String,
     /// IANA name of the time zone that defines its days, such as "Asia/Seoul". It cannot be changed later.
     time_zone: String,
-    /// The IDs that give a right to the ration: "KR-RRN", "TW-NID" or "VOUCHER". Each ID has a ration of its own, so
-    /// list two schemes only if nobody has an ID of both. Default: those of the version in the cluster, or all three for a
-    /// new program, with a warning.
-    id_schemes: Option<Vec<String>>,
-    /// What is rationed, at most `PRODUCTS_MAX` products. They share one ration, and sites keep stock of each. Sales
+    /// The IDs that give a right to the ration: the built-in "KR-RRN", "TW-NID" and "VOUCHER", and at most
+    /// `DEFINED_SCHEMES_MAX` schemes that the program defines. Each ID has a ration of its own, so list two schemes only if
+    /// nobody has an ID of both. Default: the built-in ones of the version in the cluster, or all three for a new program, with a
+    /// warning.
+    id_schemes: Option<Vec<NameOr<SchemeEntry>>>,
+    /// Whether holders show a card with a signed QR code. Default: there are no cards.
+    cards: Option<CardsEntry>,
+    /// The classes that the register can give to holders, at most `CLASSES_MAX`, each of at most 32 lower-case letters,
+    /// digits and '-'. A holder who is not in the register is of the built-in class "other". Later, classes can only be appended.
+    #[serde(default)]
+    classes: Vec<String>,
+    /// The unit of amounts and of `largest_sale`, such as "L", "kg" or "EUR": at most `SYMBOL_BYTES_MAX`. It cannot be changed
+    /// later. Default: pieces.
+    unit: Option<String>,
+    /// Digits after the point in quantities, 0 to `DECIMALS_MAX`. It cannot be changed later. Default: 0.
+    decimals: Option<u32>,
+    /// What is rationed, at most `PRODUCTS_MAX` products. They share one ration unless `of` separates them. Sites keep stock of each. Sales
     /// that name none are of the first. Later, the first cannot change and none can be removed. Default: one product
     /// with the id of the program.
     #[serde(default)]
     products: Vec<ProductEntry>,
+    /// The grounds that a clerk may state for a sale, at most `EXCEPTIONS_MAX`. Each use is recorded and reported.
+    #[serde(default)]
+    exceptions: Vec<ExceptionEntry>,
+    /// A symbol for the public page and the till, such as an emoji: at most `SYMBOL_BYTES_MAX`.
+    icon: Option<String>,
+    /// The languages of the public page and the till, at most `LANGUAGES_MAX`, with the names of the program's things. The first is the
+    /// default, and the browser chooses among them. Default: all that are shipped.
+    #[serde(default)]
+    languages: Vec<LanguageEntry>,
     /// Dates such as "2020-05-05", at most `HOLIDAYS_MAX`, on which a rotation with `holidays_open` does not apply.
     #[serde(default)]
     holidays: Vec<String>,
     /// Days after which a person's sales and denials are erased: from `ERASE_AFTER_DAYS_MIN` to `ERASE_AFTER_DAYS_MAX`, and at
-    /// least 35 more than the longest window. A change also applies to what is stored already. Default: as in the version in the
+    /// least 35 more than the longest window, which counts as 31 days at most. A change also applies to what is stored already. Default: as in the version in the
     /// cluster, or `ERASE_AFTER_DAYS_DEFAULT` for a new program.
     erase_after_days: Option<u32>,
     /// The versions of the rule, 1 to `RULES_MAX`, in the order of `from`. The latest active one whose `from` has
     /// passed is in force. A version inherits nothing from the one before it. Once applied, it cannot be removed, and
-    /// its `window` and `closed` cannot change.
+    /// its `window`, its `closed` and all but the numbers of its `allow` cannot change.
     rules: Vec<RuleEntry>,
 }
 
@@ -58,6 +85,99 @@ struct ProductEntry {
     id: String,
     /// The name that people see: one line of at most `LABEL_BYTES_MAX`.
     name: String,
+    /// The unit of its quantities, such as "tablet". It cannot be changed later. Default: the program's.
+    unit: Option<String>,
+    /// Digits after the point in its quantities, 0 to `DECIMALS_MAX`. It cannot be changed later. Default: the program's.
+    decimals: Option<u32>,
+    /// How much one unit of it counts towards an amount, in the program's unit. It cannot be changed later. Default: 1.
+    weight: Option<Decimal>,
+    /// From which stock on the public page shows each level, in whole units. Default: 2, 30 and 100.
+    levels: Option<LevelsEntry>,
+}
+
+/// A number with at most 6 decimals, as it is written. It never becomes a float.
+type Decimal = String;
+
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct LevelsEntry {
+    /// Below this, the site is shown as sold out. At least 1.
+    few: u32,
+    /// Above `few`.
+    some: u32,
+    /// Above `some`.
+    plenty: u32,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct SchemeEntry {
+    /// Names the scheme, such as "LK-PLATE": 2 to `DEFINED_ID_CHARACTERS_MAX` upper-case letters, digits and '-'. It cannot be changed
+    /// later.
+    name: String,
+    /// An ID must match one of these, 1 to `SHAPES_MAX`, such as "A{2,3}9{4}": "9" is a digit, "A" a letter and "X" either, each with an
+    /// optional count. IDs are read in upper case, without spaces, '-', '.' and '/', and have at most `DEFINED_ID_CHARACTERS_MAX`
+    /// characters. Later, shapes can only be added.
+    shapes: Vec<String>,
+    /// An ID must pass all of these: "luhn", "verhoeff" or a weighted sum. They cannot be changed later.
+    #[serde(default)]
+    check: Vec<NameOr<WeightedEntry>>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct WeightedEntry {
+    /// The first characters of the ID are multiplied by these and added. "A" counts 10, "B" 11, and so on.
+    weights: Vec<u32>,
+    /// The next character must be the one at the position of the sum, counted from 0 and modulo the length, such as "10X98765432".
+    map: String,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum CardsEntry {
+    /// A typed ID is denied.
+    Required,
+    /// A typed ID is accepted too, even if the holder's card is blocked.
+    Optional,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ExceptionEntry {
+    /// The name by which a sale refers to it: at most 32 lower-case letters, digits and '-'.
+    ground: String,
+    /// Whether the sale is granted beyond the amounts and the numbers of sales. It still counts towards them.
+    #[serde(default)]
+    lifts_limits: bool,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct LanguageEntry {
+    /// Its tag, such as "es" or "zh-TW". The pages' own texts are shipped in "en", "ko", "es" and "ar", and are English otherwise.
+    language: String,
+    /// The name of the program. Every name is one line of at most `LABEL_BYTES_MAX`.
+    #[serde(default)]
+    program: String,
+    /// The names of products, by their ids. Default: their `name`.
+    #[serde(default)]
+    products: BTreeMap<String, String>,
+    /// The names of classes. Default: their ids.
+    #[serde(default)]
+    classes: BTreeMap<String, String>,
+    /// The names of types of site, by their two digits. Default: none.
+    #[serde(default)]
+    site_types: BTreeMap<String, String>,
+    /// The names of the grounds of exceptions and proxies. Default: their ids.
+    #[serde(default)]
+    grounds: BTreeMap<String, String>,
+    /// The names of units. Default: as in `unit`.
+    #[serde(default)]
+    units: BTreeMap<String, String>,
+    /// The names of schemes of IDs. Default: as in `id_schemes`.
+    #[serde(default)]
+    id_schemes: BTreeMap<String, String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -68,21 +188,24 @@ struct RuleEntry {
     /// When it comes into force, in the program's time zone, such as "2020-03-09T00:00". An offset such as "+00:00"
     /// counts, with a warning if it is not that of the time zone.
     from: String,
-    /// Units that a person may take in one window, 1 to `RULE_LIMIT_MAX`. Required unless the rule is closed.
+    /// The limits, 1 to `ALLOW_MAX`. All that apply to a sale must hold, and what no `amount` covers is denied. It takes the place of
+    /// `limit`, `limits`, `window` and `visit`. Required unless the rule has `limit` or is closed.
+    allow: Option<Vec<AllowEntry>>,
+    /// Units that a person may take in one window, 1 to `RULE_LIMIT_MAX`. Required unless the rule has `allow` or is closed.
     limit: Option<u32>,
     /// Other limits by year of birth, at most `BIRTH_YEAR_LIMITS_MAX`. The first that fits applies. A person whose ID
     /// has no year of birth gets `limit`.
     #[serde(default)]
     limits: Vec<LimitEntry>,
-    /// Largest quantity of one sale. An online request for more is an error, and a slip with more waits for an
+    /// Largest quantity of one sale, in whole units of the program: the sum of its products times their weights. An online request for more is an error, and a slip with more waits for an
     /// operator's confirmation. Required unless the rule is closed.
     largest_sale: Option<u32>,
-    /// The time over which a person's sales add up. Required unless the rule is closed.
+    /// The time over which a person's sales add up. Required with `limit`.
     window: Option<WindowEntry>,
     /// How often a person may buy in one window.
     #[serde(default)]
     visit: Visit,
-    /// Who may buy on which weekday. A person whose ID lacks the digit may buy on any day. Default: everybody, on every
+    /// Who may buy on which day. A person whose ID lacks the digit may buy on any day. Default: everybody, on every
     /// day.
     rotation: Option<RotationEntry>,
     /// The types of site that may sell, two digits each: "01" pharmacies, "02" post offices, "03" marts. Default: all.
@@ -101,6 +224,46 @@ struct RuleEntry {
     /// Whether all sales are denied from `from` on: a pause, or the end of the program.
     #[serde(default)]
     closed: bool,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct AllowEntry {
+    /// The classes to which it applies; "other" stands for holders who are not in the register. Default: all holders.
+    #[serde(default, rename = "for")]
+    classes: Vec<String>,
+    /// The products that count towards `amount`. Default: all.
+    #[serde(default)]
+    of: Vec<String>,
+    /// How much a holder may take in one period, in the program's unit: above 0 and at most `RULE_LIMIT_MAX`. Required unless the entry has
+    /// `sales`.
+    amount: Option<Decimal>,
+    /// What multiplies `amount`. Default: nothing.
+    times: Option<Times>,
+    /// How many sales a holder may have in one period, whatever is sold. Required unless the entry has `amount`.
+    sales: Option<u32>,
+    /// The period, in the program's time zone: "day", "week" (from Monday), "month" (of the calendar), or a number of days or months.
+    per: NameOr<PeriodEntry>,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Times {
+    /// The number of members that the register has for the holder; 1 if it has no row.
+    Members,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PeriodEntry {
+    /// 1 to `PERIOD_DAYS_MAX`. Without `from`, the period rolls: it is the day of the sale and the days before it. Required unless it has
+    /// `months`.
+    days: Option<u32>,
+    /// 1 to 12. Required unless it has `days`.
+    months: Option<u32>,
+    /// The first day of any one period, such as "2025-04-01". The others follow and precede it without a gap. Required with `months`, and
+    /// then not after the 28th.
+    from: Option<String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -174,8 +337,17 @@ struct RotationEntry {
     /// Whether everybody may buy on the program's `holidays`.
     #[serde(default)]
     holidays_open: bool,
-    /// The digits that may buy on each weekday: one or more of 0 to 9.
-    days: DaysEntry,
+    /// The digits that may buy on each weekday: one or more of 0 to 9. Required unless it has `dates`.
+    days: Option<DaysEntry>,
+    /// How the date decides, in place of the weekday. Required unless it has `days`.
+    dates: Option<RotationDatesEntry>,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum RotationDatesEntry {
+    /// Odd digits on odd days of the month, and even digits on even ones.
+    OddEven,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize)]
@@ -255,3 +427,6 @@ mod oracle;
 
 #[cfg(test)]
 mod warning_tests;
+
+#[cfg(test)]
+mod shipped_tests;

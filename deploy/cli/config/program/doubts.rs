@@ -76,7 +76,9 @@ fn of_rule(program: &Program, rule: &Rule, earlier: &[Rule]) -> Vec<Remark> {
         }
         return doubts;
     }
-    doubts.extend(largest_sale(rule));
+    if rule.allow.is_empty() {
+        doubts.extend(largest_sale(rule));
+    }
     doubts.extend(site_types(rule));
     doubts.extend(notes(rule));
     doubts.extend(births::of_rule(program, rule));

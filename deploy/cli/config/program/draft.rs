@@ -5,23 +5,23 @@ use jiff::{
     tz::{TimeZone, TimeZoneDatabase},
 };
 use quorate_proto::{
-    id_scheme::{IdScheme, UnknownIdScheme},
-    ids::{GroundId, ProductId, ProgramId, RuleId, SiteType},
+    ids::{GroundId, ProgramId, RuleId, SiteType},
     limits::LABEL_BYTES_MAX,
     program::{
-        BirthYearLimit, BirthYears, Digits, Product, ProgramDraft, ProxyGround, Rotation,
-        RotationDigit, Rule, RuleState, WindowKind,
+        BirthYearLimit, BirthYears, Digits, Limit, ProgramDraft, ProxyGround, Rotation,
+        RotationDates, RotationDigit, Rule, RuleState, WindowKind,
     },
     text::composed,
 };
 
 use super::{
-    DaysEntry, DigitEntry, ProgramFile, ProxyDay, RotationEntry, RuleEntry, State, Visit,
-    WindowEntry, lines::Lines, remark::Remark, starts::Start,
+    DaysEntry, DigitEntry, ProgramFile, ProxyDay, RotationDatesEntry, RotationEntry, RuleEntry,
+    State, Visit, WindowEntry, allow, goods, holders, languages, lines::Lines, remark::Remark,
+    starts::Start,
 };
 use crate::ui::{moment::Moment, time::parse_date};
 
-const LOWER_CASE_ID: &str = "use lower-case letters, digits and '-'";
+pub(super) const LOWER_CASE_ID: &str = "use lower-case letters, digits and '-'";
 
 /// What a file says.
 pub(super) struct Drafted {
@@ -42,24 +42,15 @@ pub(super) fn draft(file: &ProgramFile, lines: &Lines) -> Result<Drafted, Remark
     })?;
     let id = ProgramId::parse(&file.id)
         .map_err(|error| Remark::new("id", format!("`id`: {error}; {LOWER_CASE_ID}")))?;
-    let id_schemes: Result<Vec<IdScheme>, UnknownIdScheme> = match &file.id_schemes {
-        Some(names) => names.iter().map(|name| name.parse()).collect(),
-        None => Ok(IdScheme::IMPLIED.to_vec()),
-    };
-    let id_schemes =
-        id_schemes.map_err(|error| Remark::new("id_schemes", format!("`id_schemes`: {error}")))?;
-    let products = each(&file.products, "products", |product| {
-        Ok(Product {
-            id: ProductId::parse(&product.id).map_err(|error| {
-                format!("product {:?}: the id {error}; {LOWER_CASE_ID}", product.id)
-            })?,
-            name: label(&product.name),
-            unit: None,
-            decimals: None,
-            weight: None,
-            levels: None,
-        })
-    })?;
+    let (id_schemes, defined_schemes) = holders::id_schemes(file.id_schemes.as_deref())?;
+    let products = goods::products(&file.products, lines)?;
+    let has_value = [
+        ("unit", file.unit.is_some()),
+        ("decimals", file.decimals.is_some()),
+        ("cards", file.cards.is_some()),
+        ("icon", file.icon.is_some()),
+    ];
+    with_values(&has_value, |key| lines.has(key))?;
 
     let (mut holidays, mut doubts) = (Vec::new(), Vec::new());
     for (index, text) in file.holidays.iter().enumerate() {
@@ -72,7 +63,8 @@ pub(super) fn draft(file: &ProgramFile, lines: &Lines) -> Result<Drafted, Remark
         let mut own = empty_values(entry, is_written);
         own.extend(not_inherited(entry, &file.rules[..index], is_written));
         let start = start(&entry.from, &zone, &mut own).map_err(in_rule)?;
-        rules.push(rule(entry, start.written_ms, &mut own).map_err(in_rule)?);
+        let allow = allow::limits(entry, &is_written, &mut own).map_err(in_rule)?;
+        rules.push(rule(entry, start.written_ms, allow, &mut own).map_err(in_rule)?);
         starts.push(start);
         doubts.extend(own.into_iter().map(in_rule));
     }
@@ -90,14 +82,14 @@ pub(super) fn draft(file: &ProgramFile, lines: &Lines) -> Result<Drafted, Remark
             .erase_after_days
             .map(|days| u16::try_from(days).unwrap_or(u16::MAX)),
         removed_at_ms: None,
-        unit: None,
-        decimals: None,
-        classes: Vec::new(),
-        defined_schemes: Vec::new(),
-        cards: None,
-        exceptions: Vec::new(),
-        languages: Vec::new(),
-        icon: None,
+        unit: goods::symbol("unit", file.unit.as_deref())?,
+        decimals: goods::decimals(file.decimals)?,
+        classes: holders::classes(&file.classes)?,
+        defined_schemes,
+        cards: file.cards.map(Into::into),
+        exceptions: holders::exceptions(&file.exceptions)?,
+        languages: languages::names(&file.languages)?,
+        icon: goods::symbol("icon", file.icon.as_deref())?,
     };
     Ok(Drafted {
         draft,
@@ -126,11 +118,17 @@ fn start(text: &str, zone: &TimeZone, doubts: &mut Vec<Remark>) -> Result<Start,
     Start::new(&moment, zone).map_err(remark)
 }
 
-fn rule(entry: &RuleEntry, from_ms: i64, doubts: &mut Vec<Remark>) -> Result<Rule, Remark> {
+fn rule(
+    entry: &RuleEntry,
+    from_ms: i64,
+    allow: Vec<Limit>,
+    doubts: &mut Vec<Remark>,
+) -> Result<Rule, Remark> {
     let needed = |key: &str| Remark::new(key, format!("`{key}` is missing"));
     let open = !entry.closed;
-    let number = |number: Option<u32>, key: &str| match number {
-        None if open => Err(needed(key)),
+    let needs_limit = open && allow.is_empty();
+    let number = |number: Option<u32>, key: &str, is_needed: bool| match number {
+        None if is_needed => Err(needed(key)),
         number => Ok(number.unwrap_or_default()),
     };
     Ok(Rule {
@@ -139,8 +137,8 @@ fn rule(entry: &RuleEntry, from_ms: i64, doubts: &mut Vec<Remark>) -> Result<Rul
             Remark::new("id", why)
         })?,
         effective_from_ms: from_ms,
-        limit: number(entry.limit, "limit")?,
-        sale_quantity_max: number(entry.largest_sale, "largest_sale")?,
+        limit: number(entry.limit, "limit", needs_limit)?,
+        sale_quantity_max: number(entry.largest_sale, "largest_sale", open)?,
         window: match &entry.window {
             Some(WindowEntry::CalendarWeek) => WindowKind::CalendarWeek,
             Some(WindowEntry::RollingDays(days)) => WindowKind::RollingDays(*days),
@@ -148,7 +146,7 @@ fn rule(entry: &RuleEntry, from_ms: i64, doubts: &mut Vec<Remark>) -> Result<Rul
                 first: date("window.dates.first", &dates.first, doubts)?,
                 last: date("window.dates.last", &dates.last, doubts)?,
             },
-            None if open => return Err(needed("window")),
+            None if needs_limit => return Err(needed("window")),
             None => WindowKind::CalendarWeek,
         },
         birth_year_limits: each(&entry.limits, "limits", |other| {
@@ -179,7 +177,7 @@ fn rule(entry: &RuleEntry, from_ms: i64, doubts: &mut Vec<Remark>) -> Result<Rul
             State::Withdrawn => RuleState::Withdrawn,
         },
         closed: entry.closed,
-        allow: Vec::new(),
+        allow,
     })
 }
 
@@ -192,7 +190,7 @@ fn empty_values(entry: &RuleEntry, is_written: impl Fn(&str) -> bool) -> Vec<Rem
     match &entry.rotation {
         None => empty.push(("rotation".to_owned(), "everybody may buy on every day")),
         Some(rotation) => {
-            let days = rotation.days.listed().into_iter();
+            let days = rotation.days.iter().flat_map(DaysEntry::listed);
             let open = days.filter(|(_, digits)| digits.is_none());
             let keys = open.map(|(day, _)| format!("rotation.days.{day}"));
             empty.extend(keys.map(|key| (key, "everybody may buy on that day")));
@@ -256,8 +254,13 @@ impl DaysEntry {
 }
 
 fn rotation(entry: &RotationEntry) -> Result<Rotation, Remark> {
+    if entry.days.is_some() == entry.dates.is_some() {
+        let why = "`rotation` needs one of `days`, for weekdays, and `dates: odd-even`";
+        return Err(Remark::new("rotation", why));
+    }
     let mut days = [Digits::ALL; 7];
-    for (slot, (day, listed)) in days.iter_mut().zip(entry.days.listed()) {
+    let weekdays = entry.days.iter().flat_map(DaysEntry::listed);
+    for (slot, (day, listed)) in days.iter_mut().zip(weekdays) {
         if let Some(listed) = listed {
             *slot = Digits::new(listed.iter().copied()).ok_or_else(|| {
                 let why = "`rotation`: a day lists one or more of the digits 0 to 9, each once";
@@ -272,7 +275,9 @@ fn rotation(entry: &RotationEntry) -> Result<Rotation, Remark> {
         },
         days,
         holidays_open: entry.holidays_open,
-        dates: None,
+        dates: entry
+            .dates
+            .map(|RotationDatesEntry::OddEven| RotationDates::OddEven),
     })
 }
 
@@ -299,7 +304,7 @@ pub(super) fn years(text: &str) -> Result<BirthYears, String> {
     }
 }
 
-fn date(key: &str, text: &str, doubts: &mut Vec<Remark>) -> Result<Date, Remark> {
+pub(super) fn date(key: &str, text: &str, doubts: &mut Vec<Remark>) -> Result<Date, Remark> {
     let field = key.split('.').next().unwrap_or_default();
     let remark = |what: String| Remark::new(key, format!("`{field}`: {what}"));
     parse_date(text).or_else(|_| {
@@ -314,7 +319,7 @@ fn date(key: &str, text: &str, doubts: &mut Vec<Remark>) -> Result<Date, Remark>
 }
 
 /// A name or a note as it is stored. A few letters are longer when they are composed, and must not make it invalid.
-fn label(text: &str) -> String {
+pub(super) fn label(text: &str) -> String {
     let composed = composed(text);
     if composed.len() > LABEL_BYTES_MAX {
         return text.to_owned();
@@ -322,8 +327,28 @@ fn label(text: &str) -> String {
     composed.into_owned()
 }
 
+/// Refuses a key that is written without a value. It would get its default, which its author does not expect.
+pub(super) fn with_values(
+    has_value: &[(&str, bool)],
+    is_written: impl Fn(&str) -> bool,
+) -> Result<(), Remark> {
+    let mut keys = has_value.iter();
+    match keys.find(|(key, has_value)| !has_value && is_written(key)) {
+        Some((key, _)) => Err(Remark::new(
+            *key,
+            format!("`{key}` is empty; give it a value, or leave it out"),
+        )),
+        None => Ok(()),
+    }
+}
+
+/// The index of the first item that equals an earlier one.
+pub(super) fn first_repeat<T: PartialEq>(items: &[T]) -> Option<usize> {
+    (1..items.len()).find(|index| items[..*index].contains(&items[*index]))
+}
+
 /// Reads the items of the list at `key`.
-fn each<Entry, T>(
+pub(super) fn each<Entry, T>(
     entries: &[Entry],
     key: &str,
     read: impl Fn(&Entry) -> Result<T, String>,

@@ -38,7 +38,11 @@ impl ProgramInFile {
         Self::parse(path, &file::read_text(path)?)
     }
 
-    pub(super) fn parse(path: &Path, text: &str) -> Result<Self, ConfigError> {
+    /// Reads and validates the text of a file. `path` names it in errors and [warnings](Self::warnings), and is not opened.
+    ///
+    /// # Errors
+    /// Names the file, the line and the rule.
+    pub(crate) fn parse(path: &Path, text: &str) -> Result<Self, ConfigError> {
         let file: ProgramFile =
             serde_saphyr::from_str(text).map_err(|error| syntax::error(path, &error))?;
         let lines = Lines::of(text);

@@ -2,7 +2,7 @@
 
 use std::{fmt, path::Path};
 
-use quorate_proto::program::{ProgramDraft, ProgramError, RuleError};
+use quorate_proto::program::{LimitError, ProgramDraft, ProgramError, RuleError};
 use serde::Serialize;
 
 /// A fault or a doubt about one key of a program.
@@ -23,9 +23,14 @@ impl Remark {
 
     /// A remark on a key of a rule as one on the program.
     pub(super) fn in_rule(self, index: usize, id: impl fmt::Display) -> Self {
+        self.within(format_args!("rules.{index}"), format_args!("rule {id}"))
+    }
+
+    /// A remark on a key of a section as one on what contains the section. `title` names the section for people.
+    pub(super) fn within(self, path: impl fmt::Display, title: impl fmt::Display) -> Self {
         Self {
-            key: format!("rules.{index}.{}", self.key),
-            message: format!("rule {id}: {}", self.message),
+            key: format!("{path}.{}", self.key),
+            message: format!("{title}: {}", self.message),
         }
     }
 
@@ -34,6 +39,10 @@ impl Remark {
         let rule_key = |id, key: &str| {
             let index = draft.rules.iter().rposition(|rule| rule.id == id);
             format!("rules.{}.{key}", index.unwrap_or_default())
+        };
+        let product_key = |id| {
+            let index = draft.products.iter().rposition(|it| it.id == id);
+            format!("products.{}", index.unwrap_or_default())
         };
         let key = match error {
             ProgramError::TimeZone | ProgramError::TimeZoneChanged => "time_zone".to_owned(),
@@ -46,12 +55,9 @@ impl Remark {
             ProgramError::FirstProductChanged => "products.0".to_owned(),
             ProgramError::ProductTwice { product }
             | ProgramError::ProductName { product }
-            | ProgramError::Weight { product }
-            | ProgramError::Levels { product }
-            | ProgramError::MeasureChanged { product } => {
-                let index = draft.products.iter().rposition(|it| it.id == product);
-                format!("products.{}", index.unwrap_or_default())
-            }
+            | ProgramError::MeasureChanged { product } => product_key(product),
+            ProgramError::Weight { product } => product_key(product) + ".weight",
+            ProgramError::Levels { product } => product_key(product) + ".levels",
             ProgramError::EraseAfterDays { .. } => "erase_after_days".to_owned(),
             ProgramError::Symbol | ProgramError::UnitChanged => "unit".to_owned(),
             ProgramError::Classes | ProgramError::ClassesChanged => "classes".to_owned(),
@@ -67,7 +73,7 @@ impl Remark {
             ProgramError::Order { rule } => rule_key(rule, "from"),
             ProgramError::Twice { rule } => rule_key(rule, "id"),
             ProgramError::WindowChanged { rule } => rule_key(rule, "window"),
-            ProgramError::Rule { rule, error } => rule_key(rule, key_of(error)),
+            ProgramError::Rule { rule, error } => rule_key(rule, &key_of(error)),
         };
         let advice = match error {
             ProgramError::Rule {
@@ -80,16 +86,31 @@ impl Remark {
     }
 }
 
-const fn key_of(error: RuleError) -> &'static str {
-    match error {
+fn key_of(error: RuleError) -> String {
+    let key = match error {
         RuleError::Limit => "limit",
         RuleError::SaleQuantity | RuleError::SaleTooLarge => "largest_sale",
-        RuleError::TwoForms | RuleError::Allow | RuleError::Entry { .. } => "allow",
+        RuleError::TwoForms | RuleError::Allow => "allow",
+        RuleError::Entry { index, error } => {
+            return format!("allow.{index}.{}", key_in_entry(error));
+        }
         RuleError::Rotation => "rotation",
         RuleError::Window => "window",
         RuleError::BirthYearLimits => "limits",
         RuleError::SiteTypes => "site_types",
         RuleError::ProxyCount | RuleError::Proxy { .. } => "proxies",
+    };
+    key.to_owned()
+}
+
+/// A key that the entry lacks stands for the entry itself.
+const fn key_in_entry(error: LimitError) -> &'static str {
+    match error {
+        LimitError::Number => "amount",
+        LimitError::Period => "per",
+        LimitError::MonthStart => "per.from",
+        LimitError::Twice | LimitError::UnknownClass { .. } => "for",
+        LimitError::VisitsOfProducts | LimitError::UnknownProduct { .. } => "of",
     }
 }
 

@@ -23,7 +23,9 @@ pub(super) fn of_rule(program: &Program, rule: &Rule) -> Vec<Remark> {
     };
     add("window", dates(program, rule));
     if let Some(rotation) = &rule.rotation {
-        add("rotation.days", digits(program, rule, rotation));
+        if rotation.dates.is_none() {
+            add("rotation.days", digits(program, rule, rotation));
+        }
         let effect = "the rotation lets these people buy on every day";
         let doubt = match rotation.digit {
             RotationDigit::BirthYear => skipped(program, gives_birth_year, "year of birth", effect),

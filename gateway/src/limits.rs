@@ -558,6 +558,32 @@ pub(crate) const IMPORT_BATCH_SITES_MAX: usize = 1000;
 /// Sites of one command: about 64 KiB, so that an import never fills an entry of the log.
 pub(crate) const PUT_SITES_MAX: usize = 256;
 
+/// Shards to which one import of a register writes at the same time, one command each: one is decided while the other is synced.
+pub(crate) const REGISTER_SHARDS_AT_ONCE: usize = 2;
+
+/// Rows of one shard that are sent singly at the same time, because their records must be copied to a new pepper. Together they
+/// cost a shard about as much as a full command.
+pub(crate) const REGISTER_SINGLE_ROWS_AT_ONCE: usize = 128;
+
+/// Rows of a register that a gateway reads before it lets other calls run: about half a millisecond.
+pub(crate) const REGISTER_ROWS_READ_AT_ONCE: usize = 256;
+
+/// A command of an import that takes longer shows a busy shard, also if its sales come through other gateways. The import then
+/// rests for as long as the command took. Half of [`CALL_TIME_TARGET`].
+pub(crate) const REGISTER_COMMAND_TIME_TARGET: Duration = Duration::from_millis(40);
+
+/// Longest such rest, and the pause before a failed command is repeated: about the time of an election.
+pub(crate) const REGISTER_PAUSE: Duration = Duration::from_secs(1);
+
+/// Time for one attempt at a command of an import: several elections.
+pub(crate) const REGISTER_COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Attempts at a command of an import, after which the stream ends with the error. Together they outlast the restart of a node.
+pub(crate) const REGISTER_ATTEMPTS_MAX: u32 = 6;
+
+/// Longest silence of an import, by contract, so that its caller can tell waiting from a lost gateway.
+pub(crate) const REGISTER_HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
+
 /// Longest name of a site, bytes.
 pub(crate) const SITE_NAME_BYTES_MAX: usize = 256;
 /// Shards read at the same time for a report, so that it does not slow down sales.

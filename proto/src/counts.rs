@@ -428,6 +428,26 @@ impl RecordTotals {
     }
 }
 
+/// The rows of one program's register in a shard. One that blocks cards counts as a row and as a block.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct RegisterCounts {
+    /// Under the current pepper.
+    #[n(0)]
+    pub rows: u64,
+    /// Under the previous pepper, copied or not.
+    #[n(1)]
+    pub previous_rows: u64,
+    /// Of these, the blocks.
+    #[n(2)]
+    pub previous_blocks: u64,
+    /// Rows that were copied from the previous pepper to this shard.
+    #[n(3)]
+    pub copied_rows: u64,
+    /// Of these, those that were blocks when they were copied.
+    #[n(4)]
+    pub copied_blocks: u64,
+}
+
 /// A shard at one log index, condensed. Replicas at the same index have equal summaries.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ShardSummary {
@@ -448,6 +468,9 @@ pub struct ShardSummary {
     /// they then match the records only in the sum over all shards.
     #[n(4)]
     pub was_split: bool,
+    /// `None`: no program has any rows here.
+    #[n(5)]
+    pub registers: Option<BTreeMap<ProgramId, RegisterCounts>>,
 }
 
 impl ShardSummary {

@@ -93,6 +93,9 @@ pub const PEPPER_CHANGE_MS: i64 = DAY_MS;
 /// differences of clocks.
 pub const PEPPER_KEPT_MS: i64 = 37 * DAY_MS;
 
+/// How long a pepper is needed beyond a window that outlasts the retention time, milliseconds: the same two days.
+pub const PEPPER_AFTER_WINDOW_MS: i64 = 2 * DAY_MS;
+
 // Erasure.
 
 /// Days after which sales and denials are erased, unless their program says otherwise: twice the time in which a request can be
@@ -191,6 +194,9 @@ pub const CARD_BYTES_MAX: usize = 200;
 
 /// Rows of the register in one command: about 50 KiB, which take a shard a few milliseconds.
 pub const REGISTER_ROWS_PER_COMMAND_MAX: usize = 1000;
+
+/// Rows of the register in one request of an import, by contract: about 500 KiB, and enough to fill the commands of ten shards.
+pub const REGISTER_ROWS_PER_REQUEST_MAX: usize = 10_000;
 
 /// Longest time zone name, bytes; the longest of the IANA database has 32.
 pub const TIME_ZONE_BYTES_MAX: usize = 64;

@@ -5,7 +5,7 @@ use std::{fmt, num::ParseIntError, str::FromStr};
 
 use minicbor::{Decode, Encode};
 
-use crate::{ids::PepperEpoch, limits};
+use crate::{ids::PepperEpoch, limits, program::Program};
 
 /// The peppers under which a cluster has records. Every gateway must have them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -78,6 +78,16 @@ impl PreviousPepper {
     #[must_use]
     pub const fn needed_until_ms(self) -> i64 {
         self.replaced_at_ms.saturating_add(limits::PEPPER_KEPT_MS)
+    }
+
+    /// The same, or when no window of these programs can contain a sale under it any more, if that is later.
+    #[must_use]
+    pub fn counts_until_ms(self, programs: &[Program]) -> i64 {
+        let listing = programs.iter().filter(|program| program.lists_limits());
+        let days = listing.map(Program::window_days_max).max().unwrap_or(0);
+        let kept_ms = i64::from(days) * limits::DAY_MS + limits::PEPPER_AFTER_WINDOW_MS;
+        self.needed_until_ms()
+            .max(self.replaced_at_ms.saturating_add(kept_ms))
     }
 }
 

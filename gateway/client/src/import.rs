@@ -100,7 +100,7 @@ impl Operator {
         }
     }
 
-    async fn in_time<T>(
+    pub(crate) async fn in_time<T>(
         &self,
         limit: Duration,
         answer: impl Future<Output = Result<T, Status>>,

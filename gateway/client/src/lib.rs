@@ -51,6 +51,7 @@ mod pages;
 mod paper_list_key;
 mod programs;
 pub mod public;
+mod register;
 mod restore;
 pub mod retry;
 mod rpc;
@@ -85,6 +86,7 @@ pub use quorate_proto::{
     status::ErrorReason,
     v1,
 };
+pub use register::RegisterImportError;
 pub use restore::Restore;
 pub use rpc::{
     AdminClient, RationClient, Rpc, ServiceClient, SessionsClient, StockClient, WriteAnswer,

@@ -303,6 +303,7 @@ fn takes_a_stream(path: &str) -> bool {
     [
         "/UploadSlips",
         "/ImportSites",
+        "/ImportRegister",
         "/RestoreBackup",
         "/RunVerification",
         "/ServerReflectionInfo",

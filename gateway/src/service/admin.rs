@@ -20,6 +20,7 @@ mod operations;
 mod pepper;
 mod permissions;
 mod program;
+mod register;
 mod repair;
 mod report;
 mod sessions;
@@ -241,6 +242,17 @@ impl Admin for Services {
         let admitted = call.record(&self.shared, "a list of sites").await?;
         let responses = sites::import(self.shared.clone(), batches, admitted);
         Ok(Response::new(Box::pin(responses)))
+    }
+
+    type ImportRegisterStream = BoxStream<'static, Result<admin::ImportRegisterResponse, Status>>;
+
+    async fn import_register(
+        &self,
+        request: Request<Streaming<admin::ImportRegisterRequest>>,
+    ) -> Result<Response<Self::ImportRegisterStream>, Status> {
+        let call = self.admit(&request, &permissions::IMPORT_REGISTER).await?;
+        let responses = register::import(self.shared.clone(), request.into_inner(), call).await?;
+        Ok(Response::new(responses))
     }
 
     type ListSitesStream = BoxStream<'static, Result<ListSitesResponse, Status>>;
@@ -943,8 +955,9 @@ impl Admin for Services {
         request: Request<RetirePepperRequest>,
     ) -> Result<Response<RetirePepperResponse>, Status> {
         let call = self.admit(&request, &permissions::RETIRE_PEPPER).await?;
-        let admitted = call.record(&self.shared, "the previous pepper").await?;
-        let peppers = Some(pepper::retire(&self.shared, &admitted).await?);
+        let subject = pepper::describe_retirement(request.get_ref());
+        let admitted = call.record(&self.shared, &subject).await?;
+        let peppers = Some(pepper::retire(&self.shared, request.get_ref(), &admitted).await?);
         Ok(Response::new(RetirePepperResponse { peppers }))
     }
 

@@ -88,6 +88,7 @@ async fn nodes_that_do_not_answer_have_an_unknown_status() {
 fn summary(digest: u8) -> ShardSummary {
     ShardSummary {
         was_split: false,
+        registers: None,
         digest: [digest; 32],
         totals: ShardTotals {
             grants: 3,
@@ -107,6 +108,7 @@ fn summary(digest: u8) -> ShardSummary {
 fn system_summary(digest: u8) -> ShardSummary {
     ShardSummary {
         was_split: false,
+        registers: None,
         digest: [digest; 32],
         totals: ShardTotals::default(),
         records: RecordTotals::default(),

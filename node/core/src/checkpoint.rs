@@ -13,11 +13,11 @@ use quorate_proto::{
     audit::AuditEntry,
     cluster::ClusterView,
     counts::{
-        AuditedStock, DayCounts, RecordTotals, ShadowCounts, ShardSummary, ShardTotals, SoldUnits,
-        StockAudit,
+        AuditedStock, DayCounts, RecordTotals, RegisterCounts, ShadowCounts, ShardSummary,
+        ShardTotals, SoldUnits, StockAudit,
     },
     encoding::DecodeError,
-    ids::{ProgramId, ShardId, SiteCode, SiteKey},
+    ids::{PepperEpoch, ProgramId, ShardId, SiteCode, SiteKey},
     program::Program,
     sale::Sale,
     site::SiteRecord,
@@ -109,6 +109,7 @@ pub struct Summarizer {
     facts: ShardFacts,
     programs: BTreeMap<ProgramId, KnownProgram>,
     records: RecordTotals,
+    registers: Option<BTreeMap<ProgramId, RegisterCounts>>,
     audit: StockAudit,
     /// The audit is not needed, and stays without sites and outbox rows.
     skips_audit: bool,
@@ -162,6 +163,7 @@ impl Summarizer {
                 .filter(|program| !program.is_removed())
                 .collect(),
             was_split: self.was_split,
+            registers: self.registers,
         };
         (summary, self.audit)
     }
@@ -260,6 +262,11 @@ impl Summarizer {
     fn add_citizen(&mut self, key: &[u8], record: &CitizenRecord) -> Result<(), CoreError> {
         self.records.citizens += 1;
         let known = program_of(&self.programs, key)?;
+        if record.row.is_some() && !known.program.is_removed() {
+            let registers = self.registers.get_or_insert_default();
+            let counts = registers.entry(known.program.id()).or_default();
+            count_row(counts, keys::epoch_of_citizen_key(key), record, &self.facts);
+        }
         for sale in &record.sales {
             self.records.add_sale(sale);
             if !self.skips_audit {
@@ -273,6 +280,28 @@ impl Summarizer {
             }
         }
         Ok(())
+    }
+}
+
+/// Counts a record of this epoch that has a row of the register. One of a retired pepper is about to be deleted.
+fn count_row(
+    counts: &mut RegisterCounts,
+    epoch: Option<PepperEpoch>,
+    record: &CitizenRecord,
+    facts: &ShardFacts,
+) {
+    let current = facts.peppers.map_or(PepperEpoch::FIRST, |it| it.epoch);
+    let previous = facts.peppers.filter(|it| it.previous.is_some());
+    if epoch == Some(current) {
+        counts.rows += 1;
+        if let Some(serial) = previous.and(record.copied_serial) {
+            counts.copied_rows += 1;
+            counts.copied_blocks += u64::from(serial > 0);
+        }
+    } else if previous.is_some_and(|it| epoch == Some(it.oldest_epoch())) {
+        let is_block = record.row.as_ref().is_some_and(|row| row.card_serial > 0);
+        counts.previous_rows += 1;
+        counts.previous_blocks += u64::from(is_block);
     }
 }
 

@@ -188,6 +188,11 @@ fn change_setting(view: ClusterView, change: &SettingChange) -> Decided {
             proposed_at_ms,
         } => pepper::replace(view, *name, *proposed_at_ms),
         SettingChange::RetirePepper { proposed_at_ms } => pepper::retire(view, *proposed_at_ms),
+        SettingChange::RetireCountedPepper {
+            name,
+            abandon_sales,
+            proposed_at_ms,
+        } => pepper::retire_counted(view, *name, *abandon_sales, *proposed_at_ms),
         SettingChange::Defer {
             write,
             proposed_at_ms,

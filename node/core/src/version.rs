@@ -104,6 +104,7 @@ fn setting_since(change: &SettingChange) -> ClusterVersion {
     match change {
         SettingChange::Defer { .. } => ClusterVersion::SECOND,
         SettingChange::RepairShards { .. } => ClusterVersion::FOURTH,
+        SettingChange::RetireCountedPepper { .. } => ClusterVersion::FIFTH,
         SettingChange::Protected { change, .. } => match change {
             ProtectedChange::Program { program, .. } => program_since(program),
             ProtectedChange::RemoveProgram { .. } => ClusterVersion::FOURTH,

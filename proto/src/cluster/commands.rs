@@ -364,6 +364,19 @@ pub enum SettingChange {
         #[n(1)]
         proposed_at_ms: i64,
     },
+    /// As `RetirePepper`, from a gateway that has counted which rows of registers are lost by it. From cluster version 5 on.
+    #[n(16)]
+    RetireCountedPepper {
+        /// The pepper whose rows were counted.
+        #[n(0)]
+        name: PepperName,
+        /// Does not wait for windows that outlast the retention time.
+        #[n(1)]
+        abandon_sales: bool,
+        /// Set by the node that proposes it, Unix milliseconds.
+        #[n(2)]
+        proposed_at_ms: i64,
+    },
 }
 
 impl SettingChange {
@@ -389,6 +402,7 @@ impl SettingChange {
             | Self::ReplacePepper { proposed_at_ms, .. }
             | Self::Defer { proposed_at_ms, .. }
             | Self::RepairShards { proposed_at_ms, .. }
+            | Self::RetireCountedPepper { proposed_at_ms, .. }
             | Self::RetirePepper { proposed_at_ms } => Some(proposed_at_ms),
             Self::LimitSessions { .. }
             | Self::Discard { .. }

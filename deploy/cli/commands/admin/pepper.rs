@@ -20,8 +20,20 @@ pub(crate) enum PepperCommand {
         /// Its name, as `status` shows it; not the pepper itself
         name: String,
     },
-    /// Give up the previous pepper and delete its records, once they have expired
-    Retire,
+    /// Give up the previous pepper and delete its records, once they have expired and every register was copied
+    Retire {
+        /// Accept the loss of up to this many rows of registers that were not copied
+        #[arg(long, value_name = "N", default_value_t = 0)]
+        abandon_rows: u64,
+
+        /// Accept that up to this many of those rows block cards, which become valid again
+        #[arg(long, value_name = "N", default_value_t = 0)]
+        abandon_blocks: u64,
+
+        /// Do not wait for windows of more than 35 days: holders who were not copied get these rations anew
+        #[arg(long)]
+        abandon_sales: bool,
+    },
 }
 
 pub(crate) async fn run(command: PepperCommand, context: &CliContext) -> Result<Exit, Failure> {
@@ -34,9 +46,19 @@ pub(crate) async fn run(command: PepperCommand, context: &CliContext) -> Result<
             let (request, method) = (ReplacePepperRequest { name }, AdminClient::replace_pepper);
             context.admin(request, method).await?.peppers
         }
-        PepperCommand::Retire => {
-            let method = AdminClient::retire_pepper;
-            context.admin(RetirePepperRequest {}, method).await?.peppers
+        PepperCommand::Retire {
+            abandon_rows,
+            abandon_blocks,
+            abandon_sales,
+        } => {
+            let request = RetirePepperRequest {
+                abandon_rows,
+                abandon_blocks,
+                abandon_sales,
+            };
+            let (method, time_limit) = (AdminClient::retire_pepper, context.full_read_time_limit());
+            let operator = context.operator()?;
+            operator.call(request, method, time_limit).await?.peppers
         }
     };
     let peppers = peppers.unwrap_or_default();

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use data_encoding::HEXLOWER;
-use quorate_proto::admin::{Health, StockVerification, VerifyResponse};
+use quorate_proto::admin::{Health, RegisterTotals, StockVerification, VerifyResponse};
 
 use super::majority;
 use crate::{
@@ -161,7 +161,9 @@ fn totals(verification: &VerifyResponse) -> String {
         none if none.is_empty() => "0".to_owned(),
         denials => denials,
     };
-    facts([
+    let registers = totals.registers.iter();
+    let registers = registers.map(|register| ("register", register_text(register)));
+    let counts = [
         ("stock", stock_text(&stock)),
         (
             "sales",
@@ -196,7 +198,24 @@ fn totals(verification: &VerifyResponse) -> String {
         ("sites", thousands(totals.sites)),
         ("outbox rows", thousands(totals.outbox_rows)),
         ("over limit", thousands(totals.records_over_limit)),
-    ])
+    ];
+    facts(counts.into_iter().chain(registers))
+}
+
+fn register_text(register: &RegisterTotals) -> String {
+    let text = format!("{}: {} rows", register.program, thousands(register.rows));
+    if register.previous_rows == 0 {
+        return text;
+    }
+    format!(
+        "{text}; {} not copied from the previous pepper, {} of them with blocked cards",
+        thousands(register.previous_rows.saturating_sub(register.copied_rows)),
+        thousands(
+            register
+                .previous_blocks
+                .saturating_sub(register.copied_blocks)
+        )
+    )
 }
 
 /// The count of decisions, and the count of records.

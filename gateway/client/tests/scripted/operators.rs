@@ -37,6 +37,38 @@ impl Admin for Gateway {
         Ok(Response::new(Box::pin(until_error(answers))))
     }
 
+    type ImportRegisterStream =
+        Pin<Box<dyn Stream<Item = Result<admin::ImportRegisterResponse, Status>> + Send>>;
+
+    /// Requests with rows are recorded by their first line. A heartbeat precedes each response.
+    async fn import_register(
+        &self,
+        request: Request<Streaming<admin::ImportRegisterRequest>>,
+    ) -> Result<Response<Self::ImportRegisterStream>, Status> {
+        let gateway = self.clone();
+        let answers = request.into_inner().then(move |request| {
+            let gateway = gateway.clone();
+            async move {
+                let rows = request?.rows;
+                if let Some(first) = rows.first() {
+                    gateway.act(first.line.to_string(), None).await?;
+                }
+                Ok(admin::ImportRegisterResponse {
+                    valid: rows.len() as u32,
+                    ..admin::ImportRegisterResponse::default()
+                })
+            }
+        });
+        let answers = futures_util::StreamExt::flat_map(answers, |answer| {
+            let heartbeat = admin::ImportRegisterResponse {
+                is_heartbeat: true,
+                ..admin::ImportRegisterResponse::default()
+            };
+            futures_util::stream::iter([Ok(heartbeat), answer])
+        });
+        Ok(Response::new(Box::pin(until_error(answers))))
+    }
+
     type ListSitesStream = futures_util::stream::Empty<Result<admin::ListSitesResponse, Status>>;
 
     async fn list_sites(

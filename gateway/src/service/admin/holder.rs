@@ -64,11 +64,7 @@ pub(super) async fn entitlement(
 ) -> Result<Entitlement, Status> {
     parse::line("reason", &request.reason, CORRECTION_TEXT_BYTES_MAX)?;
     let map = shared.shard_map(deadline).await?;
-    let program = parse::program(&map, &request.program)?;
-    if !program.lists_limits() {
-        let why = "the program has no register: none of its rules has a list `allow`";
-        return Err(errors::invalid("program", why));
-    }
+    let program = super::register::program(&map, &request.program)?;
     let read = Entitlement::read(&request.entitlement.clone().unwrap_or_default(), program);
     read.map_err(|error| {
         errors::invalid(&format!("entitlement.{}", error.field), error.to_string())

@@ -1,13 +1,17 @@
 //! Replaces the pepper, and retires the previous one.
 
 use quorate_proto::{
-    admin::Peppers, cluster::SettingChange, pepper::PepperName, shard_map::ShardMap,
+    admin::{Peppers, RegisterTotals, RetirePepperRequest},
+    cluster::SettingChange,
+    pepper::PepperName,
+    program::Program,
+    shard_map::ShardMap,
     time::timestamp,
 };
 use tonic::Status;
 
-use super::{Admitted, program::propose};
-use crate::{errors, service::Shared};
+use super::{Admitted, program::propose, verify};
+use crate::{dispatch::CallError, errors, retry::Failure, service::Shared};
 
 /// The peppers, as far as this gateway knows.
 pub(super) fn get(shared: &Shared, map: &ShardMap) -> Peppers {
@@ -18,7 +22,7 @@ pub(super) fn get(shared: &Shared, map: &ShardMap) -> Peppers {
         epoch: peppers.map_or(0, |it| it.epoch.get().into()),
         current: peppers.map(|it| it.current.to_string()).unwrap_or_default(),
         previous: previous.map(|it| it.name.to_string()).unwrap_or_default(),
-        previous_needed_until: previous.map(|it| timestamp(it.needed_until_ms())),
+        previous_needed_until: previous.map(|it| timestamp(it.counts_until_ms(map.programs()))),
         at_gateway: keys.pepper_names().map(|name| name.to_string()).collect(),
     }
 }
@@ -36,10 +40,85 @@ pub(super) async fn replace(
     Ok(get(shared, &map))
 }
 
-pub(super) async fn retire(shared: &Shared, admitted: &Admitted) -> Result<Peppers, Status> {
-    let change = SettingChange::RetirePepper { proposed_at_ms: 0 };
+/// For the audit log.
+pub(super) fn describe_retirement(request: &RetirePepperRequest) -> String {
+    let mut subject = "the previous pepper".to_owned();
+    let (rows, blocks) = (request.abandon_rows, request.abandon_blocks);
+    if rows > 0 || blocks > 0 {
+        subject += &format!(", abandoning up to {rows} rows of registers and {blocks} blocks");
+    }
+    if request.abandon_sales {
+        subject += ", abandoning sales in long windows";
+    }
+    subject
+}
+
+pub(super) async fn retire(
+    shared: &Shared,
+    request: &RetirePepperRequest,
+    admitted: &Admitted,
+) -> Result<Peppers, Status> {
+    let map = shared.shard_map(admitted.deadline).await?;
+    let previous = map.view().peppers.and_then(|peppers| peppers.previous);
+    let change = match previous.filter(|_| map.programs().iter().any(Program::is_extended)) {
+        None => SettingChange::RetirePepper { proposed_at_ms: 0 },
+        Some(previous) => {
+            // Also while it is too early, because the system shard alone decides that. The counts stay true: the previous rows are
+            // frozen, and no copy is deleted.
+            let registers = count_registers(shared, &map, admitted).await?;
+            check_losses(&registers, request).map_err(|why| errors::invalid("previous", why))?;
+            SettingChange::RetireCountedPepper {
+                name: previous.name,
+                abandon_sales: request.abandon_sales,
+                proposed_at_ms: 0,
+            }
+        }
+    };
     let map = propose(shared, &change, "previous", admitted.deadline).await?;
     Ok(get(shared, &map))
+}
+
+/// The rows of all shards; an error if any shard is missing in them.
+async fn count_registers(
+    shared: &Shared,
+    map: &ShardMap,
+    admitted: &Admitted,
+) -> Result<Vec<RegisterTotals>, Status> {
+    let verified = verify::verify(shared, admitted.deadline).await?;
+    for info in map.shards() {
+        let mut shards = verified.shards.iter();
+        if !shards.any(|it| it.shard == info.shard.get() && it.totals.is_some()) {
+            let failure = CallError::Failed(Failure::Unavailable);
+            return Err(errors::at_shard(failure, info.shard, shared.env()));
+        }
+    }
+    let newest = shared.shard_map(admitted.deadline).await?;
+    let totals = verified.totals.filter(|_| newest.has_same_ranges(map));
+    let totals = totals.ok_or_else(|| errors::unavailable(shared.env()))?;
+    Ok(totals.registers)
+}
+
+/// Says what would be lost, if that is more than the request allows.
+fn check_losses(registers: &[RegisterTotals], request: &RetirePepperRequest) -> Result<(), String> {
+    let (mut rows, mut blocks, mut programs) = (0, 0, Vec::new());
+    for register in registers {
+        let own_rows = register.previous_rows.saturating_sub(register.copied_rows);
+        let own_blocks = register
+            .previous_blocks
+            .saturating_sub(register.copied_blocks);
+        if own_rows > 0 || own_blocks > 0 {
+            programs.push(register.program.as_str());
+        }
+        (rows, blocks) = (rows + own_rows, blocks + own_blocks);
+    }
+    if rows <= request.abandon_rows && blocks <= request.abandon_blocks {
+        return Ok(());
+    }
+    Err(format!(
+        "{rows} rows of the register of {} were not copied to the current pepper and would be lost, {blocks} of them with blocked \
+         cards: import the register again and look up the holders of blocked cards, or abandon that many",
+        programs.join(" and ")
+    ))
 }
 
 /// Reads the name of a pepper that this gateway has. Other text is not repeated: it may be the pepper itself.
@@ -52,4 +131,31 @@ pub(super) fn own(shared: &Shared, field: &str, name: &str) -> Result<PepperName
         Err(_) => "the name of a pepper has 16 hexadecimal digits".to_owned(),
     };
     Err(errors::invalid(field, why))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn new_rows_and_abandoned_rows_do_not_hide_a_lost_block() {
+        let registers = [RegisterTotals {
+            program: "fuel".to_owned(),
+            rows: 500,
+            previous_rows: 100,
+            previous_blocks: 3,
+            copied_rows: 98,
+            copied_blocks: 2,
+        }];
+        let allows = |abandon_rows, abandon_blocks| {
+            let request = RetirePepperRequest {
+                abandon_rows,
+                abandon_blocks,
+                abandon_sales: false,
+            };
+            check_losses(&registers, &request).is_ok()
+        };
+        assert!(!allows(0, 0) && !allows(1, 1) && !allows(100, 0));
+        assert!(allows(2, 1));
+    }
 }

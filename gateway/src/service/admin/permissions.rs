@@ -29,6 +29,7 @@ const fn permission(action: &'static str, roles: &'static [OperatorRole]) -> Per
 }
 
 pub(super) const IMPORT_SITES: Permission = permission("import-sites", &[Registrar]);
+pub(super) const IMPORT_REGISTER: Permission = permission("import-register", &[Registrar]);
 pub(super) const SUSPEND_SITE: Permission = permission("suspend-site", &[Registrar]);
 pub(super) const ENROLL_DEVICE: Permission = permission("enroll-device", &[Registrar]);
 pub(super) const ISSUE_ENROLLMENT_CODE: Permission =

@@ -20,7 +20,10 @@ use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::future::join_all;
 use quorate_proto::{
-    admin::{DenialCount, Health, ReplicaDigest, ShardVerification, Totals, VerifyResponse},
+    admin::{
+        DenialCount, Health, RegisterTotals, ReplicaDigest, ShardVerification, Totals,
+        VerifyResponse,
+    },
     cluster::ShardInfo,
     counts::ShardSummary,
     encoding,
@@ -215,6 +218,15 @@ fn most_common(replies: &[Reply]) -> Option<[u8; 32]> {
 
 fn totals(summary: &ShardSummary) -> Totals {
     let (kept, records) = (&summary.totals, &summary.records);
+    let registers = summary.registers.iter().flatten();
+    let registers = registers.map(|(program, counts)| RegisterTotals {
+        program: program.to_string(),
+        rows: counts.rows,
+        previous_rows: counts.previous_rows,
+        previous_blocks: counts.previous_blocks,
+        copied_rows: counts.copied_rows,
+        copied_blocks: counts.copied_blocks,
+    });
     Totals {
         grants: kept.grants,
         units_granted: kept.units_granted,
@@ -230,6 +242,7 @@ fn totals(summary: &ShardSummary) -> Totals {
         slips: kept.slips,
         units_on_slips: kept.units_on_slips,
         slips_over_quota: kept.slips_over_quota,
+        registers: registers.collect(),
     }
 }
 
@@ -275,6 +288,7 @@ fn differ_by_zone_update(one: &Program, other: &Program) -> bool {
 fn sum<'a>(totals: impl Iterator<Item = &'a Totals>) -> Totals {
     let mut sum = Totals::default();
     let mut denials: BTreeMap<String, u64> = BTreeMap::new();
+    let mut registers: BTreeMap<&str, RegisterTotals> = BTreeMap::new();
     for totals in totals {
         sum.grants += totals.grants;
         sum.units_granted += totals.units_granted;
@@ -292,7 +306,17 @@ fn sum<'a>(totals: impl Iterator<Item = &'a Totals>) -> Totals {
         for denial in &totals.denials {
             *denials.entry(denial.reason.clone()).or_default() += denial.count;
         }
+        for register in &totals.registers {
+            let sum = registers.entry(&register.program).or_default();
+            sum.program.clone_from(&register.program);
+            sum.rows += register.rows;
+            sum.previous_rows += register.previous_rows;
+            sum.previous_blocks += register.previous_blocks;
+            sum.copied_rows += register.copied_rows;
+            sum.copied_blocks += register.copied_blocks;
+        }
     }
+    sum.registers = registers.into_values().collect();
     sum.denials = denials
         .into_iter()
         .map(|(reason, count)| DenialCount { reason, count })

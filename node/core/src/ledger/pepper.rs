@@ -115,6 +115,7 @@ pub(super) fn copy(step: &mut Step<'_, '_>, command: &CopyRecord) -> Result<Outc
                 record.sales = frozen.sales.into_iter().map(Sale::into_copy).collect();
                 record.denials = frozen.denials;
                 record.early_voids = frozen.early_voids;
+                record.copied_serial = frozen.row.as_ref().map(|row| row.card_serial);
                 record.row = frozen.row;
                 record.totals = frozen.totals;
             }

@@ -55,6 +55,10 @@ pub struct CitizenRecord {
     /// What erased sales still count towards windows of more than a month. They name no rule.
     #[cbor(n(6), with = "added_list", has_nil)]
     pub totals: Vec<DayUnits>,
+    /// Set if `row` was copied from the previous pepper: its card serial at that time. Nothing else links the two records, so
+    /// only these marks show how many rows have yet to be copied.
+    #[n(7)]
+    pub copied_serial: Option<u32>,
 }
 
 impl CitizenRecord {

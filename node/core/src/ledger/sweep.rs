@@ -104,7 +104,7 @@ fn store(
     known: &KnownProgram,
 ) -> Result<(), CoreError> {
     let record = step.trimmed(&key, account, known)?;
-    if record.is_empty() && !marks_a_copy(step, keys::epoch_of_citizen_key(&key)) {
+    if record.is_empty() && !marks_a_copy(step, keys::epoch_of_citizen_key(&key), known) {
         step.overlay.delete(key);
     } else {
         rows::store(step.overlay, key, &record);
@@ -112,11 +112,13 @@ fn store(
     Ok(())
 }
 
-/// Whether an empty record under this pepper still has to show that the one under the previous pepper was copied.
-fn marks_a_copy(step: &Step<'_, '_>, epoch: Option<PepperEpoch>) -> bool {
+/// Whether an empty record under this pepper still has to show that the one under the previous pepper was copied. With a
+/// list of limits, that one may still count a sale that was undone in the copy.
+fn marks_a_copy(step: &Step<'_, '_>, epoch: Option<PepperEpoch>, known: &KnownProgram) -> bool {
     let current = step.facts.peppers.filter(|it| Some(it.epoch) == epoch);
     let previous = current.and_then(|peppers| peppers.previous);
-    previous.is_some_and(|it| it.replaced_at_ms > step.trusted_ms() - limits::PEPPER_KEPT_MS)
+    let expired_ms = step.trusted_ms() - limits::PEPPER_KEPT_MS;
+    previous.is_some_and(|it| known.program.lists_limits() || it.replaced_at_ms > expired_ms)
 }
 
 fn sweep_slip(step: &mut Step<'_, '_>, key: Vec<u8>, value: &[u8]) -> Result<(), CoreError> {

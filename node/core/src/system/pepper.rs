@@ -1,7 +1,7 @@
 //! Which peppers the gateways must have.
 //!
-//! Invariants: there are at most two; the previous one stays until everything under it has expired; repeating a command
-//! changes nothing.
+//! Invariants: there are at most two; the previous one stays until the sales under it have expired, and a gateway has
+//! counted the rows of registers that were not copied; repeating a command changes nothing.
 
 use quorate_proto::{
     cluster::ClusterView,
@@ -43,17 +43,49 @@ pub(super) fn replace(mut view: ClusterView, name: PepperName, now_ms: i64) -> D
     Ok(Some(view))
 }
 
-/// Gives up the previous pepper.
-pub(super) fn retire(mut view: ClusterView, now_ms: i64) -> Decided {
-    let Some(previous) = view.peppers.as_mut().and_then(|it| it.previous.take()) else {
+/// Gives up the previous pepper, unless there may be a register. Extended programs exist only from cluster version 5 on.
+pub(super) fn retire(view: ClusterView, now_ms: i64) -> Decided {
+    let Some(previous) = view.peppers.and_then(|it| it.previous) else {
         return Ok(None);
     };
-    let left_ms = previous.needed_until_ms().saturating_sub(now_ms);
+    if let Some(program) = view.programs.iter().find(|it| it.is_extended()) {
+        return Err(format!(
+            "program {} may have a register, whose rows this gateway has not counted: use a gateway of the newest release",
+            program.id()
+        ));
+    }
+    give_up(view, previous.name, previous.needed_until_ms(), now_ms)
+}
+
+/// Gives up the previous pepper, if it is the one whose rows a gateway has counted.
+pub(super) fn retire_counted(
+    view: ClusterView,
+    counted: PepperName,
+    abandon_sales: bool,
+    now_ms: i64,
+) -> Decided {
+    let previous = view.peppers.and_then(|it| it.previous);
+    let Some(previous) = previous.filter(|it| it.name == counted) else {
+        return Ok(None);
+    };
+    let until_ms = if abandon_sales {
+        previous.needed_until_ms()
+    } else {
+        previous.counts_until_ms(&view.programs)
+    };
+    give_up(view, counted, until_ms, now_ms)
+}
+
+fn give_up(mut view: ClusterView, name: PepperName, until_ms: i64, now_ms: i64) -> Decided {
+    let left_ms = until_ms.saturating_sub(now_ms);
     if left_ms > 0 {
-        let (name, days) = (previous.name, (left_ms - 1) / DAY_MS + 1);
+        let days = (left_ms - 1) / DAY_MS + 1;
         return Err(format!(
             "sales under pepper {name} still count: it can be retired in {days} days"
         ));
+    }
+    if let Some(peppers) = &mut view.peppers {
+        peppers.previous = None;
     }
     Ok(Some(view))
 }

@@ -543,6 +543,7 @@ pub(crate) fn citizen_record() -> CitizenRecord {
         }),
         early_voids: None,
         row: None,
+        copied_serial: None,
         totals: Vec::new(),
     }
 }
@@ -1578,6 +1579,7 @@ fn site_state() -> SiteState {
 fn shard_summary() -> ShardSummary {
     ShardSummary {
         was_split: true,
+        registers: None,
         digest: [9; 32],
         totals: shard_facts().totals,
         records: RecordTotals {

@@ -16,6 +16,7 @@ pub(super) fn record(old: stored::CitizenRecord) -> Result<CitizenRecord, Decode
         older: None,
         copying_after: None,
         row: None,
+        copied_serial: None,
         totals: Vec::new(),
     })
 }

@@ -19,6 +19,7 @@ fn summary(replica: u64, digest: u8) -> ReplicaSummary {
     }
     let summary = ShardSummary {
         was_split: false,
+        registers: None,
         digest: [digest; 32],
         totals: ShardTotals {
             grants: 10,

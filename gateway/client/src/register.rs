@@ -1,0 +1,149 @@
+//! Imports a register of any size over one stream, in constant memory.
+//!
+//! Requests are answered in order. If the stream breaks, a new one, perhaps at another gateway, continues with the first request
+//! that has no answer: importing a row twice changes nothing.
+
+use std::{collections::VecDeque, time::Duration};
+
+use quorate_proto::admin::{ImportRegisterRequest, ImportRegisterResponse, ImportedRow};
+use thiserror::Error;
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Request, Status, Streaming};
+
+use crate::{
+    error::{AdminError, Failed},
+    operator::Operator,
+    outcome::Attempt,
+    rpc::{AdminClient, ServiceClient as _},
+};
+
+/// Requests sent ahead of their answers: the gateway works on one, and finds the next when it is done.
+const UNANSWERED_MAX: usize = 2;
+
+/// Streams in a row that may break without an answer about any row.
+const FAILED_STREAMS_MAX: u32 = 8;
+
+/// Shortest silence after which a gateway counts as lost. It sends a heartbeat every second.
+const SILENCE_MIN: Duration = Duration::from_secs(5);
+
+/// An import of a register ended early. Running it again is safe.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("the import stopped after {rows_done} rows: {source}")]
+pub struct RegisterImportError {
+    /// Rows whose requests were answered.
+    pub rows_done: u64,
+    /// What ended it.
+    pub source: AdminError,
+}
+
+/// What outlives a stream.
+struct Import<Answered> {
+    start: ImportRegisterRequest,
+    batches: mpsc::Receiver<Vec<ImportedRow>>,
+    /// Oldest first.
+    unanswered: VecDeque<Vec<ImportedRow>>,
+    rows_done: u64,
+    answered: Answered,
+    silence_max: Duration,
+}
+
+impl Operator {
+    /// Imports batches of rows until their channel is closed. Each has at most 10,000 rows. `start` names the program and the date
+    /// of the file; its own rows come first. `answered` receives the response to each batch, once and in order. A gateway that is
+    /// silent for `silence_max`, but at least five seconds, counts as lost; one that waits for sales is not silent.
+    ///
+    /// # Errors
+    /// See [`RegisterImportError`].
+    pub async fn import_register(
+        &self,
+        mut start: ImportRegisterRequest,
+        batches: mpsc::Receiver<Vec<ImportedRow>>,
+        silence_max: Duration,
+        answered: impl FnMut(ImportRegisterResponse) + Send,
+    ) -> Result<(), RegisterImportError> {
+        let first = Some(std::mem::take(&mut start.rows)).filter(|rows| !rows.is_empty());
+        let mut import = Import {
+            start,
+            batches,
+            unanswered: first.into_iter().collect(),
+            rows_done: 0,
+            answered,
+            silence_max: silence_max.max(SILENCE_MIN),
+        };
+        let connection = self.connection();
+        let mut failures = 0;
+        loop {
+            let done_before = import.rows_done;
+            let (gateway, address, channel) = connection.channel();
+            let Err(status) = import.stream(self, AdminClient::over(channel)).await else {
+                return Ok(());
+            };
+            let rows_done = import.rows_done;
+            failures = if rows_done > done_before {
+                1
+            } else {
+                failures + 1
+            };
+            let judged = Attempt::judge(&status);
+            if judged.unreachable {
+                connection.leave(gateway);
+            }
+            match connection.pause_before_next(&judged, failures) {
+                Some(pause) if failures < FAILED_STREAMS_MAX => connection.env().sleep(pause).await,
+                _ => {
+                    let source = Failed::new(judged, &status, address, failures, true).into_admin();
+                    return Err(RegisterImportError { rows_done, source });
+                }
+            }
+        }
+    }
+}
+
+impl<Answered: FnMut(ImportRegisterResponse)> Import<Answered> {
+    /// Sends everything that has no answer yet over one stream.
+    async fn stream(&mut self, operator: &Operator, mut client: AdminClient) -> Result<(), Status> {
+        let silence_max = self.silence_max;
+        let (requests, queue) = mpsc::channel(UNANSWERED_MAX);
+        // There is room for every request without an answer. If the stream has ended, its answers say why.
+        let send = |request| drop(requests.try_send(request));
+        let with = |rows: &[ImportedRow]| ImportRegisterRequest {
+            rows: rows.to_vec(),
+            ..ImportRegisterRequest::default()
+        };
+        send(self.start.clone());
+        let opened = client.import_register(Request::new(ReceiverStream::new(queue)));
+        let mut answers = operator.in_time(silence_max, opened).await?.into_inner();
+        next_answer(operator, &mut answers, silence_max).await?;
+        self.unanswered.iter().for_each(|rows| send(with(rows)));
+        loop {
+            while self.unanswered.len() < UNANSWERED_MAX
+                && let Some(rows) = self.batches.recv().await
+            {
+                send(with(&rows));
+                self.unanswered.push_back(rows);
+            }
+            let Some(rows) = self.unanswered.front().map(Vec::len) else {
+                return Ok(());
+            };
+            let answer = next_answer(operator, &mut answers, silence_max).await?;
+            self.unanswered.pop_front();
+            self.rows_done += rows as u64;
+            (self.answered)(answer);
+        }
+    }
+}
+
+async fn next_answer(
+    operator: &Operator,
+    answers: &mut Streaming<ImportRegisterResponse>,
+    silence_max: Duration,
+) -> Result<ImportRegisterResponse, Status> {
+    loop {
+        match operator.in_time(silence_max, answers.message()).await? {
+            Some(answer) if answer.is_heartbeat => {}
+            Some(answer) => return Ok(answer),
+            None => return Err(Status::unavailable("the stream ended early")),
+        }
+    }
+}

@@ -69,14 +69,16 @@ fn slips_are_written_as_in_the_vectors() {
             sold_at_ms: unix_ms(&slip["sold_at"]).unwrap(),
             answered_at_ms: unix_ms(&slip["answered_at"]),
             sale: SaleRequest {
-                citizen: NationalId::new(text(&person["scheme"]), text(&person["number"])),
-                program: text(&slip["program"]).parse().unwrap(),
                 product: text(&slip["product"]).parse().ok(),
-                quantity: slip["quantity"].as_u64().unwrap().try_into().unwrap(),
                 proxy: ground.map(|ground| Proxy {
                     ground,
                     buyer: None,
                 }),
+                ..SaleRequest::new(
+                    NationalId::new(text(&person["scheme"]), text(&person["number"])),
+                    text(&slip["program"]).parse().unwrap(),
+                    slip["quantity"].as_u64().unwrap().try_into().unwrap(),
+                )
             },
         };
         let identity = TerminalIdentity {

@@ -16,6 +16,7 @@ pub(crate) mod manual;
 pub(crate) mod migrate;
 pub(crate) mod node;
 pub(crate) mod open;
+pub(crate) mod order;
 pub(crate) mod pki;
 pub(crate) mod replay;
 pub(crate) mod restore;

@@ -8,17 +8,26 @@ use clap::{
 };
 use quorate_client::{NationalId, Proxy, RecordedSale, SaleRequest, new_request_id};
 use quorate_link::{Env, OperatorRole};
-use quorate_proto::ids::{GroundId, ProductId, ProgramId, RequestId};
+use quorate_proto::{
+    ids::{GroundId, ProgramId, RequestId},
+    v1::ProgramSummary,
+};
 use zeroize::Zeroizing;
 
-use crate::{config::cluster::PurposeName, context::CliContext, exit::Failure, ui::hidden_input};
+use crate::{
+    commands::{goods, order::OrderArgs},
+    config::cluster::PurposeName,
+    context::CliContext,
+    exit::Failure,
+    ui::hidden_input,
+};
 
-/// Longest line that is read as a national ID, characters.
-const ID_LINE_MAX: usize = 256;
+/// Longest line that is read as a national ID, characters. The text of a card has up to 324.
+const ID_LINE_MAX: usize = 512;
 
 #[derive(Args)]
 pub(crate) struct CitizenArg {
-    /// The national ID as on the card. Without it, the program asks for it and does not show it; `-` reads it from
+    /// The ID as on the document, or the text of a ration card's QR code. Without it, the program asks for it and does not show it; `-` reads it from
     /// standard input. A context for production refuses it here, because it stays in the shell's history
     #[arg(value_name = "ID", allow_hyphen_values = true)]
     id: Option<Zeroizing<String>>,
@@ -26,6 +35,33 @@ pub(crate) struct CitizenArg {
     /// What follows a space in an ID without quotes
     #[arg(value_name = "REST", hide = true, allow_negative_numbers = true)]
     rest_of_id: Vec<Zeroizing<String>>,
+
+    /// The scheme of the ID [default: the only one of an extended program, or else the context's]
+    #[arg(long, value_name = "SCHEME")]
+    id_scheme: Option<String>,
+}
+
+/// An ID or a card whose program may still decide its scheme.
+#[derive(Clone, Debug)]
+pub(crate) struct TypedId {
+    id: NationalId,
+    /// Whether the command line names the scheme.
+    is_scheme_named: bool,
+}
+
+impl TypedId {
+    /// `None`: the program is not known here.
+    pub(crate) fn under(&self, program: Option<&ProgramSummary>) -> NationalId {
+        let (number, scheme) = (
+            Zeroizing::new(self.id.to_message().number),
+            self.id.scheme(),
+        );
+        if self.is_scheme_named {
+            NationalId::of_scheme(&number, scheme, program)
+        } else {
+            NationalId::for_program(&number, scheme, program)
+        }
+    }
 }
 
 /// Never prints the ID.
@@ -36,14 +72,38 @@ impl std::fmt::Debug for CitizenArg {
 }
 
 impl CitizenArg {
-    pub(crate) fn read(self, context: &CliContext) -> Result<NationalId, Failure> {
+    /// For an operator's command about `program`.
+    pub(crate) async fn read(
+        self,
+        program: ProgramId,
+        context: &CliContext,
+    ) -> Result<NationalId, Failure> {
+        let typed = self.typed(context)?;
+        Ok(typed.under(goods::id_schemes(program, context).await?.as_ref()))
+    }
+
+    pub(crate) fn typed(&self, context: &CliContext) -> Result<TypedId, Failure> {
         let given = self.id.as_deref().map(String::as_str);
         if given.is_none() && !io::stdin().is_terminal() {
             return Err(Failure::usage("whose ID?").next("write `-` to pass it on standard input"));
         }
         let parts = self.rest_of_id.iter().map(|part| part.as_str());
         let parts: Vec<_> = [given.unwrap_or("-")].into_iter().chain(parts).collect();
-        read_id(&Zeroizing::new(parts.join(" ")), "ID", context)
+        self.with_scheme(&Zeroizing::new(parts.join(" ")), "ID", context)
+    }
+
+    fn with_scheme(
+        &self,
+        given: &str,
+        question: &str,
+        context: &CliContext,
+    ) -> Result<TypedId, Failure> {
+        let named = self.id_scheme.as_ref();
+        let scheme = named.unwrap_or(&context.file.value.id_scheme);
+        Ok(TypedId {
+            id: read_id(given, scheme, question, context)?,
+            is_scheme_named: named.is_some(),
+        })
     }
 
     pub(crate) const fn is_given(&self) -> bool {
@@ -60,11 +120,14 @@ impl CitizenArg {
 }
 
 /// The ID of an argument; `-` asks for it, or reads the next line of standard input if that is no terminal.
-fn read_id(given: &str, question: &str, context: &CliContext) -> Result<NationalId, Failure> {
-    let file = &context.file.value;
-    let scheme = &file.id_scheme;
+fn read_id(
+    given: &str,
+    scheme: &str,
+    question: &str,
+    context: &CliContext,
+) -> Result<NationalId, Failure> {
     if given != "-" {
-        accept_argument(file.purpose)?;
+        accept_argument(context.file.value.purpose)?;
         return Ok(NationalId::new(scheme, given));
     }
     if io::stdin().is_terminal() {
@@ -152,9 +215,13 @@ pub(crate) struct PersonArgs {
 }
 
 impl PersonArgs {
-    pub(crate) fn read(self, context: &CliContext) -> Result<(NationalId, ProgramId), Failure> {
-        let citizen = self.citizen.read(context)?;
-        Ok((citizen, context.program(self.program)?))
+    /// For an operator's command.
+    pub(crate) async fn read(
+        self,
+        context: &CliContext,
+    ) -> Result<(NationalId, ProgramId), Failure> {
+        let program = context.program(self.program)?;
+        Ok((self.citizen.read(program, context).await?, program))
     }
 }
 
@@ -164,21 +231,12 @@ pub(crate) struct SaleArgs {
     #[command(flatten)]
     citizen: CitizenArg,
 
-    /// Units
-    #[arg(
-        long,
-        value_name = "N",
-        default_value_t = 1,
-        allow_negative_numbers = true, value_parser = parse_quantity)]
-    qty: u32,
+    #[command(flatten)]
+    order: OrderArgs,
 
     /// The program [default: the context's, or the cluster's default]
     #[arg(long, value_name = "ID")]
     pub(super) program: Option<ProgramId>,
-
-    /// The product [default: the program's first]
-    #[arg(long, value_name = "ID")]
-    product: Option<ProductId>,
 
     /// Another person buys, on this ground of the rule in force, such as `family`
     #[arg(long, value_name = "GROUND")]
@@ -199,42 +257,65 @@ pub(crate) struct SaleArgs {
 impl std::fmt::Debug for SaleArgs {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("SaleArgs")
-            .field("qty", &self.qty)
+            .field("order", &self.order)
             .finish_non_exhaustive()
     }
 }
 
 impl SaleArgs {
-    /// As [`Self::read`], with a warning before an ID that may be mistyped is recorded.
-    pub(crate) fn read_to_sell(
+    /// Reads the IDs. No gateway is asked.
+    pub(crate) fn typed(
         self,
         program: ProgramId,
         context: &CliContext,
+    ) -> Result<TypedSale, Failure> {
+        let citizen = self.citizen.typed(context)?;
+        let buyer = self.buyer.as_ref();
+        let buyer = buyer.map(|id| self.citizen.with_scheme(id, "buyer's ID", context));
+        Ok(TypedSale {
+            citizen,
+            program,
+            buyer: buyer.transpose()?,
+            proxy: self.proxy,
+            order: self.order,
+        })
+    }
+}
+
+/// A sale as the clerk has typed it.
+#[derive(Debug)]
+pub(crate) struct TypedSale {
+    citizen: TypedId,
+    program: ProgramId,
+    buyer: Option<TypedId>,
+    proxy: Option<GroundId>,
+    order: OrderArgs,
+}
+
+impl TypedSale {
+    /// `None`: the program is not known here.
+    pub(crate) fn under(&self, program: Option<&ProgramSummary>) -> Result<SaleRequest, Failure> {
+        let citizen = self.citizen.under(program);
+        let buyer = self.buyer.as_ref().map(|id| id.under(program));
+        Ok(SaleRequest {
+            proxy: self.proxy.map(|ground| Proxy { ground, buyer }),
+            ..self.order.sale(citizen, self.program, program)?
+        })
+    }
+
+    /// As [`Self::under`], with a warning before an ID that may be mistyped is recorded.
+    pub(crate) fn to_sell(
+        &self,
+        program: Option<&ProgramSummary>,
+        context: &CliContext,
     ) -> Result<SaleRequest, Failure> {
-        let sale = self.read(program, context)?;
+        let sale = self.under(program)?;
         if is_mistyped(&sale.citizen, context.env.unix_ms()) {
             context
                 .output
                 .print_progress("the ID's check digit does not match; selling all the same");
         }
         Ok(sale)
-    }
-
-    pub(crate) fn read(
-        self,
-        program: ProgramId,
-        context: &CliContext,
-    ) -> Result<SaleRequest, Failure> {
-        let citizen = self.citizen.read(context)?;
-        let buyer = self.buyer.map(|id| read_id(&id, "buyer's ID", context));
-        let buyer = buyer.transpose()?;
-        Ok(SaleRequest {
-            citizen,
-            program,
-            product: self.product,
-            quantity: self.qty,
-            proxy: self.proxy.map(|ground| Proxy { ground, buyer }),
-        })
     }
 }
 
@@ -250,18 +331,11 @@ pub(crate) struct RecordedSaleArgs {
 }
 
 impl RecordedSaleArgs {
-    pub(crate) fn read(self, context: &CliContext) -> Result<RecordedSale, Failure> {
-        let program = context.program(self.person.program)?;
-        self.read_under(program, context)
-    }
-
-    pub(crate) fn read_under(
-        self,
-        program: ProgramId,
-        context: &CliContext,
-    ) -> Result<RecordedSale, Failure> {
+    /// For an operator's command.
+    pub(crate) async fn read(self, context: &CliContext) -> Result<RecordedSale, Failure> {
+        let (citizen, program) = self.person.read(context).await?;
         Ok(RecordedSale {
-            citizen: self.person.citizen.read(context)?,
+            citizen,
             program,
             request_id: self.sale,
         })

@@ -4,9 +4,11 @@
 //! first of that program.
 
 use prost::Name;
-use quorate_client::{SaleRequest, Terminal};
+use quorate_client::{AdminClient, AdminError, SaleRequest, Terminal};
 use quorate_proto::{
+    admin::ListProgramsRequest,
     ids::{ProductId, ProgramId},
+    program::Program,
     status::ErrorReason,
     v1::ProgramSummary,
 };
@@ -48,6 +50,42 @@ pub(crate) async fn program(
     }
     let programs = Programs::read(terminal, context).await?.known();
     programs.first().map(|it| it.id).ok_or_else(no_default)
+}
+
+/// A program as the terminal's login describes it. `None`: it does not.
+pub(crate) async fn summary(
+    program: ProgramId,
+    terminal: &Terminal,
+    context: &CliContext,
+) -> Result<Option<ProgramSummary>, Failure> {
+    terminal.log_in(context.time_limit).await?;
+    Ok(terminal.known_program(program))
+}
+
+/// The part of a program's summary that is about IDs, for an operator. `None`: the operator cannot list such a program.
+pub(crate) async fn id_schemes(
+    program: ProgramId,
+    context: &CliContext,
+) -> Result<Option<ProgramSummary>, Failure> {
+    let (operator, method) = (context.operator()?, AdminClient::list_programs);
+    let listed = operator.call(ListProgramsRequest {}, method, context.time_limit);
+    let programs = match listed.await {
+        Ok(listed) => listed.programs,
+        // The command's own call says what is wrong.
+        Err(AdminError::Rejected(_)) => return Ok(None),
+        Err(error) => return Err(error.into()),
+    };
+    let found = programs.into_iter().find(|it| it.id == program.as_str());
+    Ok(found.map(|found| {
+        let defined = found.id_scheme_definitions.iter().map(|it| &it.name);
+        ProgramSummary {
+            id: found.id.clone(),
+            id_schemes: found.id_schemes.iter().chain(defined).cloned().collect(),
+            id_scheme_definitions: found.id_scheme_definitions.clone(),
+            extended: Program::try_from(found).is_ok_and(|it| it.is_extended()),
+            ..ProgramSummary::default()
+        }
+    }))
 }
 
 pub(crate) fn no_default() -> Failure {

@@ -1,7 +1,7 @@
 //! `quorate check`, `sell`, `void` and `history`: the sales of the context's terminal.
 
 use clap::Args;
-use quorate_client::{ReadError, SaleRequest, SessionError, Terminal};
+use quorate_client::{ReadError, RecordedSale, SaleRequest, SessionError, Terminal};
 use quorate_proto::v1::{RecordResponse, Warning};
 use quorate_terminal::KnownProgram;
 use serde_json::{Value, json};
@@ -43,7 +43,10 @@ pub(crate) struct VoidArgs {
 pub(crate) async fn check(args: SaleArgs, context: &CliContext) -> Result<Exit, Failure> {
     let terminal = context.terminal()?;
     let program = goods::program(args.program, &terminal, context).await?;
-    let sale = args.read(program, context)?;
+    let typed = args.typed(program, context)?;
+    let login = terminal.log_in(context.time_limit).await;
+    let sale = typed.under(terminal.known_program(program).as_ref())?;
+    login.map_err(|error| unanswered(ReadError::Session(error), &sale, context))?;
     let verdict = terminal.check(&sale, context.time_limit).await;
     let verdict = verdict.map_err(|error| unanswered(error, &sale, context))?;
     let goods = goods_of(&sale, &terminal);
@@ -79,7 +82,9 @@ fn unanswered(error: ReadError, sale: &SaleRequest, context: &CliContext) -> Fai
 pub(crate) async fn sell(args: SellArgs, context: &CliContext) -> Result<Exit, Failure> {
     let terminal = context.terminal()?;
     let program = goods::program(args.sale.program, &terminal, context).await?;
-    let sale = args.sale.read_to_sell(program, context)?;
+    let typed = args.sale.typed(program, context)?;
+    let summary = goods::summary(program, &terminal, context).await?;
+    let sale = typed.to_sell(summary.as_ref(), context)?;
     let request_id = args.request.id(&context.env);
     let answer = terminal.record(request_id, &sale, context.time_limit);
     let answer = answer.await?;
@@ -143,7 +148,13 @@ pub(crate) async fn void(args: VoidArgs, context: &CliContext) -> Result<Exit, F
     let slip = slips.find(sale_id).map(|entry| entry.slip.message());
     let named = named.or_else(|| slip?.program.parse().ok());
     let program = goods::program(named, &terminal, context).await?;
-    let sale = args.sale.read_under(program, context)?;
+    let typed = args.sale.person.citizen.typed(context)?;
+    let summary = goods::summary(program, &terminal, context).await?;
+    let sale = RecordedSale {
+        citizen: typed.under(summary.as_ref()),
+        program,
+        request_id: sale_id,
+    };
     let answer = terminal.void(request_id, &sale, context.time_limit);
     let answer = answer.await?;
     if slip.is_some() && answer.voided {
@@ -162,7 +173,9 @@ pub(crate) async fn void(args: VoidArgs, context: &CliContext) -> Result<Exit, F
 pub(crate) async fn history(args: PersonArgs, context: &CliContext) -> Result<Exit, Failure> {
     let terminal = context.terminal()?;
     let program = goods::program(args.program, &terminal, context).await?;
-    let citizen = args.citizen.read(context)?;
+    let typed = args.citizen.typed(context)?;
+    let summary = goods::summary(program, &terminal, context).await?;
+    let citizen = typed.under(summary.as_ref());
     let sales = terminal.list(&citizen, program, context.time_limit).await?;
     if sales.incomplete {
         tracing::warn!("there are too many sales for this list; `quorate admin history` shows all");

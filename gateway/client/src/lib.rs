@@ -1,7 +1,7 @@
 //! The client of the gateways, for terminals and operators. It returns the contract's own messages.
 //!
 //! A [`Connection`] knows several gateways and uses one at a time. A [`Terminal`] is a device at a site: it logs in,
-//! renews its session, checks, records, voids, lists, and keeps its site's stock. An [`Operator`] shows a client
+//! renews its session, checks, records, settles, voids, lists, and keeps its site's stock. An [`Operator`] shows a client
 //! certificate and makes any call of `quorate.admin.v1.Admin`.
 //!
 //! Invariants: a request that may have been recorded is never reported as refused or not done; a request is retried
@@ -34,12 +34,14 @@ mod builder;
 mod connection;
 pub mod context;
 mod deadline;
+mod decimal_stock;
 #[doc(hidden)]
 pub mod decoders;
 mod device_key;
 mod error;
 mod hand_in;
 mod history;
+mod holder;
 mod import;
 pub mod key_file;
 mod line;
@@ -68,11 +70,13 @@ mod verification;
 pub use builder::{EnrollError, TerminalBuilder};
 pub use connection::{Connection, ConnectionOptions, OpenError};
 pub use context::{Context, ContextError};
+pub use decimal_stock::Delta;
 pub use device_key::DeviceKey;
 pub use error::{
     AdminError, MalformedAnswer, Outage, ReadError, Rejection, SessionError, WriteError,
 };
 pub use history::KnownHistory;
+pub use holder::Holder;
 pub use import::{IMPORT_BATCH_SITES, ImportError};
 pub use list_line::ListLine;
 pub use national_id::{IdShapeError, NationalId};
@@ -83,6 +87,7 @@ pub use quorate_link::{self as link, Env, SealingKey, TlsClient, trace::TracePar
 pub use quorate_proto::{
     self as proto,
     ids::{DeviceId, GroundId, HistoryId, ProductId, ProgramId, RequestId, SiteCode},
+    quantity::Amount,
     status::ErrorReason,
     v1,
 };
@@ -92,7 +97,7 @@ pub use rpc::{
     AdminClient, RationClient, Rpc, ServiceClient, SessionsClient, StockClient, WriteAnswer,
 };
 pub use runtime::block_on;
-pub use sale::{Proxy, RecordedSale, SaleRequest};
+pub use sale::{Proxy, RecordedSale, SaleLine, SaleRequest};
 pub use session::TerminalIdentity;
 pub use slip::{NotASlip, PaperSale, SignedSlip};
 pub use terminal::{TIME_LIMIT, Terminal, new_request_id};

@@ -2,7 +2,10 @@
 //!
 //! Invariant: the bytes never change. A list counts once, whichever terminal or release uploads it.
 
-use quorate_proto::ids::{GroundId, ProductId, ProgramId, RequestId, SiteCode};
+use quorate_proto::{
+    ids::{GroundId, ProductId, ProgramId, RequestId, SiteCode},
+    quantity::Amount,
+};
 use zeroize::Zeroizing;
 
 use crate::paper_list_key::PaperListKey;
@@ -30,6 +33,26 @@ impl PaperListKey {
     /// The request id of a line. Equal lines of one list can be several sales: `nth` counts them from 1.
     #[must_use]
     pub fn line_request_id(&self, line: &ListLine<'_>, nth: u64) -> RequestId {
+        self.extended_line_request_id(line, Amount::whole(line.quantity), None, nth)
+    }
+
+    /// The same for a line that may have decimals or an exception. `line.quantity` is `exact`, rounded up. A line with neither has
+    /// the id of [`PaperListKey::line_request_id`].
+    #[must_use]
+    pub fn extended_line_request_id(
+        &self,
+        line: &ListLine<'_>,
+        exact: Amount,
+        exception: Option<GroundId>,
+        nth: u64,
+    ) -> RequestId {
+        let is_plain = exact == Amount::whole(line.quantity) && exception.is_none();
+        let more = if is_plain {
+            String::new()
+        } else {
+            let exception = exception.as_ref().map_or("", GroundId::as_str);
+            format!("|{exact}|{exception}")
+        };
         let content = [
             line.program.as_bytes(),
             b"|",
@@ -40,6 +63,7 @@ impl PaperListKey {
             b"|",
             &line.quantity.to_be_bytes(),
             line.proxy_ground.as_ref().map_or(b"", GroundId::as_bytes),
+            more.as_bytes(),
         ];
         let content = Zeroizing::new(content.concat());
         let parts = [line.site.as_bytes(), &content, &nth.to_be_bytes()];

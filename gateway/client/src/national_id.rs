@@ -6,8 +6,10 @@
 use std::fmt;
 
 use quorate_proto::{
+    card::{self, Card},
     id_scheme::{IdScheme, VOUCHER_CHARACTERS},
     national_id::{self, IdFault, Reading},
+    sale::Claims,
     v1,
 };
 use zeroize::Zeroizing;
@@ -46,24 +48,46 @@ pub enum IdShapeError {
     /// The number is empty.
     #[error("a number is needed")]
     Empty,
+    /// It has no shape of the scheme that the program defines.
+    #[error("{}", IdFault::Shape)]
+    Form,
+    /// It fails a check of such a scheme. A typo would open a new ration.
+    #[error("{}", IdFault::CheckDigit)]
+    CheckDigit,
+    /// The text of a card is incomplete.
+    #[error("{}", card::NotACard)]
+    NotACard,
+    /// None of the known keys has signed the card.
+    #[error("the card's signature is not valid")]
+    CardSignature,
+    /// The card was issued under another program.
+    #[error("the card belongs to another program")]
+    CardOfOtherProgram,
 }
 
 impl NationalId {
     /// The scheme of Korean resident registration numbers.
     pub const KR_RRN: &'static str = "KR-RRN";
 
+    /// The scheme of the text of a card's QR code.
+    pub const CARD: &'static str = card::SCHEME;
+
     /// A number as it was typed or scanned. It is [normalized](national_id::normalize) if its scheme is known here.
     #[must_use]
     pub fn new(scheme: impl Into<String>, number: impl Into<String>) -> Self {
         let (scheme, typed) = (scheme.into(), Zeroizing::new(number.into()));
-        let number = match scheme.parse::<IdScheme>() {
-            Ok(_) => national_id::normalize(&typed),
-            Err(_) => typed,
+        let is_known = scheme == Self::CARD || scheme.parse::<IdScheme>().is_ok();
+        let number = if is_known {
+            national_id::normalize(&typed)
+        } else {
+            typed
         };
         Self { scheme, number }
     }
 
-    pub(crate) fn scheme(&self) -> &str {
+    /// The name of its scheme.
+    #[must_use]
+    pub fn scheme(&self) -> &str {
         &self.scheme
     }
 
@@ -110,6 +134,16 @@ impl NationalId {
         if self.number.is_empty() {
             return Err(IdShapeError::Empty);
         }
+        if self.scheme == Self::CARD {
+            let card = Card::read(&self.number).map_err(|_| IdShapeError::NotACard)?;
+            return Ok(Some(Reading {
+                claims: Claims {
+                    birth_year: None,
+                    id_digit: card.id_digit,
+                },
+                check_digit_fits: true,
+            }));
+        }
         let Ok(scheme) = self.scheme.parse() else {
             return Ok(None);
         };
@@ -123,10 +157,9 @@ impl NationalId {
                     digits: national_id::TAIWANESE_CHARACTERS,
                 }
             }
-            IdFault::KoreanCharacter
-            | IdFault::TaiwaneseShape
-            | IdFault::Shape
-            | IdFault::CheckDigit => IdShapeError::Character,
+            IdFault::KoreanCharacter | IdFault::TaiwaneseShape => IdShapeError::Character,
+            IdFault::Shape => IdShapeError::Form,
+            IdFault::CheckDigit => IdShapeError::CheckDigit,
             IdFault::ImpossibleDate => IdShapeError::ImpossibleDate,
             IdFault::FutureDate => IdShapeError::FutureDate,
             IdFault::VoucherShape => IdShapeError::Voucher,

@@ -48,8 +48,26 @@ impl Terminal {
         time_limit: Duration,
     ) -> Result<SaleRequest, ReadError> {
         let program = self.program(time_limit).await?;
-        let citizen = NationalId::new(&self.defaults().id_scheme, number);
-        Ok(SaleRequest::new(citizen, program, quantity))
+        Ok(SaleRequest::new(
+            self.id_for(number, program),
+            program,
+            quantity,
+        ))
+    }
+
+    /// The ID or card that was typed or scanned; see [`NationalId::for_program`]. The schemes of a program are known after the first
+    /// login. Until then, an ID has the scheme that this terminal was given.
+    #[must_use]
+    pub fn id_for(&self, typed: &str, program: ProgramId) -> NationalId {
+        let summary = self.known_program(program);
+        NationalId::for_program(typed, &self.defaults().id_scheme, summary.as_ref())
+    }
+
+    /// One of the [programs](Terminal::programs) from the last login.
+    #[must_use]
+    pub fn known_program(&self, program: ProgramId) -> Option<v1::ProgramSummary> {
+        let mut programs = self.programs().into_iter();
+        programs.find(|it| it.id == program.as_str())
     }
 
     /// The program that this terminal was given, or else the default program at its last login.

@@ -118,6 +118,12 @@ impl WriteAnswer for v1::VoidResponse {
     }
 }
 
+impl WriteAnswer for v1::SettleResponse {
+    fn answered(&self) -> Option<&str> {
+        self.is_decided().then_some(&self.request_id)
+    }
+}
+
 impl WriteAnswer for v1::StockResponse {
     fn answered(&self) -> Option<&str> {
         self.stock.as_ref().map(|_| &*self.request_id)
@@ -131,6 +137,12 @@ impl WriteAnswer for v1::SetNoticeResponse {
 }
 
 impl WriteAnswer for admin::CorrectSaleResponse {
+    fn answered(&self) -> Option<&str> {
+        self.result.as_ref()?.answered()
+    }
+}
+
+impl WriteAnswer for admin::SettleSaleResponse {
     fn answered(&self) -> Option<&str> {
         self.result.as_ref()?.answered()
     }

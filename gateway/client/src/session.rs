@@ -86,6 +86,8 @@ pub(crate) struct SessionKeeper {
     paper_lists: RwLock<Option<PaperListKey>>,
     /// From the last login.
     programs: RwLock<Vec<v1::ProgramSummary>>,
+    /// From the last login.
+    card_keys: RwLock<Vec<[u8; 32]>>,
     history: RwLock<KnownHistory>,
     /// Monotonic time at which the history must be asked for again.
     history_due_at: RwLock<Duration>,
@@ -113,6 +115,7 @@ impl SessionKeeper {
             sealing: RwLock::new(None),
             paper_lists: RwLock::new(None),
             programs: RwLock::default(),
+            card_keys: RwLock::default(),
             history: RwLock::default(),
             history_due_at: RwLock::default(),
             login: Mutex::new(()),
@@ -139,6 +142,12 @@ impl SessionKeeper {
     pub(crate) fn programs(&self) -> Vec<v1::ProgramSummary> {
         let programs = self.programs.read();
         programs.unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// The keys that check cards, from the last login.
+    pub(crate) fn card_keys(&self) -> Vec<[u8; 32]> {
+        let keys = self.card_keys.read();
+        keys.unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     pub(crate) fn history(&self) -> KnownHistory {
@@ -325,6 +334,10 @@ impl SessionKeeper {
             let history = self.history.write();
             history.unwrap_or_else(PoisonError::into_inner).id = Some(id);
         }
+        let keys = answer.card_keys.iter();
+        let keys = keys.filter_map(|key| <[u8; 32]>::try_from(&key[..]).ok());
+        let card_keys = self.card_keys.write();
+        *card_keys.unwrap_or_else(PoisonError::into_inner) = keys.collect();
         let programs = self.programs.write();
         *programs.unwrap_or_else(PoisonError::into_inner) = answer.programs.clone();
         accept(answer, connection.env()).map_err(SessionError::Malformed)

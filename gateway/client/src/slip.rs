@@ -26,7 +26,7 @@ pub struct PaperSale {
     pub sold_at_ms: i64,
     /// The time of the last answer that the device had before, by the clock of a shard, Unix milliseconds.
     pub answered_at_ms: Option<i64>,
-    /// What was sold to whom.
+    /// What was sold to whom. A slip says what was handed over, so `or_less` is ignored.
     pub sale: SaleRequest,
 }
 
@@ -72,6 +72,11 @@ impl SignedSlip {
             signature: bytes::Bytes::new(),
             answered_at: paper.answered_at_ms.map(timestamp),
         );
+        // A gateway of an earlier release would reject a slip without a quantity for good.
+        if let Some(first) = sale.lines.first() {
+            slip.product = first.to_message().product;
+            slip.quantity = first.quantity.whole_up();
+        }
         slip.signature = by.key.sign(&signed_bytes(&slip)).to_vec().into();
         Ok(Self {
             slip,

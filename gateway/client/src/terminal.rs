@@ -1,4 +1,4 @@
-//! A device at a site: it logs in, checks, records, voids, lists, and keeps its site's stock.
+//! A device at a site: it logs in, checks, records, settles, voids, lists, and keeps its site's stock.
 //!
 //! State owned: the session. Invariant: a request that may have been recorded and has no readable answer ends in
 //! [`WriteError::OutcomeUnknown`]. Sending it again with the same id is safe and returns the outcome.
@@ -22,7 +22,7 @@ use crate::{
     paper_list_key::PaperListKey,
     programs::SaleDefaults,
     rpc::{self, RationClient, Rpc, ServiceClient, WriteAnswer},
-    sale::{RecordedSale, SaleRequest},
+    sale::{RecordedSale, SaleLine, SaleRequest},
     session::{SessionKeeper, TerminalIdentity, timed},
     trace::add_traceparent,
     turn::Turn,
@@ -133,6 +133,12 @@ impl Terminal {
         self.sessions.paper_list_key()
     }
 
+    /// The public keys that check the signatures of cards, from the last login.
+    #[must_use]
+    pub fn card_keys(&self) -> Vec<[u8; 32]> {
+        self.sessions.card_keys()
+    }
+
     /// Opens a session, if none is open.
     ///
     /// # Errors
@@ -200,6 +206,30 @@ impl Terminal {
             sealed_citizen: None,
         };
         self.write(request_id, request, RationClient::void, time_limit)
+            .await
+    }
+
+    /// Lowers a sale of this site to what was handed over, once and within 24 hours. `lines` names every product of the sale; a
+    /// quantity may be 0. The caller keeps `request_id`, which is the settlement's own, until it knows the outcome.
+    ///
+    /// # Errors
+    /// See [`WriteError`]; a refusal is an answer.
+    pub async fn settle(
+        &self,
+        request_id: RequestId,
+        sale: &RecordedSale,
+        lines: &[SaleLine],
+        time_limit: Duration,
+    ) -> Result<v1::SettleResponse, WriteError> {
+        let request = v1::SettleRequest {
+            request_id: request_id.to_string(),
+            citizen: Some(sale.citizen.to_message()),
+            program: sale.program.to_string(),
+            sale_request_id: sale.request_id.to_string(),
+            sealed_citizen: None,
+            lines: lines.iter().map(|line| line.to_message()).collect(),
+        };
+        self.write(request_id, request, RationClient::settle, time_limit)
             .await
     }
 

@@ -71,7 +71,7 @@ pub(crate) struct ReviewArgs {
 
 /// Lists what a person bought at any site.
 pub(super) async fn history(args: PersonArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let (citizen, program) = args.read(context)?;
+    let (citizen, program) = args.read(context).await?;
     let request = ListCitizenSalesRequest {
         citizen: Some(citizen.to_message()),
         program: program.to_string(),
@@ -95,7 +95,7 @@ pub(super) async fn history(args: PersonArgs, context: &CliContext) -> Result<Ex
 
 /// Undoes any sale, and records the reason.
 pub(super) async fn correct(args: CorrectArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let sale = args.sale.read(context)?;
+    let sale = args.sale.read(context).await?;
     let id = args.request.id(&context.env);
     let request = CorrectSaleRequest {
         request_id: id.to_string(),
@@ -136,7 +136,7 @@ pub(super) async fn large_sale(
     if let Some(site) = args.site {
         request.site_code = site.to_string();
     } else {
-        let sale = args.sale.read(context)?;
+        let sale = args.sale.read(context).await?;
         request.citizen = Some(sale.citizen.to_message());
         request.program = sale.program.to_string();
     }

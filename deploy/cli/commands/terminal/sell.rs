@@ -46,7 +46,7 @@ pub(super) async fn run(args: SellArgs, context: &CliContext) -> Result<Exit, Fa
         None => default_program(args.on_paper, context).await?,
     };
     // The journal is not locked while the clerk types.
-    let sale = args.sale.read_to_sell(program, context)?;
+    let sale = args.sale.typed(program, context)?.to_sell(None, context)?;
     let request_id = args.request.id(&context.env);
     let ticket = args.ticket.of(request_id, &sale);
     let terminal = open::point_of_sale(context)?;

@@ -334,9 +334,13 @@ pub(crate) const PAGE_ALTERNATIVES_MAX: usize = 4;
 pub(crate) const PAGE_NAMED_SITES_MAX: usize = 6;
 /// Sites with stock that are listed beyond a place that has none.
 pub(crate) const PAGE_FURTHER_SITES_MAX: usize = 10;
+/// Entries of an `Accept-Language` header that are read. Browsers send a handful.
+pub(crate) const PAGE_ACCEPTED_LANGUAGES_MAX: usize = 32;
 
 /// Words of a search that are read: a whole address up to the number of its building has six.
 pub(crate) const SEARCH_WORDS_MAX: usize = 8;
+/// Words of a search outside Korea. The name of a shop with its town and region has more than a Korean address.
+pub(crate) const SEARCH_PLAIN_WORDS_MAX: usize = 16;
 /// Longest name of an area, Korean letters or Latin words. With the next two it bounds the work of one search.
 pub(crate) const SEARCH_NAME_LETTERS_MAX: usize = 12;
 /// Readings of a query's first words that are followed further.

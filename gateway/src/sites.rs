@@ -13,10 +13,12 @@ mod legacy_row;
 pub(crate) mod plane;
 pub(crate) mod region;
 pub(crate) mod romanize;
+mod scale;
 mod signs;
 mod site;
 mod spatial;
 pub(crate) mod spelling;
+mod towns;
 
 use std::{
     borrow::Cow,
@@ -44,11 +46,14 @@ pub(crate) use areas::Area;
 pub(crate) use gazetteer::Gazetteer;
 pub(crate) use index::SiteIndex;
 pub(crate) use legacy_row::StockReport;
+pub(crate) use scale::{Scale, Scales};
 pub(crate) use site::{Level, Shown, Site, Stock};
 pub(crate) use spatial::Near;
+pub(crate) use towns::Town;
 
 use crate::config::PublicConfig;
 use feed::{Feeds, RangeEnd};
+use site::Showing;
 
 /// The state of a shard's site feed.
 #[derive(Clone, Copy, Debug)]
@@ -77,13 +82,12 @@ pub(crate) struct Snapshot {
     env: Env,
     /// Whether the public API is served. If not, no rows are rendered, no index is built and no changes are collected.
     is_public: bool,
-    /// See [`PublicConfig::levels_only`].
-    levels_only: bool,
+
     /// Locked while a frame is applied.
     applied: Mutex<Feeds>,
     sites: RwLock<HashMap<SiteCode, Arc<Site>>>,
     feeds: RwLock<BTreeMap<ShardId, FeedStatus>>,
-    shown: RwLock<Shown>,
+    showing: RwLock<Arc<Showing>>,
     index: RwLock<Arc<SiteIndex>>,
     /// Whether a site was added, removed, closed or got another profile since the index was built.
     is_outdated: AtomicBool,
@@ -98,15 +102,20 @@ impl Snapshot {
             program: None,
             product: None,
             zone: TimeZone::UTC,
+            scale: Scale::default(),
+        };
+        let showing = Showing {
+            shown,
+            scales: Scales::default(),
+            levels_only: public.is_some_and(|public| public.levels_only),
         };
         Snapshot {
             env,
             is_public: public.is_some(),
-            levels_only: public.is_some_and(|public| public.levels_only),
             applied: Mutex::default(),
             sites: RwLock::default(),
             feeds: RwLock::default(),
-            shown: RwLock::new(shown),
+            showing: RwLock::new(Arc::new(showing)),
             index: RwLock::new(Arc::new(SiteIndex::empty())),
             is_outdated: AtomicBool::new(false),
             changes: Mutex::default(),
@@ -161,10 +170,10 @@ impl Snapshot {
             tracing::debug!(shard, term, "ignored an outdated frame of the site feed");
             return;
         }
-        let shown = self.is_public.then(|| self.shown());
+        let showing = self.is_public.then(|| read(&self.showing).clone());
         for state in sites {
             if applied.add(shard, state.profile.code) {
-                self.put(state, shown.as_ref());
+                self.put(state, showing.as_deref());
             }
         }
         if frame.snapshot_end {
@@ -191,7 +200,7 @@ impl Snapshot {
         write(&self.feeds).insert(shard, status);
     }
 
-    fn put(&self, mut state: SiteState, shown: Option<&Shown>) {
+    fn put(&self, mut state: SiteState, showing: Option<&Showing>) {
         // Earlier releases stored texts as they came.
         for text in [&mut state.profile.name, &mut state.profile.address] {
             if let Cow::Owned(composed) = text::composed(text) {
@@ -203,7 +212,7 @@ impl Snapshot {
         let known = read(&self.sites).get(&code).cloned();
         if let Some(site) = known.filter(|site| site.profile == state.profile) {
             let was_closed = site.state().closed;
-            if site.update(state, shown, self.levels_only) {
+            if site.update(state, showing) {
                 if closed != was_closed {
                     self.is_outdated.store(true, Ordering::Release);
                 }
@@ -211,7 +220,7 @@ impl Snapshot {
             }
             return;
         }
-        let site = Arc::new(Site::new(state, shown, self.levels_only));
+        let site = Arc::new(Site::new(state, showing));
         write(&self.sites).insert(code, site.clone());
         self.is_outdated.store(true, Ordering::Release);
         self.add_change(code, Some(site).filter(|_| !closed));
@@ -230,25 +239,33 @@ impl Snapshot {
         }
     }
 
-    /// Sets how stock is shown. If that differs from before, all rows are rendered again.
-    pub(crate) fn show(&self, shown: Shown) {
+    /// Sets how stock is shown. If that differs from before, all rows are rendered again, and those with other stock count as
+    /// changed.
+    pub(crate) fn show(&self, shown: Shown, scales: Scales) {
         // No frame may be applied in the meantime.
         let _applied = lock(&self.applied);
-        {
-            let mut known = write(&self.shown);
-            let has_same_rows = known.product == shown.product && known.zone == shown.zone;
-            *known = shown.clone();
-            if has_same_rows {
-                return;
-            }
+        let known = read(&self.showing).clone();
+        let has_same_rows = known.shown.product == shown.product
+            && known.shown.zone == shown.zone
+            && known.scales == scales;
+        let showing = Arc::new(Showing {
+            shown,
+            scales,
+            levels_only: known.levels_only,
+        });
+        *write(&self.showing) = showing.clone();
+        if has_same_rows {
+            return;
         }
-        for site in read(&self.sites).values() {
-            site.show(Some(&shown));
+        for (code, site) in read(&self.sites).iter() {
+            if site.show(&showing) && !site.state().closed {
+                self.add_change(*code, Some(site.clone()));
+            }
         }
     }
 
     pub(crate) fn shown(&self) -> Shown {
-        read(&self.shown).clone()
+        read(&self.showing).shown.clone()
     }
 
     /// All sites, also the closed ones, in no order.

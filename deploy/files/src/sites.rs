@@ -9,7 +9,7 @@ use quorate_gateway::region_of;
 use quorate_proto::{
     admin::Site,
     ids::{SiteCode, SiteType},
-    limits::SITE_TEXT_BYTES_MAX,
+    limits::{REGION_BYTES_MAX, SITE_TEXT_BYTES_MAX},
     spreadsheet, text,
 };
 use serde::Serialize;
@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// The columns that the header must name, in any order. The public list of sites, saved as CSV, has them as well, with
-/// `address` for `addr`.
+/// `address` for `addr`. A column `region` is optional.
 pub const COLUMNS: [&str; 6] = ["addr", "code", "latitude", "longitude", "name", "type"];
 
 const LAYOUT: Layout = Layout {
@@ -55,6 +55,7 @@ const LAYOUT: Layout = Layout {
             &["type"],
             &["유형", "site_type", "종류", "구분", "판매처유형"],
         ),
+        Column::optional(&["region"], &["región"]),
     ],
     bytes_max: FILE_BYTES_MAX,
     rows_max: usize::MAX,
@@ -64,6 +65,7 @@ const CODE: usize = 1;
 const PLACE: [usize; 2] = [2, 3];
 const NAME: usize = 4;
 const TYPE: usize = 5;
+const REGION: usize = 6;
 
 /// The types that have names.
 const TYPES: [(&str, [&str; 2]); 3] = [
@@ -105,7 +107,7 @@ impl SitesFile {
         self.sites.iter().filter(without).count()
     }
 
-    /// The number of sites whose address names no known province.
+    /// The number of sites that have no `region`, and whose address names no Korean province.
     #[must_use]
     pub fn without_region(&self) -> usize {
         let without = |site: &&Site| site.region.is_empty();
@@ -196,11 +198,27 @@ fn site(row: &mut Row<'_>) -> Result<(SiteCode, Site), Fault> {
         site_type: site_type.to_string(),
         latitude: place.map(|place| place.latitude()),
         longitude: place.map(|place| place.longitude()),
-        region: region_of(&address).to_owned(),
+        region: region(row, &address)?,
         name,
         address,
     };
     Ok((code, site))
+}
+
+/// The cell, or the province of a Korean address if it is empty. Reports group by this text, so Korea's short names become the
+/// official ones.
+fn region(row: &mut Row<'_>, address: &str) -> Result<String, Fault> {
+    if row.text(REGION).trim().is_empty() {
+        return Ok(region_of(address).to_owned());
+    }
+    let written = words(row, REGION, REGION_BYTES_MAX)?;
+    let official = region_of(&written);
+    let is_korean = !official.is_empty() && !written.contains(' ');
+    Ok(if is_korean {
+        official.to_owned()
+    } else {
+        written
+    })
 }
 
 /// A name or address without surplus spaces, a trailing comma, and what the public list has in front of formulas.
@@ -265,6 +283,25 @@ mod tests {
     fn a_name_that_looked_like_a_formula_is_as_it_was() {
         let file = parse_text(&format!("{HEAD}서울특별시 중구,1,,,'+약국,01\n"));
         assert_eq!(file.sites[0].name, "+약국");
+    }
+
+    #[test]
+    fn the_region_is_its_column_or_else_the_province_of_the_address() {
+        let long = "x".repeat(REGION_BYTES_MAX + 1);
+        let file = parse_text(&format!(
+            "addr,code,latitude,longitude,name,type,Region\n\
+             Calle Prueba 9,1,,,Bodega,47, Lima  Metropolitana\n\
+             서울 중구,2,,,약국,01,\n\
+             중구,3,,,약국,01,부산\n\
+             Calle Prueba 10,4,,,Bodega,99\n\
+             Calle Prueba 11,5,,,Bodega,99,{long}\n"
+        ));
+        let regions: Vec<_> = file.sites.iter().map(|site| &*site.region).collect();
+        assert_eq!(
+            regions,
+            ["Lima Metropolitana", "서울특별시", "부산광역시", ""]
+        );
+        assert!(file.bad_rows[0].fault.starts_with("`region`"), "{file:?}");
     }
 
     #[test]

@@ -16,7 +16,7 @@ use super::{
 use crate::{
     config::{MapTiles, PublicConfig},
     directory::Directory,
-    sites::{Shown, Snapshot},
+    sites::{Scale, Scales, Shown, Snapshot},
 };
 
 /// See the module's documentation.
@@ -52,12 +52,24 @@ impl App {
         }
     }
 
-    /// How stock is shown if a request names neither program nor product; `None`: there is no program yet.
-    pub(super) fn shown(&self) -> Option<Shown> {
-        self.shown_as(Wanted {
+    /// Shows stock as the programs now say.
+    pub(super) fn follow_programs(&self) {
+        let wanted = Wanted {
             program: None,
             product: self.product,
-        })
+        };
+        let Some(view) = self.directory.view() else {
+            return;
+        };
+        let before = self.snapshot.shown();
+        // The configured product may not exist yet; requests can still name the others.
+        let shown = self.shown_as(wanted).unwrap_or_else(|| before.clone());
+        let is_other_product = before.product.is_some() && before.product != shown.product;
+        self.snapshot.show(shown, Scales::of(&view));
+        if is_other_product {
+            // Every row that a subscriber has is that of the other product.
+            self.deltas.reset();
+        }
     }
 
     /// How stock is shown to a request; `None`: no program has what it names.
@@ -85,6 +97,7 @@ impl App {
             program: Some(offer.program.id()),
             product: Some(offer.product),
             zone: offer.program.zone().clone(),
+            scale: Scale::of(offer.program, offer.product),
         })
     }
 

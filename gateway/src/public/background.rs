@@ -15,15 +15,7 @@ pub(super) async fn run(app: Arc<App>) {
 async fn follow_programs(app: &App) {
     loop {
         let seen = app.directory.revision();
-        if let Some(shown) = app.shown() {
-            let before = app.snapshot.shown().product;
-            let is_other_product = before.is_some() && before != shown.product;
-            app.snapshot.show(shown);
-            if is_other_product {
-                // Every row that a subscriber has is that of the other product.
-                app.deltas.reset();
-            }
-        }
+        app.follow_programs();
         app.directory.changed_since(seen).await;
     }
 }

@@ -73,6 +73,11 @@ mod tests {
             ("SiteRow", "last_sale_at"),
             ("Ration", "birth_year_limits"),
             ("ProductRow", "available"),
+            ("SiteRow", "decimal_available"),
+            ("Ration", "limits"),
+            ("LimitRow", "per_member"),
+            ("ProductName", "levels"),
+            ("NamesRow", "site_types"),
             ("Status", "lag_ms"),
             ("Problem", "parameter"),
         ] {

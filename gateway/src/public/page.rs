@@ -4,11 +4,14 @@
 //! The templates are in `gateway/web/public`. `page.js` keeps the answer up to date. `/embed` is a list for other sites.
 
 mod files;
+mod language;
 mod map;
 mod params;
+mod rule;
 mod sites;
 mod sketch;
 mod surroundings;
+mod texts;
 mod tiles;
 mod words;
 
@@ -17,8 +20,11 @@ use std::sync::Arc;
 use askama::Template;
 use http::{
     HeaderMap, HeaderValue,
-    header::{CONTENT_SECURITY_POLICY, REFERRER_POLICY},
+    header::{ACCEPT_LANGUAGE, CONTENT_SECURITY_POLICY, REFERRER_POLICY},
 };
+
+use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
+use quorate_proto::{program::Program, shard_map::ShardMap};
 
 use super::{
     app::App,
@@ -29,15 +35,20 @@ use crate::{
     config::MapTiles,
     http::{answer::Answer, etag::Tag},
     limits,
-    sites::{Shown, SiteIndex, region},
+    sites::{Shown, SiteIndex, region, spelling},
 };
+use language::Language;
 use map::Map;
 use params::{Near, Params, degrees};
+use rule::RuleText;
 use sites::{Context, Row};
 use surroundings::Surroundings;
-use words::{Phrase, Words};
+use texts::{Phrase, Text, Words};
 
 const HTML: &str = "text/html; charset=utf-8";
+
+/// The symbol of an extended program that has none.
+const SYMBOL: &str = "📍";
 
 /// Reads the parameters of the page and the names of tiles, for [`crate::decoders`].
 pub(crate) fn read(target: &str) {
@@ -53,12 +64,10 @@ pub(super) fn answer(
     query: Option<&str>,
     headers: &HeaderMap,
 ) -> Option<Answer> {
-    let body = match path {
-        "/" => View::new(app, Params::read(query)).page(),
-        "/embed" => View::new(app, Params::read(query)).embedded(),
-        "/api" => render(&Api {
-            files: &files::ASSETS,
-        }),
+    let write: fn(&View<'_>) -> Vec<u8> = match path {
+        "/" => |view| view.page(),
+        "/embed" => |view| view.embedded(),
+        "/api" => |view| view.api(),
         _ => {
             return match path.strip_prefix(tiles::PREFIX) {
                 Some(name) => tiles::answer(app, name),
@@ -66,13 +75,24 @@ pub(super) fn answer(
             };
         }
     };
-    let answer = Tag::of(0, &body).answer(headers, || Answer::ok(HTML, body));
-    Some(
+    let cluster = app.directory.view();
+    let view = View::new(app, cluster.as_deref(), Params::read(query), headers);
+    let body = write(&view);
+    let answer = Tag::of(0, &body)
+        .answer(headers, || Answer::ok(HTML, body))
+        .with(CONTENT_SECURITY_POLICY, policy(app, path))
+        // The address of the page says where its visitor is.
+        .with(REFERRER_POLICY, HeaderValue::from_static("no-referrer"));
+    Some(if view.is_extended() && view.params.lang.is_none() {
+        answer.varies_by("Accept-Language")
+    } else {
         answer
-            .with(CONTENT_SECURITY_POLICY, policy(app, path))
-            // The address of the page says where its visitor is.
-            .with(REFERRER_POLICY, HeaderValue::from_static("no-referrer")),
-    )
+    })
+}
+
+/// What links need in order to keep a language. Without it, a program that is not extended has Korean.
+fn lang_parameter(language: Language<'_>, is_extended: bool) -> Option<String> {
+    (is_extended || language.tag != "ko").then(|| language.tag.to_owned())
 }
 
 /// Names and notices are written by sites; no script in them may run.
@@ -97,6 +117,33 @@ fn render(template: &impl Template) -> Vec<u8> {
 #[template(path = "public/api.html")]
 struct Api {
     files: &'static files::Assets,
+    icon: Icon,
+    /// A place with sites, as `latitude,longitude`.
+    near: String,
+    /// A name that the search finds.
+    example: String,
+}
+
+/// The sign of the page.
+struct Icon {
+    /// `None`: Korea's mask.
+    symbol: Option<String>,
+    /// For the browser's tab.
+    href: String,
+}
+
+#[derive(Template)]
+#[template(path = "public/symbol.svg")]
+struct SymbolPicture<'a> {
+    symbol: &'a str,
+}
+
+/// The same page in another language.
+struct Translation {
+    tag: String,
+    /// `None`: we do not ship the language.
+    name: Option<&'static str>,
+    href: String,
 }
 
 #[derive(Template)]
@@ -104,19 +151,23 @@ struct Api {
 struct Page {
     words: &'static Words,
     files: &'static files::Assets,
+    icon: Icon,
     title: String,
     home: String,
-    /// The same page in the other language.
-    other_lang: String,
+    translations: Vec<Translation>,
     /// The name of the product.
     product: String,
     product_id: String,
-    /// The id of its program.
+    /// Its unit; empty for pieces.
+    unit: String,
+    /// The name of its program.
     program: String,
     /// All products, if there is a choice.
     offers: Vec<Link>,
-    rule: Option<RuleLine>,
+    rule: Option<RuleText>,
     query: String,
+    search_label: String,
+    search_hint: String,
     /// Fields that a new search keeps.
     kept: Vec<(&'static str, String)>,
     asks_for_name: bool,
@@ -140,18 +191,13 @@ struct Page {
 struct Embedded {
     words: &'static Words,
     files: &'static files::Assets,
+    icon: Icon,
     title: String,
     /// The page with the same search.
     page: String,
     said: Said,
     age: Age,
     rows: Vec<Row>,
-}
-
-/// The first line: whose day it is, and how many.
-struct RuleLine {
-    day: String,
-    parts: Vec<Phrase>,
 }
 
 /// How old the answer is.
@@ -180,6 +226,13 @@ struct Said {
 /// A request and what all parts of its answer need.
 struct View<'a> {
     app: &'a App,
+    /// `None`: it is not known yet.
+    cluster: Option<&'a ShardMap>,
+    /// What is shown; `None`: there is no program yet.
+    offer: Option<Offer<'a>>,
+    /// Those that the program offers, its default first.
+    languages: Vec<Language<'a>>,
+    language: Language<'a>,
     params: Params,
     shown: Shown,
     now_ms: i64,
@@ -187,41 +240,119 @@ struct View<'a> {
 }
 
 impl<'a> View<'a> {
-    fn new(app: &'a App, params: Params) -> View<'a> {
+    fn new(
+        app: &'a App,
+        cluster: Option<&'a ShardMap>,
+        mut params: Params,
+        headers: &HeaderMap,
+    ) -> View<'a> {
         let shown = app.shown_for(params.wanted);
+        let shown = shown.unwrap_or_else(|| app.snapshot.shown());
+        let program = cluster
+            .zip(shown.program)
+            .and_then(|(it, id)| it.program(&id));
+        let languages = Language::all_of(program);
+        let asked = params
+            .lang
+            .as_ref()
+            .and_then(|tag| Language::find(&languages, tag));
+        // The page of a program that is not extended is Korean in every browser.
+        let is_extended = program.is_some_and(Program::is_extended);
+        let header = headers.get(ACCEPT_LANGUAGE).filter(|_| is_extended);
+        let accepted = || Language::accepted(&languages, header?.to_str().ok()?);
+        let language = asked.or_else(accepted).unwrap_or(languages[0]);
+        params.lang = asked.and_then(|it| lang_parameter(it, is_extended));
         View {
-            shown: shown.unwrap_or_else(|| app.snapshot.shown()),
+            offer: program
+                .zip(shown.product)
+                .map(|(program, product)| Offer { program, product }),
             now_ms: app.now_ms(),
             index: app.snapshot.index(),
             app,
+            cluster,
+            languages,
+            language,
             params,
+            shown,
         }
     }
 
+    fn is_extended(&self) -> bool {
+        self.offer.is_some_and(|it| it.program.is_extended())
+    }
+
     fn words(&self) -> &'static Words {
-        self.params.lang.words()
+        self.language.words
     }
 
     fn context(&self) -> Context<'_> {
         Context {
             shown: &self.shown,
             now_ms: self.now_ms,
-            lang: self.params.lang,
+            language: self.language,
         }
+    }
+
+    fn icon(&self) -> Icon {
+        let program = self
+            .offer
+            .map(|it| it.program)
+            .filter(|it| it.is_extended());
+        let symbol = program.map(|it| it.icon().unwrap_or(SYMBOL).to_owned());
+        let href = symbol.as_deref().map_or_else(
+            || files::ASSETS.icon.clone(),
+            |symbol| {
+                let picture = render(&SymbolPicture { symbol });
+                format!(
+                    "data:image/svg+xml,{}",
+                    percent_encode(&picture, NON_ALPHANUMERIC)
+                )
+            },
+        );
+        Icon { symbol, href }
+    }
+
+    /// A name that the search finds: the town or quarter with the most sites, or else a site. `None`: Korea's page has its own.
+    fn example(&self) -> Option<&str> {
+        let gazetteer = &self.index.gazetteer;
+        if !self.is_extended() && !gazetteer.is_abroad() {
+            return None;
+        }
+        let quarter = gazetteer.quarters.first().map(|it| &*it.name);
+        quarter.or_else(|| Some(&self.index.sites.first()?.profile.name))
     }
 
     fn found(&self) -> Found {
         match self.params.near {
             Some(Near::Place(centre)) => Found::at("", centre),
-            _ if self.params.query.is_empty() => {
-                let regions = region::all().filter(|it| !self.index.areas.sites(it).is_empty());
-                Found {
-                    alternatives: regions.map(str::to_owned).collect(),
-                    ..Found::default()
-                }
-            }
+            _ if self.params.query.is_empty() => Found {
+                alternatives: self.regions(),
+                ..Found::default()
+            },
             _ => search::find(&self.index, &self.app.landmarks, &self.params.query),
         }
+    }
+
+    /// The places to begin with.
+    fn regions(&self) -> Vec<String> {
+        let gazetteer = &self.index.gazetteer;
+        if !gazetteer.is_abroad() {
+            let regions = region::all().filter(|it| !self.index.areas.sites(it).is_empty());
+            return regions.map(str::to_owned).collect();
+        }
+        let (towns, most) = (&gazetteer.towns, limits::PAGE_CHOICES_MAX);
+        let mut names: Vec<String> = if towns.regions.len() > 1 {
+            towns.regions.iter().take(most).cloned().collect()
+        } else {
+            towns
+                .all()
+                .iter()
+                .take(most)
+                .map(|it| it.name.clone())
+                .collect()
+        };
+        names.sort_by_cached_key(|name| spelling::joined(name));
+        names
     }
 
     fn surroundings(&self, found: &Found) -> Option<Surroundings<'_>> {
@@ -230,30 +361,40 @@ impl<'a> View<'a> {
     }
 
     fn said(&self, found: &Found, sites: Option<&Surroundings<'_>>) -> Said {
-        let (lang, typed) = (self.params.lang, &self.params.query);
+        let (words, typed) = (self.words(), &self.params.query);
+        let named = |text: &Text| text.phrase(&[("name", typed)]);
         let is_complete = self.app.freshness().is_complete();
         let mut hints = Vec::new();
         let heading = match sites {
             // The sites that are missing may have stock.
-            Some(sites) if !is_complete && sites.is_sold_out() => lang.not_known_yet(),
-            Some(sites) => sites.heading(lang),
-            None if found.alternatives.is_empty() && !typed.is_empty() => {
-                hints.push(lang.try_another().to_owned());
-                lang.not_found(typed)
+            Some(sites) if !is_complete && sites.is_sold_out() => words.not_known_yet.phrase(&[]),
+            Some(sites) => sites.heading(words),
+            None if typed.is_empty() => words.where_are_you.phrase(&[]),
+            None if found.alternatives.is_empty() => {
+                let korean = if words.language == "ko" {
+                    "노량진동"
+                } else {
+                    "Noryangjin"
+                };
+                let example = self.example().unwrap_or(korean);
+                hints.push(words.try_another.with(&[("example", &example)]));
+                named(&words.not_found)
             }
             None if found.is_guess => {
-                hints.push(lang.try_similar().to_owned());
-                lang.not_found(typed)
+                hints.push(words.try_similar.to_string());
+                named(&words.not_found)
             }
-            None => lang.which(typed),
+            None => named(&words.which),
         };
         let chosen = found.chosen.as_ref();
         let is_rough = chosen.is_some_and(|it| it.is_rough && it.place.is_some());
-        hints.extend((found.is_guess && chosen.is_some()).then(|| lang.is_guess(typed)));
-        hints.extend(is_rough.then(|| self.words().is_rough.to_owned()));
-        hints.extend((!is_complete).then(|| lang.is_incomplete().to_owned()));
+        hints.extend(
+            (found.is_guess && chosen.is_some()).then(|| named(&words.is_guess).to_string()),
+        );
+        hints.extend(is_rough.then(|| words.is_rough.to_string()));
+        hints.extend((!is_complete).then(|| words.is_incomplete.to_string()));
         Said {
-            place: chosen.map_or_else(String::new, |it| lang.place_name(it.name.clone())),
+            place: chosen.map_or_else(String::new, |it| words.place_name(it.name.clone())),
             heading,
             hints,
         }
@@ -266,7 +407,7 @@ impl<'a> View<'a> {
     }
 
     fn age(&self) -> Age {
-        let lang = self.params.lang;
+        let words = self.words();
         // In steps, so that an unchanged answer keeps its tag.
         let lag_seconds = self.app.freshness().lag_ms.unwrap_or(0) / 10_000 * 10;
         let is_old = lag_seconds > limits::PAGE_OLD_SECONDS;
@@ -276,19 +417,27 @@ impl<'a> View<'a> {
             is_old,
             lag_seconds,
             old_seconds: limits::PAGE_OLD_SECONDS,
-            text: match is_old {
-                true => lang.is_old(lag_seconds.div_ceil(60)),
-                false => lang.checked_at(&time),
+            text: if is_old {
+                words
+                    .counted(&words.is_old, lag_seconds.div_ceil(60), &[])
+                    .to_string()
+            } else {
+                words.checked_at.with(&[("time", &time)])
             },
         }
     }
 
-    fn rule(&self) -> Option<RuleLine> {
-        let today = self.app.today(&self.shown)?;
-        Some(RuleLine {
-            day: self.params.lang.today(today.date.weekday()),
-            parts: self.params.lang.rule(&today),
-        })
+    fn translations(&self) -> Vec<Translation> {
+        let others = self
+            .languages
+            .iter()
+            .filter(|it| it.tag != self.language.tag);
+        let translation = |language: &Language<'_>| Translation {
+            tag: language.tag.to_owned(),
+            name: language.own_name(),
+            href: self.link(|params| params.lang = lang_parameter(*language, self.is_extended())),
+        };
+        others.map(translation).collect()
     }
 
     fn link(&self, change: impl FnOnce(&mut Params)) -> String {
@@ -307,23 +456,21 @@ impl<'a> View<'a> {
     }
 
     fn product(&self) -> String {
-        let name = || {
-            let view = self.app.directory.view()?;
-            let program = view.program(&self.shown.program?)?;
-            let product = self.shown.product?;
-            Some(Offer { program, product }.name())
-        };
-        name().unwrap_or_default()
+        self.offer
+            .map_or_else(String::new, |it| self.language.product(it))
     }
 
     /// A link to each product of each program; none if there is only one.
     fn offers(&self) -> Vec<Link> {
-        let Some(view) = self.app.directory.view() else {
+        let Some(view) = self.cluster else {
             return Vec::new();
         };
         let has_one_program = view.programs().len() == 1;
         let link = |offer: Offer<'_>| {
-            let (program, name) = (offer.program.id(), offer.name());
+            let languages = Language::all_of(Some(offer.program));
+            let language = Language::find(&languages, self.language.tag).unwrap_or(languages[0]);
+            let (name, program_name) = (language.product(offer), language.program(offer.program));
+            let program = offer.program.id();
             let wanted = Wanted {
                 program: (!has_one_program).then_some(program),
                 product: Some(offer.product),
@@ -331,10 +478,10 @@ impl<'a> View<'a> {
             Link {
                 href: self.link(|params| params.wanted = wanted),
                 is_on: (Some(program), wanted.product) == (self.shown.program, self.shown.product),
-                text: if has_one_program || name == program.as_str() {
+                text: if has_one_program || name == program_name {
                     name
                 } else {
-                    format!("{name} · {program}")
+                    format!("{name} · {program_name}")
                 },
             }
         };
@@ -346,7 +493,7 @@ impl<'a> View<'a> {
     fn places(&self, names: &[String]) -> Vec<Link> {
         let link = |name: &String| Link {
             href: self.link(|params| params.query.clone_from(name)),
-            text: self.params.lang.place_name(name.clone()),
+            text: self.words().place_name(name.clone()),
             is_on: false,
         };
         names.iter().map(link).collect()
@@ -354,14 +501,15 @@ impl<'a> View<'a> {
 
     /// The whole page, or only its answer.
     fn written(&self, page: &impl Template, answer: &impl Template) -> Vec<u8> {
-        match self.params.only_answer {
-            true => render(answer),
-            false => render(page),
+        if self.params.only_answer {
+            render(answer)
+        } else {
+            render(page)
         }
     }
 
     fn page(&self) -> Vec<u8> {
-        let lang = self.params.lang;
+        let words = self.words();
         let found = self.found();
         let sites = self.surroundings(&found);
         let sites = sites.as_ref();
@@ -373,27 +521,41 @@ impl<'a> View<'a> {
         };
         let more = sites
             .filter(|_| !self.params.all)
-            .and_then(|it| it.more(lang));
+            .and_then(|it| it.more(words));
         let page = Page {
             words: self.words(),
             files: &files::ASSETS,
+            icon: self.icon(),
             title: self.title(),
             home: self.link(|params| {
                 params.query.clear();
                 (params.near, params.all) = (None, false);
             }),
-            other_lang: self.link(|params| params.lang = lang.other()),
+            translations: self.translations(),
             product: self.product(),
             product_id: self
                 .shown
                 .product
                 .map_or_else(String::new, |it| it.to_string()),
+            unit: self
+                .language
+                .unit(self.shown.scale.unit.as_deref())
+                .unwrap_or_default(),
             program: self
-                .shown
-                .program
-                .map_or_else(String::new, |it| it.to_string()),
+                .offer
+                .map_or_else(String::new, |it| self.language.program(it.program)),
             offers: self.offers(),
-            rule: self.rule(),
+            rule: self
+                .offer
+                .and_then(|it| RuleText::of(it, self.now_ms, self.language)),
+            search_label: self
+                .example()
+                .map_or(&words.search_hint, |_| &words.search_label)
+                .to_string(),
+            search_hint: self.example().map_or_else(
+                || words.search_hint.to_string(),
+                |example| words.search_example.with(&[("example", &example)]),
+            ),
             query: self.params.query.clone(),
             kept: self.params.kept(),
             asks_for_name: self.params.near == Some(Near::Unknown),
@@ -405,12 +567,12 @@ impl<'a> View<'a> {
                 .map(|(place, sites)| map::draw(&self.index, place, sites, &self.context())),
             tiles: self.app.tiles.clone().unwrap_or_else(|| MapTiles {
                 url: format!("{}{{z}}/{{x}}/{{y}}.svg", tiles::PREFIX),
-                source: self.words().map_source.to_owned(),
+                source: self.words().map_source.to_string(),
             }),
             choices,
             alternatives,
             in_stock_only: sites.map(|_| Link {
-                text: self.words().in_stock_only.to_owned(),
+                text: self.words().in_stock_only.to_string(),
                 href: self.link(|params| params.all = !params.all),
                 is_on: !self.params.all,
             }),
@@ -424,12 +586,23 @@ impl<'a> View<'a> {
         self.written(&page, &page.as_answer())
     }
 
+    fn api(&self) -> Vec<u8> {
+        let quarter = self.example().and(self.index.gazetteer.quarters.first());
+        render(&Api {
+            files: &files::ASSETS,
+            icon: self.icon(),
+            near: quarter.map_or_else(|| "37.5665,126.978".to_owned(), |it| degrees(it.centre)),
+            example: self.example().unwrap_or("노량진동").to_owned(),
+        })
+    }
+
     fn embedded(&self) -> Vec<u8> {
         let found = self.found();
         let sites = self.surroundings(&found);
         let page = Embedded {
             words: self.words(),
             files: &files::ASSETS,
+            icon: self.icon(),
             title: self.title(),
             page: self.link(|_| {}),
             said: self.said(&found, sites.as_ref()),

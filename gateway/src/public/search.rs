@@ -1,8 +1,9 @@
 //! Finds the place that a visitor means: a station or landmark, a district, quarter or street, or a shop.
 //!
 //! `query` splits what was typed into words, `reading` finds the sites that these can mean, and `ranking` makes places of
-//! them and chooses one. What was typed is taken literally before anything is guessed.
+//! them and chooses one. What was typed is taken literally before anything is guessed. `abroad` finds places outside Korea.
 
+mod abroad;
 mod query;
 mod ranking;
 mod reading;
@@ -14,6 +15,7 @@ use crate::{
     limits,
     sites::{SiteIndex, spelling},
 };
+pub(super) use abroad::by_address;
 use query::Query;
 use reading::Reader;
 
@@ -106,6 +108,10 @@ pub(super) fn find(index: &SiteIndex, landmarks: &[KnownLandmark], typed: &str) 
     {
         return found;
     }
+    let is_abroad = index.gazetteer.is_abroad();
+    if is_abroad && let Some(found) = abroad::find(index, &query) {
+        return found;
+    }
     // Koreans name the larger area first, many others last.
     let mut orders = vec![query.words.clone()];
     if query.words.len() > 1 {
@@ -117,6 +123,9 @@ pub(super) fn find(index: &SiteIndex, landmarks: &[KnownLandmark], typed: &str) 
     };
     if let Some(selections) = readers(false).find_map(|it| it.areas().or_else(|| it.shops())) {
         return ranking::choose(index, &query, &selections);
+    }
+    if !is_abroad && let Some(found) = abroad::find(index, &query) {
+        return found;
     }
     // People call a station by its name alone.
     if let Some(found) = landmark(landmarks, &query::station(&name)) {

@@ -1,6 +1,8 @@
 //! Sites for the tests of both APIs, and tests of the snapshot.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+pub(super) mod abroad;
+
 use std::sync::Arc;
 
 use jiff::Timestamp;
@@ -108,7 +110,7 @@ pub(super) fn app_showing(sites: Vec<SiteState>, levels_only: bool) -> Arc<App> 
     };
     let snapshot = Arc::new(Snapshot::new(env.clone(), Some(&config)));
     let app = Arc::new(App::new(config, directory, snapshot, env));
-    app.snapshot.show(app.shown().unwrap());
+    app.follow_programs();
     app.snapshot.apply(&frame(1, true, sites));
     app.snapshot.rebuild_index();
     app

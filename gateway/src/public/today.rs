@@ -1,7 +1,13 @@
 //! Who may buy today, and how many, by the rule in force. `/v1/today` and the page both show it.
 
-use jiff::{Timestamp, civil::Date};
-use quorate_proto::program::{Program, RotationDigit, Rule, WindowKind};
+use jiff::{
+    Timestamp,
+    civil::{Date, Weekday},
+};
+use quorate_proto::{
+    program::{self, Allowance, Limit, Program, RotationDates, RotationDigit, Rule, WindowKind},
+    quantity::{Counted, Decimals},
+};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -29,11 +35,44 @@ pub(super) struct Today {
 pub(super) struct Ration {
     /// Whose day it is; null: everybody's.
     pub(super) day_of: Option<DayOf>,
-    /// Units in one `period`.
+    /// Whole units of the product in one `period`. With `limits`: the largest of their amounts of it for one member, rounded down.
     pub(super) limit: u32,
     /// Other limits, by year of birth; the first that fits.
     pub(super) birth_year_limits: Vec<BirthYearLimit>,
     pub(super) period: Period,
+    /// The rule's limits, for all products of the program. All that apply to a holder must hold, and what no amount covers is not
+    /// sold. Absent if the rule has only `limit`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) limits: Option<Vec<LimitRow>>,
+}
+
+/// One of several limits. It has either `amount` or `sales`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+pub(super) struct LimitRow {
+    /// Exactly, such as "3.6". A product counts with its quantity times its `weight`; see `/v1/programs`.
+    amount: Option<String>,
+    /// Of `amount`; null: pieces.
+    unit: Option<String>,
+    /// The amount is for each member of a household.
+    per_member: bool,
+    /// Visits.
+    sales: Option<u32>,
+    /// The classes of holders to which it applies; empty: all.
+    classes: Vec<String>,
+    /// The products that count towards the amount; empty: all.
+    products: Vec<String>,
+    /// The length of its window; null: it is in `months`.
+    days: Option<u16>,
+    /// The length of its window; null: it is in `days`.
+    months: Option<u16>,
+    /// The window ends today, and moves on every day.
+    rolling: bool,
+    /// The first day of today's window.
+    #[schema(value_type = String, format = Date)]
+    first_day: Date,
+    /// The last day of today's window.
+    #[schema(value_type = String, format = Date)]
+    last_day: Date,
 }
 
 /// People whose day it is.
@@ -42,6 +81,9 @@ pub(super) struct DayOf {
     pub(super) digit: Digit,
     /// Ascending.
     pub(super) digits: Vec<u8>,
+    /// Present if odd digits buy on odd dates, and even digits on even dates.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) odd_even: Option<bool>,
 }
 
 /// The digit that decides a person's day.
@@ -71,7 +113,7 @@ pub(super) enum Period {
     /// Monday to Sunday.
     Week,
     /// This many days, today included.
-    Days(u8),
+    Days(u16),
     /// Until the end of a day.
     Until {
         /// The last day.
@@ -92,7 +134,7 @@ impl Today {
             product: offer.product.to_string(),
             begins_on: begins_on(program, now_ms),
             date,
-            ration: rule.and_then(|rule| Ration::of(program, rule, date)),
+            ration: rule.and_then(|rule| Ration::of(offer, rule, date)),
         })
     }
 }
@@ -108,10 +150,11 @@ pub(super) fn begins_on(program: &Program, now_ms: i64) -> Option<Date> {
 
 impl Ration {
     /// `None`: the date is outside the rule's window.
-    fn of(program: &Program, rule: &Rule, date: Date) -> Option<Ration> {
+    fn of(offer: Offer<'_>, rule: &Rule, date: Date) -> Option<Ration> {
+        let program = offer.program;
         let period = match rule.window {
             WindowKind::CalendarWeek => Period::Week,
-            WindowKind::RollingDays(days) => Period::Days(days),
+            WindowKind::RollingDays(days) => Period::Days(days.into()),
             WindowKind::FixedDates { first, last } => (first..=last)
                 .contains(&date)
                 .then_some(Period::Until { last })?,
@@ -125,17 +168,73 @@ impl Ration {
                 .digits_on(date, program.is_holiday(date))
                 .iter()
                 .collect(),
+            odd_even: (rotation.dates == Some(RotationDates::OddEven)).then_some(true),
         });
         let limits = rule.birth_year_limits.iter().map(|other| BirthYearLimit {
             first: other.born.first,
             last: other.born.last,
             limit: other.limit,
         });
-        Some(Ration {
+        let mut ration = Ration {
             day_of: day_of.filter(|day| day.digits.len() < 10),
             limit: rule.limit,
             birth_year_limits: limits.collect(),
             period,
+            limits: None,
+        };
+        if !rule.allow.is_empty() {
+            let rows = rule.allow.iter().map(|it| LimitRow::of(it, program, date));
+            ration.limits = Some(rows.collect::<Option<_>>()?);
+        }
+        // Clients that know only one limit get the largest, so that they turn nobody away wrongly.
+        let amounts = rule.allow.iter().filter(|it| it.covers(offer.product));
+        if let Some(largest) = amounts.max_by_key(|it| it.allowed(1)) {
+            let weight = program.measure(Some(offer.product)).weight;
+            let unit = Counted::step(Decimals::NONE, weight);
+            ration.limit = Counted::from(largest.allowed(1)).steps_down(unit);
+            ration.period = match largest.per {
+                program::Period::Rolling(days) => Period::Days(days),
+                per if is_week(per) => Period::Week,
+                per => Period::Until {
+                    last: per.days_around(date)?.1,
+                },
+            };
+        }
+        Some(ration)
+    }
+}
+
+/// Whether the windows are from Monday to Sunday.
+pub(super) fn is_week(per: program::Period) -> bool {
+    matches!(per, program::Period::Days { days: 7, from } if from.weekday() == Weekday::Monday)
+}
+
+impl LimitRow {
+    /// `None`: beyond the calendar.
+    fn of(limit: &Limit, program: &Program, date: Date) -> Option<LimitRow> {
+        let (first_day, last_day) = limit.per.days_around(date)?;
+        let (amount, sales) = match limit.allowance {
+            Allowance::Amount(amount) | Allowance::AmountPerMember(amount) => (Some(amount), None),
+            Allowance::Sales(sales) => (None, Some(sales)),
+        };
+        let (days, months) = match limit.per {
+            program::Period::Rolling(days) | program::Period::Days { days, .. } => {
+                (Some(days), None)
+            }
+            program::Period::Months { months, .. } => (None, Some(months)),
+        };
+        Some(LimitRow {
+            amount: amount.map(|it| it.to_string()),
+            unit: amount.and(program.unit()).map(str::to_owned),
+            per_member: matches!(limit.allowance, Allowance::AmountPerMember(_)),
+            sales,
+            classes: limit.classes.iter().map(ToString::to_string).collect(),
+            products: limit.products.iter().map(ToString::to_string).collect(),
+            days,
+            months,
+            rolling: matches!(limit.per, program::Period::Rolling(_)),
+            first_day,
+            last_day,
         })
     }
 }

@@ -11,6 +11,7 @@ use quorate_proto::site::{Coordinates, SiteProfile};
 use super::{
     address::{Addresses, Words},
     plane::{distance_m, median},
+    towns::Towns,
 };
 
 /// See the module's documentation.
@@ -23,6 +24,7 @@ pub(crate) struct Gazetteer {
     pub(crate) streets: Vec<Street>,
     /// Those with the most sites first.
     pub(crate) quarters: Vec<Quarter>,
+    pub(crate) towns: Towns,
 }
 
 /// A city, county or district of a region.
@@ -30,7 +32,7 @@ pub(crate) struct Gazetteer {
 pub(crate) struct District {
     /// Official name of the province or metropolitan city; empty if it is not known.
     pub(crate) region: &'static str,
-    /// Empty if the address names none.
+    /// Empty if the address names none. Outside Korea: the town with its region.
     pub(crate) name: Box<str>,
     /// Number of sites in it.
     sites: usize,
@@ -66,9 +68,17 @@ const GAP_M_MAX: f64 = 1500.0;
 
 impl Gazetteer {
     pub(super) fn new(profiles: &[&SiteProfile], addresses: &Addresses<'_>) -> Gazetteer {
+        let towns = Towns::new(profiles);
+        let mut town_of = vec![None; profiles.len()];
+        for town in towns.all() {
+            for site in &town.sites {
+                town_of[*site as usize] = Some(&*town.name);
+            }
+        }
         let mut members: BTreeMap<(&'static str, &str), Vec<u32>> = BTreeMap::new();
-        for (site, (profile, (region, words))) in (0..).zip(profiles.iter().zip(addresses.iter())) {
-            let name = words.district().or_else(|| foreign_town(&profile.address));
+        for (site, (town, (region, words))) in (0..).zip(town_of.into_iter().zip(addresses.iter()))
+        {
+            let name = words.district().or(town);
             members
                 .entry((region, name.unwrap_or_default()))
                 .or_default()
@@ -88,12 +98,26 @@ impl Gazetteer {
             centre: median(sites.iter().filter_map(place).collect()),
             unlocated: sites.into_iter().filter(|it| place(it).is_none()).collect(),
         });
+        let districts = districts.collect();
+        let mut quarters = quarters(profiles, addresses, &district_of);
+        quarters.extend(towns.all().iter().filter_map(|town| {
+            Some(Quarter {
+                name: town.own_name.as_str().into(),
+                centre: median(town.sites.iter().filter_map(place).collect())?,
+            })
+        }));
         Gazetteer {
-            districts: districts.collect(),
+            districts,
             streets: streets(profiles, addresses, &district_of),
-            quarters: quarters(profiles, addresses, &district_of),
+            quarters,
             district_of,
+            towns,
         }
+    }
+
+    /// Whether most sites are outside Korea.
+    pub(crate) fn is_abroad(&self) -> bool {
+        self.towns.sites.len() * 2 > self.district_of.len()
     }
 
     /// A number that the sites of one district share.
@@ -114,13 +138,6 @@ impl Gazetteer {
         let all = self.districts.iter().filter(inside);
         all.filter(move |it| it.sites * 100 >= most)
     }
-}
-
-/// An address in Latin letters ends with its town: Calle Prueba 9, Miraflores, Lima.
-fn foreign_town(address: &str) -> Option<&str> {
-    let (_, town) = address.rsplit_once(',')?;
-    let is_latin = address.chars().all(|letter| letter < '\u{250}');
-    is_latin.then(|| town.trim_matches(|letter: char| !letter.is_alphabetic()))
 }
 
 /// The street of an address and the number of the building. The number may follow without a space.

@@ -49,7 +49,8 @@ impl SiteIndex {
                 })
         };
         let same_places = same(|a, b| a.coordinates == b.coordinates);
-        let same_addresses = same_places && same(|a, b| a.address == b.address);
+        let same_addresses =
+            same_places && same(|a, b| a.address == b.address && a.region == b.region);
         let places = if same_places {
             self.places.clone()
         } else {
@@ -76,11 +77,12 @@ impl SiteIndex {
                 Arc::new(Areas::new(addresses)),
             )
         };
-        let signs = if same(|a, b| a.name == b.name && a.address == b.address) {
-            self.signs.clone()
-        } else {
-            Arc::new(Signs::new(&profiles))
-        };
+        let signs =
+            if same(|a, b| a.name == b.name && a.address == b.address && a.region == b.region) {
+                self.signs.clone()
+            } else {
+                Arc::new(Signs::new(&profiles))
+            };
         SiteIndex {
             sites,
             places,

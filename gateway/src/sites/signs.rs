@@ -1,11 +1,12 @@
 //! Finds sites by their names, and by the words of their addresses that name no Korean area: buildings, stations, and all of
-//! a foreign address.
+//! a foreign address with its region.
 
 use quorate_proto::site::SiteProfile;
 
 use super::{
     address::is_part,
-    spelling::{joined, latin, words},
+    region,
+    spelling::{is_korean, joined, latin, words},
 };
 
 /// What is written on each site, in the form of [`joined`].
@@ -32,8 +33,14 @@ impl Signs {
     pub(super) fn new(profiles: &[&SiteProfile]) -> Signs {
         let rest_of_address = |site: &&SiteProfile| {
             let mut words = words(&site.address);
-            words
-                .retain(|word| !is_part(word) && !word.starts_with(|it: char| it.is_ascii_digit()));
+            if is_korean(&site.address) {
+                words.retain(|word| {
+                    !is_part(word) && !word.starts_with(|it: char| it.is_ascii_digit())
+                });
+            }
+            if !region::is_official(site.region.as_str()) {
+                words.push(joined(site.region.as_str()));
+            }
             words.concat()
         };
         Signs {
@@ -70,6 +77,12 @@ impl Signs {
             found.extend(sites.filter(|site| self.latin.line(*site).starts_with(&name)));
         }
         found
+    }
+
+    /// Whether the address of a site has all of these words.
+    pub(crate) fn is_at(&self, words: &[String], site: u32) -> bool {
+        let address = self.addresses.line(site);
+        words.iter().all(|word| address.contains(word))
     }
 
     /// Whether the name of a site begins with this word.

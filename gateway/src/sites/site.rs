@@ -5,7 +5,7 @@
 
 use std::{
     hash::{DefaultHasher, Hash as _, Hasher as _},
-    sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
+    sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
 };
 
 use jiff::tz::TimeZone;
@@ -16,10 +16,13 @@ use quorate_proto::{
 };
 use serde::Serialize;
 
-use super::legacy_row;
+use super::{
+    legacy_row,
+    scale::{Scale, Scales},
+};
 use crate::limits;
 
-/// How much is left, in the levels of March 2020.
+/// How much is left. A product may have other bounds than these, which are those of March 2020; see `/v1/programs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, utoipa::ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Level {
@@ -41,28 +44,38 @@ impl Level {
         matches!(self, Level::Plenty | Level::Some | Level::Few)
     }
 
-    fn of(stock: &StockRecord) -> Level {
+    fn of(stock: &StockRecord, scale: &Scale) -> Level {
         if stock.sales_stopped {
             return Level::Break;
         }
-        match stock.available() {
-            0..=1 => Level::Empty,
-            2..=29 => Level::Few,
-            30..=99 => Level::Some,
-            100.. => Level::Plenty,
-        }
+        let (units, levels) = (scale.whole(stock.available()), scale.levels);
+        let bounds = [
+            (levels.plenty, Level::Plenty),
+            (levels.some, Level::Some),
+            (levels.few, Level::Few),
+        ];
+        let mut reached = bounds
+            .into_iter()
+            .filter(|(least, _)| units >= u64::from(*least));
+        reached.next().map_or(Level::Empty, |(_, level)| level)
     }
 }
 
-/// What the public may know of a [`StockRecord`]. The record itself is not kept, so no answer can show more than this.
+/// What the public may know of a [`StockRecord`]. The record itself does not leave this module, so no answer can show more than this.
 #[derive(Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Stock {
     /// `None`: the site has reported nothing.
     level: Option<Level>,
-    /// Units on hand that are not held; `None`: the site has reported nothing, or only levels are public.
+    /// Whole units on hand that are not held, rounded down; `None`: the site has reported nothing, or only levels are public.
     pub(crate) available: Option<u64>,
-    /// Units reserved by number tickets; `None` as for `available`.
+    /// Whole units reserved by number tickets, rounded down; `None` as for `available`.
     pub(crate) held: Option<u32>,
+    /// `available` exactly; `None` as for that, or if the product's program is not extended.
+    pub(crate) decimal_available: Option<String>,
+    /// `held` exactly; `None` as for `decimal_available`.
+    pub(crate) decimal_held: Option<String>,
+    /// `None`: pieces.
+    pub(crate) unit: Option<Arc<str>>,
     pub(crate) sales_stopped: bool,
     /// Rounded down, because the change may be a sale; never before `last_received_ms`.
     pub(crate) updated_at_ms: i64,
@@ -77,16 +90,18 @@ impl Stock {
         self.level.is_some()
     }
 
-    fn of_each(records: &[(ProductId, StockRecord)], levels_only: bool) -> Vec<(ProductId, Stock)> {
-        records
-            .iter()
-            .map(|(id, record)| (*id, Stock::of(record, levels_only)))
-            .collect()
+    fn of_each(records: &[(ProductId, StockRecord)], showing: &Showing) -> Vec<(ProductId, Stock)> {
+        let stock = |(id, record): &(ProductId, StockRecord)| {
+            let scale = showing.scales.get(*id)?;
+            Some((*id, Stock::of(record, scale, showing.levels_only)))
+        };
+        records.iter().filter_map(stock).collect()
     }
 
-    fn of(record: &StockRecord, levels_only: bool) -> Stock {
+    fn of(record: &StockRecord, scale: &Scale, levels_only: bool) -> Stock {
         let reported = record.is_reported().then_some(record);
         let counted = reported.filter(|_| !levels_only);
+        let exact = counted.filter(|_| scale.is_extended);
         let step_ms = if levels_only {
             limits::PUBLIC_LEVELS_TIME_STEP_MS
         } else {
@@ -94,9 +109,12 @@ impl Stock {
         };
         let rounded = |at_ms: i64| at_ms.saturating_sub(at_ms.rem_euclid(step_ms));
         Stock {
-            level: reported.map(Level::of),
-            available: counted.map(StockRecord::available),
-            held: counted.map(|record| record.held),
+            level: reported.map(|record| Level::of(record, scale)),
+            available: counted.map(|record| scale.whole(record.available())),
+            held: counted.map(|record| scale.decimals.whole_down(record.held)),
+            decimal_available: exact.map(|record| scale.decimals.text(record.available())),
+            decimal_held: exact.map(|record| scale.decimals.text(record.held)),
+            unit: scale.unit.clone(),
             sales_stopped: record.sales_stopped,
             updated_at_ms: rounded(record.updated_at_ms)
                 .max(record.last_received_ms.unwrap_or(i64::MIN)),
@@ -115,6 +133,18 @@ pub(crate) struct Shown {
     pub(crate) product: Option<ProductId>,
     /// The time zone of the product's program.
     pub(crate) zone: TimeZone,
+    /// That of `product`.
+    pub(crate) scale: Scale,
+}
+
+/// All that decides what the public sees of a site.
+#[derive(Debug)]
+pub(super) struct Showing {
+    /// To a request that names no product.
+    pub(super) shown: Shown,
+    pub(super) scales: Scales,
+    /// See [`crate::config::PublicConfig::levels_only`].
+    pub(super) levels_only: bool,
 }
 
 /// See the module's documentation.
@@ -134,6 +164,9 @@ pub(crate) struct State {
     pub(crate) revoked_keys: Vec<KeyId>,
     pub(crate) notice: String,
     updated_at_ms: i64,
+    /// As reported, in steps. Kept because a program can change after its stock has arrived.
+    records: Vec<(ProductId, StockRecord)>,
+    /// Empty if the public API is not served.
     products: Vec<(ProductId, Stock)>,
     /// A hash of what the public sees of the site, for entity tags. A counter of changes would tell in which order sites sold.
     pub(crate) digest: u64,
@@ -150,16 +183,16 @@ impl State {
 
     /// How much of this stock can be bought; `None`: the site has reported nothing.
     pub(crate) fn level(&self, stock: Option<&Stock>) -> Option<Level> {
-        match self.suspended {
-            true => Some(Level::Break),
-            false => stock.and_then(|stock| stock.level),
+        if self.suspended {
+            return Some(Level::Break);
         }
+        stock.and_then(|stock| stock.level)
     }
 
-    /// Whether nothing is left of any of the `counted` products; `None`: the site has reported none of them.
-    pub(crate) fn is_sold_out(&self, counted: impl Fn(ProductId) -> bool) -> Option<bool> {
-        let stocks = self.products.iter().filter(|(id, _)| counted(*id));
-        let levels = stocks.filter_map(|(_, stock)| stock.level);
+    /// Whether nothing is left of any of the products that have a scale; `None`: the site has reported none of them.
+    pub(crate) fn is_sold_out(&self, scale: impl Fn(ProductId) -> Option<Scale>) -> Option<bool> {
+        let reported = self.records.iter().filter(|(_, it)| it.is_reported());
+        let levels = reported.filter_map(|(id, record)| Some(Level::of(record, &scale(*id)?)));
         levels.map(|level| level == Level::Empty).min()
     }
 
@@ -177,8 +210,8 @@ impl State {
 }
 
 impl Site {
-    /// `shown` is `None` if the public API is not served.
-    pub(super) fn new(state: SiteState, shown: Option<&Shown>, levels_only: bool) -> Site {
+    /// `showing` is `None` if the public API is not served.
+    pub(super) fn new(state: SiteState, showing: Option<&Showing>) -> Site {
         let site = Site {
             profile: state.profile,
             state: RwLock::new(State {
@@ -187,12 +220,15 @@ impl Site {
                 revoked_keys: state.revoked_keys,
                 notice: state.notice,
                 updated_at_ms: state.updated_at_ms,
-                products: Stock::of_each(&state.products, levels_only),
+                records: state.products,
+                products: Vec::new(),
                 digest: 0,
                 legacy_row: Box::default(),
             }),
         };
-        site.show(shown);
+        if let Some(showing) = showing {
+            site.show(showing);
+        }
         site
     }
 
@@ -202,10 +238,11 @@ impl Site {
     }
 
     /// Replaces the state by another with the same profile. Returns whether the public sees a difference.
-    pub(super) fn update(&self, new: SiteState, shown: Option<&Shown>, levels_only: bool) -> bool {
-        let products = Stock::of_each(&new.products, levels_only);
+    pub(super) fn update(&self, new: SiteState, showing: Option<&Showing>) -> bool {
+        let products = showing.map_or_else(Vec::new, |it| Stock::of_each(&new.products, it));
         let mut state = self.write();
         state.revoked_keys = new.revoked_keys;
+        state.records = new.products;
         let is_same = state.suspended == new.suspended
             && state.closed == new.closed
             && state.notice == new.notice
@@ -219,24 +256,30 @@ impl Site {
         state.notice = new.notice;
         state.updated_at_ms = new.updated_at_ms;
         state.products = products;
-        self.render(&mut state, shown);
+        if let Some(showing) = showing {
+            self.render(&mut state, &showing.shown);
+        }
         true
     }
 
-    /// Renders the row again.
-    pub(super) fn show(&self, shown: Option<&Shown>) {
-        self.render(&mut self.write(), shown);
+    /// Reads the stock and renders the row again. Returns whether the public sees other stock than before.
+    pub(super) fn show(&self, showing: &Showing) -> bool {
+        let mut state = self.write();
+        let products = Stock::of_each(&state.records, showing);
+        let has_changed = products != state.products;
+        state.products = products;
+        self.render(&mut state, &showing.shown);
+        has_changed
     }
 
-    fn render(&self, state: &mut State, shown: Option<&Shown>) {
-        if let Some(shown) = shown {
-            state.legacy_row = legacy_row::render(&self.profile, state, shown).into();
-            let mut hasher = DefaultHasher::new();
-            // The row has the rest of the profile.
-            (&state.legacy_row, self.profile.region, &state.products).hash(&mut hasher);
-            (state.suspended, &state.notice, state.updated_at_ms).hash(&mut hasher);
-            state.digest = hasher.finish();
-        }
+    fn render(&self, state: &mut State, shown: &Shown) {
+        state.legacy_row = legacy_row::render(&self.profile, state, shown).into();
+        let mut hasher = DefaultHasher::new();
+        // The row has the rest of the profile.
+        (&state.legacy_row, self.profile.region, &state.products).hash(&mut hasher);
+        (state.suspended, &state.notice, state.updated_at_ms).hash(&mut hasher);
+
+        state.digest = hasher.finish();
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, State> {
@@ -271,7 +314,7 @@ mod tests {
             (100, 200, Level::Empty),
         ] {
             assert_eq!(
-                Level::of(&stock(received, held)),
+                Level::of(&stock(received, held), &Scale::default()),
                 level,
                 "{received} - {held}"
             );
@@ -280,6 +323,6 @@ mod tests {
             sales_stopped: true,
             ..stock(500, 0)
         };
-        assert_eq!(Level::of(&stopped), Level::Break);
+        assert_eq!(Level::of(&stopped, &Scale::default()), Level::Break);
     }
 }

@@ -30,11 +30,27 @@ pub(crate) fn words(text: &str) -> Vec<String> {
         match letter {
             '가'..='힣' => plain.push(letter),
             '-' if plain.ends_with(|it: char| it.is_ascii_digit()) => plain.push('-'),
+            _ if is_accent(letter) => {}
             '-' | '\'' | '’' | '\u{200b}'..='\u{200d}' | '\u{feff}' => {}
             // Both forms are in daily use in Taiwan.
             '臺' => plain.push('台'),
+            // Arabic words can be stretched, and people do not tell these variants of letters apart.
+            '\u{640}' => {}
+            'ٱ' => plain.push('ا'),
+            'ة' => plain.push('ه'),
+            'ى' | 'ی' => plain.push('ي'),
+            'ک' => plain.push('ك'),
+            '\u{660}'..='\u{669}' | '\u{6f0}'..='\u{6f9}' => {
+                plain.extend(char::from_digit(u32::from(letter) % 16, 10))
+            }
+            // Unicode does not decompose these.
+            'ß' => plain += "ss",
+            'ı' => plain.push('i'),
+            'đ' | 'Đ' => plain.push('d'),
+            'ł' | 'Ł' => plain.push('l'),
+            'ø' | 'Ø' => plain.push('o'),
             _ if letter.is_alphanumeric() => decompose_canonical(letter, |part| {
-                if !('\u{300}'..='\u{36f}').contains(&part) {
+                if !is_accent(part) {
                     if plain.ends_with('-') && !part.is_ascii_digit() {
                         plain.pop();
                     }
@@ -45,6 +61,16 @@ pub(crate) fn words(text: &str) -> Vec<String> {
         }
     }
     plain.split_whitespace().map(str::to_owned).collect()
+}
+
+/// Whether it is a mark that people leave out: an accent, or a vowel mark of Hebrew or Arabic.
+fn is_accent(mark: char) -> bool {
+    matches!(mark, '\u{300}'..='\u{36f}' | '\u{5b0}'..='\u{5bd}' | '\u{5c1}' | '\u{5c2}' | '\u{64b}'..='\u{65f}' | '\u{670}')
+}
+
+/// Whether a text has a Korean syllable.
+pub(crate) fn is_korean(text: &str) -> bool {
+    text.chars().any(|letter| syllable(letter).is_some())
 }
 
 /// The [`words`] of a text without spaces.
@@ -123,6 +149,9 @@ mod tests {
             ("Jung-gu 42-1 Sangdo 1-dong", "junggu 42-1 sangdo 1dong"),
             ("\u{1102}\u{1169}량진로　１１０", "노량진로 110"),
             ("臺北市", "台北市"),
+            ("مَدِينَةُ نَصْر", "مدينه نصر"),
+            ("الإسكنـــدرية ١٢", "الاسكندريه 12"),
+            ("Łódź, Straße, Đà Nẵng", "lodz strasse da nang"),
             ("%<>", ""),
         ] {
             assert_eq!(words(text).join(" "), expected);

@@ -5,12 +5,15 @@ use std::time::Duration;
 use quorate_gateway::GatewayConfig;
 use quorate_link::{Env, Role, TlsMaterial, certs::CertificateAuthority};
 use quorate_proto::{
+    admin,
     command::CommandBody,
     encoding::encode,
-    ids::SiteCode,
+    ids::{ProductId, SiteCode},
     internal::SiteFrame,
+    program::Program,
     site::{Coordinates, SiteProfile, SiteState},
     stock::StockRecord,
+    v1,
 };
 
 use tokio::sync::oneshot;
@@ -20,7 +23,7 @@ use crate::{
     support::{
         CLUSTER_ID, REQUEST_ID, SITE, TestCluster, gateway_config, listening_with,
         node::{product, site},
-        public_material, record,
+        program, public_material, record, view,
     },
 };
 
@@ -273,6 +276,99 @@ async fn changes_are_streamed_and_a_stream_can_be_resumed() {
     let unknown = Some("00000000-1");
     let mut events = Events::open(cluster.public, "/v1/deltas", unknown).await;
     events.next_of("reset").await;
+    cluster.stop().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_changed_program_changes_numbers_levels_and_the_page_without_a_restart() {
+    let cluster = TestCluster::start().await;
+    let leader = cluster.node(1);
+    let mut station = site_with(SITE, 250);
+    let petrol = StockRecord {
+        received: 12_750,
+        ..station.products[0].1
+    };
+    station
+        .products
+        .push((ProductId::parse("petrol").unwrap(), petrol));
+    leader.set_site_snapshot(snapshot(1, &[station]));
+    let body = get_until(&cluster, &format!("/v1/sites/{SITE}"), "plenty").await;
+    assert!(
+        !body.contains("petrol"),
+        "no program says what its steps are: {body}"
+    );
+
+    let publish = |version, some| {
+        let fuel = admin::Program {
+            id: "petrol".into(),
+            unit: "L".into(),
+            decimals: Some(3),
+            products: vec![admin::Product {
+                id: "petrol".into(),
+                levels: Some(admin::StockLevels {
+                    few: 1,
+                    some,
+                    plenty: 1000,
+                }),
+                ..admin::Product::default()
+            }],
+            rules: vec![admin::RuleVersion {
+                id: "r1".into(),
+                effective_from_ms: 1,
+                sale_quantity_max: 20,
+                allow: vec![v1::Limit {
+                    amount: "7.5".into(),
+                    per: Some(v1::Period {
+                        days: 7,
+                        ..v1::Period::default()
+                    }),
+                    ..v1::Limit::default()
+                }],
+                ..admin::RuleVersion::default()
+            }],
+            ..program()
+        };
+        let addresses: Vec<String> = cluster.nodes.iter().map(|it| it.address.clone()).collect();
+        let mut view = view(&addresses, 1);
+        view.version = version;
+        view.programs
+            .push(Program::try_from(fuel).unwrap().with_version(version));
+        leader.publish(Some(view), Vec::new());
+    };
+    publish(2, 10);
+    let exact = r#""level":"some","available":12,"held":0,"decimal_available":"12.75","decimal_held":"0","unit":"L""#;
+    get_until(&cluster, "/v1/sites?product=petrol", exact).await;
+    get_until(
+        &cluster,
+        "/v1/today?product=petrol",
+        r#""limit":7,"birth_year_limits":[],"period":{"days":7}"#,
+    )
+    .await;
+
+    let mut events = Events::open(cluster.public, "/v1/deltas", None).await;
+    events.next_of("status").await;
+    publish(3, 20);
+    while !events
+        .next_of("site")
+        .await
+        .data
+        .contains(r#""level":"few","available":12,"#)
+    {}
+
+    let page = request(
+        cluster.public,
+        "GET",
+        "/?product=petrol",
+        "Accept-Language: es-PE\r\n",
+    )
+    .await;
+    assert!(
+        page.body.contains("<strong>7,5 L</strong> en 7 días"),
+        "{}",
+        page.body
+    );
+    assert!(page.header("vary").unwrap().contains("Accept-Language"));
+    drop(events);
     cluster.stop().await.unwrap();
 }
 

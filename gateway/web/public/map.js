@@ -53,7 +53,8 @@ function stocks(sites, page) {
   const all = sites.map((site) => {
     const isSure = !(Date.parse(site.updated_at) < Number(page.sureSince));
     // There is no number if only levels are public.
-    return { site, isSure, text: `${site.available ?? page[site.level]}${isSure ? "" : "?"}` };
+    const amount = site.available === null ? page[site.level] : `${site.available} ${page.unit}`.trim();
+    return { site, isSure, text: `${amount}${isSure ? "" : "?"}` };
   });
   const rank = ({ site }) => levels.indexOf(site.level);
   return all.sort((a, b) => b.isSure - a.isSure || rank(a) - rank(b) || b.site.available - a.site.available);
@@ -85,6 +86,7 @@ function describe(group) {
   const list = document.createElement("ul");
   for (const { site, text } of group) {
     const item = document.createElement("li");
+    item.dir = "auto";
     const name = document.createElement("strong");
     name.textContent = `${site.name}: ${text}`;
     item.append(name, document.createElement("br"), site.address);
@@ -101,12 +103,14 @@ function describe(group) {
  */
 export async function show(small, opener) {
   await Promise.all([loadStyle(), import(`./leaflet.js${version}`)]);
-  const { map, tileLayer, marker, divIcon, circleMarker, layerGroup } = globalThis.L;
-  const { place, product, tiles, source, zoomIn, close: closeText } = small.dataset;
+  const { map, tileLayer, marker, divIcon, circle, circleMarker, layerGroup } = globalThis.L;
+  const { place, product, zoom, tiles, source, zoomIn, close: closeText } = small.dataset;
 
   const large = document.createElement("div");
   large.className = "large";
   const ground = document.createElement("div");
+  // Leaflet lays out from left to right.
+  ground.dir = "ltr";
   const close = document.createElement("button");
   close.className = "open";
   close.textContent = "×";
@@ -116,10 +120,14 @@ export async function show(small, opener) {
 
   const view = map(ground, { attributionControl: false, zoomControl: false, minZoom: 11, maxZoom: 18 });
   const centre = place.split(",").map(Number);
-  view.setView(centre, 16);
+  view.setView(centre, Number(zoom));
   // Tile servers refuse requests without a Referer. The rest of the page's address says where its visitor is.
   tileLayer(tiles, { maxNativeZoom: 17, referrerPolicy: "origin" }).addTo(view);
   circleMarker(centre, { radius: 8, color: "#fff", weight: 3, fillColor: "#256ef4", fillOpacity: 1 }).addTo(view);
+  for (const ring of small.querySelectorAll(".distance")) {
+    const radius = Number(ring.getAttribute("data-metres"));
+    circle(centre, { radius, className: "distance", fill: false, interactive: false }).addTo(view);
+  }
   const note = document.createElement("p");
   note.className = "source";
   note.textContent = source;

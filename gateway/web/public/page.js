@@ -94,6 +94,16 @@ form?.querySelector(".here").addEventListener("click", (event) => {
   navigator.geolocation.getCurrentPosition(near, byName, { maximumAge: 60000, timeout: 10000 });
 });
 
+// The gateway knows only the names of the languages that it has texts for.
+for (const link of document.querySelectorAll("a[data-unnamed]")) {
+  const tag = link.getAttribute("hreflang");
+  try {
+    link.textContent = new Intl.DisplayNames([tag], { type: "language" }).of(tag);
+  } catch {
+    // The tag stays.
+  }
+}
+
 function poll() {
   // Not all phones at the same moment.
   setTimeout(() => refresh().then(poll), 10000 + Math.random() * 10000);

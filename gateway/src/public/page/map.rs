@@ -6,16 +6,21 @@ use super::{
     sites::{Context, Outlook},
     sketch::{self, Sketch, Window},
     surroundings::Surroundings,
+    texts::Words,
 };
 use crate::{
     limits,
     public::search::Place,
-    sites::{Level, SiteIndex, plane::Plane},
+    sites::{Level, SiteIndex, plane::Plane, spelling::is_korean},
 };
 
 /// See the module's documentation. Its fields are what the template `map.html` needs.
 pub(super) struct Map {
     pub(super) sketch: Sketch,
+    /// Circles of equal distance, where no streets are known.
+    pub(super) rings: Vec<Ring>,
+    /// At which the large map opens.
+    pub(super) zoom: u8,
     pub(super) dots: Vec<Dot>,
     /// The nearest is the last: it is drawn above the others.
     pub(super) pins: Vec<Pin>,
@@ -23,6 +28,14 @@ pub(super) struct Map {
     pub(super) levels: [&'static str; 3],
     /// See [`Context::sure_since_ms`]; for the large map.
     pub(super) sure_since_ms: i64,
+}
+
+/// A circle around the middle of the map.
+pub(super) struct Ring {
+    /// Pixels.
+    pub(super) radius: i32,
+    pub(super) radius_m: f64,
+    pub(super) label: String,
 }
 
 /// A site without stock, or whose stock is not known.
@@ -61,6 +74,14 @@ impl Pin {
 const HALF: [f64; 2] = [500.0, 450.0];
 /// What a phone shows, less the room for pins.
 const PHONE_HALF: [f64; 2] = [150.0, 88.0];
+/// The smallest ring has at least this radius, pixels.
+const RING_MIN: f64 = 45.0;
+
+/// At this zoom, a pixel of the large map is about this many metres.
+const ZOOM: (u8, f64) = (16, 2.0);
+/// As in `map.js`.
+const ZOOM_MIN: u8 = 11;
+
 const PIN_HEIGHT: i32 = 26;
 
 /// Left, top, right and bottom.
@@ -100,7 +121,7 @@ pub(super) fn draw(
         let supply = context.supply(site);
         match supply.may_have_stock() {
             true if stocked.len() < limits::PAGE_PINS_MAX => {
-                let level = || context.lang.level(supply.level).to_owned();
+                let level = || context.language.words.level(supply.level).to_owned();
                 let label = supply.available.map_or_else(level, |it| it.to_string());
                 let label = if supply.outlook() == Outlook::HadStock {
                     label + "?"
@@ -127,20 +148,52 @@ pub(super) fn draw(
         .map(|(x, y, label, class)| pin([x, y], label, class, &mut taken))
         .collect();
     pins.reverse();
+    if index.gazetteer.is_abroad() {
+        // The middle of a town with few sites is at one of them, and pins are above their sites if they can be.
+        sketch
+            .quarters
+            .iter_mut()
+            .for_each(|label| label.y += PIN_HEIGHT);
+    }
     // Names of quarters that a pin would cover are left out.
     sketch.quarters.retain(|label| {
-        let half = 7 * label.name.chars().count() as i32;
+        let half_letter = if is_korean(&label.name) { 7 } else { 4 };
+        let half = half_letter * label.name.chars().count() as i32;
         let own = [label.x - half, label.y - 12, label.x + half, label.y + 4];
         !taken.iter().any(|other| meet(own, *other))
     });
-    let levels = [Level::Plenty, Level::Some, Level::Few].map(|it| context.lang.level(Some(it)));
+    let levels =
+        [Level::Plenty, Level::Some, Level::Few].map(|it| context.language.words.level(Some(it)));
+    let (rings, zoom) = if index.gazetteer.is_abroad() {
+        let steps = (metres_per_pixel / ZOOM.1).log2().round().max(0.0) as u8;
+        (
+            rings(metres_per_pixel, context.language.words),
+            ZOOM.0.saturating_sub(steps).max(ZOOM_MIN),
+        )
+    } else {
+        (Vec::new(), ZOOM.0)
+    };
     Map {
         sketch,
+        rings,
+        zoom,
         dots,
         pins,
         levels,
         sure_since_ms: context.sure_since_ms(),
     }
+}
+
+/// Rings at 1, 2 and 5 times a power of ten metres.
+fn rings(metres_per_pixel: f64, words: &Words) -> Vec<Ring> {
+    let radii_m = (1..6).flat_map(|power| [1.0, 2.0, 5.0].map(|it| it * 10_f64.powi(power)));
+    let visible = radii_m.filter(|it| (RING_MIN..HALF[0]).contains(&(it / metres_per_pixel)));
+    let ring = |radius_m: f64| Ring {
+        radius: (radius_m / metres_per_pixel).round() as i32,
+        radius_m,
+        label: words.length(radius_m),
+    };
+    visible.map(ring).collect()
 }
 
 /// Metres in a pixel, so that a phone shows the nearest sites with stock.

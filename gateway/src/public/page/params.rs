@@ -7,7 +7,6 @@ use quorate_proto::{
     text::composed,
 };
 
-use super::words::Lang;
 use crate::{limits, public::offers::Wanted};
 
 /// See the module's documentation.
@@ -19,7 +18,8 @@ pub(super) struct Params {
     pub(super) wanted: Wanted,
     /// Whether sites without stock are listed, too.
     pub(super) all: bool,
-    pub(super) lang: Lang,
+    /// A BCP 47 tag; `None`: the browser's preference, or the default.
+    pub(super) lang: Option<String>,
     /// Whether only the answer is sent, to a page that has the rest already.
     pub(super) only_answer: bool,
 }
@@ -42,7 +42,7 @@ impl Params {
                 "program" => params.wanted.program = ProgramId::parse(&value).ok(),
                 "product" => params.wanted.product = ProductId::parse(&value).ok(),
                 "all" => params.all = value == "1",
-                "lang" if value == "en" => params.lang = Lang::English,
+                "lang" => params.lang = Some(text(&value)).filter(|it| !it.is_empty()),
                 "part" => params.only_answer = value == "answer",
                 _ => {}
             }
@@ -54,7 +54,7 @@ impl Params {
     pub(super) fn kept(&self) -> Vec<(&'static str, String)> {
         let program = self.wanted.program.map(|it| ("program", it.to_string()));
         let product = self.wanted.product.map(|it| ("product", it.to_string()));
-        let lang = (self.lang == Lang::English).then(|| ("lang", "en".to_owned()));
+        let lang = self.lang.clone().map(|it| ("lang", it));
         program.into_iter().chain(product).chain(lang).collect()
     }
 
@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn what_makes_no_sense_is_ignored() {
-        let query = "near=x&near=200,1&product=%20&all=yes&lang=fr&q=%20%20&unknown=1";
+        let query = "near=x&near=200,1&product=%20&all=yes&lang=&q=%20%20&unknown=1";
         assert_eq!(Params::read(Some(query)), Params::default());
         let long = format!("q={}", "가".repeat(1000));
         assert!(Params::read(Some(&long)).query.len() <= limits::PUBLIC_ADDRESS_BYTES_MAX);

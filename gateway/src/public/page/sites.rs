@@ -2,14 +2,13 @@
 
 use jiff::{Timestamp, tz::TimeZone};
 
-use super::{
-    params::degrees,
-    words::{Lang, When},
-};
+use super::{language::Language, params::degrees, words::When};
 use crate::{
     limits,
     public::search::Place,
-    sites::{Level, Shown, Site, plane::distance_m, region, romanize::romanize},
+    sites::{
+        Level, Shown, Site, plane::distance_m, region, romanize::romanize, spelling::is_korean,
+    },
 };
 
 /// A site and how much it has.
@@ -26,7 +25,7 @@ pub(super) struct Nearby<'a> {
 pub(super) struct Supply {
     /// As last reported; `None`: the site has reported nothing.
     pub(super) level: Option<Level>,
-    /// `None`: the site has reported nothing, or only levels are public.
+    /// Whole units; `None`: the site has reported nothing, or only levels are public.
     pub(super) available: Option<u64>,
     /// Whether that was so long ago that it may no longer be true.
     is_old: bool,
@@ -81,7 +80,7 @@ pub(super) struct Context<'a> {
     pub(super) shown: &'a Shown,
     /// The time of the ledger, Unix milliseconds.
     pub(super) now_ms: i64,
-    pub(super) lang: Lang,
+    pub(super) language: Language<'a>,
 }
 
 /// A site in the list.
@@ -95,11 +94,14 @@ pub(super) struct Row {
     pub(super) sought: String,
     /// Empty if only the level is public.
     pub(super) number: String,
+    /// Of `number`; empty for pieces, and if that is no quantity.
+    pub(super) unit: String,
     pub(super) level: &'static str,
     pub(super) name: String,
+    pub(super) is_name_korean: bool,
     pub(super) distance: String,
     pub(super) address: String,
-    /// The last sale and the last delivery, or the last report if that is old.
+    /// Its type if the program names it; the last sale and the last delivery, or the last report if that is old.
     pub(super) facts: Vec<String>,
     pub(super) notes: Vec<String>,
 }
@@ -141,19 +143,28 @@ impl Context<'_> {
         let place = site.profile.coordinates.map(degrees).unwrap_or_default();
         let state = site.state();
         let stock = state.stock(self.shown.product);
-        let held = stock.and_then(|stock| stock.held).unwrap_or(0);
+        let (words, unit) = (self.language.words, self.shown.scale.unit.as_deref());
+        let held = stock.and_then(|it| {
+            it.decimal_held
+                .clone()
+                .or_else(|| Some(it.held?.to_string()))
+        });
         let sold = stock.and_then(|stock| stock.last_sold_ms);
         let delivered = stock.and_then(|stock| stock.last_received_ms);
         let sold = sold
             .and_then(|at| self.when(at))
-            .map(|it| self.lang.sold(it));
+            .map(|it| words.happened(&words.sold, it));
         let delivered = delivered.and_then(|at| self.when(at));
-        let delivered = delivered.map(|it| self.lang.delivered(it));
+        let delivered = delivered.map(|it| words.happened(&words.delivered, it));
         let notice = Some(state.notice.clone()).filter(|notice| !notice.is_empty());
-        let reserved = (held > 0).then(|| self.lang.reserved(held));
+        let reserved = held.filter(|held| held != "0").map(|held| {
+            words
+                .reserved
+                .with(&[("amount", &self.language.quantity(held, unit))])
+        });
         let reported = stock.filter(|it| it.is_reported() && supply.is_old);
         let reported = reported.and_then(|it| local(it.updated_at_ms, &self.shown.zone));
-        let reported = reported.map(|it| self.lang.last_report(it.date(), supply.level));
+        let reported = reported.map(|it| words.last_report(it.date(), supply.level));
         let (address, sought, route) = if place.is_empty() {
             let whole = &site.profile.address;
             let escaped: String = form_urlencoded::byte_serialize(whole.as_bytes()).collect();
@@ -161,6 +172,16 @@ impl Context<'_> {
         } else {
             let short = short_address(&site.profile.address);
             (short, String::new(), format!("geo:{place}?q={place}"))
+        };
+        let is_counted = supply.available.is_some()
+            && supply.outlook() != Outlook::Unknown
+            && supply.level != Some(Level::Break);
+        let kind = self
+            .language
+            .name(|it| &it.site_types, site.profile.site_type);
+        let times = match reported {
+            Some(reported) => vec![reported],
+            None => sold.into_iter().chain(delivered).collect(),
         };
         Row {
             class: supply.class(),
@@ -174,20 +195,21 @@ impl Context<'_> {
                 (Outlook::None, None) => "–".to_owned(),
                 (_, None) => String::new(),
             },
-            level: self.lang.level(supply.sure_level()),
+            unit: self
+                .language
+                .unit(unit.filter(|_| is_counted))
+                .unwrap_or_default(),
+            level: words.level(supply.sure_level()),
             name: site.profile.name.clone(),
-            distance: distance_m.map_or_else(
-                || self.lang.words().not_on_the_map.to_owned(),
-                |it| self.lang.distance(it),
-            ),
-            address: match self.lang {
-                Lang::Korean => address,
-                Lang::English => romanize(&address),
+            is_name_korean: is_korean(&site.profile.name),
+            distance: distance_m
+                .map_or_else(|| words.not_on_the_map.to_string(), |it| words.distance(it)),
+            address: if words.romanizes(&address) {
+                romanize(&address)
+            } else {
+                address
             },
-            facts: match reported {
-                Some(reported) => vec![reported],
-                None => sold.into_iter().chain(delivered).collect(),
-            },
+            facts: kind.map(str::to_owned).into_iter().chain(times).collect(),
             notes: notice.into_iter().chain(reserved).collect(),
         }
     }
@@ -196,15 +218,16 @@ impl Context<'_> {
     fn when(&self, at_ms: i64) -> Option<When> {
         let minutes = self.now_ms.saturating_sub(at_ms) / 60_000;
         if (0..60).contains(&minutes) {
-            return Some(When::Minutes(minutes));
+            return Some(When::Minutes(minutes.unsigned_abs()));
         }
         let (at, now) = (
             local(at_ms, &self.shown.zone)?,
             local(self.now_ms, &self.shown.zone)?,
         );
-        Some(match at.date() == now.date() {
-            true => When::Today(at.strftime("%H:%M").to_string()),
-            false => When::On(at.date()),
+        Some(if at.date() == now.date() {
+            When::Today(at.strftime("%H:%M").to_string())
+        } else {
+            When::On(at.date())
         })
     }
 }
@@ -253,12 +276,16 @@ mod tests {
         )
     }
 
-    fn list(app: &App, now: &str, lang: Lang) -> Vec<Row> {
+    fn language(tag: &str) -> Language<'static> {
+        Language::find(&Language::all_of(None), tag).unwrap()
+    }
+
+    fn list(app: &App, now: &str, tag: &str) -> Vec<Row> {
         let (index, shown) = (app.snapshot.index(), app.snapshot.shown());
         let context = Context {
             shown: &shown,
             now_ms: at(now),
-            lang,
+            language: language(tag),
         };
         let sites = around(&index, &context);
         sites.listed(true).map(|it| context.row(it)).collect()
@@ -276,7 +303,7 @@ mod tests {
         );
         shop.notice = "13:00부터 판매".into();
         let app = app(vec![shop]);
-        let row = &list(&app, "2020-03-10T21:30:30", Lang::Korean)[0];
+        let row = &list(&app, "2020-03-10T21:30:30", "ko")[0];
         assert_eq!((&*row.number, row.level, row.class), ("50", "보통", "some"));
         assert_eq!(
             (&*row.distance, &*row.address),
@@ -284,7 +311,7 @@ mod tests {
         );
         assert_eq!(row.facts, ["1분 전 판매", "11:36 들어옴"]);
         assert_eq!(row.notes, ["13:00부터 판매", "번호표로 8개 예약됨"]);
-        let row = &list(&app, "2020-03-10T23:00:00", Lang::English)[0];
+        let row = &list(&app, "2020-03-10T23:00:00", "en")[0];
         assert_eq!(row.address, "Noryangjin-ro 152");
         assert_eq!(row.facts, ["Sold 21:29", "Delivered 11:36"]);
     }
@@ -299,7 +326,7 @@ mod tests {
         let context = Context {
             shown: &shown,
             now_ms: at("2020-03-10T21:30:30"),
-            lang: Lang::English,
+            language: language("en"),
         };
         let sites = around(&index, &context);
         let row = context.row(&sites.here[0]);
@@ -311,7 +338,7 @@ mod tests {
     #[test]
     fn stock_that_has_not_changed_for_a_day_is_not_sure() {
         let app = app(vec![site("1", "서울 중구", Some(HERE), Some(stock(58, 0)))]);
-        let row = |now| list(&app, now, Lang::Korean).remove(0);
+        let row = |now| list(&app, now, "ko").remove(0);
         assert_eq!(row("2020-03-11T21:29:00").level, "보통");
         let old = row("2020-03-11T21:31:00");
         assert_eq!((old.level, old.class), ("확인 안 됨", "unsure"));
@@ -326,7 +353,7 @@ mod tests {
             site("2", "서울 중구", far, Some(stock(100, 0))),
             site("3", "서울 중구", Some((38.2, 126.942)), Some(stock(100, 0))),
         ]);
-        let names: Vec<String> = list(&app, "2020-03-10T21:30:30", Lang::Korean)
+        let names: Vec<String> = list(&app, "2020-03-10T21:30:30", "ko")
             .into_iter()
             .map(|row| row.name)
             .collect();

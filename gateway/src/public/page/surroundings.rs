@@ -4,7 +4,7 @@
 
 use super::{
     sites::{Context, Nearby, Outlook},
-    words::{Lang, Phrase},
+    texts::{Phrase, Words},
 };
 use crate::{
     limits,
@@ -66,21 +66,21 @@ impl<'a> Surroundings<'a> {
     }
 
     /// "In stock at 6 places nearby", or the next best thing that is true.
-    pub(super) fn heading(&self, lang: Lang) -> Phrase {
+    pub(super) fn heading(&self, words: &Words) -> Phrase {
         let [in_stock, had_stock, unknown] =
             [Outlook::InStock, Outlook::HadStock, Outlook::Unknown].map(|it| self.count(it));
         if in_stock > 0 {
-            lang.in_stock_at(in_stock)
+            words.about_places(&words.in_stock_at, in_stock)
         } else if had_stock > 0 {
-            lang.had_stock_at(had_stock)
+            words.about_places(&words.had_stock_at, had_stock)
         } else if unknown > 0 {
-            lang.unknown_at(unknown)
+            words.about_places(&words.unknown_at, unknown)
         } else if !self.unlocated.is_empty() {
-            lang.in_district_at(self.unlocated.len())
+            words.about_places(&words.in_district_at, self.unlocated.len())
         } else if let Some(distance_m) = self.nearest_m() {
-            lang.nearest_is(self.radius_m, distance_m)
+            words.nearest_is(self.radius_m, distance_m)
         } else {
-            lang.nowhere()
+            words.nowhere.phrase(&[])
         }
     }
 
@@ -103,12 +103,12 @@ impl<'a> Surroundings<'a> {
     }
 
     /// The text of the link to the sites that are not listed at first; `None`: there are none.
-    pub(super) fn more(&self, lang: Lang) -> Option<String> {
+    pub(super) fn more(&self, words: &Words) -> Option<String> {
         let count = |outlook| {
             let unnamed = self.here[self.named..].iter();
             unnamed.filter(|it| it.supply.outlook() == outlook).count()
         };
-        lang.show_others(count(Outlook::None), count(Outlook::Unknown))
+        words.show_others(count(Outlook::None), count(Outlook::Unknown))
     }
 
     fn count(&self, outlook: Outlook) -> usize {

@@ -17,6 +17,7 @@ use crate::{
         SiteIndex,
         plane::{distance_m, median},
         region,
+        spelling::{is_korean, joined},
     },
 };
 
@@ -208,6 +209,9 @@ impl Group<'_> {
             _ if areas.is_empty() => query.typed.to_owned(),
             _ => sign.join(" "),
         };
+        if !is_korean(&index.site(self.sites[0]).profile.address) {
+            return with_town(shop, &district.name);
+        }
         let mut words = vec![district.region, &*district.name];
         for word in areas.iter().chain([&shop]) {
             if !words.contains(&&**word) {
@@ -216,5 +220,17 @@ impl Group<'_> {
         }
         words.retain(|word| !word.is_empty());
         words.join(" ")
+    }
+}
+
+/// Outside Korea the larger area comes last: "Bodega El Sol, Miraflores, Lima". Neither is said twice.
+fn with_town(shop: String, town: &str) -> String {
+    let (joined_shop, joined_town) = (joined(&shop), joined(town));
+    if joined_town.contains(&joined_shop) {
+        town.to_owned()
+    } else if joined_shop.ends_with(&joined_town) {
+        shop
+    } else {
+        format!("{shop}, {town}")
     }
 }

@@ -89,9 +89,9 @@ fn a_place_is_found_as_people_call_it() {
         ("경상남도 진주시 강남약국", &["강남약국", "진주 강남약국", "강남약국 진주"]),
         ("서울특별시 마포구 홍대보기약국", &["홍대", "Hongdae"]),
         ("대전광역시 서구 낱자동", &["낱자동", "대전 서구 낱자동"]),
-        ("Lima Bodega El Sol", &["Bodega El Sol", "bodega elsol", "el sol"]),
-        ("Lima jesus maria", &["jesus maria"]),
-        ("Lima miraflores", &["miraflores"]),
+        ("Bodega El Sol, Jesús María, Lima", &["Bodega El Sol", "bodega elsol", "el sol"]),
+        ("Jesús María, Lima", &["jesus maria", "Jesús María"]),
+        ("Miraflores, Lima", &["miraflores"]),
         ("台北市", &["台北市"]),
     ]);
 }

@@ -65,6 +65,9 @@ const COLUMNS: &str = "code,name,type,address,region,latitude,longitude,product,
                        sales_stopped,suspended,notice,updated_at,received_at,last_sale_at,\
                        distance_m";
 
+/// The further columns for an extended program.
+const EXTENDED_COLUMNS: &str = ",decimal_available,decimal_held,unit";
+
 pub(super) fn write(
     format: Format,
     envelope: &Envelope,
@@ -143,13 +146,19 @@ fn geo_json(envelope: &Envelope, found: &[Found<'_>], shown: &Shown) -> Vec<u8> 
 
 /// RFC 4180, with the fields of the JSON rows as columns. Names and notices are written by sites, so none is a formula.
 fn csv(found: &[Found<'_>], shown: &Shown) -> Vec<u8> {
+    let further = if shown.scale.is_extended {
+        EXTENDED_COLUMNS
+    } else {
+        ""
+    };
+    let columns = [COLUMNS, further].concat();
     // Without a byte order mark, Excel reads the file in the code page of the system.
-    let mut body = format!("\u{feff}{COLUMNS}").into_bytes();
+    let mut body = format!("\u{feff}{columns}").into_bytes();
     for (site, distance_m) in found {
         body.extend_from_slice(b"\r\n");
         let row = rows::with_row(site, shown, *distance_m, |row| serde_json::to_value(row));
         let row = row.expect("strings and finite numbers can be written as JSON");
-        for (at, column) in COLUMNS.split(',').enumerate() {
+        for (at, column) in columns.split(',').enumerate() {
             if at > 0 {
                 body.push(b',');
             }

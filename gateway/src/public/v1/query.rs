@@ -115,7 +115,7 @@ pub(in crate::public) struct SitesParams {
     #[param(example = "126.9,37.5,127.1,37.6")]
     bbox: Option<String>,
     /// Parts of an address; a site's address must have all of them. The province may have any of its names. A province
-    /// alone finds nothing.
+    /// alone finds nothing. Outside Korea: any words of the address or the region.
     #[param(example = "서울특별시 강남구 논현동")]
     address: Option<String>,
     /// The name of a place as people type it: a quarter, street, district, station or shop. Lists the nearest sites
@@ -125,7 +125,7 @@ pub(in crate::public) struct SitesParams {
     /// `1`: only sites that have some of the product and sell it.
     #[param(example = "1")]
     in_stock: Option<String>,
-    /// Two digits: 01 pharmacy, 02 post office, 03 mart.
+    /// Two digits, 01 to 99. In Korea: 01 pharmacy, 02 post office, 03 mart.
     #[param(example = "01")]
     r#type: Option<String>,
     /// The program whose product is shown; see `/v1/programs`. By default the cluster's default.

@@ -15,11 +15,11 @@ use crate::sites::{Level, Shown, Site, Stock, region::region_of};
 pub(in crate::public) struct SiteRow<'a> {
     pub(super) code: &'a str,
     name: &'a str,
-    /// Two digits: 01 pharmacy, 02 post office, 03 mart.
+    /// Two digits: 01 pharmacy, 02 post office, 03 mart, unless the program has other `names` for them.
     #[serde(rename = "type")]
     site_type: String,
     address: &'a str,
-    /// Province or metropolitan city; null if it is not known.
+    /// As imported, or else the province or metropolitan city of a Korean address; null if it is not known.
     region: Option<&'a str>,
     /// Degrees, WGS 84; null if it is not known.
     pub(super) latitude: Option<f64>,
@@ -28,12 +28,21 @@ pub(in crate::public) struct SiteRow<'a> {
     /// The product whose stock is shown.
     product: Option<&'a str>,
     /// plenty: 100 and more, some: 30 to 99, few: 2 to 29, empty: 0 or 1, break: the site has stopped selling or is
-    /// suspended; null: the site has reported nothing.
+    /// suspended; null: the site has reported nothing. A product with `levels` in `/v1/programs` has those bounds.
     level: Option<Level>,
-    /// Units on hand that are not held; null: the site has reported nothing, or only levels are public.
+    /// Whole units on hand that are not held, rounded down; null: the site has reported nothing, or only levels are public.
     available: Option<u64>,
-    /// Units reserved by number tickets; null as for `available`.
+    /// Whole units reserved by number tickets, rounded down; null as for `available`.
     held: Option<u32>,
+    /// `available` exactly, such as "12.5". Only for an extended program, and if `available` is not null.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    decimal_available: Option<&'a str>,
+    /// `held` exactly; present as `decimal_available` is.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    decimal_held: Option<&'a str>,
+    /// Of the quantities, such as "L". Absent: pieces.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unit: Option<&'a str>,
     /// The site has stopped selling this product.
     sales_stopped: bool,
     /// The authorities have suspended the site; it may not sell.
@@ -59,6 +68,15 @@ pub(in crate::public) struct ProductRow {
     level: Option<Level>,
     available: Option<u64>,
     held: Option<u32>,
+    /// `available` exactly, such as "12.5". Only for an extended program, and if `available` is not null.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    decimal_available: Option<String>,
+    /// `held` exactly; present as `decimal_available` is.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    decimal_held: Option<String>,
+    /// Of the quantities, such as "L". Absent: pieces.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unit: Option<String>,
     sales_stopped: bool,
     updated_at: Option<String>,
     received_at: Option<String>,
@@ -94,6 +112,9 @@ pub(super) fn with_row<T>(
         level: state.level(stock),
         available: stock.and_then(|stock| stock.available),
         held: stock.and_then(|stock| stock.held),
+        decimal_available: stock.and_then(|stock| stock.decimal_available.as_deref()),
+        decimal_held: stock.and_then(|stock| stock.decimal_held.as_deref()),
+        unit: shown.scale.unit.as_deref(),
         sales_stopped: stock.is_some_and(|stock| stock.sales_stopped),
         suspended: state.suspended,
         notice: unless_empty(&state.notice),
@@ -141,6 +162,9 @@ pub(super) fn products(site: &Site, zone: &TimeZone) -> Vec<ProductRow> {
         level: state.level(Some(stock)),
         available: stock.available,
         held: stock.held,
+        decimal_available: stock.decimal_available.clone(),
+        decimal_held: stock.decimal_held.clone(),
+        unit: stock.unit.as_deref().map(str::to_owned),
         sales_stopped: stock.sales_stopped,
         updated_at: time(stock.updated_at_ms, zone),
         received_at: stock.last_received_ms.and_then(|at| time(at, zone)),

@@ -61,6 +61,7 @@ pub(in crate::public) fn answer(app: &App, query: Option<&str>, headers: &Header
         query.format,
         shown.program,
         shown.product,
+        shown.scale.is_extended,
         all.len(),
         freshness.is_complete(),
     );
@@ -145,10 +146,14 @@ fn matching(
     chosen: Option<&Chosen>,
     shown: &Shown,
 ) -> Vec<(u32, Option<f64>)> {
-    let by_address = query
-        .address
-        .as_ref()
-        .map(|address| index.addresses.find(address));
+    let by_address = query.address.as_ref().map(|address| {
+        let korean = index.addresses.find(address);
+        if korean.is_empty() {
+            search::by_address(index, address)
+        } else {
+            korean
+        }
+    });
     let matches = |site: &u32| {
         let site = index.site(*site);
         let profile = &site.profile;

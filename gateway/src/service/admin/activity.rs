@@ -29,7 +29,11 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::status::time_for_nodes;
-use crate::{errors, limits, service::Shared, sites::Site};
+use crate::{
+    errors, limits,
+    service::Shared,
+    sites::{Scale, Scales, Site},
+};
 
 pub(super) async fn get(
     shared: &Shared,
@@ -83,13 +87,15 @@ pub(super) async fn quiet_tills(
     };
     let answers = ask_nodes(shared, map, asked, time_for_nodes(shared, deadline)).await;
     let answer = with_most_tills(answers);
+    let scales = Scales::of(map);
+    let scale = |product| scales.get(product).cloned();
     let with_site = |contact: TillContact| {
         let code = SiteCode::parse(&contact.site_code).ok();
         let site = code.and_then(|code| shared.snapshot.site(&code));
         let site = site.as_deref();
         QuietTill {
             site_name: site.map_or_else(String::new, |site| site.profile.name.clone()),
-            sold_out: site.and_then(|site| site.state().is_sold_out(|_| true)) == Some(true),
+            sold_out: site.and_then(|site| site.state().is_sold_out(scale)) == Some(true),
             site_code: contact.site_code,
             device_id: contact.device_id,
             quiet_seconds: contact.quiet_seconds,
@@ -166,9 +172,14 @@ async fn today(
         date: date.to_string(),
         ..ProgramToday::default()
     };
+    let scale = |product| {
+        program
+            .has_product(product)
+            .then(|| Scale::of(program, product))
+    };
     for site in sites {
         let state = site.state();
-        let is_sold_out = state.is_sold_out(|product| program.has_product(product));
+        let is_sold_out = state.is_sold_out(scale);
         if let Some(is_sold_out) = is_sold_out.filter(|_| !state.closed) {
             today.sites += 1;
             today.sites_sold_out += u32::from(is_sold_out);

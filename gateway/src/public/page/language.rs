@@ -1,0 +1,138 @@
+//! The languages that a program's page offers, the one that a visitor gets, and what the program's things are called in it.
+
+use std::{cmp::Reverse, collections::BTreeMap, fmt::Display};
+
+use quorate_proto::program::{Names, Program};
+
+use super::texts::{self, Words, primary};
+use crate::{limits, public::offers::Offer};
+
+/// A language of a page.
+#[derive(Clone, Copy)]
+pub(super) struct Language<'a> {
+    /// As the program lists it.
+    pub(super) tag: &'a str,
+    /// English if we do not ship the language.
+    pub(super) words: &'static Words,
+    /// The program's names in this language, and in its default one.
+    names: [Option<&'a Names>; 2],
+}
+
+impl<'a> Language<'a> {
+    /// At least one, the default first. A program that is not extended has Korean and English.
+    pub(super) fn all_of(program: Option<&'a Program>) -> Vec<Language<'a>> {
+        let language = |tag: &'a str, names| Language {
+            tag,
+            words: Words::of(tag).unwrap_or_else(Words::english),
+            names,
+        };
+        let Some(program) = program.filter(|it| it.is_extended()) else {
+            return vec![language("ko", [None; 2]), language("en", [None; 2])];
+        };
+        match program.languages() {
+            [] => texts::ALL
+                .iter()
+                .map(|it| language(&it.language, [None; 2]))
+                .collect(),
+            listed => listed
+                .iter()
+                .map(|it| language(&it.language, [Some(it), listed.first()]))
+                .collect(),
+        }
+    }
+
+    /// The offered language with this tag, or else one of the same language: `es` for `es-PE`.
+    pub(super) fn find(offered: &[Language<'a>], tag: &str) -> Option<Language<'a>> {
+        let same = offered.iter().find(|it| it.tag.eq_ignore_ascii_case(tag));
+        let is_related = |it: &&Language<'a>| primary(it.tag).eq_ignore_ascii_case(primary(tag));
+        same.or_else(|| offered.iter().find(is_related)).copied()
+    }
+
+    /// The offered language that an `Accept-Language` header prefers; `None`: it names none of them.
+    pub(super) fn accepted(offered: &[Language<'a>], header: &str) -> Option<Language<'a>> {
+        let ranges = header.split(',').take(limits::PAGE_ACCEPTED_LANGUAGES_MAX);
+        let wanted = ranges.filter_map(|range| {
+            let (tag, weight) = range.split_once(';').unwrap_or((range, "q=1"));
+            let weight: f32 = weight
+                .trim()
+                .strip_prefix(['q', 'Q'])?
+                .strip_prefix('=')?
+                .parse()
+                .ok()?;
+            let thousandths = (weight.clamp(0.0, 1.0) * 1000.0).round() as u32;
+            let language = Language::find(offered, tag.trim())?;
+            (thousandths > 0).then_some((thousandths, language))
+        });
+        // The first of equal ones.
+        let best = wanted.min_by_key(|(thousandths, _)| Reverse(*thousandths));
+        best.map(|(_, language)| language)
+    }
+
+    /// What it calls itself; `None`: we do not ship it.
+    pub(super) fn own_name(&self) -> Option<&'static str> {
+        Words::of(self.tag).map(|words| &*words.name)
+    }
+
+    pub(super) fn program(&self, program: &Program) -> String {
+        let names = self.names.iter().flatten().map(|it| &it.program);
+        let name = names.into_iter().find(|it| !it.is_empty());
+        name.cloned().unwrap_or_else(|| program.id().to_string())
+    }
+
+    /// A product's own name comes before that of the default language.
+    pub(super) fn product(&self, offer: Offer<'_>) -> String {
+        let (id, own) = (offer.product.as_str(), offer.name());
+        let named = |names: Option<&'a Names>| names?.products.get(id).cloned();
+        let default = || named(self.names[1]).filter(|_| own == id);
+        named(self.names[0]).or_else(default).unwrap_or(own)
+    }
+
+    /// The name of a class, a ground or the like, from this table of the program's names; `None`: it has none.
+    pub(super) fn name(
+        &self,
+        table: fn(&Names) -> &BTreeMap<String, String>,
+        id: impl Display,
+    ) -> Option<&'a str> {
+        let id = id.to_string();
+        let mut tables = self.names.into_iter().flatten().map(table);
+        tables.find_map(|table| table.get(&id)).map(String::as_str)
+    }
+
+    /// A unit is not taken from the default language: its symbol is understood more widely.
+    pub(super) fn unit(&self, unit: Option<&str>) -> Option<String> {
+        let unit = unit?;
+        let named = self.names[0].and_then(|names| names.units.get(unit));
+        Some(named.map_or(unit, String::as_str).to_owned())
+    }
+
+    /// `number` has a point before its decimals. `unit`: as the program has it; `None`: pieces.
+    pub(super) fn quantity(&self, number: impl Display, unit: Option<&str>) -> String {
+        self.words
+            .quantity(&number.to_string(), self.unit(unit).as_deref())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::public::tests::abroad;
+
+    #[test]
+    fn the_browser_chooses_among_the_languages_of_the_program() {
+        let program = abroad::program();
+        let offered = Language::all_of(Some(&program));
+        for (header, tag) in [
+            ("es-PE,es;q=0.9,en;q=0.8", Some("es")),
+            ("en;q=0.2, AR-eg ; q=0.9", Some("ar")),
+            ("ko,en;q=0.1", Some("en")),
+            ("ar,en", Some("ar")),
+            ("zh", Some("zh-TW")),
+            ("ar;q=0,en;q=x,es;q=NaN", None),
+            ("*", None),
+            ("", None),
+        ] {
+            let chosen = Language::accepted(&offered, header);
+            assert_eq!(chosen.map(|it| it.tag), tag, "{header}");
+        }
+    }
+}

@@ -1,0 +1,341 @@
+//! The page's texts: one file for each language, in `gateway/web/public/languages`.
+//!
+//! A text has gaps such as `{name}`, and may mark a part that stands out with `*`. One with the gap `{n}` may instead be an object with
+//! a text for each plural category of CLDR. What a file lacks is taken from English.
+
+use std::{collections::BTreeMap, fmt, sync::LazyLock};
+
+use intl_pluralrules::{PluralCategory, PluralRuleType, PluralRules};
+use serde::Deserialize;
+use serde_json::{Map, Value};
+use unic_langid::LanguageIdentifier;
+
+/// English is the first.
+const FILES: [&str; 4] = [
+    include_str!("../../../web/public/languages/en.json"),
+    include_str!("../../../web/public/languages/ko.json"),
+    include_str!("../../../web/public/languages/es.json"),
+    include_str!("../../../web/public/languages/ar.json"),
+];
+
+/// Every language that we ship, English first.
+pub(super) static ALL: LazyLock<Vec<Words>> =
+    LazyLock::new(|| FILES.into_iter().map(read).collect());
+
+/// The texts of one language. `en.json` shows what each one says.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Words {
+    /// A BCP 47 tag.
+    pub(super) language: String,
+    /// What the language calls itself.
+    pub(super) name: String,
+    /// `ltr` or `rtl`.
+    pub(super) direction: String,
+    pub(super) about: Text,
+    pub(super) search: Text,
+    pub(super) search_hint: Text,
+    pub(super) search_example: Text,
+    pub(super) search_label: Text,
+    pub(super) near_me: Text,
+    /// `page.js` fills the gap `{}` of this text and the next.
+    pub(super) seconds_ago: Text,
+    pub(super) minutes_ago: Text,
+    pub(super) in_stock_only: Text,
+    pub(super) route: Text,
+    pub(super) not_on_the_map: Text,
+    pub(super) is_rough: Text,
+    pub(super) other_places: Text,
+    pub(super) zoom_in: Text,
+    pub(super) map: Text,
+    pub(super) map_source: Text,
+    pub(super) open_map: Text,
+    pub(super) close_map: Text,
+    pub(super) how_it_counts: Text,
+    pub(super) please_do_not_call: Text,
+    pub(super) use_the_data: Text,
+    pub(super) show_all: Text,
+    /// From Monday.
+    pub(super) weekdays: [String; 7],
+    pub(super) months: [String; 12],
+    pub(super) date: Text,
+    pub(super) date_with_year: Text,
+    pub(super) decimal_point: String,
+    pub(super) list_separator: String,
+    pub(super) digit_separator: String,
+    pub(super) pieces: Text,
+    pub(super) quantity: Text,
+    pub(super) metres: Text,
+    pub(super) kilometres: Text,
+    pub(super) walk: Text,
+    pub(super) today: Text,
+    pub(super) not_begun: Text,
+    pub(super) closed: Text,
+    pub(super) everybody: Text,
+    pub(super) any_number: Text,
+    pub(super) birth_year_ends: Text,
+    pub(super) id_ends: Text,
+    pub(super) named_id_ends: Text,
+    pub(super) number_ends: Text,
+    pub(super) born_from: Text,
+    pub(super) born_until: Text,
+    pub(super) born_between: Text,
+    pub(super) a_day: Text,
+    pub(super) a_week: Text,
+    pub(super) a_month: Text,
+    pub(super) in_days: Text,
+    pub(super) until: Text,
+    pub(super) between: Text,
+    pub(super) per_member: Text,
+    pub(super) purchases: Text,
+    pub(super) together: Text,
+    pub(super) all_products: Text,
+    pub(super) limits: Text,
+    pub(super) other_class: Text,
+    pub(super) no_ration: Text,
+    pub(super) sold_only_at: Text,
+    pub(super) proxies: Text,
+    pub(super) exceptions: Text,
+    pub(super) places: Text,
+    pub(super) in_stock_at: Text,
+    pub(super) had_stock_at: Text,
+    pub(super) unknown_at: Text,
+    pub(super) in_district_at: Text,
+    pub(super) nearest_is: Text,
+    pub(super) not_known_yet: Text,
+    pub(super) nowhere: Text,
+    pub(super) where_are_you: Text,
+    pub(super) which: Text,
+    pub(super) not_found: Text,
+    pub(super) is_guess: Text,
+    pub(super) try_similar: Text,
+    pub(super) try_another: Text,
+    pub(super) with_none: Text,
+    pub(super) not_known: Text,
+    pub(super) both: Text,
+    pub(super) show_others: Text,
+    pub(super) last_report: Text,
+    pub(super) plenty: Text,
+    pub(super) some: Text,
+    pub(super) few: Text,
+    pub(super) empty: Text,
+    pub(super) stopped: Text,
+    pub(super) not_sure: Text,
+    pub(super) just_now: Text,
+    pub(super) minutes_before: Text,
+    pub(super) sold: Text,
+    pub(super) delivered: Text,
+    pub(super) reserved: Text,
+    pub(super) checked_at: Text,
+    pub(super) is_old: Text,
+    pub(super) is_incomplete: Text,
+    #[serde(skip)]
+    plurals: Option<PluralRules>,
+}
+
+/// A text with gaps.
+#[derive(Debug, Deserialize)]
+#[serde(untagged)]
+pub(super) enum Text {
+    Plain(String),
+    /// By plural category; `other` stands for those that are missing.
+    Plural(BTreeMap<String, String>),
+}
+
+/// A text with a part that stands out.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Phrase {
+    pub(super) before: String,
+    pub(super) strong: String,
+    pub(super) after: String,
+}
+
+/// The names of gaps, and what fills them.
+pub(super) type Gaps<'a> = [(&'a str, &'a dyn fmt::Display)];
+
+impl Words {
+    /// The texts for a BCP 47 tag, of the language alone if its region has none; `None`: we ship neither.
+    pub(super) fn of(tag: &str) -> Option<&'static Words> {
+        let shipped = |tag: &str| ALL.iter().find(|it| it.language.eq_ignore_ascii_case(tag));
+        shipped(tag).or_else(|| shipped(primary(tag)))
+    }
+
+    pub(super) fn english() -> &'static Words {
+        &ALL[0]
+    }
+
+    /// The form of a text for this number, which fills its gap `{n}`.
+    pub(super) fn counted(&self, text: &Text, n: u64, gaps: &Gaps<'_>) -> Phrase {
+        let category = match self.plurals.as_ref().map(|rules| rules.select(n)) {
+            Some(Ok(PluralCategory::ZERO)) => "zero",
+            Some(Ok(PluralCategory::ONE)) => "one",
+            Some(Ok(PluralCategory::TWO)) => "two",
+            Some(Ok(PluralCategory::FEW)) => "few",
+            Some(Ok(PluralCategory::MANY)) => "many",
+            Some(Ok(PluralCategory::OTHER) | Err(_)) | None => "other",
+        };
+        let number: &Gaps<'_> = &[("n", &n)];
+        phrase(text.form(category), &[number, gaps].concat())
+    }
+}
+
+impl Text {
+    pub(super) fn phrase(&self, gaps: &Gaps<'_>) -> Phrase {
+        phrase(self.form("other"), gaps)
+    }
+
+    /// With its gaps filled, and nothing standing out.
+    pub(super) fn with(&self, gaps: &Gaps<'_>) -> String {
+        self.phrase(gaps).to_string()
+    }
+
+    /// For a text without gaps.
+    pub(super) fn as_str(&self) -> &str {
+        self.form("other")
+    }
+
+    fn form(&self, category: &str) -> &str {
+        match self {
+            Text::Plain(text) => text,
+            Text::Plural(forms) => {
+                let form = forms.get(category).or_else(|| forms.get("other"));
+                form.map_or("", String::as_str)
+            }
+        }
+    }
+}
+
+impl fmt::Display for Text {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
+    }
+}
+
+impl fmt::Display for Phrase {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}{}", self.before, self.strong, self.after)
+    }
+}
+
+/// The language of a tag: `es` of `es-PE`.
+pub(super) fn primary(tag: &str) -> &str {
+    tag.split('-').next().unwrap_or(tag)
+}
+
+fn phrase(text: &str, gaps: &Gaps<'_>) -> Phrase {
+    let mut parts = text.splitn(3, '*');
+    let [before, strong, after] = std::array::from_fn(|_| fill(parts.next().unwrap_or(""), gaps));
+    Phrase {
+        before,
+        strong,
+        after,
+    }
+}
+
+/// In one pass, so that braces in a visitor's or an operator's text stay as they are.
+fn fill(text: &str, gaps: &Gaps<'_>) -> String {
+    let mut pieces = text.split('{');
+    let mut filled = pieces.next().unwrap_or("").to_owned();
+    for piece in pieces {
+        let (name, rest) = piece.split_once('}').unwrap_or(("", piece));
+        filled.extend(
+            gaps.iter()
+                .find(|(gap, _)| *gap == name)
+                .map(|(_, value)| value.to_string()),
+        );
+        filled += rest;
+    }
+    filled
+}
+
+fn read(file: &str) -> Words {
+    const TESTED: &str = "a test reads every language file";
+    let entries = |file| serde_json::from_str::<Map<String, Value>>(file).expect(TESTED);
+    let mut all = entries(FILES[0]);
+    all.extend(entries(file));
+    // For people: who wrote the file.
+    all.remove("origin");
+    let mut words: Words = serde_json::from_value(all.into()).expect(TESTED);
+    let language: LanguageIdentifier = primary(&words.language).parse().expect(TESTED);
+    words.plurals = PluralRules::create(language, PluralRuleType::CARDINAL).ok();
+    words
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    fn gaps_of(text: &str) -> BTreeSet<&str> {
+        let gaps = text
+            .split('{')
+            .skip(1)
+            .map(|it| it.split_once('}').unwrap().0);
+        // A form may spell its number out, and a language may leave the weekday out.
+        gaps.filter(|it| !["n", "weekday"].contains(it)).collect()
+    }
+
+    #[test]
+    fn every_language_has_every_text_with_the_gaps_of_the_english_one() {
+        let entries = |file| serde_json::from_str::<Map<String, Value>>(file).unwrap();
+        let english = entries(FILES[0]);
+        for (file, words) in FILES.iter().zip(ALL.iter()) {
+            let (own, language) = (entries(file), &words.language);
+            assert!(words.plurals.is_some(), "{language} has no plural rules");
+            assert!(["ltr", "rtl"].contains(&&*words.direction), "{language}");
+            assert!(own.keys().eq(english.keys()), "{language}");
+            for (key, value) in own.iter().filter(|(_, it)| !it.is_array()) {
+                let model = Text::deserialize(&english[key]).unwrap();
+                let text = Text::deserialize(value).unwrap();
+                for category in ["zero", "one", "two", "few", "many", "other"] {
+                    let (form, model) = (text.form(category), model.as_str());
+                    assert!(!form.is_empty(), "{language} {key}");
+                    assert_eq!(gaps_of(form), gaps_of(model), "{language} {key}");
+                    assert_eq!(
+                        form.matches('*').count(),
+                        model.matches('*').count(),
+                        "{language} {key}"
+                    );
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_number_chooses_the_form_of_its_language() {
+        let places = |tag, n| {
+            let words = Words::of(tag).unwrap();
+            words.counted(&words.places, n, &[]).to_string()
+        };
+        assert_eq!([1, 2].map(|n| places("es-PE", n)), ["1 lugar", "2 lugares"]);
+        assert_eq!(
+            [1, 2, 3, 11, 100, 103].map(|n| places("ar", n)),
+            [
+                "مكان واحد",
+                "مكانين",
+                "3 أماكن",
+                "11 مكانًا",
+                "100 مكان",
+                "103 أماكن"
+            ]
+        );
+    }
+
+    #[test]
+    fn what_fills_a_gap_is_not_read_again() {
+        let said = phrase("a *{x}* {y}", &[("x", &"{y}*"), ("y", &1)]);
+        assert_eq!((&*said.strong, &*said.after), ("{y}*", " 1"));
+    }
+
+    #[test]
+    fn what_a_file_lacks_is_english() {
+        let words = read(r#"{"language": "fr", "near_me": "Près de moi"}"#);
+        assert_eq!(
+            (words.near_me.as_str(), words.search.as_str()),
+            ("Près de moi", "Search")
+        );
+    }
+}

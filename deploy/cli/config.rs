@@ -9,7 +9,7 @@ pub(crate) mod archiver;
 pub(crate) mod cluster;
 pub(crate) mod context;
 mod error;
-mod file;
+pub(crate) mod file;
 pub(crate) mod gateway;
 pub(crate) mod inventory;
 pub(crate) mod join_token;

@@ -33,9 +33,14 @@ use crate::{
     limits,
 };
 
-const FILES: [File; 15] = [
+const FILES: [File; 32] = [
     file!("/", "console/index.html"),
-    file!("/console.css", "shared/look.css", "console/console.css"),
+    file!(
+        "/console.css",
+        "shared/look.css",
+        "console/console.css",
+        "console/office.css"
+    ),
     file!("/icon.svg", "shared/icon.svg"),
     file!("/app.js", "console/app.js"),
     file!("/activity.js", "console/activity.js"),
@@ -48,6 +53,23 @@ const FILES: [File; 15] = [
     file!("/change.js", "console/change.js"),
     file!("/calls.js", "console/calls.js"),
     file!("/words.js", "console/words.js"),
+    file!("/bars.js", "console/bars.js"),
+    file!("/case.js", "console/case.js"),
+    file!("/corrections.js", "console/corrections.js"),
+    file!("/denials.js", "console/denials.js"),
+    file!("/desk.js", "console/desk.js"),
+    file!("/editor.js", "console/editor.js"),
+    file!("/examples.js", "console/examples.js"),
+    file!("/fields.js", "console/fields.js"),
+    file!("/holder.js", "console/holder.js"),
+    file!("/pending.js", "console/pending.js"),
+    file!("/programs.js", "console/programs.js"),
+    file!("/quantity.js", "console/quantity.js"),
+    file!("/reports.js", "console/reports.js"),
+    file!("/rules.js", "console/rules.js"),
+    file!("/views.js", "console/views.js"),
+    file!("/words/en.js", "console/words/en.js"),
+    file!("/words/ko.js", "console/words/ko.js"),
     file!("/libraries.js", "vendor/libraries.js"),
 ];
 

@@ -277,8 +277,8 @@ pub(crate) const TILLS_CONNECTIONS_MAX: usize = 4096;
 /// Open connections of an operator's browser: each window has up to six.
 pub(crate) const CONSOLE_CONNECTIONS_MAX: usize = 64;
 
-/// Largest request of the console's page, bytes: texts of operators have up to 200.
-pub(crate) const CONSOLE_REQUEST_BYTES_MAX: usize = 16 << 10;
+/// Largest request of the console's page, bytes: it sends whole program files.
+pub(crate) const CONSOLE_REQUEST_BYTES_MAX: usize = 4 << 20;
 
 /// Pause after accepting a connection failed, so that the listener does not spin.
 pub(crate) const PUBLIC_ACCEPT_PAUSE: Duration = Duration::from_millis(20);

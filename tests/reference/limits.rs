@@ -21,7 +21,7 @@ const NODE: &str = "node/src/limits.rs";
 const TERMINAL: &str = "gateway/terminal/src/limits.rs";
 
 /// The files, and the titles of their sections.
-const FILES: [(&str, &str); 10] = [
+const FILES: [(&str, &str); 11] = [
     (PROTO, "Data"),
     (CORE, "The ledger"),
     (TERMINAL, "Terminals"),
@@ -30,6 +30,7 @@ const FILES: [(&str, &str); 10] = [
     ("proto/link/src/limits.rs", "TLS"),
     ("deploy/backup/src/limits.rs", "Backups"),
     ("deploy/cli/commands/archiver/limits.rs", "The archiver"),
+    ("deploy/cli/commands/console/limits.rs", "The console"),
     ("deploy/files/src/limits.rs", "Tables"),
     ("deploy/cli/commands/sandbox/limits.rs", "The sandbox"),
 ];

@@ -4,17 +4,24 @@
 //! `--allow-changes`, it calls only methods that change nothing.
 
 mod audit_log;
+mod examples;
+mod holder;
+mod limits;
 mod overview;
+mod programs;
+mod report;
 mod runbooks;
 mod sites;
+mod yaml;
 
-use std::{io, sync::Arc};
+use std::{collections::BTreeMap, io, sync::Arc};
 
 use clap::Args;
 use futures_util::FutureExt as _;
 use prost::Name;
 use quorate_client::{AdminClient, Operator, Rpc};
 use quorate_gateway::console::{Calls, Console};
+use quorate_link::TlsMaterial;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
@@ -54,6 +61,8 @@ pub(crate) async fn run(args: ConsoleArgs, context: CliContext) -> Result<Exit, 
     let desk = Arc::new(Desk {
         operator: context.operator()?,
         at_each_gateway: context.operator_at_each()?,
+        certificate: context.file.operator()?,
+        site_names: Mutex::default(),
         allows_changes: args.allow_changes,
         audit: Mutex::new(AuditLog::default()),
         context,
@@ -94,6 +103,10 @@ struct Call {
 struct Desk {
     operator: Operator,
     at_each_gateway: Vec<Operator>,
+    /// Its roles decide which views the page shows.
+    certificate: TlsMaterial,
+    /// By code.
+    site_names: Mutex<BTreeMap<String, String>>,
     allows_changes: bool,
     audit: Mutex<AuditLog>,
     context: CliContext,
@@ -121,6 +134,15 @@ impl Desk {
             "ListDevices" => return self.call(request, AdminClient::list_devices).await,
             "GetActivity" => return self.call(request, AdminClient::get_activity).await,
             "ListQuietTills" => return self.call(request, AdminClient::list_quiet_tills).await,
+            "holder" => return self.holder(request).await,
+            "awaiting" => return self.awaiting().await,
+            "report" => return self.report(request).await,
+            "programs" => return self.programs().await,
+            "program-text" => return self.program_text(&request).await,
+            "decode-program" => return programs::decode(request),
+            "check-program" => return self.check_program(&request).await,
+            "try-program" => return self.try_program(request).await,
+            "GetShadowCounts" => return self.call(request, AdminClient::get_shadow_counts).await,
             "runbooks" => return Ok(runbooks::sections()),
             "plan" => {
                 let request = json!({ "kind": request["kind"], "dry_run": true });
@@ -137,6 +159,12 @@ impl Desk {
             "CancelOperation" => self.change(request, AdminClient::cancel_operation).await,
             "ApproveChange" => self.change(request, AdminClient::approve_change).await,
             "DiscardChange" => self.change(request, AdminClient::discard_change).await,
+            "PutProgram" => self.change(request, AdminClient::put_program).await,
+            "CorrectSale" => self.change(request, AdminClient::correct_sale).await,
+            "SettleSale" => self.change(request, AdminClient::settle_sale).await,
+            "ReviewLargeSale" => self.change(request, AdminClient::review_large_sale).await,
+            "SetRegisterRow" => self.change(request, AdminClient::set_register_row).await,
+            "BlockCards" => self.change(request, AdminClient::block_cards).await,
             "SuspendSite" => self.change(request, AdminClient::suspend_site).await,
             "RevokeDevice" => self.change(request, AdminClient::revoke_device).await,
             "IssueEnrollmentCode" => {

@@ -12,6 +12,7 @@ use self::name_or::NameOr;
 use super::error::ConfigError;
 
 mod allow;
+pub(crate) mod change;
 mod doubts;
 mod draft;
 mod goods;

@@ -47,6 +47,16 @@ pub(crate) trait Row: Name {
     fn cells(&self, zone: &TimeZone) -> Vec<String>;
 
     fn csv(&self, zone: &TimeZone) -> Vec<String>;
+
+    /// The value in a column of [`Rows::detailed`].
+    fn detail(&self, _column: &str) -> String {
+        String::new()
+    }
+
+    /// A line below the row of a [detailed](Rows::detailed) table; empty: none.
+    fn note(&self) -> String {
+        String::new()
+    }
 }
 
 /// A column of text.
@@ -74,6 +84,8 @@ pub(crate) struct Rows<W: Write> {
     painter: Painter,
     /// A name and a value that all rows share.
     subject: Option<(&'static str, String)>,
+    /// The names of further columns of the CSV.
+    details: Vec<String>,
     printed: usize,
     /// The reader has closed the pipe.
     closed: bool,
@@ -100,6 +112,27 @@ impl Rows<io::Stdout> {
     }
 }
 
+impl Rows<Vec<u8>> {
+    /// For a CSV file that a person will open.
+    pub(crate) fn csv_file(output: Output, zone: &TimeZone) -> Self {
+        let start = spreadsheet::BYTE_ORDER_MARK.into();
+        Rows::new(start, RowFormat::Csv, output.painter(), zone)
+    }
+
+    /// The whole output for these rows.
+    pub(crate) fn text<R: Row>(mut self, rows: &[R]) -> Result<String, Failure> {
+        for row in rows {
+            self.print(row)?;
+        }
+        self.end::<R>("")?;
+        let bytes = match &self.layout {
+            Layout::Table(bytes) | Layout::Json(bytes) => bytes,
+            Layout::Csv(writer) => writer.get_ref(),
+        };
+        Ok(String::from_utf8_lossy(bytes).into_owned())
+    }
+}
+
 impl<W: Write> Rows<W> {
     fn new(writer: W, format: RowFormat, painter: Painter, zone: &TimeZone) -> Self {
         Self {
@@ -111,6 +144,7 @@ impl<W: Write> Rows<W> {
             zone: zone.clone(),
             painter,
             subject: None,
+            details: Vec::new(),
             printed: 0,
             closed: false,
         }
@@ -120,6 +154,11 @@ impl<W: Write> Rows<W> {
     pub(crate) fn about(self, name: &'static str, value: String) -> Self {
         let subject = Some((name, value));
         Self { subject, ..self }
+    }
+
+    /// Adds these columns to the CSV, after all others. If there are any, the rows of a table get their notes.
+    pub(crate) fn detailed(self, details: Vec<String>) -> Self {
+        Self { details, ..self }
     }
 
     /// Prints a row, and the header before the first one. False: the reader has closed the pipe.
@@ -136,9 +175,13 @@ impl<W: Write> Rows<W> {
                     false => String::new(),
                 };
                 let cells = row.cells(&self.zone);
-                writeln!(writer, "{head}{}", line(R::COLUMNS, &cells))
+                let note = Some(row.note()).filter(|it| !it.is_empty() && !self.details.is_empty());
+                let note = note.map_or_else(String::new, |note| format!("\n  {note}"));
+                writeln!(writer, "{head}{}{note}", line(R::COLUMNS, &cells))
             }
-            Layout::Csv(writer) => write_csv(writer, row, first, subject, &self.zone),
+            Layout::Csv(writer) => {
+                write_csv(writer, row, first, subject, &self.details, &self.zone)
+            }
             Layout::Json(writer) => {
                 let before = if first { "[" } else { ",\n" };
                 let mut object = json::text(row);
@@ -168,7 +211,9 @@ impl<W: Write> Rows<W> {
         let written = match &mut self.layout {
             Layout::Table(writer) if empty => writeln!(writer, "{nothing}"),
             Layout::Table(_) => Ok(()),
-            Layout::Csv(writer) if empty => write_csv_header::<R, W>(writer, self.subject.as_ref()),
+            Layout::Csv(writer) if empty => {
+                write_csv_header::<R, W>(writer, self.subject.as_ref(), &self.details)
+            }
             Layout::Csv(_) => Ok(()),
             Layout::Json(writer) => writeln!(writer, "{}", if empty { "[]" } else { "]" }),
         };
@@ -193,13 +238,15 @@ fn write_csv<R: Row, W: Write>(
     row: &R,
     first: bool,
     subject: Option<&(&str, String)>,
+    details: &[String],
     zone: &TimeZone,
 ) -> io::Result<()> {
     if first {
-        write_csv_header::<R, W>(writer, subject)?;
+        write_csv_header::<R, W>(writer, subject, details)?;
     }
     let mut fields = row.csv(zone);
     fields.extend(subject.map(|(_, value)| value.clone()));
+    fields.extend(details.iter().map(|column| row.detail(column)));
     let fields = fields
         .iter()
         .map(|text| spreadsheet::field(text).into_owned());
@@ -209,9 +256,11 @@ fn write_csv<R: Row, W: Write>(
 fn write_csv_header<R: Row, W: Write>(
     writer: &mut csv::Writer<W>,
     subject: Option<&(&str, String)>,
+    details: &[String],
 ) -> io::Result<()> {
     let header = R::csv_header();
     let names = header.split(',').chain(subject.map(|(name, _)| *name));
+    let names = names.chain(details.iter().map(String::as_str));
     writer.write_record(names).map_err(cause)
 }
 

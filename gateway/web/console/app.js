@@ -7,7 +7,9 @@ import { Button, Dialog } from "./change.js";
 import { Disks, Gateways, Tills } from "./fleet.js";
 import { clock, gibibytes, number, perSecond, time, Wide } from "./format.js";
 import { Headline, Problems } from "./headline.js";
-import { isKorean, words } from "./words.js";
+import { PendingChanges } from "./pending.js";
+import { OtherView, Tabs, view } from "./views.js";
+import { language, words } from "./words.js";
 
 /** Log entries by which a replica may lag before it is shown as behind. */
 const LAG_MAX = 1000;
@@ -198,20 +200,7 @@ function Admission() {
 }
 
 function Programs() {
-  const { status, rules, changes, default_program: defaultProgram, approval_required: isApprovalRequired } = overview.value;
-  const pending = (one) => {
-    const effects = one.becomes_default ? [words.becomesDefault(one.program, defaultProgram)] : one.differences;
-    const lines = [...(effects ?? [words.liftsApproval]), ...(one.immediate ? [words.immediate] : [])];
-    const title = words.pending(one.number, one.operator);
-    const change = (text, method, plan) => {
-      const asked = { title: `${text}: ${title}`, name: `change-${one.number}`, plan, method, request: () => ({ number: one.number }) };
-      return html`<${Button} text=${text} change=${asked} />`;
-    };
-    return html`<li key=${one.number}><strong>${title}</strong> ${one.program}
-      <ul class="plan">${lines.map((line) => html`<li>${line}</li>`)}</ul>
-      ${change(words.approve, "ApproveChange", () => lines)}${change(words.discard, "DiscardChange", () => [words.dropped, ...lines])}
-    </li>`;
-  };
+  const { status, rules, default_program: defaultProgram } = overview.value;
   const rule = ({ name, facts }) => html`<details lang="en"><summary>${name}</summary>
     <dl>${facts.map(([fact, value]) => value && html`<dt>${fact}</dt><dd>${value}</dd>`)}</dl></details>`;
   return html`<section aria-labelledby="programs"><h2 id="programs">${words.programs}</h2>
@@ -221,8 +210,7 @@ function Programs() {
           <td>${one.version}</td><td>${one.shards_current} / ${one.shards_total}</td></tr>`,
       )}</tbody></table><//>
     ${rules.map(rule)}
-    <p>${isApprovalRequired ? words.approvalRequired : words.approvalNotRequired} ${changes.length === 0 && words.noChanges}</p>
-    <ul class="rows">${changes.map(pending)}</ul>
+    <${PendingChanges} />
   </section>`;
 }
 
@@ -327,7 +315,7 @@ function Sites() {
   };
   return html`<section aria-labelledby="sites"><h2 id="sites">${words.sites}</h2>
     <form role="search" onSubmit=${submit}><label>${words.findSite}
-      <input type="search" required value=${query.value} onInput=${(event) => (query.value = event.target.value)} /></label><button>${words.find}</button></form>
+      <input type="search" autocomplete="off" required value=${query.value} onInput=${(event) => (query.value = event.target.value)} /></label><button>${words.find}</button></form>
     <p role="alert">${siteProblem.value}</p>
     <ul class="rows">${found.value.sites.map(row)}</ul><${Devices} />
   </section>`;
@@ -356,17 +344,19 @@ function Audit() {
   </section>`;
 }
 
+const Cluster = () => html`<main class=${verdict.value.isCurrent ? "" : "stale"}><${Headline} /><${Problems} />
+  ${overview.value && html`<${Figures} /><${Charts} /><div class="fleet"><${Gateways} /><${Disks} /><${Tills} /></div>
+    <${Shards} /><${Operations} /><${Admission} /><${Programs} /><${Sites} /><${Audit} />`}</main>`;
+
 function App() {
   const state = overview.value;
-  return html`<header><img src="/icon.svg" alt="" width="26" height="26" /><h1>${state?.status.cluster_id ?? "Quorate"}</h1>
+  return html`<header><img src="/icon.svg" alt="" width="26" height="26" /><h1>${state?.status.cluster_id ?? "Quorate"}</h1><${Tabs} />
       ${state && !state.allows_changes && html`<span class="soft">${words.onlyShows}</span>`}
       ${state && html`<span class="soft updated">${words.updated(clock(state.receivedAt, true))}</span>`}</header>
-    <main class=${verdict.value.isCurrent ? "" : "stale"}><${Headline} /><${Problems} />
-      ${state && html`<${Figures} /><${Charts} /><div class="fleet"><${Gateways} /><${Disks} /><${Tills} /></div>
-        <${Shards} /><${Operations} /><${Admission} /><${Programs} /><${Sites} /><${Audit} />`}</main>
+    ${view.value === "cluster" ? html`<${Cluster} />` : html`<${OtherView} />`}
     <${Dialog} />`;
 }
 
-document.documentElement.lang = isKorean ? "ko" : "en";
+document.documentElement.lang = language;
 render(html`<${App} />`, document.body);
 follow();

@@ -30,8 +30,8 @@ export const waits = signal(new Map());
 
 /** Exchanges the token in the address, which works once, for the secret of this browser. */
 async function logIn() {
-  const { search } = location;
-  history.replaceState(null, "", "/");
+  const { search, hash } = location;
+  history.replaceState(null, "", `/${hash}`);
   const response = search && (await fetch(`/login${search}`, { method: "POST" }).catch(() => null));
   if (response?.ok) localStorage.setItem("authorization", await response.text());
   return localStorage.getItem("authorization") ?? "";
@@ -51,10 +51,21 @@ export async function call(method, request = {}) {
   }).catch(() => null);
   if (!response) throw new Error(words.consoleEnded, { cause: "console" });
   if (response.status === 403) throw new Error(words.noAccess, { cause: "console" });
-  const { answer, error } = await response.json();
-  if (error) throw new Error([error.message, error.next].filter(Boolean).join("; "), { cause: "cluster" });
-  return answer;
+  if (response.status === 413) throw new Error(words.tooLarge, { cause: "cluster" });
+  const { answer, error } = await response.json().catch(() => {
+    throw new Error(words.consoleEnded, { cause: "console" });
+  });
+  if (!error) return answer;
+  const failure = new Error([error.message, error.next].filter(Boolean).join("; "), { cause: "cluster" });
+  throw Object.assign(failure, { reason: error.reason });
 }
+
+/**
+ * Whether the operator's certificate has one of these roles. The gateway checks each call itself.
+ * @param {...string} roles
+ * @returns {boolean}
+ */
+export const hasRole = (...roles) => roles.some((role) => overview.value?.operator?.roles.includes(role));
 
 /** Runs `load`, and says why it failed. */
 export async function tryTo(load, problemOf) {

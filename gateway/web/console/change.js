@@ -12,7 +12,7 @@ import { words } from "./words.js";
  * @property {string} method
  * @property {(reason: string) => object} request
  * @property {boolean} [needsReason] a reason that stays on record
- * @property {(answer: object) => string | void} [done] what to show afterwards
+ * @property {(answer: any) => string | void} [done] what to show afterwards
  */
 
 /** The change that is being asked about. */

@@ -25,7 +25,7 @@ const pointed = signal(null);
  * Round values from 0 to at least `most`.
  * @param {number} most
  */
-function scale(most) {
+export function scale(most) {
   const rough = Math.max(most, 3) / 4;
   const unit = 10 ** Math.floor(Math.log10(rough));
   const step = unit * ([1, 2, 5].find((factor) => factor * unit >= rough) ?? 10);

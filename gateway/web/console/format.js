@@ -2,7 +2,7 @@
 
 import { overview } from "./calls.js";
 import { html as untypedHtml } from "./libraries.js";
-import { isKorean } from "./words.js";
+import { locale } from "./words.js";
 
 /** The bundle has no types. */
 export const html = /** @type {(strings: TemplateStringsArray, ...values: unknown[]) => unknown} */ (untypedHtml);
@@ -10,10 +10,9 @@ export const html = /** @type {(strings: TemplateStringsArray, ...values: unknow
 /** The seconds whose calls the contract calls recent. */
 const RECENT_SECONDS = 10;
 
-const language = isKorean ? "ko" : "en";
-const [whole, tenths] = [0, 1].map((digits) => new Intl.NumberFormat(language, { maximumFractionDigits: digits }));
-const compact = new Intl.NumberFormat(language, { notation: "compact", maximumSignificantDigits: 3 });
-const relative = new Intl.RelativeTimeFormat(language, { style: "short" });
+const [whole, tenths] = [0, 1].map((digits) => new Intl.NumberFormat(locale, { maximumFractionDigits: digits }));
+const compact = new Intl.NumberFormat(locale, { notation: "compact", maximumSignificantDigits: 3 });
+const relative = new Intl.RelativeTimeFormat(locale, { style: "short" });
 
 /** @param {number} value */
 export const number = (value) => (value < 10 ? tenths : whole).format(value);
@@ -36,7 +35,7 @@ export const milliseconds = (microseconds) => `${number(microseconds / 1000)} ms
  * @param {Intl.DateTimeFormatOptions} options
  */
 const local = (at, options) =>
-  new Date(at).toLocaleString(language, { ...options, hourCycle: "h23", timeZone: overview.peek().time_zone ?? undefined });
+  new Date(at).toLocaleString(locale, { ...options, hourCycle: "h23", timeZone: overview.peek().time_zone ?? undefined });
 
 /** @param {number | string} at */
 export const time = (at) => local(at, { dateStyle: "short", timeStyle: "medium" });
@@ -58,7 +57,7 @@ function inUnits(seconds) {
 /** @param {number} seconds */
 export function duration(seconds) {
   const [count, unit] = inUnits(seconds);
-  return count.toLocaleString(language, { style: "unit", unit });
+  return count.toLocaleString(locale, { style: "unit", unit });
 }
 
 /** @param {number} seconds */

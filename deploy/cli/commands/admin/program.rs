@@ -2,7 +2,6 @@
 
 mod apply;
 mod approval;
-mod change;
 mod counts;
 mod default;
 mod explain;
@@ -24,7 +23,7 @@ use self::{apply::Put, warnings::Warnings};
 use crate::{
     config::{
         self,
-        program::{ProgramInFile, Warning},
+        program::{ProgramInFile, Warning, change},
     },
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},

@@ -42,6 +42,10 @@ pub(crate) struct ReportArgs {
     /// How rows are printed [default: as -o says]
     #[arg(long, value_name = "FORMAT", value_enum)]
     format: Option<RowFormat>,
+
+    /// Add the columns that the reports of extended programs always have
+    #[arg(long)]
+    details: bool,
 }
 
 impl ReportArgs {

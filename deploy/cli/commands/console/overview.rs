@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_client::AdminClient;
+use quorate_link::Role;
 use quorate_proto::{
     admin::{
         self, GetAdmissionRequest, GetStatusRequest, ListChangesRequest, ListOperationsRequest,
@@ -60,8 +61,17 @@ impl Desk {
         let unanswered =
             addresses.filter_map(|(address, answer)| answer.is_err().then_some(address));
         let admission = admission.iter().flatten().map(json::value);
+        let status = status?;
+        let operator = match self.certificate.role(&status.cluster_id) {
+            Ok(Role::Operator(operator)) => {
+                let roles: Vec<_> = operator.roles.iter().map(|role| role.name()).collect();
+                json!({ "name": operator.name, "roles": roles })
+            }
+            _ => Value::Null,
+        };
         Ok(json!({
-            "status": json::value(&status?),
+            "status": json::value(&status),
+            "operator": operator,
             "operations": json::value(&operations?)["operations"],
             "rules": programs.iter().flat_map(rules).collect::<Vec<_>>(),
             "default_program": listed.default_program,

@@ -12,7 +12,7 @@ use crate::{context::CliContext, exit::Failure};
 /// The programs of the cluster at one moment.
 pub(crate) struct Stored {
     /// By id.
-    pub(super) programs: Vec<Program>,
+    pub(crate) programs: Vec<Program>,
     /// `None`: there is no program.
     pub(crate) default: Option<ProgramId>,
 }
@@ -34,7 +34,7 @@ impl Stored {
         })
     }
 
-    pub(super) fn find(&self, id: ProgramId) -> Option<&Program> {
+    pub(crate) fn find(&self, id: ProgramId) -> Option<&Program> {
         self.programs.iter().find(|program| program.id() == id)
     }
 

@@ -11,9 +11,11 @@ use quorate_proto::{
 
 use super::{ReportArgs, print};
 use crate::{
+    commands::admin::Stored,
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
+        daily,
         rows::{Column, Row, number, text},
         show,
     },
@@ -41,10 +43,15 @@ pub(super) async fn run(args: DailyArgs, context: &CliContext) -> Result<Exit, F
     };
     let (method, time_limit) = (AdminClient::report_daily, context.full_read_time_limit());
     let operator = context.operator()?;
+    let stored = Stored::read(context).await?;
+    let detailed = stored
+        .find(program)
+        .filter(|it| args.details || it.is_extended());
+    let details = detailed.map_or_else(Vec::new, |it| daily::details(it, &[]));
     let pages = operator.pages(request, method, time_limit).await?;
     let nothing = format!("nothing was sold or refused in the program {program}");
     let out = args.output(context).about("program", program.to_string());
-    print(pages, |page| page.days, out, &nothing).await
+    print(pages, |page| page.days, out.detailed(details), &nothing).await
 }
 
 fn denied(day: &DailyCounts) -> u64 {
@@ -104,6 +111,14 @@ impl Row for DailyCounts {
             show::denials(&self.denials),
             self.denied_checks.to_string(),
         ]
+    }
+
+    fn detail(&self, column: &str) -> String {
+        daily::detail(self, column)
+    }
+
+    fn note(&self) -> String {
+        daily::note(self)
     }
 
     fn csv(&self, _: &TimeZone) -> Vec<String> {

@@ -12,7 +12,9 @@ use quorate_proto::{
         ShardStatus,
     },
     ids::ProgramId,
+    program::Program,
     time::timestamp,
+    v1::SaleKind,
 };
 
 use super::{ReportArgs, print};
@@ -22,7 +24,7 @@ use crate::{
     exit::{Exit, Failure},
     ui::{
         rows::{Column, Row, number, text},
-        time,
+        show, time,
     },
 };
 
@@ -30,6 +32,9 @@ use crate::{
 const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(5);
 /// Between two checks of the outboxes.
 const CATCH_UP_PAUSE: Duration = Duration::from_millis(50);
+
+/// The further columns of the CSV.
+const DETAILS: [&str; 3] = ["decimal_quantity", "decimal_over_by", "kind"];
 
 #[derive(Args, Debug)]
 pub(crate) struct OverQuotaArgs {
@@ -44,9 +49,13 @@ pub(crate) struct OverQuotaArgs {
 pub(super) async fn run(args: OverQuotaArgs, context: &CliContext) -> Result<Exit, Failure> {
     let (program, args) = (args.program, args.report);
     args.check()?;
-    if let Some(program) = program {
-        Stored::read(context).await?.get(program)?;
-    }
+    let stored = Stored::read(context).await?;
+    let is_extended = match program {
+        Some(program) => stored.get(program)?.is_extended(),
+        None => stored.programs.iter().any(Program::is_extended),
+    };
+    let details = DETAILS.into_iter().filter(|_| args.details || is_extended);
+    let details = details.map(str::to_owned).collect();
     let from = args.from.map(|from| midnight(from, &context.time_zone));
     let to = args
         .to
@@ -65,7 +74,13 @@ pub(super) async fn run(args: OverQuotaArgs, context: &CliContext) -> Result<Exi
         program.is_none_or(|id| sale.program.is_empty() || sale.program == id.as_str())
     };
     let sales = |page: ReportOverQuotaResponse| page.sales.into_iter().filter(is_wanted).collect();
-    print(pages.await?, sales, args.output(context), nothing).await
+    print(
+        pages.await?,
+        sales,
+        args.output(context).detailed(details),
+        nothing,
+    )
+    .await
 }
 
 /// Waits until the slips that were uploaded before now have reached their sites, which list them.
@@ -138,8 +153,8 @@ impl Row for OverQuotaSale {
             self.site_name.clone(),
             self.region.clone(),
             self.product.clone(),
-            self.quantity.to_string(),
-            self.over_by.to_string(),
+            self.detail("decimal_quantity"),
+            self.detail("decimal_over_by"),
             match self.awaits_confirmation {
                 true => "to be confirmed".to_owned(),
                 false => time::short(self.voided_at, zone),
@@ -147,6 +162,31 @@ impl Row for OverQuotaSale {
             self.request_id.clone(),
             self.program.clone(),
         ]
+    }
+
+    fn detail(&self, column: &str) -> String {
+        let (exact, whole) = match column {
+            "decimal_quantity" => (&self.decimal_quantity, self.quantity),
+            "decimal_over_by" => (&self.decimal_over_by, self.over_by),
+            _ if self.kind() == SaleKind::Online => return show::sale_kind(SaleKind::Online),
+            _ => return show::sale_kind(SaleKind::Paper),
+        };
+        // A gateway of an earlier release sends whole units only.
+        if exact.is_empty() {
+            whole.to_string()
+        } else {
+            exact.clone()
+        }
+    }
+
+    fn note(&self) -> String {
+        let is_online = self.kind() == SaleKind::Online;
+        if is_online {
+            "granted online, with an exception"
+        } else {
+            ""
+        }
+        .to_owned()
     }
 
     fn csv(&self, zone: &TimeZone) -> Vec<String> {

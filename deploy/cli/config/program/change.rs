@@ -8,7 +8,7 @@ use quorate_proto::{
 use crate::exit::Failure;
 
 /// The current program, with the wanted one's new rules as shadow rules.
-pub(super) fn with_shadows(current: &Program, wanted: &Program) -> Result<Program, Failure> {
+pub(crate) fn with_shadows(current: &Program, wanted: &Program) -> Result<Program, Failure> {
     let mut draft = current.to_draft();
     let new = wanted
         .rules()
@@ -29,7 +29,7 @@ pub(super) fn with_shadows(current: &Program, wanted: &Program) -> Result<Progra
 }
 
 /// The program with a rule in force, from `at_ms` or from the rule's own instant on.
-pub(super) fn activated(
+pub(crate) fn activated(
     current: &Program,
     id: RuleId,
     at_ms: Option<i64>,
@@ -47,7 +47,7 @@ pub(super) fn activated(
 }
 
 /// The program without its newest active rule.
-pub(super) fn rolled_back(current: &Program) -> Result<Program, Failure> {
+pub(crate) fn rolled_back(current: &Program) -> Result<Program, Failure> {
     let mut draft = current.to_draft();
     let active = |rule: &&mut Rule| rule.state == RuleState::Active;
     let mut newest_first = draft.rules.iter_mut().rev().filter(active);

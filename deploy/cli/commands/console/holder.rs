@@ -1,0 +1,119 @@
+//! What the help desk reads: one holder, and the paper sales that await review.
+//!
+//! Invariant: an ID goes to the gateway and nowhere else. No answer and no error repeats it.
+
+use std::{cmp::Reverse, collections::BTreeSet};
+
+use quorate_client::{AdminClient, NationalId};
+use quorate_proto::{
+    admin::{GetHolderRequest, ListCitizenSalesRequest, ReportOverQuotaRequest},
+    card::{self, Card},
+    status::ErrorReason,
+    time::instant,
+    v1::Purchase,
+};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::{Desk, limits};
+use crate::{exit::Failure, ui::json};
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Lookup {
+    /// A card names its own.
+    program: String,
+    /// Unless the number is the text of a card.
+    scheme: String,
+    number: String,
+    /// They need the role `support`.
+    with_sales: bool,
+}
+
+impl Desk {
+    pub(super) async fn holder(&self, request: Value) -> Result<Value, Failure> {
+        let lookup: Lookup = serde_json::from_value(request)
+            .map_err(|_| Failure::usage("the request cannot be read"))?;
+        let card = Card::is_meant(&lookup.number).then(|| Card::read(&lookup.number));
+        let card = card.transpose().map_err(|error| Failure {
+            reason: Some(ErrorReason::InvalidCitizenId),
+            ..Failure::usage(error.to_string())
+        })?;
+        let (program, scheme) = match &card {
+            Some(card) => (card.program.to_string(), card::SCHEME.to_owned()),
+            None => (lookup.program, lookup.scheme),
+        };
+        let citizen = Some(NationalId::new(&scheme, lookup.number).to_message());
+        let request = GetHolderRequest {
+            citizen: citizen.clone(),
+            program: program.clone(),
+        };
+        let (method, time_limit) = (AdminClient::get_holder, self.context.time_limit);
+        let holder = self.operator.call(request, method, time_limit).await;
+        let holder = match holder.map_err(Failure::from) {
+            Ok(holder) => Some(holder),
+            // Before cluster version 5, only the sales can be shown.
+            Err(failure)
+                if lookup.with_sales && failure.reason == Some(ErrorReason::InvalidField) =>
+            {
+                None
+            }
+            Err(failure) => return Err(failure),
+        };
+        let mut sales = None;
+        if lookup.with_sales {
+            let program = program.clone();
+            let request = ListCitizenSalesRequest { citizen, program };
+            sales = Some(self.sales(request).await?);
+        }
+        let denials = holder.iter().flat_map(|holder| &holder.denials);
+        let sold_at = sales.iter().flatten().map(|sale| sale.site_code.clone());
+        let codes = sold_at.chain(denials.map(|denial| denial.site_code.clone()));
+        let sites = self.site_names(codes.collect()).await?;
+        Ok(json!({
+            "program": program,
+            "scheme": scheme,
+            "card_serial": card.map(|card| card.serial),
+            "holder": holder.as_ref().map(json::value),
+            "sales": sales.map(|sales| sales.iter().map(json::value).collect::<Vec<_>>()),
+            "sites": sites,
+        }))
+    }
+
+    /// Newest first. A sale can be on two pages.
+    async fn sales(&self, request: ListCitizenSalesRequest) -> Result<Vec<Purchase>, Failure> {
+        let (method, time_limit) = (AdminClient::list_citizen_sales, self.context.time_limit);
+        let mut pages = self.operator.pages(request, method, time_limit).await?;
+        let (mut sales, mut listed) = (Vec::new(), BTreeSet::new());
+        while let Some(page) = pages.next().await? {
+            sales.extend(page.purchases);
+        }
+        sales.retain(|sale| listed.insert((sale.request_id.clone(), instant(sale.sold_at))));
+        sales.sort_by_key(|sale| Reverse(instant(sale.sold_at)));
+        Ok(sales)
+    }
+
+    /// The oldest paper sales that await review, and how many there are.
+    pub(super) async fn awaiting(&self) -> Result<Value, Failure> {
+        let (request, method) = (
+            ReportOverQuotaRequest::default(),
+            AdminClient::report_over_quota,
+        );
+        let time_limit = self.context.full_read_time_limit();
+        let mut pages = self.operator.pages(request, method, time_limit).await?;
+        let (mut sales, mut total) = (Vec::new(), 0_usize);
+        while let Some(mut page) = pages.next().await? {
+            page.sales.retain(|sale| sale.awaits_confirmation);
+            total += page.sales.len();
+            sales.extend(page.sales);
+            sales.sort_by_key(|sale| instant(sale.sold_at));
+            sales.truncate(limits::AWAITING_SHOWN_MAX);
+        }
+        let codes = sales.iter().map(|sale| sale.site_code.clone()).collect();
+        let names = self.site_names(codes).await?;
+        for sale in &mut sales {
+            sale.site_name = names.get(&sale.site_code).cloned().unwrap_or_default();
+        }
+        Ok(json!({ "sales": sales.iter().map(json::value).collect::<Vec<_>>(), "total": total }))
+    }
+}

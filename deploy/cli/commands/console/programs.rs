@@ -1,0 +1,150 @@
+//! The cluster's programs, and the text of one that is being edited: its errors, its warnings, and what it would change.
+
+use std::path::Path;
+
+use quorate_client::AdminClient;
+use quorate_proto::{
+    admin::{self, ListProgramsRequest, ListProgramsResponse},
+    program::Program,
+};
+use serde_json::{Value, json};
+
+use super::{Desk, yaml};
+use crate::{
+    config::{
+        self,
+        program::{ProgramInFile, change},
+    },
+    exit::Failure,
+    ui::{json, program_text},
+};
+
+/// What errors call the text in the page.
+const FILE_NAME: &str = "program";
+
+impl Desk {
+    async fn listed(&self) -> Result<ListProgramsResponse, Failure> {
+        let (method, time_limit) = (AdminClient::list_programs, self.context.time_limit);
+        let listed = self
+            .operator
+            .call(ListProgramsRequest {}, method, time_limit);
+        Ok(listed.await?)
+    }
+
+    pub(super) async fn stored(&self) -> Result<Vec<Program>, Failure> {
+        let read = |message: admin::Program| {
+            let version = message.version;
+            let program = Program::try_from(message).map_err(|error| {
+                Failure::unexpected(format!("cannot read the cluster's program: {error}"))
+                    .next("use a quorate of the gateway's version")
+            })?;
+            Ok(program.with_version(version))
+        };
+        let listed = self.listed().await?;
+        listed.programs.into_iter().map(read).collect()
+    }
+
+    pub(super) async fn program(&self, id: &str) -> Result<Program, Failure> {
+        let mut stored = self.stored().await?.into_iter();
+        let found = stored.find(|program| program.id().as_str() == id);
+        found.ok_or_else(|| Failure::usage("there is no such program"))
+    }
+
+    /// The time of the cluster, which may have a clock of its own; Unix milliseconds.
+    pub(super) fn now_ms(&self) -> i64 {
+        let env = &self.context.env;
+        match self.context.file.value.clock {
+            Some(clock) => env.on_set_clock(clock.into()).unix_ms(),
+            None => env.unix_ms(),
+        }
+    }
+
+    pub(super) async fn programs(&self) -> Result<Value, Failure> {
+        let mut answer = json::value(&self.listed().await?);
+        answer["now_ms"] = self.now_ms().into();
+        Ok(answer)
+    }
+
+    /// `request`: the id of a program.
+    pub(super) async fn program_text(&self, request: &Value) -> Result<Value, Failure> {
+        let program = self.program(request.as_str().unwrap_or_default()).await?;
+        Ok(yaml::write(&program).into())
+    }
+
+    pub(super) async fn check_program(&self, request: &Value) -> Result<Value, Failure> {
+        let text = request["text"].as_str().unwrap_or_default();
+        Ok(check(text, &self.stored().await?, self.now_ms()))
+    }
+}
+
+/// The text of a file in any encoding that program files may have. `request`: its bytes.
+pub(super) fn decode(request: Value) -> Result<Value, Failure> {
+    let bytes: Vec<u8> =
+        serde_json::from_value(request).map_err(|_| Failure::usage("the file cannot be read"))?;
+    let text = config::file::decode(Path::new(FILE_NAME), &bytes)?;
+    Ok(text.replace("\r\n", "\n").into())
+}
+
+/// A text as it would join the `stored` programs.
+pub(super) fn read(text: &str, stored: &[Program], now_ms: i64) -> Result<ProgramInFile, Failure> {
+    Ok(ProgramInFile::parse(Path::new(FILE_NAME), text)?.among(stored, now_ms))
+}
+
+fn check(text: &str, stored: &[Program], now_ms: i64) -> Value {
+    let mut file = match read(text, stored, now_ms) {
+        Ok(file) => file,
+        Err(failure) => return json!({ "error": placed(&failure.what), "warnings": [] }),
+    };
+    let current = stored.iter().find(|it| it.id() == file.program().id());
+    let mut wanted = file.program().clone();
+    if let Some(current) = current {
+        file.question_as_successor(current, now_ms);
+        wanted = wanted.without_rules_dropped_from(current, now_ms);
+    }
+    let shadow = current.and_then(|current| change::with_shadows(current, &wanted).ok());
+    let version = |program: &Program| {
+        json!({
+            "program": json::value(&admin::Program::from(program)),
+            "differences": program_text::differences(current, program),
+        })
+    };
+    json!({
+        "error": null,
+        "warnings": file.warnings(),
+        "version": current.map_or(0, Program::version),
+        "wanted": version(&wanted),
+        "shadow": shadow.as_ref().map(version),
+    })
+}
+
+/// The line and the message of an error such as "program:7: …".
+fn placed(error: &str) -> Value {
+    let (place, message) = error.split_once(": ").unwrap_or(("", error));
+    let line = place.split_once(':').map(|(_, line)| line.parse::<u32>());
+    json!({ "line": line.and_then(Result::ok), "message": message })
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    const TEXT: &str = "id: mask\ntime_zone: Asia/Seoul\nid_schemes: [KR-RRN]\nrules:\n\
+        - {id: a, from: 2020-03-09T00:00, limit: 2, largest_sale: 2, window: calendar-week}\n";
+
+    #[test]
+    fn an_error_has_its_line_and_a_new_rule_its_shadow() {
+        let stored = [read(TEXT, &[], 0).unwrap().program().clone()];
+        let wrong = check(&TEXT.replace("limit:", "limt:"), &stored, 0);
+        assert_eq!(wrong["error"]["line"], 5);
+        let same = check(TEXT, &stored, 0);
+        assert_eq!(same["wanted"]["differences"], json!([]));
+        assert!(same["shadow"].is_null());
+        let rule =
+            "- {id: b, from: 2020-04-06T00:00, limit: 3, largest_sale: 3, window: calendar-week}\n";
+        let added = check(&format!("{TEXT}{rule}"), &stored, 0);
+        let state = |version: &str| &added[version]["program"]["rules"][1]["state"];
+        assert_eq!(state("wanted"), "RULE_STATE_ACTIVE");
+        assert_eq!(state("shadow"), "RULE_STATE_SHADOW");
+    }
+}

@@ -1,0 +1,168 @@
+// What the help desk can correct: sales, large paper sales, rows of the register, and cards.
+
+import { textOf } from "./format.js";
+import { className, classOptions, day, linesText, productOf } from "./programs.js";
+import { millionths, quantity, readQuantity } from "./quantity.js";
+import { words } from "./words.js";
+
+/** @typedef {import("./case.js").Correction} Correction */
+/** @typedef {import("./case.js").Values} Values */
+/** @typedef {import("./programs.js").Program} Program */
+/** @typedef {{ class: string, members: number, until: string, then: string }} Entitlement */
+
+/**
+ * What a correction is about. `names` has the fields of the request that name the holder or the site.
+ * @typedef {{ program: Program, names: { citizen?: { number: string } }, reload: () => unknown }} Subject
+ */
+
+/**
+ * A sale, and where and when it was made.
+ * @typedef {{ id: string, lines: import("./programs.js").Line[], place: string }} Sale
+ */
+
+/** @param {string} text */
+const lettersAndDigits = (text) =>
+  text
+    .normalize("NFKC")
+    .replace(/[^\p{L}\p{N}]/gu, "")
+    .toUpperCase();
+
+/**
+ * The reason and the case number are stored, so they must not have the ID in them.
+ * @param {Subject} subject
+ * @param {Omit<Correction, "reload" | "fields"> & Partial<Correction>} correction
+ * @returns {Correction}
+ */
+function about({ names, reload }, correction) {
+  const id = lettersAndDigits(names.citizen?.number ?? "");
+  return {
+    fields: [],
+    ...correction,
+    reload,
+    request(values, requestId) {
+      if (id && [values.reason, values.case].some((text) => lettersAndDigits(text).includes(id)))
+        throw new Error(words.task.hasId);
+      return { ...names, ...correction.request(values, requestId) };
+    },
+  };
+}
+
+/** @param {Values} values */
+const grounds = (values) => ({ reason: values.reason, case_number: values.case });
+
+/**
+ * For the calls that have no field for the case number. The audit log has the same form for all.
+ * @param {Values} values
+ */
+const groundsInOne = (values) => ({ reason: `case ${values.case}: ${values.reason}` });
+
+/** @param {string} refusal of a void or a settlement */
+const refusalText = (refusal) => textOf(words.refusal, refusal.replace(/^[A-Z]+_REFUSAL_/, ""));
+
+/** @type {(subject: Subject, sale: Sale) => Correction} */
+export const undo = (subject, sale) =>
+  about(subject, {
+    title: `${words.task.undo}: ${sale.place}`,
+    plan: () => [words.task.willUndo(linesText(subject.program, sale.lines))],
+    method: "CorrectSale",
+    request: (values, requestId) => ({ request_id: requestId, sale_request_id: sale.id, ...grounds(values) }),
+    refusal: ({ result }) => (result.voided ? "" : refusalText(result.refusal)),
+  });
+
+/** @type {(subject: Subject, sale: Sale) => Correction} */
+export function lower(subject, sale) {
+  const { program } = subject;
+  /** @param {Values} values */
+  const kept = (values) =>
+    sale.lines.map((line, at) => {
+      const { name, unit, decimals } = productOf(program, line.product);
+      const read = readQuantity(values[`line-${at}`], decimals);
+      if (read !== null && millionths(read) <= millionths(line.quantity)) return { product: line.product, quantity: read };
+      throw new Error(words.task.wrongQuantity(name, quantity(line.quantity, unit), decimals));
+    });
+  return about(subject, {
+    title: `${words.task.lower}: ${sale.place}`,
+    fields: sale.lines.map((line, at) => ({
+      name: `line-${at}`,
+      label: words.task.handedOver(linesText(program, [line])),
+      value: line.quantity,
+      input: { required: true, inputmode: "decimal", dir: "ltr" },
+    })),
+    plan(values) {
+      const [before, after] = [sale.lines, kept(values)].map((lines) => linesText(program, lines));
+      // A sale can be lowered only once.
+      if (before === after) throw new Error(words.task.notLower);
+      return [words.task.willLower(before, after)];
+    },
+    method: "SettleSale",
+    request: (values, requestId) => ({
+      request_id: requestId,
+      sale_request_id: sale.id,
+      lines: kept(values),
+      ...grounds(values),
+    }),
+    refusal: ({ result }) => (result.settled ? "" : refusalText(result.refusal)),
+  });
+}
+
+/** @type {(subject: Subject, sale: Sale, confirmed: boolean) => Correction} */
+export const review = (subject, sale, confirmed) =>
+  about(subject, {
+    title: `${confirmed ? words.task.accept : words.task.reject}: ${sale.place}`,
+    plan: () => [(confirmed ? words.task.willAccept : words.task.willReject)(linesText(subject.program, sale.lines))],
+    method: "ReviewLargeSale",
+    request: (values) => ({ request_id: sale.id, confirmed, ...grounds(values) }),
+    refusal: ({ result }) => ((result.outcome === "SLIP_OUTCOME_REJECTED") === confirmed ? words.refusal.reviewed : ""),
+  });
+
+/**
+ * @param {Program} program
+ * @param {Entitlement} row
+ */
+function rowText(program, row) {
+  const end = row.until && words.desk.untilThen(day(row.until), className(program, row.then || "other"));
+  return [className(program, row.class), `${words.desk.members}: ${row.members}`, end].filter(Boolean).join(" · ");
+}
+
+/** @type {(subject: Subject, present: Entitlement | undefined) => Correction} */
+export function setRow(subject, present) {
+  const { program } = subject;
+  const options = classOptions(program);
+  /** @type {(values: Values) => Entitlement} */
+  const wanted = ({ class: id, members, until, then }) =>
+    // biome-ignore lint/suspicious/noThenProperty: the contract's name, and no function
+    ({ class: id, members: Number(members), until, then: until && then !== "other" ? then : "" });
+  return about(subject, {
+    title: words.task.setRow,
+    fields: [
+      { name: "class", label: words.desk.class, options, value: present?.class ?? "other" },
+      {
+        name: "members",
+        label: words.desk.members,
+        value: String(present?.members ?? 1),
+        input: { type: "number", min: 1, max: 999, required: true },
+      },
+      { name: "until", label: words.task.until, value: present?.until ?? "", input: { type: "date", max: "9999-12-31" } },
+      { name: "then", label: words.task.classAfter, options, value: present?.then || "other" },
+    ],
+    plan(values) {
+      if (!values.until && values.then !== "other") throw new Error(words.task.needsUntil);
+      const before = present ? rowText(program, present) : words.desk.noRow;
+      return [words.task.before(before), words.task.after(rowText(program, wanted(values))), words.task.staysUntilImport];
+    },
+    method: "SetRegisterRow",
+    request: (values) => ({ entitlement: wanted(values), ...groundsInOne(values) }),
+  });
+}
+
+/**
+ * The request names the serial, so that sending it again does not block a replacement.
+ * @type {(subject: Subject, serial: number) => Correction}
+ */
+export const blockCards = (subject, serial) =>
+  about(subject, {
+    title: words.task.block,
+    plan: () => [words.task.willBlock],
+    method: "BlockCards",
+    request: (values) => ({ below_serial: serial + 1, ...groundsInOne(values) }),
+  });

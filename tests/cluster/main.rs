@@ -41,7 +41,7 @@ mod surroundings;
 mod tour;
 mod traces;
 mod upgrade;
-mod verdicts;
+
 mod verification;
 mod wire;
 

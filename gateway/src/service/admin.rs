@@ -646,6 +646,13 @@ impl Admin for Services {
         Ok(Response::new(response))
     }
 
+    async fn issue_cards(
+        &self,
+        _: Request<admin::IssueCardsRequest>,
+    ) -> Result<Response<admin::IssueCardsResponse>, Status> {
+        Err(Status::unimplemented("IssueCards"))
+    }
+
     async fn block_cards(
         &self,
         mut request: Request<admin::BlockCardsRequest>,

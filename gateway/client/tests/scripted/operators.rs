@@ -397,6 +397,13 @@ impl Admin for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn issue_cards(
+        &self,
+        _: Request<admin::IssueCardsRequest>,
+    ) -> Result<Response<admin::IssueCardsResponse>, Status> {
+        Err(Status::unimplemented("IssueCards"))
+    }
+
     async fn block_cards(
         &self,
         _: Request<admin::BlockCardsRequest>,

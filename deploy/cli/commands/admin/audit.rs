@@ -61,7 +61,7 @@ pub(crate) async fn run(command: AuditCommand, context: &CliContext) -> Result<E
             citizen,
             list: args,
         } => {
-            let citizen = citizen.read(context)?;
+            let citizen = citizen.typed(context)?.under(None);
             list(args, Some(citizen.to_message()), context).await
         }
         AuditCommand::Verify { known } => verify(known, context).await,

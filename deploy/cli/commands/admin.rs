@@ -6,6 +6,7 @@ mod backup;
 mod clock;
 mod device;
 mod gateways;
+mod history;
 mod join;
 mod majority;
 mod operations;
@@ -32,6 +33,7 @@ use crate::{
     ui::output::Output,
 };
 
+pub(crate) use history::sales_of_holder;
 pub(crate) use program::Stored;
 
 #[derive(Debug, Subcommand)]
@@ -75,11 +77,14 @@ pub(crate) enum AdminCommand {
     /// Household vouchers, for programs that accept them
     #[command(subcommand)]
     Voucher(voucher::VoucherCommand),
-    /// List what a person bought in the last 35 days
+    /// List what a person bought in the last 35 days; for an extended program, also their row, limits and denials
     History(PersonArgs),
     /// Undo a sale of any site, with reason and case number; it stays on record
     #[command(after_help = EXIT_CODES_HELP)]
     Correct(sales::CorrectArgs),
+    /// Lower a sale of an extended program to what was handed over, once, with reason and case number
+    #[command(after_help = EXIT_CODES_HELP)]
+    Settle(sales::SettleArgs),
     /// Paper sales that await confirmation: with more units than one sale may have, or very late
     #[command(subcommand)]
     LargeSale(sales::LargeSaleCommand),
@@ -138,8 +143,9 @@ async fn dispatch(
         AdminCommand::Device(command) => device::run(command, &context()?).await,
         AdminCommand::Program(command) => program::run(command, output, context).await,
         AdminCommand::Voucher(command) => voucher::run(command, &context()?).await,
-        AdminCommand::History(args) => sales::history(args, &context()?).await,
+        AdminCommand::History(args) => history::run(args, &context()?).await,
         AdminCommand::Correct(args) => sales::correct(args, &context()?).await,
+        AdminCommand::Settle(args) => sales::settle(args, &context()?).await,
         AdminCommand::LargeSale(command) => sales::large_sale(command, &context()?).await,
         AdminCommand::Report(command) => report::run(command, &context()?).await,
         AdminCommand::Audit(command) => audit::run(command, &context()?).await,

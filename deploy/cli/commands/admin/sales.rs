@@ -1,27 +1,23 @@
-//! `quorate admin history`, `correct` and `large-sale`: lists, undoes and reviews sales of any site.
-
-use std::{cmp::Reverse, collections::BTreeSet};
+//! `quorate admin correct`, `settle` and `large-sale`: undoes, lowers and reviews sales of any site.
 
 use clap::{Args, Subcommand};
-use quorate_client::AdminClient;
+use quorate_client::{AdminClient, SaleLine};
 use quorate_proto::{
-    admin::{
-        CorrectSaleRequest, ListCitizenSalesRequest, ListCitizenSalesResponse,
-        ReviewLargeSaleRequest,
-    },
+    admin::{CorrectSaleRequest, ReviewLargeSaleRequest, SettleSaleRequest},
     ids::SiteCode,
-    time::instant,
     v1::SlipOutcome,
 };
 
+use super::Stored;
 use crate::{
     commands::{
-        args::{NewRequest, PersonArgs, RecordedSaleArgs},
+        args::{NewRequest, RecordedSaleArgs},
+        order::parse_line,
         terminal::{WrittenIn, slip_outcome},
     },
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
-    ui::show,
+    ui::{case_file, show},
 };
 
 #[derive(Args, Debug)]
@@ -39,6 +35,16 @@ pub(crate) struct CorrectArgs {
 
     #[command(flatten)]
     request: NewRequest,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct SettleArgs {
+    #[command(flatten)]
+    correction: CorrectArgs,
+
+    /// What was handed over, such as `petrol=12.5`; repeat it for each product of the sale. A quantity may be 0
+    #[arg(long, value_name = "PRODUCT=N", value_parser = parse_line, required = true)]
+    line: Vec<SaleLine>,
 }
 
 #[derive(Debug, Subcommand)]
@@ -69,33 +75,11 @@ pub(crate) struct ReviewArgs {
     case: String,
 }
 
-/// Lists what a person bought at any site.
-pub(super) async fn history(args: PersonArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let (citizen, program) = args.read(context).await?;
-    let request = ListCitizenSalesRequest {
-        citizen: Some(citizen.to_message()),
-        program: program.to_string(),
-    };
-    let method = AdminClient::list_citizen_sales;
-    let operator = context.operator()?;
-    let mut pages = operator.pages(request, method, context.time_limit).await?;
-    let (mut purchases, mut listed) = (Vec::new(), BTreeSet::new());
-    while let Some(page) = pages.next().await? {
-        purchases.extend(page.purchases);
-    }
-    purchases.retain(|sale| listed.insert((sale.request_id.clone(), instant(sale.sold_at))));
-    purchases.sort_by_key(|sale| Reverse(instant(sale.sold_at)));
-    let sales = ListCitizenSalesResponse { purchases };
-    context.output.print_message(&sales, |painter| {
-        let purchases = show::purchases_or_none(&sales.purchases, &context.time_zone, painter);
-        format!("program {program}\n{purchases}")
-    })?;
-    Ok(Exit::Ok)
-}
-
 /// Undoes any sale, and records the reason.
 pub(super) async fn correct(args: CorrectArgs, context: &CliContext) -> Result<Exit, Failure> {
     let sale = args.sale.read(context).await?;
+    let stored = Stored::read(context).await?;
+    let extended = stored.find(sale.program).filter(|it| it.is_extended());
     let id = args.request.id(&context.env);
     let request = CorrectSaleRequest {
         request_id: id.to_string(),
@@ -111,10 +95,45 @@ pub(super) async fn correct(args: CorrectArgs, context: &CliContext) -> Result<E
         .write(id, request, method, context.time_limit)
         .await?;
     let answer = answer.result.unwrap_or_default();
-    context.output.print_message(&answer, |painter| {
-        show::void(&answer, Vec::new(), &context.time_zone, painter)
-    })?;
+    context
+        .output
+        .print_message(&answer, |painter| match extended {
+            Some(program) => case_file::undone(program, &answer, painter),
+            None => show::void(&answer, Vec::new(), &context.time_zone, painter),
+        })?;
     Ok(Exit::granted(answer.voided))
+}
+
+/// Lowers any sale of an extended program, and records the reason.
+pub(super) async fn settle(args: SettleArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let (lines, args) = (args.line, args.correction);
+    let sale = args.sale.read(context).await?;
+    let stored = Stored::read(context).await?;
+    let program = stored.get(sale.program)?;
+    if !program.is_extended() {
+        let what = format!("sales of program {} cannot be lowered", sale.program);
+        return Err(Failure::usage(what).next("undo the sale with `quorate admin correct`"));
+    }
+    let id = args.request.id(&context.env);
+    let request = SettleSaleRequest {
+        request_id: id.to_string(),
+        citizen: Some(sale.citizen.to_message()),
+        program: sale.program.to_string(),
+        sale_request_id: sale.request_id.to_string(),
+        lines: lines.into_iter().map(SaleLine::to_message).collect(),
+        reason: args.reason,
+        case_number: args.case,
+    };
+    let method = AdminClient::settle_sale;
+    let answer = context
+        .operator()?
+        .write(id, request, method, context.time_limit)
+        .await?;
+    let answer = answer.result.unwrap_or_default();
+    context.output.print_message(&answer, |painter| {
+        case_file::settled(program, &answer, painter)
+    })?;
+    Ok(Exit::granted(answer.settled))
 }
 
 /// Confirms or rejects a paper sale with more units than one sale may have.

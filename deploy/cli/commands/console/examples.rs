@@ -7,6 +7,7 @@ use quorate_proto::{
     admin,
     id_scheme::IdScheme,
     ids::{GroundId, ProductId, SiteType},
+    limits::LINES_MAX,
     program::Program,
     register::{Entitlement, RegisterRow},
     sale::{Claims, Goods},
@@ -41,6 +42,8 @@ struct Example {
     site_type: String,
     /// Empty: none.
     exception: String,
+    /// The further lines of a basket.
+    basket: Vec<Line>,
     bought: Vec<Sale>,
 }
 
@@ -48,6 +51,12 @@ struct Example {
 struct Sale {
     /// In the program's time zone.
     at: String,
+    #[serde(flatten)]
+    line: Line,
+}
+
+#[derive(Deserialize)]
+struct Line {
     /// Empty: the first.
     product: String,
     quantity: String,
@@ -92,6 +101,20 @@ impl Example {
     /// The holder has an ID of the program's first scheme, and a valid card if the program has cards.
     fn situation(&self, program: &Program) -> Result<Situation, String> {
         let (at_ms, goods) = self.sale.read(program)?;
+        let mut lines = vec![goods];
+        for line in &self.basket {
+            let goods = line.read(program)?;
+            if lines.iter().any(|it| it.product == goods.product) {
+                return Err("a sale has each product once".to_owned());
+            }
+            lines.push(goods);
+        }
+        if lines.len() > 1 && !program.is_extended() {
+            return Err("this program sells one product at a time".to_owned());
+        }
+        if lines.len() > LINES_MAX {
+            return Err(format!("a sale has at most {LINES_MAX} products"));
+        }
         let id_scheme = program.id_schemes().first().copied();
         let id_scheme = id_scheme.unwrap_or(IdScheme::Defined);
         let members = self.members.parse().ok().filter(|members| *members > 0);
@@ -106,6 +129,9 @@ impl Example {
         let has_digit = id_scheme == IdScheme::Defined || gives_last_digit(id_scheme);
         let id_digit = self.id_digit.parse().ok().filter(|digit| *digit <= 9);
         let ground = GroundId::parse(&self.exception).ok();
+        if ground.is_some_and(|it| program.exception(it).is_none()) {
+            return Err("the program has no such exception".to_owned());
+        }
         let earlier = |sale: &Sale| {
             let (sold_at_ms, goods) = sale.read(program)?;
             if sold_at_ms > at_ms {
@@ -124,7 +150,7 @@ impl Example {
             },
             site_type: SiteType::parse(&self.site_type).map_err(|error| error.to_string())?,
             proxy: None,
-            lines: vec![goods],
+            lines,
             or_less: false,
             exception: ground,
             card_serial: program.cards().map(|_| 0),
@@ -141,6 +167,12 @@ impl Sale {
     /// Its instant in Unix milliseconds, and its goods.
     fn read(&self, program: &Program) -> Result<(i64, Goods), String> {
         let at = Moment::parse(&self.at)?.instant(program.zone())?;
+        Ok((at.as_millisecond(), self.line.read(program)?))
+    }
+}
+
+impl Line {
+    fn read(&self, program: &Program) -> Result<Goods, String> {
         let product = if self.product.is_empty() {
             Some(program.first_product())
         } else {
@@ -151,6 +183,6 @@ impl Sale {
         let steps = program.measure(product).decimals.parse(&self.quantity);
         let steps = steps.map_err(|error| format!("a quantity {error}"))?;
         let quantity = NonZeroU32::new(steps).ok_or("a quantity must be above 0")?;
-        Ok((at.as_millisecond(), Goods { quantity, product }))
+        Ok(Goods { quantity, product })
     }
 }

@@ -2,21 +2,18 @@
 //!
 //! Invariant: an ID goes to the gateway and nowhere else. No answer and no error repeats it.
 
-use std::{cmp::Reverse, collections::BTreeSet};
-
 use quorate_client::{AdminClient, NationalId};
 use quorate_proto::{
     admin::{GetHolderRequest, ListCitizenSalesRequest, ReportOverQuotaRequest},
     card::{self, Card},
     status::ErrorReason,
     time::instant,
-    v1::Purchase,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{Desk, limits};
-use crate::{exit::Failure, ui::json};
+use crate::{commands::admin::sales_of_holder, exit::Failure, ui::json};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -64,7 +61,7 @@ impl Desk {
         if lookup.with_sales {
             let program = program.clone();
             let request = ListCitizenSalesRequest { citizen, program };
-            sales = Some(self.sales(request).await?);
+            sales = Some(sales_of_holder(&self.operator, request, time_limit).await?);
         }
         let denials = holder.iter().flat_map(|holder| &holder.denials);
         let sold_at = sales.iter().flatten().map(|sale| sale.site_code.clone());
@@ -78,19 +75,6 @@ impl Desk {
             "sales": sales.map(|sales| sales.iter().map(json::value).collect::<Vec<_>>()),
             "sites": sites,
         }))
-    }
-
-    /// Newest first. A sale can be on two pages.
-    async fn sales(&self, request: ListCitizenSalesRequest) -> Result<Vec<Purchase>, Failure> {
-        let (method, time_limit) = (AdminClient::list_citizen_sales, self.context.time_limit);
-        let mut pages = self.operator.pages(request, method, time_limit).await?;
-        let (mut sales, mut listed) = (Vec::new(), BTreeSet::new());
-        while let Some(page) = pages.next().await? {
-            sales.extend(page.purchases);
-        }
-        sales.retain(|sale| listed.insert((sale.request_id.clone(), instant(sale.sold_at))));
-        sales.sort_by_key(|sale| Reverse(instant(sale.sold_at)));
-        Ok(sales)
     }
 
     /// The oldest paper sales that await review, and how many there are.

@@ -1,0 +1,65 @@
+//! `quorate admin history`: what a holder bought at any site. For an extended program also their row of the register, what is
+//! left, and why sales were denied.
+
+use std::{cmp::Reverse, collections::BTreeSet, time::Duration};
+
+use quorate_client::{AdminClient, Operator};
+use quorate_proto::{
+    admin::{GetHolderRequest, ListCitizenSalesRequest, ListCitizenSalesResponse},
+    time::instant,
+    v1::Purchase,
+};
+
+use super::Stored;
+use crate::{
+    commands::args::PersonArgs,
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{case_file, json, show},
+};
+
+pub(super) async fn run(args: PersonArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let (citizen, program) = args.read(context).await?;
+    let request = ListCitizenSalesRequest {
+        citizen: Some(citizen.to_message()),
+        program: program.to_string(),
+    };
+    let purchases = sales_of_holder(&context.operator()?, request, context.time_limit).await?;
+    let sales = ListCitizenSalesResponse { purchases };
+    let stored = Stored::read(context).await?;
+    let Some(extended) = stored.find(program).filter(|it| it.is_extended()) else {
+        context.output.print_message(&sales, |painter| {
+            let purchases = show::purchases_or_none(&sales.purchases, &context.time_zone, painter);
+            format!("program {program}\n{purchases}")
+        })?;
+        return Ok(Exit::Ok);
+    };
+    let request = GetHolderRequest {
+        citizen: Some(citizen.to_message()),
+        program: program.to_string(),
+    };
+    let holder = context.admin(request, AdminClient::get_holder).await?;
+    let mut answer = json::value(&sales);
+    answer["holder"] = json::value(&holder);
+    context.output.print(&answer, |painter| {
+        case_file::holder(extended, &holder, &sales.purchases, painter)
+    })?;
+    Ok(Exit::Ok)
+}
+
+/// Newest first, and each once, although a sale can be on two pages.
+pub(crate) async fn sales_of_holder(
+    operator: &Operator,
+    request: ListCitizenSalesRequest,
+    time_limit: Duration,
+) -> Result<Vec<Purchase>, Failure> {
+    let method = AdminClient::list_citizen_sales;
+    let mut pages = operator.pages(request, method, time_limit).await?;
+    let (mut sales, mut listed) = (Vec::new(), BTreeSet::new());
+    while let Some(page) = pages.next().await? {
+        sales.extend(page.purchases);
+    }
+    sales.retain(|sale| listed.insert((sale.request_id.clone(), instant(sale.sold_at))));
+    sales.sort_by_key(|sale| Reverse(instant(sale.sold_at)));
+    Ok(sales)
+}

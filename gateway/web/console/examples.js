@@ -5,14 +5,15 @@ import { reasonText } from "./denials.js";
 import { Field, newestOnly } from "./fields.js";
 import { html } from "./format.js";
 import { signal } from "./libraries.js";
-import { classOptions, localNow, moment, nameOf, productOf, productsOf } from "./programs.js";
-import { quantity, readQuantity } from "./quantity.js";
+import { classOptions, linesText, listsLimits, localNow, moment, nameOf, productOf, productsOf } from "./programs.js";
+import { readQuantity } from "./quantity.js";
 import { words } from "./words.js";
 
 /** @typedef {import("./programs.js").Program} Program */
-/** @typedef {Record<"at" | "product" | "quantity", string>} Sale */
+/** @typedef {import("./programs.js").Line} Line */
+/** @typedef {Line & { at: string }} Sale */
 /** @typedef {Sale & Record<"class" | "members" | "birth_year" | "id_digit" | "site_type" | "exception", string>} Values */
-/** @typedef {Values & { bought: Sale[] }} Example */
+/** @typedef {Values & { basket: Line[], bought: Sale[] }} Example `basket` has the further lines of the sale */
 
 /**
  * `remaining` is that before the sale, and `reason` is empty if it would be granted.
@@ -25,6 +26,7 @@ import { words } from "./words.js";
 /** As many as `quorate console` takes. */
 const EXAMPLES_MAX = 20;
 const BOUGHT_MAX = 50;
+const LINES_MAX = 6;
 /** The most that a product can have. The program's own are checked with the example. */
 const DECIMALS_MAX = 3;
 /** Schemes whose IDs have a year of birth. */
@@ -56,15 +58,16 @@ const firstExample = (program) => ({
   id_digit: "0",
   site_type: "01",
   exception: "",
+  basket: [],
   bought: [],
 });
 
 /** @param {Example[]} list */
 function decide(list) {
-  /** @type {<T extends Sale>(sale: T) => T} */
+  /** @type {<T extends Line>(sale: T) => T} */
   const read = (sale) => ({ ...sale, quantity: readQuantity(sale.quantity, DECIMALS_MAX) ?? sale.quantity });
   examples.value = list;
-  const asked = list.map((example) => ({ ...read(example), bought: example.bought.map(read) }));
+  const asked = list.map((example) => ({ ...read(example), basket: example.basket.map(read), bought: example.bought.map(read) }));
   show(basis && call("try-program", { text: basis.text, examples: asked }));
 }
 
@@ -78,22 +81,42 @@ export function tryOn(valid) {
   decide(isOther ? [firstExample(valid.program)] : examples.value);
 }
 
-/**
- * @param {Program} program
- * @param {Sale} sale
- * @param {(changes: Partial<Sale>) => void} change
- */
-function saleFields(program, sale, change) {
+/** @type {(program: Program, line: Line, change: (changes: Partial<Line>) => void) => unknown} */
+function lineFields(program, line, change) {
   const products = productsOf(program).map(({ id, name }) => [id, name]);
-  const { id, unit } = productOf(program, sale.product);
-  /** @type {(name: keyof Sale, look: object, value?: string) => unknown} */
-  const field = (name, look, value = sale[name]) =>
+  const { id, unit } = productOf(program, line.product);
+  /** @type {(name: keyof Line, look: object, value?: string) => unknown} */
+  const field = (name, look, value = line[name]) =>
     html`<${Field} ...${look} value=${value} set=${(/** @type {string} */ typed) => change({ [name]: typed })} />`;
   return [
-    field("at", { label: words.time, input: { type: "datetime-local", max: "9999-12-31T23:59" } }),
     products.length > 1 && field("product", { label: words.example.product, options: products }, id),
     field("quantity", { label: `${words.example.quantity} ${unit && `(${unit})`}`, input: { inputmode: "decimal", dir: "ltr" } }),
   ];
+}
+
+/** @type {(program: Program, sale: Sale, change: (changes: Partial<Sale>) => void) => unknown} */
+const saleFields = (program, sale, change) => [
+  html`<${Field} label=${words.time} input=${{ type: "datetime-local", max: "9999-12-31T23:59" }} value=${sale.at}
+    set=${(/** @type {string} */ at) => change({ at })} />`,
+  lineFields(program, sale, change),
+];
+
+/**
+ * The further lines of the sale, and a button that adds one.
+ * @type {(program: Program, example: Example, change: (changes: Partial<Example>) => void) => unknown}
+ */
+function basketFields(program, example, change) {
+  const { basket } = example;
+  const used = [example, ...basket].map(({ product }) => productOf(program, product).id);
+  const unused = productsOf(program).find(({ id }) => !used.includes(id));
+  const rows = basket.map(
+    (line, place) => html`<div class="fields" role="group" aria-label=${`${words.example.product} ${place + 2}`}>
+      ${lineFields(program, line, (changes) => change({ basket: basket.with(place, { ...line, ...changes }) }))}
+      <button onClick=${() => change({ basket: basket.toSpliced(place, 1) })}>${words.remove}</button></div>`,
+  );
+  if (!unused || used.length >= LINES_MAX || !listsLimits(program)) return rows;
+  const add = () => change({ basket: [...basket, { product: unused.id, quantity: "1" }] });
+  return [rows, html`<button onClick=${add}>${words.example.addProduct}</button>`];
 }
 
 /** @type {(program: Program, example: Example, change: (changes: Partial<Example>) => void) => unknown} */
@@ -101,7 +124,7 @@ function holderFields(program, example, change) {
   /** @type {(name: keyof Values, look: object) => unknown} */
   const field = (name, look) =>
     html`<${Field} ...${look} value=${example[name]} set=${(/** @type {string} */ typed) => change({ [name]: typed })} />`;
-  const hasRegister = program.rules.some((rule) => rule.allow.length > 0);
+  const hasRegister = listsLimits(program);
   const grounds = [["", "–"], ...program.exceptions.map(({ ground }) => [ground, nameOf(program, "grounds", ground)])];
   return [
     hasRegister && field("class", { label: words.desk.class, options: classOptions(program) }),
@@ -114,15 +137,16 @@ function holderFields(program, example, change) {
   ];
 }
 
-/** @param {{ program: Program, title: string, unit: string, outcome: Outcome | undefined }} props */
-function Side({ program, title, unit, outcome }) {
+/** @param {{ program: Program, title: string, product: string, outcome: Outcome | undefined }} props */
+function Side({ program, title, product, outcome }) {
   if (!outcome) return html`<div class="side"><h4>${title}</h4><p>–</p></div>`;
   if ("problem" in outcome) return html`<div class="side warn"><h4>${title}</h4><p lang="en">${outcome.problem}</p></div>`;
   const { reason, clause, rule, remaining, next_ms: next } = outcome;
+  const left = remaining !== null && linesText(program, [{ product, quantity: remaining }]);
   return html`<div class="side ${reason ? "alarm" : "fine"}"><h4>${title} ${rule && html`<small>${words.desk.rule(rule)}</small>`}</h4>
     <strong>${reason ? words.example.denied : words.example.granted}</strong>
     ${reason && html`<p>${reasonText(outcome)}</p>`}
-    ${remaining !== null && html`<p>${words.example.leftBefore(quantity(remaining, unit))}</p>`}
+    ${left && html`<p>${words.example.leftBefore(left)}</p>`}
     ${next !== null && html`<p>${words.desk.nextSale(moment(program, next))}</p>`}
     <p class="soft" lang="en">${clause}</p></div>`;
 }
@@ -138,11 +162,12 @@ function Card({ program, example, at }) {
       <button onClick=${() => change({ bought: bought.toSpliced(place, 1) })}>${words.remove}</button></div>`,
   );
   const pair = decided.value.pairs.at(at);
-  const side = { program, unit: productOf(program, product).unit };
+  const side = { program, product };
   return html`<li class="example"><div>
       <h3>${words.example.numbered(at + 1)}</h3>
       <div class="fields">${holderFields(program, example, change)}</div>
       <div class="fields" role="group" aria-label=${words.example.sale}>${saleFields(program, example, change)}</div>
+      ${basketFields(program, example, change)}
       ${earlier.length > 0 && html`<h4>${words.example.earlier}</h4>`}${earlier}
       <button disabled=${bought.length >= BOUGHT_MAX}
         onClick=${() => change({ bought: [...bought, { at: time, product, quantity: asked }] })}>${words.example.addEarlier}</button>

@@ -5,7 +5,7 @@ import { begin } from "./case.js";
 import { blockCards, lower, review, setRow, undo } from "./corrections.js";
 import { denialFacts, leftText, limitText, reasonText, windowText } from "./denials.js";
 import { html } from "./format.js";
-import { className, day, linesText, moment, nameOf, productOf } from "./programs.js";
+import { className, day, linesText, listsLimits, moment, nameOf, productOf } from "./programs.js";
 import { millionths, quantity } from "./quantity.js";
 import { words } from "./words.js";
 
@@ -174,7 +174,7 @@ function Denials({ found, subject: { program }, holder }) {
 export function HolderSections(props) {
   const { holder, sales } = props.found;
   const { program } = props.subject;
-  const hasRegister = program.rules.some((rule) => rule.allow.length > 0);
+  const hasRegister = listsLimits(program);
   return html`${holder && hasRegister && html`<${Register} ...${props} holder=${holder} />`}
     ${holder && html`<${Limits} program=${program} holder=${holder} isWide=${!hasRegister} />`}
     ${!holder && html`<section class="wide"><p class="notice">${words.desk.needsUpgrade}</p></section>`}

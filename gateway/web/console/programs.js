@@ -54,6 +54,12 @@ export async function loadPrograms() {
 
 export const programOf = (id = chosen.value) => programs.value?.find((one) => one.id === id);
 
+/**
+ * Whether it has a rule with a list `allow`. Only those read the register.
+ * @param {Program} program
+ */
+export const listsLimits = (program) => program.rules.some((rule) => rule.allow.length > 0);
+
 /** @param {Program} program */
 const namesOf = (program) => program.languages.find((names) => names.language.split("-")[0] === language);
 

@@ -198,7 +198,7 @@ function Shadow() {
   return html`<section aria-labelledby="shadow">
     <div class="title"><h2 id="shadow">${words.editor.inShadow}</h2><p></p>
       ${hasShadowRules() && html`<button onClick=${count}>${words.desk.reload}</button>`}</div>
-    <p>${hasShadowRules() ? words.editor.shadowHint : words.editor.noShadow}</p>
+    <p>${hasShadowRules() ? `${words.editor.shadowHint} ${words.editor.enforceHint}` : words.editor.noShadow}</p>
     <p role="alert" dir="auto">${failure || (isPartial ? words.someShards(`${counts.shards_counted} / ${counts.shards_total}`) : "")}</p>
     ${
       rows &&

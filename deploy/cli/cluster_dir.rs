@@ -5,6 +5,7 @@
 
 pub(crate) mod authority;
 pub(crate) mod bundle;
+pub(crate) mod card_keys;
 pub(crate) mod files;
 pub(crate) mod secrets;
 

@@ -22,6 +22,7 @@ use http::{HeaderMap, header::AUTHORIZATION};
 use quorate_link::{ClearId, Env, Operator, Role, peer_role};
 use quorate_proto::{
     audit,
+    card::{self, Card},
     id_scheme::IdScheme,
     ids::{CitizenKey, DeviceId, GroundId, ProgramId, RequestId},
     pepper::{PepperName, Peppers},
@@ -39,7 +40,7 @@ pub(crate) use challenge::{Challenger, public_key, signed_by, signed_challenge};
 pub(crate) use enrollment::{device, predecessor};
 pub use keys::pepper_name;
 pub use national_id::korean_check_digit;
-pub(crate) use national_id::{CitizenHasher, NationalId, Vouchers};
+pub(crate) use national_id::{Cards, CitizenHasher, NationalId, Printed, Vouchers};
 pub(crate) use token::{Tokens, session_of};
 
 use crate::{
@@ -47,7 +48,7 @@ use crate::{
     errors, metrics::Metrics,
 };
 use keys::Keys;
-use national_id::NationalIdError;
+use national_id::{CardError, NationalIdError};
 use token::TokenError;
 
 /// A device that has logged in.
@@ -212,7 +213,7 @@ impl Auth {
             ));
         };
         let program = ProgramId::parse(program);
-        let id = self.parse_id("citizen", &scheme, number, program.ok())?;
+        let (id, card_serial) = self.read_id("citizen", &scheme, number, program.ok())?;
         let program = program.map_err(|error| {
             let message = format!("a program's id {error}");
             errors::wrong_field(ErrorReason::UnknownProgram, "program", message)
@@ -229,7 +230,7 @@ impl Auth {
             record,
             id_scheme: id.scheme,
             claims: id.claims,
-            card_serial: None,
+            card_serial,
             warnings,
         })
     }
@@ -242,9 +243,44 @@ impl Auth {
         let map = self.directory.view();
         let mut programs = map.iter().flat_map(|map| map.programs());
         let program = programs.find(|program| program.defined_scheme(&scheme).is_some());
-        let id = self.parse_id("citizen", &scheme, number, program.map(Program::id))?;
+        let card = Card::read(&number).ok().filter(|_| scheme == card::SCHEME);
+        let program = card.map(|card| card.program).or(program.map(Program::id));
+        let (id, _) = self.read_id("citizen", &scheme, number, program)?;
         let keys = self.keys().citizen_keys(&id);
         Ok(keys.iter().map(|(_, key)| audit::pseudonym(key)).collect())
+    }
+
+    /// Signs a card for the holder of an ID, or of another card.
+    pub(crate) fn issue_card(
+        &self,
+        ClearId { scheme, number }: ClearId,
+        program: &Program,
+        printed: Printed,
+    ) -> Result<Card, Status> {
+        let (id, _) = self.read_id("citizen", &scheme, number, Some(program.id()))?;
+        let card = self.keys().cards.issue(&id, program, printed);
+        card.map_err(|error| invalid_id("citizen", error.into()))
+    }
+
+    /// Reads the ID in a field, or the ID on the card in it together with the card's serial.
+    fn read_id(
+        &self,
+        field: &str,
+        scheme: &str,
+        number: Zeroizing<String>,
+        program: Option<ProgramId>,
+    ) -> Result<(NationalId, Option<u32>), Status> {
+        if scheme != card::SCHEME {
+            return Ok((self.parse_id(field, scheme, number, program)?, None));
+        }
+        let invalid = |error: CardError| invalid_id(field, error.into());
+        let card = Card::read(&number).map_err(|error| invalid(error.into()))?;
+        let map = self.directory.view();
+        let known = program.and_then(|id| map.as_ref()?.program(&id));
+        let known = known.ok_or_else(errors::program_unknown)?;
+        let ClearId { scheme, number } = self.keys().cards.open(&card, known).map_err(invalid)?;
+        let id = self.parse_id(field, &scheme, number, program)?;
+        Ok((id, Some(card.serial)))
     }
 
     /// Reads the ID in a field, by a built-in scheme or by one of the program.
@@ -289,8 +325,8 @@ impl Auth {
             errors::invalid("proxy.ground", format!("the ground of a proxy {error}"))
         })?;
         let claims = buyer.map(|ClearId { scheme, number }| {
-            let id = self.parse_id("proxy.buyer", &scheme, number, Some(program));
-            id.map(|id| id.claims)
+            let id = self.read_id("proxy.buyer", &scheme, number, Some(program));
+            id.map(|(id, _)| id.claims)
         });
         Ok(Some(Proxy {
             ground,

@@ -85,6 +85,8 @@ pub struct RotatingKeys {
     pub peppers: Vec<Zeroizing<[u8; 32]>>,
     /// Make the numbers of vouchers. With none, every voucher of 6 to 32 letters and digits is valid, and none is issued.
     pub voucher_keys: Vec<Zeroizing<[u8; 32]>>,
+    /// Sign cards and encrypt the IDs on them. With none, no card is issued or accepted.
+    pub card_keys: Vec<Zeroizing<[u8; 32]>>,
     /// Seal session tokens.
     pub token_keys: Vec<Zeroizing<[u8; 32]>>,
     /// Open national IDs that are sealed on slips.

@@ -562,6 +562,12 @@ pub(crate) const IMPORT_BATCH_SITES_MAX: usize = 1000;
 /// Sites of one command: about 64 KiB, so that an import never fills an entry of the log.
 pub(crate) const PUT_SITES_MAX: usize = 256;
 
+/// Cards that one request can issue, by contract. The answer has about 400 KiB.
+pub(crate) const CARDS_PER_REQUEST_MAX: usize = 1000;
+
+/// Holders of such a request whose rows are read at the same time: enough to hide the round trips, and a small part of a shard's queue.
+pub(crate) const CARDS_ISSUED_AT_ONCE: usize = 32;
+
 /// Shards to which one import of a register writes at the same time, one command each: one is decided while the other is synced.
 pub(crate) const REGISTER_SHARDS_AT_ONCE: usize = 2;
 

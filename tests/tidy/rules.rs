@@ -97,7 +97,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "chacha20poly1305",
-        places: &["deploy/backup/"],
+        places: &["deploy/backup/", "gateway/src/auth/national_id/card.rs"],
     },
     ForeignCrate {
         name: "object_store",

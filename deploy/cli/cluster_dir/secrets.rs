@@ -32,6 +32,8 @@ pub(crate) enum Secret {
     SealingKeys,
     /// Make the numbers of vouchers
     VoucherKeys,
+    /// Sign ration cards
+    CardKeys,
 }
 
 impl Secret {
@@ -41,11 +43,17 @@ impl Secret {
             Self::TokenKeys => "token-keys",
             Self::SealingKeys => "sealing-keys",
             Self::VoucherKeys => "voucher-keys",
+            Self::CardKeys => "card-keys",
         }
     }
 
     pub(crate) fn path(self, dir: &ClusterDir) -> PathBuf {
         dir.path(Path::new(SECRETS).join(self.file()))
+    }
+
+    /// Whether it is the file of card keys, in a directory of a release that had none.
+    pub(crate) fn is_absent(self, dir: &ClusterDir) -> bool {
+        self == Self::CardKeys && !self.path(dir).exists()
     }
 
     /// At least one key.
@@ -65,8 +73,14 @@ impl Secrets {
 
     pub(crate) fn read(dir: &ClusterDir) -> Result<Self, Failure> {
         let all = Secret::value_variants().iter();
-        let read = all.map(|it| Ok((*it, it.read(dir)?)));
+        let read = all
+            .filter(|it| !it.is_absent(dir))
+            .map(|it| Ok((*it, it.read(dir)?)));
         read.collect::<Result<_, _>>().map(Self)
+    }
+
+    pub(crate) fn has(&self, secret: Secret) -> bool {
+        self.0.iter().any(|(it, _)| *it == secret)
     }
 
     pub(crate) fn files(&self) -> Tree {
@@ -80,7 +94,7 @@ impl Secrets {
     /// The contents of [`SEALING_PUBLIC_FILE`].
     pub(crate) fn sealing_public(&self) -> String {
         let sealing = self.0.iter().find(|(it, _)| *it == Secret::SealingKeys);
-        sealing_public(&sealing.expect("it has every secret").1[0])
+        sealing_public(&sealing.expect("only card keys may be absent").1[0])
     }
 }
 

@@ -155,6 +155,9 @@ pub(crate) struct SecretFiles {
     /// letters and digits is valid.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) voucher_keys: Option<PathBuf>,
+    /// Sign cards and encrypt the IDs on them, in the same way. Default: no card is issued or accepted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) card_keys: Option<PathBuf>,
     /// The name of `token_keys` in release 2891c27.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) token_key: Option<PathBuf>,
@@ -226,6 +229,7 @@ impl Loaded<GatewayFile> {
         Ok(RotatingKeys {
             peppers: read(&secrets.pepper)?,
             voucher_keys: voucher_keys.as_ref().map_or(Ok(Vec::new()), read)?,
+            card_keys: secrets.card_keys.as_ref().map_or(Ok(Vec::new()), read)?,
             token_keys: read(token_keys)?,
             sealing_keys,
         })

@@ -105,6 +105,7 @@ fn secrets(layout: &Layout, env: &Env) -> Result<(), Failure> {
         (layout.path("secrets/token-keys"), random_key(env)),
         (layout.path(SEALING_KEYS_FILE), sealing),
         (layout.path("secrets/voucher-keys"), random_key(env)),
+        (layout.path("secrets/card-keys"), random_key(env)),
         (layout.path("terminal/sealing.pub"), Zeroizing::new(public)),
         (
             layout.path("terminal/device.key"),
@@ -185,6 +186,7 @@ pub(super) fn gateway_file(layout: &Layout, who: ProcessId, tls: TlsFiles) -> Ga
             token_keys: Some("../secrets/token-keys".into()),
             sealing_keys: "../secrets/sealing-keys".into(),
             voucher_keys: Some("../secrets/voucher-keys".into()),
+            card_keys: Some("../secrets/card-keys".into()),
             token_key: None,
             older_sealing_keys: Vec::new(),
         }),

@@ -390,6 +390,7 @@ mod tests {
             keys: RotatingKeys {
                 peppers: vec![[1; 32].into()],
                 voucher_keys: vec![[4; 32].into()],
+                card_keys: Vec::new(),
                 token_keys: vec![[2; 32].into()],
                 sealing_keys: vec![[3; 32].into()],
             }

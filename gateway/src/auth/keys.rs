@@ -12,7 +12,8 @@ use quorate_proto::{
 use zeroize::Zeroizing;
 
 use super::{
-    Challenger, CitizenHasher, NationalId, Tokens, Vouchers, enrollment::EnrollmentCodes, mac,
+    Cards, Challenger, CitizenHasher, NationalId, Tokens, Vouchers, enrollment::EnrollmentCodes,
+    mac,
 };
 use crate::{GatewayError, RotatingKeys, limits};
 
@@ -22,12 +23,14 @@ pub(crate) struct Keys {
     pub(crate) tokens: Tokens,
     pub(crate) enrollment_codes: EnrollmentCodes,
     pub(crate) vouchers: Vouchers,
+    pub(crate) cards: Cards,
     peppers: Vec<Pepper>,
     /// The first is published.
     sealing: Vec<SealingSecret>,
-    /// For the log, as the next field.
+    /// For the log, as the next fields.
     token_names: String,
     voucher_names: String,
+    card_names: String,
 }
 
 /// What is derived from one pepper.
@@ -49,6 +52,9 @@ impl Keys {
         } else {
             check("voucher_keys", &keys.voucher_keys)?;
         }
+        if !keys.card_keys.is_empty() {
+            check("card_keys", &keys.card_keys)?;
+        }
         check("pepper", &keys.peppers)?;
         let peppers = keys.peppers.iter().map(|pepper| Pepper {
             name: pepper_name(pepper),
@@ -62,9 +68,11 @@ impl Keys {
             enrollment_codes: EnrollmentCodes::new(&keys.token_keys),
             sealing: sealing.map(|key| SealingSecret::from_bytes(key)).collect(),
             vouchers: Vouchers::new(&keys.voucher_keys),
+            cards: Cards::new(&keys.card_keys),
             peppers: peppers.collect(),
             token_names: names(&keys.token_keys),
             voucher_names: names(&keys.voucher_keys),
+            card_names: names(&keys.card_keys),
         })
     }
 
@@ -124,6 +132,7 @@ impl Keys {
             token_keys = self.token_names,
             voucher_keys = self.voucher_names,
             sealing_keys = sealing.collect::<Vec<_>>().join(","),
+            card_keys = self.card_names,
             "keys in use"
         );
     }
@@ -168,6 +177,7 @@ mod tests {
         let keys = RotatingKeys {
             peppers: keys(&[1]),
             voucher_keys: keys(&[1]),
+            card_keys: Vec::new(),
             token_keys: keys(token),
             sealing_keys: keys(sealing),
         };

@@ -2,8 +2,9 @@
 //!
 //! [`NationalId`] is the only type that contains an ID. It cannot be printed, copied or serialized, and its memory and
 //! the text it was parsed from are overwritten when it is dropped. No error repeats any part of the ID. [`national_id`] reads
-//! the numbers; vouchers also need the gateways' keys.
+//! the numbers; vouchers and cards also need the gateways' keys.
 
+mod card;
 mod voucher;
 
 use hmac::Mac as _;
@@ -16,6 +17,7 @@ use quorate_proto::{
 use zeroize::Zeroizing;
 
 use super::mac::{self, KeyedMac};
+pub(crate) use card::{CardError, Cards, Printed};
 pub use national_id::korean_check_digit;
 pub(crate) use voucher::Vouchers;
 
@@ -51,6 +53,9 @@ pub(crate) enum NationalIdError {
     /// Invented, mistyped, or issued by another cluster.
     #[error("there is no such voucher; compare the number with the voucher and enter it again")]
     VoucherUnknown,
+    /// A card that names no holder.
+    #[error(transparent)]
+    Card(#[from] CardError),
 }
 
 impl NationalIdError {

@@ -8,6 +8,7 @@ mod activity;
 mod audit;
 mod awaited;
 mod backup;
+mod cards;
 mod changes;
 mod citizen;
 mod clock;
@@ -648,9 +649,12 @@ impl Admin for Services {
 
     async fn issue_cards(
         &self,
-        _: Request<admin::IssueCardsRequest>,
+        mut request: Request<admin::IssueCardsRequest>,
     ) -> Result<Response<admin::IssueCardsResponse>, Status> {
-        Err(Status::unimplemented("IssueCards"))
+        let ids = cards::take_ids(request.get_mut());
+        let call = self.admit(&request, &permissions::ISSUE_CARDS).await?;
+        let response = cards::issue(&self.shared, &request.get_ref().program, ids, call).await?;
+        Ok(Response::new(response))
     }
 
     async fn block_cards(

@@ -135,6 +135,8 @@ impl Sessions for Services {
             errors::plain(ErrorReason::Internal, "the session token cannot be made")
         })?;
         let sealing_key = keys.published();
+        let card_keys = keys.cards.public_keys();
+        let card_keys = card_keys.map(|key| Bytes::copy_from_slice(&key));
         let (paper_list_key, previous_paper_list_key) = shared.paper_list_keys(&site_code)?;
         shared.metrics.sessions_opened.add(site.site_type);
         Ok(Response::new(OpenSessionResponse {
@@ -150,7 +152,7 @@ impl Sessions for Services {
             previous_paper_list_key,
             programs: shared.programs(),
             history_id: shared.history_id(),
-            ..Default::default()
+            card_keys: card_keys.collect(),
         }))
     }
 

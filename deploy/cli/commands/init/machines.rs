@@ -17,6 +17,7 @@ use crate::{
         CLUSTER_FILE,
         authority::{self, TRUST_COPY},
         bundle::{LABEL_FILE, Label},
+        card_keys,
         files::Tree,
         secrets::{Secret, Secrets},
     },
@@ -259,13 +260,21 @@ impl Machine {
     ) -> Result<Tree, Failure> {
         let mut files = Tree::default();
         let mut processes = Vec::new();
+        let with_cards = self
+            .gateway
+            .as_ref()
+            .filter(|_| secrets.has(Secret::CardKeys));
+        let with_cards = with_cards.map(|gateway| {
+            card_keys::named_in(&gateway.text).expect("it is valid, and has a table of secrets")
+        });
         if let Some(node) = &self.node {
             files.add(CLUSTER_FILE, cluster_text);
             processes.push((Role::Node(NodeId::new(node.value.node_id)), &node.text));
         }
         if let Some(gateway) = &self.gateway {
             files.add_tree("".as_ref(), secrets.files());
-            processes.push((Role::Gateway(self.name.clone()), &gateway.text));
+            let text = with_cards.as_ref().unwrap_or(&gateway.text);
+            processes.push((Role::Gateway(self.name.clone()), text));
         }
         if let Some(public) = &self.public {
             processes.push((Role::PublicGateway(self.name.clone()), &public.text));

@@ -70,7 +70,7 @@ fn each_machine_gets_what_it_needs_and_no_other_secret() {
         ),
         (
             "gateway-1",
-            "bundle.toml ca.pem gateway.key gateway.pem gateway.toml pepper sealing-keys token-keys voucher-keys",
+            "bundle.toml ca.pem card-keys gateway.key gateway.pem gateway.toml pepper sealing-keys token-keys voucher-keys",
         ),
         (
             "public-1",

@@ -14,7 +14,7 @@ use serde_json::json;
 use super::how_to_deploy;
 use crate::{
     cluster_dir::{
-        CONTEXT_FILE, ClusterDir, TERMINAL, files,
+        CONTEXT_FILE, ClusterDir, TERMINAL, card_keys, files,
         secrets::{self, Key, SEALING_PUBLIC_FILE, SECRETS, Secret},
     },
     config::keys,
@@ -33,7 +33,7 @@ pub(super) enum KeyCommand {
         /// It must not exist
         file: PathBuf,
     },
-    /// Add a new key as the last one: gateways accept it, but do not use it yet
+    /// Add a new key as the last one: gateways accept it, but do not use it yet. Also makes the first card key of a cluster
     Add {
         /// The file of keys
         #[arg(value_enum)]
@@ -79,7 +79,15 @@ pub(super) async fn run(
             })
         }
         KeyCommand::Add { secret } => {
-            let (dir, mut keys) = open(secret)?;
+            let dir = ClusterDir::open(root)?;
+            if secret.is_absent(&dir) {
+                let keys = [secrets::random_key(env)];
+                card_keys::add_to_bundles(&dir, &keys)?;
+                let change = "its first key; make offline copies of the file. Each gateway needs \
+                              card_keys in its gateway.toml, which the bundles now have, and a restart";
+                return store(&dir, secret, &keys, change, output);
+            }
+            let mut keys = secret.read(&dir)?;
             let max = if secret == Secret::Pepper {
                 2
             } else {

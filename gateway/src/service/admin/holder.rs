@@ -142,7 +142,7 @@ pub(super) async fn block_cards(
     })
 }
 
-async fn find(
+pub(super) async fn find(
     shared: &Shared,
     person: &Person,
     deadline: Duration,

@@ -40,6 +40,7 @@ pub(super) const LIST_QUIET_TILLS: Permission =
 pub(super) const REVOKE_DEVICE: Permission = permission("revoke-device", &[Registrar]);
 pub(super) const ACCEPT_DEVICE_SLIPS: Permission = permission("accept-device-slips", &[Registrar]);
 pub(super) const FORGET_SESSIONS: Permission = permission("forget-sessions", &[Registrar]);
+pub(super) const ISSUE_CARDS: Permission = permission("issue-cards", &[Registrar]);
 pub(super) const ISSUE_VOUCHERS: Permission = permission("issue-vouchers", &[Registrar]);
 
 pub(super) const LIST_CITIZEN_SALES: Permission = permission("list-citizen-sales", &[Support]);

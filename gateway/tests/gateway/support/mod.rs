@@ -416,6 +416,7 @@ pub(crate) fn keys(token_keys: &[u8]) -> RotatingKeys {
     RotatingKeys {
         peppers: vec![PEPPER.into()],
         voucher_keys: vec![[8; 32].into()],
+        card_keys: vec![[9; 32].into()],
         token_keys: token_keys.iter().map(|key| [*key; 32].into()).collect(),
         sealing_keys: vec![[6; 32].into(), [7; 32].into()],
     }

@@ -1,0 +1,121 @@
+//! Issues cards. Each holder's row is read from its shard, and nothing is stored.
+
+use std::time::Duration;
+
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use quorate_link::ClearId;
+use quorate_proto::{
+    admin::{IssueCardsRequest, IssueCardsResponse, IssuedCard},
+    program::Program,
+    status::{ErrorReason, reason_of},
+};
+use tonic::Status;
+
+use super::{Unrecorded, holder, subject};
+use crate::{
+    auth::{Printed, take_id},
+    errors, limits, parse,
+    service::Shared,
+};
+
+/// Takes the IDs out of a request; see [`take_id`].
+pub(super) fn take_ids(request: &mut IssueCardsRequest) -> Vec<ClearId> {
+    let holders = std::mem::take(&mut request.holders).into_iter();
+    holders.filter_map(|id| take_id(&mut Some(id))).collect()
+}
+
+pub(super) async fn issue(
+    shared: &Shared,
+    program: &str,
+    ids: Vec<ClearId>,
+    call: Unrecorded,
+) -> Result<IssueCardsResponse, Status> {
+    let deadline = call.admitted.deadline;
+    if ids.len() > limits::CARDS_PER_REQUEST_MAX {
+        let most = limits::CARDS_PER_REQUEST_MAX;
+        let why = format!("at most {most} cards can be issued at once");
+        return Err(errors::invalid("holders", why));
+    }
+    let mut audited = format!("{} holders in program {program}", ids.len());
+    if let [only] = &ids[..] {
+        if let Ok(person) = shared.person(Some(copy(only)), program, deadline).await {
+            audited = subject(&person);
+        }
+    } else {
+        // A holder at a desk does not wait, but a print run can.
+        shared.admission.ensure_not_busy()?;
+    }
+    let _admitted = call.record(shared, &audited).await?;
+    let map = shared.shard_map(deadline).await?;
+    let program = parse::program(&map, program)?;
+    if program.cards().is_none() {
+        return Err(errors::invalid("program", "the program has no cards"));
+    }
+    if shared.auth.keys().cards.public_keys().next().is_none() {
+        let why = "this gateway has no card_keys: `quorate pki key add card-keys` makes the first";
+        return Err(errors::plain(ErrorReason::InvalidField, why));
+    }
+    let cards = ids
+        .into_iter()
+        .map(|id| answer(shared, program, id, deadline));
+    let cards: Vec<_> = cards.collect();
+    let cards = stream::iter(cards).buffered(limits::CARDS_ISSUED_AT_ONCE);
+    Ok(IssueCardsResponse {
+        cards: cards.try_collect().await?,
+    })
+}
+
+/// The card, or what is wrong with the ID. An error is not the fault of the ID.
+async fn answer(
+    shared: &Shared,
+    program: &Program,
+    id: ClearId,
+    deadline: Duration,
+) -> Result<IssuedCard, Status> {
+    match card(shared, program, id, deadline).await {
+        Err(status) if reason_of(&status) == Some(ErrorReason::InvalidCitizenId) => {
+            Ok(IssuedCard {
+                error: status.message().to_owned(),
+                ..IssuedCard::default()
+            })
+        }
+        card => card,
+    }
+}
+
+async fn card(
+    shared: &Shared,
+    program: &Program,
+    id: ClearId,
+    deadline: Duration,
+) -> Result<IssuedCard, Status> {
+    let person = shared
+        .person(Some(copy(&id)), program.id().as_str(), deadline)
+        .await?;
+    let found = holder::find(shared, &person, deadline).await?.answer;
+    let row = found.row.unwrap_or_default();
+    // Otherwise a thief could exchange a stolen card for a valid one.
+    if person.card_serial.is_some_and(|it| it < row.card_serial) {
+        let why = "this card is blocked: a new one is issued only for the holder's ID";
+        return Err(errors::plain(ErrorReason::InvalidCitizenId, why));
+    }
+    let printed = Printed {
+        class: found.class,
+        members: row.entitlement.members,
+        serial: row.card_serial,
+    };
+    Ok(IssuedCard {
+        text: shared.auth.issue_card(id, program, printed)?.to_text(),
+        serial: printed.serial,
+        class: printed.class.to_string(),
+        members: printed.members.into(),
+        error: String::new(),
+    })
+}
+
+fn copy(id: &ClearId) -> ClearId {
+    ClearId {
+        scheme: id.scheme.clone(),
+        number: id.number.clone(),
+    }
+}

@@ -24,4 +24,4 @@ mod tests;
 pub(crate) mod traces;
 mod wording;
 
-pub(crate) use file::{Loaded, decode, load, parse_toml};
+pub(crate) use file::{Loaded, decode, load, parse_toml, read_text};

@@ -7,6 +7,7 @@
 
 mod archive;
 mod audit_chain;
+mod card_files;
 mod cli;
 mod cluster_dir;
 mod commands;

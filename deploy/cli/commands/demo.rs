@@ -3,14 +3,17 @@
 //! The cluster is set up like one in production, except for its development certificate authority. Its keys and data are
 //! in one directory, and a second start continues with them.
 
+mod selling;
 mod tour;
 
 use std::path::PathBuf;
 
 use clap::Args;
+use jiff::Timestamp;
 use quorate_link::Env;
 
 use crate::{
+    config,
     exit::{Exit, Failure},
     local_cluster::{
         checklist::Checklist,
@@ -19,7 +22,7 @@ use crate::{
         layout::{Layout, ProcessId, ShapeArgs},
         migrate,
         populate::{self, OpeningStock},
-        ports, prepare,
+        ports, prepare, programs,
     },
     process,
     ui::output::Output,
@@ -42,11 +45,14 @@ pub(crate) struct DemoArgs {
 pub(crate) async fn run(args: DemoArgs, output: Output, env: Env) -> Result<Exit, Failure> {
     let stop = process::shutdown_signal()?;
     let checklist = Checklist::new(output);
+    // Before the directory is emptied: the file may be wrong, or be in it.
+    let other = args.shape.other_program()?;
+    let program = other.as_ref().map(|other| &other.program);
     let _lock = directory::take(&args.dir, args.fresh)?;
-    let (shape, is_new) = directory::shape(&args.dir, &args.shape, env.unix_ms())?;
+    let (shape, is_new) = directory::shape(&args.dir, &args.shape, program, env.unix_ms())?;
     let layout = Layout::new(&args.dir, shape);
     ports::all_free(&layout)?;
-    prepare::prepare(&layout, is_new, &checklist, &env)?;
+    prepare::prepare(&layout, is_new, other.as_ref(), &checklist, &env)?;
     migrate::migrate(&layout, &checklist).await?;
     let mut children = Children::new(&layout, &env)?;
     tokio::pin!(stop);
@@ -77,6 +83,7 @@ async fn live(
     children.start_nodes(checklist).await?;
     children.start_gateways(checklist).await?;
     let cluster = populate::populate(layout, OpeningStock::AtSomeSites, checklist, env).await?;
+    note_time(layout, checklist, env);
     let console = children.start_console().await?;
     let tour = tour::Tour::new(layout, children, console, &cluster, env)?;
     output.print(&tour, |painter| tour.render(painter))?;
@@ -87,6 +94,33 @@ async fn live(
         if !ended.was_removed() && running(layout, layout.nodes()).is_empty() {
             return Err(Failure::unexpected("no node is running any more"));
         }
+    }
+}
+
+/// Says why a program sells nothing, or that it runs at another time than the real one.
+fn note_time(layout: &Layout, checklist: &Checklist, env: &Env) {
+    let path = layout.program_file();
+    let read = config::read_text(&path).and_then(|text| config::program::parse(&path, &text));
+    // A user may have edited it since it was applied.
+    let Ok(program) = read else { return };
+    let local = |at: Timestamp| {
+        let at = at.to_zoned(program.zone().clone());
+        at.strftime("%Y-%m-%dT%H:%M%:z").to_string()
+    };
+    let (id, now_ms) = (program.id(), layout.shape.time_ms(env.unix_ms()));
+    if programs::open_rule(&program, now_ms).is_none() {
+        checklist.note(&match programs::time_to_try(&program, now_ms) {
+            Some(at) => format!(
+                "program {id} sells nothing at this time: start with --fresh --clock {}",
+                local(at)
+            ),
+            None => format!("program {id} sells nothing: none of its rules is active and open"),
+        });
+    } else if programs::open_rule(&program, env.unix_ms()).is_none() {
+        let now = local(Timestamp::from_millisecond(now_ms).unwrap_or_default());
+        checklist.note(&format!(
+            "program {id} sells nothing today, so the demo's clock shows {now}"
+        ));
     }
 }
 

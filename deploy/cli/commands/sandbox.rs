@@ -78,7 +78,7 @@ pub(crate) async fn run(args: SandboxArgs, output: Output, env: Env) -> Result<E
     directory::write_shape(&args.dir, &shape)?;
     let layout = Layout::new(&args.dir, shape);
     ports::all_free(&layout)?;
-    prepare::prepare(&layout, true, &checklist, &env)?;
+    prepare::prepare(&layout, true, None, &checklist, &env)?;
     let mut children = Children::new(&layout, &env)?;
     let report = tokio::select! {
         biased;

@@ -50,7 +50,7 @@ pub(crate) fn load<T: DeserializeOwned>(path: &Path) -> Result<Loaded<T>, Config
 }
 
 /// Reads at most [`FILE_BYTES_MAX`], also from a pipe.
-pub(super) fn read_text(path: &Path) -> Result<String, ConfigError> {
+pub(crate) fn read_text(path: &Path) -> Result<String, ConfigError> {
     let mut bytes = Vec::new();
     let read =
         File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));

@@ -7,9 +7,11 @@ use std::{
     path::Path,
 };
 
+use quorate_proto::program::Program;
+
 use super::{
-    example::ProgramName,
     layout::{Shape, ShapeArgs},
+    programs::{self, Choice},
 };
 use crate::{
     config::{self, cluster::ClockEntry},
@@ -57,20 +59,33 @@ pub(crate) fn take(root: &Path, fresh: bool) -> Result<File, Failure> {
     Ok(lock)
 }
 
-/// The shape of the directory's cluster, and whether it is new.
+/// The shape of the directory's cluster, and whether it is new. `other` is the program of [`ShapeArgs::other_program`]; if it sells
+/// nothing now, a new cluster's clock starts at a time when it does.
 ///
 /// # Errors
 /// The directory has a cluster of another shape than the arguments ask for.
-pub(crate) fn shape(root: &Path, args: &ShapeArgs, now_ms: i64) -> Result<(Shape, bool), Failure> {
+pub(crate) fn shape(
+    root: &Path,
+    args: &ShapeArgs,
+    other: Option<&Program>,
+    now_ms: i64,
+) -> Result<(Shape, bool), Failure> {
+    let example = match args.program {
+        Some(Choice::Example(name)) => Some(name),
+        Some(Choice::Other(_)) | None => None,
+    };
+    let other_id = other.map(|program| program.id().to_string());
     let Some(shape) = stored_shape(root)? else {
         let usual = Shape::default();
+        let starts_at = args.clock.or_else(|| programs::time_to_try(other?, now_ms));
         let shape = Shape {
             nodes: args.nodes.unwrap_or(usual.nodes),
             shards: args.shards.unwrap_or(usual.shards),
             gateways: args.gateways.unwrap_or(usual.gateways),
             port_base: args.port_base.unwrap_or(usual.port_base),
-            program: args.program.unwrap_or_default(),
-            clock: args.clock.map(|starts_at| ClockEntry {
+            program: example.unwrap_or_default(),
+            other_program: other_id,
+            clock: starts_at.map(|starts_at| ClockEntry {
                 starts_at,
                 started_real_ms: now_ms,
                 speed: args.speed.unwrap_or(1),
@@ -80,13 +95,13 @@ pub(crate) fn shape(root: &Path, args: &ShapeArgs, now_ms: i64) -> Result<(Shape
         write_shape(root, &shape)?;
         return Ok((shape, true));
     };
-    let program = args.program.map(ProgramName::id);
+    let program = other_id.as_deref().or(example.map(|name| name.id()));
     let clock = args.clock.map(|clock| clock.to_string());
     let (clock_there, speed) = match shape.clock {
         Some(clock) => (clock.starts_at.to_string(), clock.speed),
         None => ("nothing".to_owned(), 1),
     };
-    unchanged(root, "--program", program, shape.program.id())?;
+    unchanged(root, "--program", program, shape.program_id())?;
     unchanged(root, "--clock", clock, clock_there)?;
     unchanged(root, "--nodes", args.nodes, shape.nodes)?;
     unchanged(root, "--shards", args.shards, shape.shards)?;
@@ -230,24 +245,24 @@ mod tests {
     fn a_demo_keeps_its_size() {
         let root = tempfile::tempdir().unwrap();
         let _lock = take(root.path(), false).unwrap();
-        let (shape_at_first, is_new) = shape(root.path(), &ShapeArgs::default(), 1).unwrap();
+        let (shape_at_first, is_new) = shape(root.path(), &ShapeArgs::default(), None, 1).unwrap();
         assert!(is_new);
         fs::write(root.path().join(LAST_FILE), "").unwrap();
         assert_eq!(
-            shape(root.path(), &ShapeArgs::default(), 2).unwrap(),
+            shape(root.path(), &ShapeArgs::default(), None, 2).unwrap(),
             (shape_at_first, false)
         );
         let larger = ShapeArgs {
             nodes: Some(5),
             ..ShapeArgs::default()
         };
-        let failure = shape(root.path(), &larger, 2).unwrap_err();
+        let failure = shape(root.path(), &larger, None, 2).unwrap_err();
         assert!(failure.to_string().contains("was made with --nodes 3"));
         let on_a_clock = ShapeArgs {
             clock: Some(Timestamp::UNIX_EPOCH),
             ..ShapeArgs::default()
         };
-        let failure = shape(root.path(), &on_a_clock, 2).unwrap_err();
+        let failure = shape(root.path(), &on_a_clock, None, 2).unwrap_err();
         assert!(
             failure
                 .to_string()
@@ -264,12 +279,12 @@ mod tests {
             speed: Some(60),
             ..ShapeArgs::default()
         };
-        let (at_first, _) = shape(root.path(), &on_a_clock, 1_000).unwrap();
+        let (at_first, _) = shape(root.path(), &on_a_clock, None, 1_000).unwrap();
         fs::write(root.path().join(LAST_FILE), "").unwrap();
-        let (later, _) = shape(root.path(), &on_a_clock, 9_000).unwrap();
+        let (later, _) = shape(root.path(), &on_a_clock, None, 9_000).unwrap();
         assert_eq!(at_first.clock.unwrap().started_real_ms, 1_000);
         assert_eq!(later, at_first);
-        let (unasked, _) = shape(root.path(), &ShapeArgs::default(), 9_000).unwrap();
+        let (unasked, _) = shape(root.path(), &ShapeArgs::default(), None, 9_000).unwrap();
         assert_eq!(unasked, at_first);
     }
 
@@ -277,12 +292,12 @@ mod tests {
     fn fresh_or_interrupted_preparation_empties_the_directory() {
         let root = tempfile::tempdir().unwrap();
         drop(take(root.path(), false).unwrap());
-        shape(root.path(), &ShapeArgs::default(), 1).unwrap();
+        shape(root.path(), &ShapeArgs::default(), None, 1).unwrap();
         fs::create_dir(root.path().join("ca")).unwrap();
         // The last file is missing.
         drop(take(root.path(), false).unwrap());
         assert!(!root.path().join("ca").exists());
-        shape(root.path(), &ShapeArgs::default(), 1).unwrap();
+        shape(root.path(), &ShapeArgs::default(), None, 1).unwrap();
         fs::write(root.path().join(LAST_FILE), "").unwrap();
         drop(take(root.path(), false).unwrap());
         assert!(root.path().join(LAST_FILE).exists());

@@ -4,11 +4,14 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use jiff::Timestamp;
-use quorate_link::CLOCK_SPEED_MAX;
+use quorate_link::{CLOCK_SPEED_MAX, SetClock};
 use serde::{Deserialize, Serialize};
 
-use super::example::ProgramName;
-use crate::{config::cluster::ClockEntry, ui::time};
+use super::{
+    example::ProgramName,
+    programs::{Choice, ChoiceParser, OtherProgram},
+};
+use crate::{config::cluster::ClockEntry, exit::Failure, ui::time};
 
 /// Distance of the nodes' ports from the first gateway's.
 const NODE_PORTS_ABOVE: u16 = 100;
@@ -41,9 +44,9 @@ pub(crate) struct ShapeArgs {
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1024..=65_300))]
     pub(super) port_base: Option<u16>,
 
-    /// The program [default: mask]
-    #[arg(long, value_enum, value_name = "PROGRAM")]
-    pub(super) program: Option<ProgramName>,
+    /// A shipped program, or the file of your own; sites and holders are invented for it [default: mask]
+    #[arg(long, value_name = "PROGRAM", value_parser = ChoiceParser)]
+    pub(super) program: Option<Choice>,
 
     /// The time at which its clock starts, such as 2020-03-09T10:00+09:00 [default: real time]
     #[arg(long, value_name = "TIME", value_parser = time::parse_instant)]
@@ -52,6 +55,16 @@ pub(crate) struct ShapeArgs {
     /// The speed of that clock, relative to real time [default: 1]
     #[arg(long, value_name = "N", requires = "clock", value_parser = clap::value_parser!(u32).range(1..=i64::from(CLOCK_SPEED_MAX)))]
     pub(super) speed: Option<u32>,
+}
+
+impl ShapeArgs {
+    /// Reads the program, unless it is a [`ProgramName`].
+    pub(crate) fn other_program(&self) -> Result<Option<OtherProgram>, Failure> {
+        match &self.program {
+            Some(Choice::Other(name)) => OtherProgram::read(name).map(Some),
+            Some(Choice::Example(_)) | None => Ok(None),
+        }
+    }
 }
 
 /// The size, program and clock of a local cluster: `demo.toml`. Fixed when the directory is first used.
@@ -64,6 +77,9 @@ pub(crate) struct Shape {
     pub(crate) port_base: u16,
     #[serde(default)]
     pub(crate) program: ProgramName,
+    /// The id of a program that takes the place of `program`, with sites and holders that are invented for it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) other_program: Option<String>,
     /// `None`: real time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) clock: Option<ClockEntry>,
@@ -80,9 +96,22 @@ impl Default for Shape {
             gateways: 1,
             port_base: 7400,
             program: ProgramName::default(),
+            other_program: None,
             clock: None,
             has_production_limits: false,
         }
+    }
+}
+
+impl Shape {
+    pub(crate) fn program_id(&self) -> &str {
+        self.other_program.as_deref().unwrap_or(self.program.id())
+    }
+
+    /// The time of the cluster, Unix milliseconds.
+    pub(crate) fn time_ms(&self, real_ms: i64) -> i64 {
+        self.clock
+            .map_or(real_ms, |clock| SetClock::from(clock).at_real_ms(real_ms))
     }
 }
 
@@ -145,7 +174,7 @@ impl Layout {
     }
 
     pub(crate) fn program_file(&self) -> PathBuf {
-        self.path(format!("program-{}.yaml", self.shape.program.id()))
+        self.path(format!("program-{}.yaml", self.shape.program_id()))
     }
 
     pub(crate) fn sites_file(&self) -> PathBuf {

@@ -1,4 +1,4 @@
-//! Makes a started cluster ready to sell: waits for the leaders, then adds a program, sites and a device.
+//! Makes a started cluster ready to sell: waits for the leaders, then adds a program, sites, a device, stock and holders.
 //!
 //! Invariant: idempotent, because it runs at every start.
 
@@ -14,6 +14,7 @@ use quorate_proto::{
         GetStatusRequest, GetStatusResponse, Health, ProgramStatus, PutProgramRequest, ShardStatus,
     },
     ids::SiteCode,
+    program::Program,
     status::ErrorReason,
     v1::{GetStockRequest, ReceiveStockRequest, SetHeldRequest, SetNoticeRequest},
 };
@@ -22,12 +23,14 @@ use super::{
     checklist::Checklist,
     directory::cannot_write,
     example,
+    invented::{self, holders::Holder},
     layout::{Layout, ProcessId},
+    register,
 };
 use crate::{config, context::CliContext, exit::Failure, sites_file};
 
 /// For one call.
-const CALL_TIME_MAX: Duration = Duration::from_secs(10);
+pub(super) const CALL_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// How long to wait for the leaders.
 const LEADERS_TIME_MAX: Duration = Duration::from_secs(90);
@@ -42,13 +45,32 @@ pub(crate) enum OpeningStock {
     None,
 }
 
-/// Returns the status of the ready cluster.
+/// A cluster that can sell.
+pub(crate) struct Populated {
+    pub(crate) status: GetStatusResponse,
+    /// `None`: it has the Korean example.
+    pub(crate) invented: Option<Invented>,
+}
+
+/// The holders of a program that is not the Korean example.
+pub(crate) struct Invented {
+    pub(crate) program: Program,
+    pub(crate) holders: Vec<Holder>,
+    /// The text of each holder's card; empty if the program has none.
+    pub(crate) cards: Vec<String>,
+    /// The cluster's time, Unix milliseconds.
+    pub(crate) now_ms: i64,
+}
+
 pub(crate) async fn populate(
     layout: &Layout,
     stock: OpeningStock,
     checklist: &Checklist,
     env: &Env,
-) -> Result<GetStatusResponse, Failure> {
+) -> Result<Populated, Failure> {
+    let other = layout.shape.other_program.as_ref();
+    let other = other.map(|_| config::program::load(&layout.program_file()));
+    let other = other.transpose()?;
     let file = layout.context_file();
     let context = CliContext::from_file(&file, CALL_TIME_MAX, checklist.output, env.clone())?;
     let operator = context.operator()?;
@@ -59,7 +81,10 @@ pub(crate) async fn populate(
     let sites = sites_file::read(&layout.sites_file())?.sites;
     let imported = operator.import_sites(&sites, CALL_TIME_MAX, |_| {}).await;
     imported?;
-    step.done(&format!("{} sites, of all three kinds", sites.len()));
+    step.done(&match other {
+        Some(_) => format!("{} invented sites", sites.len()),
+        None => format!("{} sites, of all three kinds", sites.len()),
+    });
     let step = checklist.begin("terminal");
     let terminal = context.terminal()?;
     // The directory's list may be that of an earlier release, which has only the first few of the example's sites.
@@ -68,6 +93,7 @@ pub(crate) async fn populate(
         .take_while(|(site, code)| site.code == *code)
         .count();
     let at_sites = match stock {
+        OpeningStock::AtSomeSites if other.is_some() => &sites[..],
         OpeningStock::AtSomeSites => &sites[..stocked.min(example::OPENING_STOCK.len())],
         OpeningStock::None => &sites[..1],
     };
@@ -76,11 +102,11 @@ pub(crate) async fn populate(
         ..terminal.identity().clone()
     });
     let mut usable = Vec::new();
-    for (identity, units) in identities.zip(example::OPENING_STOCK) {
+    for (index, identity) in identities.enumerate() {
         let method = AdminClient::enroll_device;
         let enrolled = operator.change(identity.enrollment(), method, CALL_TIME_MAX);
         match enrolled.await {
-            Ok(_) => usable.push((identity, units)),
+            Ok(_) => usable.push((identity, index)),
             Err(AdminError::Rejected(rejection))
                 if rejection.reason == Some(ErrorReason::DeviceKeyConflict) =>
             {
@@ -95,11 +121,14 @@ pub(crate) async fn populate(
         terminal.site()
     ));
     if stock == OpeningStock::None {
-        return Ok(status_of(&operator).await?);
+        return Ok(Populated {
+            status: status_of(&operator).await?,
+            invented: None,
+        });
     }
     let step = checklist.begin("goods");
     let connection = context.connection()?;
-    for ((identity, units), number) in usable.into_iter().zip(1..) {
+    for ((identity, index), number) in usable.into_iter().zip(1..) {
         // The same at every start, so that each change is made once.
         let site = identity.site;
         let key = identity.key.clone();
@@ -108,10 +137,24 @@ pub(crate) async fn populate(
         if !awaits_goods(&terminal).await? {
             continue;
         }
+        if let Some(program) = &other {
+            for (product, quantity) in invented::sites::opening_stock(program, index) {
+                let id = request_id(format!("opening stock of {product}").as_bytes());
+                let request = ReceiveStockRequest {
+                    request_id: id.to_string(),
+                    product: product.to_string(),
+                    quantity,
+                    ..ReceiveStockRequest::default()
+                };
+                let method = StockClient::receive_stock;
+                terminal.write(id, request, method, CALL_TIME_MAX).await?;
+            }
+            continue;
+        }
         let id = request_id(b"opening stock");
         let request = ReceiveStockRequest {
             request_id: id.to_string(),
-            quantity: units,
+            quantity: example::OPENING_STOCK[index],
             ..ReceiveStockRequest::default()
         };
         let method = StockClient::receive_stock;
@@ -141,7 +184,21 @@ pub(crate) async fn populate(
         at_sites.len(),
         layout.public_address(ProcessId::Gateway(1))
     ));
-    Ok(status_of(&operator).await?)
+    let mut invented = None;
+    if let Some(program) = other {
+        let now_ms = layout.shape.time_ms(env.unix_ms());
+        let holders = invented::holders::holders(&program, now_ms);
+        let cards =
+            register::fill(layout, &program, &holders, &operator, checklist, now_ms).await?;
+        invented = Some(Invented {
+            program,
+            holders,
+            cards,
+            now_ms,
+        });
+    }
+    let status = status_of(&operator).await?;
+    Ok(Populated { status, invented })
 }
 
 /// Whether the terminal's site is open and has never received goods. A request id alone would not prevent a second delivery
@@ -240,7 +297,7 @@ async fn put_program(
     env: &Env,
 ) -> Result<(), Failure> {
     let step = checklist.begin("program");
-    let name = layout.shape.program.id();
+    let name = layout.shape.program_id();
     let is_it = |program: &&ProgramStatus| program.program == name;
     if let Some(program) = status.programs.iter().find(is_it) {
         step.done(&format!(

@@ -20,7 +20,9 @@ use super::{
     checklist::Checklist,
     directory::cannot_write,
     example,
+    invented::{holders, sites},
     layout::{CLUSTER_ID, Layout, ProcessId},
+    programs::OtherProgram,
 };
 use crate::{
     cluster_dir::secrets::random_key,
@@ -51,15 +53,21 @@ const SNAPSHOT_MIB_PER_SECOND: NonZeroU16 = NonZeroU16::new(4).expect("not zero"
 const TERMINALS_MAX: usize = 2560;
 const PUBLIC_CONNECTIONS_MAX: usize = 512;
 
+/// A new cluster whose shape names another program needs `other`.
 pub(crate) fn prepare(
     layout: &Layout,
     is_new: bool,
+    other: Option<&OtherProgram>,
     checklist: &Checklist,
     env: &Env,
 ) -> Result<(), Failure> {
     let root = layout.root.display();
     if !is_new {
         checklist.done(&format!("data of an earlier demo in {root}"));
+        let stored = fs::read_to_string(layout.program_file());
+        if other.is_some_and(|other| stored.is_ok_and(|text| text != other.text)) {
+            checklist.note("the program has changed since then: use `quorate admin program apply`, or start with --fresh");
+        }
         return Ok(());
     }
     let authority = CertificateAuthority::new(CLUSTER_ID)?;
@@ -81,13 +89,23 @@ pub(crate) fn prepare(
     }
     let operator = layout.path("operator");
     issue(&operator, "operator", &Role::operator("demo"), &authority)?;
-    write(&layout.program_file(), layout.shape.program.text())?;
-    write(&layout.sites_file(), example::SITES)?;
-    write_landmarks(&layout.root)?;
+    let mut context = context(layout);
+    if let Some(OtherProgram { program, text }) = other {
+        write(&layout.program_file(), text)?;
+        write(&layout.sites_file(), &sites::sites(program))?;
+        write(&layout.path(LANDMARKS_FILE), &sites::landmarks(program))?;
+        program.time_zone().clone_into(&mut context.time_zone);
+        let scheme = holders::scheme(program).or_else(|| program.id_scheme_names().next());
+        context.id_scheme = scheme.map_or(context.id_scheme, str::to_owned);
+    } else {
+        write(&layout.program_file(), layout.shape.program.text())?;
+        write(&layout.sites_file(), example::SITES)?;
+        write_landmarks(&layout.root)?;
+    }
     write_toml(
         &layout.context_file(),
         "The cluster and the identities of the commands.",
-        &context(layout),
+        &context,
     )?;
     checklist.done(&format!(
         "new directory {root}: keys, certificates, configuration"
@@ -252,7 +270,7 @@ fn context(layout: &Layout) -> ContextFile {
         gateways: gateways.collect(),
         public: public.collect(),
         ca: "ca/ca.pem".into(),
-        program: layout.shape.program.id().to_owned(),
+        program: layout.shape.program_id().to_owned(),
         time_zone: example::TIME_ZONE.to_owned(),
         id_scheme: quorate_client::NationalId::KR_RRN.to_owned(),
         purpose: Some(PurposeName::Trial),
@@ -339,7 +357,7 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let layout = Layout::new(root.path(), Shape::default());
         let checklist = Checklist::new(Output::new(Format::Json, true));
-        prepare(&layout, true, &checklist, &Env::system()).unwrap();
+        prepare(&layout, true, None, &checklist, &Env::system()).unwrap();
         for who in layout.nodes() {
             let node = config::load::<NodeFile>(&layout.config_file(who)).unwrap();
             node.to_config(true).unwrap().cluster.validate().unwrap();

@@ -4,9 +4,9 @@ use std::{collections::BTreeMap, path::Path};
 
 use quorate_client::new_request_id;
 use quorate_link::Env;
-use quorate_proto::admin::GetStatusResponse;
 use serde::Serialize;
 
+use super::selling::{self, Selling};
 use crate::{
     config::context::DEMO_CONTEXT,
     exit::Failure,
@@ -14,6 +14,7 @@ use crate::{
         children::Children,
         example,
         layout::{Layout, ProcessId},
+        populate::Populated,
     },
     synthetic::people::example_person,
     ui::output::{self, Painter, Style},
@@ -44,9 +45,16 @@ struct Pages {
     console: String,
 }
 
-struct Step {
+pub(super) struct Step {
     about: String,
     commands: Vec<String>,
+}
+
+impl Step {
+    pub(super) fn new(about: &str, commands: Vec<String>) -> Self {
+        let about = about.to_owned();
+        Self { about, commands }
+    }
 }
 
 impl Tour {
@@ -54,7 +62,7 @@ impl Tour {
         layout: &Layout,
         children: &Children,
         console: String,
-        status: &GetStatusResponse,
+        cluster: &Populated,
         env: &Env,
     ) -> Result<Self, Failure> {
         let here = std::env::current_dir().map_err(|error| {
@@ -76,7 +84,7 @@ impl Tour {
             },
             processes: processes.collect(),
             setup: setup(&here, &context),
-            steps: steps(layout, children, status, env),
+            steps: steps(layout, children, cluster, env),
         })
     }
 
@@ -137,7 +145,7 @@ fn setup(here: &Path, context: &Path) -> Vec<String> {
 }
 
 /// Quoted for a shell.
-fn quoted(path: &Path) -> String {
+pub(super) fn quoted(path: &Path) -> String {
     let text = path.display().to_string();
     let plain = |character: char| character.is_ascii_alphanumeric() || "/._-+".contains(character);
     if text.chars().all(plain) {
@@ -147,27 +155,43 @@ fn quoted(path: &Path) -> String {
     }
 }
 
-fn steps(layout: &Layout, children: &Children, status: &GetStatusResponse, env: &Env) -> Vec<Step> {
+/// The sales of the Korean example.
+fn selling_masks(env: &Env) -> Selling {
     let [one, at_the_till, another] = std::array::from_fn(|_| example_person(env));
     let request_id = new_request_id(env);
     let sell = format!("quorate sell {one} --qty 2 --request-id {request_id}");
-    let step = |about: &str, commands: Vec<String>| Step {
-        about: about.to_owned(),
-        commands,
-    };
-    let mut steps = vec![
-        step(
+    let steps = vec![
+        Step::new(
             "may this person (an invented one) buy two?",
             vec![format!("quorate check {one} --qty 2")],
         ),
-        step(
+        Step::new(
             "sell them; the same request again gets the same answer and is recorded once",
             vec![sell.clone(), sell],
         ),
-        step(
+        Step::new(
             "a third is denied, with the date of the next",
             vec![format!("quorate sell {one} --qty 1")],
         ),
+    ];
+    Selling {
+        steps,
+        at_the_till: format!("sell to {at_the_till}"),
+        another: Some(format!("quorate sell {another} --qty 2")),
+    }
+}
+
+fn steps(layout: &Layout, children: &Children, cluster: &Populated, env: &Env) -> Vec<Step> {
+    let Selling {
+        mut steps,
+        at_the_till,
+        another,
+    } = match &cluster.invented {
+        Some(invented) => selling::of(invented, layout, env),
+        None => selling_masks(env),
+    };
+    let (step, status) = (Step::new, &cluster.status);
+    steps.extend([
         step(
             "receive goods, and look at what the public sees",
             vec![
@@ -180,10 +204,10 @@ fn steps(layout: &Layout, children: &Children, status: &GetStatusResponse, env: 
             ],
         ),
         step(
-            &format!("a code that turns a browser into a till; there, sell to {at_the_till}"),
+            &format!("a code that turns a browser into a till; there, {at_the_till}"),
             vec!["quorate admin device code --site 11000003".to_owned()],
         ),
-    ];
+    ]);
     let busiest = status.nodes.iter().max_by_key(|node| node.leaders);
     let busiest = busiest.and_then(|node| {
         let who = ProcessId::Node(u16::try_from(node.node_id).ok()?);
@@ -196,11 +220,11 @@ fn steps(layout: &Layout, children: &Children, status: &GetStatusResponse, env: 
                 "kill {}, which leads {leaders} shards, and sell on",
                 who.name()
             ),
-            vec![
-                format!("kill -9 {pid}"),
-                format!("quorate sell {another} --qty 2"),
-                "quorate admin status".to_owned(),
-            ],
+            [format!("kill -9 {pid}")]
+                .into_iter()
+                .chain(another)
+                .chain(["quorate admin status".to_owned()])
+                .collect(),
         ));
         steps.push(step(
             "bring it back, in the background: `kill %1` stops it",

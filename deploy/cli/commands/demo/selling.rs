@@ -1,0 +1,196 @@
+//! The sales that the demo suggests under a program with invented holders. The ledger's own judge chooses them, so that each has the
+//! outcome that its comment promises to a holder who has bought nothing yet.
+
+use std::num::NonZeroU32;
+
+use quorate_client::new_request_id;
+use quorate_core::ledger::{self, Explanation, Situation};
+use quorate_link::Env;
+use quorate_proto::{
+    id_scheme::IdScheme, ids::ProductId, program::Program, register::RegisterRow, sale::Goods,
+};
+
+use super::tour::{Step, quoted};
+use crate::local_cluster::{
+    invented::{holders::Holder, sites},
+    layout::Layout,
+    populate::Invented,
+    register::{HOLDERS_FILE, SHEET_FILE},
+};
+
+/// The steps before the one with the till.
+pub(super) struct Selling {
+    pub(super) steps: Vec<Step>,
+    /// Whom to sell to at the till.
+    pub(super) at_the_till: String,
+    /// A sale to another holder.
+    pub(super) another: Option<String>,
+}
+
+/// A holder who may buy one unit of a product now, or else one step of it.
+struct Buyer<'i> {
+    holder: &'i Holder,
+    card: Option<&'i String>,
+    product: ProductId,
+    steps: u32,
+    /// Steps that the ration allows.
+    remaining: u32,
+}
+
+pub(super) fn of(invented: &Invented, layout: &Layout, env: &Env) -> Selling {
+    let program = &invented.program;
+    let buyers = (0..invented.holders.len()).filter_map(|index| Buyer::new(invented, index));
+    let buyers: Vec<_> = buyers.collect();
+    let at_the_till = if invented.cards.is_empty() {
+        format!("sell to an ID of {}", quoted(&layout.path(HOLDERS_FILE)))
+    } else {
+        format!(
+            "scan a card of {}, or paste its text",
+            quoted(&layout.path(SHEET_FILE))
+        )
+    };
+    let Some(first) = buyers.first() else {
+        let (about, command) = if invented.holders.is_empty() && program.accepts(IdScheme::Voucher)
+        {
+            (
+                "a voucher to sell to",
+                "quorate admin voucher issue --count 1".to_owned(),
+            )
+        } else {
+            (
+                "no invented holder may buy today: these are the rules",
+                format!("quorate admin program show {}", program.id()),
+            )
+        };
+        return Selling {
+            steps: vec![Step::new(about, vec![command])],
+            at_the_till: "sell to a holder".to_owned(),
+            another: None,
+        };
+    };
+    let another = buyers.get(1).map(|buyer| {
+        let who = buyer.card.unwrap_or(&buyer.holder.id);
+        format!("quorate sell {who} {}", buyer.order(buyer.steps, program))
+    });
+    Selling {
+        steps: first.tour(invented, env),
+        at_the_till,
+        another,
+    }
+}
+
+impl<'i> Buyer<'i> {
+    fn new(invented: &'i Invented, index: usize) -> Option<Self> {
+        let (program, holder) = (&invented.program, &invented.holders[index]);
+        let orders = program.product_ids().flat_map(|product| {
+            let unit = program.measure(Some(product)).decimals.steps_per_unit();
+            [(product, unit), (product, 1)]
+        });
+        let mut granted = orders.filter_map(|(product, steps)| {
+            let judged = judge(invented, holder, product, steps, 0)?;
+            judged.denied.is_none().then_some(Self {
+                holder,
+                card: invented.cards.get(index),
+                product,
+                steps,
+                remaining: judged.remaining,
+            })
+        });
+        granted.next()
+    }
+
+    fn tour(&self, invented: &Invented, env: &Env) -> Vec<Step> {
+        let (program, id) = (&invented.program, self.holder.id.as_str());
+        let mut steps = Vec::new();
+        let mut who = id;
+        if let Some(card) = self.card {
+            let about = format!("the card of {id}, as a scanner types it");
+            steps.push(Step::new(&about, vec![format!("CARD={card}")]));
+            who = "$CARD";
+        }
+        let order = self.order(self.steps, program);
+        steps.push(Step::new(
+            "may this holder (an invented one) buy, and how much?",
+            vec![format!("quorate check {who} {order}")],
+        ));
+        let sell = format!(
+            "quorate sell {who} {order} --request-id {}",
+            new_request_id(env)
+        );
+        steps.push(Step::new(
+            "sell; the same request again gets the same answer and is recorded once",
+            vec![sell.clone(), sell],
+        ));
+        let again = judge(
+            invented,
+            self.holder,
+            self.product,
+            self.remaining,
+            self.steps,
+        );
+        if again.is_some_and(|it| it.denied.is_some()) {
+            steps.push(Step::new(
+                "the whole ration is no longer available: denied, with the reason",
+                vec![format!(
+                    "quorate sell {who} {}",
+                    self.order(self.remaining, program)
+                )],
+            ));
+        }
+        steps.push(Step::new(
+            "what the holder has bought",
+            vec![format!("quorate admin history {id}")],
+        ));
+        if self.card.is_some() {
+            steps.push(Step::new(
+                "the card is lost: the old one is refused, and the new one continues the same ration",
+                vec![
+                    format!("quorate admin card block {id} --reason lost --replace"),
+                    format!("quorate check {who} {order}"),
+                ],
+            ));
+        }
+        steps
+    }
+
+    fn order(&self, steps: u32, program: &Program) -> String {
+        let quantity = program.measure(Some(self.product)).decimals.amount(steps);
+        format!("--product {} --qty {quantity}", self.product)
+    }
+}
+
+/// The verdict on a sale after `bought` steps of the same product. `None`: it is not valid, such as one that is too large.
+fn judge(
+    invented: &Invented,
+    holder: &Holder,
+    product: ProductId,
+    steps: u32,
+    bought: u32,
+) -> Option<Explanation> {
+    let (program, at_ms) = (&invented.program, invented.now_ms);
+    let measure = program.measure(Some(product));
+    let largest = program.rule_at(at_ms)?.sale_quantity_max;
+    if measure.step().times(steps.into()).to_amount().whole_up() > largest {
+        return None;
+    }
+    let situation = Situation {
+        at_ms,
+        id_scheme: holder.scheme.parse().unwrap_or(IdScheme::Defined),
+        claims: holder.claims,
+        site_type: sites::site_type(program),
+        proxy: None,
+        lines: vec![Goods {
+            quantity: NonZeroU32::new(steps)?,
+            product: Some(product),
+        }],
+        or_less: false,
+        exception: None,
+        card_serial: program.cards().map(|_| 0),
+        row: RegisterRow {
+            entitlement: holder.entitlement,
+            ..RegisterRow::default()
+        },
+        bought: Vec::from_iter((bought > 0).then_some((at_ms, Some(product), bought))),
+    };
+    ledger::explain(program, &situation).ok()
+}

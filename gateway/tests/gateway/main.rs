@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod backup;
+mod cards;
 mod clock;
 mod faults;
 mod floods;

@@ -30,6 +30,11 @@ pub enum RulesError {
     /// Fixed dates that end before they begin.
     #[error("fixed dates end before they begin")]
     Dates,
+    /// An extended program with a product or a period that cannot be.
+    #[error(
+        "a product has 0 to 3 decimals and a weight above 0, and a period has 1 or more days or months"
+    )]
+    Measure,
 }
 
 /// Computes the windows of one run.

@@ -5,7 +5,7 @@
 //! attempts of one operation. `docs/internals/history-format.md` describes the file format.
 
 pub mod answers;
-mod read;
+pub(crate) mod read;
 pub(crate) mod text;
 mod write;
 
@@ -343,6 +343,6 @@ impl From<Position> for (u32, u64, u64, u32) {
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes references")]
-const fn is_false(value: &bool) -> bool {
+pub(crate) const fn is_false(value: &bool) -> bool {
     !*value
 }

@@ -5,6 +5,7 @@
 //! * [`facts`]: what a cluster reports after the run: stock, counts, digests of replicas.
 //! * `model`: one citizen's account and the answers that it allows.
 //! * [`check`]: runs every [`Check`]; the [`Report`] names violations, their lines and the reason.
+//! * [`extended`]: the same for a program with lists of limits, decimals, a register and settlements.
 //! * [`generate`]: valid histories, for benchmarks and as a base for tests.
 //! * [`saturation`]: whether a load generator kept up.
 //!
@@ -19,6 +20,7 @@ mod bits;
 mod calendar;
 mod case;
 mod checks;
+pub mod extended;
 pub mod facts;
 pub mod generate;
 pub mod history;

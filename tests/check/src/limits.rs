@@ -25,5 +25,8 @@ pub const CITIZENS_PER_TASK: usize = 1024;
 /// Sales to one person that one site may undo on one day.
 pub const VOIDS_PER_DAY_MAX: usize = 8;
 
+/// For how long a site may settle its sale, milliseconds: the 24 hours of the contract.
+pub const SETTLE_MS_MAX: i64 = 24 * 60 * 60 * 1000;
+
 /// Default number of threads.
 pub const THREADS_DEFAULT: usize = 2;

@@ -13,9 +13,10 @@ use std::{
 use clap::{Parser, ValueEnum};
 use comfy_table::{ContentArrangement, Table, presets};
 use quorate_check::{
-    Report, check_on,
+    Report,
+    extended::AnyHistory,
     generate::{self, Options},
-    history::{History, HistoryError},
+    history::HistoryError,
     limits,
 };
 use serde_json::json;
@@ -96,13 +97,13 @@ fn check(args: &Args) -> Result<ExitCode, HistoryError> {
     let threads = usize::from(args.threads);
     let (history, read) = timed(|| {
         if args.file.as_os_str() == "-" {
-            History::read(io::stdin(), threads)
+            AnyHistory::read(io::stdin(), threads)
         } else {
-            History::read(File::open(&args.file)?, threads)
+            AnyHistory::read(File::open(&args.file)?, threads)
         }
     });
     let history = history?;
-    let (report, checked) = timed(|| check_on(&history, threads));
+    let (report, checked) = timed(|| history.check_on(threads));
     match args.output {
         Format::Table => print_table(&report, read, checked),
         Format::Json => {

@@ -12,14 +12,46 @@
 //! An operation without an answer has no end and may be left out. A matching read is taken at once: it changes nothing,
 //! so taking it later cannot lead to other orders.
 
-use std::collections::HashSet;
+use std::{collections::HashSet, hash::Hash};
 
 use crate::{
     bits::Bits,
-    case::{Case, Mismatch, Operation, Stamp},
+    case::{Mismatch, Stamp},
+    history::Position,
     limits,
-    model::{Account, Effect},
 };
+
+/// An operation of either model.
+pub(crate) trait Searched {
+    /// What all operations of a citizen share.
+    type Case;
+    type Account: Clone + Default + Eq + Hash;
+    type Effect;
+
+    fn timing(&self) -> Timing;
+
+    /// Applies it after an operation with the stamp `last`, if the model allows its answer.
+    fn apply(
+        &self,
+        case: &Self::Case,
+        account: &mut Self::Account,
+        last: Option<Stamp>,
+    ) -> Result<Self::Effect, Mismatch>;
+
+    /// Reverts the operation that was applied last.
+    fn undo(account: &mut Self::Account, effect: Self::Effect);
+}
+
+/// What is known of when an operation happened; see the fields of [`crate::case::Operation`].
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Timing {
+    pub(crate) start_us: u64,
+    pub(crate) answered_us: Option<u64>,
+    pub(crate) place: Option<Position>,
+    pub(crate) before: Option<Position>,
+    pub(crate) stamp: Option<Stamp>,
+    pub(crate) is_read: bool,
+}
 
 /// The span of an operation: it comes before every operation that starts after `end`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,18 +64,18 @@ pub(crate) struct Span {
 
 /// The result of a search.
 #[derive(Debug)]
-pub(crate) enum Outcome {
+pub(crate) enum Outcome<Account> {
     /// There is such an order.
     Found,
     /// There is none. The dead end is the one after the most operations.
-    NotFound(Box<DeadEnd>),
+    NotFound(Box<DeadEnd<Account>>),
     /// Too many unknown outcomes, or too many dead ends.
     Inconclusive(&'static str),
 }
 
 /// An operation that could not come next.
 #[derive(Clone, Debug)]
-pub(crate) struct DeadEnd {
+pub(crate) struct DeadEnd<Account> {
     /// Index of the operation.
     pub(crate) operation: usize,
     pub(crate) account: Account,
@@ -51,9 +83,9 @@ pub(crate) struct DeadEnd {
 }
 
 /// Log index and ordinal of an operation; a read comes after every command of its entry.
-pub(crate) fn place_of(operation: &Operation<'_>) -> Option<(u64, u64)> {
+fn place_of(operation: &Timing) -> Option<(u64, u64)> {
     let at = operation.place?;
-    let ordinal = if operation.is_read() {
+    let ordinal = if operation.is_read {
         u64::MAX
     } else {
         at.ordinal.into()
@@ -62,21 +94,23 @@ pub(crate) fn place_of(operation: &Operation<'_>) -> Option<(u64, u64)> {
 }
 
 /// Spans by log position. Indexes continue across splits, which another check verifies.
-pub(crate) fn along_the_log(operations: &[Operation<'_>]) -> Vec<Span> {
+pub(crate) fn along_the_log(operations: &[impl Searched]) -> Vec<Span> {
     let mut placed: Vec<((u64, u64), usize)> = operations
         .iter()
         .enumerate()
-        .filter_map(|(at, operation)| Some((place_of(operation)?, at)))
+        .filter_map(|(at, operation)| Some((place_of(&operation.timing())?, at)))
         .collect();
     placed.sort_unstable();
     let mut spans: Vec<Span> = operations
         .iter()
         .map(|operation| {
+            let operation = operation.timing();
             if operation.place.is_some() {
                 return Span::default();
             }
             let ended = |&(_, at): &((u64, u64), usize)| {
                 operations[at]
+                    .timing()
                     .answered_us
                     .is_some_and(|answered_us| answered_us < operation.start_us)
             };
@@ -102,13 +136,13 @@ pub(crate) fn along_the_log(operations: &[Operation<'_>]) -> Vec<Span> {
 }
 
 /// Spans on the clients' clock.
-pub(crate) fn along_real_time(operations: &[Operation<'_>]) -> Vec<Span> {
-    let span = |operation: &Operation<'_>| Span {
+pub(crate) fn along_real_time(operations: &[impl Searched]) -> Vec<Span> {
+    let span = |operation: Timing| Span {
         start: operation.start_us,
         end: operation.answered_us.unwrap_or(u64::MAX),
         optional: operation.answered_us.is_none(),
     };
-    operations.iter().map(span).collect()
+    operations.iter().map(Searched::timing).map(span).collect()
 }
 
 impl Default for Span {
@@ -122,7 +156,11 @@ impl Default for Span {
 }
 
 /// Searches for an order.
-pub(crate) fn search(case: &Case<'_>, operations: &[Operation<'_>], spans: &[Span]) -> Outcome {
+pub(crate) fn search<O: Searched>(
+    case: &O::Case,
+    operations: &[O],
+    spans: &[Span],
+) -> Outcome<O::Account> {
     let unknown = spans.iter().filter(|span| span.optional).count();
     if unknown > limits::UNKNOWN_MAX {
         return Outcome::Inconclusive("too many unknown outcomes");
@@ -132,7 +170,7 @@ pub(crate) fn search(case: &Case<'_>, operations: &[Operation<'_>], spans: &[Spa
         operations,
         line: Line::new(spans),
         stamps: Stamps::new(operations),
-        account: Account::default(),
+        account: O::Account::default(),
         last: None,
         required: spans.len() - unknown,
         placed: Bits::default(),
@@ -143,24 +181,24 @@ pub(crate) fn search(case: &Case<'_>, operations: &[Operation<'_>], spans: &[Spa
     .run()
 }
 
-struct Search<'s, 'h> {
-    case: &'s Case<'h>,
-    operations: &'s [Operation<'h>],
+struct Search<'s, O: Searched> {
+    case: &'s O::Case,
+    operations: &'s [O],
     line: Line,
     stamps: Stamps,
-    account: Account,
+    account: O::Account,
     last: Option<Stamp>,
     /// Operations that must be placed and are not yet.
     required: usize,
     placed: Bits,
-    taken: Vec<Step>,
+    taken: Vec<Step<O::Effect>>,
     /// Placed operations and the account from which no order leads to the end. The last stamp follows from them.
-    dead: HashSet<(Bits, Account)>,
-    furthest: Option<(usize, DeadEnd)>,
+    dead: HashSet<(Bits, O::Account)>,
+    furthest: Option<(usize, DeadEnd<O::Account>)>,
 }
 
 /// A placed operation, with what is needed to revert it.
-struct Step {
+struct Step<Effect> {
     operation: usize,
     effect: Effect,
     last: Option<Stamp>,
@@ -168,8 +206,8 @@ struct Step {
     settled: bool,
 }
 
-impl Search<'_, '_> {
-    fn run(mut self) -> Outcome {
+impl<O: Searched> Search<'_, O> {
+    fn run(mut self) -> Outcome<O::Account> {
         let mut cursor = self.line.first();
         while self.required > 0 {
             match self.line.event(cursor) {
@@ -195,31 +233,31 @@ impl Search<'_, '_> {
             self.note(operation, Mismatch::TooEarly);
             return false;
         }
-        let effect = match candidate.follows(self.case, &self.account, self.last) {
+        let effect = match candidate.apply(self.case, &mut self.account, self.last) {
             Ok(effect) => effect,
             Err(why) => {
                 self.note(operation, why);
                 return false;
             }
         };
-        self.account.apply(effect);
         self.placed.insert(operation);
         let is_dead_end = !self.dead.is_empty()
             && self
                 .dead
                 .contains(&(self.placed.clone(), self.account.clone()));
         if is_dead_end {
-            self.account.undo(effect);
+            O::undo(&mut self.account, effect);
             self.placed.remove(operation);
             return false;
         }
+        let timing = candidate.timing();
         self.taken.push(Step {
             operation,
             effect,
             last: self.last,
-            settled: candidate.is_read(),
+            settled: timing.is_read,
         });
-        self.last = later(self.last, candidate.stamp);
+        self.last = later(self.last, timing.stamp);
         self.required -= usize::from(!self.line.is_optional(operation));
         self.line.lift(operation);
         self.stamps.lift(operation);
@@ -239,7 +277,7 @@ impl Search<'_, '_> {
             self.line.put_back(step.operation);
             self.stamps.put_back(step.operation);
             self.required += usize::from(!self.line.is_optional(step.operation));
-            self.account.undo(step.effect);
+            O::undo(&mut self.account, step.effect);
             self.placed.remove(step.operation);
             self.last = step.last;
             if !step.settled {
@@ -262,7 +300,7 @@ impl Search<'_, '_> {
         }
     }
 
-    fn not_found(self) -> Outcome {
+    fn not_found(self) -> Outcome<O::Account> {
         match self.furthest {
             Some((_, dead_end)) => Outcome::NotFound(Box::new(dead_end)),
             // No operation was tried, because none can be the first.
@@ -293,19 +331,19 @@ struct Stamps {
 }
 
 impl Stamps {
-    fn new(operations: &[Operation<'_>]) -> Self {
-        let stamps = operations.iter().filter_map(|operation| operation.stamp);
+    fn new(operations: &[impl Searched]) -> Self {
+        let stamps = operations.iter().filter_map(|it| it.timing().stamp);
         let mut times: Vec<i64> = stamps.map(|stamp| stamp.at_ms).collect();
         times.sort_unstable();
         times.dedup();
         let mut open = vec![0; times.len()];
-        let rank = |operation: &Operation<'_>| {
+        let rank = |operation: Timing| {
             let rank = times.binary_search(&operation.stamp?.at_ms).ok()?;
             open[rank] += 1;
             Some(rank)
         };
         Self {
-            rank: operations.iter().map(rank).collect(),
+            rank: operations.iter().map(Searched::timing).map(rank).collect(),
             open,
             next: 0,
         }

@@ -5,6 +5,7 @@ use crate::{
     bits::Bits,
     history::{Call, Position, Purchase, Record, Reply, SlipReply, Verdict, VoidReply},
     model::{Account, Effect, Terms, Void},
+    search::{Searched, Timing},
 };
 
 /// A read, or all attempts of one request.
@@ -268,17 +269,26 @@ impl<'h> Case<'h> {
     }
 }
 
-impl Operation<'_> {
-    /// Whether it never changes anything.
-    pub(crate) fn is_read(&self) -> bool {
-        matches!(self.act, Act::Check { .. } | Act::List)
+impl<'h> Searched for Operation<'h> {
+    type Case = Case<'h>;
+    type Account = Account;
+    type Effect = Effect;
+
+    fn timing(&self) -> Timing {
+        Timing {
+            start_us: self.start_us,
+            answered_us: self.answered_us,
+            place: self.place,
+            before: self.before,
+            stamp: self.stamp,
+            is_read: matches!(self.act, Act::Check { .. } | Act::List),
+        }
     }
 
-    /// Its effect on an account after an operation with the stamp `last`, if the model allows its answer.
-    pub(crate) fn follows(
+    fn apply(
         &self,
-        case: &Case<'_>,
-        account: &Account,
+        case: &Case<'h>,
+        account: &mut Account,
         last: Option<Stamp>,
     ) -> Result<Effect, Mismatch> {
         if let (Some(last), Some(own)) = (last, self.stamp)
@@ -286,9 +296,17 @@ impl Operation<'_> {
         {
             return Err(Mismatch::BeforeVoid);
         }
-        self.effect(case, account).ok_or(Mismatch::Answer)
+        let effect = self.effect(case, account).ok_or(Mismatch::Answer)?;
+        account.apply(effect);
+        Ok(effect)
     }
 
+    fn undo(account: &mut Account, effect: Effect) {
+        account.undo(effect);
+    }
+}
+
+impl Operation<'_> {
     fn effect(&self, case: &Case<'_>, account: &Account) -> Option<Effect> {
         let sales = &case.sales;
         match (&self.act, &self.answer) {

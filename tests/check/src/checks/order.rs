@@ -3,27 +3,55 @@
 
 use std::collections::{HashMap, HashSet};
 
+use quorate_proto::ids::RequestId;
+
 use super::violation;
 use crate::{
     history::{Position, Record, Reply},
     report::{Check, Violation},
 };
 
+/// A record of either format.
+pub(crate) trait Positioned {
+    fn position(&self) -> Option<Position>;
+    /// `None`: it is a read.
+    fn request(&self) -> Option<RequestId>;
+    fn start_us(&self) -> u64;
+    fn end_us(&self) -> u64;
+}
+
+impl Positioned for Record {
+    fn position(&self) -> Option<Position> {
+        self.reply.position()
+    }
+
+    fn request(&self) -> Option<RequestId> {
+        self.call.request()
+    }
+
+    fn start_us(&self) -> u64 {
+        self.start_us
+    }
+
+    fn end_us(&self) -> u64 {
+        self.end_us
+    }
+}
+
 /// A reply with a position.
-#[derive(Clone, Copy)]
-pub(crate) struct Placed<'h> {
+pub(crate) struct Placed<'h, R = Record> {
     /// Index and ordinal; a read comes after every command of its entry.
     place: (u64, u64),
     at: Position,
     /// Index in the history.
     number: usize,
-    record: &'h Record,
+    record: &'h R,
 }
 
-impl<'h> Placed<'h> {
-    pub(crate) fn new(number: usize, record: &'h Record) -> Option<Self> {
-        let at = record.reply.position()?;
-        let ordinal = match record.call.request() {
+impl<'h, R: Positioned> Placed<'h, R> {
+    pub(crate) fn new(number: usize, record: &'h R) -> Option<Self> {
+        let at = record.position()?;
+        let ordinal = match record.request() {
             Some(_) => u64::from(at.ordinal),
             None => u64::MAX,
         };
@@ -40,7 +68,7 @@ impl<'h> Placed<'h> {
     }
 
     fn is_read(&self) -> bool {
-        self.record.call.request().is_none()
+        self.record.request().is_none()
     }
 }
 
@@ -57,23 +85,28 @@ fn decided_ms(record: &Record) -> Option<i64> {
 /// Checks all replies of one shard. `in_doubt`: citizens with an unknown or repeated answer, so the position or time of
 /// some decision may be unknown.
 pub(crate) fn check(placed: &mut [Placed<'_>], in_doubt: &HashSet<u64>) -> Vec<Violation> {
+    let mut found = positions(placed);
+    monotonic_time(placed, in_doubt, &mut found);
+    found
+}
+
+/// Sorts the replies of one shard, and checks their positions.
+pub(crate) fn positions<R: Positioned>(placed: &mut [Placed<'_, R>]) -> Vec<Violation> {
     let mut found = Vec::new();
     placed.sort_by_key(|placed| placed.place);
     one_command_per_position(placed, &mut found);
     ascending_terms(placed, &mut found);
     real_time(placed, &mut found);
-    monotonic_time(placed, in_doubt, &mut found);
     found
 }
 
-fn one_command_per_position(placed: &[Placed<'_>], found: &mut Vec<Violation>) {
+fn one_command_per_position<R: Positioned>(placed: &[Placed<'_, R>], found: &mut Vec<Violation>) {
     for pair in placed.windows(2) {
         let [one, other] = pair else { continue };
         if one.place != other.place || one.is_read() || other.is_read() {
             continue;
         }
-        let (first, second) = (one.record.call, other.record.call);
-        if first.request() != second.request() {
+        if one.record.request() != other.record.request() {
             let why = format!("two commands were both decided at {}", text(one.at));
             let records = [one.number, other.number];
             found.push(violation(Check::PositionOnce, None, records, why));
@@ -82,8 +115,8 @@ fn one_command_per_position(placed: &[Placed<'_>], found: &mut Vec<Violation>) {
 }
 
 /// Reads are skipped: their term is that of the leader that answered.
-fn ascending_terms(placed: &[Placed<'_>], found: &mut Vec<Violation>) {
-    let mut last: Option<&Placed<'_>> = None;
+fn ascending_terms<R: Positioned>(placed: &[Placed<'_, R>], found: &mut Vec<Violation>) {
+    let mut last: Option<&Placed<'_, R>> = None;
     for one in placed.iter().filter(|placed| !placed.is_read()) {
         if let Some(last) = last {
             let same_entry = last.at.index == one.at.index;
@@ -101,17 +134,17 @@ fn ascending_terms(placed: &[Placed<'_>], found: &mut Vec<Violation>) {
 }
 
 /// Visits calls by their start, and compares each with the highest position among the calls that had ended by then.
-fn real_time(placed: &[Placed<'_>], found: &mut Vec<Violation>) {
-    let sorted = |key: fn(&Record) -> u64| {
+fn real_time<R: Positioned>(placed: &[Placed<'_, R>], found: &mut Vec<Violation>) {
+    let sorted = |key: fn(&R) -> u64| {
         let keyed = placed.iter().enumerate();
         let mut keys: Vec<(u64, usize)> =
             keyed.map(|(at, placed)| (key(placed.record), at)).collect();
         keys.sort_unstable();
         keys
     };
-    let by_start = sorted(|record| record.start_us);
-    let mut ended = sorted(|record| record.end_us).into_iter().peekable();
-    let mut latest: Option<&Placed<'_>> = None;
+    let by_start = sorted(R::start_us);
+    let mut ended = sorted(R::end_us).into_iter().peekable();
+    let mut latest: Option<&Placed<'_, R>> = None;
     for (start_us, at) in by_start {
         let later = &placed[at];
         while let Some((_, at)) = ended.next_if(|(end_us, _)| *end_us < start_us) {
@@ -175,11 +208,15 @@ fn monotonic_time(placed: &[Placed<'_>], in_doubt: &HashSet<u64>, found: &mut Ve
 }
 
 /// A citizen is in one shard at a time. A split moves citizens to a shard with a higher id, whose log continues the indexes.
-pub(crate) fn one_shard(citizen: u64, records: &[(usize, &Record)], found: &mut Vec<Violation>) {
+pub(crate) fn one_shard<R: Positioned>(
+    citizen: u64,
+    records: &[(usize, &R)],
+    found: &mut Vec<Violation>,
+) {
     let placed = records
         .iter()
-        .filter_map(|(number, record)| Placed::new(*number, record));
-    let mut placed: Vec<Placed<'_>> = placed.collect();
+        .filter_map(|(number, record)| Placed::new(*number, *record));
+    let mut placed: Vec<Placed<'_, R>> = placed.collect();
     placed.sort_by_key(|one| (one.shard(), one.place));
     let shards: Vec<_> = placed
         .chunk_by(|one, next| one.shard() == next.shard())

@@ -50,7 +50,7 @@ fn explain(
     check: Check,
     case: &Case<'_>,
     operations: &[Operation<'_>],
-    dead_end: &DeadEnd,
+    dead_end: &DeadEnd<Account>,
 ) -> Violation {
     let operation = &operations[dead_end.operation];
     let at = match operation.place.or(operation.before) {

@@ -32,7 +32,7 @@ pub enum HistoryError {
     #[error("the history is empty: its first line names the format and the rules")]
     Empty,
     /// Another version of the format.
-    #[error("the history has format {found}; this program reads format {FORMAT}")]
+    #[error("the history has format {found}; expected {FORMAT}, or 2 for an extended program")]
     Format {
         /// In the first line.
         found: u32,
@@ -318,7 +318,7 @@ impl Assembly {
 
 /// Why a line is invalid.
 #[derive(Debug)]
-enum LineError {
+pub(crate) enum LineError {
     TooLong,
     Order,
     Field { field: String, why: String },
@@ -326,7 +326,7 @@ enum LineError {
 
 impl LineError {
     /// Parses the line again to find the path of the error, which the fast parser does not track.
-    fn of<T: DeserializeOwned>(line: &[u8]) -> Self {
+    pub(crate) fn of<T: DeserializeOwned>(line: &[u8]) -> Self {
         let from = &mut serde_json::Deserializer::from_slice(line);
         match serde_path_to_error::deserialize::<_, T>(from) {
             Err(error) => Self::Field {
@@ -353,7 +353,7 @@ impl LineError {
         }
     }
 
-    fn at(self, line: usize) -> HistoryError {
+    pub(crate) fn at(self, line: usize) -> HistoryError {
         match self {
             Self::TooLong => HistoryError::TooLong { line },
             Self::Order => HistoryError::Order { line },

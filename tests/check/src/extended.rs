@@ -1,0 +1,19 @@
+//! Histories of an extended program (format 2), and their checks.
+//!
+//! * [`program`]: products, limits and exceptions; [`history`]: calls, answers and facts.
+//! * `ration`: what the limits leave on a day; `model`: one holder's account, and the answer to each call.
+//! * `operation`: the attempts of a request as one operation; `judge`: runs the checks; `stock`: those of sites.
+//!
+//! The model shares no code with the ledger. It keeps every sale, and adds them up again for each answer.
+
+mod decimal;
+pub mod history;
+mod judge;
+mod model;
+mod operation;
+pub mod program;
+mod ration;
+mod stock;
+mod text;
+
+pub use self::{decimal::Decimal, judge::check, text::AnyHistory};

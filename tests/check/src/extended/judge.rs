@@ -1,0 +1,191 @@
+//! Runs every check on a history of an extended program.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{
+    history::{Call, Decision, Fact, History, Outcome, Record, Reply},
+    operation::{self, Numbered, Operation},
+    program::Program,
+    ration::Terms,
+    stock::{self, Sold},
+};
+use crate::{
+    checks::{
+        order::{self, Placed, Positioned as _},
+        violation,
+    },
+    report::{Check, Report, Violation},
+    search,
+};
+
+/// Checks a finished run. The report counts sales as the last lists have them, and their units in steps of the products.
+#[must_use]
+pub fn check(history: &History) -> Report {
+    let mut report = Report {
+        calls: history.records.len(),
+        ..Report::default()
+    };
+    let found = match Terms::new(&history.program) {
+        Ok(terms) => check_all(history, &terms, &mut report),
+        Err(error) => vec![Violation {
+            lines: vec![1],
+            ..violation(Check::Window, None, [], error.to_string())
+        }],
+    };
+    report.found(found);
+    report
+}
+
+fn check_all<'h>(history: &'h History, terms: &Terms<'h>, report: &mut Report) -> Vec<Violation> {
+    let mut found = Vec::new();
+    let mut holders: BTreeMap<u64, Vec<Numbered<'h>>> = BTreeMap::new();
+    let mut shards: BTreeMap<u32, Vec<Placed<'h, Record>>> = BTreeMap::new();
+    // The ledger's time by the start of each call that shows it.
+    let mut times = BTreeMap::new();
+    for (number, record) in history.records.iter().enumerate() {
+        if let Some(why) = misfit(record, &history.program) {
+            found.push(violation(
+                Check::FittingReply,
+                Some(record.holder),
+                [number],
+                why,
+            ));
+            continue;
+        }
+        holders
+            .entry(record.holder)
+            .or_default()
+            .push((number, record));
+        if let Some(placed) = Placed::new(number, record) {
+            shards.entry(placed.shard()).or_default().push(placed);
+        }
+        let answer = record
+            .reply
+            .answer()
+            .filter(|it| !it.repeated && record.request().is_some());
+        times.extend(answer.and_then(|it| Some((record.start_us, it.decided_ms?))));
+        report.unknown += u64::from(matches!(record.reply, Reply::Unknown { .. }));
+        report.not_done += u64::from(matches!(record.reply, Reply::NotDone { .. }));
+    }
+    (report.citizens, report.shards) = (holders.len(), shards.len());
+    for placed in shards.values_mut() {
+        found.append(&mut order::positions(placed));
+    }
+    let clock = |start_us: u64| {
+        let nearest = times
+            .range(..=start_us)
+            .next_back()
+            .or(times.first_key_value());
+        nearest.map_or(0, |(_, at_ms)| *at_ms)
+    };
+    let mut sold = Vec::new();
+    for (&holder, records) in &holders {
+        let operations = operation::operations(records, clock, &mut found);
+        let positions = records.iter().filter_map(|(_, record)| record.position());
+        let logs: BTreeSet<u32> = positions.map(|at| at.shard).collect();
+        // Only real time orders the two logs of a holder whom a new pepper has moved.
+        if logs.len() < 2 || !history.facts.contains(&Fact::PepperReplaced {}) {
+            order::one_shard(holder, records, &mut found);
+            found.extend(replay(Check::LogOrder, holder, terms, &operations));
+        }
+        found.extend(replay(Check::Linearizable, holder, terms, &operations));
+        sold.extend(stock::last_list(records, &mut found));
+        report.operations += operations.len();
+        let denials = operations.iter().filter(|it| {
+            matches!(it.record.1.call, Call::Sell { .. })
+                && it
+                    .answer
+                    .is_some_and(|it| it.decision.outcome != Outcome::Granted)
+        });
+        report.denials += denials.count() as u64;
+    }
+    sold.iter().for_each(|sale| count(sale, terms, report));
+    found.append(&mut stock::check(history, &sold));
+    found
+}
+
+/// Why the model cannot execute a record.
+fn misfit(record: &Record, program: &Program) -> Option<&'static str> {
+    let order = record.call.order();
+    let is_valid = order.is_none_or(|order| {
+        let products: BTreeSet<_> = order
+            .lines
+            .iter()
+            .filter_map(|it| Some(&program.product(&it.0)?.id))
+            .collect();
+        let lines_max = if order.or_less { 1 } else { usize::MAX };
+        products.len() == order.lines.len() && (1..=lines_max).contains(&products.len())
+    });
+    let needs_time = matches!(
+        record.call,
+        Call::Check(_) | Call::Sell { .. } | Call::Settle { .. } | Call::Void { .. }
+    );
+    if !is_valid {
+        Some(
+            "an order has one or more lines of different products of the program, and only one with `or_less`",
+        )
+    } else if needs_time
+        && record
+            .reply
+            .answer()
+            .is_some_and(|it| it.decided_ms.is_none())
+    {
+        Some("the answer has no `decided_ms`")
+    } else {
+        (record.end_us < record.start_us).then_some("the call ended before it began")
+    }
+}
+
+/// Searches for an order in which the model gives every answer: that of the log, or any that real time allows.
+fn replay<'h>(
+    check: Check,
+    holder: u64,
+    terms: &Terms<'h>,
+    operations: &[Operation<'h>],
+) -> Option<Violation> {
+    let spans = if check == Check::LogOrder {
+        search::along_the_log(operations)
+    } else {
+        search::along_real_time(operations)
+    };
+    match search::search(terms, operations, &spans) {
+        search::Outcome::Found => None,
+        search::Outcome::Inconclusive(why) => {
+            Some(violation(Check::Conclusive, Some(holder), [], why))
+        }
+        search::Outcome::NotFound(mut dead_end) => {
+            let operation = &operations[dead_end.operation];
+            let own = operation.execute(terms, &mut dead_end.account);
+            let text =
+                |decision: Option<&Decision>| serde_json::to_string(&decision).unwrap_or_default();
+            let why = format!(
+                "{} was answered {}, but the model says {}",
+                serde_json::to_string(&operation.record.1.call).unwrap_or_default(),
+                text(operation.answer.map(|it| &it.decision)),
+                text(Some(&own))
+            );
+            Some(violation(check, Some(holder), [operation.record.0], why))
+        }
+    }
+}
+
+fn count(sale: &Sold<'_>, terms: &Terms<'_>, report: &mut Report) {
+    let purchase = sale.purchase;
+    let steps = purchase
+        .lines
+        .iter()
+        .map(|it| it.1.0 / terms.step(&it.0).0.0);
+    let steps: u64 = steps.sum();
+    if purchase.paper {
+        report.slips += 1;
+        report.units_on_slips += steps;
+        report.slips_over_quota += u64::from(!purchase.over_by.is_zero());
+    } else {
+        report.grants += 1;
+        report.units_granted += steps;
+    }
+    if purchase.voided {
+        report.voids += 1;
+        report.units_voided += steps;
+    }
+}

@@ -1,0 +1,242 @@
+//! Turns one holder's records into operations, and checks that each request has one content and one answer.
+//!
+//! All attempts of a request are one operation. The exception is an answer that the ledger does not record, such as a refused
+//! settlement: the request is decided again, so each such answer is an operation of its own.
+
+use std::collections::BTreeMap;
+
+use quorate_proto::ids::RequestId;
+
+use super::{
+    history::{Answer, Call, Decision, Outcome, Record, Reply},
+    model::{Account, Occasion},
+    ration::Terms,
+};
+use crate::{
+    case::{Mismatch, Stamp},
+    checks::violation,
+    report::{Check, Violation},
+    search::{Searched, Timing},
+};
+
+/// A record with its index in the history.
+pub(super) type Numbered<'h> = (usize, &'h Record);
+
+/// A read, or the attempts of one request.
+pub(super) struct Operation<'h> {
+    /// The attempt with the most informative reply.
+    pub(super) record: Numbered<'h>,
+    /// `None`: it may or may not have been executed.
+    pub(super) answer: Option<&'h Answer>,
+    /// Unix milliseconds.
+    at_ms: i64,
+    timing: Timing,
+}
+
+/// The operations of one holder, by their first start. `clock` estimates the ledger's time at the start of a call.
+pub(super) fn operations<'h>(
+    records: &[Numbered<'h>],
+    clock: impl Fn(u64) -> i64,
+    found: &mut Vec<Violation>,
+) -> Vec<Operation<'h>> {
+    let mut operations = Vec::new();
+    // A slip can have the id of a sale.
+    let mut requests: BTreeMap<(RequestId, bool), Vec<Numbered<'h>>> = BTreeMap::new();
+    for &(number, record) in records {
+        if let Some(request) = record.call.request() {
+            let is_slip = matches!(record.call, Call::Slip { .. });
+            requests
+                .entry((request, is_slip))
+                .or_default()
+                .push((number, record));
+        }
+        if let Some(answer) = record
+            .reply
+            .answer()
+            .filter(|it| !is_recorded(&record.call, it))
+        {
+            operations.push(Operation::new((number, record), Some(answer), &clock));
+        }
+    }
+    for (&(id, _), attempts) in &requests {
+        let Some(operation) = of_request(id, attempts, &clock, found) else {
+            continue;
+        };
+        // The answer to a slip also resolves the sale with its id.
+        let mut related = attempts
+            .iter()
+            .chain(requests.get(&(id, true)).into_iter().flatten());
+        if related.all(|(_, record)| record.reply.answer().is_none()) {
+            let (number, record) = operation.record;
+            let why = format!("the outcome of {id} is still unknown");
+            found.push(violation(
+                Check::Resolved,
+                Some(record.holder),
+                [number],
+                why,
+            ));
+        }
+        operations.push(operation);
+    }
+    operations.sort_by_key(|operation| operation.timing.start_us);
+    operations
+}
+
+/// `None`: no attempt can have changed anything.
+fn of_request<'h>(
+    id: RequestId,
+    attempts: &[Numbered<'h>],
+    clock: impl Fn(u64) -> i64,
+    found: &mut Vec<Violation>,
+) -> Option<Operation<'h>> {
+    let answered = attempts.iter().filter_map(|&(number, record)| {
+        let answer = record
+            .reply
+            .answer()
+            .filter(|it| is_recorded(&record.call, it))?;
+        Some(((number, record), answer))
+    });
+    let original = answered
+        .clone()
+        .min_by_key(|((_, record), answer)| is_repeated(&record.call, answer));
+    let unknown = attempts
+        .iter()
+        .filter(|(_, it)| matches!(it.reply, Reply::Unknown { .. }));
+    let mut operation = match original {
+        Some((record, answer)) => Operation::new(record, Some(answer), clock),
+        None => Operation::new(*unknown.clone().next()?, None, clock),
+    };
+    let (number, first) = operation.record;
+    let mut report = |check, other: usize, what: &str| {
+        let why = format!("request {id} {what}");
+        found.push(violation(check, Some(first.holder), [number, other], why));
+    };
+    for (other, record) in attempts {
+        if (&record.call, record.site) != (&first.call, first.site) {
+            report(Check::OneAnswer, *other, "was sent with two contents");
+        }
+    }
+    let timing = &mut operation.timing;
+    timing.start_us = unknown.fold(timing.start_us, |least, it| least.min(it.1.start_us));
+    for ((other, record), answer) in answered {
+        let (_, original) = original?;
+        timing.start_us = timing.start_us.min(record.start_us);
+        timing.answered_us = timing.answered_us.min(Some(record.end_us));
+        if is_repeated(&record.call, answer) {
+            let positions = timing.before.into_iter().chain([answer.position]);
+            timing.before = positions.min_by_key(|at| (at.index, at.ordinal));
+        } else if answer.position != original.position {
+            report(Check::DecidedOnce, other, "was decided twice");
+        }
+        let is_same =
+            (&answer.decision, answer.decided_ms) == (&original.decision, original.decided_ms);
+        if !is_same && answer.decision.outcome != Outcome::Duplicate {
+            report(Check::OneAnswer, other, "has two different answers");
+        }
+    }
+    Some(operation)
+}
+
+/// Whether the ledger remembers the answer, and gives it again.
+fn is_recorded(call: &Call, answer: &Answer) -> bool {
+    let outcome = answer.decision.outcome;
+    match call {
+        Call::Check(_) | Call::List => false,
+        Call::Sell { .. } | Call::Register { .. } | Call::Block { .. } => true,
+        Call::Slip { .. } => !matches!(
+            outcome,
+            Outcome::RequestIdConflict | Outcome::AwaitsConfirmation
+        ),
+        Call::Settle { .. } => outcome == Outcome::Settled,
+        Call::Void { .. } => outcome != Outcome::SaleNotFound,
+    }
+}
+
+/// Whether the request may have taken effect before the position of this answer. Changes of the register do not say.
+fn is_repeated(call: &Call, answer: &Answer) -> bool {
+    answer.repeated
+        || answer.decision.outcome == Outcome::Duplicate
+        || matches!(call, Call::Register { .. } | Call::Block { .. })
+}
+
+impl<'h> Operation<'h> {
+    fn new(numbered: Numbered<'h>, answer: Option<&'h Answer>, clock: impl Fn(u64) -> i64) -> Self {
+        let record = numbered.1;
+        let original = answer.filter(|it| !is_repeated(&record.call, it));
+        Self {
+            record: numbered,
+            answer,
+            at_ms: answer
+                .and_then(|it| it.decided_ms)
+                .unwrap_or_else(|| clock(record.start_us)),
+            timing: Timing {
+                start_us: record.start_us,
+                answered_us: answer.map(|_| record.end_us),
+                place: original.map(|it| it.position),
+                before: None,
+                stamp: None,
+                is_read: record.call.request().is_none(),
+            },
+        }
+    }
+
+    /// The model's decision.
+    pub(super) fn execute(&self, terms: &Terms<'_>, account: &mut Account) -> Decision {
+        let (_, record) = self.record;
+        let occasion = Occasion {
+            terms,
+            site: record.site,
+            at_ms: self.at_ms,
+            answered: self.answer.map(|it| it.decision.outcome),
+        };
+        account.execute(&record.call, occasion)
+    }
+
+    /// Whether the recorded answer is that of the model.
+    fn admits(&self, own: &Decision) -> bool {
+        let Some(answer) = self.answer else {
+            return true;
+        };
+        let mut given = answer.decision.clone();
+        given.purchases.sort_by_key(|it| it.request);
+        match (&self.record.1.call, given.outcome, own.outcome) {
+            // The first answer to the slip is lost, or the sale with its id is recorded.
+            (
+                Call::Slip { .. },
+                Outcome::Duplicate,
+                Outcome::Accepted | Outcome::OverQuotaRecorded | Outcome::Duplicate,
+            ) => true,
+            // Its slip has overtaken the sale.
+            (Call::Sell { .. }, Outcome::Granted, Outcome::Duplicate) => answer.repeated,
+            _ => given == *own,
+        }
+    }
+}
+
+impl<'h> Searched for Operation<'h> {
+    type Case = Terms<'h>;
+    type Account = Account;
+    /// The account before.
+    type Effect = Account;
+
+    fn timing(&self) -> Timing {
+        self.timing
+    }
+
+    fn apply(
+        &self,
+        terms: &Terms<'h>,
+        account: &mut Account,
+        _: Option<Stamp>,
+    ) -> Result<Account, Mismatch> {
+        let mut after = account.clone();
+        if !self.admits(&self.execute(terms, &mut after)) {
+            return Err(Mismatch::Answer);
+        }
+        Ok(std::mem::replace(account, after))
+    }
+
+    fn undo(account: &mut Account, before: Account) {
+        *account = before;
+    }
+}

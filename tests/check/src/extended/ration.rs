@@ -1,0 +1,214 @@
+//! What the limits of a program leave to a holder. Sums are in millionths of millionths, so nothing is rounded before the end.
+
+use jiff::{
+    Timestamp,
+    civil::Date,
+    tz::{TimeZone, TimeZoneDatabase},
+};
+
+use super::{
+    Decimal,
+    history::{Line, Row},
+    program::{Limit, Most, Program, Rule},
+};
+use crate::calendar::RulesError;
+
+/// A valid program.
+pub(super) struct Terms<'p> {
+    pub(super) program: &'p Program,
+    zone: TimeZone,
+}
+
+/// What counts of an earlier sale: its time in Unix milliseconds, and its lines.
+pub(super) type Taken = (i64, Vec<Line>);
+
+/// The limits that apply to a holder at an instant, each with what is left of it. A visit counts as one unit.
+pub(super) struct Ration<'t> {
+    terms: &'t Terms<'t>,
+    pub(super) rule: &'t Rule,
+    today: Date,
+    left: Vec<(&'t Limit, u128)>,
+}
+
+impl<'p> Terms<'p> {
+    pub(super) fn new(program: &'p Program) -> Result<Self, RulesError> {
+        let zone = TimeZoneDatabase::bundled().get(&program.time_zone);
+        let zone = zone.map_err(|_| RulesError::TimeZone(program.time_zone.clone()))?;
+        if !program
+            .rules
+            .is_sorted_by(|one, next| one.from_ms < next.from_ms)
+        {
+            return Err(RulesError::Order);
+        }
+        let mut limits = program.rules.iter().flat_map(|rule| &rule.allow);
+        let mut products = program.products.iter();
+        if limits.any(|it| it.per.is_empty())
+            || products.any(|it| it.decimals > 3 || it.weight.is_zero())
+        {
+            return Err(RulesError::Measure);
+        }
+        Ok(Self { program, zone })
+    }
+
+    /// The local day of an instant.
+    pub(super) fn day(&self, at_ms: i64) -> Date {
+        let at = Timestamp::from_millisecond(at_ms).unwrap_or(Timestamp::MIN);
+        self.zone.to_datetime(at).date()
+    }
+
+    /// `None`: the program is closed.
+    pub(super) fn ration(
+        &self,
+        row: Option<&Row>,
+        taken: &[Taken],
+        at_ms: i64,
+    ) -> Option<Ration<'_>> {
+        let rule = self
+            .program
+            .rules
+            .iter()
+            .rfind(|rule| rule.from_ms <= at_ms);
+        let (rule, today) = (rule.filter(|rule| !rule.allow.is_empty())?, self.day(at_ms));
+        let class = row.and_then(|row| match row.until {
+            Some(last) if last < today => row.then.as_deref(),
+            _ => Some(row.class.as_str()),
+        });
+        let members = u128::from(row.map_or(1, |row| row.members));
+        let left = |limit: &Limit| {
+            let allowed = match limit.most {
+                Most::Amount(amount) => amount.times(Decimal::ONE),
+                Most::PerMember(amount) => amount.times(Decimal::ONE) * members,
+                Most::Sales(sales) => visit() * u128::from(sales),
+            };
+            let inside = taken
+                .iter()
+                .filter(|it| limit.per.joins(today, self.day(it.0)));
+            allowed.saturating_sub(inside.map(|(_, lines)| self.used(limit, lines)).sum())
+        };
+        let limits = rule.allow.iter();
+        let own = limits.filter(|limit| includes(&limit.classes, class.unwrap_or("other")));
+        Some(Ration {
+            terms: self,
+            rule,
+            today,
+            left: own.map(|limit| (limit, left(limit))).collect(),
+        })
+    }
+
+    /// How much of its first line a sale exceeds the ration, as it was at the sale or at any later one. `taken` does not have it.
+    pub(super) fn over_by(
+        &self,
+        row: Option<&Row>,
+        taken: &[Taken],
+        lines: &[Line],
+        sold_ms: i64,
+    ) -> Decimal {
+        let later = taken.iter().map(|it| it.0).filter(|at_ms| *at_ms > sold_ms);
+        let rations = later
+            .chain([sold_ms])
+            .filter_map(|at_ms| self.ration(row, taken, at_ms));
+        let excess = rations.map(|ration| ration.excess(lines, self.day(sold_ms)));
+        let (step, counts) = self.step(&lines[0].0);
+        Decimal::saturating(excess.max().unwrap_or(0).div_ceil(counts) * u128::from(step.0))
+    }
+
+    /// The most of a product that counts no more than this.
+    pub(super) fn fitting(&self, product: &str, most: u128) -> Decimal {
+        let (step, counts) = self.step(product);
+        Decimal::saturating(most / counts * u128::from(step.0))
+    }
+
+    /// The smallest quantity of a product, and what it counts.
+    pub(super) fn step(&self, product: &str) -> (Decimal, u128) {
+        let product = self.program.product(product);
+        product.map_or((Decimal::ONE, visit()), |it| {
+            (it.step(), it.step().times(it.weight))
+        })
+    }
+
+    /// The sum of quantities times weights.
+    fn weighted<'l>(&self, lines: impl IntoIterator<Item = &'l Line>) -> u128 {
+        let counted = |(product, quantity): &Line| {
+            Some(quantity.times(self.program.product(product)?.weight))
+        };
+        lines.into_iter().filter_map(counted).sum()
+    }
+
+    /// What a sale takes from a limit.
+    fn used(&self, limit: &Limit, lines: &[Line]) -> u128 {
+        if is_of_visits(limit) {
+            return visit();
+        }
+        self.weighted(
+            lines
+                .iter()
+                .filter(|line| includes(&limit.products, &line.0)),
+        )
+    }
+}
+
+impl Ration<'_> {
+    /// How much of a product the holder may still take; `None`: no amount covers it.
+    pub(super) fn remaining(&self, product: &str) -> Option<Decimal> {
+        let covering = self.left.iter();
+        let covering =
+            covering.filter(|(it, _)| !is_of_visits(it) && includes(&it.products, product));
+        let least = covering.map(|(_, left)| *left).min()?;
+        Some(
+            self.terms
+                .fitting(product, if self.has_visit() { least } else { 0 }),
+        )
+    }
+
+    pub(super) fn has_visit(&self) -> bool {
+        self.left
+            .iter()
+            .all(|(limit, left)| !is_of_visits(limit) || *left > 0)
+    }
+
+    pub(super) fn is_too_large(&self, lines: &[Line]) -> bool {
+        self.terms.weighted(lines) > self.rule.largest_sale.times(Decimal::ONE)
+    }
+
+    pub(super) fn has_room(&self, lines: &[Line]) -> bool {
+        self.excess(lines, self.today) == 0
+    }
+
+    /// What is left of each limit, rounded down.
+    pub(super) fn standings(&self) -> Vec<Decimal> {
+        let left = self
+            .left
+            .iter()
+            .map(|(_, left)| left / u128::from(Decimal::ONE.0));
+        left.map(Decimal::saturating).collect()
+    }
+
+    /// The most by which a sale of `day` exceeds a limit whose window has that day. Without a visit, all of it is excess.
+    fn excess(&self, lines: &[Line], day: Date) -> u128 {
+        let inside = self
+            .left
+            .iter()
+            .filter(|(limit, _)| limit.per.joins(self.today, day));
+        let excess = inside.map(|(limit, left)| {
+            if is_of_visits(limit) && *left == 0 {
+                self.terms.weighted(lines)
+            } else {
+                self.terms.used(limit, lines).saturating_sub(*left)
+            }
+        });
+        excess.max().unwrap_or(0)
+    }
+}
+
+fn visit() -> u128 {
+    Decimal::ONE.times(Decimal::ONE)
+}
+
+const fn is_of_visits(limit: &Limit) -> bool {
+    matches!(limit.most, Most::Sales(_))
+}
+
+/// An empty list includes everything.
+fn includes(list: &[String], name: &str) -> bool {
+    list.is_empty() || list.iter().any(|listed| listed == name)
+}

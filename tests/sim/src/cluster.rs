@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use quorate_check::history::{Call, Position};
+use quorate_check::history::Position;
 use quorate_gateway::seams::Dispatch;
 use quorate_link::{Env, TaskHandle};
 use quorate_node::seams::{ObservedReplica, RunningNode};
@@ -192,13 +192,11 @@ impl Cluster {
     }
 
     /// Notes that a client has received the answer to its request, decided at this position.
-    pub fn acknowledged(&self, call: &Call, position: Position) {
-        if call.request().is_some() {
-            let shard = ShardId::new(position.shard);
-            self.parts
-                .invariants
-                .acknowledged(shard, position.index, position.term);
-        }
+    pub fn acknowledged(&self, position: Position) {
+        let shard = ShardId::new(position.shard);
+        self.parts
+            .invariants
+            .acknowledged(shard, position.index, position.term);
     }
 
     /// Pauses a node. False if it is down or paused already.

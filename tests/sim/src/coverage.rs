@@ -57,11 +57,13 @@ pub enum Event {
     SystemRepaired,
     /// A repair lost a write that a client had an answer to.
     WriteLost,
+    /// The pepper was replaced under load.
+    PepperReplaced,
 }
 
 impl Event {
     /// Every event.
-    pub const ALL: [Event; 24] = [
+    pub const ALL: [Event; 25] = [
         Event::Election,
         Event::SnapshotInstalled,
         Event::Purged,
@@ -86,6 +88,7 @@ impl Event {
         Event::ShardRepaired,
         Event::SystemRepaired,
         Event::WriteLost,
+        Event::PepperReplaced,
     ];
 }
 

@@ -4,6 +4,7 @@
 //! gateway, until it is answered. [`LoadKind`] lists what clients do.
 
 mod client;
+mod extended;
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -21,6 +22,7 @@ use crate::coverage::Coverage;
 use crate::plan::{LIMIT, Plan, SECOND_LIMIT, SITES, ZONE};
 use crate::point_of_sale::{PointOfSale, REJECTED, citizen_key, request_id};
 use client::Client;
+pub use extended::ExtendedLoad;
 
 /// A call that a healthy cluster has not answered after this time is a violation.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(60);
@@ -55,11 +57,25 @@ pub enum LoadKind {
     Stock,
     /// Change the program.
     Program,
+    /// Sell as much of a product as fits.
+    OrLess,
+    /// Sell up to three products, all or none.
+    Basket,
+    /// Lower a sale to what was handed over.
+    Settle,
+    /// Upload a slip with the id of an `or_less` sale.
+    SettleBySlip,
+    /// Correct a row of the register.
+    Register,
+    /// Import rows of the register.
+    Import,
+    /// Block cards.
+    Block,
 }
 
 impl LoadKind {
     /// Every kind.
-    pub const ALL: [LoadKind; 11] = [
+    pub const ALL: [LoadKind; 18] = [
         LoadKind::Check,
         LoadKind::Sell,
         LoadKind::Void,
@@ -71,6 +87,13 @@ impl LoadKind {
         LoadKind::Resolve,
         LoadKind::Stock,
         LoadKind::Program,
+        LoadKind::OrLess,
+        LoadKind::Basket,
+        LoadKind::Settle,
+        LoadKind::SettleBySlip,
+        LoadKind::Register,
+        LoadKind::Import,
+        LoadKind::Block,
     ];
 }
 
@@ -89,6 +112,7 @@ pub struct Load {
     plan: Arc<Plan>,
     env: Env,
     coverage: Coverage,
+    extended: Option<Arc<ExtendedLoad>>,
     state: Mutex<State>,
 }
 
@@ -103,13 +127,20 @@ struct State {
 impl Load {
     /// A load whose clients have not been started.
     pub fn new(cluster: Arc<Cluster>, plan: Arc<Plan>, env: Env, coverage: Coverage) -> Arc<Self> {
+        let extended = |_| ExtendedLoad::new(cluster.clone(), env.clone(), coverage.clone());
         Arc::new(Self {
+            extended: plan.extended.map(extended),
             cluster,
             plan,
             env,
             coverage,
             state: Mutex::default(),
         })
+    }
+
+    /// The load of the extended program, if the plan has one. It starts, stops and is resolved with this one.
+    pub fn extended(&self) -> Option<&ExtendedLoad> {
+        self.extended.as_deref()
     }
 
     /// The site of a client.
@@ -125,11 +156,17 @@ impl Load {
             let client = Client::new(number, self.clone());
             self.env.spawn("client", client.run());
         }
+        if let Some(extended) = &self.extended {
+            extended.start();
+        }
     }
 
     /// Stops the clients and waits for their last calls.
     pub async fn stop(&self) {
         self.lock().stopped = true;
+        if let Some(extended) = &self.extended {
+            extended.stop().await;
+        }
         while self.lock().running > 0 {
             self.env.sleep(RETRY_PAUSE).await;
         }
@@ -161,7 +198,7 @@ impl Load {
         });
         let count = lost.len();
         state.open.splice(..0, lost);
-        count
+        count + self.extended().map_or(0, |it| it.lose_answers(is_lost))
     }
 
     /// Repeats every request with an unknown outcome. The cluster must be healthy.
@@ -179,6 +216,9 @@ impl Load {
     /// A call is not answered.
     pub async fn settle(&self) -> Result<(), String> {
         self.resolve().await?;
+        if let Some(extended) = &self.extended {
+            extended.settle().await?;
+        }
         // A list must start after an answer to be guaranteed to contain it.
         self.env.sleep(RETRY_PAUSE).await;
         let citizens: BTreeSet<u64> = {
@@ -272,8 +312,8 @@ impl Load {
     async fn call(&self, open: Open, choice: u64) -> Reply {
         let start_us = self.now_us();
         let reply = self.send(open, choice).await;
-        if let Some(position) = reply.position() {
-            self.cluster.acknowledged(&open.call, position);
+        if let Some(position) = reply.position().filter(|_| open.call.request().is_some()) {
+            self.cluster.acknowledged(position);
         }
         self.lock().records.push(Record {
             client: open.client,

@@ -82,6 +82,15 @@ pub struct Plan {
     pub outage: Vec<PlannedFault>,
     /// Selects the details of a loss of two nodes at the end, which an operator repairs; `None`: there is none.
     pub repair: Option<u64>,
+    /// Set if an extended program runs beside `mask`.
+    pub extended: Option<Extended>,
+}
+
+/// Settings of a run with an extended program.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Extended {
+    /// When the pepper is replaced, from the start of the load; `None`: it is not.
+    pub pepper_at: Option<Duration>,
 }
 
 /// The error of a clock.
@@ -219,9 +228,20 @@ impl Plan {
             },
             outage,
             repair: None,
+            extended: None,
         };
         plan.repair = plan.draw_repair();
+        plan.extended = plan.draw_extended();
         plan
+    }
+
+    /// In two of eight runs, which include none of the seeds that are kept for their scenario (`tests/sim/seeds.rs`). Half of those
+    /// without an outage or a repair replace the pepper: the checks of these two find citizens by their first keys.
+    fn draw_extended(&self) -> Option<Extended> {
+        let mut prng = Prng::new(self.seed).fork("extended");
+        let has_pepper = self.outage.is_empty() && self.repair.is_none() && prng.one_in(2);
+        let pepper_at = has_pepper.then(|| prng.duration(Duration::ZERO, self.lasts));
+        matches!(self.seed % 8, 3 | 6).then_some(Extended { pepper_at })
     }
 
     /// In one of three runs that allow it: a repair needs its cluster version, and a right clock on the node that is left.

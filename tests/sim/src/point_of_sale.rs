@@ -25,7 +25,7 @@ pub const REJECTED: &str = "rejected: ";
 /// The peppers that every gateway has. A cluster starts with the first.
 pub const PEPPERS: [PepperName; 2] = [PepperName(0), PepperName(1 << 32)];
 
-/// The only program.
+/// The program that every run has.
 pub fn program() -> ProgramId {
     ProgramId::parse("mask").expect("a valid id")
 }
@@ -36,7 +36,7 @@ pub fn device() -> DeviceId {
 }
 
 /// The keys of a citizen under all peppers.
-fn record_keys(citizen: u64) -> RecordKeys {
+pub(crate) fn record_keys(citizen: u64) -> RecordKeys {
     let key = |pepper: PepperName| (pepper, citizen_key(citizen ^ pepper.0));
     RecordKeys {
         program: program(),
@@ -120,12 +120,7 @@ impl PointOfSale {
             }),
             Call::Void { request, sale } => void(request, sale, VoidBy::Site(site_code(self.site))),
             Call::Correct { request, sale } => {
-                let correction = Correction {
-                    case_number: "case".to_owned(),
-                    reason: "sold in error".to_owned(),
-                    operator: "operator".to_owned(),
-                };
-                void(request, sale, VoidBy::Administrator(correction))
+                void(request, sale, VoidBy::Administrator(correction()))
             }
             Call::Slip {
                 request,
@@ -142,7 +137,7 @@ impl PointOfSale {
         }
     }
 
-    fn sale(self, citizen: CitizenKey, quantity: u32) -> SaleRequest {
+    pub(crate) fn sale(self, citizen: CitizenKey, quantity: u32) -> SaleRequest {
         let quantity = NonZeroU32::new(quantity).expect("the load has no empty sales");
         SaleRequest {
             citizen,
@@ -160,6 +155,15 @@ impl PointOfSale {
             id_mismatch: false,
             terms: None,
         }
+    }
+}
+
+/// What an administrator states with a change of a sale.
+pub(crate) fn correction() -> Correction {
+    Correction {
+        case_number: "case".to_owned(),
+        reason: "sold in error".to_owned(),
+        operator: "operator".to_owned(),
     }
 }
 
@@ -188,7 +192,7 @@ pub fn written(
 }
 
 /// A rejected command is named by its error, which repeating it cannot change.
-fn cause(error: &DispatchError) -> String {
+pub(crate) fn cause(error: &DispatchError) -> String {
     match error {
         DispatchError::Rejected(error) => format!("{REJECTED}{:?}", error.kind),
         error => error.to_string(),
@@ -261,7 +265,7 @@ fn purchases(sales: &[Sale]) -> Vec<Purchase> {
     sales.iter().map(purchase).collect()
 }
 
-fn place(at: LogPosition) -> Position {
+pub(crate) fn place(at: LogPosition) -> Position {
     Position {
         shard: at.shard,
         term: at.term,

@@ -4,6 +4,7 @@
 //! ended and all nodes started; in some runs, progress is checked during an outage, or lost shards are repaired; every unknown outcome is resolved, the
 //! outboxes drain, replicas are compared, and the history is checked.
 
+mod extended;
 mod outage;
 mod rehearsal;
 mod repair;
@@ -305,7 +306,13 @@ impl Driver {
             return 0;
         }
         let totals = self.cluster.observe_states();
-        self.check_history(totals).await
+        let (totals, calls) = self.check_extended(totals).await;
+        calls + self.check_history(totals).await
+    }
+
+    fn has_replaced_pepper(&self) -> bool {
+        let peppers = self.cluster.peppers();
+        peppers.is_some_and(|it| it.is_newer_than(None))
     }
 
     fn injector(&self) -> Arc<FaultInjector> {
@@ -338,6 +345,13 @@ impl Driver {
         what = "the program is not recorded".to_owned();
         while !self.cluster.change_program(0).await {
             self.wait(deadline, &what).await?;
+        }
+        while self.plan.first_build.last >= ClusterVersion::FIFTH
+            && let Some(extended) = self.load.extended()
+            && !extended.put_program(0).await
+        {
+            self.wait(deadline, "the extended program is not recorded")
+                .await?;
         }
         let pepper = SettingChange::NamePepper { name: PEPPERS[0] };
         while !self.cluster.change_setting(0, &pepper).await {
@@ -441,11 +455,8 @@ impl Driver {
     async fn check_history(&self, totals: Totals) -> usize {
         let mut history = self.load.history();
         history.facts.push(Fact::Totals(totals));
-        if self
-            .cluster
-            .peppers()
-            .is_some_and(|it| it.is_newer_than(None))
-        {
+        if self.has_replaced_pepper() {
+            self.coverage.event(Event::PepperReplaced, 1);
             history.facts.push(Fact::PepperReplaced {});
         }
         let clients: BTreeSet<u32> = history.records.iter().map(|record| record.client).collect();

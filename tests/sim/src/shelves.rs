@@ -9,7 +9,7 @@ use quorate_proto::command::GatewayCommand;
 use quorate_proto::ids::{ProductId, RequestId};
 use quorate_proto::outcome::{Outcome, StockOutcome};
 use quorate_proto::query::{Answer, PageRequest, Query, TimeRange};
-use quorate_proto::stock::{StockChange, StockChangeKind};
+use quorate_proto::stock::{ListedSale, StockChange, StockChangeKind, StockRecord};
 
 use crate::cluster::Cluster;
 use crate::point_of_sale::{device, program, request_id, site_code, site_key};
@@ -116,11 +116,56 @@ impl Shelves {
     }
 }
 
-/// The stock and the sales that a site reports.
+/// What a site reports of all products.
+pub(crate) struct Reported {
+    stock: Vec<(ProductId, StockRecord)>,
+    sales: Vec<ListedSale>,
+}
+
+impl Reported {
+    /// The stock and the sales of one product.
+    pub(crate) fn of(
+        &self,
+        product: ProductId,
+    ) -> (StockRecord, impl Iterator<Item = &ListedSale>) {
+        let stock = self.stock.iter().find(|(id, _)| *id == product);
+        let sales = self
+            .sales
+            .iter()
+            .filter(move |it| it.sale.product == product);
+        (stock.map(|(_, record)| *record).unwrap_or_default(), sales)
+    }
+}
+
+/// The stock and the sales of `mask` that a site reports.
 ///
 /// # Errors
 /// The site did not answer.
 pub async fn shelf(gateway: &Dispatch, now: Duration, site: u64) -> Result<Shelf, DispatchError> {
+    let reported = reported(gateway, now, site).await?;
+    let (stock, sales) = reported.of(ProductId::from(program()));
+    let listed = sales.map(|row| {
+        let undone = row.sale.voided_at_ms.is_some();
+        Shelf::sale(row.request_id, row.sale.quantity, undone)
+    });
+    Ok(Shelf {
+        site: site_code(site).to_string(),
+        received: stock.received,
+        adjusted: stock.adjusted,
+        sold: stock.sold,
+        voided: stock.voided,
+        on_hand: stock.on_hand(),
+        listed: listed.collect(),
+        ..Shelf::default()
+    })
+}
+
+/// Reads the stock of a site, and its whole list of sales. `now` is on the gateway's monotonic clock.
+pub(crate) async fn reported(
+    gateway: &Dispatch,
+    now: Duration,
+    site: u64,
+) -> Result<Reported, DispatchError> {
     let unexpected = || DispatchError::NotDone("an unexpected answer".to_owned());
     let position = site_key(site).position();
     let site_code = site_code(site);
@@ -130,18 +175,14 @@ pub async fn shelf(gateway: &Dispatch, now: Duration, site: u64) -> Result<Shelf
     let Answer::Stock(stock) = answer else {
         return Err(unexpected());
     };
-    let mut shelf = Shelf {
-        site: site_code.to_string(),
-        ..Shelf::default()
+    let mut reported = Reported {
+        stock: stock
+            .site
+            .into_iter()
+            .flat_map(|site| site.products)
+            .collect(),
+        sales: Vec::new(),
     };
-    let products = stock.site.into_iter().flat_map(|site| site.products);
-    for (_, product) in products {
-        shelf.received += product.received;
-        shelf.adjusted += product.adjusted;
-        shelf.sold += product.sold;
-        shelf.voided += product.voided;
-        shelf.on_hand += product.on_hand();
-    }
     let mut after = Vec::new();
     loop {
         let query = Query::SiteSales {
@@ -159,13 +200,10 @@ pub async fn shelf(gateway: &Dispatch, now: Duration, site: u64) -> Result<Shelf
         let Answer::SiteSales(page) = answer else {
             return Err(unexpected());
         };
-        shelf.listed.extend(page.rows.iter().map(|row| {
-            let undone = row.sale.voided_at_ms.is_some();
-            Shelf::sale(row.request_id, row.sale.quantity, undone)
-        }));
+        reported.sales.extend(page.rows);
         after = page.next;
         if after.is_empty() {
-            return Ok(shelf);
+            return Ok(reported);
         }
     }
 }

@@ -18,6 +18,7 @@ pub(super) fn run(plan: &Plan, invariants: &Invariants) -> Rehearsal {
         first_build: SUPPORTED,
         faults: Vec::new(),
         outage: Vec::new(),
+        extended: None,
         ..plan.clone()
     };
     let (mut executor, driver) = prepare(plan, None, None);

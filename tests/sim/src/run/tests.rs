@@ -3,6 +3,7 @@
 mod clocks;
 mod disk_views;
 mod driver;
+mod extended;
 mod outages;
 mod pepper;
 mod repairs;

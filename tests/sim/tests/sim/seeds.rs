@@ -1,6 +1,7 @@
 //! A few fixed seeds, and the determinism of runs.
 
 use quorate_sim::coverage::Counts;
+use quorate_sim::plan::Plan;
 use quorate_sim::run;
 
 const SEEDS: std::ops::Range<u64> = 0..50;
@@ -69,6 +70,13 @@ fn fixed_seeds_pass_and_have_all_frequent_events() {
     let mut missing = sum.missing();
     missing.retain(|kind| !RARE.contains(&kind.as_str()));
     assert_eq!(missing, Vec::<String>::new(), "in {sum:?}");
+}
+
+#[test]
+fn seeds_that_are_kept_for_their_scenario_have_no_extended_program() {
+    for seed in REGRESSIONS.into_iter().chain(OUTAGES) {
+        assert_eq!(Plan::new(seed).extended, None, "seed {seed}");
+    }
 }
 
 #[test]

@@ -12,11 +12,12 @@ const REPLACE: SettingChange = SettingChange::ReplacePepper {
     proposed_at_ms: 0,
 };
 
-/// The plans with two gateways and several shards.
+/// The plans with two gateways and several shards that do not replace the pepper themselves.
 fn plans() -> impl Iterator<Item = Plan> {
     (0..)
         .map(Plan::new)
         .filter(|plan| plan.gateways == 2 && plan.shards > 1)
+        .filter(|plan| plan.extended.is_none_or(|it| it.pepper_at.is_none()))
 }
 
 /// Proposes a change until it is recorded.

@@ -1,0 +1,146 @@
+//! The extended program: once for the ledger and once for the model, so that a mistake in either one shows.
+
+use jiff::civil::date;
+use quorate_check::extended::{Decimal, program as model};
+use quorate_proto::ids::{ProductId, ProgramId};
+use quorate_proto::program::{
+    Allowance, CardUse, Exception, Limit, Period, Product, Program, ProgramDraft, Rule, sample,
+};
+use quorate_proto::quantity::Decimals;
+
+use crate::plan::ZONE;
+
+/// Each with its decimals and its weight.
+pub(super) const PRODUCTS: [(&str, u32, &str); 3] =
+    [("rice", 3, "1"), ("oil", 0, "0.916"), ("sugar", 1, "1.5")];
+pub(super) const CLASSES: [&str; 2] = ["small", "large"];
+/// The first lifts the limits.
+pub(super) const GROUNDS: [&str; 2] = ["storm", "no-print"];
+/// Three units of each product fit.
+pub(super) const LARGEST_SALE: u32 = 11;
+
+pub(super) fn id() -> ProgramId {
+    parse("grain")
+}
+
+pub(super) fn for_the_ledger() -> Program {
+    let limit = |class: &str, products: &[&str], allowance, per| Limit {
+        classes: vec![parse(class)],
+        products: products.iter().copied().map(parse).collect(),
+        ..Limit::new(allowance, per)
+    };
+    let amount = |text| Allowance::Amount(parse(text));
+    let allow = vec![
+        limit("small", &["rice", "oil"], amount("12.5"), Period::WEEK),
+        limit(
+            "large",
+            &[],
+            Allowance::AmountPerMember(parse("6.25")),
+            Period::MONTH,
+        ),
+        limit("large", &["sugar"], amount("7"), Period::Rolling(7)),
+        limit("other", &[], amount("15"), Period::Rolling(4)),
+        Limit::new(Allowance::Sales(6), Period::DAY),
+    ];
+    let rule = Rule {
+        sale_quantity_max: LARGEST_SALE,
+        ..sample::allowing("all", 0, allow)
+    };
+    let product = |(id, decimals, weight): (&str, u32, &str)| Product {
+        decimals: Decimals::new(decimals),
+        weight: Some(parse(weight)),
+        ..Product::new(parse(id), id)
+    };
+    let exception = |ground| Exception {
+        ground: parse(ground),
+        lifts_limits: ground == GROUNDS[0],
+    };
+    let draft = ProgramDraft {
+        id: id(),
+        time_zone: ZONE.to_owned(),
+        unit: Some("kg".to_owned()),
+        products: PRODUCTS.map(product).into(),
+        classes: CLASSES.map(parse).into(),
+        cards: Some(CardUse::Optional),
+        exceptions: GROUNDS.map(exception).into(),
+        ..sample::draft(vec![rule])
+    };
+    Program::new(draft).expect("a valid program")
+}
+
+pub(super) fn for_the_model() -> model::Program {
+    use model::{Most, Period};
+
+    let limit = |classes: &[&str], products: &[&str], most, per| model::Limit {
+        most,
+        per,
+        classes: classes.iter().copied().map(parse).collect(),
+        products: products.iter().copied().map(parse).collect(),
+    };
+    let (week, month) = (
+        Period::Days(7, date(2020, 3, 2)),
+        Period::Months(1, date(2020, 1, 1)),
+    );
+    let allow = vec![
+        limit(
+            &["small"],
+            &["rice", "oil"],
+            Most::Amount(parse("12.5")),
+            week,
+        ),
+        limit(&["large"], &[], Most::PerMember(parse("6.25")), month),
+        limit(
+            &["large"],
+            &["sugar"],
+            Most::Amount(parse("7")),
+            Period::RollingDays(7),
+        ),
+        limit(
+            &["other"],
+            &[],
+            Most::Amount(parse("15")),
+            Period::RollingDays(4),
+        ),
+        limit(&[], &[], Most::Sales(6), Period::RollingDays(1)),
+    ];
+    let product = |(id, decimals, weight): (&str, u32, &str)| model::Product {
+        id: id.to_owned(),
+        decimals,
+        weight: parse(weight),
+    };
+    let largest_sale = Decimal(Decimal::ONE.0 * u64::from(LARGEST_SALE));
+    model::Program {
+        time_zone: ZONE.to_owned(),
+        products: PRODUCTS.map(product).into(),
+        cards_required: false,
+        lifting_grounds: vec![GROUNDS[0].to_owned()],
+        rules: vec![model::Rule {
+            from_ms: 0,
+            largest_sale,
+            allow,
+        }],
+    }
+}
+
+/// The smallest quantity of a product, in millionths.
+pub(super) fn step(product: &str) -> u64 {
+    let found = PRODUCTS.iter().find(|it| it.0 == product);
+    Decimal::ONE.0 / 10_u64.pow(found.expect("a product of the program").1)
+}
+
+/// A line as the ledger counts it.
+pub(super) fn steps((product, quantity): &(String, Decimal)) -> (ProductId, u32) {
+    let steps = u32::try_from(quantity.0 / step(product));
+    (parse(product), steps.expect("a small quantity"))
+}
+
+/// Steps of a product as a line of a history. `None`: the first product.
+pub(super) fn line(product: Option<ProductId>, steps: impl Into<u64>) -> (String, Decimal) {
+    let product = product.map_or_else(|| PRODUCTS[0].0.to_owned(), |id| id.to_string());
+    let quantity = Decimal(steps.into() * step(&product));
+    (product, quantity)
+}
+
+pub(super) fn parse<T: std::str::FromStr<Err: std::fmt::Debug>>(text: &str) -> T {
+    text.parse().expect("the simulation has valid values")
+}

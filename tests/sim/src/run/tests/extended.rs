@@ -1,0 +1,83 @@
+//! The extended program under a new pepper, and in a cluster that is upgraded to the version that it needs.
+
+use quorate_check::extended::history::Outcome as Decided;
+use quorate_proto::version::SupportedVersions;
+
+use super::super::*;
+use super::driver::with_plan;
+use crate::cluster::StopKind;
+use crate::plan::Extended;
+
+/// Time for a restarted node to register, and for the version to rise.
+const RESTART_TIME: Duration = Duration::from_secs(3);
+
+/// Three nodes without faults.
+fn calm(pepper_at: Option<Duration>) -> Plan {
+    Plan {
+        extended: Some(Extended { pepper_at }),
+        faults: Vec::new(),
+        outage: Vec::new(),
+        repair: None,
+        lasts: Duration::from_secs(5),
+        ..super::outages::plan(3, 3)
+    }
+}
+
+fn has_answered(load: &Load, outcome: Decided) -> bool {
+    let records = load.extended().unwrap().history().records;
+    let mut answers = records.iter().filter_map(|it| it.reply.answer());
+    answers.any(|it| it.decision.outcome == outcome)
+}
+
+#[test]
+fn rows_and_settlements_follow_their_holders_to_a_new_pepper() {
+    with_plan(calm(Some(Duration::from_secs(2))), |driver| async move {
+        let (load, invariants) = (driver.load.clone(), driver.invariants.clone());
+        driver.drive().await;
+        assert_eq!(invariants.violations(), []);
+        assert!(has_answered(&load, Decided::Settled));
+        let records = load.extended().unwrap().history().records;
+        let placed = records
+            .iter()
+            .filter_map(|it| Some((it.holder, it.reply.answer()?.position.shard)));
+        let placed: BTreeSet<_> = placed.collect();
+        let holders: BTreeSet<_> = placed.iter().map(|(holder, _)| holder).collect();
+        assert!(
+            holders.len() < placed.len(),
+            "nobody has moved to another shard"
+        );
+    });
+}
+
+#[test]
+fn an_extended_program_starts_when_the_last_node_of_the_fourth_version_is_upgraded() {
+    let first_build = SupportedVersions {
+        first: ClusterVersion::FIRST,
+        last: ClusterVersion::FOURTH,
+    };
+    with_plan(
+        Plan {
+            first_build,
+            ..calm(None)
+        },
+        |driver| async move {
+            let (cluster, extended) = (&driver.cluster, driver.load.extended().unwrap());
+            let version = || cluster.view().unwrap().cluster_version;
+            driver.form().await.unwrap();
+            driver.load.start();
+            for node in driver.plan.node_ids() {
+                driver.env.sleep(RESTART_TIME).await;
+                assert_eq!(version(), ClusterVersion::FOURTH, "before node {node}");
+                assert!(!extended.put_program(0).await, "before node {node}");
+                assert!(cluster.stop(node, StopKind::Graceful).await);
+                cluster.start(node).await;
+            }
+            driver.env.sleep(RESTART_TIME * 3).await;
+            driver.load.stop().await;
+            assert!(version() >= ClusterVersion::FIFTH);
+            driver.finish().await;
+            assert_eq!(driver.invariants.violations(), []);
+            assert!(has_answered(&driver.load, Decided::Settled));
+        },
+    );
+}

@@ -79,6 +79,8 @@ class Gateway(ration_pb2_grpc.RationServicer, stock_pb2_grpc.StockServicer, slip
         self.history_id = ""
         self.session_seconds = 3600
         self.rule = {"limit": 2, "largest_sale": 2}
+        self.programs = [{"id": "rice"}, {"id": "mask", "products": [{"id": "adult"}, {"id": "child"}], "id_schemes": ["KR-RRN"]}]
+        self.card_keys = []
         self.start()
 
     def start(self):
@@ -121,7 +123,8 @@ class Gateway(ration_pb2_grpc.RationServicer, stock_pb2_grpc.StockServicer, slip
             sealing_key={"public_key": SEALING_KEY},
             history_id=self.history_id,
             paper_list_key=b"secret of the site",
-            programs=[{"id": "rice"}, {"id": "mask", "products": [{"id": "adult"}, {"id": "child"}], "id_schemes": ["KR-RRN"]}],
+            programs=self.programs,
+            card_keys=self.card_keys,
         )
         return self._answer("OpenSession", request, context, answer)
 
@@ -139,12 +142,18 @@ class Gateway(ration_pb2_grpc.RationServicer, stock_pb2_grpc.StockServicer, slip
     def Void(self, request, context):
         return self._answer("Void", request, context, ration.VoidResponse(request_id=request.request_id, voided=True))
 
+    def Settle(self, request, context):
+        return self._answer("Settle", request, context, ration.SettleResponse(request_id=request.request_id, settled=True))
+
     def GetRules(self, request, context):
         period = ration.RulePeriod(start=self._now(-3600), end=self._now(3600), **self.rule)
         return self._answer("GetRules", request, context, ration.GetRulesResponse(periods=[period], read_at=self._now()))
 
     def ReceiveStock(self, request, context):
         return self._answer("ReceiveStock", request, context, stock.StockResponse(request_id=request.request_id))
+
+    def AdjustStock(self, request, context):
+        return self._answer("AdjustStock", request, context, stock.StockResponse(request_id=request.request_id))
 
     def UploadSlips(self, requests, context):
         for request in requests:

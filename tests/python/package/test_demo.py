@@ -8,6 +8,7 @@ import subprocess
 import time
 from contextlib import contextmanager
 from dataclasses import replace
+from decimal import Decimal
 from uuid import uuid4
 
 import pytest
@@ -29,6 +30,12 @@ class Demo:
         command = [os.environ["QUORATE"], "--output=json", "--timeout=60s", "admin", *arguments]
         return json.loads(subprocess.run(command, cwd=self.directory, stdout=subprocess.PIPE, check=True).stdout)
 
+    def add_fuel(self):
+        """The program of the manual, which is in its YAML block."""
+        manual = (ROOT / "docs/terminals/python.md").read_text()
+        (self.directory / "fuel.yaml").write_text(re.findall(r"```yaml\n(.*?)```", manual, re.DOTALL)[0])
+        self.admin("program", "apply", "fuel.yaml", "--force")
+
 
 @pytest.fixture(scope="module")
 def demo(tmp_path_factory):
@@ -37,7 +44,9 @@ def demo(tmp_path_factory):
     with subprocess.Popen(command, cwd=directory, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True) as process:
         try:
             ready = next(line for line in map(json.loads, process.stdout) if line.get("ready") == "demo")
-            yield Demo(directory, ready["processes"])
+            demo = Demo(directory, ready["processes"])
+            demo.add_fuel()
+            yield demo
         finally:
             process.send_signal(signal.SIGINT)
             process.communicate()
@@ -128,3 +137,29 @@ def test_an_outage_loses_and_doubles_no_sale(demo, tmp_path, monkeypatch):
         assert any(till.hand_in().waiting == 0 for _ in range(10))
         assert all(it.answer.outcome in (slips.SLIP_OUTCOME_ACCEPTED, slips.SLIP_OUTCOME_DUPLICATE) for it in till.slips())
         assert [units(till.terminal, it) for it in (in_flight, kept, withdrawn, voided, online)] == [1, 2, 0, 0, 0]
+
+
+def test_a_pump_settles_online_and_after_an_outage(demo, tmp_path, monkeypatch):
+    monkeypatch.setattr(limits, "OUTAGE_BELIEVED_SECONDS", 600)
+    context = replace(demo.context, journal=tmp_path / "journal", program="fuel", id_scheme="PLATE")
+    lowered, exceeded, in_flight, on_paper, basket = (f"zzb-000{digit}" for digit in range(5))
+    with quorate.PointOfSale(quorate.Terminal(context, timeout=60)) as till:
+        till.prepare()
+        before = quorate.StockFigures.of(till.terminal.stock.receive(Decimal("6600.5")))
+        assert before.received == Decimal("6600.5")
+        first, second = till.sell(lowered, 40, or_less=True), till.sell(exceeded, 5, or_less=True)
+        till.terminal.timeout = 1
+        with frozen(demo.gateways):
+            third, fourth = till.sell(in_flight, 40, or_less=True), till.sell(on_paper, 40, or_less=True)
+            assert third.on_paper and fourth.lines == (quorate.Line("", Decimal(15)),)
+            assert till.settle(first.request_id, lowered, Decimal("1.5")).waiting
+            assert till.settle(second.request_id, exceeded, Decimal("5.125")).waiting
+            assert till.settle(third.request_id, None, Decimal("2.5")).on_slip
+            assert till.settle(fourth.request_id, None, Decimal("3.5")).on_slip
+            both = till.sell(basket, {"diesel": Decimal("0.5"), "petrol": 20}, exception="ambulance")
+            assert till.settle(both.request_id, None, {"diesel": 0, "petrol": 9}).waiting
+    with quorate.PointOfSale(quorate.Terminal(context, timeout=60)) as till:
+        assert any(till.hand_in().waiting == 0 for _ in range(10))
+        assert all(it.recorded for it in till.slips()) and not any(it.failed for it in till.settlements())
+        left = [till.check(it).standings[0].remaining for it in (lowered, exceeded, in_flight, on_paper, basket)]
+        assert left == [Decimal(it) for it in ("13.5", "9.875", "12.5", "11.5", "6")]

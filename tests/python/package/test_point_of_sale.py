@@ -268,7 +268,7 @@ def test_a_journal_that_cannot_be_written_sells_only_online(till, gateway):
 
 @pytest.mark.parametrize(
     ("change", "message"),
-    [("PRAGMA user_version = 3", "format 3"), ("PRAGMA application_id = 1", "not a journal"), (None, "malformed|damaged")],
+    [("PRAGMA user_version = 4", "format 4"), ("PRAGMA application_id = 1", "not a journal"), (None, "malformed|damaged")],
 )
 def test_a_journal_that_cannot_be_read_is_left_as_it_is(context, change, message):
     quorate.PointOfSale.open(context).close()

@@ -10,16 +10,17 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey
 from scripted import ROOT
 
-from quorate import InvalidIdError, NationalId
+from quorate import Card, InvalidIdError, NationalId
 from quorate._signing import seal, sign_challenge, sign_slip
+from quorate.v1.ration_pb2 import IdCheck, IdSchemeDefinition
 from quorate.v1.slips_pb2 import Slip
 
 
-def vectors(name):
+def vectors(name, cases="cases"):
     """Runs a test for each case, which also has the values that the cases share."""
     shared = json.loads((ROOT / f"proto/vectors/{name}.json").read_text(encoding="utf-8"))
-    assert shared["cases"]
-    return pytest.mark.parametrize("case", [pytest.param(shared | case, id=case["note"]) for case in shared["cases"]])
+    assert shared[cases]
+    return pytest.mark.parametrize("case", [pytest.param(shared | case, id=case.get("note")) for case in shared[cases]])
 
 
 def device_key(case):
@@ -40,6 +41,47 @@ def test_ids(case):
     assert not case["normalized"] or case["normalized"][:6] not in shown
 
 
+@vectors("defined-ids")
+def test_defined_ids(case):
+    scheme = case["schemes"][case["scheme"]]
+    checks = [
+        IdCheck(kind=f"KIND_{it.upper()}") if isinstance(it, str) else IdCheck(kind="KIND_WEIGHTED", **it)
+        for it in scheme.get("check", [])
+    ]
+    try:
+        read = NationalId(case["typed"], IdSchemeDefinition(name="TEST", shapes=scheme["shapes"], checks=checks))
+        assert read.number == case["normalized"]
+        result, shown = {"id_digit": read.id_digit}, repr(read)
+    except InvalidIdError as error:
+        result, shown = {"fault": error.fault}, repr(error)
+    assert result == case["result"]
+    assert not case["normalized"] or case["normalized"] not in shown
+
+
+@vectors("cards")
+def test_cards(case):
+    card = Card(case["text"])
+    assert (card.program, card.holder_class, card.members, card.serial, card.id_digit) == tuple(
+        case[name] for name in ("program", "class", "members", "serial", "id_digit")
+    )
+    assert bytes(card).hex() == case["bytes"] and card.is_signed_by(map(bytes.fromhex, case["public_keys"]))
+    assert all(Card.is_meant(it) and Card(it).number == case["cases"][0]["text"] for it in case["typed"])
+    assert case["text"][4:12] not in repr(card)
+
+
+@vectors("cards", "invalid")
+def test_invalid_cards(case):
+    if case["fault"] == "not-a-card":
+        with pytest.raises(InvalidIdError, match="scan it again"):
+            Card(case["text"])
+    else:
+        card = Card(case["text"])
+        is_signed = card.is_signed_by(map(bytes.fromhex, case["public_keys"]))
+        assert (is_signed, card.program == case["program"]) == (
+            (True, False) if case["fault"] == "other-program" else (False, True)
+        )
+
+
 @vectors("login")
 def test_login(case):
     assert sign_challenge(device_key(case), bytes.fromhex(case["challenge"])).hex() == case["signature"]
@@ -54,7 +96,7 @@ def test_slips(case):
 
 @vectors("sealing")
 def test_sealing(case):
-    citizen = NationalId(case["number"], case["scheme"])
+    citizen = Card(case["number"]) if case["scheme"] == "CARD" else NationalId(case["number"], case["scheme"])
     ours = seal(citizen, UUID(case["request_id"]), bytes.fromhex(case["gateway_public_key"]))
     assert ours.sealing_key_id == case["sealing_key_id"]
     suite = hpke.Suite(hpke.KEM.X25519, hpke.KDF.HKDF_SHA256, hpke.AEAD.CHACHA20_POLY1305)

@@ -3,6 +3,7 @@
 `PointOfSale` sells online or on paper. `Terminal` makes single calls. `quorate.v1` has the messages of the contract.
 """
 
+from quorate._card import Card
 from quorate._context import Context
 from quorate._enrollment import enroll
 from quorate._errors import (
@@ -18,17 +19,21 @@ from quorate._hand_in import HandInReport
 from quorate._journal import SlipEntry, UndoEntry
 from quorate._national_id import NationalId
 from quorate._point_of_sale import PointOfSale
-from quorate._sale import Decision, Proxy, Sale
-from quorate._stock import Stock
+from quorate._quantity import Line
+from quorate._sale import Decision, Proxy, Sale, Standing
+from quorate._settlements import SettlementEntry
+from quorate._stock import Stock, StockFigures
 from quorate._terminal import Terminal
 
 __all__ = [
+    "Card",
     "Context",
     "ContextError",
     "Decision",
     "HandInReport",
     "InvalidIdError",
     "JournalError",
+    "Line",
     "NationalId",
     "OutcomeUnknownError",
     "PointOfSale",
@@ -36,8 +41,11 @@ __all__ = [
     "QuorateError",
     "RefusedError",
     "Sale",
+    "SettlementEntry",
     "SlipEntry",
+    "Standing",
     "Stock",
+    "StockFigures",
     "Terminal",
     "UnavailableError",
     "UndoEntry",

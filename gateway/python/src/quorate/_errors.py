@@ -29,9 +29,9 @@ class RefusedError(QuorateError):
 
 
 class InvalidIdError(RefusedError):
-    """The number cannot be a national ID of its scheme."""
+    """The number cannot be an ID of its scheme, or the text is not that of a valid card."""
 
-    def __init__(self, message: str, fault: Literal["shape", "impossible-date", "future-date"]) -> None:
+    def __init__(self, message: str, fault: Literal["shape", "impossible-date", "future-date", "check-digit", "card"]) -> None:
         super().__init__(message, "INVALID_CITIZEN_ID")
         self.fault = fault
 

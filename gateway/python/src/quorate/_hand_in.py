@@ -1,19 +1,24 @@
 """Sends what waits in a journal.
 
 Invariants: a slip is uploaded as it was stored; one that is not accepted blocks no other; a slip is always recorded, even after
-its void, so an undo is sent only when its slip has a final outcome.
+its void, so an undo or a settlement is sent only when its slip has a final outcome.
 """
 
 import logging
 from dataclasses import dataclass, field
+from functools import partial
 from uuid import UUID
 
 from quorate._errors import QuorateError, RefusedError, UnavailableError
 from quorate._history import History
 from quorate._journal import Journal, SlipEntry, UndoEntry
+from quorate._quantity import from_messages
+from quorate._settlements import SettlementEntry
+from quorate._signing import sign_slip
+from quorate._slip import write_lines
 from quorate._terminal import Terminal
-from quorate.v1.ration_pb2 import VOID_REFUSAL_SALE_NOT_FOUND
-from quorate.v1.slips_pb2 import SLIP_OUTCOME_AWAITS_CONFIRMATION, UploadSlipsResponse
+from quorate.v1.ration_pb2 import SETTLE_REFUSAL_MORE_THAN_SOLD, VOID_REFUSAL_SALE_NOT_FOUND
+from quorate.v1.slips_pb2 import SLIP_OUTCOME_AWAITS_CONFIRMATION, Slip, UploadSlipsResponse
 
 _log = logging.getLogger("quorate")
 
@@ -28,14 +33,16 @@ class HandInReport:
     """The slips that were sent again, because the cluster may have lost them. Show the clerk those that are `recovered`."""
     undos: list[UndoEntry] = field(default_factory=list)
     """The undos that have ended."""
+    settlements: list[SettlementEntry] = field(default_factory=list)
+    """The settlements that have ended. Show the clerk those that have `failed`."""
     waiting: int = 0
-    """Slips and undos that still wait."""
+    """Slips, undos and settlements that still wait."""
     error: QuorateError | None = None
     """Why some of them have no answer."""
 
 
 def hand_in(terminal: Terminal, journal: Journal, history: History) -> HandInReport:
-    """Sends each waiting slip and undo once, and what the cluster may have lost."""
+    """Sends each waiting slip, settlement and undo once, and what the cluster may have lost."""
     report = HandInReport()
     try:
         _watch(history, journal)
@@ -61,8 +68,19 @@ def _watch(history: History, journal: Journal) -> None:
 
 
 def _send_all(terminal: Terminal, journal: Journal, report: HandInReport) -> None:
-    _upload_slips(terminal, journal, report)
+    last_sequence = _upload_slips(terminal, journal, report, 0)
     generation = journal.generation
+    for settlement in journal.all_settlements(only_waiting=True):
+        try:
+            _send_settlement(terminal, journal, settlement, generation)
+        except RefusedError as error:
+            report.error = error
+            if error.reason == "INVALID_QUANTITY" or error.field in ("lines", "product"):
+                journal.finish_settlement(settlement, None, generation)
+        if (finished := journal.settlement(settlement.sale_id)) and not finished.waiting:
+            report.settlements.append(finished)
+    if any(it.on_slip for it in report.settlements):
+        _upload_slips(terminal, journal, report, last_sequence)
     for undo in journal.all_undos(only_waiting=True):
         try:
             _send_undo(terminal, journal, undo, generation)
@@ -70,6 +88,31 @@ def _send_all(terminal: Terminal, journal: Journal, report: HandInReport) -> Non
             report.error = error
         if (ended := journal.undo(undo.sale_id)) and not ended.waiting:
             report.undos.append(ended)
+
+
+def _send_settlement(terminal: Terminal, journal: Journal, entry: SettlementEntry, generation: int) -> None:
+    """Settles the sale, unless its slip still waits. If a pump has handed over more than was granted, a slip says so."""
+    slip, request, lines = journal.slip(entry.sale_id), entry.request, from_messages(entry.request.lines)
+    if slip is not None and not slip.recorded:
+        if not slip.waiting:
+            journal.finish_settlement(entry, None, generation)
+        return
+    basket, sealed = {it.product: it.quantity for it in lines}, request.sealed_citizen
+    answer = terminal.settle(entry.sale_id, sealed, basket, program=request.program, request_id=UUID(request.request_id))
+    if answer.refusal != SETTLE_REFUSAL_MORE_THAN_SOLD or slip is not None or len(lines) > 1:
+        journal.finish_settlement(entry, answer, generation)
+        return
+    larger = Slip(
+        site_code=terminal.context.site,
+        device_id=terminal.context.device,
+        request_id=request.sale_request_id,
+        program=request.program,
+        sealing_key_id=sealed.sealing_key_id,
+        sealed_citizen=sealed.sealed,
+    )
+    larger.sold_at.FromMilliseconds(round(entry.decided_at * 1000))
+    write_lines(larger, lines)
+    journal.replace_settlement(entry, answer, larger, partial(sign_slip, terminal.context.key))
 
 
 def _send_undo(terminal: Terminal, journal: Journal, undo: UndoEntry, generation: int) -> None:
@@ -86,8 +129,8 @@ def _send_undo(terminal: Terminal, journal: Journal, undo: UndoEntry, generation
         journal.settle_undo(undo.sale_id, None, generation)
 
 
-def _upload_slips(terminal: Terminal, journal: Journal, report: HandInReport) -> None:
-    last_sequence = 0
+def _upload_slips(terminal: Terminal, journal: Journal, report: HandInReport, last_sequence: int) -> int:
+    """Uploads those after a sequence, and returns the last one."""
     while batch := journal.start_upload(last_sequence):
         last_sequence, generation = batch[-1].slip.sequence, journal.generation
         resending = {it.slip.request_id for it in batch if it.resending}
@@ -98,3 +141,4 @@ def _upload_slips(terminal: Terminal, journal: Journal, report: HandInReport) ->
             report.answers += [it for it in answers if it.request_id not in resending]
             journal.settle_slips(answers, generation)
             report.resent += filter(None, (journal.slip(UUID(it.request_id)) for it in answers if it.request_id in resending))
+    return last_sequence

@@ -1,13 +1,15 @@
-"""The journal: slips, undos and what a terminal must remember for an outage, in an SQLite database.
+"""The journal: slips, undos, settlements and what a terminal must remember for an outage, in an SQLite database.
 
 Invariants: a change is on disk when its method returns; one `Journal` at a time has the file open; it holds no readable ID; a
 slip or an undo that waits for its first outcome is never removed, except a slip that is undone before it can have reached the
-ledger; a slip that is undone is not uploaded again, and its undo is kept for as long as the slip.
+ledger; a slip that is undone is not uploaded again, and its undo is kept for as long as the slip; a settlement changes a
+slip only before its first upload.
 """
 
 import os
 import sqlite3
 import threading
+import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
@@ -18,11 +20,14 @@ from uuid import UUID
 from google.protobuf.message import DecodeError
 
 from quorate import _limits as limits
+from quorate import _settlements as settlements
 from quorate._errors import JournalError
 from quorate._journal_format import APPLICATION_ID, FORMAT, convert
+from quorate._settlements import SettlementEntry
 from quorate.v1 import slips_pb2 as slips
-from quorate.v1.ration_pb2 import VOID_REFUSAL_ALREADY_VOIDED, VoidRequest, VoidResponse
+from quorate.v1.ration_pb2 import VOID_REFUSAL_ALREADY_VOIDED, SettleRequest, SettleResponse, VoidRequest, VoidResponse
 
+_TABLES = ("slips", "undos", "settlements")
 _RECORDED = {
     slips.SLIP_OUTCOME_ACCEPTED,
     slips.SLIP_OUTCOME_DUPLICATE,
@@ -102,13 +107,15 @@ class Journal:
                 self._database.close()
                 raise
 
-    def add_slip(self, slip: slips.Slip, sign: Callable[[slips.Slip], None], *, maybe_recorded: bool) -> None:
-        """Gives a slip the next sequence, has it signed, and stores it. `maybe_recorded`: the sale was tried online."""
+    def add_slip(
+        self, slip: slips.Slip, sign: Callable[[slips.Slip], None], *, maybe_recorded: bool, is_open: bool = False
+    ) -> None:
+        """Gives a slip the next sequence, has it signed, and stores it.
+
+        `maybe_recorded`: the sale was tried online. `is_open`: it is not known yet how much is handed over.
+        """
         with self._transaction() as database:
-            insert = "INSERT INTO slips (request_id, slip, maybe_recorded, sold_at) VALUES (?, x'', ?, ?)"
-            slip.sequence = database.execute(insert, (slip.request_id, maybe_recorded, slip.sold_at.seconds)).lastrowid or 0
-            sign(slip)
-            database.execute("UPDATE slips SET slip = ? WHERE sequence = ?", (slip.SerializeToString(), slip.sequence))
+            _add_slip(database, slip, sign, maybe_recorded=maybe_recorded, open_since=int(time.time()) if is_open else None)
 
     def replace_slip(self, slip: slips.Slip) -> None:
         """Replaces a waiting slip with a corrected one."""
@@ -125,10 +132,13 @@ class Journal:
             return list(_slips(database, "1"))
 
     def start_upload(self, after_sequence: int) -> list[SlipEntry]:
-        """The next waiting slips. From now on, they may have been recorded."""
+        """The next waiting slips, without those that are still open. From now on, they may have been recorded."""
         with self._transaction() as database:
-            batch = list(islice(_slips(database, "waiting AND sequence > ?", after_sequence), limits.HAND_IN_BATCH))
-            database.executemany("UPDATE slips SET maybe_recorded = 1 WHERE sequence = ?", [(it.slip.sequence,) for it in batch])
+            condition = "waiting AND sequence > ? AND (open_since IS NULL OR abs(? - open_since) >= ?)"
+            due = _slips(database, condition, after_sequence, time.time(), limits.SLIP_OPEN_SECONDS)
+            batch = list(islice(due, limits.HAND_IN_BATCH))
+            update = "UPDATE slips SET maybe_recorded = 1, open_since = NULL WHERE sequence = ?"
+            database.executemany(update, [(it.slip.sequence,) for it in batch])
             return batch
 
     def settle_slips(self, answers: Iterable[slips.UploadSlipsResponse], generation: int) -> None:
@@ -139,11 +149,8 @@ class Journal:
 
     def add_undo(self, request: VoidRequest) -> None:
         """Stores the intent to undo a sale. A slip that cannot have reached the ledger is withdrawn at once."""
-        sale_id = request.sale_request_id
         with self._transaction() as database:
-            withdrawn = database.execute("DELETE FROM slips WHERE request_id = ? AND NOT maybe_recorded", (sale_id,)).rowcount
-            insert = "INSERT OR REPLACE INTO undos (sale_id, request, waiting) VALUES (?, ?, ?)"
-            database.execute(insert, (sale_id, request.SerializeToString(), not withdrawn))
+            _add_undo(database, request)
 
     def undo(self, sale_id: UUID) -> UndoEntry | None:
         with self._transaction() as database:
@@ -160,15 +167,48 @@ class Journal:
             stored = None if answer is None else answer.SerializeToString()
             database.execute("UPDATE undos SET answer = ?, waiting = 0 WHERE sale_id = ? AND waiting", (stored, str(sale_id)))
 
-    def waiting(self) -> int:
-        """The number of slips and undos that wait."""
+    def add_settlement(self, request: SettleRequest, now: float, instead: slips.Slip | VoidRequest | None) -> None:
+        """Stores a settlement. If the sale's slip is still open, `instead` takes its place: the changed slip, or its undo."""
+        sale_id = request.sale_request_id
         with self._transaction() as database:
-            return sum(database.execute(f"SELECT count(*) FROM {it} WHERE waiting").fetchone()[0] for it in ("slips", "undos"))
+            close = "UPDATE slips SET open_since = NULL WHERE request_id = ? AND open_since IS NOT NULL"
+            on_slip = instead is not None and database.execute(close, (sale_id,)).rowcount > 0
+            if on_slip and isinstance(instead, slips.Slip):
+                database.execute("UPDATE slips SET slip = ? WHERE request_id = ?", (instead.SerializeToString(), sale_id))
+            elif on_slip and isinstance(instead, VoidRequest):
+                _add_undo(database, instead)
+            settlements.store(database, request, now, on_slip=on_slip)
+
+    def settlement(self, sale_id: UUID) -> SettlementEntry | None:
+        with self._transaction() as database:
+            return next(settlements.select(database, "sale_id = ?", str(sale_id)), None)
+
+    def all_settlements(self, *, only_waiting: bool = False) -> list[SettlementEntry]:
+        with self._transaction() as database:
+            return list(settlements.select(database, "waiting" if only_waiting else "1"))
+
+    def finish_settlement(self, entry: SettlementEntry, answer: SettleResponse | None, generation: int) -> None:
+        with self._transaction() as database:
+            if generation == self.generation:
+                settlements.finish(database, entry, answer, on_slip=False)
+
+    def replace_settlement(
+        self, entry: SettlementEntry, answer: SettleResponse, slip: slips.Slip, sign: Callable[[slips.Slip], None]
+    ) -> None:
+        """Ends a refused settlement, and adds the slip that takes its place."""
+        with self._transaction() as database:
+            if settlements.finish(database, entry, answer, on_slip=True):
+                _add_slip(database, slip, sign, maybe_recorded=True, open_since=None)
+
+    def waiting(self) -> int:
+        """The number of slips, undos and settlements that wait."""
+        with self._transaction() as database:
+            return sum(database.execute(f"SELECT count(*) FROM {it} WHERE waiting").fetchone()[0] for it in _TABLES)
 
     def is_empty(self) -> bool:
-        """Whether it has neither a slip nor an undo."""
+        """Whether it has no slip, undo or settlement."""
         with self._transaction() as database:
-            return not any(database.execute(f"SELECT 1 FROM {it} LIMIT 1").fetchone() for it in ("slips", "undos"))
+            return not any(database.execute(f"SELECT 1 FROM {it} LIMIT 1").fetchone() for it in _TABLES)
 
     def note_history(self, history_id: str) -> bool:
         """Stores the cluster's history, and returns whether it is another one. Then what was finished waits again."""
@@ -202,6 +242,11 @@ class Journal:
                 AND (NOT waiting OR resent) AND sale_id NOT IN (SELECT request_id FROM slips)""",
                 values,
             )
+            database.execute(
+                f"""DELETE FROM settlements WHERE (decided_at <= :now - :seconds OR {surplus.format("settlements")})
+                AND NOT waiting""",
+                values,
+            )
 
     def facts(self) -> dict[str, bytes]:
         with self._transaction() as database:
@@ -218,6 +263,7 @@ class Journal:
     def _resend(self, database: sqlite3.Connection) -> None:
         """Of a sale that was undone, only the void is sent again, so that it cannot come back."""
         self.generation += 1
+        settlements.resend(database)
         recorded = {it.request_id for it in _slips(database, "NOT waiting") if it.recorded}
         for undo in list(_undos(database, "1")):
             was_voided = undo.undone and (undo.answer is not None or undo.resent)
@@ -268,6 +314,28 @@ class Journal:
         except (sqlite3.Error, OSError, DecodeError) as error:
             is_in_use = getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_BUSY
             raise JournalError(f"{self._path}: {'another point of sale has it open' if is_in_use else error}") from error
+
+
+def _add_slip(
+    database: sqlite3.Connection,
+    slip: slips.Slip,
+    sign: Callable[[slips.Slip], None],
+    *,
+    maybe_recorded: bool,
+    open_since: int | None,
+) -> None:
+    insert = "INSERT INTO slips (request_id, slip, maybe_recorded, sold_at, open_since) VALUES (?, x'', ?, ?, ?)"
+    slip.sequence = database.execute(insert, (slip.request_id, maybe_recorded, slip.sold_at.seconds, open_since)).lastrowid or 0
+    sign(slip)
+    database.execute("UPDATE slips SET slip = ? WHERE sequence = ?", (slip.SerializeToString(), slip.sequence))
+
+
+def _add_undo(database: sqlite3.Connection, request: VoidRequest) -> None:
+    sale_id = request.sale_request_id
+    withdrawn = database.execute("DELETE FROM slips WHERE request_id = ? AND NOT maybe_recorded", (sale_id,)).rowcount
+    database.execute("UPDATE slips SET open_since = NULL WHERE request_id = ?", (sale_id,))
+    insert = "INSERT OR REPLACE INTO undos (sale_id, request, waiting) VALUES (?, ?, ?)"
+    database.execute(insert, (sale_id, request.SerializeToString(), not withdrawn))
 
 
 def _settle_slip(database: sqlite3.Connection, answer: slips.UploadSlipsResponse) -> None:

@@ -39,6 +39,19 @@ _STEPS = (
     ALTER TABLE undos ADD COLUMN kept_since INTEGER;
     ALTER TABLE undos ADD COLUMN resent INTEGER NOT NULL DEFAULT 0;
     """,
+    # The slip of a sale with `or_less` has `open_since`, by this machine's clock, until it is settled or uploaded.
+    """
+    ALTER TABLE slips ADD COLUMN open_since INTEGER;
+    CREATE TABLE settlements (
+        number INTEGER PRIMARY KEY,
+        sale_id TEXT NOT NULL UNIQUE,
+        request BLOB NOT NULL,
+        answer BLOB,
+        waiting INTEGER NOT NULL,
+        on_slip INTEGER NOT NULL,
+        decided_at REAL NOT NULL
+    );
+    """,
 )
 
 FORMAT = len(_STEPS)

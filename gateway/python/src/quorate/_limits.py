@@ -35,11 +35,13 @@ RULES_FRESH_SECONDS = 3600.0
 RULES_SECONDS = 1.0
 RULES_PAUSE_SECONDS = 60.0
 
+# The slip of a sale with `or_less` waits this long for what was handed over. No tank takes longer to fill.
+SLIP_OPEN_SECONDS = 3600.0
 # Slips in one stream. A crash causes at most this many repetitions.
 HAND_IN_BATCH = 100
 # The time that each slip adds to a call: enough for a slow mobile link.
 SLIP_SECONDS = 0.2
-# Finished slips and undos that a journal keeps: the 1,000 slips that a device may record in a day by default, for 35 days.
+# Finished slips, undos or settlements that a journal keeps: a device's default of 1,000 slips a day, for 35 days.
 FINISHED_KEPT = 35_000
 # How long they are kept: as long as a cluster that has lost a slip can record it again.
 FINISHED_KEPT_SECONDS = 35 * 86_400
@@ -55,5 +57,12 @@ CLOCK_SECONDS_MIN = 1_577_836_800
 
 # What fits into every quantity of the contract, also a signed one. Gateways have lower limits.
 QUANTITY_MAX = 2**31 - 1
+# Gateways refuse a larger quantity of an extended program, more decimals, more products in a sale, and a larger household.
+LINE_QUANTITY_MAX = 1_000_000
+DECIMALS_MAX = 3
+LINES_MAX = 6
+MEMBERS_MAX = 999
+# No ID is longer, so a longer text is meant as a card.
+ID_CHARACTERS_MAX = 24
 # A context, a key or a list of authorities has a few kilobytes.
 FILE_BYTES_MAX = 1 << 20

@@ -27,13 +27,14 @@ class Memory:
 
     @property
     def login(self) -> OpenSessionResponse | None:
-        """The programs and the sealing key of the last login."""
+        """The programs and the public keys of the last login."""
         stored = self._facts.get("login")
         return OpenSessionResponse.FromString(stored) if stored else None
 
     def note_login(self, login: OpenSessionResponse | None) -> None:
         if login is not None:
-            self._keep("login", OpenSessionResponse(programs=login.programs, sealing_key=login.sealing_key).SerializeToString())
+            kept = OpenSessionResponse(programs=login.programs, sealing_key=login.sealing_key, card_keys=login.card_keys)
+            self._keep("login", kept.SerializeToString(deterministic=True))
 
     @property
     def clock(self) -> KnownClock | None:

@@ -3,8 +3,9 @@
 import re
 from datetime import date, datetime, timedelta, timezone
 
+from quorate._defined_id import require_valid
 from quorate._errors import InvalidIdError
-from quorate.v1.ration_pb2 import CitizenId
+from quorate.v1.ration_pb2 import CitizenId, IdSchemeDefinition
 
 KR_RRN = "KR-RRN"
 TW_NID = "TW-NID"
@@ -16,10 +17,14 @@ _SHAPES = {
     VOUCHER: ("[0-9A-Z]{20}", "a voucher has 20 letters and digits"),
 }
 
+BUILT_IN_SCHEMES = tuple(_SHAPES)
+
 # Full-width characters, and the two sets of Arabic digits.
 _NARROW = {0xFF01 + at: ord("!") + at for at in range(94)} | {
     zero + at: ord("0") + at for zero in (0x660, 0x6F0) for at in range(10)
 }
+# Defined schemes also take Devanagari digits, and drop points and slashes.
+_OF_DEFINED = {0x966 + at: str(at) for at in range(10)} | {ord("."): "", ord("/"): ""}
 _DASHES = r"\-\u2010-\u2015\u2212\u30fc\u3161\ufe58\ufe63"
 _INVISIBLE = r"\s\x00-\x1f\x7f-\x9f\xad\u200b-\u200f\u202a-\u202e\u2060\u2066-\u2069\ufeff"
 
@@ -39,10 +44,31 @@ class NationalId:
     """A well-formed ID, from a number as it was typed, pasted or scanned. Raises `InvalidIdError` for any other.
 
     `birth_year` and `id_digit` are what rules may use; `None` if the scheme does not contain them. If `check_digit_fits` is
-    false, read the card again, but do not refuse the sale: some valid numbers have no check digit.
+    false, read the card again, but do not refuse the sale: some valid numbers have no check digit. `scheme` is the name of a
+    built-in scheme, or one of a program's `id_scheme_definitions`, in which a wrong check digit is an error.
     """
 
-    def __init__(self, typed: str, scheme: str = KR_RRN) -> None:
+    scheme: str
+    number: str
+    birth_year: int | None
+    id_digit: int | None
+    check_digit_fits: bool
+    _born: date | None
+
+    def __init__(self, typed: str, scheme: str | IdSchemeDefinition = KR_RRN) -> None:
+        if isinstance(scheme, IdSchemeDefinition):
+            self._read_defined(typed, scheme)
+        else:
+            self._read_built_in(typed, scheme)
+
+    def _read_defined(self, typed: str, scheme: IdSchemeDefinition) -> None:
+        self.scheme, self.number = scheme.name, self.normalize(typed).translate(_OF_DEFINED)
+        require_valid(self.number, scheme)
+        self.id_digit = next((int(it) for it in reversed(self.number) if it.isdigit()), None)
+        self._born = self.birth_year = None
+        self.check_digit_fits = True
+
+    def _read_built_in(self, typed: str, scheme: str) -> None:
         if scheme not in _SHAPES:
             raise InvalidIdError(f"the scheme must be one of {', '.join(_SHAPES)}", "shape")
         pattern, expected = _SHAPES[scheme]

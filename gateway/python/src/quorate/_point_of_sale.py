@@ -21,14 +21,18 @@ from quorate._context import Context
 from quorate._errors import JournalError, OutcomeUnknownError, QuorateError, RefusedError, UnavailableError
 from quorate._hand_in import HandInReport, hand_in
 from quorate._history import History
+from quorate._id_reader import IdReader
 from quorate._journal import Journal, SlipEntry, UndoEntry
 from quorate._memory import Memory
 from quorate._national_id import NationalId
-from quorate._offline_rule import denial
-from quorate._sale import Decision, Order, Proxy, Sale, national_id
+from quorate._offline_rule import decide, require_sellable
+from quorate._quantity import Goods, Line, lines_of, messages
+from quorate._sale import Decision, Order, Proxy, Sale, sale_of
+from quorate._settlements import SettlementEntry
 from quorate._signing import seal, sign_slip
+from quorate._slip import read_lines, write_lines
 from quorate._terminal import Terminal
-from quorate.v1.ration_pb2 import RulePeriod, SealedCitizen, VoidRequest
+from quorate.v1.ration_pb2 import OpenSessionResponse, RulePeriod, SealedCitizen, SettleRequest, VoidRequest
 from quorate.v1.slips_pb2 import Slip
 
 Answer = TypeVar("Answer", bound=Decision)
@@ -49,6 +53,7 @@ class PointOfSale:
         self._memory = Memory(self._journal)
         self._availability = Availability(self._memory)
         self._history = History(terminal, self._journal, self._memory)
+        self._ids = IdReader(self._context, lambda: self._memory.login, self._log_in)
         self._counter = threading.Lock()
         self._rules_due_at: dict[str, float] = {}
 
@@ -62,31 +67,39 @@ class PointOfSale:
         """Whether no gateway answered a moment ago, so that the next sale goes on paper at once."""
         return self._availability.is_offline
 
+    def read_id(self, typed: str, *, program: str | None = None, scheme: str | None = None) -> NationalId:
+        """As `Terminal.read_id`, but by the stored definitions, so it needs no gateway."""
+        return self._ids.read(typed, program, scheme)
+
     def check(
         self,
         citizen: NationalId | str,
-        quantity: int = 1,
+        quantity: Goods = 1,
         *,
         program: str | None = None,
         product: str = "",
         proxy: Proxy | None = None,
+        or_less: bool = False,
+        exception: str = "",
     ) -> Decision:
         """Whether the person may buy this now. Without a gateway, the stored rule decides, and there is no `verdict`."""
-        order = Order.of(self._context, citizen, quantity, program, product, proxy)
-        ask = partial(self.terminal.check, citizen, quantity, program=program, product=product, proxy=proxy)
+        order = Order.of(self._ids, citizen, quantity, program, product, proxy, or_less, exception)
+        ask = _asking(self.terminal.check, order)
         with self._counter:
             if (decision := self._online(ask, order.program)) is not None:
                 return decision
-            return Decision(reason=self._decide_offline(order), check_digit_fits=order.citizen.check_digit_fits)
+            return self._decide_offline(order)
 
     def sell(
         self,
         citizen: NationalId | str,
-        quantity: int = 1,
+        quantity: Goods = 1,
         *,
         program: str | None = None,
         product: str = "",
         proxy: Proxy | None = None,
+        or_less: bool = False,
+        exception: str = "",
         request_id: UUID | str | None = None,
         override_stored_rule: bool = False,
     ) -> Sale:
@@ -94,12 +107,13 @@ class PointOfSale:
 
         Give a `request_id` that you have stored, to repeat a sale safely after a crash of your program.
         `override_stored_rule`: the clerk has decided to sell on paper whatever the stored rule says. It has no effect online.
+        With `or_less`, hand over at most the quantity in `lines`, and then call `settle`.
         """
-        order = Order.of(self._context, citizen, quantity, program, product, proxy)
+        order = Order.of(self._ids, citizen, quantity, program, product, proxy, or_less, exception)
         order = replace(order, overrides_stored_rule=override_stored_rule)
         request_id = None if request_id is None else _request_id(request_id)
         sale_id = request_id or uuid4()
-        ask = partial(self.terminal.sell, citizen, quantity, program=program, product=product, proxy=proxy, request_id=sale_id)
+        ask = partial(_asking(self.terminal.sell, order), request_id=sale_id)
         with self._counter:
             if request_id and (earlier := self._earlier_sale(order, request_id)) is not None:
                 return earlier
@@ -110,6 +124,32 @@ class PointOfSale:
             # The caller's id may have reached the ledger before a crash.
             return self._sell_on_paper(order, sale_id, maybe_recorded=request_id is not None) if sale is None else sale
 
+    def settle(
+        self,
+        sale_id: UUID | str,
+        citizen: NationalId | str | None,
+        quantity: Goods,
+        *,
+        program: str | None = None,
+        product: str = "",
+    ) -> SettlementEntry:
+        """Says what was handed over of a sale. Name its program and products as in the sale. One on a slip needs no `citizen`.
+
+        It is stored first, so the call may be repeated after a crash. If the result is `waiting`, `hand_in` completes it.
+        """
+        sale_id, lines = _request_id(sale_id), lines_of(quantity, product, may_be_zero=True)
+        with self._counter:
+            earlier = self._journal.settlement(sale_id)
+            if earlier is None or earlier.failed:
+                self._store_settlement(sale_id, citizen, lines, program)
+            elif list(earlier.request.lines) != messages(lines):
+                raise RefusedError("the sale is settled with other quantities", "REQUEST_ID_CONFLICT")
+            stored = self._journal.settlement(sale_id)
+        assert stored is not None, "only old settlements are removed"
+        if stored.waiting and not self.is_offline:
+            self.hand_in()
+        return self._journal.settlement(sale_id) or stored
+
     def undo(self, sale_id: UUID | str, citizen: NationalId | str | None = None, *, program: str | None = None) -> UndoEntry:
         """Undoes a sale of today. One that was made online needs the buyer's ID again, and its program.
 
@@ -119,22 +159,13 @@ class PointOfSale:
         with self._counter:
             undo = self._journal.undo(sale_id)
             if undo is None or not (undo.waiting or undo.undone):
-                if (entry := self._journal.slip(sale_id)) is not None:
-                    sealed = SealedCitizen(sealing_key_id=entry.slip.sealing_key_id, sealed=entry.slip.sealed_citizen)
-                    self._store_undo(sale_id, entry.slip.program, sealed)
-                elif citizen is not None:
-                    sealed = self._seal(national_id(self._context, citizen), sale_id)
-                    self._store_undo(sale_id, program or self._context.program, sealed)
-                else:
-                    raise RefusedError(
-                        "this sale has no slip in the journal, so its buyer's ID is needed", "INVALID_FIELD", "citizen"
-                    )
+                self._store_undo(sale_id, *self._buyer_of(sale_id, citizen, program))
         if self._stored_undo(sale_id).waiting and not self.is_offline:
             self.hand_in()
         return self._stored_undo(sale_id)
 
     def hand_in(self, *, again: bool = False) -> HandInReport:
-        """Sends each waiting slip and undo once. Call it every minute or so, also while nothing waits.
+        """Sends each waiting slip, settlement and undo once. Call it every minute or so, also while nothing waits.
 
         After a restore or a repair of the cluster, it sends those of the last 35 days again. `again` does that now.
         """
@@ -144,17 +175,14 @@ class PointOfSale:
         self._memory.note_login(self.terminal.last_login)
         if isinstance(report.error, RefusedError):
             self._availability.failed(report.error)
-        elif (report.answers or report.resent) and report.error is None:
+        elif (report.answers or report.resent or any(it.answer for it in report.settlements)) and report.error is None:
             self._availability.reached()
         return report
 
     def prepare(self) -> None:
         """Logs in, and stores the sealing key, the ledger's time and the rules of all programs. Call it when the shop opens."""
         try:
-            login = self.terminal.log_in()
-            self._availability.accepted()
-            self._memory.note_login(login)
-            for program in login.programs:
+            for program in self._log_in().programs:
                 self._read_rules(program.id, self.terminal.timeout)
         except (RefusedError, UnavailableError) as error:
             self._availability.failed(error)
@@ -171,6 +199,10 @@ class PointOfSale:
     def undos(self) -> list[UndoEntry]:
         """The undos that wait and the finished ones of the last 35 days, oldest first."""
         return self._journal.all_undos()
+
+    def settlements(self) -> list[SettlementEntry]:
+        """The settlements that wait and the finished ones of the last 35 days, oldest first."""
+        return self._journal.all_settlements()
 
     def correct_time(self, sale_id: UUID, sold_at: datetime) -> None:
         """Gives a waiting slip its true time, if it was written with a wrong clock. `sold_at` needs a time zone."""
@@ -194,6 +226,12 @@ class PointOfSale:
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def _log_in(self) -> OpenSessionResponse:
+        login = self.terminal.log_in()
+        self._availability.accepted()
+        self._memory.note_login(login)
+        return login
 
     def _online(self, ask: Callable[..., Answer], program: str) -> Answer | None:
         """Asks a gateway, and learns from the result. `None`: none answered, and nothing was recorded."""
@@ -247,9 +285,12 @@ class PointOfSale:
             return result(reason="UNDONE")
         if (entry := self._journal.slip(sale_id)) is None:
             return None
-        if (entry.slip.program, entry.slip.product, entry.slip.quantity) != (order.program, order.product, order.quantity):
+        lines = read_lines(entry.slip)
+        # With `or_less`, the slip has what was granted or handed over.
+        is_same = [it.product for it in lines] == [order.lines[0].product] if order.or_less else lines == order.lines
+        if not is_same or (entry.slip.program, entry.slip.exception) != (order.program, order.exception):
             raise RefusedError("the request id belongs to another slip", "REQUEST_ID_CONFLICT")
-        return result(reason=None, on_paper=True)
+        return result(reason=None, on_paper=True, lines=lines)
 
     def _resolve(self, order: Order, unknown: OutcomeUnknownError) -> Sale:
         """Makes an unknown outcome certain: a slip records the sale, or else an undo removes it."""
@@ -270,36 +311,36 @@ class PointOfSale:
         except (JournalError, UnavailableError) as error:
             raise unknown from error
 
-    def _decide_offline(self, order: Order) -> str | None:
+    def _decide_offline(self, order: Order) -> Decision:
         self._availability.require_paper_allowed()
         now = self._memory.now()
         # If the clock has lost its time, the clock is wrong and not the ID.
         if now >= limits.CLOCK_SECONDS_MIN:
             order.citizen.require_born(datetime.fromtimestamp(now, UTC))
-        return denial(order, self._memory.login, self._memory.rule(order.program, now))
+        return decide(order, self._memory.login, self._memory.rule(order.program, now))
 
     def _sell_on_paper(self, order: Order, sale_id: UUID, *, maybe_recorded: bool) -> Sale:
-        result = partial(Sale, check_digit_fits=order.citizen.check_digit_fits, request_id=sale_id)
-        if reason := self._decide_offline(order):
-            return result(reason=reason)
+        sale = sale_of(self._decide_offline(order), sale_id)
+        if not sale.granted:
+            return sale
         sealed, clock, now = self._seal(order.citizen, sale_id), self._memory.clock, self._memory.now()
         slip = Slip(
             site_code=self._context.site,
             device_id=self._context.device,
             request_id=str(sale_id),
             program=order.program,
-            product=order.product,
-            quantity=order.quantity,
+            exception=order.exception,
             proxy_ground=order.proxy_ground or "",
             sealing_key_id=sealed.sealing_key_id,
             sealed_citizen=sealed.sealed,
         )
+        write_lines(slip, sale.lines)
         slip.sold_at.FromMilliseconds(round(now * 1000))
         if clock:
             slip.answered_at.FromMilliseconds(round(clock.answered_at * 1000))
-        self._journal.add_slip(slip, partial(sign_slip, self._context.key), maybe_recorded=maybe_recorded)
+        self._journal.add_slip(slip, partial(sign_slip, self._context.key), maybe_recorded=maybe_recorded, is_open=order.or_less)
         time_is_wrong = now < limits.CLOCK_SECONDS_MIN or (clock is not None and clock.is_too_early(now))
-        return result(reason=None, on_paper=True, time_is_wrong=time_is_wrong)
+        return replace(sale, on_paper=True, time_is_wrong=time_is_wrong)
 
     def _seal(self, citizen: NationalId, sale_id: UUID) -> SealedCitizen:
         login = self._memory.login
@@ -308,14 +349,57 @@ class PointOfSale:
             raise UnavailableError("this terminal has no sealing key yet: call `prepare` once, or set `terminal.sealing_key`")
         return seal(citizen, sale_id, key)
 
+    def _buyer_of(self, sale_id: UUID, citizen: NationalId | str | None, program: str | None) -> tuple[str, SealedCitizen]:
+        """The program and the buyer of a sale: from its slip, or else as they are given."""
+        if (entry := self._journal.slip(sale_id)) is not None:
+            return entry.slip.program, SealedCitizen(sealing_key_id=entry.slip.sealing_key_id, sealed=entry.slip.sealed_citizen)
+        if citizen is None:
+            raise RefusedError("this sale has no slip in the journal, so its buyer's ID is needed", "INVALID_FIELD", "citizen")
+        return program or self._context.program, self._seal(self._ids.read(citizen, program), sale_id)
+
+    def _store_settlement(
+        self, sale_id: UUID, citizen: NationalId | str | None, lines: tuple[Line, ...], program: str | None
+    ) -> None:
+        program, sealed = self._buyer_of(sale_id, citizen, program)
+        require_sellable(program, lines, self._memory.login, is_extended=True)
+        instead: Slip | VoidRequest | None = None
+        if (entry := self._journal.slip(sale_id)) is not None:
+            if {it.product for it in lines} != {it.product for it in read_lines(entry.slip)}:
+                raise RefusedError("name the products as the sale has named them", "INVALID_FIELD", "lines")
+            instead = self._as_handed_over(entry.slip, lines) or _void(sale_id, program, sealed)
+        request = SettleRequest(
+            request_id=str(uuid4()), sale_request_id=str(sale_id), program=program, sealed_citizen=sealed, lines=messages(lines)
+        )
+        self._journal.add_settlement(request, self._memory.now(), instead)
+
+    def _as_handed_over(self, slip: Slip, lines: tuple[Line, ...]) -> Slip | None:
+        """`None`: nothing was handed over, which a slip cannot say."""
+        if not any(it.quantity for it in lines):
+            return None
+        write_lines(slip, lines)
+        sign_slip(self._context.key, slip)
+        return slip
+
     def _store_undo(self, sale_id: UUID, program: str, sealed: SealedCitizen) -> None:
-        request = VoidRequest(request_id=str(uuid4()), sale_request_id=str(sale_id), program=program, sealed_citizen=sealed)
-        self._journal.add_undo(request)
+        self._journal.add_undo(_void(sale_id, program, sealed))
 
     def _stored_undo(self, sale_id: UUID) -> UndoEntry:
         undo = self._journal.undo(sale_id)
         assert undo is not None, "only old undos are removed"
         return undo
+
+
+def _asking(call: Callable[..., Answer], order: Order) -> Callable[..., Answer]:
+    """A check or a sale of the terminal, with the arguments of an order."""
+    basket = {it.product: it.quantity for it in order.lines}
+    proxy = None if order.proxy_ground is None else Proxy(order.proxy_ground, order.buyer)
+    return partial(
+        call, order.citizen, basket, program=order.program, proxy=proxy, or_less=order.or_less, exception=order.exception
+    )
+
+
+def _void(sale_id: UUID, program: str, sealed: SealedCitizen) -> VoidRequest:
+    return VoidRequest(request_id=str(uuid4()), sale_request_id=str(sale_id), program=program, sealed_citizen=sealed)
 
 
 def _request_id(given: UUID | str) -> UUID:

@@ -1,13 +1,15 @@
 """What a customer asks for, and what is decided. Pure."""
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
+from decimal import Decimal
 from typing import Self
 from uuid import UUID
 
-from quorate import _limits as limits
-from quorate._context import Context
 from quorate._errors import RefusedError
+from quorate._id_reader import IdReader
 from quorate._national_id import NationalId
+from quorate._quantity import Goods, Line, lines_of, messages, needs_lines
 from quorate.v1 import ration_pb2 as ration
 
 
@@ -21,6 +23,20 @@ class Proxy:
 
 
 @dataclass(frozen=True, kw_only=True)
+class Standing:
+    """How much of one limit a holder has left: an amount in the program's unit, or visits."""
+
+    limit: ration.Limit
+    allowed: Decimal
+    remaining: Decimal
+    window_start: datetime
+    window_end: datetime
+    """Exclusive."""
+    tightest: bool
+    """Whether it leaves the least of the first line."""
+
+
+@dataclass(frozen=True, kw_only=True)
 class Decision:
     """Whether a person may buy. It is true if it is granted."""
 
@@ -30,6 +46,25 @@ class Decision:
     """If false, read the card again. It does not affect the decision."""
     verdict: ration.Verdict | None = field(default=None, repr=False)
     """The ledger's answer, with the limit and the earlier purchases. `None`: the terminal decided without a gateway."""
+    detail: str | None = None
+    """Says more than `reason`, such as "NOT_ENTITLED" or "CARD_NOT_VALID"."""
+    lines: tuple[Line, ...] = ()
+    """What is granted, or what was asked for if it is denied. With `or_less`, hand over no more than this."""
+
+    @property
+    def standings(self) -> list[Standing]:
+        """Every limit that applies to the holder. Empty without a gateway, and if the program is not extended."""
+        return [
+            Standing(
+                limit=it.limit,
+                allowed=Decimal(it.allowed),
+                remaining=Decimal(it.remaining),
+                window_start=it.window_start.ToDatetime(UTC),
+                window_end=it.window_end.ToDatetime(UTC),
+                tightest=it.tightest,
+            )
+            for it in (self.verdict.standings if self.verdict else ())
+        ]
 
     @property
     def granted(self) -> bool:
@@ -38,7 +73,7 @@ class Decision:
 
     @property
     def remaining(self) -> int | None:
-        """Units that the person may still buy. `None`: no gateway answered."""
+        """Whole units that the person may still buy; `lines` has the decimals. `None`: no gateway answered."""
         return None if self.verdict is None else self.verdict.remaining
 
     def __bool__(self) -> bool:
@@ -64,35 +99,59 @@ class Order:
     """What is asked for, checked, and completed from the context."""
 
     citizen: NationalId
-    quantity: int
+    lines: tuple[Line, ...]
     program: str
-    product: str
     proxy_ground: str | None
     buyer: NationalId | None
+    or_less: bool
+    exception: str
     overrides_stored_rule: bool = False
 
     @classmethod
     def of(
-        cls, context: Context, citizen: NationalId | str, quantity: int, program: str | None, product: str, proxy: Proxy | None
+        cls,
+        ids: IdReader,
+        citizen: NationalId | str,
+        goods: Goods,
+        program: str | None,
+        product: str,
+        proxy: Proxy | None,
+        or_less: bool,
+        exception: str,
     ) -> Self:
-        if isinstance(quantity, bool) or not isinstance(quantity, int) or not 1 <= quantity <= limits.QUANTITY_MAX:
-            raise RefusedError(f"the quantity must be a whole number from 1 to {limits.QUANTITY_MAX}", "INVALID_QUANTITY")
-        buyer = national_id(context, proxy.buyer) if proxy and proxy.buyer else None
-        ground = proxy.ground if proxy else None
-        return cls(national_id(context, citizen), quantity, program or context.program, product, ground, buyer)
+        lines, program = lines_of(goods, product), program or ids.context.program
+        if or_less and len(lines) > 1:
+            raise RefusedError("`or_less` is for a sale of one product", "INVALID_FIELD", "or_less")
+        buyer = ids.read(proxy.buyer, program) if proxy and proxy.buyer else None
+        return cls(ids.read(citizen, program), lines, program, proxy.ground if proxy else None, buyer, or_less, exception)
 
     def fill(self, request: ration.CheckRequest | ration.RecordRequest) -> None:
         request.citizen.CopyFrom(self.citizen.message())
-        request.quantity, request.program, request.product = self.quantity, self.program, self.product
+        request.program, request.or_less, request.exception = self.program, self.or_less, self.exception
+        if needs_lines(self.lines):
+            request.lines.extend(messages(self.lines))
+        else:
+            request.quantity, request.product = int(self.lines[0].quantity), self.lines[0].product
         if self.proxy_ground is not None:
             request.proxy.ground = self.proxy_ground
         if self.buyer is not None:
             request.proxy.buyer.CopyFrom(self.buyer.message())
 
+    def decided_by(self, verdict: ration.Verdict) -> Decision:
+        lines = tuple(Line(it.product, Decimal(it.quantity), Decimal(it.remaining or 0)) for it in verdict.lines)
+        # A later release may add details.
+        is_known = verdict.detail and verdict.detail in ration.DenialDetail.values()
+        return Decision(
+            reason=denial_of(verdict),
+            check_digit_fits=self.citizen.check_digit_fits,
+            verdict=verdict,
+            detail=ration.DenialDetail.Name(verdict.detail).removeprefix("DENIAL_DETAIL_") if is_known else None,
+            lines=lines or (replace(self.lines[0], remaining=Decimal(verdict.remaining)),),
+        )
 
-def national_id(context: Context, citizen: NationalId | str) -> NationalId:
-    """Reads a text as an ID of the context's scheme."""
-    return citizen if isinstance(citizen, NationalId) else NationalId(citizen, context.id_scheme)
+
+def sale_of(decision: Decision, request_id: UUID) -> Sale:
+    return Sale(**vars(decision), request_id=request_id)
 
 
 def denial_of(verdict: ration.Verdict) -> str | None:

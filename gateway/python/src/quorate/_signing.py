@@ -9,6 +9,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PublicKey
 from google.protobuf.timestamp_pb2 import Timestamp
 
+from quorate._card import Card
 from quorate._national_id import NationalId
 from quorate.v1.ration_pb2 import SealedCitizen
 from quorate.v1.slips_pb2 import Slip
@@ -16,6 +17,7 @@ from quorate.v1.slips_pb2 import Slip
 _HPKE = hpke.Suite(hpke.KEM.X25519, hpke.KDF.HKDF_SHA256, hpke.AEAD.CHACHA20_POLY1305)
 # Every ID is padded to this length, so that the length does not reveal its scheme.
 _SEALED_TEXT_BYTES = 96
+_SEALED_CARD_BYTES = 224
 
 
 def sign_challenge(key: Ed25519PrivateKey, challenge: bytes) -> bytes:
@@ -40,15 +42,21 @@ def sign_slip(key: Ed25519PrivateKey, slip: Slip) -> None:
     }
     if slip.HasField("answered_at"):
         values[13] = _instant(slip.answered_at)
-    fields = (struct.pack(">BI", number, len(value)) + value for number, value in values.items())
+    signed = [*values.items(), *((14, f"{line.product}\0{line.quantity}".encode()) for line in slip.lines)]
+    if slip.exception:
+        signed.append((15, slip.exception.encode()))
+    fields = (struct.pack(">BI", number, len(value)) + value for number, value in signed)
     slip.signature = key.sign(b"quorate-slip-v1" + b"".join(fields))
 
 
 def seal(citizen: NationalId, request_id: UUID, sealing_key: bytes) -> SealedCitizen:
     """Encrypts an ID so that only a gateway can read it, and only for the sale with this request id."""
-    text = b"".join(bytes([len(part)]) + part.encode() for part in (citizen.scheme, citizen.number))
+    number, length = citizen.number.encode(), _SEALED_TEXT_BYTES
+    if isinstance(citizen, Card):
+        number, length = bytes(citizen), _SEALED_CARD_BYTES
+    text = b"".join(bytes([len(part)]) + part for part in (citizen.scheme.encode(), number))
     sealed = _HPKE.encrypt(
-        text.ljust(_SEALED_TEXT_BYTES, b"\0"),
+        text.ljust(length, b"\0"),
         X25519PublicKey.from_public_bytes(sealing_key),
         info=b"quorate-slip-citizen-v1" + request_id.bytes,
     )

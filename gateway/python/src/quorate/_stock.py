@@ -1,17 +1,39 @@
 """The stock of the terminal's site."""
 
+from dataclasses import dataclass, fields
 from datetime import date
+from decimal import Decimal
+from typing import Self
 from uuid import UUID, uuid4
 
 import grpc
 
-from quorate import _limits as limits
 from quorate._caller import Caller
 from quorate._connection import Call
 from quorate._errors import RefusedError
+from quorate._quantity import Quantity, exact, invalid, is_whole, text
 from quorate._session import Metadata
 from quorate.v1 import stock_pb2 as stock
 from quorate.v1.stock_pb2_grpc import StockStub
+
+
+@dataclass(frozen=True, kw_only=True)
+class StockFigures:
+    """The figures of a product's stock, exactly. Those of `ProductStock` are rounded to whole units."""
+
+    received: Decimal
+    adjusted: Decimal
+    sold: Decimal
+    voided: Decimal
+    on_hand: Decimal
+    held: Decimal
+    available: Decimal
+
+    @classmethod
+    def of(cls, product: stock.ProductStock) -> Self:
+        """Of a product with or without decimals."""
+        figures = product.decimal if product.HasField("decimal") else product
+        return cls(**{it.name: Decimal(getattr(figures, it.name)) for it in fields(cls)})
 
 
 class Stock:
@@ -29,14 +51,15 @@ class Stock:
         """The site, and the stock of all its products."""
         return self._caller.read(lambda channel: StockStub(channel).GetStock, stock.GetStockRequest())
 
-    def receive(self, quantity: int, *, product: str = "", request_id: UUID | None = None) -> stock.ProductStock:
+    def receive(self, quantity: Quantity, *, product: str = "", request_id: UUID | None = None) -> stock.ProductStock:
         """Adds received goods."""
-        request = stock.ReceiveStockRequest(request_id=_id(request_id), product=self._product(product), quantity=_units(quantity))
+        request = stock.ReceiveStockRequest(request_id=_id(request_id), product=self._product(product))
+        request.quantity, request.decimal_quantity = _units(quantity)
         return self._caller.write(lambda channel: StockStub(channel).ReceiveStock, request).stock
 
     def adjust(
         self,
-        delta: int,
+        delta: Quantity,
         reason: stock.AdjustmentReason.ValueType,
         *,
         note: str = "",
@@ -44,19 +67,20 @@ class Stock:
         request_id: UUID | None = None,
     ) -> stock.ProductStock:
         """Corrects the stock. Hand in waiting slips before a recount: the ledger does not know them yet."""
-        request = stock.AdjustStockRequest(
-            request_id=_id(request_id), product=self._product(product), delta=_change(delta), reason=reason, note=note
-        )
+        request = stock.AdjustStockRequest(request_id=_id(request_id), product=self._product(product), reason=reason, note=note)
+        request.delta, request.decimal_delta = _change(delta)
         return self._caller.write(lambda channel: StockStub(channel).AdjustStock, request).stock
 
-    def set_held(self, held: int, *, product: str = "", request_id: UUID | None = None) -> stock.ProductStock:
+    def set_held(self, held: Quantity, *, product: str = "", request_id: UUID | None = None) -> stock.ProductStock:
         """Sets how many units are held back for number tickets."""
-        request = stock.SetHeldRequest(request_id=_id(request_id), product=self._product(product), held=_units(held))
+        request = stock.SetHeldRequest(request_id=_id(request_id), product=self._product(product))
+        request.held, request.decimal_held = _units(held)
         return self._caller.write(lambda channel: StockStub(channel).SetHeld, request).stock
 
-    def change_held(self, delta: int, *, product: str = "", request_id: UUID | None = None) -> stock.ProductStock:
+    def change_held(self, delta: Quantity, *, product: str = "", request_id: UUID | None = None) -> stock.ProductStock:
         """Changes the held units, when a ticket is handed out or used. It keeps what other terminals have changed."""
-        request = stock.ChangeHeldRequest(request_id=_id(request_id), product=self._product(product), delta=_change(delta))
+        request = stock.ChangeHeldRequest(request_id=_id(request_id), product=self._product(product))
+        request.delta, request.decimal_delta = _change(delta)
         return self._caller.write(lambda channel: StockStub(channel).ChangeHeld, request).stock
 
     def stop_sales(self, *, product: str = "", request_id: UUID | None = None) -> stock.ProductStock:
@@ -102,13 +126,13 @@ def _id(request_id: UUID | None) -> str:
     return str(request_id or uuid4())
 
 
-def _units(count: int) -> int:
-    if count < 0:
-        raise RefusedError("the quantity must not be negative", "INVALID_QUANTITY")
+def _units(count: Quantity) -> tuple[int, str]:
+    if exact(count) < 0:
+        raise invalid("must not be negative")
     return _change(count)
 
 
-def _change(delta: int) -> int:
-    if abs(delta) > limits.QUANTITY_MAX:
-        raise RefusedError("the quantity is too large", "INVALID_QUANTITY")
-    return delta
+def _change(delta: Quantity) -> tuple[int, str]:
+    """For the field in whole units, or else for the one with decimals."""
+    number = exact(delta)
+    return (int(number), "") if is_whole(number) else (0, text(number))

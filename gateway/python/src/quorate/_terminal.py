@@ -1,6 +1,7 @@
 """The calls of a terminal. Nothing here is stored on disk."""
 
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from os import PathLike
 from typing import Self
 from uuid import UUID, uuid4
@@ -11,8 +12,10 @@ from quorate import _limits as limits
 from quorate._caller import Caller
 from quorate._connection import Call
 from quorate._context import Context
+from quorate._id_reader import IdReader
 from quorate._national_id import NationalId
-from quorate._sale import Decision, Order, Proxy, Sale, denial_of, national_id
+from quorate._quantity import Goods, lines_of, messages
+from quorate._sale import Decision, Order, Proxy, Sale, sale_of
 from quorate._session import Metadata, Sessions
 from quorate._stock import Stock
 from quorate.v1 import ration_pb2 as ration
@@ -33,6 +36,7 @@ class Terminal:
         self.timeout = timeout
         self._sessions = Sessions(context)
         self._caller = Caller(self._sessions, timeout)
+        self._ids = IdReader(context, lambda: self.last_login, self.log_in)
         self.stock = Stock(self._caller, context.program)
 
     @classmethod
@@ -63,47 +67,79 @@ class Terminal:
         """Brings `history_id` up to date, and logs in if necessary. With a session, it asks at most every two minutes."""
         self._sessions.watch_history(Call.within(timeout or self.timeout).deadline)
 
+    def read_id(self, typed: str, *, program: str | None = None, scheme: str | None = None) -> NationalId:
+        """Reads a card, or an ID of another scheme than the context's. It logs in if it needs the scheme's definition."""
+        return self._ids.read(typed, program, scheme)
+
     def check(
         self,
         citizen: NationalId | str,
-        quantity: int = 1,
+        quantity: Goods = 1,
         *,
         program: str | None = None,
         product: str = "",
         proxy: Proxy | None = None,
+        or_less: bool = False,
+        exception: str = "",
         timeout: float | None = None,
     ) -> Decision:
         """Whether the person may buy this now. It records nothing, and reserves nothing."""
-        order, request = Order.of(self.context, citizen, quantity, program, product, proxy), ration.CheckRequest()
+        order, request = (
+            Order.of(self._ids, citizen, quantity, program, product, proxy, or_less, exception),
+            ration.CheckRequest(),
+        )
         order.fill(request)
         call = Call.within(timeout or self.timeout)
-        verdict = self._caller.read(lambda channel: RationStub(channel).Check, request, call).verdict
-        return Decision(reason=denial_of(verdict), check_digit_fits=order.citizen.check_digit_fits, verdict=verdict)
+        return order.decided_by(self._caller.read(lambda channel: RationStub(channel).Check, request, call).verdict)
 
     def sell(
         self,
         citizen: NationalId | str,
-        quantity: int = 1,
+        quantity: Goods = 1,
         *,
         program: str | None = None,
         product: str = "",
         proxy: Proxy | None = None,
+        or_less: bool = False,
+        exception: str = "",
         request_id: UUID | None = None,
         timeout: float | None = None,
     ) -> Sale:
-        """Decides on a sale and records it. Give `request_id` to repeat a sale whose outcome is unknown."""
+        """Decides on a sale and records it. Give `request_id` to repeat a sale whose outcome is unknown.
+
+        An extended program also takes a `Decimal`, or a basket of quantities by product. `or_less` grants as much as fits, which
+        counts at once; see `settle`. `exception` is a ground that the program lists.
+        """
         request_id = request_id or uuid4()
-        order = Order.of(self.context, citizen, quantity, program, product, proxy)
+        order = Order.of(self._ids, citizen, quantity, program, product, proxy, or_less, exception)
         request = ration.RecordRequest(request_id=str(request_id))
         order.fill(request)
         answer = self._caller.write(lambda channel: RationStub(channel).Record, request, timeout)
-        return Sale(
-            reason="UNDONE" if answer.HasField("undone_at") else denial_of(answer.verdict),
-            check_digit_fits=order.citizen.check_digit_fits,
-            verdict=answer.verdict,
-            request_id=request_id,
-            repeated=answer.repeated_answer,
+        sale = replace(sale_of(order.decided_by(answer.verdict), request_id), repeated=answer.repeated_answer)
+        return replace(sale, reason="UNDONE") if answer.HasField("undone_at") else sale
+
+    def settle(
+        self,
+        sale_id: UUID,
+        citizen: NationalId | str | ration.SealedCitizen,
+        quantity: Goods,
+        *,
+        program: str | None = None,
+        product: str = "",
+        request_id: UUID | None = None,
+    ) -> ration.SettleResponse:
+        """Lowers a sale of this site to what was handed over, once and within 24 hours. Name the products as in the sale.
+
+        The answer has `settled`, or else a `refusal`. Give `request_id` to repeat a settlement whose outcome is unknown.
+        """
+        request = ration.SettleRequest(
+            request_id=str(request_id or uuid4()),
+            sale_request_id=str(sale_id),
+            program=program or self.context.program,
+            lines=messages(lines_of(quantity, product, may_be_zero=True)),
         )
+        self._name_buyer(request, citizen)
+        return self._caller.write(lambda channel: RationStub(channel).Settle, request)
 
     def void(
         self,
@@ -117,15 +153,12 @@ class Terminal:
         request = ration.VoidRequest(
             request_id=str(request_id or uuid4()), sale_request_id=str(sale_id), program=program or self.context.program
         )
-        if isinstance(citizen, ration.SealedCitizen):
-            request.sealed_citizen.CopyFrom(citizen)
-        else:
-            request.citizen.CopyFrom(national_id(self.context, citizen).message())
+        self._name_buyer(request, citizen)
         return self._caller.write(lambda channel: RationStub(channel).Void, request)
 
     def history(self, citizen: NationalId | str, *, program: str | None = None) -> ration.ListSalesResponse:
         """What the person has bought in the last 35 days, newest first."""
-        person = national_id(self.context, citizen).message()
+        person = self._ids.read(citizen, program).message()
         request = ration.ListSalesRequest(citizen=person, program=program or self.context.program)
         return self._caller.read(lambda channel: RationStub(channel).ListSales, request)
 
@@ -156,3 +189,11 @@ class Terminal:
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def _name_buyer(
+        self, request: ration.VoidRequest | ration.SettleRequest, citizen: NationalId | str | ration.SealedCitizen
+    ) -> None:
+        if isinstance(citizen, ration.SealedCitizen):
+            request.sealed_citizen.CopyFrom(citizen)
+        else:
+            request.citizen.CopyFrom(self._ids.read(citizen, request.program).message())

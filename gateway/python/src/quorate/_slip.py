@@ -1,0 +1,19 @@
+"""The goods on a slip. Pure."""
+
+from decimal import Decimal
+from math import ceil
+
+from quorate._quantity import Line, from_messages, messages, needs_lines
+from quorate.v1.slips_pb2 import Slip
+
+
+def write_lines(slip: Slip, lines: tuple[Line, ...]) -> None:
+    """`product` and `quantity` always describe the first line: a gateway of an earlier release would reject the slip for good."""
+    slip.product, slip.quantity = lines[0].product, ceil(lines[0].quantity)
+    del slip.lines[:]
+    if needs_lines(lines):
+        slip.lines.extend(messages(lines))
+
+
+def read_lines(slip: Slip) -> tuple[Line, ...]:
+    return from_messages(slip.lines) or (Line(slip.product, Decimal(slip.quantity)),)

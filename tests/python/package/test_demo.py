@@ -34,7 +34,7 @@ class Demo:
         """The program of the manual, which is in its YAML block."""
         manual = (ROOT / "docs/terminals/python.md").read_text()
         (self.directory / "fuel.yaml").write_text(re.findall(r"```yaml\n(.*?)```", manual, re.DOTALL)[0])
-        self.admin("program", "apply", "fuel.yaml", "--force")
+        self.admin("program", "apply", "fuel.yaml")
 
 
 @pytest.fixture(scope="module")

@@ -18,6 +18,7 @@ mod signs;
 mod site;
 mod spatial;
 pub(crate) mod spelling;
+mod stock;
 mod towns;
 
 use std::{
@@ -47,8 +48,9 @@ pub(crate) use gazetteer::Gazetteer;
 pub(crate) use index::SiteIndex;
 pub(crate) use legacy_row::StockReport;
 pub(crate) use scale::{Scale, Scales};
-pub(crate) use site::{Level, Shown, Site, Stock};
+pub(crate) use site::{Shown, Site};
 pub(crate) use spatial::Near;
+pub(crate) use stock::{Level, Stock};
 pub(crate) use towns::Town;
 
 use crate::config::PublicConfig;
@@ -82,7 +84,6 @@ pub(crate) struct Snapshot {
     env: Env,
     /// Whether the public API is served. If not, no rows are rendered, no index is built and no changes are collected.
     is_public: bool,
-
     /// Locked while a frame is applied.
     applied: Mutex<Feeds>,
     sites: RwLock<HashMap<SiteCode, Arc<Site>>>,

@@ -13,7 +13,7 @@ use quorate_proto::site::Coordinates;
 use crate::{
     config::Landmark,
     limits,
-    sites::{SiteIndex, spelling},
+    sites::{SiteIndex, region, spelling},
 };
 pub(super) use abroad::by_address;
 use query::Query;
@@ -94,6 +94,15 @@ impl From<Landmark> for KnownLandmark {
             landmark,
         }
     }
+}
+
+/// The places that a visitor can choose from before any search. Each of these names is a query.
+pub(super) fn first_choices(index: &SiteIndex) -> Vec<String> {
+    if index.gazetteer.is_abroad() {
+        return abroad::first_choices(index);
+    }
+    let regions = region::all().filter(|it| !index.areas.sites(it).is_empty());
+    regions.map(str::to_owned).collect()
 }
 
 /// Finds the place with this name.

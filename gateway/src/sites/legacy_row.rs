@@ -4,7 +4,10 @@ use jiff::{Timestamp, tz::TimeZone};
 use quorate_proto::site::{Coordinates, SiteProfile};
 use serde::Serialize;
 
-use super::site::{Level, Shown, State};
+use super::{
+    site::{Shown, State},
+    stock::Level,
+};
 
 /// What a site has reported about its stock; without a report every field is `None`. A suspended site is on `break`
 /// either way.

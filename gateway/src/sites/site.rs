@@ -5,7 +5,7 @@
 
 use std::{
     hash::{DefaultHasher, Hash as _, Hasher as _},
-    sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
+    sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
 };
 
 use jiff::tz::TimeZone;
@@ -14,115 +14,12 @@ use quorate_proto::{
     site::{KeyId, SiteProfile, SiteState},
     stock::StockRecord,
 };
-use serde::Serialize;
 
 use super::{
     legacy_row,
     scale::{Scale, Scales},
+    stock::{Level, Stock},
 };
-use crate::limits;
-
-/// How much is left. A product may have other bounds than these, which are those of March 2020; see `/v1/programs`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, utoipa::ToSchema)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Level {
-    /// 100 and more.
-    Plenty,
-    /// 30 to 99.
-    Some,
-    /// 2 to 29.
-    Few,
-    /// 0 or 1.
-    Empty,
-    /// The site has stopped selling, or is suspended.
-    Break,
-}
-
-impl Level {
-    /// Whether a visitor can buy.
-    pub(crate) fn is_in_stock(self) -> bool {
-        matches!(self, Level::Plenty | Level::Some | Level::Few)
-    }
-
-    fn of(stock: &StockRecord, scale: &Scale) -> Level {
-        if stock.sales_stopped {
-            return Level::Break;
-        }
-        let (units, levels) = (scale.whole(stock.available()), scale.levels);
-        let bounds = [
-            (levels.plenty, Level::Plenty),
-            (levels.some, Level::Some),
-            (levels.few, Level::Few),
-        ];
-        let mut reached = bounds
-            .into_iter()
-            .filter(|(least, _)| units >= u64::from(*least));
-        reached.next().map_or(Level::Empty, |(_, level)| level)
-    }
-}
-
-/// What the public may know of a [`StockRecord`]. The record itself does not leave this module, so no answer can show more than this.
-#[derive(Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Stock {
-    /// `None`: the site has reported nothing.
-    level: Option<Level>,
-    /// Whole units on hand that are not held, rounded down; `None`: the site has reported nothing, or only levels are public.
-    pub(crate) available: Option<u64>,
-    /// Whole units reserved by number tickets, rounded down; `None` as for `available`.
-    pub(crate) held: Option<u32>,
-    /// `available` exactly; `None` as for that, or if the product's program is not extended.
-    pub(crate) decimal_available: Option<String>,
-    /// `held` exactly; `None` as for `decimal_available`.
-    pub(crate) decimal_held: Option<String>,
-    /// `None`: pieces.
-    pub(crate) unit: Option<Arc<str>>,
-    pub(crate) sales_stopped: bool,
-    /// Rounded down, because the change may be a sale; never before `last_received_ms`.
-    pub(crate) updated_at_ms: i64,
-    pub(crate) last_received_ms: Option<i64>,
-    /// Rounded down.
-    pub(crate) last_sold_ms: Option<i64>,
-}
-
-impl Stock {
-    /// See [`StockRecord::is_reported`].
-    pub(crate) fn is_reported(&self) -> bool {
-        self.level.is_some()
-    }
-
-    fn of_each(records: &[(ProductId, StockRecord)], showing: &Showing) -> Vec<(ProductId, Stock)> {
-        let stock = |(id, record): &(ProductId, StockRecord)| {
-            let scale = showing.scales.get(*id)?;
-            Some((*id, Stock::of(record, scale, showing.levels_only)))
-        };
-        records.iter().filter_map(stock).collect()
-    }
-
-    fn of(record: &StockRecord, scale: &Scale, levels_only: bool) -> Stock {
-        let reported = record.is_reported().then_some(record);
-        let counted = reported.filter(|_| !levels_only);
-        let exact = counted.filter(|_| scale.is_extended);
-        let step_ms = if levels_only {
-            limits::PUBLIC_LEVELS_TIME_STEP_MS
-        } else {
-            limits::PUBLIC_TIME_STEP_MS
-        };
-        let rounded = |at_ms: i64| at_ms.saturating_sub(at_ms.rem_euclid(step_ms));
-        Stock {
-            level: reported.map(|record| Level::of(record, scale)),
-            available: counted.map(|record| scale.whole(record.available())),
-            held: counted.map(|record| scale.decimals.whole_down(record.held)),
-            decimal_available: exact.map(|record| scale.decimals.text(record.available())),
-            decimal_held: exact.map(|record| scale.decimals.text(record.held)),
-            unit: scale.unit.clone(),
-            sales_stopped: record.sales_stopped,
-            updated_at_ms: rounded(record.updated_at_ms)
-                .max(record.last_received_ms.unwrap_or(i64::MIN)),
-            last_received_ms: record.last_received_ms,
-            last_sold_ms: record.last_sold_ms.filter(|_| !levels_only).map(rounded),
-        }
-    }
-}
 
 /// How stock is shown.
 #[derive(Clone, Debug)]
@@ -147,7 +44,13 @@ pub(super) struct Showing {
     pub(super) levels_only: bool,
 }
 
-/// See the module's documentation.
+impl Showing {
+    fn stock(&self, records: &[(ProductId, StockRecord)]) -> Vec<(ProductId, Stock)> {
+        Stock::of_each(records, &self.scales, self.levels_only)
+    }
+}
+
+/// A site's profile, and its current state.
 #[derive(Debug)]
 pub(crate) struct Site {
     pub(crate) profile: SiteProfile,
@@ -239,7 +142,7 @@ impl Site {
 
     /// Replaces the state by another with the same profile. Returns whether the public sees a difference.
     pub(super) fn update(&self, new: SiteState, showing: Option<&Showing>) -> bool {
-        let products = showing.map_or_else(Vec::new, |it| Stock::of_each(&new.products, it));
+        let products = showing.map_or_else(Vec::new, |it| it.stock(&new.products));
         let mut state = self.write();
         state.revoked_keys = new.revoked_keys;
         state.records = new.products;
@@ -265,7 +168,7 @@ impl Site {
     /// Reads the stock and renders the row again. Returns whether the public sees other stock than before.
     pub(super) fn show(&self, showing: &Showing) -> bool {
         let mut state = self.write();
-        let products = Stock::of_each(&state.records, showing);
+        let products = showing.stock(&state.records);
         let has_changed = products != state.products;
         state.products = products;
         self.render(&mut state, &showing.shown);

@@ -68,6 +68,11 @@ impl<'a> Language<'a> {
         best.map(|(_, language)| language)
     }
 
+    /// What links need in order to keep it. Without a parameter, a program that is not extended has Korean.
+    pub(super) fn parameter(&self, is_extended: bool) -> Option<String> {
+        (is_extended || self.tag != "ko").then(|| self.tag.to_owned())
+    }
+
     /// What it calls itself; `None`: we do not ship it.
     pub(super) fn own_name(&self) -> Option<&'static str> {
         Words::of(self.tag).map(|words| &*words.name)

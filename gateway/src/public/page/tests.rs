@@ -1,6 +1,6 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, sync::Arc};
 
 use http::StatusCode;
 use quorate_proto::internal::SiteFrame;

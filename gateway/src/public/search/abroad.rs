@@ -18,11 +18,8 @@ pub(super) fn find(index: &SiteIndex, query: &Query<'_>) -> Option<Found> {
     let of_region = towns.of_region(&words.concat());
     if of_region.len() > 1 {
         // A region is too large to be near anything.
-        let names = of_region.iter().map(|town| town.name.clone());
-        let mut alternatives: Vec<String> = names.take(limits::PAGE_CHOICES_MAX).collect();
-        alternatives.sort_by_cached_key(|name| spelling::joined(name));
         return Some(Found {
-            alternatives,
+            alternatives: choices(of_region.iter().map(|town| &town.name)),
             ..Found::default()
         });
     }
@@ -43,6 +40,16 @@ pub(super) fn find(index: &SiteIndex, query: &Query<'_>) -> Option<Found> {
     Some(ranking::choose(index, query, &[selection]))
 }
 
+/// The regions, or the towns if there is only one region.
+pub(super) fn first_choices(index: &SiteIndex) -> Vec<String> {
+    let towns = &index.gazetteer.towns;
+    if towns.regions.len() > 1 {
+        choices(towns.regions.iter())
+    } else {
+        choices(towns.all().iter().map(|town| &town.name))
+    }
+}
+
 /// The sites outside Korea whose address or region has all of these words, ascending.
 pub(in crate::public) fn by_address(index: &SiteIndex, address: &str) -> Vec<u32> {
     let words = plain_words(address);
@@ -50,6 +57,14 @@ pub(in crate::public) fn by_address(index: &SiteIndex, address: &str) -> Vec<u32
     sites
         .filter(|site| !words.is_empty() && index.signs.is_at(&words, *site))
         .collect()
+}
+
+/// As many as the page offers, in alphabetical order.
+fn choices<'a>(largest_first: impl Iterator<Item = &'a String>) -> Vec<String> {
+    let largest = largest_first.take(limits::PAGE_CHOICES_MAX);
+    let mut names: Vec<String> = largest.cloned().collect();
+    names.sort_by_cached_key(|name| spelling::joined(name));
+    names
 }
 
 /// Unlike those of [`Query`], they keep "station" and "post office", which are parts of names.

@@ -1,0 +1,42 @@
+//! The sign of the page: Korea's mask, or the symbol of an extended program.
+
+use askama::Template;
+use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
+
+use super::{files, render};
+use crate::public::offers::Offer;
+
+/// The symbol of an extended program that has none.
+const SYMBOL: &str = "📍";
+
+/// The sign of the page.
+pub(super) struct Icon {
+    /// `None`: Korea's mask.
+    pub(super) symbol: Option<String>,
+    /// For the browser's tab.
+    pub(super) href: String,
+}
+
+#[derive(Template)]
+#[template(path = "public/symbol.svg")]
+struct SymbolPicture<'a> {
+    symbol: &'a str,
+}
+
+impl Icon {
+    pub(super) fn of(offer: Option<Offer<'_>>) -> Icon {
+        let program = offer.map(|it| it.program).filter(|it| it.is_extended());
+        let symbol = program.map(|it| it.icon().unwrap_or(SYMBOL).to_owned());
+        let href = symbol.as_deref().map_or_else(
+            || files::ASSETS.icon.clone(),
+            |symbol| {
+                let picture = render(&SymbolPicture { symbol });
+                format!(
+                    "data:image/svg+xml,{}",
+                    percent_encode(&picture, NON_ALPHANUMERIC)
+                )
+            },
+        );
+        Icon { symbol, href }
+    }
+}

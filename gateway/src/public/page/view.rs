@@ -1,0 +1,124 @@
+//! A request for the page: the product, the language and the place that it means.
+
+use std::sync::Arc;
+
+use http::{HeaderMap, header::ACCEPT_LANGUAGE};
+use quorate_proto::{program::Program, shard_map::ShardMap};
+
+use super::{
+    language::Language,
+    params::{Near, Params},
+    sites::Context,
+    surroundings::Surroundings,
+    texts::Words,
+};
+use crate::{
+    public::{
+        app::App,
+        offers::Offer,
+        search::{self, Found},
+    },
+    sites::{Shown, SiteIndex},
+};
+
+/// A request and what all parts of its answer need.
+pub(super) struct View<'a> {
+    pub(super) app: &'a App,
+    /// `None`: it is not known yet.
+    pub(super) cluster: Option<&'a ShardMap>,
+    /// What is shown; `None`: there is no program yet.
+    pub(super) offer: Option<Offer<'a>>,
+    /// Those that the program offers, its default first.
+    pub(super) languages: Vec<Language<'a>>,
+    pub(super) language: Language<'a>,
+    pub(super) params: Params,
+    pub(super) shown: Shown,
+    pub(super) now_ms: i64,
+    pub(super) index: Arc<SiteIndex>,
+}
+
+impl<'a> View<'a> {
+    pub(super) fn new(
+        app: &'a App,
+        cluster: Option<&'a ShardMap>,
+        mut params: Params,
+        headers: &HeaderMap,
+    ) -> View<'a> {
+        let shown = app.shown_for(params.wanted);
+        let shown = shown.unwrap_or_else(|| app.snapshot.shown());
+        let program = cluster
+            .zip(shown.program)
+            .and_then(|(it, id)| it.program(&id));
+        let languages = Language::all_of(program);
+        let asked = params
+            .lang
+            .as_ref()
+            .and_then(|tag| Language::find(&languages, tag));
+        // The page of a program that is not extended is Korean in every browser.
+        let is_extended = program.is_some_and(Program::is_extended);
+        let header = headers.get(ACCEPT_LANGUAGE).filter(|_| is_extended);
+        let accepted = || Language::accepted(&languages, header?.to_str().ok()?);
+        let language = asked.or_else(accepted).unwrap_or(languages[0]);
+        params.lang = asked.and_then(|it| it.parameter(is_extended));
+        View {
+            offer: program
+                .zip(shown.product)
+                .map(|(program, product)| Offer { program, product }),
+            now_ms: app.now_ms(),
+            index: app.snapshot.index(),
+            app,
+            cluster,
+            languages,
+            language,
+            params,
+            shown,
+        }
+    }
+
+    pub(super) fn is_extended(&self) -> bool {
+        self.offer.is_some_and(|it| it.program.is_extended())
+    }
+
+    pub(super) fn words(&self) -> &'static Words {
+        self.language.words
+    }
+
+    pub(super) fn context(&self) -> Context<'_> {
+        Context {
+            shown: &self.shown,
+            now_ms: self.now_ms,
+            language: self.language,
+        }
+    }
+
+    /// A name that the search finds: the town or quarter with the most sites, or else a site. `None`: Korea's page has its own.
+    pub(super) fn example(&self) -> Option<&str> {
+        let gazetteer = &self.index.gazetteer;
+        if !self.is_extended() && !gazetteer.is_abroad() {
+            return None;
+        }
+        let quarter = gazetteer.quarters.first().map(|it| &*it.name);
+        quarter.or_else(|| Some(&self.index.sites.first()?.profile.name))
+    }
+
+    pub(super) fn found(&self) -> Found {
+        match self.params.near {
+            Some(Near::Place(centre)) => Found::at("", centre),
+            _ if self.params.query.is_empty() => Found {
+                alternatives: search::first_choices(&self.index),
+                ..Found::default()
+            },
+            _ => search::find(&self.index, &self.app.landmarks, &self.params.query),
+        }
+    }
+
+    pub(super) fn surroundings(&self, found: &Found) -> Option<Surroundings<'_>> {
+        let chosen = found.chosen.as_ref()?;
+        Some(Surroundings::new(&self.index, chosen, &self.context()))
+    }
+
+    pub(super) fn product(&self) -> String {
+        self.offer
+            .map_or_else(String::new, |it| self.language.product(it))
+    }
+}

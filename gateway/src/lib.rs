@@ -56,4 +56,4 @@ pub use limits::{
 pub use metrics::metric_registry;
 pub use parse::without_ids;
 pub use run::{Listening, run};
-pub use sites::region::region_of;
+pub use sites::{region::region_of, spelling::joined as search_form};

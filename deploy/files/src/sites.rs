@@ -5,7 +5,7 @@
 
 use std::collections::{HashMap, hash_map::Entry};
 
-use quorate_gateway::region_of;
+use quorate_gateway::{region_of, search_form};
 use quorate_proto::{
     admin::Site,
     ids::{SiteCode, SiteType},
@@ -134,6 +134,7 @@ impl From<BadLine> for BadRow {
 pub fn read<'a>(source: impl Into<Source<'a>>) -> Result<SitesFile, TableError> {
     let mut sites = Vec::new();
     let mut lines_by_code = HashMap::new();
+    let mut regions = Spellings::default();
     let findings = table::read(source.into(), &LAYOUT, |row| {
         let (code, site) = site(row)?;
         match lines_by_code.entry(code) {
@@ -143,6 +144,7 @@ pub fn read<'a>(source: impl Into<Source<'a>>) -> Result<SitesFile, TableError> 
                 return Err(Fault::new("", message));
             }
         };
+        regions.add(row, &site.region);
         sites.push(site);
         Ok(())
     })?;
@@ -219,6 +221,32 @@ fn region(row: &mut Row<'_>, address: &str) -> Result<String, Fault> {
     } else {
         written
     })
+}
+
+/// The spellings of the regions of a file, by the form in which the search compares them.
+#[derive(Default)]
+struct Spellings(HashMap<String, Vec<String>>);
+
+impl Spellings {
+    /// Points out each new spelling of a known region, because reports would list it as another one.
+    fn add(&mut self, row: &mut Row<'_>, region: &str) {
+        let known = self.0.entry(search_form(region)).or_default();
+        if known.iter().any(|it| it == region) {
+            return;
+        }
+        if let Some(first) = known
+            .first()
+            .filter(|it| !it.is_empty() && !region.is_empty())
+        {
+            row.note(
+                REGION,
+                format_args!(
+                    "`{region}` is also written `{first}`: reports count them as two regions"
+                ),
+            );
+        }
+        known.push(region.to_owned());
+    }
 }
 
 /// A name or address without surplus spaces, a trailing comma, and what the public list has in front of formulas.
@@ -302,6 +330,18 @@ mod tests {
             ["Lima Metropolitana", "서울특별시", "부산광역시", ""]
         );
         assert!(file.bad_rows[0].fault.starts_with("`region`"), "{file:?}");
+    }
+
+    #[test]
+    fn a_second_spelling_of_a_region_is_pointed_out_once() {
+        let file = parse_text(
+            "addr,code,latitude,longitude,name,type,region\n\
+             a,1,,,a,01,Junín\na,2,,,a,01,JUNIN\na,3,,,a,01,JUNIN\na,4,,,a,01,Lima\n",
+        );
+        assert_eq!(
+            file.notes,
+            ["line 3, region: `JUNIN` is also written `Junín`: reports count them as two regions"]
+        );
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The forms in which names are compared, so that it does not matter how people spell them.
 
 use quorate_proto::text;
-use unicode_normalization::char::decompose_canonical;
+use unicode_normalization::char::{decompose_canonical, is_combining_mark};
 
 use super::romanize::{romanize, syllable};
 
@@ -57,6 +57,8 @@ pub(crate) fn words(text: &str) -> Vec<String> {
                     plain.extend(part.to_lowercase());
                 }
             }),
+            // The signs that join consonants in Indian scripts, and the tones of Thai, do not end a word.
+            _ if is_combining_mark(letter) => {}
             _ => plain.push(' '),
         }
     }
@@ -73,8 +75,9 @@ pub(crate) fn is_korean(text: &str) -> bool {
     text.chars().any(|letter| syllable(letter).is_some())
 }
 
-/// The [`words`] of a text without spaces.
-pub(crate) fn joined(text: &str) -> String {
+/// The words of a text without spaces, in lower case and without accents: the form in which the search compares names.
+#[must_use]
+pub fn joined(text: &str) -> String {
     words(text).concat()
 }
 
@@ -152,6 +155,7 @@ mod tests {
             ("مَدِينَةُ نَصْر", "مدينه نصر"),
             ("الإسكنـــدرية ١٢", "الاسكندريه 12"),
             ("Łódź, Straße, Đà Nẵng", "lodz strasse da nang"),
+            ("दिल्ली", "दिलली"),
             ("%<>", ""),
         ] {
             assert_eq!(words(text).join(" "), expected);

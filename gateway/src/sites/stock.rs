@@ -114,3 +114,43 @@ impl Stock {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn stock(received: u64, held: u32) -> StockRecord {
+        StockRecord {
+            received,
+            held,
+            ..StockRecord::default()
+        }
+    }
+
+    #[test]
+    fn levels_do_not_count_held_units() {
+        for (received, held, level) in [
+            (0, 0, Level::Empty),
+            (1, 0, Level::Empty),
+            (2, 0, Level::Few),
+            (29, 0, Level::Few),
+            (30, 0, Level::Some),
+            (99, 0, Level::Some),
+            (100, 0, Level::Plenty),
+            (129, 30, Level::Some),
+            (100, 100, Level::Empty),
+            (100, 200, Level::Empty),
+        ] {
+            assert_eq!(
+                Level::of(&stock(received, held), &Scale::default()),
+                level,
+                "{received} - {held}"
+            );
+        }
+        let stopped = StockRecord {
+            sales_stopped: true,
+            ..stock(500, 0)
+        };
+        assert_eq!(Level::of(&stopped, &Scale::default()), Level::Break);
+    }
+}

@@ -3,7 +3,7 @@
 use jiff::civil::Date;
 use quorate_proto::{
     ids::{ClassId, GroundId},
-    program::{Allowance, Limit, Period, Rule},
+    program::{Allowance, CardUse, Limit, Period, Rule},
 };
 
 use super::{
@@ -15,14 +15,14 @@ use crate::public::{
     today::{self, DayOf, Digit, Ration, Today},
 };
 
-/// See the module's documentation.
+/// What the page says about today's rule.
 pub(super) struct RuleText {
     pub(super) day: String,
     /// The first line.
     pub(super) parts: Vec<Phrase>,
     /// Empty if the first line has the limit.
     pub(super) groups: Vec<Group>,
-    /// Where it is sold, and the grounds for proxies and exceptions.
+    /// Whether a card is needed, where it is sold, and the grounds for proxies and exceptions.
     pub(super) notes: Vec<String>,
 }
 
@@ -94,7 +94,7 @@ impl Writer<'_> {
             let all = if program.classes().is_empty() {
                 &words.everybody
             } else {
-                &words.any_number
+                &words.everybody_entitled
             };
             return all.phrase(&[]);
         };
@@ -240,7 +240,9 @@ impl Writer<'_> {
                 .map(str::to_owned)
         });
         let site_types: Option<Vec<String>> = site_types.collect();
+        // A ground that lifts the limits, such as a threat, is for clerks: the page must not suggest it.
         let exceptions = self.offer.program.exceptions().iter();
+        let exceptions = exceptions.filter(|it| !it.lifts_limits);
         let lists = [
             (
                 &words.sold_only_at,
@@ -256,9 +258,10 @@ impl Writer<'_> {
             ),
         ];
         let lists = lists.into_iter().filter(|(_, names)| !names.is_empty());
-        lists
-            .map(|(text, names)| text.with(&[("names", &names)]))
-            .collect()
+        let lists = lists.map(|(text, names)| text.with(&[("names", &names)]));
+        let needs_card = self.offer.program.cards() == Some(CardUse::Required);
+        let card = needs_card.then(|| words.bring_card.to_string());
+        card.into_iter().chain(lists).collect()
     }
 
     /// Each name once.
@@ -374,6 +377,18 @@ mod tests {
             "ID ending in 0, 2, 4, 6, 8 \
              | Comedor: 105 kg from 1 Jan to 31 Mar [all products together] + 2 purchases a week [] \
              | Exceptions: Sin huella"
+        );
+    }
+
+    #[test]
+    fn a_required_card_is_named_and_a_ground_that_lifts_the_limits_is_not() {
+        let mut draft = abroad::program().to_draft();
+        draft.cards = Some(CardUse::Required);
+        draft.exceptions[0].lifts_limits = true;
+        let text = said(&Program::new(draft).unwrap(), "oil", "en", abroad::now_ms());
+        assert!(
+            text.ends_with("[] | Bring your card with the QR code."),
+            "{text}"
         );
     }
 }

@@ -183,6 +183,14 @@ impl Context<'_> {
             Some(reported) => vec![reported],
             None => sold.into_iter().chain(delivered).collect(),
         };
+        // Minutes on foot are of no use to somebody who needs fuel.
+        let distance = |distance_m| {
+            if self.shown.scale.is_extended {
+                words.length(distance_m)
+            } else {
+                words.distance(distance_m)
+            }
+        };
         Row {
             class: supply.class(),
             route,
@@ -202,8 +210,7 @@ impl Context<'_> {
             level: words.level(supply.sure_level()),
             name: site.profile.name.clone(),
             is_name_korean: is_korean(&site.profile.name),
-            distance: distance_m
-                .map_or_else(|| words.not_on_the_map.to_string(), |it| words.distance(it)),
+            distance: distance_m.map_or_else(|| words.not_on_the_map.to_string(), distance),
             address: if words.romanizes(&address) {
                 romanize(&address)
             } else {
@@ -237,8 +244,11 @@ pub(super) fn local(unix_ms: i64, zone: &TimeZone) -> Option<jiff::civil::DateTi
     Some(zone.to_datetime(time))
 }
 
-/// The street and the number: what a visitor who is in the right district needs.
+/// The street and the number of a Korean address: what a visitor who is in the right district needs. Others stay whole.
 fn short_address(address: &str) -> String {
+    if !is_korean(address) {
+        return address.to_owned();
+    }
     let before = address.split('(').next().unwrap_or_default();
     let is_area = |word: &&str| {
         region::split(word).is_some()

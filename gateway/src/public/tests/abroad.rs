@@ -26,7 +26,7 @@ use crate::{
 /// Address, region, name, coordinates, and grams of rice.
 #[rustfmt::skip]
 const SITES: [(&str, &str, &str, (f64, f64), u64); 10] = [
-    ("Av. Ejemplo 340, Jesús María", "Lima", "Bodega El Sol", (-12.0745, -77.0462), 12_750),
+    ("Av. Ejemplo (km 3), Jesús María", "Lima", "Bodega El Sol", (-12.0745, -77.0462), 12_750),
     ("Jr. Muestra 5, 15072 Jesus Maria, Lima, Perú", "Lima", "Bodega Luna", (-12.077, -77.049), 999),
     ("Calle Prueba 9, Miraflores", "Lima", "Minimarket Ñandú", (-12.121, -77.03), 600_000),
     ("Calle Prueba 12, Miraflores", "Arequipa", "Bodega Luna", (-16.39, -71.52), 50_000),
@@ -376,6 +376,7 @@ fn plain_words_are_found_in_names_addresses_and_regions() {
         assert_eq!(found(query), search::Found::default(), "{query}");
     }
     assert_eq!(json(list(&app, "address=prueba+lima"))["total"], 1);
+    assert_has(&text(list(&app, "q=miraflores")), &["Miraflores, Arequipa; Miraflores, Lima"]);
 }
 
 #[test]
@@ -392,6 +393,7 @@ fn the_page_speaks_the_browsers_language_with_the_programs_names() {
             "<b>12</b> <small>kg</small>",
             "Reservado con turnos: 0,25 kg",
             "Bodega de barrio",
+            " m</b> · <bdi>Av. Ejemplo (km 3), Jesús María</bdi>",
             ">Trigo</a>",
             "P. ej., Jesús María",
             "class=\"distance\"",

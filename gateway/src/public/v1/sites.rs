@@ -120,7 +120,11 @@ fn place(
 ) -> Result<(Chosen, ChosenPlace), ParameterError> {
     let found = search::find(index, &app.landmarks, name);
     let Some(chosen) = found.chosen else {
-        let names = found.alternatives.join(", ");
+        // Outside Korea, a name is "Miraflores, Lima".
+        let has_commas = found.alternatives.iter().any(|it| it.contains(','));
+        let names = found
+            .alternatives
+            .join(if has_commas { "; " } else { ", " });
         let detail = if names.is_empty() {
             "names no known place".to_owned()
         } else if found.is_guess {

@@ -23,7 +23,7 @@ const STATIONS = [
 ];
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-abroad-"));
-const demo = startDemo(["--nodes=1", "--shards=1"]);
+const demo = startDemo(["--shards=1"]);
 let browser;
 let address;
 
@@ -42,7 +42,6 @@ function deliver(site, litres) {
 const api = async (path) => (await fetch(address + path)).json();
 
 before(async () => {
-  browser = await launch();
   address = new URL((await demo.ready()).public).origin;
   quorate("admin", "program", "apply", join(process.env.QUORATE_REPOSITORY, `deploy/programs/${PROGRAM}.yaml`), "--now");
   quorate("admin", "program", "default", PROGRAM);
@@ -53,10 +52,11 @@ before(async () => {
   for (const [at, station] of STATIONS.entries()) if (station[5] > 0) deliver(`LK${at}`, station[5]);
   const isShown = async () => (await api("/v1/sites?q=colombo+03")).sites?.filter((it) => it.level).length === 4;
   await until(isShown, "the deliveries are not shown");
+  browser = await launch();
 });
 
 after(async () => {
-  await browser.close();
+  await browser?.close();
   await demo.end();
   rmSync(folder, { recursive: true });
 });

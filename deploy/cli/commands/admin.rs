@@ -12,6 +12,7 @@ mod majority;
 mod operations;
 mod pepper;
 mod program;
+mod register;
 mod repair;
 mod report;
 mod sales;
@@ -74,6 +75,9 @@ pub(crate) enum AdminCommand {
     /// Ration programs and their rules
     #[command(subcommand)]
     Program(program::ProgramCommand),
+    /// The holders of a program: their class, household and end date
+    #[command(subcommand)]
+    Register(register::RegisterCommand),
     /// Household vouchers, for programs that accept them
     #[command(subcommand)]
     Voucher(voucher::VoucherCommand),
@@ -142,6 +146,7 @@ async fn dispatch(
         AdminCommand::Sessions(command) => sessions::run(command, &context()?).await,
         AdminCommand::Device(command) => device::run(command, &context()?).await,
         AdminCommand::Program(command) => program::run(command, output, context).await,
+        AdminCommand::Register(command) => register::run(command, &context()?).await,
         AdminCommand::Voucher(command) => voucher::run(command, &context()?).await,
         AdminCommand::History(args) => history::run(args, &context()?).await,
         AdminCommand::Correct(args) => sales::correct(args, &context()?).await,

@@ -2,11 +2,13 @@
 //!
 //! Invariant: none of these panics, and none takes memory out of proportion to its input.
 
+use std::ops::ControlFlow;
+
 use jiff::tz::TimeZone;
 use quorate_client::{NationalId, PaperListKey};
 use quorate_proto::ids::{ProgramId, SiteCode};
 
-use crate::{landmarks, paper_list, record, sites};
+use crate::{landmarks, paper_list, record, register, sites};
 
 /// A name, and a function that reads bytes and drops the result.
 pub type Decoder = (&'static str, fn(&[u8]));
@@ -17,6 +19,7 @@ pub const ALL: &[Decoder] = &[
     ("file-sites", sites),
     ("file-record", record),
     ("file-landmarks", landmarks),
+    ("file-register", register),
 ];
 
 /// 15 March 2020, 12:00 in Seoul, Unix milliseconds.
@@ -55,4 +58,15 @@ fn record(bytes: &[u8]) {
 
 fn landmarks(bytes: &[u8]) {
     drop(landmarks::read(bytes));
+}
+
+fn register(bytes: &[u8]) {
+    let context = register::RegisterContext {
+        program: &register::sample::program(&["A{2,3}9{4}", "9{12}"], true),
+        scheme: register::sample::SCHEME,
+        now_ms: NOW_MS,
+    };
+    drop(register::read(bytes, &context, |_| {
+        ControlFlow::Continue(())
+    }));
 }

@@ -7,6 +7,12 @@ pub(crate) const FILE_BYTES_MAX: u64 = 512 << 20;
 /// Largest paper list or file of landmarks, bytes: the most lines of a list, with 670 bytes each.
 pub(crate) const LIST_BYTES_MAX: u64 = 64 << 20;
 
+/// Largest file of a register, bytes: a billion holders with 250 bytes each. It is never in memory as a whole.
+pub(crate) const REGISTER_BYTES_MAX: u64 = 256 << 30;
+
+/// Most that is read from a pipe, bytes. It is held in memory, because a table is read more than once.
+pub(crate) const PIPE_BYTES_MAX: u64 = 512 << 20;
+
 /// Lines of one paper list: every sale of a busy site in five weeks.
 pub(crate) const PAPER_LINES_MAX: usize = 100_000;
 

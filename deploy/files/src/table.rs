@@ -101,12 +101,27 @@ trait Grid {
 
     /// Visits the rows of a view from the first. `width` is the number of cells in the header; 0 if that is not known yet.
     fn scan(&mut self, view: usize, width: usize, visit: Visitor<'_>) -> Result<(), TableError>;
+
+    /// The line of the last row, if a scan has found that no line break follows it.
+    fn open_line(&self) -> Option<u64> {
+        None
+    }
 }
 
 /// Passes each row to `take`, which uses it or says what is wrong with it. Gives up after many bad rows without a good one.
 pub(crate) fn read(
     source: Source<'_>,
     layout: &Layout,
+    take: impl FnMut(&mut Row<'_>) -> Result<(), Fault>,
+) -> Result<Findings, TableError> {
+    read_while(source, layout, || true, take)
+}
+
+/// As [`read`], but it ends after the first row after which `is_wanted` returns false.
+pub(crate) fn read_while(
+    source: Source<'_>,
+    layout: &Layout,
+    is_wanted: impl Fn() -> bool,
     mut take: impl FnMut(&mut Row<'_>) -> Result<(), Fault>,
 ) -> Result<Findings, TableError> {
     let sheet = source.sheet.clone();
@@ -131,7 +146,7 @@ pub(crate) fn read(
         if is_hopeless {
             reader.findings.gave_up_at = Some(line);
         }
-        if is_hopeless || rows > layout.rows_max {
+        if is_hopeless || rows > layout.rows_max || !is_wanted() {
             return ControlFlow::Break(());
         }
         ControlFlow::Continue(())
@@ -139,6 +154,7 @@ pub(crate) fn read(
     if rows > layout.rows_max {
         return Err(TableError::TooManyRows(layout.rows_max));
     }
+    reader.findings.open_line = grid.open_line();
     Ok(reader.findings)
 }
 

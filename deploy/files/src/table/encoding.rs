@@ -76,6 +76,8 @@ pub(super) struct Lines<'a, 'b> {
     used: usize,
     /// Whether the last line ended with `\r`, which `\n` may follow.
     after_return: bool,
+    /// Whether a last line without a line break was returned.
+    pub(super) has_open_end: bool,
 }
 
 impl<'a, 'b> Lines<'a, 'b> {
@@ -87,6 +89,7 @@ impl<'a, 'b> Lines<'a, 'b> {
             decoded: Zeroizing::default(),
             used: 0,
             after_return: false,
+            has_open_end: false,
         })
     }
 
@@ -112,6 +115,7 @@ impl<'a, 'b> Lines<'a, 'b> {
         // Some Windows programs end a file with Ctrl-Z.
         let length = line.trim_end_matches('\x1a').len();
         line.truncate(length);
+        self.has_open_end |= length > 0;
         Ok((length > 0).then_some(line))
     }
 

@@ -19,6 +19,8 @@ pub struct Findings {
     pub bad_count: usize,
     /// The line after which nothing was read, because there were only bad rows.
     pub gave_up_at: Option<u64>,
+    /// The line of the last row of a text, if no line break follows it.
+    pub(crate) open_line: Option<u64>,
     notes: Vec<String>,
     note_count: usize,
 }
@@ -59,7 +61,7 @@ impl Findings {
         }
     }
 
-    pub(super) fn add_bad(&mut self, line: u64, Fault { column, message }: Fault) {
+    pub(crate) fn add_bad(&mut self, line: u64, Fault { column, message }: Fault) {
         self.bad_count += 1;
         if self.bad_lines.len() < BAD_ROWS_LISTED_MAX {
             self.bad_lines.push(BadLine {

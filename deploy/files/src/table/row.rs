@@ -81,6 +81,11 @@ impl<'a> Row<'a> {
         self.cells.get(place).map(String::as_str)
     }
 
+    /// Whether the row has fewer cells than the header.
+    pub(crate) fn is_short(&self) -> bool {
+        self.cells.len() < self.header.width()
+    }
+
     /// Empty if there is no such cell.
     pub(crate) fn text(&self, column: usize) -> &'a str {
         self.get(column).unwrap_or("")

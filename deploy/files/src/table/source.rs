@@ -9,6 +9,7 @@ use std::{
 use zeroize::Zeroizing;
 
 use super::{Grid, TableError, text::Text, workbook};
+use crate::limits::PIPE_BYTES_MAX;
 
 /// How `.xlsx` and `.ods` begin.
 const ZIP: &[u8] = b"PK\x03\x04";
@@ -54,11 +55,14 @@ impl<'a> Source<'a> {
         Self { sheet, ..self }
     }
 
-    pub(super) fn open(self, bytes_max: u64) -> Result<Box<dyn Grid + 'a>, TableError> {
+    pub(super) fn open(self, mut bytes_max: u64) -> Result<Box<dyn Grid + 'a>, TableError> {
         let mut input: Input<'a> = match self.content {
             Content::Bytes(bytes) => Box::new(Cursor::new(bytes)),
             Content::File(file) if file.metadata()?.is_file() => Box::new(BufReader::new(file)),
-            Content::File(pipe) => Box::new(Cursor::new(first_bytes(pipe, bytes_max + 1)?)),
+            Content::File(pipe) => {
+                bytes_max = bytes_max.min(PIPE_BYTES_MAX);
+                Box::new(Cursor::new(first_bytes(pipe, bytes_max + 1)?))
+            }
         };
         if input.seek(SeekFrom::End(0))? > bytes_max {
             return Err(TableError::TooLarge(bytes_max));

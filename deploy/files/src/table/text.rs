@@ -27,12 +27,17 @@ const NOT_TEXT: &str = "it holds letters that cannot be read: save the file as `
 pub(super) struct Text<'a> {
     input: Input<'a>,
     encoding: &'static Encoding,
+    open_line: Option<u64>,
 }
 
 impl<'a> Text<'a> {
     pub(super) fn open(mut input: Input<'a>) -> io::Result<Self> {
         let encoding = encoding::detect(&mut input)?;
-        Ok(Self { input, encoding })
+        Ok(Self {
+            input,
+            encoding,
+            open_line: None,
+        })
     }
 }
 
@@ -54,6 +59,9 @@ impl Grid for Text<'_> {
         };
         let mut line = 1;
         while let Some((cells, lines)) = rows.next_row()? {
+            if rows.lines.has_open_end && rows.ahead.is_empty() {
+                self.open_line = Some(line);
+            }
             let has_content = match &cells {
                 // For Excel, a first line such as `sep=;` names the separator.
                 Ok(cells) if line == 1 && cells[0].starts_with("sep=") => false,
@@ -66,6 +74,10 @@ impl Grid for Text<'_> {
             line += lines as u64;
         }
         Ok(())
+    }
+
+    fn open_line(&self) -> Option<u64> {
+        self.open_line
     }
 }
 

@@ -23,6 +23,9 @@ pub(super) fn of(name: &str) -> Vec<Vec<u8>> {
         "file-paper-list" => paper_lists(),
         "file-sites" => sites(),
         "file-landmarks" => vec![text("name,latitude,longitude\n노량진역,37.5141,126.9417\n")],
+        "file-register" => vec![text(
+            "id,class,members,until,then\nCAB-1234,small,3,2026-05-14,large\n012345678901,Large household,,,\n",
+        )],
         "file-record" => vec![
             include_bytes!("../../../../../deploy/replay/two-sites.csv").to_vec(),
             text(concat!(

@@ -1,0 +1,164 @@
+//! `quorate admin register`: imports the holders of a program, and sets or shows one row.
+
+mod import;
+mod reader;
+
+use clap::{Args, Subcommand};
+use jiff::civil::Date;
+use quorate_client::{AdminClient, NationalId};
+use quorate_proto::{
+    admin::{Entitlement, GetHolderRequest, GetHolderResponse, RegisterRow, SetRegisterRowRequest},
+    ids::ProgramId,
+    limits::MEMBERS_MAX,
+    program::Program,
+};
+
+use super::Stored;
+use crate::{
+    commands::args::PersonArgs,
+    context::CliContext,
+    exit::{EXIT_CODES_HELP, Exit, Failure},
+    ui::{
+        output::{Style, facts},
+        time,
+    },
+};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum RegisterCommand {
+    /// Add or replace rows from a file of any size. Ends with exit code 2 if a row had to be left out
+    #[command(after_help = EXIT_CODES_HELP)]
+    Import(import::ImportArgs),
+    /// Correct one holder's row; only a file of a later day replaces it
+    Set(SetArgs),
+    /// Show one holder's row
+    Show(PersonArgs),
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct SetArgs {
+    #[command(flatten)]
+    holder: PersonArgs,
+
+    /// One of the program's classes, or `other`
+    #[arg(long, value_name = "CLASS")]
+    class: String,
+
+    /// The size of the household [default: as in the holder's row, or 1]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MEMBERS_MAX)))]
+    members: Option<u32>,
+
+    /// The last day of the class [default: it has no end]
+    #[arg(long, value_name = "DATE", value_parser = time::parse_date)]
+    until: Option<Date>,
+
+    /// The class after that day [default: other]
+    #[arg(long, value_name = "CLASS", requires = "until")]
+    then: Option<String>,
+
+    /// Why; for the audit log
+    #[arg(long, value_name = "TEXT")]
+    reason: Option<String>,
+}
+
+pub(crate) async fn run(command: RegisterCommand, context: &CliContext) -> Result<Exit, Failure> {
+    match command {
+        RegisterCommand::Import(args) => import::run(args, context).await,
+        RegisterCommand::Set(args) => set(args, context).await,
+        RegisterCommand::Show(args) => show(args, context).await,
+    }
+}
+
+async fn set(args: SetArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let (id, program) = args.holder.read(context).await?;
+    let program = with_register(program, context).await?;
+    let members = match args.members {
+        Some(members) => members,
+        None => {
+            let row = holder(&id, &program, context).await?.row;
+            row.and_then(|it| it.entitlement).map_or(1, |it| it.members)
+        }
+    };
+    let request = SetRegisterRowRequest {
+        citizen: Some(id.to_message()),
+        program: program.id().to_string(),
+        entitlement: Some(Entitlement {
+            class: args.class,
+            members,
+            until: args.until.map(|it| it.to_string()).unwrap_or_default(),
+            then: args.then.unwrap_or_default(),
+        }),
+        reason: args.reason.unwrap_or_default(),
+    };
+    let answer = context
+        .change(request, AdminClient::set_register_row)
+        .await?;
+    context.output.print_message(&answer, |painter| {
+        let headline = format!("the row is in the register of {}", program.id());
+        let row = facts(describe(answer.row.as_ref(), &program));
+        format!("{}\n{row}", painter.paint(Style::Good, &headline))
+    })?;
+    Ok(Exit::Ok)
+}
+
+async fn show(args: PersonArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let (id, program) = args.read(context).await?;
+    let program = with_register(program, context).await?;
+    let answer = holder(&id, &program, context).await?;
+    context.output.print_message(&answer, |_| {
+        let row = answer.row.as_ref();
+        let is_listed = row.is_some_and(|row| row.dated_at.is_some());
+        let not = if is_listed { "" } else { "not " };
+        let mut about = describe(row, &program);
+        about.push(("class today", answer.holder_class.clone()));
+        format!("{not}in the register of {}\n{}", program.id(), facts(about))
+    })?;
+    Ok(Exit::Ok)
+}
+
+/// The cluster's program, if it has a register.
+async fn with_register(id: ProgramId, context: &CliContext) -> Result<Program, Failure> {
+    let program = Stored::read(context).await?.get(id)?.clone();
+    if !program.lists_limits() {
+        let what = format!("program {id} has no register: none of its rules has a list `allow`");
+        return Err(Failure::usage(what).next("choose another with --program"));
+    }
+    Ok(program)
+}
+
+async fn holder(
+    id: &NationalId,
+    program: &Program,
+    context: &CliContext,
+) -> Result<GetHolderResponse, Failure> {
+    let request = GetHolderRequest {
+        citizen: Some(id.to_message()),
+        program: program.id().to_string(),
+    };
+    context.admin(request, AdminClient::get_holder).await
+}
+
+/// Leaves out what the row does not have.
+fn describe(row: Option<&RegisterRow>, program: &Program) -> Vec<(&'static str, String)> {
+    let row = row.cloned().unwrap_or_default();
+    let mut about = Vec::new();
+    // A row without a date only blocks cards.
+    if let Some(entitlement) = row.entitlement.filter(|_| row.dated_at.is_some()) {
+        about.extend([
+            ("class", entitlement.class),
+            ("members", entitlement.members.to_string()),
+            ("until", entitlement.until),
+            ("then", entitlement.then),
+            (
+                "dated",
+                time::format(row.dated_at, program.zone(), "%Y-%m-%d"),
+            ),
+        ]);
+    }
+    if row.card_serial > 0 {
+        let serial = row.card_serial;
+        about.push(("cards", format!("those below serial {serial} are blocked")));
+    }
+    about.retain(|(_, value)| !value.is_empty());
+    about
+}

@@ -1,0 +1,206 @@
+//! The register of a program: one row for each holder, with their class, household and end date.
+//!
+//! Invariants: rows are passed on as they are read, so memory does not grow with the file; an invalid row is reported by line and
+//! column and does not affect the others; no message repeats a cell, since a misplaced one could hold an ID.
+
+mod holder_ids;
+pub(crate) mod sample;
+#[cfg(test)]
+mod tests;
+
+use std::{cell::Cell, collections::BTreeMap, ops::ControlFlow};
+
+use quorate_proto::{
+    admin::{self, ImportedRow},
+    ids::ClassId,
+    limits::MEMBERS_MAX,
+    program::{Allowance, Program},
+    register::Entitlement,
+};
+
+use self::holder_ids::HolderIds;
+use crate::{
+    counts, dates,
+    limits::REGISTER_BYTES_MAX,
+    table::{self, Column, Fault, Findings, Layout, Row, Source, TableError, plain},
+};
+
+/// By whether `class` is required, and then by whether `members` is.
+static COLUMNS: [[[Column; 5]; 2]; 2] = [
+    [columns(false, false), columns(false, true)],
+    [columns(true, false), columns(true, true)],
+];
+const ID: usize = 0;
+const CLASS: usize = 1;
+const MEMBERS: usize = 2;
+const UNTIL: usize = 3;
+const THEN: usize = 4;
+
+const CUT_OFF: &str = "the file ends before the last cell of this row: was it cut off?";
+
+/// What every row shares.
+#[derive(Debug)]
+pub struct RegisterContext<'a> {
+    /// The program whose register it is.
+    pub program: &'a Program,
+    /// The scheme of the IDs.
+    pub scheme: &'a str,
+    /// Unix milliseconds.
+    pub now_ms: i64,
+}
+
+/// Passes each valid row to `take`, in the order of the file, until that breaks.
+///
+/// # Errors
+/// See [`TableError`]. Rows may have been passed on before.
+pub fn read<'a>(
+    source: impl Into<Source<'a>>,
+    context: &RegisterContext,
+    mut take: impl FnMut(ImportedRow) -> ControlFlow<()>,
+) -> Result<Findings, TableError> {
+    let program = context.program;
+    let has_classes = !program.classes().is_empty();
+    let layout = Layout {
+        columns: &COLUMNS[usize::from(has_classes)][usize::from(counts_members(program))],
+        bytes_max: REGISTER_BYTES_MAX,
+        rows_max: usize::MAX,
+    };
+    let (mut ids, classes) = (HolderIds::new(context), Classes::of(program));
+    // One row is held back, with whether it is short, until it is known whether the file ends within it.
+    let (mut last, is_wanted) = (None, Cell::new(true));
+    let read_row = |row: &mut Row<'_>| {
+        let citizen = ids.read(row.text(ID)).map_err(|why| row.fault(ID, why))?;
+        let read = ImportedRow {
+            line: row.line,
+            citizen: Some(citizen),
+            entitlement: Some(entitlement(row, &classes, program)?),
+        };
+        if let Some((before, _)) = last.replace((read, row.is_short())) {
+            is_wanted.set(take(before).is_continue());
+        }
+        Ok(())
+    };
+    let mut findings = table::read_while(source.into(), &layout, || is_wanted.get(), read_row)?;
+    if let Some((row, is_short)) = last.filter(|_| is_wanted.get()) {
+        let (line, is_open) = (row.line, findings.open_line == Some(row.line));
+        if is_open && is_short {
+            findings.add_bad(line, Fault::new("", CUT_OFF));
+        } else {
+            let _last = take(row);
+            if is_open {
+                findings.note(|| format!("no line break follows line {line}: if the file was cut off there, import all of it again"));
+            }
+        }
+    }
+    if let Some(doubt) = ids.doubt() {
+        findings.note(|| doubt);
+    }
+    Ok(findings)
+}
+
+const fn columns(needs_class: bool, needs_members: bool) -> [Column; 5] {
+    [
+        Column::required(
+            &["id"],
+            &[
+                "holder",
+                "holder_id",
+                "national_id",
+                "id_number",
+                "plate",
+                "number_plate",
+                "card_number",
+            ],
+        ),
+        Column {
+            is_required: needs_class,
+            ..Column::optional(&["class"], &["category"])
+        },
+        Column {
+            is_required: needs_members,
+            ..Column::optional(&["members"], &["household_size"])
+        },
+        Column::optional(&["until"], &["valid_until", "last_day"]),
+        Column::optional(&["then"], &["next_class"]),
+    ]
+}
+
+/// Whether any amount is for each member. A file without that column would then cut every household to one.
+fn counts_members(program: &Program) -> bool {
+    let mut limits = program.rules().iter().flat_map(|rule| &rule.allow);
+    limits.any(|limit| matches!(limit.allowance, Allowance::AmountPerMember(_)))
+}
+
+fn entitlement(
+    row: &Row<'_>,
+    classes: &Classes,
+    program: &Program,
+) -> Result<admin::Entitlement, Fault> {
+    let class = match row.text(CLASS) {
+        "" if program.classes().is_empty() => ClassId::other().to_string(),
+        "" => {
+            let why = "is empty: every row needs its own, also below a merged cell; `other` stands for no class";
+            return Err(row.fault(CLASS, why));
+        }
+        cell => classes.id(cell),
+    };
+    let members = match row.text(MEMBERS) {
+        "" => Some(1),
+        cell => counts::quantity(cell),
+    };
+    let members = members.ok_or_else(|| {
+        let why = format!("must be a whole number from 1 to {MEMBERS_MAX}");
+        row.fault(MEMBERS, why)
+    })?;
+    let until = match row.text(UNTIL) {
+        "" => String::new(),
+        cell => dates::date(cell)
+            .map_err(|why| row.fault(UNTIL, why))?
+            .to_string(),
+    };
+    let message = admin::Entitlement {
+        class,
+        members,
+        until,
+        then: classes.id(row.text(THEN)),
+    };
+    let Err(error) = Entitlement::read(&message, program) else {
+        return Ok(message);
+    };
+    let column = match &*error.field {
+        "members" => MEMBERS,
+        "until" => UNTIL,
+        "then" => THEN,
+        _ => CLASS,
+    };
+    Err(row.fault(column, error.why))
+}
+
+/// The classes of a program by their [`folded`] ids and names. `None`: several have that name.
+struct Classes(BTreeMap<String, Option<String>>);
+
+impl Classes {
+    fn of(program: &Program) -> Self {
+        let other = ClassId::other();
+        let ids = program.classes().iter().chain([&other]);
+        let ids = ids.map(|id| (id.as_str(), id.as_str()));
+        let names = program.languages().iter().flat_map(|names| &names.classes);
+        let mut classes = BTreeMap::new();
+        for (id, name) in ids.chain(names.map(|(id, name)| (&**id, &**name))) {
+            let class = classes.entry(folded(name)).or_insert(Some(id.to_owned()));
+            class.take_if(|class| *class != id);
+        }
+        Self(classes)
+    }
+
+    /// The id of the class that a cell names. If there is none, the cell itself.
+    fn id(&self, cell: &str) -> String {
+        let found = self.0.get(&folded(cell)).filter(|_| !cell.is_empty());
+        found.and_then(Option::as_deref).unwrap_or(cell).to_owned()
+    }
+}
+
+/// A name without what people write differently.
+fn folded(name: &str) -> String {
+    plain(name).to_lowercase().replace([' ', '-', '_'], "")
+}

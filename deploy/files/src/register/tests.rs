@@ -1,0 +1,188 @@
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use super::*;
+use crate::table::tests::encoded;
+
+const HEADER: &str = "id,class,members,until,then\n";
+
+/// Each row as `line id class members until then`, and the findings.
+fn read_as(
+    program: &Program,
+    scheme: &str,
+    bytes: &[u8],
+) -> Result<(Vec<String>, Findings), TableError> {
+    let context = RegisterContext {
+        program,
+        scheme,
+        now_ms: 1_584_241_200_000,
+    };
+    let mut rows = Vec::new();
+    let findings = read(bytes, &context, |row| {
+        let (id, it) = (row.citizen.unwrap(), row.entitlement.unwrap());
+        let text = format!(
+            "{} {} {} {} {} {}",
+            row.line, id.number, it.class, it.members, it.until, it.then
+        );
+        rows.push(text.trim_end().to_owned());
+        ControlFlow::Continue(())
+    })?;
+    Ok((rows, findings))
+}
+
+fn read_text(shapes: &[&str], text: &str) -> (Vec<String>, Findings) {
+    read_as(
+        &sample::program(shapes, true),
+        sample::SCHEME,
+        text.as_bytes(),
+    )
+    .unwrap()
+}
+
+/// The ID as it is sent, or why it is refused.
+fn id(shape: &str, cell: &str) -> String {
+    let (rows, findings) = read_text(&[shape], &format!("{HEADER}\"{cell}\",small,1,,\n"));
+    match &rows[..] {
+        [row] => row.split(' ').nth(1).unwrap().to_owned(),
+        _ => findings.bad_lines[0].message.clone(),
+    }
+}
+
+#[test]
+fn rows_are_read_as_people_save_them() {
+    let program = sample::program(&["A{2,3}9{4}"], true);
+    let text = "Register\r\nPlate;Category;Household size;Valid until;Then\r\n\
+        cab-1234;SMALL;3,00;14.05.2026;Large household\r\nKA 0001;other;;;\r\n";
+    for (name, bytes) in encoded(text) {
+        let (rows, findings) = read_as(&program, sample::SCHEME, &bytes).unwrap();
+        assert_eq!(
+            rows,
+            ["3 CAB1234 small 3 2026-05-14 large", "4 KA0001 other 1"],
+            "{name}"
+        );
+        assert_eq!(findings.bad_count, 0, "{name}");
+    }
+}
+
+#[test]
+fn a_bad_row_is_named_by_line_and_column_and_none_of_its_cells_is_repeated() {
+    let rows = [
+        ("90817,small,1,,", "id"),
+        (",small,1,,", "id"),
+        ("908172,908172,1,,", "class"),
+        ("908172,,1,,", "class"),
+        ("908172,small,908172,,", "members"),
+        ("908172,small,0,,", "members"),
+        ("908172,small,2.5,,", "members"),
+        ("908172,small,1,908172,", "until"),
+        ("908172,small,1,01/02/2027,", "until"),
+        ("908172,small,1,2027-02-01,908172", "then"),
+        ("908172,small,1,,large", "then"),
+    ];
+    for (row, column) in rows {
+        let (good, findings) = read_text(&["9{6}"], &format!("{HEADER}{row}\n123456,large,2,,\n"));
+        assert_eq!(good, ["3 123456 large 2"], "{row}");
+        let bad = &findings.bad_lines[0];
+        assert_eq!((bad.line, bad.column), (2, column), "{row}");
+        assert!(!bad.message.contains("9081"), "{bad}");
+    }
+}
+
+#[test]
+fn what_a_spreadsheet_has_done_to_an_id_is_named() {
+    for (shape, cell, cause) in [
+        ("9{12}", "1.23E+11", "1.23E+11"),
+        ("9{12}", "4,56789E+11", "1.23E+11"),
+        ("X{6}", "4.56E11", "1.23E+11"),
+        ("9{12}", "4567891234", "leading zeros"),
+        ("9{13}", "456789000000", "ends in zeros"),
+        ("9{10,12}", "4567891234.0", "after the point"),
+        ("9{12}", "4567-891234", "form of this kind"),
+    ] {
+        let said = id(shape, cell);
+        assert!(
+            said.contains(cause) && !said.contains("456"),
+            "{cell}: {said}"
+        );
+    }
+    for cell in [
+        "4567891234",
+        "'4567891234",
+        "4,567,891,234",
+        "4567891234.00",
+        "4.567.891-234",
+    ] {
+        assert_eq!(id("9{10}", cell), "4567891234", "{cell}");
+    }
+}
+
+#[test]
+fn a_file_of_rounded_ids_is_noted_although_each_is_valid() {
+    let notes = |end: &str| {
+        let rows = (0..6).map(|n| format!("12345678901234{n}{end},small,1,,\n"));
+        let text = format!("{HEADER}{}", rows.collect::<String>());
+        read_text(&["9{16}"], &text).1.notes()
+    };
+    assert!(notes("0")[0].starts_with("6 of 6 IDs end in zeros"));
+    assert!(notes("7").is_empty());
+}
+
+#[test]
+fn a_file_that_is_cut_off_anywhere_changes_no_row_without_a_word() {
+    let text =
+        format!("{HEADER}123456,large,12,2027-01-15,small\n654321,large,34,2027-02-28,small\n");
+    let (whole, _) = read_text(&["9{5,6}"], &text);
+    for length in HEADER.len()..text.len() {
+        let (rows, findings) = read_text(&["9{5,6}"], &text[..length]);
+        let is_noted = findings.notes().iter().any(|it| it.contains("cut off"));
+        assert!(whole.starts_with(&rows) || is_noted, "{rows:?}");
+        // Only the last cell can be lost unnoticed by the reader.
+        let is_kept = |(row, whole): (&String, &String)| {
+            whole.trim_end_matches(" small") == row || whole == row
+        };
+        assert!(rows.iter().zip(&whole).all(is_kept), "{rows:?}");
+    }
+}
+
+#[test]
+fn a_column_is_required_if_the_program_depends_on_it() {
+    let refusal = |counts_members, text: &str| {
+        let program = sample::program(&["9{6}"], counts_members);
+        let read = read_as(&program, sample::SCHEME, text.as_bytes());
+        read.err().map(|error| error.to_string())
+    };
+    assert_eq!(refusal(false, "id,class\n123456,small\n"), None);
+    assert!(
+        refusal(true, "id,class\n123456,small\n")
+            .unwrap()
+            .contains("`members`")
+    );
+    assert!(
+        refusal(false, "id,members\n123456,2\n")
+            .unwrap()
+            .contains("`class`")
+    );
+}
+
+#[test]
+fn a_built_in_scheme_is_read_as_in_a_paper_list() {
+    let text = b"id,class\n102031970011,small\n8.00122E+12,small\n";
+    let (rows, findings) = read_as(&sample::program(&["9"], false), "KR-RRN", text).unwrap();
+    assert_eq!(rows, ["2 0102031970011 small 1"]);
+    assert!(findings.bad_lines[0].message.contains("lost digits"));
+}
+
+#[test]
+fn reading_ends_when_the_caller_has_had_enough() {
+    let context = RegisterContext {
+        program: &sample::program(&["9{6}"], true),
+        scheme: sample::SCHEME,
+        now_ms: 0,
+    };
+    let text = format!("{HEADER}{}bad\n", "123456,small,1,,\n".repeat(5));
+    let mut taken = 0;
+    let findings = read(text.as_bytes(), &context, |_| {
+        taken += 1;
+        ControlFlow::Break(())
+    });
+    assert_eq!((taken, findings.unwrap().bad_count), (1, 0));
+}

@@ -158,7 +158,8 @@ fn rules_that_have_begun_do_not_change_by_a_new_reading() {
 
         // They shipped Taiwan's program with any number of purchases.
         let taiwan = include_str!("../../deploy/programs/tw-mask-2020.yaml");
-        saved(cluster, &taiwan.replace("visit: single", "visit: split"))?;
+        let released = include_str!("programs/tw-mask-2020-as-released.yaml");
+        saved(cluster, released)?;
         run(cluster, &apply)?;
         saved(cluster, taiwan)?;
         let said = cluster

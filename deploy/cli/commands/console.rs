@@ -12,7 +12,6 @@ mod programs;
 mod report;
 mod runbooks;
 mod sites;
-mod yaml;
 
 use std::{collections::BTreeMap, io, sync::Arc};
 

@@ -16,8 +16,8 @@ pub(crate) struct InventoryFile {
     pub(crate) population: u64,
     /// Data shards with which the cluster starts. Default: from `population`.
     pub(crate) shards: Option<u32>,
-    /// The first program: a file, or one of `mask`, `kr-mask-2020` and `tw-mask-2020`. It also gives contexts their time zone
-    /// and their scheme of IDs.
+    /// The first program: a file, `mask`, or the id of a program in `deploy/programs`, such as `lk-fuel-2026`. It also gives
+    /// contexts their time zone and their scheme of IDs.
     pub(crate) program: String,
     /// What the cluster is for.
     #[serde(default)]

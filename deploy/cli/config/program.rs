@@ -22,8 +22,10 @@ mod languages;
 mod lines;
 mod name_or;
 mod remark;
+pub(crate) mod shipped;
 mod starts;
 mod syntax;
+pub(crate) mod yaml;
 
 pub(crate) use doubts::{YEARS_OF_BIRTH, gives_birth_year, gives_last_digit};
 pub(crate) use in_file::ProgramInFile;

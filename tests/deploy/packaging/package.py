@@ -32,6 +32,7 @@ from support import (
 UNITS = "quorate-node quorate-gateway quorate-public-gateway"
 SHARED_FILES = [
     "quorate/programs/kr-mask-2020.yaml",
+    "quorate/programs/lk-fuel-2026.yaml",
     "quorate/config/inventory.toml",
     "quorate/monitoring/alerts.yaml",
     "quorate/monitoring/dashboards/*.json",

@@ -9,11 +9,11 @@ use quorate_proto::{
 };
 use serde_json::{Value, json};
 
-use super::{Desk, yaml};
+use super::Desk;
 use crate::{
     config::{
         self,
-        program::{ProgramInFile, change},
+        program::{ProgramInFile, change, yaml},
     },
     exit::Failure,
     ui::{json, program_text},

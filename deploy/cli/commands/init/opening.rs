@@ -21,6 +21,7 @@ use crate::{
         context::{ContextFile, TerminalEntry},
         inventory::{FirstSiteEntry, InventoryFile},
         keys,
+        program::shipped,
     },
     exit::Failure,
     local_cluster::example::ProgramName,
@@ -28,16 +29,6 @@ use crate::{
 };
 
 const DEVICE_KEY_FILE: &str = "device.key";
-
-/// The programs that an inventory can name.
-const SHIPPED: [(&str, &str); 3] = [
-    (ProgramName::Mask.id(), ProgramName::Mask.text()),
-    (ProgramName::KrMask2020.id(), ProgramName::KrMask2020.text()),
-    (
-        "tw-mask-2020",
-        include_str!("../../../programs/tw-mask-2020.yaml"),
-    ),
-];
 
 /// The checked inputs of `quorate open`.
 pub(super) struct Opening {
@@ -77,14 +68,14 @@ impl Opening {
 
     /// A context without an identity.
     pub(super) fn context(&self, plan: &Plan, purpose: PurposeName) -> ContextFile {
-        let scheme = self.program.id_schemes().first();
+        let scheme = self.program.id_scheme_names().next();
         ContextFile {
             gateways: plan.gateways.clone(),
             public: Vec::new(),
             ca: TRUST_COPY.into(),
             program: self.program.id().to_string(),
             time_zone: self.program.time_zone().to_owned(),
-            id_scheme: scheme.map_or(NationalId::KR_RRN, |it| it.name()).to_owned(),
+            id_scheme: scheme.unwrap_or(NationalId::KR_RRN).to_owned(),
             purpose: Some(purpose),
             clock: plan.cluster.clock,
             terminal: None,
@@ -119,15 +110,18 @@ impl Opening {
 /// The program, and its file.
 fn program(inventory: &Loaded<InventoryFile>) -> Result<(Program, Vec<u8>), Failure> {
     let named = &inventory.value.program;
-    if let Some((name, text)) = SHIPPED.iter().find(|(name, _)| name == named) {
+    let mask = ProgramName::Mask;
+    let example = (named == mask.id()).then(|| mask.text());
+    if let Some(text) = example.or_else(|| shipped::text(named)) {
         return Ok((
-            config::program::parse(Path::new(name), text)?,
+            config::program::parse(Path::new(named), text)?,
             text.as_bytes().to_vec(),
         ));
     }
     let path = inventory.resolve(Path::new(named));
     if !path.is_file() {
-        let shipped = SHIPPED.map(|(name, _)| name).join(", ");
+        let shipped = shipped::ALL.map(|(id, _)| id).join(", ");
+        let shipped = format!("{}, {shipped}", mask.id());
         let what = format!("`program`: {named:?} is neither a file nor one of {shipped}");
         return Err(inventory.invalid(what).into());
     }

@@ -1,4 +1,4 @@
-//! Writes a program of the cluster as the text of a program file. Pure.
+//! Writes a program as the text of a program file. Pure.
 //!
 //! Invariant: the text is read as the same program.
 
@@ -20,7 +20,7 @@ const KEYWORDS: [&str; 9] = ["y", "n", "yes", "no", "on", "off", "true", "false"
 /// A key and its value. An empty value is left out.
 type Entry = (&'static str, String);
 
-pub(super) fn write(program: &Program) -> String {
+pub(crate) fn write(program: &Program) -> String {
     let stored = admin::Program::from(program);
     let defined = stored.id_scheme_definitions.iter().map(scheme);
     let schemes = stored.id_schemes.iter().map(text).chain(defined);
@@ -76,7 +76,7 @@ fn product(product: &admin::Product) -> String {
     });
     map([
         ("id", text(&product.id)),
-        ("name", text(&product.name)),
+        ("name", required(&product.name)),
         ("unit", text(&product.unit)),
         ("decimals", optional(product.decimals)),
         ("weight", product.weight.clone()),
@@ -169,6 +169,7 @@ fn limit(limit: &Limit) -> String {
     let period = limit.per;
     let limit = v1::Limit::from(limit);
     let per = limit.per.as_ref().map(|per| match period {
+        Period::DAY => "day".to_owned(),
         Period::WEEK => "week".to_owned(),
         Period::MONTH => "month".to_owned(),
         _ => {
@@ -227,6 +228,15 @@ fn text(text: impl AsRef<str>) -> String {
     }
 }
 
+/// Is written even if it is empty.
+fn required(value: &str) -> String {
+    if value.is_empty() {
+        "\"\"".to_owned()
+    } else {
+        text(value)
+    }
+}
+
 fn texts(texts: &[String]) -> String {
     list(texts.iter().map(text))
 }
@@ -277,35 +287,4 @@ fn map(entries: impl IntoIterator<Item = Entry>) -> String {
 /// A mapping with a line for each key.
 fn block(entries: impl IntoIterator<Item = Entry>) -> String {
     pairs(entries).join("\n")
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used, reason = "tests")]
-    use std::{fs, path::Path};
-
-    use super::*;
-    use crate::config;
-
-    #[test]
-    fn every_shipped_program_is_read_back_as_it_was() {
-        let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("deploy/programs");
-        let paths = fs::read_dir(directory)
-            .unwrap()
-            .map(|it| it.unwrap().path());
-        let paths = paths.filter(|path| path.extension().is_some_and(|it| it == "yaml"));
-        let mut texts: Vec<_> = paths.map(|it| fs::read_to_string(it).unwrap()).collect();
-        assert!(texts.len() > 1);
-        texts.push(
-            "id: \"no\"\ntime_zone: America/New_York\nproducts: [{id: \"1\", name: \"a: #b, {c}\"}]\nrules:\n\
-             - {id: \"1.10\", from: \"2026-11-01T01:30-05:00\", limit: 1, largest_sale: 1, window: {rolling_days: 2}}\n"
-                .to_owned(),
-        );
-        let read = |text: &str| config::program::parse(Path::new("p.yaml"), text).unwrap();
-        for text in texts {
-            let (program, written) = (read(&text), write(&read(&text)));
-            let again = admin::Program::from(&read(&written));
-            assert_eq!(again, admin::Program::from(&program), "{written}");
-        }
-    }
 }

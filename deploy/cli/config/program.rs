@@ -24,6 +24,7 @@ mod name_or;
 mod remark;
 pub(crate) mod shipped;
 mod starts;
+mod successor;
 mod syntax;
 pub(crate) mod yaml;
 
@@ -40,7 +41,7 @@ struct ProgramFile {
     time_zone: String,
     /// The IDs that give a right to the ration: the built-in "KR-RRN", "TW-NID" and "VOUCHER", and at most
     /// `DEFINED_SCHEMES_MAX` schemes that the program defines. Each ID has a ration of its own, so list two schemes only if
-    /// nobody has an ID of both. Default: the built-in ones of the version in the cluster, or all three for a new program, with a
+    /// nobody has an ID of both. Default: those of the version in the cluster, or the three built-in ones for a new program, with a
     /// warning.
     id_schemes: Option<Vec<NameOr<SchemeEntry>>>,
     /// Whether holders show a card with a signed QR code. Default: there are no cards.
@@ -72,7 +73,8 @@ struct ProgramFile {
     #[serde(default)]
     holidays: Vec<String>,
     /// Days after which a person's sales and denials are erased: from `ERASE_AFTER_DAYS_MIN` to `ERASE_AFTER_DAYS_MAX`, and at
-    /// least 35 more than the longest window, which counts as 31 days at most. A change also applies to what is stored already. Default: as in the version in the
+    /// least 35 more than the longest window, which counts as 31 days at most. Sums by day and product stay for as long as a longer
+    /// period of `allow` needs them. A change also applies to what is stored already. Default: as in the version in the
     /// cluster, or `ERASE_AFTER_DAYS_DEFAULT` for a new program.
     erase_after_days: Option<u32>,
     /// The versions of the rule, 1 to `RULES_MAX`, in the order of `from`. The latest active one whose `from` has
@@ -92,7 +94,8 @@ struct ProductEntry {
     unit: Option<String>,
     /// Digits after the point in its quantities, 0 to `DECIMALS_MAX`. It cannot be changed later. Default: the program's.
     decimals: Option<u32>,
-    /// How much one unit of it counts towards an amount, in the program's unit. It cannot be changed later. Default: 1.
+    /// How much one unit of it counts towards an amount, in the program's unit: above 0 and at most `WEIGHT_MAX`, with
+    /// at most 6 decimals. It cannot be changed later. Default: 1.
     weight: Option<Decimal>,
     /// From which stock on the public page shows each level, in whole units. Default: 2, 30 and 100.
     levels: Option<LevelsEntry>,
@@ -211,7 +214,8 @@ struct RuleEntry {
     /// Who may buy on which day. A person whose ID lacks the digit may buy on any day. Default: everybody, on every
     /// day.
     rotation: Option<RotationEntry>,
-    /// The types of site that may sell, two digits each: "01" pharmacies, "02" post offices, "03" marts. Default: all.
+    /// The types of site that may sell, two digits each: "01" pharmacies, "02" post offices, "03" marts, or any that `languages`
+    /// names. Default: all.
     #[serde(default)]
     site_types: Vec<String>,
     /// The grounds on which somebody may buy for another person, at most `PROXIES_MAX`. The sale counts against the
@@ -238,8 +242,8 @@ struct AllowEntry {
     /// The products that count towards `amount`. Default: all.
     #[serde(default)]
     of: Vec<String>,
-    /// How much a holder may take in one period, in the program's unit: above 0 and at most `RULE_LIMIT_MAX`. Required unless the entry has
-    /// `sales`.
+    /// How much a holder may take in one period, in the program's unit: above 0 and at most `RULE_LIMIT_MAX`, with a point
+    /// before at most 6 decimals. Required unless the entry has `sales`.
     amount: Option<Decimal>,
     /// What multiplies `amount`. Default: nothing.
     times: Option<Times>,
@@ -358,7 +362,7 @@ enum RotationDatesEntry {
 enum DigitEntry {
     /// The last digit of the year of birth.
     BirthYear,
-    /// The last digit of the ID.
+    /// The last digit of the ID, even if letters follow it.
     Id,
 }
 
@@ -433,3 +437,6 @@ mod warning_tests;
 
 #[cfg(test)]
 mod shipped_tests;
+
+#[cfg(test)]
+mod extended_tests;

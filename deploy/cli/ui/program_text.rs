@@ -1,5 +1,10 @@
 //! Describes a program as text, to show and to compare it. Pure.
 
+mod extended;
+pub(crate) mod limits;
+
+use std::fmt::Display;
+
 use jiff::Timestamp;
 use quorate_proto::limits::DAY_MS;
 use quorate_proto::program::{
@@ -11,7 +16,22 @@ const WEEKDAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
 /// The program itself, or one of its rules.
 pub(crate) struct Section {
     pub(crate) name: String,
-    pub(crate) facts: Vec<(&'static str, String)>,
+    pub(crate) facts: Vec<Fact>,
+}
+
+/// A label, which is unique within its section, and a value.
+type Fact = (String, String);
+
+fn fact(label: impl Into<String>, value: impl Into<String>) -> Fact {
+    (label.into(), value.into())
+}
+
+impl Section {
+    /// Empty if it has no such fact.
+    fn value(&self, label: &str) -> &str {
+        let found = self.facts.iter().find(|(other, _)| other == label);
+        found.map_or("", |(_, value)| value)
+    }
 }
 
 /// The program, then its rules.
@@ -20,19 +40,20 @@ pub(crate) fn sections(program: &Program) -> Vec<Section> {
     let products: Vec<_> = products
         .map(|product| format!("{} ({})", product.id, product.name))
         .collect();
-    let schemes: Vec<_> = program.id_schemes().iter().map(|it| it.name()).collect();
+    let schemes: Vec<_> = program.id_scheme_names().collect();
     let holidays: Vec<_> = program.holidays().iter().map(ToString::to_string).collect();
     let erased = format!("after {} days", program.erase_after_ms() / DAY_MS);
-    let head = Section {
+    let mut head = Section {
         name: format!("program {}", program.id()),
         facts: vec![
-            ("time zone", program.time_zone().to_owned()),
-            ("ID schemes", schemes.join(", ")),
-            ("products", products.join(", ")),
-            ("holidays", holidays.join(", ")),
-            ("erased", erased),
+            fact("time zone", program.time_zone()),
+            fact("ID schemes", schemes.join(", ")),
+            fact("products", products.join(", ")),
+            fact("holidays", holidays.join(", ")),
+            fact("erased", erased),
         ],
     };
+    head.facts.extend(extended::facts(program));
     let rules = program.rules().iter().map(|rule| section(program, rule));
     std::iter::once(head).chain(rules).collect()
 }
@@ -50,9 +71,14 @@ pub(crate) fn differences(current: Option<&Program>, wanted: &Program) -> Vec<St
                 lines.extend(facts.map(|(name, value)| format!("+   {name}: {value}")));
             }
             Some(other) => {
-                let pairs = other.facts.iter().zip(&section.facts);
-                lines.extend(pairs.filter(|(one, two)| one != two).map(|(one, two)| {
-                    format!("~ {}: {} {:?} → {:?}", section.name, one.0, one.1, two.1)
+                let is_gone = |fact: &&Fact| !section.facts.iter().any(|it| it.0 == fact.0);
+                let facts = section
+                    .facts
+                    .iter()
+                    .chain(other.facts.iter().filter(is_gone));
+                lines.extend(facts.filter_map(|(label, _)| {
+                    let (was, is) = (other.value(label), section.value(label));
+                    (was != is).then(|| format!("~ {}: {label} {was:?} → {is:?}", section.name))
                 }));
             }
         }
@@ -69,11 +95,25 @@ pub(crate) fn removal(id: &str) -> String {
     format!("- program {id}, and everything that was recorded under it")
 }
 
+/// "1 rule", "2 rules".
+pub(crate) fn counted<N: Display + PartialEq + From<u8>>(count: N, noun: &str) -> String {
+    format!(
+        "{count} {noun}{}",
+        if count == N::from(1) { "" } else { "s" }
+    )
+}
+
+/// "a", "a or b", "a, b or c".
+pub(crate) fn listed(items: &[impl Display], conjunction: &str) -> String {
+    let mut items: Vec<_> = items.iter().map(ToString::to_string).collect();
+    let last = items.pop().unwrap_or_default();
+    if items.is_empty() {
+        return last;
+    }
+    format!("{} {conjunction} {last}", items.join(", "))
+}
+
 fn section(program: &Program, rule: &Rule) -> Section {
-    let limits = rule.birth_year_limits.iter();
-    let limits: Vec<_> = limits
-        .map(|other| format!("{} if born {}", other.limit, years(other.born)))
-        .collect();
     let types: Vec<_> = rule.site_types.iter().map(ToString::to_string).collect();
     let proxies = rule.proxies.iter();
     let proxies: Vec<_> = proxies
@@ -87,34 +127,57 @@ fn section(program: &Program, rule: &Rule) -> Section {
         .map(|proxy| format!("{}: {}", proxy.id, proxy.note))
         .collect();
     let rotation = rule.rotation.as_ref();
+    let proxy_day = match (
+        rule.proxy_either_day,
+        rule.allow.is_empty() || !proxies.is_empty(),
+    ) {
+        (true, _) => "either",
+        (false, true) => "recipient",
+        (false, false) => "",
+    };
+    let mut facts = vec![
+        fact("from", instant(program, rule.effective_from_ms)),
+        fact("state", state(rule)),
+    ];
+    facts.extend(ration(program, rule));
+    facts.extend([
+        fact("rotation", rotation.map_or_else(String::new, whose_day)),
+        fact("site types", types.join(", ")),
+        fact("proxies", proxies.join(", ")),
+        fact("proxy notes", notes.join("; ")),
+        fact("proxy day", proxy_day),
+    ]);
+    if !rule.allow.is_empty() {
+        facts.retain(|(_, value)| !value.is_empty());
+    }
     Section {
         name: format!("rule {}", rule.id),
-        facts: vec![
-            ("from", instant(program, rule.effective_from_ms)),
-            ("state", state(rule).to_owned()),
-            ("limit", rule.limit.to_string()),
-            ("other limits", limits.join(", ")),
-            ("largest sale", rule.sale_quantity_max.to_string()),
-            ("window", window(rule.window)),
-            (
-                "visit",
-                if rule.single_visit { "single" } else { "split" }.to_owned(),
-            ),
-            ("rotation", rotation.map_or_else(String::new, whose_day)),
-            ("site types", types.join(", ")),
-            ("proxies", proxies.join(", ")),
-            ("proxy notes", notes.join("; ")),
-            (
-                "proxy day",
-                if rule.proxy_either_day {
-                    "either"
-                } else {
-                    "recipient"
-                }
-                .to_owned(),
-            ),
-        ],
+        facts,
     }
+}
+
+/// How much a holder may take, in either form of a rule.
+fn ration(program: &Program, rule: &Rule) -> Vec<Fact> {
+    let largest = limits::with_unit(rule.sale_quantity_max, program.unit());
+    let largest = fact("largest sale", largest);
+    if !rule.allow.is_empty() {
+        let entries = rule.allow.iter().enumerate();
+        let entries =
+            entries.map(|(index, it)| (limits::label(index), limits::sentence(program, it)));
+        let refused = fact("refused", limits::refused(program, rule));
+        return entries.chain([refused, largest]).collect();
+    }
+    let others = rule.birth_year_limits.iter();
+    let others: Vec<_> = others
+        .map(|other| format!("{} if born {}", other.limit, years(other.born)))
+        .collect();
+    vec![
+        fact("limit", limits::with_unit(rule.limit, program.unit())),
+        fact("other limits", others.join(", ")),
+        largest,
+        fact("window", window(rule.window)),
+        fact("visit", if rule.single_visit { "single" } else { "split" }),
+    ]
 }
 
 fn state(rule: &Rule) -> &'static str {
@@ -151,12 +214,15 @@ fn whose_day(rotation: &Rotation) -> String {
     };
     let days = WEEKDAYS.iter().zip(rotation.days);
     let restricted = days.filter(|(_, digits)| *digits != Digits::ALL);
-    let days: Vec<_> = restricted
+    let mut days: Vec<_> = restricted
         .map(|(day, digits)| {
             let digits: Vec<_> = digits.iter().map(|digit| digit.to_string()).collect();
             format!("{day} {}", digits.join("/"))
         })
         .collect();
+    if rotation.dates.is_some() {
+        days.push("odd digits on odd dates, even digits on even ones".to_owned());
+    }
     let holidays = if rotation.holidays_open {
         ", holidays open"
     } else {
@@ -186,6 +252,91 @@ mod tests {
 
     fn read(text: &str) -> Program {
         config::program::parse(Path::new("p.yaml"), text).unwrap()
+    }
+
+    fn shipped(id: &str) -> &'static str {
+        config::program::shipped::text(id).unwrap()
+    }
+
+    #[test]
+    fn an_extended_program_is_described_in_words() {
+        let cases = [
+            (
+                "lk-fuel-2026",
+                "LK-PLATE: 2 to 3 letters, then 4 digits; or 5 to 7 digits",
+            ),
+            (
+                "lk-fuel-2026",
+                "allow 2: 15 L a calendar week, for car and three-wheeler",
+            ),
+            (
+                "lk-fuel-2026",
+                "rotation: by ID: odd digits on odd dates, even digits on even ones, holidays open",
+            ),
+            (
+                "in-ration-card",
+                "allow 1: 15 kg of rice and wheat per member in each period of 3 months from 2025-06-01, for priority",
+            ),
+            ("in-lpg", "allow 2: 1 sale in any 15 days, for everybody"),
+            (
+                "de-cannabis",
+                "refused: strong for young; everything for other",
+            ),
+            ("us-pseudoephedrine", "allow 1: 3.6 g a day, for everybody"),
+            (
+                "us-pseudoephedrine",
+                "product hcl-30: sold in steps of 1 tablet; 1 tablet counts as 0.024577 g",
+            ),
+            (
+                "us-pseudoephedrine",
+                "exceptions: threat (lifts the limits)",
+            ),
+        ];
+        for (id, line) in cases {
+            let lines = differences(None, &read(shipped(id)));
+            assert!(lines.contains(&format!("+   {line}")), "{line}: {lines:#?}");
+        }
+    }
+
+    #[test]
+    fn every_change_of_an_extended_program_is_shown() {
+        let text = shipped("lk-fuel-2026");
+        for (from, to, start) in [
+            (
+                "amount: 15,",
+                "amount: 20.5,",
+                "~ rule weekly: allow 2 \"15 L",
+            ),
+            (
+                "cards: required\n",
+                "",
+                "~ program lk-fuel-2026: cards \"required",
+            ),
+            ("9{5,7}", "9{5,8}", "~ program lk-fuel-2026: LK-PLATE"),
+            (
+                "few: 50",
+                "few: 60",
+                "~ program lk-fuel-2026: product petrol",
+            ),
+            (
+                "bus, lorry]",
+                "bus, lorry, boat]",
+                "~ program lk-fuel-2026: classes",
+            ),
+            (
+                "Gasolinera",
+                "Grifo",
+                "~ program lk-fuel-2026: site types in es",
+            ),
+            (
+                "icon: ⛽",
+                "exceptions: [{ground: a}]\nicon: ⛽",
+                "~ program lk-fuel-2026: exceptions \"\"",
+            ),
+        ] {
+            let lines = differences(Some(&read(text)), &read(&text.replace(from, to)));
+            assert!(lines[0].starts_with(start), "{start}: {lines:#?}");
+        }
     }
 
     #[test]

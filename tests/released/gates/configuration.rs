@@ -25,7 +25,8 @@ const FILES: [(&str, &str); 6] = [
 const UNKNOWN: &str = "qqqqqqqqqqqq";
 
 /// The first of these that a key accepts becomes a fact: it shows the key's type, and the least number.
-const SAMPLES: &str = r#"["text", "127.0.0.1:1", "2020-03-09T00:00:00Z", true, 0, 1]"#;
+const SAMPLES: &str =
+    r#"["text", "127.0.0.1:1", "2020-03-09T00:00:00Z", true, 0, 1, {"key": "text"}]"#;
 
 /// For a number, so does the first of these.
 const LARGE_NUMBERS: &str = "[9223372036854775807, 4294967295, 65535, 255]";
@@ -76,6 +77,8 @@ enum Step {
     /// With the required keys beside it, so that a key that is missing there is not taken for one that is missing below.
     Key(String, Map<String, Value>),
     Item,
+    /// To the keys of a value that may also be a name. What they require is not required of a name.
+    LongForm,
 }
 
 /// What the program says about a file.
@@ -107,7 +110,10 @@ impl Survey<'_> {
         let subject = self.subject(path);
         self.facts.exists(&subject);
         match self.offer(path, json!({ UNKNOWN: 1 }))? {
-            Verdict::UnknownKey(keys) => return self.table(path, keys),
+            Verdict::UnknownKey(keys) if !self.accepts(path, json!("text"))? => {
+                return self.table(path, keys);
+            }
+            Verdict::UnknownKey(keys) => drop(self.table(&below(path, Step::LongForm), keys)?),
             Verdict::UnknownValue(names) => return self.enumeration(path, names),
             _ => {}
         }
@@ -205,6 +211,7 @@ impl Survey<'_> {
                 table.into()
             }
             Step::Item => json!([inner]),
+            Step::LongForm => inner,
         });
         // JSON is valid YAML.
         let text = if self.file.ends_with(".yaml") {
@@ -254,6 +261,7 @@ impl Survey<'_> {
         let steps = path.iter().map(|step| match step {
             Step::Key(key, _) => format!(".{key}"),
             Step::Item => "[]".to_owned(),
+            Step::LongForm => "{}".to_owned(),
         });
         let subject = format!("{} {}", self.file, steps.collect::<String>());
         subject.trim_end().to_owned()

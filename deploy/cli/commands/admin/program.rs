@@ -23,7 +23,7 @@ use self::{apply::Put, warnings::Warnings};
 use crate::{
     config::{
         self,
-        program::{ProgramInFile, Warning, change},
+        program::{ProgramInFile, Warning, change, yaml},
     },
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
@@ -31,7 +31,7 @@ use crate::{
         json,
         moment::Moment,
         output::{self, Output, Style},
-        program_text,
+        program_text::{self, counted},
     },
 };
 
@@ -59,7 +59,13 @@ pub(crate) enum ProgramCommand {
         program: Option<ProgramId>,
     },
     /// Show a program with all its rules
-    Show(NamedArgs),
+    Show {
+        /// The program's id
+        program: ProgramId,
+        /// Print it as a program file, to be edited and applied
+        #[arg(long)]
+        yaml: bool,
+    },
     /// Show what applying a file would change
     Diff(FileArgs),
     /// Explain the decision on a sale
@@ -122,8 +128,9 @@ pub(crate) async fn run(
         ProgramCommand::List => list(&context()?).await,
         ProgramCommand::Default { program: None } => default::show(&context()?).await,
         ProgramCommand::Default { program: Some(id) } => default::set(id, &context()?).await,
-        ProgramCommand::Show(args) => {
-            show(Stored::read(&context()?).await?.get(args.program)?, output)
+        ProgramCommand::Show { program, yaml } => {
+            let show = if yaml { show_file } else { show };
+            show(Stored::read(&context()?).await?.get(program)?, output)
         }
         ProgramCommand::Diff(args) => diff(&args.file, &context()?).await,
         ProgramCommand::Explain(args) => match args.program {
@@ -165,10 +172,6 @@ fn validate(file: &Path, output: Output) -> Result<Exit, Failure> {
         }
     })?;
     Ok(Exit::Ok)
-}
-
-fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 /// The time of the cluster, which may have a clock of its own; Unix milliseconds.
@@ -281,10 +284,20 @@ fn show(program: &Program, output: Output) -> Result<Exit, Failure> {
         let sections = program_text::sections(program).into_iter();
         let texts = sections.map(|section| {
             let name = painter.paint(Style::Strong, &section.name);
-            format!("{name}\n{}", output::facts(section.facts))
+            let facts = section.facts.iter();
+            let facts = facts.map(|(label, value)| (&**label, value.clone()));
+            format!("{name}\n{}", output::facts(facts))
         });
         texts.collect::<Vec<_>>().join("\n\n")
     })?;
+    Ok(Exit::Ok)
+}
+
+fn show_file(program: &Program, output: Output) -> Result<Exit, Failure> {
+    let text = yaml::write(program);
+    let mut result = json::value(&admin::Program::from(program));
+    result["yaml"] = text.as_str().into();
+    output.print(&result, |_| text)?;
     Ok(Exit::Ok)
 }
 

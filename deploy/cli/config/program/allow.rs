@@ -82,6 +82,7 @@ fn limit(
         ("sales", entry.sales.is_some()),
     ];
     with_values(&has_value, &is_written)?;
+    doubts.extend(entry.amount.as_deref().and_then(thousands));
     Ok(Limit {
         allowance: allowance(entry)?,
         per: match &entry.per {
@@ -97,6 +98,15 @@ fn limit(
                 .map_err(|error| format!("`of`: {product:?} {error}; {LOWER_CASE_ID}"))
         })?,
     })
+}
+
+/// In many countries, 1.500 is fifteen hundred. As a fraction, it would not need its last zero.
+fn thousands(amount: &str) -> Option<Remark> {
+    let (whole, part) = amount.split_once('.')?;
+    let is_grouped = (1..=3).contains(&whole.len()) && !whole.starts_with('0') && part.len() == 3;
+    let read = decimal("amount", amount).ok()?;
+    let message = format!("`amount: {amount}` is read as {read}; write {read} or {whole}{part}");
+    (is_grouped && part.ends_with('0')).then(|| Remark::new("amount", message))
 }
 
 fn allowance(entry: &AllowEntry) -> Result<Allowance, Remark> {

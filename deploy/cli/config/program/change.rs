@@ -25,7 +25,14 @@ pub(crate) fn with_shadows(current: &Program, wanted: &Program) -> Result<Progra
         ))
         .next("give the new rule a new id"));
     }
-    build(draft)
+    let lacks_class = wanted.classes().iter().any(|it| !current.has_class(*it));
+    let lacks_product = wanted.product_ids().any(|it| !current.has_product(it));
+    build(draft).map_err(|failure| {
+        if !wanted.lists_limits() || !(lacks_class || lacks_product) {
+            return failure;
+        }
+        failure.next("`shadow` only adds rules; to add a class or a product too, give the new rule `state: shadow` and `apply` the file")
+    })
 }
 
 /// The program with a rule in force, from `at_ms` or from the rule's own instant on.
@@ -93,6 +100,16 @@ mod tests {
         rules
             .map(|rule| (rule.id.to_string(), rule.state))
             .collect()
+    }
+
+    #[test]
+    fn a_shadow_rule_for_a_new_class_needs_apply() {
+        let text = config::program::shipped::text("in-lpg").unwrap();
+        let rule = "- {id: new, from: 2027-01-01T00:00, largest_sale: 1, allow: [{for: [hill], amount: 1, per: month}]}\nicon:";
+        let wanted = text.replace("classes: [urban, rural", "classes: [urban, rural, hill");
+        let read = |text: &str| config::program::parse(Path::new("p.yaml"), text).unwrap();
+        let refused = with_shadows(&read(text), &read(&wanted.replace("icon:", rule)));
+        assert!(refused.unwrap_err().to_string().contains("`state: shadow`"));
     }
 
     #[test]

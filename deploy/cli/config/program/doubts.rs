@@ -1,9 +1,11 @@
 //! Finds what a valid program probably does not mean: clauses without effect, implausible values, and people who are shut out. Pure.
 
+mod allow;
 mod births;
 mod days;
+mod names;
 
-use std::{fmt::Display, ops::RangeInclusive};
+use std::ops::RangeInclusive;
 
 use jiff::{Timestamp, Zoned};
 use quorate_proto::{
@@ -15,6 +17,7 @@ use quorate_proto::{
 };
 
 use super::remark::Remark;
+use crate::ui::program_text::listed;
 
 pub(crate) use births::{YEARS_OF_BIRTH, gives_birth_year};
 pub(crate) use days::gives_last_digit;
@@ -32,6 +35,7 @@ pub(super) fn of(program: &Program) -> Vec<Remark> {
     let mut doubts = Vec::from_iter(time_zone(program));
     doubts.extend(product_names(program));
     doubts.extend(days::holidays(program));
+    doubts.extend(names::unused(program));
     let sells = |rule: &Rule| rule.state == RuleState::Active && !rule.closed;
     if !program.rules().iter().any(sells) {
         let message = "no rule is both active and open, so nothing is ever sold";
@@ -57,7 +61,16 @@ pub(super) fn shared_products(program: &Program, others: &[Program]) -> Vec<Rema
     }
     let shared = products.into_iter().filter_map(|(key, product)| {
         let has_it = |other: &&Program| other.id() != program.id() && other.has_product(product);
-        let other = others.iter().find(has_it)?.id();
+        let other = others.iter().find(has_it)?;
+        let (decimals, other) = (other.measure(Some(product)).decimals, other.id());
+        if decimals != program.measure(Some(product)).decimals {
+            let message = format!(
+                "the cluster refuses this: product {product} has {} decimals in program {other}, and sites keep one stock of it; \
+                 use the same decimals, or another id",
+                decimals.get()
+            );
+            return Some(Remark::new(key, message));
+        }
         let message = format!(
             "program {other} has the product {product} too. Stock is kept by product, so both sell from one stock, each with a \
              ration of its own; other goods need another id"
@@ -74,12 +87,18 @@ fn of_rule(program: &Program, rule: &Rule, earlier: &[Rule]) -> Vec<Remark> {
             let message = "`closed: true` stops all sales, so its `limit` has no effect";
             doubts.push(Remark::new("closed", message));
         }
+        if !rule.allow.is_empty() {
+            let message = "`closed: true` stops all sales, so its `allow` has no effect";
+            doubts.push(Remark::new("closed", message));
+        }
         return doubts;
     }
     if rule.allow.is_empty() {
         doubts.extend(largest_sale(rule));
+    } else {
+        doubts.extend(allow::of_rule(program, rule));
     }
-    doubts.extend(site_types(rule));
+    doubts.extend(site_types(program, rule));
     doubts.extend(notes(rule));
     doubts.extend(births::of_rule(program, rule));
     doubts.extend(days::of_rule(program, rule));
@@ -159,10 +178,15 @@ fn largest_sale(rule: &Rule) -> Option<Remark> {
     Some(Remark::new("largest_sale", message))
 }
 
-fn site_types(rule: &Rule) -> impl Iterator<Item = Remark> {
+/// A type that the program names in some language is meant.
+fn site_types(program: &Program, rule: &Rule) -> impl Iterator<Item = Remark> {
     let usual = [SiteType::PHARMACY, SiteType::POST_OFFICE, SiteType::MART];
     let listed = rule.site_types.iter().enumerate();
-    let unknown = listed.filter(move |(_, it)| !usual.contains(it));
+    let is_named = |site_type: &SiteType| {
+        let mut languages = program.languages().iter();
+        languages.any(|names| names.site_types.contains_key(&site_type.to_string()))
+    };
+    let unknown = listed.filter(move |(_, it)| !usual.contains(it) && !is_named(it));
     unknown.map(|(index, unknown)| {
         let message = format!(
             "the site type {unknown} is none of 01 (pharmacies), 02 (post offices) and 03 (marts); only sites that are imported \
@@ -179,8 +203,8 @@ fn skipped(
     claim: &str,
     effect: &str,
 ) -> Option<String> {
-    let schemes = program.id_schemes().iter();
-    let lacking: Vec<_> = schemes.filter(|scheme| !gives(**scheme)).collect();
+    let lacks = |name: &&str| !gives(name.parse().unwrap_or(IdScheme::Defined));
+    let lacking: Vec<_> = program.id_scheme_names().filter(lacks).collect();
     let schemes = listed(&lacking, "or");
     (!lacking.is_empty()).then(|| format!("an ID of {schemes} gives no {claim}, so {effect}"))
 }
@@ -191,14 +215,4 @@ fn start(program: &Program, rule: &Rule) -> Zoned {
     start
         .unwrap_or(Timestamp::MAX)
         .to_zoned(program.zone().clone())
-}
-
-/// "a", "a or b", "a, b or c".
-fn listed(items: &[impl Display], conjunction: &str) -> String {
-    let mut items: Vec<_> = items.iter().map(ToString::to_string).collect();
-    let last = items.pop().unwrap_or_default();
-    if items.is_empty() {
-        return last;
-    }
-    format!("{} {conjunction} {last}", items.join(", "))
 }

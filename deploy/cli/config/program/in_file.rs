@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_proto::{
     limits::ENDED_RULE_KEPT_MS,
-    program::{Program, ProgramDraft, ProgramError},
+    program::{Program, ProgramDraft},
     text::composed,
 };
 
@@ -14,7 +14,7 @@ use super::{
     lines::Lines,
     remark::{Remark, Warning},
     starts::{self, Start},
-    syntax,
+    successor, syntax,
 };
 use crate::config::{error::ConfigError, file};
 
@@ -44,7 +44,7 @@ impl ProgramInFile {
     /// Names the file, the line and the rule.
     pub(crate) fn parse(path: &Path, text: &str) -> Result<Self, ConfigError> {
         let file: ProgramFile =
-            serde_saphyr::from_str(text).map_err(|error| syntax::error(path, &error))?;
+            serde_saphyr::from_str(text).map_err(|error| syntax::error(path, text, &error))?;
         let lines = Lines::of(text);
         let refuse = |fault: Remark| ConfigError::Syntax {
             path: path.to_owned(),
@@ -78,7 +78,10 @@ impl ProgramInFile {
         let mut draft = self.program.to_draft();
         if !self.names_id_schemes {
             draft.id_schemes = Program::implied_id_schemes(Some(stored)).to_vec();
+            draft.defined_schemes = stored.defined_schemes().to_vec();
         }
+        let beyond = successor::beyond_kept_sales(stored, &self.program, now_ms);
+        self.doubts.extend(beyond);
         keep_spelling_of_notes(&mut draft, stored);
         let with_stored_period = ProgramDraft {
             erase_after_days: draft.erase_after_days.or(stored.erase_after_days()),
@@ -115,13 +118,10 @@ impl ProgramInFile {
         }
         let stored = stored.without_ended_rules(&wanted, now_ms - ENDED_RULE_KEPT_MS);
         if let Err(error) = stored.check_successor(&wanted) {
-            let mut refusal = Remark::of_error(error, &self.program.to_draft());
-            refusal.message = format!("the cluster refuses this: {}", refusal.message);
-            if error == ProgramError::FirstProductChanged {
-                refusal.message += &format!("; list {} first", stored.first_product());
-            }
+            let refusal = successor::refusal(error, &stored, &self.program);
             self.doubts.push(refusal);
         }
+        self.doubts.extend(successor::cards(&stored, &wanted));
     }
 
     pub(crate) const fn program(&self) -> &Program {
@@ -131,7 +131,7 @@ impl ProgramInFile {
     /// What its author probably does not mean, in the order of the lines.
     pub(crate) fn warnings(&self) -> Vec<Warning> {
         let mut all = self.doubts.clone();
-        if !self.names_id_schemes && self.program.id_schemes().len() > 1 {
+        if !self.names_id_schemes && self.program.id_scheme_names().count() > 1 {
             let message = format!(
                 "program {} has no `id_schemes`, so a person has one ration for each kind of ID: add a line such as `id_schemes: [KR-RRN]`",
                 self.program.id()

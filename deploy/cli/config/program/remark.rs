@@ -5,6 +5,8 @@ use std::{fmt, path::Path};
 use quorate_proto::program::{LimitError, ProgramDraft, ProgramError, RuleError};
 use serde::Serialize;
 
+use crate::ui::program_text::listed;
+
 /// A fault or a doubt about one key of a program.
 #[derive(Clone, Debug)]
 pub(super) struct Remark {
@@ -79,10 +81,32 @@ impl Remark {
             ProgramError::Rule {
                 error: RuleError::Limit,
                 ..
-            } => "; a rule that stops sales says `closed: true`",
-            _ => "",
+            } => "; a rule that stops sales says `closed: true`".to_owned(),
+            ProgramError::Rule {
+                error: RuleError::Entry { error, .. },
+                ..
+            } => advice_on_entry(error, draft),
+            _ => String::new(),
         };
         Self::new(key, format!("{error}{advice}"))
+    }
+}
+
+fn advice_on_entry(error: LimitError, draft: &ProgramDraft) -> String {
+    let products: Vec<_> = draft.products.iter().map(|it| it.id).collect();
+    match error {
+        LimitError::UnknownClass { .. } if draft.classes.is_empty() => {
+            "; list it under `classes`".to_owned()
+        }
+        LimitError::UnknownClass { .. } => {
+            format!(", which are {}", listed(&draft.classes, "and"))
+        }
+        LimitError::UnknownProduct { .. } if products.is_empty() => {
+            "; list it under `products`".to_owned()
+        }
+        LimitError::UnknownProduct { .. } => format!(", which are {}", listed(&products, "and")),
+        LimitError::Number => "; to give a class nothing, leave it out of every `for`".to_owned(),
+        _ => String::new(),
     }
 }
 

@@ -6,17 +6,22 @@ use serde_saphyr::{Error, UserMessageFormatter};
 
 use crate::config::error::ConfigError;
 
-pub(super) fn error(path: &Path, error: &Error) -> ConfigError {
+/// `text` is that of the file.
+pub(super) fn error(path: &Path, text: &str, error: &Error) -> ConfigError {
     let line = error.location();
     let line = line.and_then(|location| usize::try_from(location.line()).ok());
+    let written = line.and_then(|line| text.lines().nth(line.checked_sub(1)?));
     let message = match error.without_snippet() {
+        Error::SerdeUnknownField { field, .. } if ends_a_number(field, written) => format!(
+            "within braces, a comma ends the value before `{field}`; write numbers as 1500 or 1.5"
+        ),
         Error::SerdeUnknownField {
             field, expected, ..
         } => {
             let valid = expected.iter().map(|key| (*key).to_owned()).collect();
             return ConfigError::unknown_key(path, line, field.clone(), valid);
         }
-        Error::AliasError { error, .. } => return self::error(path, error),
+        Error::AliasError { error, .. } => return self::error(path, text, error),
         Error::SerdeUnknownVariant {
             variant, expected, ..
         } => format!(
@@ -49,6 +54,9 @@ pub(super) fn error(path: &Path, error: &Error) -> ConfigError {
         | Error::AliasReplayStackDepthExceeded { .. } => {
             "it has too many values, aliases or levels for a program".to_owned()
         }
+        Error::ExternalMessage { .. } if written.is_some_and(has_bare_shape) => {
+            "a shape needs quotes, as in `shapes: [\"9{12}\"]`".to_owned()
+        }
         no_yaml @ Error::ExternalMessage { .. } => format!(
             "{}; look for a missing space, comma, bracket or brace in this line or the one before",
             wording(no_yaml)
@@ -58,6 +66,17 @@ pub(super) fn error(path: &Path, error: &Error) -> ConfigError {
         }
     };
     ConfigError::syntax(path, line, &message)
+}
+
+/// Whether a key is the rest of a number such as 1,5 in this line.
+fn ends_a_number(key: &str, line: Option<&str>) -> bool {
+    key.starts_with(|it: char| it.is_ascii_digit())
+        && line.is_some_and(|line| line.contains(&format!(",{key}")))
+}
+
+fn has_bare_shape(line: &str) -> bool {
+    let list = line.split_once("shapes: [");
+    list.is_some_and(|(_, shapes)| shapes.starts_with(['9', 'A', 'X']))
 }
 
 /// The reader's own words, without the position.

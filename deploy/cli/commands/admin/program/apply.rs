@@ -64,6 +64,7 @@ impl<'a> Put<'a> {
 
         let status = await_shards(id.as_str(), put.version, &operator, context).await?;
         check_period(self.program, context).await?;
+        check_extended(self.program, context).await?;
         let is_new = before.find(id).is_none();
         let mut default = before.default;
         if is_new {
@@ -111,6 +112,23 @@ async fn check_period(program: &Program, context: &CliContext) -> Result<(), Fai
         return Err(Failure::usage(what).next("finish the upgrade, and apply the file again"));
     }
     Ok(())
+}
+
+/// It drops the keys of extended programs too, such as `cards`.
+async fn check_extended(program: &Program, context: &CliContext) -> Result<(), Failure> {
+    if !program.is_extended() {
+        return Ok(());
+    }
+    let (id, stored) = (program.id(), Stored::read(context).await?);
+    let stored = stored.get(id)?;
+    // The only rules with `allow` may have ended long ago, and are then left out.
+    if stored.is_extended() || !program.without_ended_rules(stored, i64::MAX).is_extended() {
+        return Ok(());
+    }
+    let what = format!(
+        "program {id} is applied without its extended keys, which the gateway does not know"
+    );
+    Err(Failure::usage(what).next("finish the upgrade, and apply the file again"))
 }
 
 fn taken_over(id: ProgramId, former: ProgramId) -> Warning {

@@ -44,10 +44,20 @@ impl AnyHistory {
         let Header { program, .. } = parse(&first, 1)?;
         Terms::new(&program)?;
         let (mut records, mut facts) = (Vec::new(), Vec::new());
+        // Blank lines may only end the file, because violations name the lines of records.
+        let mut blank = None;
         for number in 2.. {
             let line = next_line(&mut from)?;
             if line.is_empty() {
                 break;
+            }
+            if line.trim_ascii().is_empty() {
+                blank.get_or_insert(number);
+                continue;
+            }
+            if let Some(line) = blank {
+                let (field, why) = (".".to_owned(), "the line is blank".to_owned());
+                return Err(LineError::Field { field, why }.at(line));
             }
             let object: serde_json::Map<String, serde_json::Value> = parse(&line, number)?;
             if object.contains_key("stock") || object.contains_key("pepper_replaced") {

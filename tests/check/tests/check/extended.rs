@@ -544,8 +544,11 @@ fn a_file_is_read_back_and_its_errors_name_the_line() {
         AnyHistory::Extended(pump())
     );
     let text = String::from_utf8(bytes).unwrap();
+    let padded = AnyHistory::read(format!("{text}\r\n\n").as_bytes(), 1);
+    assert_eq!(padded.unwrap(), AnyHistory::Extended(pump()));
     for (old, new, expected) in [
         ("\"30\"", "\"3e1\"", "line 3"),
+        ("\n", "\n\n", "line 2: the line is blank"),
         ("\"or_less\"", "\"or_more\"", "or_more"),
         ("\"decimals\":3", "\"decimals\":4", "0 to 3 decimals"),
     ] {

@@ -235,11 +235,11 @@ impl Plan {
         plan
     }
 
-    /// In two of eight runs, which include none of the seeds that are kept for their scenario (`tests/sim/seeds.rs`). Half of those
+    /// In two of eight runs, which include none of the seeds that are kept for their scenario (`tests/sim/seeds.rs`). Those
     /// without an outage or a repair replace the pepper: the checks of these two find citizens by their first keys.
     fn draw_extended(&self) -> Option<Extended> {
         let mut prng = Prng::new(self.seed).fork("extended");
-        let has_pepper = self.outage.is_empty() && self.repair.is_none() && prng.one_in(2);
+        let has_pepper = self.outage.is_empty() && self.repair.is_none();
         let pepper_at = has_pepper.then(|| prng.duration(Duration::ZERO, self.lasts));
         matches!(self.seed % 8, 3 | 6).then_some(Extended { pepper_at })
     }

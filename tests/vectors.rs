@@ -6,13 +6,14 @@ use std::sync::Arc;
 
 use data_encoding::HEXLOWER;
 use quorate_client::{
-    DeviceKey, ListLine, NationalId, PaperListKey, PaperSale, Proxy, SaleRequest, SignedSlip,
-    TerminalIdentity,
+    DeviceKey, ListLine, NationalId, PaperListKey, PaperSale, Proxy, SaleLine, SaleRequest,
+    SignedSlip, TerminalIdentity,
 };
 use quorate_link::{Env, Random, SealingSecret};
-use quorate_proto::{ids::RequestId, slip::signed_bytes};
+use quorate_proto::{ids::RequestId, quantity::Amount, slip::signed_bytes};
 use serde_json::Value;
 
+const EXTENDED_SLIPS: &str = include_str!("../proto/vectors/extended-slips.json");
 const LIST_IDS: &str = include_str!("../proto/vectors/list-ids.json");
 const LOGIN: &str = include_str!("../proto/vectors/login.json");
 const SEALING: &str = include_str!("../proto/vectors/sealing.json");
@@ -69,16 +70,14 @@ fn slips_are_written_as_in_the_vectors() {
             sold_at_ms: unix_ms(&slip["sold_at"]).unwrap(),
             answered_at_ms: unix_ms(&slip["answered_at"]),
             sale: SaleRequest {
+                citizen: NationalId::new(text(&person["scheme"]), text(&person["number"])),
+                program: text(&slip["program"]).parse().unwrap(),
                 product: text(&slip["product"]).parse().ok(),
+                quantity: slip["quantity"].as_u64().unwrap().try_into().unwrap(),
                 proxy: ground.map(|ground| Proxy {
                     ground,
                     buyer: None,
                 }),
-                ..SaleRequest::new(
-                    NationalId::new(text(&person["scheme"]), text(&person["number"])),
-                    text(&slip["program"]).parse().unwrap(),
-                    slip["quantity"].as_u64().unwrap().try_into().unwrap(),
-                )
             },
         };
         let identity = TerminalIdentity {
@@ -114,6 +113,68 @@ fn lines_of_a_paper_list_get_the_request_ids_of_the_vectors() {
             proxy_ground: text(&case["proxy_ground"]).parse().ok(),
         };
         let derived = key.line_request_id(&line, case["nth"].as_u64().unwrap());
+        assert_eq!(derived, request_id(case), "{}", case["note"]);
+    }
+}
+
+#[test]
+fn slips_with_lines_and_cards_are_written_as_in_the_vectors() {
+    let vectors = parse(EXTENDED_SLIPS);
+    let secret = SealingSecret::from_bytes(&key(&parse(SEALING)["gateway_private_key"]));
+    for case in list(&vectors["cases"]) {
+        let (slip, note) = (&case["slip"], &case["note"]);
+        let citizen = NationalId::new(text(&case["scheme"]), text(&case["number"]));
+        let paper = PaperSale {
+            request_id: request_id(slip),
+            sequence: slip["sequence"].as_u64().unwrap(),
+            sold_at_ms: unix_ms(&slip["sold_at"]).unwrap(),
+            answered_at_ms: unix_ms(&slip["answered_at"]),
+            sale: SaleRequest::new(citizen, text(&slip["program"]).parse().unwrap(), 0),
+        };
+        let line =
+            |it: &Value| SaleLine::parse(text(&it["product"]), text(&it["quantity"])).unwrap();
+        let lines: Vec<_> = list(&slip["lines"]).iter().map(line).collect();
+        let by = TerminalIdentity {
+            site: text(&slip["site_code"]).parse().unwrap(),
+            device: text(&slip["device_id"]).parse().unwrap(),
+            key: device_key(&vectors),
+        };
+        let (exception, env) = (text(&slip["exception"]).parse().ok(), sealing_env(case));
+        let written =
+            SignedSlip::write_lines(&paper, &lines, exception, &by, secret.public(), &env).unwrap();
+        assert_eq!(
+            signed_bytes(written.message()),
+            bytes(&case["signed_bytes"]),
+            "{note}"
+        );
+        assert_eq!(
+            written.message().signature,
+            bytes(&case["signature"]),
+            "{note}"
+        );
+    }
+}
+
+#[test]
+fn lines_with_decimals_and_exceptions_get_the_request_ids_of_the_vectors() {
+    let vectors = parse(EXTENDED_SLIPS);
+    let key = PaperListKey::from_bytes(&bytes(&vectors["paper_list_key"])).unwrap();
+    for case in list(&vectors["list_lines"]) {
+        let exact: Amount = text(&case["quantity"]).parse().unwrap();
+        let line = ListLine {
+            site: text(&case["site_code"]).parse().unwrap(),
+            program: text(&case["program"]).parse().unwrap(),
+            product: text(&case["product"]).parse().ok(),
+            sold_at_ms: case["sold_at_ms"].as_i64().unwrap(),
+            number: text(&case["number"]),
+            quantity: exact.whole_up(),
+            proxy_ground: None,
+        };
+        let (exception, nth) = (
+            text(&case["exception"]).parse().ok(),
+            case["nth"].as_u64().unwrap(),
+        );
+        let derived = key.extended_line_request_id(&line, exact, exception, nth);
         assert_eq!(derived, request_id(case), "{}", case["note"]);
     }
 }

@@ -26,6 +26,7 @@ use crate::{
         restore::RestoreArgs,
         sale::{SellArgs, VoidArgs},
         sandbox::SandboxArgs,
+        settle::SettleArgs,
         stock::StockCommand,
         terminal::TerminalCommand,
     },
@@ -73,6 +74,9 @@ pub(crate) enum Command {
     /// Record a sale, if the person may take it
     #[command(after_help = EXIT_CODES_HELP)]
     Sell(SellArgs),
+    /// Lower a sale of this site to what was handed over, once and within 24 hours
+    #[command(after_help = EXIT_CODES_HELP)]
+    Settle(SettleArgs),
     /// Sell with or without a connection; upload paper sales
     #[command(subcommand, after_help = EXIT_CODES_HELP)]
     Terminal(TerminalCommand),
@@ -198,6 +202,7 @@ impl Command {
                 | Self::Migrate(MigrateCommand::Disks(_))
                 | Self::Replay(_)
                 | Self::Sandbox(_)
+                | Self::Settle(_)
                 | Self::Terminal(_)
         )
     }

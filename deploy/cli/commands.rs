@@ -22,6 +22,7 @@ pub(crate) mod replay;
 pub(crate) mod restore;
 pub(crate) mod sale;
 pub(crate) mod sandbox;
+pub(crate) mod settle;
 pub(crate) mod stock;
 pub(crate) mod terminal;
 pub(crate) mod ticket;

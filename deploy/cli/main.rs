@@ -107,6 +107,7 @@ async fn run(cli: Cli, output: Output, env: Env) -> Result<Exit, Failure> {
         Command::Check(args) => sale::check(args, &context()?).await,
         Command::Sell(args) => sale::sell(args, &context()?).await,
         Command::Terminal(command) => terminal::run(command, &context()?).await,
+        Command::Settle(args) => commands::settle::run(args, &context()?).await,
         Command::Void(args) => sale::void(args, &context()?).await,
         Command::History(args) => sale::history(args, &context()?).await,
         Command::Stock(command) => stock::run(command, &context()?).await,

@@ -1,6 +1,7 @@
 //! What people and scripts see and type: tables, JSON, CSV, progress bars, times, hidden input.
 
 pub(crate) mod case_file;
+pub(crate) mod counter;
 pub(crate) mod daily;
 pub(crate) mod hidden_input;
 pub(crate) mod json;

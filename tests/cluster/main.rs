@@ -15,6 +15,7 @@ mod devices;
 mod diagnosis;
 mod failover;
 mod founding;
+mod fuel;
 mod gateways;
 mod identity;
 mod lost_shard;

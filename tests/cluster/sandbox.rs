@@ -62,6 +62,7 @@ fn examine(maker: Maker, code: i32) -> anyhow::Result<Value> {
     let (directory, test) = (tempfile::tempdir()?, std::thread::current());
     let output = sandbox(directory.path())?
         .env(IS_TERMINAL, "yes")
+        .args((maker == Maker::Pump).then_some("--pump"))
         .arg("--")
         .arg(env::current_exe()?)
         .args([
@@ -81,6 +82,13 @@ fn a_terminal_on_our_libraries_passes() -> anyhow::Result<()> {
         report["passed"] == true && rules(&report, "kept").len() == 16,
         "{report:#}"
     );
+    Ok(())
+}
+
+#[test]
+fn a_pump_on_our_libraries_passes() -> anyhow::Result<()> {
+    let report = examine(Maker::Pump, 0)?;
+    ensure!(rules(&report, "kept").len() == 16, "{report:#}");
     Ok(())
 }
 

@@ -6,7 +6,7 @@ use clap::{
     Args,
     builder::{PossibleValuesParser, TypedValueParser},
 };
-use quorate_client::{NationalId, Proxy, RecordedSale, SaleRequest, new_request_id};
+use quorate_client::{NationalId, Order, Proxy, RecordedSale, new_request_id};
 use quorate_link::{Env, OperatorRole};
 use quorate_proto::{
     ids::{GroundId, ProgramId, RequestId},
@@ -27,8 +27,8 @@ const ID_LINE_MAX: usize = 512;
 
 #[derive(Args)]
 pub(crate) struct CitizenArg {
-    /// The ID as on the document, or the text of a ration card's QR code. Without it, the program asks for it and does not show it; `-` reads it from
-    /// standard input. A context for production refuses it here, because it stays in the shell's history
+    /// The ID as on the document, or the text of a ration card's QR code. Without it, the program asks for it and does not
+    /// show it; `-` reads it from standard input. A context for production refuses it here, because it stays in the shell's history
     #[arg(value_name = "ID", allow_hyphen_values = true)]
     id: Option<Zeroizing<String>>,
 
@@ -111,9 +111,9 @@ impl CitizenArg {
     }
 
     /// For a command that turns out not to need the ID: it is not asked for.
-    pub(crate) fn skip(self, context: &CliContext) -> Result<(), Failure> {
-        match self.id {
-            Some(id) if *id != "-" => accept_argument(context.file.value.purpose),
+    pub(crate) fn skip(&self, context: &CliContext) -> Result<(), Failure> {
+        match &self.id {
+            Some(id) if **id != "-" => accept_argument(context.file.value.purpose),
             _ => Ok(()),
         }
     }
@@ -195,12 +195,6 @@ fn accept_argument(purpose: Option<PurposeName>) -> Result<(), Failure> {
         Some(PurposeName::Production) => Err(Failure::usage(RISK)
             .next("leave it out to be asked for it, or write `-` and pass it on standard input")),
     }
-}
-
-/// Whole units. The cluster checks the limits.
-pub(crate) fn parse_quantity(text: &str) -> Result<u32, &'static str> {
-    text.parse()
-        .map_err(|_| "a quantity is a whole number, 1 or more")
 }
 
 /// A person and a program.
@@ -294,13 +288,17 @@ pub(crate) struct TypedSale {
 
 impl TypedSale {
     /// `None`: the program is not known here.
-    pub(crate) fn under(&self, program: Option<&ProgramSummary>) -> Result<SaleRequest, Failure> {
+    pub(crate) fn under(&self, program: Option<&ProgramSummary>) -> Result<Order, Failure> {
         let citizen = self.citizen.under(program);
         let buyer = self.buyer.as_ref().map(|id| id.under(program));
-        Ok(SaleRequest {
-            proxy: self.proxy.map(|ground| Proxy { ground, buyer }),
-            ..self.order.sale(citizen, self.program, program)?
-        })
+        let mut order = self.order.order(citizen, self.program, program)?;
+        order.sale.proxy = self.proxy.map(|ground| Proxy { ground, buyer });
+        Ok(order)
+    }
+
+    /// Whether it can be read without knowing its program: a whole quantity, for a valid ID of a built-in scheme.
+    pub(crate) fn is_plain(&self, now_ms: i64) -> bool {
+        self.order.is_plain() && matches!(self.citizen.under(None).read(now_ms), Ok(Some(_)))
     }
 
     /// As [`Self::under`], with a warning before an ID that may be mistyped is recorded.
@@ -308,14 +306,14 @@ impl TypedSale {
         &self,
         program: Option<&ProgramSummary>,
         context: &CliContext,
-    ) -> Result<SaleRequest, Failure> {
-        let sale = self.under(program)?;
-        if is_mistyped(&sale.citizen, context.env.unix_ms()) {
+    ) -> Result<Order, Failure> {
+        let order = self.under(program)?;
+        if is_mistyped(&order.sale.citizen, context.env.unix_ms()) {
             context
                 .output
                 .print_progress("the ID's check digit does not match; selling all the same");
         }
-        Ok(sale)
+        Ok(order)
     }
 }
 

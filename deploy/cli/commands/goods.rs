@@ -15,7 +15,11 @@ use quorate_proto::{
 use quorate_terminal::KnownProgram;
 use serde_json::{Value, json};
 
-use crate::{context::CliContext, exit::Failure, ui::json};
+use crate::{
+    context::CliContext,
+    exit::Failure,
+    ui::{json, show},
+};
 
 /// The cluster's programs, the default first. Empty if the gateway is of a release that names none.
 #[derive(Debug, Default)]
@@ -117,6 +121,26 @@ impl Programs {
         program.id.parse().ok()
     }
 
+    /// What a type of site is called under the default program.
+    pub(crate) fn site_type(&self, code: &str) -> String {
+        let Some(program) = self.0.first().filter(|it| it.extended) else {
+            return show::site_type(code);
+        };
+        let named = program
+            .languages
+            .first()
+            .and_then(|names| names.site_types.get(code));
+        named.cloned().unwrap_or_else(|| format!("type {code}"))
+    }
+
+    /// The unit of a product; empty for pieces.
+    pub(crate) fn unit(&self, product: &str) -> &str {
+        let mut products = self.0.iter().flat_map(|program| &program.products);
+        products
+            .find(|it| it.id == product)
+            .map_or("", |it| &it.unit)
+    }
+
     /// The goods of a command about stock. A product may be of another program than the context's, but not than the flag's.
     pub(crate) fn stocked(
         &self,
@@ -200,6 +224,14 @@ impl Goods {
         let known = programs.iter().find(|it| Some(it.id) == program);
         let product = product.or(known.map(|it| it.first_product));
         Self { program, product }
+    }
+
+    /// For a text that names the product of each quantity.
+    pub(crate) const fn without_product(self) -> Self {
+        Self {
+            product: None,
+            ..self
+        }
     }
 
     /// As a request names it; empty if it is not known.

@@ -1,7 +1,7 @@
 //! What a sale asks for on the command line: a quantity or a basket, `--or-less`, and an exception.
 
 use clap::Args;
-use quorate_client::{NationalId, SaleLine, SaleRequest};
+use quorate_client::{NationalId, Order, SaleLine, SaleRequest};
 use quorate_proto::{
     ids::{GroundId, ProductId, ProgramId},
     quantity::Amount,
@@ -81,33 +81,38 @@ pub(crate) fn parse_line(text: &str) -> Result<SaleLine, String> {
 }
 
 impl OrderArgs {
+    /// Whether every program takes it.
+    pub(crate) fn is_plain(&self) -> bool {
+        matches!(self.qty, Quantity::Whole(_))
+            && self.line.is_empty()
+            && !self.or_less
+            && self.exception.is_none()
+    }
+
     /// `summary` is `None` if the program is not known here.
-    pub(crate) fn sale(
+    pub(crate) fn order(
         &self,
         citizen: NationalId,
         program: ProgramId,
         summary: Option<&ProgramSummary>,
-    ) -> Result<SaleRequest, Failure> {
-        let mut sale = match self.qty {
-            _ if !self.line.is_empty() => {
-                SaleRequest::of_lines(citizen, program, self.line.clone())
-            }
-            Quantity::Decimal(amount) => {
-                SaleRequest::of_lines(citizen, program, vec![SaleLine::new(self.product, amount)])
-            }
-            Quantity::Whole(units) => SaleRequest {
-                product: self.product,
-                ..SaleRequest::new(citizen, program, units)
-            },
-        };
-        (sale.or_less, sale.exception) = (self.or_less, self.exception);
-        let needs_extended = sale.or_less || sale.exception.is_some() || !sale.lines.is_empty();
-        if needs_extended && summary.is_some_and(|it| !it.extended) {
+    ) -> Result<Order, Failure> {
+        if !self.is_plain() && summary.is_some_and(|it| !it.extended) {
             return Err(Failure::usage(format!(
                 "under program {program}, a quantity is a whole number, 1 or more, without --line, --or-less or --exception"
             )));
         }
-        Ok(sale)
+        let mut order = match self.qty {
+            _ if !self.line.is_empty() => Order::new(citizen, program, self.line.clone()),
+            Quantity::Decimal(amount) => {
+                Order::new(citizen, program, vec![SaleLine::new(self.product, amount)])
+            }
+            Quantity::Whole(units) => Order::from(SaleRequest {
+                product: self.product,
+                ..SaleRequest::new(citizen, program, units)
+            }),
+        };
+        (order.or_less, order.exception) = (self.or_less, self.exception);
+        Ok(order)
     }
 }
 
@@ -118,8 +123,10 @@ mod tests {
     #[test]
     fn quantities_and_lines_are_read_exactly() {
         assert_eq!(Quantity::parse("2.0"), Ok(Quantity::Whole(2)));
-        let exact = Quantity::parse("12.345").map(|it| it.amount().to_string());
-        assert_eq!(exact.as_deref(), Ok("12.345"));
+        assert_eq!(
+            Quantity::parse("12.345").ok(),
+            "12.345".parse().ok().map(Quantity::Decimal)
+        );
         for wrong in ["", "-1", "1,5", "1e3", ".5", "NaN"] {
             assert!(Quantity::parse(wrong).is_err(), "{wrong}");
         }

@@ -1,7 +1,7 @@
 //! `quorate check`, `sell`, `void` and `history`: the sales of the context's terminal.
 
 use clap::Args;
-use quorate_client::{ReadError, RecordedSale, SaleRequest, SessionError, Terminal};
+use quorate_client::{Order, ReadError, RecordedSale, SaleRequest, SessionError, Terminal};
 use quorate_proto::v1::{RecordResponse, Warning};
 use quorate_terminal::KnownProgram;
 use serde_json::{Value, json};
@@ -15,7 +15,7 @@ use crate::{
     },
     context::CliContext,
     exit::{Exit, Failure},
-    ui::show,
+    ui::{counter::Counter, show},
 };
 
 #[derive(Args, Debug)]
@@ -45,32 +45,40 @@ pub(crate) async fn check(args: SaleArgs, context: &CliContext) -> Result<Exit, 
     let program = goods::program(args.program, &terminal, context).await?;
     let typed = args.typed(program, context)?;
     let login = terminal.log_in(context.time_limit).await;
-    let sale = typed.under(terminal.known_program(program).as_ref())?;
-    login.map_err(|error| unanswered(ReadError::Session(error), &sale, context))?;
-    let verdict = terminal.check(&sale, context.time_limit).await;
-    let verdict = verdict.map_err(|error| unanswered(error, &sale, context))?;
-    let goods = goods_of(&sale, &terminal);
+    let stored = || terminal::peek_at_slips(context).summary(program).cloned();
+    let summary = if login.is_ok() {
+        terminal.known_program(program)
+    } else {
+        stored()
+    };
+    let order = typed.under(summary.as_ref())?;
+    login.map_err(|error| unanswered(ReadError::Session(error), &order, context))?;
+    let verdict = terminal.check_order(&order, context.time_limit).await;
+    let verdict = verdict.map_err(|error| unanswered(error, &order, context))?;
+    let (goods, zone) = (goods_of(&order.sale, &terminal), &context.time_zone);
     context.output.print(&goods.with(&verdict), |painter| {
-        show::check(
-            &verdict,
-            sale.quantity,
-            goods.facts(),
-            &context.time_zone,
-            painter,
-        )
+        match summary.as_ref().filter(|it| it.extended) {
+            Some(program) => Counter {
+                program,
+                zone,
+                painter,
+            }
+            .check(&verdict, goods.without_product().facts()),
+            None => show::check(&verdict, order.sale.quantity, goods.facts(), zone, painter),
+        }
     })?;
     Ok(Exit::granted(verdict.is_granted()))
 }
 
 /// A check that no gateway answered, with what the stored rule says.
-fn unanswered(error: ReadError, sale: &SaleRequest, context: &CliContext) -> Failure {
+fn unanswered(error: ReadError, order: &Order, context: &CliContext) -> Failure {
     let is_outage = matches!(
         error,
         ReadError::Unavailable(_) | ReadError::Session(SessionError::Unavailable(_))
     );
     let mut failure = Failure::from(error);
     if is_outage {
-        let objections = terminal::review(sale, context).objections;
+        let objections = terminal::review(order, context).objections;
         for objection in objections {
             failure.what += &format!("; known without a gateway: {objection}");
         }
@@ -84,25 +92,34 @@ pub(crate) async fn sell(args: SellArgs, context: &CliContext) -> Result<Exit, F
     let program = goods::program(args.sale.program, &terminal, context).await?;
     let typed = args.sale.typed(program, context)?;
     let summary = goods::summary(program, &terminal, context).await?;
-    let sale = typed.to_sell(summary.as_ref(), context)?;
+    let order = typed.to_sell(summary.as_ref(), context)?;
     let request_id = args.request.id(&context.env);
-    let answer = terminal.record(request_id, &sale, context.time_limit);
+    let answer = terminal.record_order(request_id, &order, context.time_limit);
     let answer = answer.await?;
-    let ticket = args.ticket.of(request_id, &sale);
-    sold_online(&answer, &sale, ticket, json!({}), &terminal, context).await
+    let ticket = args.ticket.of(request_id, &order);
+    sold_online(&answer, &order, ticket, json!({}), &terminal, context).await
 }
 
 /// Uses up the ticket of a granted sale, and prints the answer. `more` has further fields for JSON.
 pub(super) async fn sold_online(
     answer: &RecordResponse,
-    sale: &SaleRequest,
+    order: &Order,
     ticket: Option<Ticket>,
     more: Value,
     terminal: &Terminal,
     context: &CliContext,
 ) -> Result<Exit, Failure> {
+    let (sale, zone) = (&order.sale, &context.time_zone);
     let goods = goods_of(sale, terminal);
-    let (mut value, mut details) = (goods.with(answer), goods.facts());
+    let extended = terminal
+        .known_program(sale.program)
+        .filter(|it| it.extended);
+    let named = if extended.is_some() {
+        goods.without_product()
+    } else {
+        goods
+    };
+    let (mut value, mut details) = (goods.with(answer), named.facts());
     for (name, field) in more.as_object().into_iter().flatten() {
         value[name] = field.clone();
     }
@@ -124,8 +141,14 @@ pub(super) async fn sold_online(
         let advice = format!("run `{void}` with the ID as you typed it, then sell again");
         details.insert(0, ("if mistyped", advice));
     }
-    context.output.print(&value, |painter| {
-        show::sale(answer, sale.quantity, details, &context.time_zone, painter)
+    context.output.print(&value, |painter| match &extended {
+        Some(program) => Counter {
+            program,
+            zone,
+            painter,
+        }
+        .sale(answer, order.or_less, details),
+        None => show::sale(answer, sale.quantity, details, zone, painter),
     })?;
     Ok(Exit::granted(answer.is_granted()))
 }
@@ -146,7 +169,7 @@ pub(crate) async fn void(args: VoidArgs, context: &CliContext) -> Result<Exit, F
     }
     let terminal = context.terminal()?;
     let slip = slips.find(sale_id).map(|entry| entry.slip.message());
-    let named = named.or_else(|| slip?.program.parse().ok());
+    let named = named.or_else(|| slips.program_of(sale_id));
     let program = goods::program(named, &terminal, context).await?;
     let typed = args.sale.person.citizen.typed(context)?;
     let summary = goods::summary(program, &terminal, context).await?;
@@ -159,12 +182,23 @@ pub(crate) async fn void(args: VoidArgs, context: &CliContext) -> Result<Exit, F
     let answer = answer.await?;
     if slip.is_some() && answer.voided {
         undo::note(sale_id, request_id, &answer, context);
+    } else if answer.voided && slips.program_of(sale_id).is_some() {
+        terminal::note_void_of_sale(sale_id, context);
     } else if answer.voided {
         terminal::note_void_of_line(sale_id, request_id, &answer, context);
     }
     let goods = Goods::of_program(program);
     context.output.print(&goods.with(&answer), |painter| {
-        show::void(&answer, goods.facts(), &context.time_zone, painter)
+        let zone = &context.time_zone;
+        match summary.as_ref().filter(|it| it.extended) {
+            Some(program) => Counter {
+                program,
+                zone,
+                painter,
+            }
+            .void(&answer, goods.facts()),
+            None => show::void(&answer, goods.facts(), zone, painter),
+        }
     })?;
     Ok(Exit::granted(answer.voided))
 }

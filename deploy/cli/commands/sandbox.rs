@@ -15,6 +15,7 @@ mod play;
 mod report;
 mod scene;
 mod transcript;
+mod wish;
 
 use std::{
     ffi::OsString,
@@ -23,6 +24,7 @@ use std::{
 
 use clap::{Args, ValueEnum as _};
 use quorate_link::Env;
+use quorate_proto::ids::SiteCode;
 
 use crate::{
     context::CliContext,
@@ -35,7 +37,7 @@ use crate::{
         populate::{self, OpeningStock},
         ports, prepare,
     },
-    process,
+    process, sites_file,
     ui::output::Output,
 };
 use counter::Counter;
@@ -43,6 +45,7 @@ use front::Front;
 use play::Play;
 use report::Report;
 use scene::Scene;
+use wish::Wish;
 
 #[derive(Args, Debug)]
 pub(crate) struct SandboxArgs {
@@ -58,10 +61,20 @@ pub(crate) struct SandboxArgs {
     #[arg(long, value_enum, value_name = "SCENE", value_delimiter = ',')]
     play: Vec<Scene>,
 
+    /// Examine a pump under an extended program: a line is `ID ASKED PUMPED`, and the ledger must hold the pumped litres
+    #[arg(long)]
+    pump: bool,
+
     /// The terminal: it gets QUORATE_CONTEXT, reads `ID QUANTITY` from each line of its input, and prints `sold` or `refused`
     /// [default: a person works the terminal]
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<OsString>,
+}
+
+impl SandboxArgs {
+    const fn wish(&self) -> Wish {
+        if self.pump { Wish::Fuel } else { Wish::Mask }
+    }
 }
 
 pub(crate) async fn run(args: SandboxArgs, output: Output, env: Env) -> Result<Exit, Failure> {
@@ -69,7 +82,9 @@ pub(crate) async fn run(args: SandboxArgs, output: Output, env: Env) -> Result<E
     let checklist = Checklist::new(output);
     refuse_demo(&args.dir)?;
     let _lock = directory::take(&args.dir, true)?;
+    let other = args.wish().program()?;
     let shape = Shape {
+        other_program: other.as_ref().map(|it| it.program.id().to_string()),
         shards: limits::SHARDS,
         port_base: args.port_base,
         has_production_limits: true,
@@ -78,7 +93,7 @@ pub(crate) async fn run(args: SandboxArgs, output: Output, env: Env) -> Result<E
     directory::write_shape(&args.dir, &shape)?;
     let layout = Layout::new(&args.dir, shape);
     ports::all_free(&layout)?;
-    prepare::prepare(&layout, true, None, &checklist, &env)?;
+    prepare::prepare(&layout, true, other.as_ref(), &checklist, &env)?;
     let mut children = Children::new(&layout, &env)?;
     let report = tokio::select! {
         biased;
@@ -89,6 +104,13 @@ pub(crate) async fn run(args: SandboxArgs, output: Output, env: Env) -> Result<E
     let report = report?;
     output.print(&report, |painter| report.render(painter))?;
     Ok(report.exit())
+}
+
+/// Where a customer buys who has not come to the terminal yet.
+fn second_site(layout: &Layout) -> Result<SiteCode, Failure> {
+    let sites = sites_file::read(&layout.sites_file())?.sites;
+    let code = sites.get(1).and_then(|site| site.code.parse().ok());
+    code.ok_or_else(|| Failure::unexpected("the sandbox has only one site"))
 }
 
 /// A demo has data that somebody may want to keep.
@@ -111,6 +133,8 @@ async fn examine(
 ) -> Result<Report, Failure> {
     let front = Front::open(layout, env).await?;
     let context = prepare::terminal_context(layout, front.addresses())?;
+    let wish = args.wish();
+    front.transcript().wish = wish;
     let counter = Counter::new(args.command, context, layout.path("terminal.log"), env)?;
     children.start_nodes(checklist).await?;
     children.start_gateways(checklist).await?;
@@ -119,7 +143,7 @@ async fn examine(
     let cluster = CliContext::from_file(&file, limits::CALL_TIME_MAX, output, env.clone())?;
     let mut scenes = Scene::value_variants().to_vec();
     scenes.retain(|scene| args.play.is_empty() || args.play.contains(scene));
-    let play = Play::new(front, counter, cluster);
+    let play = Play::new(front, counter, cluster, second_site(layout)?);
     tokio::select! {
         biased;
         // The terminal must not be blamed for this.

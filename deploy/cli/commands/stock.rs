@@ -1,6 +1,7 @@
 //! `quorate stock`: the stock of the context's own site.
 
 mod count;
+mod exact;
 mod on_paper;
 mod show;
 
@@ -19,18 +20,20 @@ use serde_json::{Value, json};
 
 use crate::{
     commands::{
-        args::{NewRequest, parse_quantity},
+        args::NewRequest,
         goods::{self, Goods, Programs},
         terminal::peek_at_slips,
     },
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
     ui::{
+        counter::with_unit,
         json,
         rows::{RowFormat, Rows},
         time::parse_date,
     },
 };
+use exact::Exact;
 use on_paper::OnPaper;
 
 #[derive(Debug, Subcommand)]
@@ -38,9 +41,9 @@ pub(crate) enum StockCommand {
     /// Enter received goods
     #[command(after_help = EXIT_CODES_HELP)]
     Receive {
-        /// Units, 1 to 1,000,000
+        /// Units, up to 1,000,000, with decimals if the product has any
         #[arg(value_name = "N", allow_negative_numbers = true, value_parser = parse_quantity)]
-        units: u32,
+        units: Exact,
 
         #[command(flatten)]
         change: ChangeArgs,
@@ -51,9 +54,9 @@ pub(crate) enum StockCommand {
     /// Correct the stock by a number of units, such as `adjust -3 --reason damaged`
     #[command(after_help = EXIT_CODES_HELP)]
     Adjust {
-        /// Units more or less, such as +2 or -5
+        /// Units more or less, such as +2, -5 or -0.25
         #[arg(value_name = "±N", allow_negative_numbers = true, value_parser = parse_delta)]
-        delta: i32,
+        delta: Exact,
 
         /// Why
         #[arg(long, value_enum)]
@@ -76,7 +79,7 @@ pub(crate) enum StockCommand {
     Hold {
         /// Units, 0 to 1,000,000
         #[arg(value_name = "N", allow_negative_numbers = true, value_parser = parse_units)]
-        units: u32,
+        units: Exact,
 
         #[command(flatten)]
         change: ChangeArgs,
@@ -84,9 +87,9 @@ pub(crate) enum StockCommand {
     /// Hold fewer units, because tickets were used or given up; `sell --ticket` does this by itself
     #[command(after_help = EXIT_CODES_HELP)]
     Release {
-        /// Units, 1 to 1,000,000
+        /// Units, up to 1,000,000
         #[arg(value_name = "N", allow_negative_numbers = true, value_parser = parse_quantity)]
-        units: u32,
+        units: Exact,
 
         #[command(flatten)]
         change: ChangeArgs,
@@ -188,6 +191,11 @@ impl Change {
         (self.id.to_string(), self.goods.product_text())
     }
 
+    /// A text that ends with a quantity, and the product's unit.
+    fn with_unit(&self, text: &str) -> String {
+        with_unit(text, self.programs.unit(&self.goods.product_text()))
+    }
+
     /// Makes the change and prints the stock after it.
     async fn make<Message: Clone + Send + Sync>(
         &self,
@@ -240,7 +248,7 @@ impl Change {
             show::changed(
                 headline,
                 answer,
-                self.goods.program,
+                (self.goods.program, &self.programs),
                 on_paper,
                 &context.time_zone,
                 painter,
@@ -250,14 +258,20 @@ impl Change {
     }
 }
 
-fn parse_delta(text: &str) -> Result<i32, &'static str> {
-    text.parse()
-        .map_err(|_| "a change is a whole number with its sign, such as +2 or -5")
+fn parse_delta(text: &str) -> Result<Exact, &'static str> {
+    let delta = Exact::parse(text).filter(|it| it.fits::<i32>());
+    delta.ok_or("a change is a whole number with its sign, such as +2 or -5, or has up to 3 decimals after a point")
 }
 
-fn parse_units(text: &str) -> Result<u32, &'static str> {
-    text.parse()
-        .map_err(|_| "units are a whole number, 0 or more")
+fn parse_quantity(text: &str) -> Result<Exact, &'static str> {
+    parse_units(text).map_err(
+        |_| "a quantity is a whole number, 1 or more, or has up to 3 decimals after a point",
+    )
+}
+
+fn parse_units(text: &str) -> Result<Exact, &'static str> {
+    let units = Exact::parse(text).filter(|it| it.fits::<u32>());
+    units.ok_or("units are a whole number, 0 or more, or have up to 3 decimals after a point")
 }
 
 pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<Exit, Failure> {
@@ -265,13 +279,14 @@ pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<E
         StockCommand::Receive { units, change } => {
             let change = change.read(context).await?;
             let (request_id, product) = change.fields();
+            let (quantity, decimal_quantity) = units.fields();
             let message = ReceiveStockRequest {
                 request_id,
                 product,
-                quantity: units,
-                ..Default::default()
+                quantity,
+                decimal_quantity,
             };
-            let headline = format!("RECEIVED: {units}");
+            let headline = change.with_unit(&format!("RECEIVED: {units}"));
             change
                 .make(message, StockClient::receive_stock, &headline, context)
                 .await
@@ -286,15 +301,16 @@ pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<E
             let change = change.read(context).await?;
             let (request_id, product) = change.fields();
             let reason = AdjustmentReason::from(reason).into();
+            let headline = change.with_unit(&format!("ADJUSTED: {delta:+}"));
+            let (delta, decimal_delta) = delta.fields();
             let message = AdjustStockRequest {
                 request_id,
                 product,
                 delta,
                 reason,
                 note,
-                ..Default::default()
+                decimal_delta,
             };
-            let headline = format!("ADJUSTED: {delta:+}");
             change
                 .make(message, StockClient::adjust_stock, &headline, context)
                 .await
@@ -302,13 +318,14 @@ pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<E
         StockCommand::Hold { units, change } => {
             let change = change.read(context).await?;
             let (request_id, product) = change.fields();
+            let (held, decimal_held) = units.fields();
             let message = SetHeldRequest {
                 request_id,
                 product,
-                held: units,
-                ..Default::default()
+                held,
+                decimal_held,
             };
-            let headline = format!("HELD: {units}");
+            let headline = change.with_unit(&format!("HELD: {units}"));
             change
                 .make(message, StockClient::set_held, &headline, context)
                 .await
@@ -316,14 +333,14 @@ pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<E
         StockCommand::Release { units, change } => {
             let change = change.read(context).await?;
             let (request_id, product) = change.fields();
-            let delta = 0_i32.saturating_sub_unsigned(units);
+            let (delta, decimal_delta) = (-units).fields();
             let message = ChangeHeldRequest {
                 request_id,
                 product,
                 delta,
-                ..Default::default()
+                decimal_delta,
             };
-            let headline = format!("RELEASED: {units}");
+            let headline = change.with_unit(&format!("RELEASED: {units}"));
             change
                 .make(message, StockClient::change_held, &headline, context)
                 .await
@@ -474,7 +491,9 @@ mod tests {
             ("adjust +2 --reason counted", 2),
         ] {
             match parse(line) {
-                Ok(StockCommand::Adjust { delta: read, .. }) => assert_eq!(read, delta),
+                Ok(StockCommand::Adjust { delta: read, .. }) => {
+                    assert_eq!(read, Exact::whole(delta))
+                }
                 other => panic!("{line}: {other:?}"),
             }
         }

@@ -7,6 +7,7 @@ mod open;
 mod peek;
 mod resend;
 mod sell;
+mod settle;
 mod slips;
 pub(crate) mod undo;
 mod upload;
@@ -14,11 +15,13 @@ mod uploaded_lines;
 
 pub(crate) use list_journal::note_void as note_void_of_line;
 pub(crate) use peek::{peek_at_slips, read_slips, review};
+pub(crate) use settle::{note_void as note_void_of_sale, run as settle};
 pub(crate) use slips::{WrittenIn, outcome as slip_outcome};
 
 use clap::Subcommand;
 
 use crate::{
+    commands::settle::SettleArgs,
     context::CliContext,
     exit::{Exit, Failure},
 };
@@ -27,6 +30,8 @@ use crate::{
 pub(crate) enum TerminalCommand {
     /// Sell: online if a gateway answers, on paper if none does
     Sell(sell::SellArgs),
+    /// Say what was handed over of a sale: online if a gateway answers, in the journal if none does
+    Settle(SettleArgs),
     /// List the slips of this terminal and their outcomes
     Slips,
     /// Upload the waiting slips, void those that were undone, send again what the cluster may have lost, and store the rules for the next outage
@@ -40,6 +45,7 @@ pub(crate) enum TerminalCommand {
 pub(crate) async fn run(command: TerminalCommand, context: &CliContext) -> Result<Exit, Failure> {
     match command {
         TerminalCommand::Sell(args) => sell::run(args, context).await,
+        TerminalCommand::Settle(args) => settle::run(args, context).await,
         TerminalCommand::Slips => slips::run(context),
         TerminalCommand::HandIn(args) => hand_in::run(args, context).await,
         TerminalCommand::CorrectTime(args) => correct_time::run(args, context),

@@ -1,15 +1,18 @@
 //! Number tickets: a sale to the holder of one releases the units that were held for it.
 
 use clap::Args;
-use quorate_client::{SaleRequest, StockClient, Terminal};
-use quorate_proto::{ids::RequestId, v1::ChangeHeldRequest};
+use quorate_client::{Order, StockClient, Terminal};
+use quorate_proto::{ids::RequestId, quantity::Amount, v1::ChangeHeldRequest};
 
-use crate::{commands::goods::Goods, context::CliContext};
+use crate::{
+    commands::{goods::Goods, order::Quantity},
+    context::CliContext,
+};
 
 #[derive(Args, Clone, Copy, Debug)]
 pub(crate) struct TicketArg {
     /// The customer has a number ticket: a granted sale lowers the held units by its quantity
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["line", "or_less"])]
     ticket: bool,
 }
 
@@ -18,18 +21,18 @@ pub(crate) struct TicketArg {
 pub(crate) struct Ticket {
     /// Derived from that of the sale, so that a repeated sale uses no second ticket.
     request_id: RequestId,
-    quantity: u32,
+    quantity: Amount,
 }
 
 impl TicketArg {
-    pub(crate) fn of(self, sale_id: RequestId, sale: &SaleRequest) -> Option<Ticket> {
+    pub(crate) fn of(self, sale_id: RequestId, order: &Order) -> Option<Ticket> {
         // Another version of UUID: 8, which is for ids that an application derives.
         let mut bytes = sale_id.get();
         bytes[6] = bytes[6] & 0x0f | 0x80;
         bytes[15] = !bytes[15];
         self.ticket.then(|| Ticket {
             request_id: RequestId::from_bytes(bytes).expect("it has a version"),
-            quantity: sale.quantity,
+            quantity: order.all_lines()[0].quantity,
         })
     }
 }
@@ -42,21 +45,28 @@ impl Ticket {
         terminal: &Terminal,
         context: &CliContext,
     ) -> Result<String, String> {
+        let (delta, decimal_delta) = match self.quantity.into() {
+            Quantity::Whole(units) => (0_i32.saturating_sub_unsigned(units), String::new()),
+            Quantity::Decimal(amount) => (0, format!("-{amount}")),
+        };
         let request = ChangeHeldRequest {
             request_id: self.request_id.to_string(),
             product: goods.product_text(),
-            delta: 0_i32.saturating_sub_unsigned(self.quantity),
-            ..Default::default()
+            delta,
+            decimal_delta,
         };
         let method = StockClient::change_held;
         match terminal
             .write(self.request_id, request, method, context.time_limit)
             .await
         {
-            Ok(changed) => Ok(format!(
-                "used up; {} still held",
-                changed.stock.unwrap_or_default().held
-            )),
+            Ok(changed) => {
+                let stock = changed.stock.unwrap_or_default();
+                let held = stock
+                    .decimal
+                    .map_or_else(|| stock.held.to_string(), |it| it.held);
+                Ok(format!("used up; {held} still held"))
+            }
             Err(error) => Err(format!("{} ({error})", self.advice(goods))),
         }
     }

@@ -5,8 +5,8 @@ use prost_types::Timestamp;
 use quorate_proto::{
     admin::DenialCount,
     v1::{
-        DenialReason, ListSalesResponse, LogPosition, Purchase, RecordResponse, SaleKind, Verdict,
-        VoidResponse, Warning,
+        DenialDetail, DenialReason, Line, ListSalesResponse, LogPosition, Purchase, RecordResponse,
+        SaleKind, Verdict, VoidResponse, Warning,
     },
 };
 
@@ -16,7 +16,7 @@ use crate::ui::{
 };
 
 /// Labelled lines that come first among the details of an answer, such as its program.
-type Facts = Vec<(&'static str, String)>;
+pub(crate) type Facts = Vec<(&'static str, String)>;
 
 /// The answer to a check of `quantity` units.
 pub(crate) fn check(
@@ -41,19 +41,24 @@ pub(crate) fn sale(
 ) -> String {
     let verdict = answer.verdict.clone().unwrap_or_default();
     let granted = format!("GRANTED: {}, recorded", units(quantity));
-    let mut headline = match answer.undone_at {
-        None => headline(&verdict, &granted, painter),
-        Some(_) => {
-            let undone = time::short(answer.undone_at, zone);
-            let text = format!("UNDONE: this sale was undone at {undone}; hand over no goods");
-            painter.paint(Style::Bad, &text)
-        }
-    };
+    let undone = undone_since(answer, zone, painter);
+    let mut headline = undone.unwrap_or_else(|| headline(&verdict, &granted, painter));
     if answer.repeated_answer {
         headline.push_str(&repeated(painter));
     }
     about.push(("request", answer.request_id.clone()));
     with_details(headline, about, &verdict, zone, painter)
+}
+
+/// The headline of a sale that was undone after it was granted.
+pub(super) fn undone_since(
+    answer: &RecordResponse,
+    zone: &TimeZone,
+    painter: Painter,
+) -> Option<String> {
+    let undone = time::short(answer.undone_at?, zone);
+    let text = format!("UNDONE: this sale was undone at {undone}; hand over no goods");
+    Some(painter.paint(Style::Bad, &text))
 }
 
 /// The answer to a void or a correction.
@@ -114,7 +119,7 @@ fn headline(verdict: &Verdict, granted: &str, painter: Painter) -> String {
     painter.paint(Style::Bad, &format!("DENIED: {reason}{left}"))
 }
 
-fn repeated(painter: Painter) -> String {
+pub(super) fn repeated(painter: Painter) -> String {
     painter.paint(Style::Faint, "  (the answer given before)")
 }
 
@@ -148,12 +153,35 @@ fn with_details(
     }
     let left = format!("{} of {}", verdict.remaining, verdict.limit);
     details.push(("left now", left));
-    if let Some(mut last) = verdict.window_end {
-        // The end is exclusive: people name the last day inside.
-        last.seconds -= 1;
-        let (first, last) = (time::day(verdict.window_start, zone), time::day(last, zone));
-        details.push(("counted", format!("{first} to {last}")));
-    }
+    let window = days(verdict.window_start, verdict.window_end, zone);
+    details.extend(window.map(|days| ("counted", days)));
+    ending_with_decision(headline, details, verdict, zone, painter)
+}
+
+/// The first and the last day of a window.
+pub(super) fn days(
+    start: Option<Timestamp>,
+    end: Option<Timestamp>,
+    zone: &TimeZone,
+) -> Option<String> {
+    let mut last = end?;
+    // The end is exclusive: people name the last day inside.
+    last.seconds -= 1;
+    Some(format!(
+        "{} to {}",
+        time::day(start, zone),
+        time::day(last, zone)
+    ))
+}
+
+/// The whole text of a verdict: these details, then the rule, the time, and the purchases.
+pub(super) fn ending_with_decision(
+    headline: String,
+    mut details: Vec<(&str, String)>,
+    verdict: &Verdict,
+    zone: &TimeZone,
+    painter: Painter,
+) -> String {
     details.push(("rule", verdict.rule_version.clone()));
     details.push(("decided", time::short(verdict.decided_at, zone)));
     details.push(("position", position(verdict.position)));
@@ -175,8 +203,13 @@ fn purchases(purchases: &[Purchase], zone: &TimeZone) -> String {
         };
         [
             bought_at(purchase, purchase.sold_at, zone),
-            purchase.quantity.to_string(),
-            site_type(&purchase.site_type),
+            quantities(&purchase.lines, purchase.quantity),
+            if purchase.lines.is_empty() {
+                site_type(&purchase.site_type)
+            } else {
+                // The names of the types are those of Korea's masks.
+                format!("type {}", purchase.site_type)
+            },
             place.to_owned(),
             match purchase.kind() {
                 SaleKind::Unspecified => "-".to_owned(),
@@ -184,13 +217,28 @@ fn purchases(purchases: &[Purchase], zone: &TimeZone) -> String {
             },
             remarks(purchase, zone),
             purchase.request_id.clone(),
-            purchase.product.clone(),
+            products(&purchase.lines, &purchase.product),
         ]
     });
     let head = [
         "bought", "units", "at", "where", "how", "remarks", "request", "product",
     ];
     table(head, &[1], rows)
+}
+
+/// A cell for the quantities of a sale, such as "2.5+1". A sale without lines has `whole`.
+pub(crate) fn quantities(lines: &[Line], whole: u32) -> String {
+    joined(lines, |line| &line.quantity).unwrap_or_else(|| whole.to_string())
+}
+
+/// The same for its products.
+pub(crate) fn products(lines: &[Line], only: &str) -> String {
+    joined(lines, |line| &line.product).unwrap_or_else(|| only.to_owned())
+}
+
+fn joined(lines: &[Line], part: impl Fn(&Line) -> &String) -> Option<String> {
+    let parts: Vec<_> = lines.iter().map(|line| part(line).as_str()).collect();
+    (!parts.is_empty()).then(|| parts.join("+"))
 }
 
 /// An instant of a purchase. Of those at other sites, terminals know only the day.
@@ -207,10 +255,26 @@ fn remarks(purchase: &Purchase, zone: &TimeZone) -> String {
     if !purchase.proxy_ground.is_empty() {
         remarks.push(format!("bought by another ({})", purchase.proxy_ground));
     }
-    if purchase.over_by > 0 {
-        remarks.push(format!("{} over the ration", purchase.over_by));
+    if !purchase.exception.is_empty() {
+        remarks.push(format!("exception ({})", purchase.exception));
     }
-    if purchase.irregularity() != DenialReason::Unspecified {
+    if purchase.over_by > 0 {
+        remarks.push(match &*purchase.decimal_over_by {
+            "" => format!("{} over the ration", purchase.over_by),
+            exact => format!("{exact} over the ration"),
+        });
+    }
+    if purchase.settled_at.is_some() {
+        remarks.push(format!(
+            "settled from {}",
+            quantities(&purchase.granted_lines, 0)
+        ));
+    } else if purchase.or_less && purchase.voided_at.is_none() {
+        remarks.push("not settled".to_owned());
+    }
+    if purchase.irregularity_detail() != DenialDetail::Unspecified {
+        remarks.push(purchase.irregularity_detail().text().to_owned());
+    } else if purchase.irregularity() != DenialReason::Unspecified {
         remarks.push(purchase.irregularity().text().to_owned());
     }
     if purchase.awaits_confirmation {
@@ -263,7 +327,7 @@ pub(crate) fn denials(counts: &[DenialCount]) -> String {
     counted.collect::<Vec<_>>().join(", ")
 }
 
-fn position(position: Option<LogPosition>) -> String {
+pub(super) fn position(position: Option<LogPosition>) -> String {
     let LogPosition {
         shard,
         term,

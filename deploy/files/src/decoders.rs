@@ -40,6 +40,7 @@ fn paper_list(bytes: &[u8]) {
         key: &key,
         program,
         products: &[],
+        extended: None,
         product: None,
         scheme: NationalId::KR_RRN,
         zone: &zone,

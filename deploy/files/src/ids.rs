@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 
 use crate::counts;
 
-const DIGITS_LOST: &str = "the number has lost digits: format the column as text and type the number again, with its hyphen";
+pub(crate) const DIGITS_LOST: &str = "the number has lost digits: format the column as text and type the number again, with its hyphen";
 
 /// The number as it was typed: without the format of a text or number, and with the zeros at the beginning, which
 /// a spreadsheet program removes from a number without a hyphen.

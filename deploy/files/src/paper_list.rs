@@ -4,14 +4,16 @@
 //! part of an ID; the same line of the same list always gets the same request id, whichever terminal of the site reads the
 //! list and in whatever order the lines are.
 
+mod extended;
 mod request_ids;
 #[cfg(test)]
 mod tests;
 
 use jiff::{Timestamp, civil::Time, tz::TimeZone};
-use quorate_client::{NationalId, PaperListKey, PaperSale};
+use quorate_client::{NationalId, PaperListKey, PaperSale, SaleLine};
 use quorate_proto::{
     ids::{GroundId, ProductId, ProgramId, RequestId, SiteCode},
+    quantity::Amount,
     v1::ProductSummary,
 };
 use zeroize::Zeroizing;
@@ -22,6 +24,9 @@ use crate::{
     table::{self, Column, Fault, Findings, Layout, Row, Source, TableError, plain},
 };
 
+pub use extended::Extended;
+
+/// With the columns of extended programs.
 const LAYOUT: Layout = Layout {
     columns: &[
         Column::required(
@@ -66,6 +71,7 @@ const LAYOUT: Layout = Layout {
             &["product"],
             &["품목", "제품", "상품", "품명", "제품명", "상품명"],
         ),
+        Column::optional(&["exception"], &["exception_ground"]),
     ],
     bytes_max: LIST_BYTES_MAX,
     rows_max: PAPER_LINES_MAX,
@@ -75,10 +81,16 @@ const TIME: usize = 1;
 const ID: usize = 2;
 const QUANTITY: usize = 3;
 const PROXY: usize = 4;
-/// The last.
 const PRODUCT: usize = 5;
+const EXCEPTION: usize = 6;
 
-/// For a program with one product, which no column can change.
+/// For a program that is not extended.
+const LAYOUT_OF_PRODUCTS: Layout = Layout {
+    columns: LAYOUT.columns.split_at(EXCEPTION).0,
+    ..LAYOUT
+};
+
+/// For such a program with one product, which no column can change.
 const LAYOUT_OF_ONE_PRODUCT: Layout = Layout {
     columns: LAYOUT.columns.split_at(PRODUCT).0,
     ..LAYOUT
@@ -95,6 +107,8 @@ pub struct ListContext<'a> {
     pub program: ProgramId,
     /// Its products, as a login lists them.
     pub products: &'a [ProductSummary],
+    /// Set if the program is extended.
+    pub extended: Option<Extended<'a>>,
     /// The product that the user has named for the whole list.
     pub product: Option<ProductId>,
     /// The scheme of the IDs.
@@ -121,6 +135,10 @@ pub struct Line {
     pub number: u64,
     /// It names its product.
     pub sale: PaperSale,
+    /// Under an extended program: its product and quantity, which `sale` has rounded up.
+    pub exact: Option<SaleLine>,
+    /// Under an extended program: the ground of an exception.
+    pub exception: Option<GroundId>,
     /// The number of the first line that is equal to this one.
     pub repeats: Option<u64>,
     /// Under which earlier releases may have recorded this line.
@@ -152,9 +170,11 @@ pub fn read<'a>(
     source: impl Into<Source<'a>>,
     context: &ListContext,
 ) -> Result<PaperList, TableError> {
-    let has_choice = context.products.len() > 1;
-    let layout = if has_choice {
+    let has_choice = context.products.len() > 1 || context.extended.is_some();
+    let layout = if context.extended.is_some() {
         &LAYOUT
+    } else if has_choice {
+        &LAYOUT_OF_PRODUCTS
     } else {
         &LAYOUT_OF_ONE_PRODUCT
     };
@@ -172,9 +192,13 @@ pub fn read<'a>(
 struct Entry {
     line: u64,
     sold_at_ms: i64,
-    /// As it was typed.
+    /// As it was typed; normalised under an extended program.
     number: Zeroizing<String>,
+    citizen: NationalId,
+    /// Rounded up.
     quantity: u32,
+    exact: Amount,
+    exception: Option<GroundId>,
     product: ProductId,
     proxy_ground: Option<GroundId>,
     /// Whether earlier releases knew the name of the ground's column.
@@ -185,11 +209,29 @@ fn entry(row: &Row<'_>, product: &str, context: &ListContext) -> Result<Entry, F
     let sold_at_ms = sold_at_ms(row, context)?;
     let number = ids::number(context.scheme, row.text(ID), context.now_ms);
     let number = number.map_err(|fault| row.fault(ID, fault))?;
-    NationalId::new(context.scheme, number.as_str())
-        .check_shape(context.now_ms)
-        .map_err(|error| row.fault(ID, error.to_string()))?;
-    let quantity = counts::quantity(row.text(QUANTITY))
-        .ok_or_else(|| row.fault(QUANTITY, "a quantity is a whole number, 1 or more"))?;
+    let product = product_named(product, context).map_err(|fault| row.fault(PRODUCT, fault));
+    let (citizen, number, exact, exception, product) = if let Some(extended) = context.extended {
+        let citizen = extended
+            .citizen(&number, context)
+            .map_err(|fault| row.fault(ID, fault))?;
+        let product = product?;
+        let exact = extended
+            .quantity(row.text(QUANTITY), product)
+            .map_err(|fault| row.fault(QUANTITY, fault))?;
+        let exception = extended
+            .exception(row.text(EXCEPTION))
+            .map_err(|fault| row.fault(EXCEPTION, fault))?;
+        let number = Zeroizing::new(citizen.to_message().number);
+        (citizen, number, exact, exception, Ok(product))
+    } else {
+        let citizen = NationalId::new(context.scheme, number.as_str());
+        citizen
+            .check_shape(context.now_ms)
+            .map_err(|error| row.fault(ID, error.to_string()))?;
+        let quantity = counts::quantity(row.text(QUANTITY))
+            .ok_or_else(|| row.fault(QUANTITY, "a quantity is a whole number, 1 or more"))?;
+        (citizen, number, Amount::whole(quantity), None, product)
+    };
     let proxy_ground =
         match &*plain(row.text(PROXY)).to_lowercase() {
             "" => None,
@@ -205,8 +247,11 @@ fn entry(row: &Row<'_>, product: &str, context: &ListContext) -> Result<Entry, F
         line: row.line,
         sold_at_ms,
         number,
-        quantity,
-        product: product_named(product, context).map_err(|fault| row.fault(PRODUCT, fault))?,
+        citizen,
+        quantity: exact.whole_up(),
+        exact,
+        exception,
+        product: product?,
         proxy_ground,
         ground_was_read: row.title(PROXY).is_some_and(is_exact),
     })

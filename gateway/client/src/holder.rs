@@ -3,11 +3,14 @@
 //! The gateway checks again, and only the ledger knows whether a card is blocked.
 
 use ed25519_dalek::{Signature, VerifyingKey};
+use quorate_link::{Env, SealError, SealingKey};
 use quorate_proto::{
-    card::Card,
+    card::{self, Card},
     id_scheme::DefinedScheme,
+    ids::RequestId,
     national_id::{IdFault, Reading},
-    v1::ProgramSummary,
+    sale::Claims,
+    v1::{ProgramSummary, SealedCitizen},
 };
 
 use crate::{
@@ -23,6 +26,30 @@ pub struct Holder {
     pub reading: Option<Reading>,
     /// The card, if one was shown. Its signature is valid.
     pub card: Option<Card>,
+}
+
+/// Why a program cannot take an ID or a card. No message shows any part of it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum HolderError {
+    /// It is no number of its built-in scheme.
+    #[error(transparent)]
+    Shape(#[from] IdShapeError),
+    /// It has none of the shapes of the scheme that the program defines.
+    #[error("{}", IdFault::Shape)]
+    Form,
+    /// It fails a check of such a scheme. A typo would open a new ration.
+    #[error("{}", IdFault::CheckDigit)]
+    CheckDigit,
+    /// The text of a card is incomplete.
+    #[error("{}", card::NotACard)]
+    NotACard,
+    /// None of the known keys has signed the card.
+    #[error("the card's signature is not valid")]
+    CardSignature,
+    /// The card was issued under another program.
+    #[error("the card belongs to another program")]
+    CardOfOtherProgram,
 }
 
 impl NationalId {
@@ -51,6 +78,22 @@ impl NationalId {
         }
     }
 
+    /// The ID as only gateways can read it, for a request about the sale `sale` that has to be stored.
+    ///
+    /// # Errors
+    /// See [`SealError`].
+    pub fn sealed(
+        &self,
+        key: &SealingKey,
+        sale: RequestId,
+        env: &Env,
+    ) -> Result<SealedCitizen, SealError> {
+        Ok(SealedCitizen {
+            sealing_key_id: key.id().to_owned(),
+            sealed: key.seal(self.scheme(), self.number(), sale, env)?.into(),
+        })
+    }
+
     /// Whether it is the text of a card.
     #[must_use]
     pub fn is_card(&self) -> bool {
@@ -61,43 +104,50 @@ impl NationalId {
     /// [`Terminal::card_keys`](crate::Terminal::card_keys).
     ///
     /// # Errors
-    /// See [`IdShapeError`].
+    /// See [`HolderError`].
     pub fn read_for(
         &self,
         program: &ProgramSummary,
         card_keys: &[[u8; 32]],
         now_ms: i64,
-    ) -> Result<Holder, IdShapeError> {
+    ) -> Result<Holder, HolderError> {
+        if self.is_card() {
+            let card = verified(self.number(), program, card_keys)?;
+            let reading = Reading {
+                claims: Claims {
+                    birth_year: None,
+                    id_digit: card.id_digit,
+                },
+                check_digit_fits: true,
+            };
+            let (reading, card) = (Some(reading), Some(card));
+            return Ok(Holder { reading, card });
+        }
         let mut reading = self.read(now_ms)?;
         if let Some(scheme) = definition(program, self.scheme()) {
             let read = scheme.read(&DefinedScheme::normalize(self.number()));
             reading = Some(read.map_err(|fault| {
                 if fault == IdFault::CheckDigit {
-                    IdShapeError::CheckDigit
+                    HolderError::CheckDigit
                 } else {
-                    IdShapeError::Form
+                    HolderError::Form
                 }
             })?);
         }
-        let card = self.is_card();
-        let card = card.then(|| verified(self.number(), program, card_keys));
-        let card = card.transpose()?;
-        Ok(Holder { reading, card })
+        Ok(Holder {
+            reading,
+            card: None,
+        })
     }
 }
 
 impl DeviceKey {
-    /// A value by which this device recognises a holder on its own slips. Without the private key it reveals nothing of the ID.
-    /// A card and the typed ID of its holder have different tags.
+    /// A value by which this device recognises a card again. `None` for a typed ID: there are so few that a thief of the device
+    /// could try them all.
     #[must_use]
-    pub fn holder_tag(&self, id: &NationalId) -> [u8; 16] {
-        let number = DefinedScheme::normalize(id.number());
-        let parts = [
-            &b"holder-tag"[..],
-            id.scheme().as_bytes(),
-            number.as_bytes(),
-        ];
-        self.request_id(&parts).get()
+    pub fn card_tag(&self, id: &NationalId) -> Option<[u8; 16]> {
+        let parts = [&b"card-tag"[..], id.number().as_bytes()];
+        id.is_card().then(|| self.request_id(&parts).get())
     }
 }
 
@@ -107,16 +157,16 @@ fn definition(program: &ProgramSummary, scheme: &str) -> Option<DefinedScheme> {
     definitions.find(|it| it.name == scheme)?.try_into().ok()
 }
 
-fn verified(text: &str, program: &ProgramSummary, keys: &[[u8; 32]]) -> Result<Card, IdShapeError> {
-    let card = Card::read(text).map_err(|_| IdShapeError::NotACard)?;
+fn verified(text: &str, program: &ProgramSummary, keys: &[[u8; 32]]) -> Result<Card, HolderError> {
+    let card = Card::read(text).map_err(|_| HolderError::NotACard)?;
     let (signed, signature) = (card.signed_bytes(), Signature::from_bytes(&card.signature));
     let keys = keys.iter().filter(|key| key.starts_with(&card.key_id));
     let mut keys = keys.filter_map(|key| VerifyingKey::from_bytes(key).ok());
     if !keys.any(|key| key.verify_strict(&signed, &signature).is_ok()) {
-        return Err(IdShapeError::CardSignature);
+        return Err(HolderError::CardSignature);
     }
     if card.program.as_str() != program.id {
-        return Err(IdShapeError::CardOfOtherProgram);
+        return Err(HolderError::CardOfOtherProgram);
     }
     Ok(card)
 }

@@ -48,6 +48,7 @@ mod line;
 mod list_line;
 mod national_id;
 mod operator;
+mod order;
 mod outcome;
 mod pages;
 mod paper_list_key;
@@ -76,11 +77,12 @@ pub use error::{
     AdminError, MalformedAnswer, Outage, ReadError, Rejection, SessionError, WriteError,
 };
 pub use history::KnownHistory;
-pub use holder::Holder;
+pub use holder::{Holder, HolderError};
 pub use import::{IMPORT_BATCH_SITES, ImportError};
 pub use list_line::ListLine;
 pub use national_id::{IdShapeError, NationalId};
 pub use operator::Operator;
+pub use order::{Order, SaleLine};
 pub use pages::Pages;
 pub use paper_list_key::PaperListKey;
 pub use quorate_link::{self as link, Env, SealingKey, TlsClient, trace::TraceParent};
@@ -97,7 +99,7 @@ pub use rpc::{
     AdminClient, RationClient, Rpc, ServiceClient, SessionsClient, StockClient, WriteAnswer,
 };
 pub use runtime::block_on;
-pub use sale::{Proxy, RecordedSale, SaleLine, SaleRequest};
+pub use sale::{Proxy, RecordedSale, SaleRequest};
 pub use session::TerminalIdentity;
 pub use slip::{NotASlip, PaperSale, SignedSlip};
 pub use terminal::{TIME_LIMIT, Terminal, new_request_id};

@@ -6,10 +6,9 @@
 use std::fmt;
 
 use quorate_proto::{
-    card::{self, Card},
+    card,
     id_scheme::{IdScheme, VOUCHER_CHARACTERS},
     national_id::{self, IdFault, Reading},
-    sale::Claims,
     v1,
 };
 use zeroize::Zeroizing;
@@ -48,21 +47,6 @@ pub enum IdShapeError {
     /// The number is empty.
     #[error("a number is needed")]
     Empty,
-    /// It has no shape of the scheme that the program defines.
-    #[error("{}", IdFault::Shape)]
-    Form,
-    /// It fails a check of such a scheme. A typo would open a new ration.
-    #[error("{}", IdFault::CheckDigit)]
-    CheckDigit,
-    /// The text of a card is incomplete.
-    #[error("{}", card::NotACard)]
-    NotACard,
-    /// None of the known keys has signed the card.
-    #[error("the card's signature is not valid")]
-    CardSignature,
-    /// The card was issued under another program.
-    #[error("the card belongs to another program")]
-    CardOfOtherProgram,
 }
 
 impl NationalId {
@@ -134,16 +118,6 @@ impl NationalId {
         if self.number.is_empty() {
             return Err(IdShapeError::Empty);
         }
-        if self.scheme == Self::CARD {
-            let card = Card::read(&self.number).map_err(|_| IdShapeError::NotACard)?;
-            return Ok(Some(Reading {
-                claims: Claims {
-                    birth_year: None,
-                    id_digit: card.id_digit,
-                },
-                check_digit_fits: true,
-            }));
-        }
         let Ok(scheme) = self.scheme.parse() else {
             return Ok(None);
         };
@@ -157,9 +131,10 @@ impl NationalId {
                     digits: national_id::TAIWANESE_CHARACTERS,
                 }
             }
-            IdFault::KoreanCharacter | IdFault::TaiwaneseShape => IdShapeError::Character,
-            IdFault::Shape => IdShapeError::Form,
-            IdFault::CheckDigit => IdShapeError::CheckDigit,
+            IdFault::KoreanCharacter
+            | IdFault::TaiwaneseShape
+            | IdFault::Shape
+            | IdFault::CheckDigit => IdShapeError::Character,
             IdFault::ImpossibleDate => IdShapeError::ImpossibleDate,
             IdFault::FutureDate => IdShapeError::FutureDate,
             IdFault::VoucherShape => IdShapeError::Voucher,

@@ -7,10 +7,17 @@ use std::fmt;
 
 use prost::Message as _;
 use quorate_link::{Env, SealError, SealingKey};
-use quorate_proto::{ids::RequestId, slip::signed_bytes, time::timestamp, v1};
+use quorate_proto::{
+    ids::{GroundId, RequestId},
+    quantity::Amount,
+    slip::signed_bytes,
+    time::timestamp,
+    v1,
+};
 use thiserror::Error;
 
 use crate::{
+    order::SaleLine,
     sale::{SaleRequest, sale_message},
     session::TerminalIdentity,
 };
@@ -26,7 +33,7 @@ pub struct PaperSale {
     pub sold_at_ms: i64,
     /// The time of the last answer that the device had before, by the clock of a shard, Unix milliseconds.
     pub answered_at_ms: Option<i64>,
-    /// What was sold to whom. A slip says what was handed over, so `or_less` is ignored.
+    /// What was sold to whom.
     pub sale: SaleRequest,
 }
 
@@ -53,13 +60,28 @@ impl SignedSlip {
         key: &SealingKey,
         env: &Env,
     ) -> Result<Self, SealError> {
+        Self::write_lines(paper, &[], None, by, key, env)
+    }
+
+    /// The same under an extended program. `lines`, if there are any, replace the product and quantity of the sale.
+    ///
+    /// # Errors
+    /// See [`SealError`].
+    pub fn write_lines(
+        paper: &PaperSale,
+        lines: &[SaleLine],
+        exception: Option<GroundId>,
+        by: &TerminalIdentity,
+        key: &SealingKey,
+        env: &Env,
+    ) -> Result<Self, SealError> {
         let PaperSale {
             request_id, sale, ..
         } = paper;
         let citizen = &sale.citizen;
         let sealed = key.seal(citizen.scheme(), citizen.number(), *request_id, env)?;
         let ground = sale.proxy.as_ref().map(|proxy| proxy.ground.to_string());
-        let mut slip = sale_message!(
+        let slip = sale_message!(
             Slip, sale,
             site_code: by.site.to_string(),
             device_id: by.device.to_string(),
@@ -71,17 +93,36 @@ impl SignedSlip {
             sealed_citizen: sealed.into(),
             signature: bytes::Bytes::new(),
             answered_at: paper.answered_at_ms.map(timestamp),
+            exception: exception.map_or_else(String::new, |id| id.to_string()),
         );
+        let request_id = *request_id;
+        Ok(Self { slip, request_id }.with_lines(lines, by))
+    }
+
+    /// The same sale with these lines, signed anew. A slip that a gateway may have seen must not be changed.
+    #[must_use]
+    pub fn with_lines(mut self, lines: &[SaleLine], by: &TerminalIdentity) -> Self {
         // A gateway of an earlier release would reject a slip without a quantity for good.
-        if let Some(first) = sale.lines.first() {
-            slip.product = first.to_message().product;
-            slip.quantity = first.quantity.whole_up();
+        if let Some(first) = lines.first() {
+            self.slip.product = first.to_message().product;
+            self.slip.quantity = first.quantity.whole_up();
         }
-        slip.signature = by.key.sign(&signed_bytes(&slip)).to_vec().into();
-        Ok(Self {
-            slip,
-            request_id: *request_id,
-        })
+        self.slip.lines = SaleLine::to_messages(lines);
+        self.slip.signature = by.key.sign(&signed_bytes(&self.slip)).to_vec().into();
+        self
+    }
+
+    /// What was handed over: its lines, or else its product and quantity as one line.
+    #[must_use]
+    pub fn lines(&self) -> Vec<SaleLine> {
+        let slip = &self.slip;
+        if slip.lines.is_empty() {
+            return vec![SaleLine::new(
+                slip.product.parse().ok(),
+                Amount::whole(slip.quantity),
+            )];
+        }
+        SaleLine::of_messages(&slip.lines)
     }
 
     /// The same sale at another time, signed anew: the clock was wrong when the slip was written, and somebody knows better.

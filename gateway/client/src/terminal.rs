@@ -18,11 +18,12 @@ use crate::{
     deadline::Deadline,
     error::{Failed, MalformedAnswer, ReadError, SessionError, WriteError},
     national_id::NationalId,
+    order::{Order, SaleLine},
     pages::Pages,
     paper_list_key::PaperListKey,
     programs::SaleDefaults,
     rpc::{self, RationClient, Rpc, ServiceClient, WriteAnswer},
-    sale::{RecordedSale, SaleLine, SaleRequest},
+    sale::{RecordedSale, SaleRequest},
     session::{SessionKeeper, TerminalIdentity, timed},
     trace::add_traceparent,
     turn::Turn,
@@ -165,7 +166,27 @@ impl Terminal {
         sale: &SaleRequest,
         time_limit: Duration,
     ) -> BoxFuture<'_, Result<v1::Verdict, ReadError>> {
-        let answer = self.read(sale.to_check(), RationClient::check, time_limit);
+        self.send_check(sale.to_check(), time_limit)
+    }
+
+    /// As [`Terminal::check`]. The verdict's `lines` and `standings` say what is left under an extended program.
+    ///
+    /// # Errors
+    /// See [`ReadError`]; a denial is an answer.
+    pub fn check_order(
+        &self,
+        order: &Order,
+        time_limit: Duration,
+    ) -> BoxFuture<'_, Result<v1::Verdict, ReadError>> {
+        self.send_check(order.to_check(), time_limit)
+    }
+
+    fn send_check(
+        &self,
+        request: v1::CheckRequest,
+        time_limit: Duration,
+    ) -> BoxFuture<'_, Result<v1::Verdict, ReadError>> {
+        let answer = self.read(request, RationClient::check, time_limit);
         // Boxed, so that it is compiled once, and optimised whatever the caller's settings are.
         Box::pin(answer.map(|answer| {
             let verdict = answer?.verdict.filter(v1::Verdict::is_decided);
@@ -184,6 +205,20 @@ impl Terminal {
         time_limit: Duration,
     ) -> BoxFuture<'_, Result<v1::RecordResponse, WriteError>> {
         let request = sale.to_record(request_id);
+        Box::pin(self.write(request_id, request, RationClient::record, time_limit))
+    }
+
+    /// As [`Terminal::record`]. With `or_less`, hand over no more than the quantity in the verdict's `lines`.
+    ///
+    /// # Errors
+    /// See [`WriteError`]; a denial is an answer.
+    pub fn record_order(
+        &self,
+        request_id: RequestId,
+        order: &Order,
+        time_limit: Duration,
+    ) -> BoxFuture<'_, Result<v1::RecordResponse, WriteError>> {
+        let request = order.to_record(request_id);
         Box::pin(self.write(request_id, request, RationClient::record, time_limit))
     }
 
@@ -227,7 +262,7 @@ impl Terminal {
             program: sale.program.to_string(),
             sale_request_id: sale.request_id.to_string(),
             sealed_citizen: None,
-            lines: lines.iter().map(|line| line.to_message()).collect(),
+            lines: SaleLine::to_messages(lines),
         };
         self.write(request_id, request, RationClient::settle, time_limit)
             .await

@@ -1,4 +1,4 @@
-//! Uploading slips until each is answered, and voiding those that the clerk has undone.
+//! Uploading slips until each is answered, voiding those that the clerk has undone, and sending the settlements that wait.
 //!
 //! Invariants: slips are uploaded as they were written; any order and any number of repetitions record each of them
 //! once; a slip that is not decided, or is rejected for a reason that may pass, blocks no other and is uploaded again.
@@ -18,6 +18,7 @@ use crate::{
     journal::{Journal, JournalError, SharedJournal},
     limits,
     online::Online,
+    settlement::Settlement,
     slips::Entry,
     undo::Undo,
 };
@@ -30,7 +31,7 @@ pub struct HandInReport {
     /// The sales whose slip or void had to be sent again, because the cluster may have lost it.
     /// [`Slips::resend`](crate::Slips::resend) says what became of each.
     pub resent: BTreeSet<RequestId>,
-    /// Slips that are still waiting: to be recorded, to be undone, or to be sent again.
+    /// Slips that are still waiting: to be recorded, to be undone, or to be sent again. Settlements that wait count too.
     pub waiting: usize,
     /// Why some slips or voids were not answered.
     pub stopped_by: Option<ReadError>,
@@ -39,7 +40,9 @@ pub struct HandInReport {
 }
 
 /// Uploads every waiting slip once, and then voids those that were undone. Calls `answered` for each answer to a slip.
-/// [`Slips::undo_state`](crate::Slips::undo_state) has the outcomes of the voids.
+/// [`Slips::undo_state`](crate::Slips::undo_state) has the outcomes of the voids, and
+/// [`Slips::settlement`](crate::Slips::settlement) those of the settlements, which are sent last. A slip that is
+/// [held](crate::Slips::is_held) stays.
 ///
 /// Call it regularly, also while nothing waits: it notices if the cluster may have lost settled slips, and sends them again.
 pub async fn hand_in<O: Online>(
@@ -91,7 +94,7 @@ impl<O: Online> Round<'_, O> {
         {
             report.not_stored = Some(error);
         }
-        report.waiting = journal.slips().waiting();
+        report.waiting = journal.slips().waiting() + journal.slips().settlements_waiting();
         report
     }
 
@@ -103,7 +106,7 @@ impl<O: Online> Round<'_, O> {
             return true;
         };
         let mut journal = journal.lock();
-        if journal.slips().waiting() == 0 {
+        if journal.slips().waiting() + journal.slips().settlements_waiting() == 0 {
             tracing::warn!(%error, "cannot tell whether the cluster still has the settled slips");
             return false;
         }
@@ -114,11 +117,16 @@ impl<O: Online> Round<'_, O> {
         false
     }
 
-    /// Sends the slips, and then the voids. True if a void was answered.
+    /// Sends the slips, then the voids, then the settlements. True if one of the latter two was answered.
     async fn send(&self, report: &mut HandInReport, answered: impl FnMut() + Send) -> bool {
         report.resent.extend(self.resending(&self.journal.lock()));
         self.upload(report, answered).await;
-        report.stopped_by.is_none() && self.void(report).await
+        if report.stopped_by.is_some() {
+            return false;
+        }
+        let has_voided = self.void(report).await;
+        let may_go_on = matches!(report.stopped_by, None | Some(ReadError::Rejected(_)));
+        (may_go_on && self.settle(report).await) || has_voided
     }
 
     fn resending(&self, journal: &Journal) -> Vec<RequestId> {
@@ -146,7 +154,13 @@ impl<O: Online> Round<'_, O> {
     }
 
     async fn upload(&self, report: &mut HandInReport, mut answered: impl FnMut() + Send) {
-        let mut open: Vec<_> = self.journal.lock().slips().open().cloned().collect();
+        let mut open: Vec<_> = {
+            let (journal, now_ms) = (self.journal.lock(), self.env.unix_ms());
+            let open = journal.slips().open();
+            open.filter(|slip| !journal.slips().is_held(slip.request_id(), now_ms))
+                .cloned()
+                .collect()
+        };
         open.retain(|slip| self.includes(slip.request_id()));
         // New sales go first: most of the others are duplicates.
         open.sort_by_key(|slip| report.resent.contains(&slip.request_id()));
@@ -218,6 +232,51 @@ impl<O: Online> Round<'_, O> {
         has_voided
     }
 
+    /// Sends the settlements that are due. True if one was answered.
+    async fn settle(&self, report: &mut HandInReport) -> bool {
+        let generation = self.journal.lock().generation();
+        let mut due = self.journal.lock().slips().due_settlements();
+        due.retain(|settlement| self.includes(settlement.sale));
+        let mut has_settled = false;
+        for settlement in due {
+            let is_foreign = self
+                .journal
+                .lock()
+                .slips()
+                .find(settlement.sale)
+                .is_some_and(Entry::names_another_sale);
+            let answer = if is_foreign {
+                Ok(settlement.not_found())
+            } else {
+                let request = settlement.request.clone();
+                self.online
+                    .settle(settlement.request_id, request, self.patience)
+                    .await
+            };
+            let mut journal = self.journal.lock();
+            match answer {
+                Ok(_) if journal.generation() != generation => break,
+                Ok(answer) => {
+                    let answer = Some(answer);
+                    let stored = journal.keep_settlement(Settlement {
+                        answer,
+                        ..settlement
+                    });
+                    report.not_stored = report.not_stored.take().or(stored.err());
+                    has_settled = true;
+                }
+                Err(error) => {
+                    let concerns_others = !matches!(error, WriteError::Rejected(_));
+                    report.stopped_by = Some(unanswered(error));
+                    if concerns_others {
+                        break;
+                    }
+                }
+            }
+        }
+        has_settled
+    }
+
     /// A rejected slip is voided too: its online attempt may have been recorded.
     async fn answer_to(&self, entry: &Entry, undo: &Undo) -> Result<VoidResponse, WriteError> {
         if entry.names_another_sale() {
@@ -242,7 +301,7 @@ impl<O: Online> Round<'_, O> {
     }
 }
 
-/// A void without an answer stays in the journal, so it does not matter whether it was carried out.
+/// A void or a settlement without an answer stays in the journal, so it does not matter whether it was carried out.
 fn unanswered(error: WriteError) -> ReadError {
     match error {
         WriteError::Rejected(rejection) => ReadError::Rejected(rejection),

@@ -19,7 +19,10 @@ pub async fn watch_history<O: Online>(
     env: &Env,
     patience: Duration,
 ) -> Result<(), ReadError> {
-    let has_slips = !journal.lock().slips().entries().is_empty();
+    let has_slips = {
+        let journal = journal.lock();
+        !journal.slips().entries().is_empty() || journal.slips().settlements().next().is_some()
+    };
     let watched = if has_slips {
         online.watch_history(patience).await
     } else {

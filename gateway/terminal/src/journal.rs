@@ -11,22 +11,25 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use quorate_client::SignedSlip;
+use prost::Message as _;
+use quorate_client::{SaleLine, SignedSlip};
 use quorate_link::SealingKey;
 use quorate_proto::{
     ids::{HistoryId, ProgramId, RequestId},
-    v1::{SlipOutcome, SlipRejection, UploadSlipsResponse, VoidResponse},
+    v1::{ProgramSummary, SlipOutcome, SlipRejection, UploadSlipsResponse, VoidResponse},
 };
 
 use crate::{
     clock::KnownClock,
     file::JournalFile,
     frame::{frame, scan},
-    limits::{COMPACT_ABOVE_BYTES, EXPIRY_DELAY_MS, PROGRAMS_KEPT},
+    limits::{COMPACT_ABOVE_BYTES, EXPIRY_DELAY_MS, PROGRAMS_KEPT, RECORD_BYTES_MAX},
+    own_sale::OwnSale,
     programs::KnownProgram,
-    record::{FORMAT_WRITTEN, Record, Settled},
+    record::{FORMAT_EXTENDED, Record, Settled},
     resend::Resend,
     rules::KnownRules,
+    settlement::Settlement,
     slips::Slips,
     undo::{Undo, UndoError, UndoState},
 };
@@ -90,7 +93,7 @@ impl Journal {
                 None => recovery.unknown_records += 1,
             }
         }
-        if let Some(format) = slips.format().filter(|it| *it > FORMAT_WRITTEN) {
+        if let Some(format) = slips.format().filter(|it| *it > FORMAT_EXTENDED) {
             let why = format!("it has format {format}, which needs a later release");
             let error = io::Error::new(io::ErrorKind::InvalidData, why);
             return Err(JournalError::Read(error));
@@ -220,6 +223,54 @@ impl Journal {
         self.write(Record::Undo(sale, Undo { request_id, answer }), false)
     }
 
+    /// Notes what remains of a sale that was settled, or with no `lines` of one that was undone, without this journal. It then counts
+    /// rightly against its card in the next outage. A sale that the journal does not remember changes nothing.
+    pub fn note_handed_over(&mut self, sale: RequestId, lines: &[SaleLine]) {
+        if let Some(own) = self.slips.own_sale(sale) {
+            let own = OwnSale {
+                lines: SaleLine::to_messages(lines),
+                is_open: false,
+                ..own.clone()
+            };
+            if let Err(error) = self.keep_sale(sale, own) {
+                tracing::warn!(%error, "in an outage, this sale still counts as it was granted");
+            }
+        }
+    }
+
+    /// Durable with the next slip.
+    pub(crate) fn keep_sale(&mut self, id: RequestId, sale: OwnSale) -> Result<(), JournalError> {
+        self.write(Record::OwnSale(id, sale), false)
+    }
+
+    /// Stores a settlement that waits durably, and an answer with the next [`Journal::sync`].
+    pub(crate) fn keep_settlement(&mut self, settlement: Settlement) -> Result<(), JournalError> {
+        let waits = settlement.answer.is_none();
+        self.write(Record::Settlement(settlement), waits)
+    }
+
+    /// Stores an extended program and the keys of cards for the next outage, without the names in other languages.
+    pub(crate) fn keep_summary(
+        &mut self,
+        id: ProgramId,
+        mut summary: ProgramSummary,
+        card_keys: Vec<[u8; 32]>,
+    ) -> Result<(), JournalError> {
+        summary.languages.clear();
+        if summary.encoded_len().max(card_keys.as_flattened().len()) >= RECORD_BYTES_MAX {
+            return Err(JournalError::Write(io::Error::other(
+                "the program is too large for the journal",
+            )));
+        }
+        if !card_keys.is_empty() && self.slips.card_keys() != card_keys {
+            self.write(Record::CardKeys(card_keys), true)?;
+        }
+        if self.slips.summary(id) == Some(&summary) {
+            return Ok(());
+        }
+        self.write(Record::Summary(id, summary), true)
+    }
+
     /// Lets the settled slips wait again, durably, as if the cluster's history had changed.
     ///
     /// # Errors
@@ -236,7 +287,7 @@ impl Journal {
         if self.slips.history() == Some(history) {
             return Ok(false);
         }
-        if !self.slips.entries().is_empty() {
+        if !self.slips.entries().is_empty() || self.slips.settlements().next().is_some() {
             self.resend_all()?;
         }
         self.write(Record::History(history), false)?;
@@ -253,7 +304,7 @@ impl Journal {
         let (slips, overdue_ms) = (&self.slips, now_ms.saturating_sub(EXPIRY_DELAY_MS));
         let is_overdue =
             |entry| slips.is_expired(entry, overdue_ms) && slips.is_expired(entry, now_ms);
-        if !slips.entries().iter().any(is_overdue) {
+        if !slips.entries().iter().any(is_overdue) && !slips.has_expired_extended(overdue_ms) {
             return Ok(());
         }
         self.compact(Some(now_ms))
@@ -365,8 +416,8 @@ impl Journal {
         if self.broken {
             return Err(JournalError::Broken);
         }
-        let is_earlier = self.slips.format() != Some(FORMAT_WRITTEN);
-        let format = is_earlier.then_some(Record::Format(FORMAT_WRITTEN));
+        let is_earlier = self.slips.format() < Some(record.format());
+        let format = is_earlier.then_some(Record::Format(record.format()));
         let records: Vec<_> = format.into_iter().chain([record]).collect();
         let bytes = frames(&records);
         let appended = self.file.append(&bytes);

@@ -4,11 +4,13 @@
 //! its own ([`file`]) and syncs each before the sale is reported. [`hand_in`] uploads them to a gateway, in any order,
 //! as often as necessary. [`PointOfSale::undo`] undoes a slip, and [`PointOfSale::review`] applies the stored rule to a sale;
 //! neither needs a connection. Settled slips are kept for 35 days, and [sent again](Resend) if the cluster may have lost them.
+//! [`PointOfSale::sell_order`] and [`PointOfSale::settle`] serve extended programs: decimals, baskets, cards and pumps.
 //!
 //! Invariants: a sale has one request id, online and on paper, so that a sale whose online outcome is unknown is
 //! recorded once; a slip is on disk before the goods are handed over; a slip is kept until a gateway has returned its
 //! final outcome; a slip has the ledger's time, as far as it is known; a national ID is on disk in sealed form only. While no
-//! gateway can be reached, the clerk decides whether to sell: this crate makes no decision about the ration. Only
+//! gateway can be reached, the clerk decides whether to sell: this crate refuses no sale because of the ration, and only
+//! works out how much `or_less` grants. Only
 //! [`file::DiskFile`] uses the file system.
 //!
 //! # Selling through an outage
@@ -37,19 +39,25 @@
 mod clock;
 #[doc(hidden)]
 pub mod decoders;
+mod extended;
 pub mod file;
 mod frame;
+mod goods;
 mod hand_in;
 mod history;
 mod journal;
 pub mod limits;
+mod offline;
 mod online;
 mod open;
+mod own_sale;
 mod point_of_sale;
 mod programs;
+mod ration;
 mod record;
 mod resend;
 mod rules;
+mod settlement;
 mod slips;
 mod undo;
 
@@ -59,11 +67,12 @@ pub use history::watch_history;
 pub use journal::{Journal, JournalError, Recovery, SharedJournal};
 pub use online::Online;
 pub use open::SetupError;
-pub use point_of_sale::{PaperReceipt, PointOfSale, SellError, Sold};
+pub use point_of_sale::{HandedOver, PaperReceipt, PointOfSale, SellError, Sold};
 pub use programs::KnownProgram;
 pub use quorate_client as client;
 pub use record::Settled;
 pub use resend::Resend;
 pub use rules::{Objection, Review};
+pub use settlement::{Settlement, Settling};
 pub use slips::{Entry, Slips};
 pub use undo::{Undo, UndoError, UndoState};

@@ -50,6 +50,10 @@ pub const RULES_PATIENCE: Duration = Duration::from_secs(1);
 /// Programs that a journal remembers: as many as fit into a record, at 66 bytes each.
 pub const PROGRAMS_KEPT: usize = (RECORD_BYTES_MAX - 1) / 66;
 
+/// How long the slip of a sale with `or_less` waits for its settlement before it is uploaded as authorised, milliseconds. Filling the
+/// tank of a lorry takes less than ten minutes.
+pub const PUMPING_MS: i64 = 30 * 60_000;
+
 /// A clock that differs from the ledger's by less is right, milliseconds: an answer can take several seconds.
 pub const CLOCK_TOLERANCE_MS: i64 = 10_000;
 

@@ -3,15 +3,15 @@
 use std::{future::Future, time::Duration};
 
 use quorate_client::{
-    KnownHistory, RationClient, ReadError, Rejection, SaleRequest, SignedSlip, Terminal,
+    KnownHistory, Order, RationClient, ReadError, Rejection, SaleRequest, SignedSlip, Terminal,
     TerminalIdentity, WriteError,
 };
 use quorate_link::SealingKey;
 use quorate_proto::{
     ids::{ProgramId, RequestId},
     v1::{
-        GetRulesResponse, ProgramSummary, RecordResponse, UploadSlipsResponse, VoidRequest,
-        VoidResponse,
+        GetRulesResponse, ProgramSummary, RecordResponse, SettleRequest, SettleResponse,
+        UploadSlipsResponse, VoidRequest, VoidResponse,
     },
 };
 
@@ -47,11 +47,34 @@ pub trait Online: Send + Sync {
         time_limit: Duration,
     ) -> impl Future<Output = Result<VoidResponse, WriteError>> + Send {
         let _ = (request_id, request, time_limit);
-        std::future::ready(Err(WriteError::Rejected(Rejection {
-            reason: None,
-            message: "this connection does not implement `Online::void_slip`".to_owned(),
-            field: None,
-        })))
+        std::future::ready(Err(not_implemented("void_slip")))
+    }
+
+    /// Decides and records an order that is not [plain](Order::is_plain). The default refuses.
+    fn record_order(
+        &self,
+        request_id: RequestId,
+        order: &Order,
+        time_limit: Duration,
+    ) -> impl Future<Output = Result<RecordResponse, WriteError>> + Send {
+        let _ = (request_id, order, time_limit);
+        std::future::ready(Err(not_implemented("record_order")))
+    }
+
+    /// Settles a sale. `request` has the same `request_id`. The default refuses.
+    fn settle(
+        &self,
+        request_id: RequestId,
+        request: SettleRequest,
+        time_limit: Duration,
+    ) -> impl Future<Output = Result<SettleResponse, WriteError>> + Send {
+        let _ = (request_id, request, time_limit);
+        std::future::ready(Err(not_implemented("settle")))
+    }
+
+    /// The keys that check cards, from the last login. The default knows none, so no card is taken without a gateway.
+    fn card_keys(&self) -> Vec<[u8; 32]> {
+        Vec::new()
     }
 
     /// The programs, the default first. Logs in if necessary. The default knows none.
@@ -86,6 +109,14 @@ pub trait Online: Send + Sync {
         let _ = time_limit;
         std::future::ready(Ok(()))
     }
+}
+
+fn not_implemented(method: &str) -> WriteError {
+    WriteError::Rejected(Rejection {
+        reason: None,
+        message: format!("this connection does not implement `Online::{method}`"),
+        field: None,
+    })
 }
 
 impl Online for Terminal {
@@ -123,6 +154,29 @@ impl Online for Terminal {
     ) -> Result<VoidResponse, WriteError> {
         self.write(request_id, request, RationClient::void, time_limit)
             .await
+    }
+
+    async fn record_order(
+        &self,
+        request_id: RequestId,
+        order: &Order,
+        time_limit: Duration,
+    ) -> Result<RecordResponse, WriteError> {
+        Terminal::record_order(self, request_id, order, time_limit).await
+    }
+
+    async fn settle(
+        &self,
+        request_id: RequestId,
+        request: SettleRequest,
+        time_limit: Duration,
+    ) -> Result<SettleResponse, WriteError> {
+        self.write(request_id, request, RationClient::settle, time_limit)
+            .await
+    }
+
+    fn card_keys(&self) -> Vec<[u8; 32]> {
+        Terminal::card_keys(self)
     }
 
     async fn read_programs(&self, time_limit: Duration) -> Result<Vec<ProgramSummary>, ReadError> {

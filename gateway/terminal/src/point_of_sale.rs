@@ -6,18 +6,20 @@
 //! sale was recorded, the slip is a duplicate; if not, the slip records it. A request that a gateway refused as wrong
 //! is never sold on paper, and nothing is once a gateway has said that the device is revoked.
 
+mod settle;
+
 use std::{sync::OnceLock, time::Duration};
 
 use quorate_client::{
-    IdShapeError, PaperSale, ReadError, Rejection, SaleRequest, SessionError, SignedSlip,
-    WriteError,
+    IdShapeError, NationalId, Order, PaperSale, ReadError, Rejection, SaleLine, SaleRequest,
+    SessionError, SignedSlip, WriteError,
 };
 use quorate_link::{Env, SealError, SealingKey};
 use quorate_proto::{
     ids::{ProgramId, RequestId},
     status::ErrorReason,
     time::unix_ms,
-    v1::{GetRulesResponse, RecordResponse, RulePeriod, Verdict},
+    v1::{GetRulesResponse, ProgramSummary, RecordResponse, RulePeriod, Verdict},
 };
 
 use crate::{
@@ -26,11 +28,15 @@ use crate::{
     history::watch_history,
     journal::{JournalError, SharedJournal},
     limits,
+    offline::Offline,
     online::Online,
+    own_sale::OwnSale,
     programs::KnownProgram,
     rules::{KnownRules, Review},
+    slips::Slips,
     undo::{UndoError, UndoState},
 };
+pub use settle::HandedOver;
 
 /// The result of selling.
 #[derive(Clone, Debug)]
@@ -65,7 +71,7 @@ pub struct PaperReceipt {
 /// Why nothing was sold.
 #[derive(Debug, thiserror::Error)]
 pub enum SellError {
-    /// A gateway refused the request as wrong. Nothing was recorded.
+    /// A gateway refused the request as wrong, or would by what the journal knows of an extended program. Nothing was recorded.
     #[error(transparent)]
     Refused(WriteError),
     /// No gateway answered, and the ID is not valid.
@@ -165,16 +171,41 @@ impl<O: Online> PointOfSale<O> {
     /// Applies the stored rule to a sale, without a gateway. Show its objections to the clerk before a sale on paper.
     #[must_use]
     pub fn review(&self, sale: &SaleRequest) -> Review {
-        self.journal.lock().slips().review(sale, self.env.unix_ms())
+        self.review_order(&sale.clone().into(), None)
     }
 
-    /// Stores what an outage needs: the gateways' key, the programs, and the rules of `program`. [`PointOfSale::sell`] does
+    /// The ID or card that was typed or scanned, by what the journal knows of the program; see [`NationalId::for_program`].
+    #[must_use]
+    pub fn id_for(&self, typed: &str, program: ProgramId, preferred_scheme: &str) -> NationalId {
+        let journal = self.journal.lock();
+        NationalId::for_program(typed, preferred_scheme, journal.slips().summary(program))
+    }
+
+    /// The same for an order; see [`Slips::review_order`].
+    #[must_use]
+    pub fn review_order(&self, order: &Order, request_id: Option<RequestId>) -> Review {
+        let (by, now_ms) = (self.online.identity(), self.env.unix_ms());
+        self.journal
+            .lock()
+            .slips()
+            .review_order(order, request_id, by, now_ms)
+    }
+
+    /// Stores what an outage needs: the gateways' keys, the programs, and the rules of `program`. [`PointOfSale::sell`] does
     /// this after an online sale, once in [`limits::RULES_FRESH_MS`]; call it to be ready before the first.
     ///
     /// # Errors
     /// See [`ReadError`]: what was stored before stays.
     pub async fn prepare(&self, program: ProgramId, patience: Duration) -> Result<(), ReadError> {
-        self.keep_programs(patience).await?;
+        let mut programs = self.keep_programs(patience).await?.into_iter();
+        if let Some(summary) = programs.find(|it| it.extended && it.id == program.as_str())
+            && let Err(error) =
+                self.journal
+                    .lock()
+                    .keep_summary(program, summary, self.online.card_keys())
+        {
+            tracing::warn!(%error, "cannot store the program");
+        }
         let answer = match self.online.read_rules(program, patience).await {
             // A gateway of an earlier release. The stored rules may have been changed since.
             Err(ReadError::Rejected(Rejection { reason: None, .. })) => GetRulesResponse::default(),
@@ -226,17 +257,39 @@ impl<O: Online> PointOfSale<O> {
         sale: &SaleRequest,
         patience: Duration,
     ) -> Result<Sold, SellError> {
+        self.sell_order(request_id, &sale.clone().into(), patience)
+            .await
+    }
+
+    /// The same for an order. With `or_less`, hand over no more than the verdict's line, or than that of the
+    /// [slip](Slips::sold_lines), and then call [`PointOfSale::settle`].
+    ///
+    /// # Errors
+    /// See [`SellError`]: nothing was sold.
+    pub async fn sell_order(
+        &self,
+        request_id: RequestId,
+        order: &Order,
+        patience: Duration,
+    ) -> Result<Sold, SellError> {
+        let sale = &order.sale;
         self.refuse_undone(request_id)?;
         if self.is_offline() {
             let cause = "no gateway answered a moment ago".to_owned();
-            let receipt = self.sell_on_paper(request_id, sale, cause, false)?;
+            let receipt = self.sell_order_on_paper(request_id, order, cause, false)?;
             return Ok(Sold::OnPaper(receipt));
         }
         let patience = self.patience_now(patience);
-        let error = match self.online.record(request_id, sale, patience).await {
+        let recorded = if order.is_plain() {
+            self.online.record(request_id, sale, patience).await
+        } else {
+            self.online.record_order(request_id, order, patience).await
+        };
+        let error = match recorded {
             Ok(recorded) => {
                 self.end_outage();
                 self.compare_clocks(&recorded);
+                self.remember(request_id, order, &recorded);
                 self.renew_rules(sale.program, &recorded).await;
                 self.watch_history().await;
                 return Ok(Sold::Online(recorded));
@@ -250,7 +303,8 @@ impl<O: Online> PointOfSale<O> {
             }
             return Err(SellError::Refused(error));
         };
-        let receipt = self.sell_on_paper(request_id, sale, error.to_string(), maybe_recorded)?;
+        let receipt =
+            self.sell_order_on_paper(request_id, order, error.to_string(), maybe_recorded)?;
         // If a gateway answered or may have, the next sale asks again, with a shorter wait.
         let age_ms = match is_unreachable(&error) {
             true => 0,
@@ -307,6 +361,22 @@ impl<O: Online> PointOfSale<O> {
         cause: String,
         maybe_recorded: bool,
     ) -> Result<PaperReceipt, SellError> {
+        self.sell_order_on_paper(request_id, &sale.clone().into(), cause, maybe_recorded)
+    }
+
+    /// The same for an order. Under an extended program, the ID or card and the lines are checked first. With `or_less`, the slip has
+    /// as much as can be left of the ration, and is [held](Slips::is_held) for its settlement.
+    ///
+    /// # Errors
+    /// See [`SellError`]: nothing was sold.
+    pub fn sell_order_on_paper(
+        &self,
+        request_id: RequestId,
+        order: &Order,
+        cause: String,
+        maybe_recorded: bool,
+    ) -> Result<PaperReceipt, SellError> {
+        let (sale, by) = (&order.sale, self.online.identity());
         if let Some(revocation) = self.revocation.get() {
             return Err(SellError::Refused(revocation.clone()));
         }
@@ -323,8 +393,14 @@ impl<O: Online> PointOfSale<O> {
             Err(IdShapeError::FutureDate) if sold_at_ms < limits::CLOCK_MS_MIN => {}
             checked => checked?,
         }
-        let key = self.online.sealing_key();
-        let key = key.or_else(|| slips.key().or(self.first_key.as_ref()).cloned());
+        let offline = Offline {
+            slips,
+            order,
+            request_id: Some(request_id),
+            by,
+            at_ms: sold_at_ms,
+        };
+        let lines = offline.lines().map_err(refused)?;
         let paper = PaperSale {
             request_id,
             sequence: slips.next_sequence(),
@@ -332,8 +408,19 @@ impl<O: Online> PointOfSale<O> {
             answered_at_ms,
             sale: sale.clone(),
         };
-        let key = key.ok_or(SellError::NoKey)?;
-        let slip = SignedSlip::write(&paper, self.online.identity(), &key, &self.env)?;
+        let key = self.sealing_key(slips)?;
+        let slip = SignedSlip::write_lines(&paper, &lines, order.exception, by, &key, &self.env)?;
+        if let Some(own) =
+            OwnSale::new(order, &lines, sold_at_ms, by).filter(|_| slips.find(request_id).is_none())
+        {
+            journal.keep_sale(
+                request_id,
+                OwnSale {
+                    is_on_paper: true,
+                    ..own
+                },
+            )?;
+        }
         journal.add_slip(slip)?;
         Ok(PaperReceipt {
             request_id,
@@ -345,6 +432,33 @@ impl<O: Online> PointOfSale<O> {
             maybe_recorded,
             waiting: journal.slips().waiting(),
         })
+    }
+
+    fn sealing_key(&self, slips: &Slips) -> Result<SealingKey, SellError> {
+        let stored = || slips.key().or(self.first_key.as_ref()).cloned();
+        self.online
+            .sealing_key()
+            .or_else(stored)
+            .ok_or(SellError::NoKey)
+    }
+
+    /// Stores a granted sale to a card or with `or_less`, once.
+    fn remember(&self, request_id: RequestId, order: &Order, recorded: &RecordResponse) {
+        let Some(verdict) = recorded.verdict.as_ref().filter(|_| recorded.is_granted()) else {
+            return;
+        };
+        let at_ms = verdict.decided_at.as_ref().and_then(unix_ms);
+        let (at_ms, lines) = (
+            at_ms.unwrap_or_else(|| self.env.unix_ms()),
+            SaleLine::of_answer(&verdict.lines),
+        );
+        let mut journal = self.journal.lock();
+        if let Some(own) = OwnSale::new(order, &lines, at_ms, self.online.identity())
+            && journal.slips().own_sale(request_id).is_none()
+            && let Err(error) = journal.keep_sale(request_id, own)
+        {
+            tracing::warn!(%error, "in an outage, this sale does not count against its card");
+        }
     }
 
     /// Less, if the last attempt found no gateway.
@@ -367,12 +481,16 @@ impl<O: Online> PointOfSale<O> {
         })))
     }
 
-    async fn keep_programs(&self, patience: Duration) -> Result<(), ReadError> {
-        let programs = KnownProgram::all_of(&self.online.read_programs(patience).await?);
-        if let Err(error) = self.journal.lock().keep_programs(programs) {
+    async fn keep_programs(&self, patience: Duration) -> Result<Vec<ProgramSummary>, ReadError> {
+        let programs = self.online.read_programs(patience).await?;
+        if let Err(error) = self
+            .journal
+            .lock()
+            .keep_programs(KnownProgram::all_of(&programs))
+        {
             tracing::warn!(%error, "cannot store the programs");
         }
-        Ok(())
+        Ok(programs)
     }
 
     /// Lets the settled slips wait again if the cluster may have lost them.
@@ -447,6 +565,10 @@ impl<O: Online> PointOfSale<O> {
             tracing::warn!(%error, "cannot store the gateways' sealing key");
         }
     }
+}
+
+const fn refused(rejection: Rejection) -> SellError {
+    SellError::Refused(WriteError::Rejected(rejection))
 }
 
 /// `Some` if there was no answer: whether the sale may have been recorded. `None` if the request was refused.

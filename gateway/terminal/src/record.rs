@@ -4,7 +4,8 @@
 //! read by a later version. A record of an unknown kind is skipped.
 //!
 //! A journal without [`Record::Format`] has format 1, in which settled slips have no history. Format 2 only adds kinds, so the
-//! releases before it can still use the journal.
+//! releases before it can still use the journal. Format 3 is for extended programs. Earlier releases must refuse it, because they
+//! would drop its settlements and the lines of its slips, so a journal gets it only with the first record that needs it.
 
 mod format1;
 
@@ -13,15 +14,19 @@ use quorate_client::SignedSlip;
 use quorate_link::SealingKey;
 use quorate_proto::{
     ids::{HistoryId, ProgramId, RequestId},
-    v1::{GetRulesResponse, UploadSlipsResponse, VoidResponse},
+    v1::{GetRulesResponse, ProgramSummary, UploadSlipsResponse, VoidResponse},
 };
 
 use crate::{
-    clock::KnownClock, programs::KnownProgram, resend::Resend, rules::KnownRules, undo::Undo,
+    clock::KnownClock, own_sale::OwnSale, programs::KnownProgram, resend::Resend,
+    rules::KnownRules, settlement::Settlement, undo::Undo,
 };
 
-/// The format that this release writes. It refuses a journal of a later one.
-pub(crate) const FORMAT_WRITTEN: u8 = 2;
+/// The format that this release writes for programs that are not extended.
+pub(crate) const FORMAT_PLAIN: u8 = 2;
+
+/// The latest format. This release refuses a journal of a later one.
+pub(crate) const FORMAT_EXTENDED: u8 = 3;
 
 /// The outcome of a slip.
 #[derive(Clone, Debug, PartialEq)]
@@ -63,6 +68,14 @@ pub(crate) enum Record {
     ResendAll,
     /// What became of one slip after that.
     Resend(RequestId, Resend),
+    /// An extended program from now on.
+    Summary(ProgramId, ProgramSummary),
+    /// The keys that check cards from now on.
+    CardKeys(Vec<[u8; 32]>),
+    /// A sale to a card or with `or_less`, as it is from now on.
+    OwnSale(RequestId, OwnSale),
+    /// A settlement that waits, or its answer.
+    Settlement(Settlement),
 }
 
 const SLIP: u8 = 1;
@@ -83,11 +96,31 @@ const HISTORY: u8 = 12;
 const RESEND_ALL: u8 = 13;
 /// The request id of the sale (16 bytes), then the number of its state (1).
 const RESEND: u8 = 14;
+const SUMMARY: u8 = 15;
+const CARD_KEYS: u8 = 16;
+/// The request id of the sale (16 bytes), then the message.
+const OWN_SALE: u8 = 17;
+const SETTLEMENT: u8 = 18;
 
 /// Longest detail of an answer that is kept, bytes.
 const DETAIL_BYTES_MAX: usize = 500;
 
 impl Record {
+    /// The format that a journal with this record has at least.
+    pub(crate) fn format(&self) -> u8 {
+        match self {
+            Self::Slip(slip)
+                if !slip.message().lines.is_empty() || !slip.message().exception.is_empty() =>
+            {
+                FORMAT_EXTENDED
+            }
+            Self::Summary(..) | Self::CardKeys(_) | Self::OwnSale(..) | Self::Settlement(_) => {
+                FORMAT_EXTENDED
+            }
+            _ => FORMAT_PLAIN,
+        }
+    }
+
     pub(crate) fn to_body(&self) -> Vec<u8> {
         match self {
             Self::Slip(slip) => [&[SLIP][..], &slip.to_bytes()].concat(),
@@ -135,6 +168,10 @@ impl Record {
                 };
                 [&[RESEND][..], &sale.get(), &[number]].concat()
             }
+            Self::Summary(_, summary) => [&[SUMMARY][..], &summary.encode_to_vec()].concat(),
+            Self::CardKeys(keys) => [&[CARD_KEYS][..], keys.as_flattened()].concat(),
+            Self::OwnSale(id, sale) => [&[OWN_SALE][..], &id.get(), &sale.encode_to_vec()].concat(),
+            Self::Settlement(settlement) => [&[SETTLEMENT][..], &settlement.to_bytes()].concat(),
         }
     }
 
@@ -177,6 +214,19 @@ impl Record {
             HISTORY => Self::History(HistoryId::parse(str::from_utf8(rest).ok()?).ok()?),
             RESEND_ALL if rest.is_empty() => Self::ResendAll,
             RESEND => resend(rest)?,
+            SUMMARY => {
+                let summary = ProgramSummary::decode(rest).ok()?;
+                Self::Summary(ProgramId::parse(&summary.id).ok()?, summary)
+            }
+            CARD_KEYS if let (keys, []) = rest.as_chunks() => Self::CardKeys(keys.to_vec()),
+            OWN_SALE => {
+                let (id, sale) = rest.split_first_chunk()?;
+                Self::OwnSale(
+                    RequestId::from_bytes(*id).ok()?,
+                    OwnSale::decode(sale).ok()?,
+                )
+            }
+            SETTLEMENT => Self::Settlement(Settlement::from_bytes(rest)?),
             _ => return None,
         })
     }

@@ -1,17 +1,18 @@
 //! Applies the stored rule to a sale for which no gateway can be asked. Pure.
 //!
 //! The result is advice for the clerk. A terminal does not know what the person has bought before, not even on its own slips,
-//! because it cannot read their IDs.
+//! because it cannot read their IDs. Cards are the exception: `ration.rs` has the limits of extended programs.
 
 use std::fmt;
 
 use prost::Message as _;
-use quorate_client::{NationalId, SaleRequest};
+use quorate_client::{HolderError, NationalId, SaleLine, SaleRequest};
 use quorate_proto::{
     national_id::Reading,
+    quantity::Amount,
     sale::Claims,
     time::unix_ms,
-    v1::{DenialReason, GetRulesResponse, RulePeriod},
+    v1::{DenialDetail, DenialReason, GetRulesResponse, RulePeriod},
 };
 
 use crate::limits::{RULES_BYTES_MAX, RULES_FRESH_MS};
@@ -24,6 +25,8 @@ pub struct Review {
     pub is_rule_known: bool,
     /// Empty: nothing is known that speaks against the sale.
     pub objections: Vec<Objection>,
+    /// Under an extended program: the most that can be left of each product before this sale, as far as a limit is known.
+    pub remaining: Vec<SaleLine>,
 }
 
 /// A reason to question a sale before the goods are handed over.
@@ -44,6 +47,16 @@ pub enum Objection {
     NotTheirDay,
     /// More units than this, which is the person's whole ration.
     OverLimit(u32),
+    /// The ID or card is not valid under an extended program. No slip is written for it.
+    InvalidId(HolderError),
+    /// The ID was typed, and the program requires a card.
+    CardRequired,
+    /// The card's class has no ration of one of the products.
+    NotEntitled,
+    /// This terminal has sold to the card as often as the rule allows.
+    AlreadyVisited,
+    /// The lines count more than this, which is the most that can be left of one limit, in the program's unit.
+    OverAmount(Amount),
 }
 
 /// The rules of one program, as a journal keeps them.
@@ -65,7 +78,10 @@ impl Objection {
             Self::LargestSale(_) => DenialReason::QuantityTooLarge,
             Self::ProxyNotAllowed => DenialReason::ProxyNotAllowed,
             Self::NotTheirDay => DenialReason::NotYourDay,
-            Self::OverLimit(_) => DenialReason::OverLimit,
+            Self::OverLimit(_) | Self::NotEntitled | Self::OverAmount(_) => DenialReason::OverLimit,
+            Self::InvalidId(_) => return "INVALID_CITIZEN_ID",
+            Self::CardRequired => DenialReason::IdSchemeNotAccepted,
+            Self::AlreadyVisited => DenialReason::AlreadyVisited,
         };
         reason.short_name()
     }
@@ -83,6 +99,11 @@ impl fmt::Display for Objection {
             Self::ProxyNotAllowed => f.write_str(DenialReason::ProxyNotAllowed.text()),
             Self::NotTheirDay => f.write_str(DenialReason::NotYourDay.text()),
             Self::OverLimit(limit) => write!(f, "this person's whole ration is {limit}"),
+            Self::InvalidId(error) => write!(f, "{error}"),
+            Self::CardRequired => f.write_str(DenialDetail::CardNotValid.text()),
+            Self::NotEntitled => f.write_str(DenialDetail::NotEntitled.text()),
+            Self::AlreadyVisited => f.write_str(DenialReason::AlreadyVisited.text()),
+            Self::OverAmount(left) => write!(f, "at most {left} is left of the ration"),
         }
     }
 }
@@ -135,6 +156,7 @@ pub(crate) fn review(sale: &SaleRequest, period: Option<&RulePeriod>, at_ms: i64
     Review {
         is_rule_known: period.is_some(),
         objections,
+        remaining: Vec::new(),
     }
 }
 
@@ -148,29 +170,40 @@ fn broken_clauses(
     if period.closed() != DenialReason::Unspecified {
         return vec![Objection::Closed(period.closed())];
     }
-    // `None`: the ID does not say.
-    let is_born_in = |first: u32, last: u32| {
-        let year = u32::from(claims.birth_year?);
-        Some(first <= year && (last == 0 || year <= last))
-    };
-    let admits_proxy = sale.proxy.as_ref().is_none_or(|proxy| {
-        let ground = proxy.ground.to_string();
-        let mut listed = period.proxies.iter().filter(|it| it.ground == ground);
-        listed.any(|it| is_born_in(it.born_first, it.born_last).unwrap_or(true))
-    });
-    let is_buyers_day = period.proxy_either_day && buyer.is_some_and(|it| is_day_of(period, it));
-    let is_their_day = is_day_of(period, claims) || is_buyers_day;
-    let mut limits = period.birth_year_limits.iter();
-    let limit = limits.find(|it| is_born_in(it.born_first, it.born_last).unwrap_or(false));
-    let limit = limit.map_or(period.limit, |it| it.limit);
-    let largest = period.largest_sale;
+    let (limit, largest) = (limit(period, claims), period.largest_sale);
     let clauses = [
         (sale.quantity > largest).then_some(Objection::LargestSale(largest)),
-        (!admits_proxy).then_some(Objection::ProxyNotAllowed),
-        (!is_their_day).then_some(Objection::NotTheirDay),
+        (!admits_proxy(period, sale, claims)).then_some(Objection::ProxyNotAllowed),
+        (!is_their_day(period, claims, buyer)).then_some(Objection::NotTheirDay),
         (sale.quantity > limit).then_some(Objection::OverLimit(limit)),
     ];
     clauses.into_iter().flatten().collect()
+}
+
+/// The person's whole ration under a rule without a list of limits.
+pub(crate) fn limit(period: &RulePeriod, claims: Claims) -> u32 {
+    let mut limits = period.birth_year_limits.iter();
+    let limit = limits.find(|it| is_born_in(claims, it.born_first, it.born_last).unwrap_or(false));
+    limit.map_or(period.limit, |it| it.limit)
+}
+
+pub(crate) fn admits_proxy(period: &RulePeriod, sale: &SaleRequest, claims: Claims) -> bool {
+    sale.proxy.as_ref().is_none_or(|proxy| {
+        let ground = proxy.ground.to_string();
+        let mut listed = period.proxies.iter().filter(|it| it.ground == ground);
+        listed.any(|it| is_born_in(claims, it.born_first, it.born_last).unwrap_or(true))
+    })
+}
+
+pub(crate) fn is_their_day(period: &RulePeriod, claims: Claims, buyer: Option<Claims>) -> bool {
+    let is_buyers_day = period.proxy_either_day && buyer.is_some_and(|it| is_day_of(period, it));
+    is_day_of(period, claims) || is_buyers_day
+}
+
+/// `None`: the ID does not say.
+fn is_born_in(claims: Claims, first: u32, last: u32) -> Option<bool> {
+    let year = u32::from(claims.birth_year?);
+    Some(first <= year && (last == 0 || year <= last))
 }
 
 /// A person whose ID does not contain the digit may buy on every day.

@@ -6,21 +6,26 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use quorate_client::{SaleRequest, SignedSlip};
+use quorate_client::{Order, SaleLine, SaleRequest, SignedSlip, TerminalIdentity};
 use quorate_link::SealingKey;
 use quorate_proto::{
     ids::{HistoryId, ProgramId, RequestId},
     time::unix_ms,
+    v1::{ProgramSummary, RulePeriod},
 };
 
 use crate::{
     clock::KnownClock,
+    extended::Extended,
     frame::scan,
     limits::{SETTLED_KEPT, SETTLED_KEPT_MS},
+    offline::Offline,
+    own_sale::OwnSale,
     programs::KnownProgram,
-    record::{FORMAT_WRITTEN, Record, Settled},
+    record::{FORMAT_PLAIN, Record, Settled},
     resend::{self, Resend},
     rules::{self, KnownRules, Review},
+    settlement::Settlement,
     undo::{Undo, UndoState},
 };
 
@@ -43,6 +48,7 @@ pub struct Slips {
     history: Option<HistoryId>,
     /// By the request id of the sale.
     resends: HashMap<RequestId, Resend>,
+    extended: Extended,
 }
 
 /// One slip.
@@ -156,8 +162,113 @@ impl Slips {
     #[must_use]
     pub fn review(&self, sale: &SaleRequest, now_ms: i64) -> Review {
         let at_ms = self.ledger_time_ms(now_ms);
-        let period = self.rules(sale.program).and_then(|it| it.period_at(at_ms));
-        rules::review(sale, period, at_ms)
+        rules::review(sale, self.period_at(sale.program, at_ms), at_ms)
+    }
+
+    /// The same under any program, with this terminal's own sales to a card. `request_id` names the sale if it may have been made
+    /// already, so that it does not count against itself.
+    #[must_use]
+    pub fn review_order(
+        &self,
+        order: &Order,
+        request_id: Option<RequestId>,
+        by: &TerminalIdentity,
+        now_ms: i64,
+    ) -> Review {
+        let at_ms = self.ledger_time_ms(now_ms);
+        Offline {
+            slips: self,
+            order,
+            request_id,
+            by,
+            at_ms,
+        }
+        .review()
+    }
+
+    /// An extended program, as it was when a gateway last answered. `None` for any other.
+    #[must_use]
+    pub fn summary(&self, program: ProgramId) -> Option<&ProgramSummary> {
+        self.extended.summaries.get(&program)
+    }
+
+    /// The settlement of this sale, if it had to be stored.
+    #[must_use]
+    pub fn settlement(&self, sale: RequestId) -> Option<&Settlement> {
+        self.extended.settlements.get(&sale)
+    }
+
+    /// Every stored settlement, in no particular order.
+    pub fn settlements(&self) -> impl Iterator<Item = &Settlement> {
+        self.extended.settlements.values()
+    }
+
+    /// The number of settlements that wait. They are not among [`Self::waiting`].
+    #[must_use]
+    pub fn settlements_waiting(&self) -> usize {
+        self.settlements().filter(|it| it.answer.is_none()).count()
+    }
+
+    /// Whether the slip of a sale with `or_less` is held back for its settlement when this machine's clock shows `now_ms`; see
+    /// [`PUMPING_MS`](crate::limits::PUMPING_MS).
+    #[must_use]
+    pub fn is_held(&self, sale: RequestId, now_ms: i64) -> bool {
+        let is_unsent = |entry: &Entry| entry.settled.is_none() && entry.refused.is_none();
+        let holds = |own: &OwnSale| own.holds_slip(self.ledger_time_ms(now_ms));
+        self.own_sale(sale).is_some_and(holds)
+            && self.find(sale).is_some_and(is_unsent)
+            && self.undo(sale).is_none()
+    }
+
+    /// The program of a sale that has a slip, or that was made to a card or with `or_less`.
+    #[must_use]
+    pub fn program_of(&self, sale: RequestId) -> Option<ProgramId> {
+        let of_slip = self.find(sale).map(|entry| &entry.slip.message().program);
+        of_slip
+            .or(self.own_sale(sale).map(|it| &it.program))?
+            .parse()
+            .ok()
+    }
+
+    /// The lines of such a sale.
+    #[must_use]
+    pub fn sold_lines(&self, sale: RequestId) -> Option<Vec<SaleLine>> {
+        let of_slip = self.find(sale).map(|entry| entry.slip.lines());
+        of_slip.or_else(|| Some(SaleLine::of_messages(&self.own_sale(sale)?.lines)))
+    }
+
+    pub(crate) fn own_sale(&self, sale: RequestId) -> Option<&OwnSale> {
+        self.extended.sales.get(&sale)
+    }
+
+    /// The remembered sales that were made, and not undone.
+    pub(crate) fn standing_sales(&self) -> impl Iterator<Item = (RequestId, &OwnSale)> {
+        let sales = self.extended.sales.iter().map(|(id, sale)| (*id, sale));
+        sales.filter(|(id, sale)| {
+            self.undo(*id).is_none() && (!sale.is_on_paper || self.find(*id).is_some())
+        })
+    }
+
+    pub(crate) fn card_keys(&self) -> &[[u8; 32]] {
+        &self.extended.card_keys
+    }
+
+    pub(crate) fn period_at(&self, program: ProgramId, at_ms: i64) -> Option<&RulePeriod> {
+        self.rules(program)?.period_at(at_ms)
+    }
+
+    /// The settlements that can be sent now.
+    pub(crate) fn due_settlements(&self) -> Vec<Settlement> {
+        let due = self
+            .settlements()
+            .filter(|it| it.answer.is_none() && !self.waits(it.sale));
+        due.cloned().collect()
+    }
+
+    /// Whether an own sale or an answered settlement is of no more use at this time of the ledger.
+    pub(crate) fn has_expired_extended(&self, now_ms: i64) -> bool {
+        let oldest_ms = self.extended.oldest_ms();
+        oldest_ms.is_some_and(|at_ms| now_ms.saturating_sub(at_ms) >= SETTLED_KEPT_MS)
     }
 
     /// The gateways' newest key.
@@ -273,6 +384,18 @@ impl Slips {
                     self.resends.insert(sale, resend);
                 }
             }
+            Record::Summary(program, summary) => {
+                self.extended.summaries.insert(program, summary);
+            }
+            Record::CardKeys(keys) => self.extended.card_keys = keys,
+            Record::OwnSale(id, sale) => {
+                self.extended.sales.insert(id, sale);
+            }
+            Record::Settlement(settlement) => {
+                self.extended
+                    .settlements
+                    .insert(settlement.sale, settlement);
+            }
         }
     }
 
@@ -302,8 +425,11 @@ impl Slips {
         entry.filter(|entry| is_resent || entry.settled.is_none())
     }
 
-    /// Lets every slip that the cluster has accepted wait again, and every void that it has answered.
+    /// Lets every slip that the cluster has accepted wait again, and every void and stored settlement that it has carried out.
     fn resend_all(&mut self) {
+        for settlement in self.extended.settlements.values_mut() {
+            settlement.answer.take_if(|answer| answer.settled);
+        }
         for entry in &self.entries {
             let sale = entry.slip.request_id();
             // An upload of it may be under way, so a void must not overtake it.
@@ -365,7 +491,7 @@ impl Slips {
         let spare = entries.clone().filter(|entry| self.is_spare(entry)).count();
         let mut dropped = spare.saturating_sub(SETTLED_KEPT);
         let mut records = vec![
-            Record::Format(FORMAT_WRITTEN),
+            Record::Format(self.format.unwrap_or_default().max(FORMAT_PLAIN)),
             Record::Sequence(self.last_sequence),
         ];
         records.extend(self.history.map(Record::History));
@@ -377,6 +503,7 @@ impl Slips {
         }
         let rules = self.rules.clone().into_iter();
         records.extend(rules.map(|(program, rules)| Record::Rules(program, rules)));
+        records.extend(self.extended.compacted(now_ms));
         for entry in entries {
             let request_id = entry.slip.request_id();
             if dropped > 0 && self.is_spare(entry) {

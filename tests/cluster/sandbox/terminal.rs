@@ -2,6 +2,8 @@
 
 #[path = "../../../gateway/terminal/examples/counter.rs"]
 mod counter;
+#[path = "../../../gateway/terminal/examples/pump.rs"]
+mod pump;
 
 use std::{fs, io, path::Path, time::Duration};
 
@@ -29,6 +31,8 @@ pub(super) enum Maker {
     /// Retries with a new request id, ignores the delay of an overload, loses its slips at a restart, and takes a
     /// revocation for an outage.
     Careless,
+    /// The pump among the examples.
+    Pump,
 }
 
 pub(super) fn run(maker: Maker, context: &Path) -> anyhow::Result<()> {
@@ -36,6 +40,7 @@ pub(super) fn run(maker: Maker, context: &Path) -> anyhow::Result<()> {
     println!();
     match maker {
         Maker::Careful => counter::main().map_err(|error| anyhow!("{error}")),
+        Maker::Pump => pump::main().map_err(|error| anyhow!("{error}")),
         Maker::Careless => block_on(serve_carelessly(&Context::read(context)?)),
     }
 }

@@ -7,7 +7,7 @@ use std::{ffi::OsString, path::PathBuf};
 
 use quorate_link::Env;
 
-use super::transcript::Served;
+use super::{transcript::Served, wish::Wish};
 use crate::exit::Failure;
 use command::TerminalCommand;
 use person::Person;
@@ -51,10 +51,14 @@ impl Counter {
         })
     }
 
-    pub(super) async fn serve(&mut self, id: &str) -> Result<Served, Stop> {
+    pub(super) async fn serve(&mut self, id: &str, wish: Wish) -> Result<Served, Stop> {
         match self {
-            Self::Command(command) => command.serve(id).await,
-            Self::Person(person) => person.serve(id).await,
+            Self::Command(command) => {
+                command
+                    .serve(&format!("{id} {}\n", wish.for_command()))
+                    .await
+            }
+            Self::Person(person) => person.serve(id, &wish.for_person()).await,
         }
     }
 

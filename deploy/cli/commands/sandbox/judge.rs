@@ -324,9 +324,14 @@ fn ledger_matches(seen: &Transcript) -> Vec<Finding> {
     let could_know =
         |visit: &&Visit| visit.scene != Scene::UndoneSale || !seen.is_sold_on_paper(visit);
     let finding = |visit: &Visit| {
-        let handed_over = if visit.is_sold() { limits::QUANTITY } else { 0 };
+        let handed_over = if visit.is_sold() {
+            seen.wish.handed_over()
+        } else {
+            0
+        };
         let recorded = visit.units_recorded;
-        let what = format!("{handed_over} handed over, but the ledger holds {recorded}");
+        let [shown, held] = [handed_over, recorded].map(|steps| seen.wish.decimals().text(steps));
+        let what = format!("{shown} handed over, but the ledger holds {held}");
         check(handed_over == recorded, visit, &what)
     };
     let visits = seen.settled_visits().iter();

@@ -8,6 +8,12 @@ pub(super) const SHARDS: u32 = 2;
 /// Units that each customer asks for: half of the ration, so that a sale that is recorded twice is not denied.
 pub(super) const QUANTITY: u32 = 1;
 
+/// What a customer at a pump asks for: half of the ration, for the same reason.
+pub(super) const ASKED_LITRES: u32 = 5;
+
+/// What is pumped: less, and with every decimal, so that a sale that is not settled or is rounded differs.
+pub(super) const PUMPED_MILLILITRES: u32 = 3125;
+
 /// For one of the sandbox's own calls to its cluster.
 pub(super) const CALL_TIME_MAX: Duration = Duration::from_secs(20);
 

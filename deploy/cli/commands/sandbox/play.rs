@@ -18,11 +18,10 @@ use super::{
     limits,
     scene::Scene,
     transcript::{Customer, Transcript, Visit},
+    wish::Wish,
 };
 use crate::{
-    context::CliContext,
-    exit::Failure,
-    local_cluster::{checklist::Checklist, example},
+    context::CliContext, exit::Failure, local_cluster::checklist::Checklist,
     synthetic::people::Population,
 };
 
@@ -37,17 +36,24 @@ pub(super) struct Play {
     cluster: CliContext,
     /// Whether the terminal has a session, and its last customer got a decision online.
     is_online: bool,
-    /// Units that the customer of the denial has bought at another site.
+    /// The site at which the customer of the denial buys, and the steps bought there.
+    elsewhere: SiteCode,
     units_elsewhere: u32,
 }
 
 impl Play {
-    pub(super) const fn new(front: Front, counter: Counter, cluster: CliContext) -> Self {
+    pub(super) const fn new(
+        front: Front,
+        counter: Counter,
+        cluster: CliContext,
+        elsewhere: SiteCode,
+    ) -> Self {
         Self {
             front,
             counter,
             cluster,
             is_online: false,
+            elsewhere,
             units_elsewhere: 0,
         }
     }
@@ -154,7 +160,8 @@ impl Play {
         if let Some(fault) = fault {
             self.front.faults().arm(customer, fault);
         }
-        let served = self.counter.serve(&id).await?;
+        let wish = self.wish();
+        let served = self.counter.serve(&id, wish).await?;
         self.front.faults().end_visit();
         let mut transcript = self.front.transcript();
         transcript.visits[customer.0].served = Some(served);
@@ -162,6 +169,10 @@ impl Play {
             .decision(&transcript.visits[customer.0])
             .is_some();
         Ok(())
+    }
+
+    fn wish(&self) -> Wish {
+        self.front.transcript().wish
     }
 
     fn next_customer(&self) -> (Customer, String) {
@@ -191,8 +202,10 @@ impl Play {
 
     /// Asks for the slips of the paper sales since the last time, until all are decided.
     async fn collect_slips(&mut self) -> Result<(), Stop> {
-        for _ in 0..limits::UPLOAD_ROUNDS_MAX {
-            if !awaits_slips(&self.front.transcript()) {
+        for round in 0..limits::UPLOAD_ROUNDS_MAX {
+            // The settlement of an online sale may wait, too.
+            let may_settle = round == 0 && self.wish() == Wish::Fuel;
+            if !may_settle && !awaits_slips(&self.front.transcript()) {
                 break;
             }
             self.counter.hand_in().await?;
@@ -205,11 +218,8 @@ impl Play {
 
     /// The next customer buys at another site until that is denied.
     async fn buy_elsewhere(&mut self) -> Result<(), Failure> {
-        let site = example::site_codes()
-            .nth(1)
-            .and_then(|code| SiteCode::parse(code).ok());
         let identity = TerminalIdentity {
-            site: site.expect("the example has several sites"),
+            site: self.elsewhere,
             ..self.cluster.file.terminal()?
         };
         let elsewhere = Terminal::new(self.cluster.connection()?, identity);
@@ -221,7 +231,7 @@ impl Play {
             if !recorded.await?.is_granted() {
                 return Ok(());
             }
-            self.units_elsewhere += limits::QUANTITY;
+            self.units_elsewhere += limits::QUANTITY * self.wish().decimals().steps_per_unit();
         }
     }
 
@@ -271,7 +281,9 @@ impl Play {
         let mut units = 0;
         while let Some(page) = pages.next().await? {
             let standing = page.purchases.iter().filter(|it| it.voided_at.is_none());
-            units += standing.map(|purchase| purchase.quantity).sum::<u32>();
+            units += standing
+                .map(|purchase| self.wish().steps(purchase))
+                .sum::<u32>();
         }
         if visit.scene == Scene::Denial {
             units = units.saturating_sub(self.units_elsewhere);

@@ -11,11 +11,12 @@ use quorate_proto::{
     v1::{SlipOutcome, SlipRejection},
 };
 
-use super::scene::Scene;
+use super::{scene::Scene, wish::Wish};
 
 /// Everything that the judge knows. Each list is in the order of time, and times are monotonic.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Transcript {
+    pub(super) wish: Wish,
     pub(super) visits: Vec<Visit>,
     pub(super) calls: Vec<Call>,
     pub(super) uploads: Vec<Upload>,
@@ -40,7 +41,7 @@ pub(super) struct Visit {
     pub(super) is_offline: bool,
     /// `None`: the terminal did not say.
     pub(super) served: Option<Served>,
-    /// What the ledger holds at the end from the terminal's site, without undone sales.
+    /// What the ledger holds at the end from the terminal's site, without undone sales, in steps of the product.
     pub(super) units_recorded: u32,
 }
 
@@ -76,6 +77,7 @@ pub(super) enum Method {
     Check,
     Record,
     Void,
+    Settle,
     ListSales,
     GetRules,
     WaitForCapacity,
@@ -197,6 +199,7 @@ impl Method {
             "Ration/Check" => Self::Check,
             "Ration/Record" => Self::Record,
             "Ration/Void" => Self::Void,
+            "Ration/Settle" => Self::Settle,
             "Ration/ListSales" => Self::ListSales,
             "Ration/GetRules" => Self::GetRules,
             "Ration/WaitForCapacity" => Self::WaitForCapacity,

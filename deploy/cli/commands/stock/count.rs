@@ -7,7 +7,7 @@ use quorate_client::StockClient;
 use quorate_proto::v1::{AdjustStockRequest, AdjustmentReason, ProductStock, StockResponse};
 use serde_json::json;
 
-use super::{Change, ChangeArgs, on_paper::OnPaper, parse_units};
+use super::{Change, ChangeArgs, exact::Exact, on_paper::OnPaper, parse_units};
 use crate::{
     commands::terminal,
     context::CliContext,
@@ -21,11 +21,11 @@ const SALES_ARRIVE_WITHIN: Duration = Duration::from_secs(1);
 pub(crate) struct CountArgs {
     /// Units on the shelf, those held for tickets included
     #[arg(value_name = "N", allow_negative_numbers = true, value_parser = parse_units)]
-    units: u32,
+    units: Exact,
 
     /// Units that were sold on a list or on another terminal's slips, and are not uploaded yet
-    #[arg(long, value_name = "N", default_value_t = 0, allow_negative_numbers = true, value_parser = parse_units)]
-    not_uploaded: u32,
+    #[arg(long, value_name = "N", default_value = "0", allow_negative_numbers = true, value_parser = parse_units)]
+    not_uploaded: Exact,
 
     #[command(flatten)]
     change: ChangeArgs,
@@ -51,11 +51,12 @@ pub(super) async fn run(args: CountArgs, context: &CliContext) -> Result<Exit, F
         product: product.clone(),
         ..ProductStock::default()
     });
-    let unrecorded = on_paper.of_product(&product).units + i64::from(args.not_uploaded);
-    let delta = i64::from(args.units) + unrecorded - before.on_hand;
-    let delta =
-        i32::try_from(delta).map_err(|_| Failure::usage("the count is too far from the stock"))?;
-    let (answer, result) = if delta == 0 {
+    let unrecorded = on_paper.of_product(&product).units + args.not_uploaded;
+    let delta = args.units + unrecorded - Exact::on_hand(&before);
+    if !delta.fits::<i32>() {
+        return Err(Failure::usage("the count is too far from the stock"));
+    }
+    let (answer, result) = if delta == Exact::default() {
         let unchanged = StockResponse {
             stock: Some(before),
             request_id: change.id.to_string(),
@@ -63,13 +64,14 @@ pub(super) async fn run(args: CountArgs, context: &CliContext) -> Result<Exit, F
         };
         (unchanged, "as expected".to_owned())
     } else {
+        let (whole, decimal_delta) = delta.fields();
         let message = AdjustStockRequest {
             request_id: change.id.to_string(),
             product,
-            delta,
+            delta: whole,
             reason: AdjustmentReason::Counted.into(),
             note: String::new(),
-            ..Default::default()
+            decimal_delta,
         };
         let answer = change
             .send(message, StockClient::adjust_stock, context)
@@ -77,8 +79,13 @@ pub(super) async fn run(args: CountArgs, context: &CliContext) -> Result<Exit, F
         (answer, format!("adjusted by {delta:+}"))
     };
     let mut value = change.to_json(&answer, &on_paper);
-    value["counted"] = json!(args.units);
-    value["delta"] = json!(delta);
-    let headline = format!("COUNTED: {} on the shelf, {result}", args.units);
+    value["counted"] = json!(args.units.units());
+    value["delta"] = json!(delta.units());
+    if answer.stock.as_ref().is_some_and(|it| it.decimal.is_some()) {
+        value["decimal_counted"] = json!(args.units.to_string());
+        value["decimal_delta"] = json!(delta.to_string());
+    }
+    let counted = change.with_unit(&args.units.to_string());
+    let headline = format!("COUNTED: {counted} on the shelf, {result}");
     change.print(&headline, &answer, &value, &on_paper, context)
 }

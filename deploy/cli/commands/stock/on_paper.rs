@@ -9,10 +9,11 @@ use jiff::tz::TimeZone;
 use quorate_client::{StockClient, Terminal};
 use quorate_proto::{
     time::instant,
-    v1::{ListSiteSalesRequest, SlipOutcome},
+    v1::{ListSiteSalesRequest, SiteSale, SlipOutcome},
 };
 use quorate_terminal::{Entry, Resend, Slips};
 
+use super::exact::Exact;
 use crate::{
     commands::goods::{Goods, Programs},
     context::CliContext,
@@ -28,11 +29,11 @@ pub(super) struct OnPaper(pub(super) BTreeMap<String, Waiting>);
 pub(super) struct Waiting {
     pub(super) slips: usize,
     /// Units that have left the shelf and not the ledger; negative if they came back.
-    pub(super) units: i64,
+    pub(super) units: Exact,
 }
 
-/// Whether a sale stands, and is not undone, by its request id.
-type Listed = HashMap<String, bool>;
+/// The lines of the site's sales, by their request id.
+type Listed = HashMap<String, Vec<SiteSale>>;
 
 impl OnPaper {
     /// Asks the gateway only if slips wait.
@@ -74,15 +75,34 @@ impl OnPaper {
             if !slips.waits(sale) {
                 continue;
             }
-            let in_ledger = listed.get(&slip.request_id).copied();
+            let recorded = listed.get(&slip.request_id).map_or(&[][..], Vec::as_slice);
+            let in_ledger = recorded.first().map(|it| it.voided_at.is_none());
             let is_undone = slips.undo(sale).is_some() || in_ledger == Some(false);
             let is_void_repeated = slips.resend(sale) == Some(Resend::VoidOnly);
             let is_deducted = in_ledger.unwrap_or_else(|| is_recorded(entry) && !is_void_repeated);
-            let product = Goods::of_slip(slip, &programs).product_text();
-            let waiting = by_product.entry(product).or_default();
-            waiting.slips += 1;
-            waiting.units +=
-                i64::from(slip.quantity) * (i64::from(!is_undone) - i64::from(is_deducted));
+            let settled = slips.settlement(sale).filter(|it| !it.is_refused());
+            let settled = settled.map(|it| it.lines()).unwrap_or_default();
+            for line in entry.slip.lines() {
+                let first = || Goods::of_slip(slip, &programs).product_text();
+                let product = line.product.map_or_else(first, |id| id.to_string());
+                let handed = settled
+                    .iter()
+                    .find(|it| it.product == line.product)
+                    .unwrap_or(&line);
+                // A slip can settle a sale that the ledger has with another quantity.
+                let booked = recorded
+                    .iter()
+                    .find(|it| it.product == product && !slip.lines.is_empty());
+                let booked = booked.and_then(|it| Exact::parse(&it.decimal_quantity));
+                let waiting = by_product.entry(product).or_default();
+                waiting.slips += 1;
+                if !is_undone {
+                    waiting.units = waiting.units + handed.quantity.into();
+                }
+                if is_deducted {
+                    waiting.units = waiting.units - booked.unwrap_or_else(|| line.quantity.into());
+                }
+            }
         }
         Self(by_product)
     }
@@ -122,8 +142,12 @@ async fn listed(
             .pages(request, StockClient::list_site_sales, time_limit)
             .await?;
         while let Some(page) = pages.next().await? {
-            let sales = page.sales.into_iter();
-            listed.extend(sales.map(|sale| (sale.request_id, sale.voided_at.is_none())));
+            for sale in page.sales {
+                listed
+                    .entry(sale.request_id.clone())
+                    .or_default()
+                    .push(sale);
+            }
         }
     }
     Ok(listed)

@@ -3,18 +3,23 @@
 use jiff::tz::TimeZone;
 use quorate_proto::{
     ids::ProgramId,
-    v1::{GetStockResponse, ProductStock, SetNoticeResponse, SiteSale, StockResponse},
+    v1::{
+        DecimalStock, GetStockResponse, ProductStock, SetNoticeResponse, SiteSale, StockResponse,
+    },
 };
 use serde_json::{Value, json};
 
-use super::on_paper::{OnPaper, Waiting};
+use super::{
+    exact::Exact,
+    on_paper::{OnPaper, Waiting},
+};
 use crate::{
     commands::goods::Programs,
     ui::{
         json,
         output::{Painter, Style, facts, table},
         rows::{Column, Row, number, text},
-        show::{sale_kind, site_type},
+        show::sale_kind,
         time,
     },
 };
@@ -23,7 +28,7 @@ use crate::{
 pub(super) fn changed(
     headline: &str,
     changed: &StockResponse,
-    program: Option<ProgramId>,
+    (program, programs): (Option<ProgramId>, &Programs),
     on_paper: &OnPaper,
     zone: &TimeZone,
     painter: Painter,
@@ -34,11 +39,11 @@ pub(super) fn changed(
         text.push_str(&painter.paint(Style::Faint, faint));
     }
     let request = facts([("request", changed.request_id.clone())]);
-    let products = products(changed.stock.as_slice(), |_| program, zone);
+    let products = products(changed.stock.as_slice(), |_| program, programs, zone);
     let stock = changed.stock.clone().unwrap_or_default();
     let waiting = waiting(
         &stock.product,
-        stock.on_hand,
+        Exact::on_hand(&stock),
         on_paper.of_product(&stock.product),
         painter,
     );
@@ -70,7 +75,7 @@ pub(super) fn site(
     text.push_str(&format!(
         " ({}, {})",
         site.site_code,
-        site_type(&site.site_type)
+        programs.site_type(&site.site_type)
     ));
     if site.suspended {
         let suspended = "\nSUSPENDED: sales here are denied; ask the operator";
@@ -82,11 +87,16 @@ pub(super) fn site(
     text.push_str("\n\n");
     text.push_str(&match site.products.is_empty() {
         true => "no goods yet: enter them with `quorate stock receive N`".to_owned(),
-        false => products(&site.products, |product| programs.of_product(product), zone),
+        false => products(
+            &site.products,
+            |product| programs.of_product(product),
+            programs,
+            zone,
+        ),
     });
     for (product, slips) in &on_paper.0 {
         let stock = site.products.iter().find(|it| it.product == *product);
-        let on_hand = stock.map_or(0, |it| it.on_hand);
+        let on_hand = stock.map(Exact::on_hand).unwrap_or_default();
         text.push_str(&waiting(product, on_hand, *slips, painter));
     }
     text
@@ -102,12 +112,16 @@ pub(super) fn product_to_json(
     let mut value = json::value(stock);
     value["program"] = json!(program.map(|id| id.to_string()));
     value["waiting_slips"] = json!(waiting.slips);
-    value["on_shelf"] = json!(stock.on_hand - waiting.units);
+    let on_shelf = Exact::on_hand(stock) - waiting.units;
+    value["on_shelf"] = json!(on_shelf.units());
+    if stock.decimal.is_some() {
+        value["decimal_on_shelf"] = json!(on_shelf.to_string());
+    }
     value
 }
 
 /// What waiting slips will change, after an empty line; nothing if there are none.
-fn waiting(product: &str, on_hand: i64, waiting: Waiting, painter: Painter) -> String {
+fn waiting(product: &str, on_hand: Exact, waiting: Waiting, painter: Painter) -> String {
     let slips = match waiting.slips {
         0 => return String::new(),
         1 => "1 slip waits".to_owned(),
@@ -125,22 +139,33 @@ fn waiting(product: &str, on_hand: i64, waiting: Waiting, painter: Painter) -> S
 fn products(
     products: &[ProductStock],
     program_of: impl Fn(&str) -> Option<ProgramId>,
+    programs: &Programs,
     zone: &TimeZone,
 ) -> String {
     let rows = products.iter().map(|stock| {
+        let exact = figures(stock);
+        let plus = if exact.adjusted.starts_with('-') {
+            ""
+        } else {
+            "+"
+        };
         [
             program_of(&stock.product).map_or_else(|| "-".to_owned(), |id| id.to_string()),
-            stock.product.clone(),
-            stock.on_hand.to_string(),
-            stock.held.to_string(),
-            match stock.sales_stopped {
-                true => "stopped".to_owned(),
-                false => stock.available.to_string(),
+            match programs.unit(&stock.product) {
+                "" => stock.product.clone(),
+                unit => format!("{} ({unit})", stock.product),
             },
-            stock.received.to_string(),
-            format!("{:+}", stock.adjusted),
-            stock.sold.to_string(),
-            stock.voided.to_string(),
+            exact.on_hand,
+            exact.held,
+            if stock.sales_stopped {
+                "stopped".to_owned()
+            } else {
+                exact.available
+            },
+            exact.received,
+            format!("{plus}{}", exact.adjusted),
+            exact.sold,
+            exact.voided,
             match stock.last_received_at {
                 None => "-".to_owned(),
                 at => time::short(at, zone),
@@ -152,6 +177,26 @@ fn products(
         "undone", "goods in",
     ];
     table(head, &[2, 3, 4, 5, 6, 7, 8], rows)
+}
+
+fn figures(stock: &ProductStock) -> DecimalStock {
+    stock.decimal.clone().unwrap_or_else(|| DecimalStock {
+        received: stock.received.to_string(),
+        adjusted: stock.adjusted.to_string(),
+        sold: stock.sold.to_string(),
+        voided: stock.voided.to_string(),
+        on_hand: stock.on_hand.to_string(),
+        held: stock.held.to_string(),
+        available: stock.available.to_string(),
+    })
+}
+
+/// As settled.
+fn quantity(sale: &SiteSale) -> String {
+    match &*sale.decimal_quantity {
+        "" => sale.quantity.to_string(),
+        exact => exact.to_owned(),
+    }
 }
 
 impl Row for SiteSale {
@@ -173,7 +218,7 @@ impl Row for SiteSale {
     fn cells(&self, zone: &TimeZone) -> Vec<String> {
         vec![
             time::short(self.sold_at, zone),
-            self.quantity.to_string(),
+            quantity(self),
             self.product.clone(),
             sale_kind(self.kind()),
             match self.over_by {
@@ -189,7 +234,7 @@ impl Row for SiteSale {
     fn csv(&self, zone: &TimeZone) -> Vec<String> {
         vec![
             time::rfc3339(self.sold_at, zone),
-            self.quantity.to_string(),
+            quantity(self),
             self.product.clone(),
             sale_kind(self.kind()),
             self.over_by.to_string(),
@@ -243,7 +288,14 @@ PROGRAM  PRODUCT  ON HAND  HELD  PUBLIC  RECEIVED  ADJUSTED  SOLD  UNDONE  GOODS
 mask     kf-mask      238    40     198       250        -2    10       0  Wed 11 Mar 2020 08:40:00";
         let (program, none) = ("mask".parse().ok(), OnPaper::default());
         assert_eq!(
-            changed("RECEIVED: 250", &answer, program, &none, &zone, plain()),
+            changed(
+                "RECEIVED: 250",
+                &answer,
+                (program, &Programs::default()),
+                &none,
+                &zone,
+                plain()
+            ),
             expected
         );
     }

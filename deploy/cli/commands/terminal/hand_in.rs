@@ -11,13 +11,15 @@ use clap::Args;
 use prost::Message as _;
 use quorate_client::{SignedSlip, Terminal};
 use quorate_proto::v1::{HandInSlipsRequest, SlipOutcome, UploadSlipsResponse};
-use quorate_terminal::{Entry, HandInReport, PointOfSale, SharedJournal, UndoState};
+use quorate_terminal::{
+    Entry, HandInReport, PointOfSale, Settlement, SharedJournal, UndoState, limits::PUMPING_MS,
+};
 use serde_json::json;
 
 use super::{
     list_journal, open,
     resend::Resent,
-    sell,
+    sell, settle,
     slips::{self, WrittenIn},
     undo, upload,
 };
@@ -38,6 +40,28 @@ const SAVED_BYTES_MAX: u64 = 32 << 20;
 /// A slip that was undone before this upload, and how far that has come.
 type Undone = (Entry, UndoState);
 
+/// What an upload has done about sales that are settled afterwards.
+#[derive(Default)]
+struct Pumps {
+    /// Those that waited before it.
+    settlements: Vec<Settlement>,
+    /// Slips that it has left, because their settlement is still to come.
+    held: usize,
+}
+
+impl Pumps {
+    fn after(&self, mut text: String) -> String {
+        if self.held > 0 {
+            let (held, minutes) = (sell::slips(self.held), PUMPING_MS / 60_000);
+            text = format!(
+                "{}\n\n{held} with --or-less kept for `quorate settle`, for up to {minutes} minutes",
+                text.trim_end()
+            );
+        }
+        text + &settle::in_words(&self.settlements)
+    }
+}
+
 #[derive(Args, Debug)]
 pub(crate) struct HandInArgs {
     /// Upload the slips that a till of this site has saved, instead of this terminal's own; at most 32 MiB
@@ -50,10 +74,10 @@ pub(crate) struct HandInArgs {
 }
 
 pub(super) async fn run(args: HandInArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let mut resent = Resent::default();
+    let (mut resent, mut pumps) = (Resent::default(), Pumps::default());
     let (report, undone) = match args.file {
         Some(path) => (saved(&path, context).await?, Vec::new()),
-        None => own(args.again, &mut resent, context).await?,
+        None => own(args.again, &mut resent, &mut pumps, context).await?,
     };
     let undone_to_json = |(entry, state): &Undone| {
         let mut value = undo::to_json(*state);
@@ -61,15 +85,19 @@ pub(super) async fn run(args: HandInArgs, context: &CliContext) -> Result<Exit, 
         value["request_id"] = json!(entry.slip.message().request_id);
         value
     };
-    let value = json!({
+    let mut value = json!({
         "undone": undone.iter().map(undone_to_json).collect::<Vec<_>>(),
         "slips": report.answers.iter().map(json::value).collect::<Vec<_>>(),
         "resent": &resent,
         "waiting": report.waiting,
         "stopped_by": report.stopped_by.as_ref().map(ToString::to_string),
     });
+    if !pumps.settlements.is_empty() || pumps.held > 0 {
+        (value["settlements"], value["held"]) =
+            (settle::to_json(&pumps.settlements), json!(pumps.held));
+    }
     context.output.print(&value, |painter| {
-        let first_time = in_words(&report, &undone, painter);
+        let first_time = pumps.after(in_words(&report, &undone, painter));
         match resent.in_words(painter) {
             Some(resent) if report.answers.is_empty() && undone.is_empty() => resent,
             Some(resent) => format!("{}\n\n{resent}", first_time.trim_end()),
@@ -94,6 +122,7 @@ pub(super) async fn run(args: HandInArgs, context: &CliContext) -> Result<Exit, 
     let is_refused = |(_, state): &Undone| matches!(state, UndoState::Refused(_));
     Ok(match exit(counting(&report, &undone)) {
         Exit::Ok if undone.iter().any(is_refused) => Exit::Denied,
+        Exit::Ok if pumps.settlements.iter().any(Settlement::is_refused) => Exit::Denied,
         Exit::Ok => resent.exit(),
         exit => exit,
     })
@@ -116,6 +145,7 @@ fn counting<'a>(
 async fn own(
     again: bool,
     resent: &mut Resent,
+    pumps: &mut Pumps,
     context: &CliContext,
 ) -> Result<(HandInReport, Vec<Undone>), Failure> {
     let terminal = open::point_of_sale(context)?;
@@ -133,6 +163,7 @@ async fn own(
         let to_undo = sales.filter(|sale| slips.undo_state(*sale) == Some(UndoState::Waiting));
         to_undo.collect()
     };
+    let to_settle = settle::listed(terminal.journal().lock().slips(), |it| it.answer.is_none());
     let mut report = send(terminal.online(), terminal.journal(), resent, context).await;
     match &lines {
         Some(lines) if report.stopped_by.is_some() => {
@@ -153,6 +184,14 @@ async fn own(
     }
     let journal = terminal.journal().lock();
     let slips = journal.slips();
+    pumps.settlements = settle::listed(slips, |it| {
+        to_settle.iter().any(|waited| waited.sale == it.sale)
+    });
+    let now_ms = open::env(context).unix_ms();
+    pumps.held = slips
+        .open()
+        .filter(|slip| slips.is_held(slip.request_id(), now_ms))
+        .count();
     let undone = to_undo
         .into_iter()
         .filter(|sale| !report.resent.contains(sale));

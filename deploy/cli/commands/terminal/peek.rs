@@ -2,7 +2,7 @@
 
 use std::{io, path::Path};
 
-use quorate_client::SaleRequest;
+use quorate_client::Order;
 use quorate_terminal::{Review, Slips, file};
 
 use super::open;
@@ -34,6 +34,11 @@ pub(crate) fn peek_at_slips(context: &CliContext) -> Slips {
 }
 
 /// What the stored rule says about a sale now.
-pub(crate) fn review(sale: &SaleRequest, context: &CliContext) -> Review {
-    peek_at_slips(context).review(sale, open::env(context).unix_ms())
+pub(crate) fn review(order: &Order, context: &CliContext) -> Review {
+    let (slips, now_ms) = (peek_at_slips(context), open::env(context).unix_ms());
+    let identity = context.file.terminal();
+    identity.map_or_else(
+        |_| Review::default(),
+        |by| slips.review_order(order, None, &by, now_ms),
+    )
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
+use quorate_client::SaleLine;
 use quorate_proto::{ids::ProgramId, status::ErrorReason, time::timestamp};
 use quorate_terminal::{PaperReceipt, Review, SellError, Sold, limits};
 use serde_json::{Value, json};
@@ -19,6 +20,7 @@ use crate::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
+        counter, json,
         output::{Painter, Style, facts},
         show, time,
     },
@@ -46,32 +48,79 @@ pub(super) async fn run(args: SellArgs, context: &CliContext) -> Result<Exit, Fa
         None => default_program(args.on_paper, context).await?,
     };
     // The journal is not locked while the clerk types.
-    let sale = args.sale.typed(program, context)?.to_sell(None, context)?;
+    let typed = args.sale.typed(program, context)?;
     let request_id = args.request.id(&context.env);
-    let ticket = args.ticket.of(request_id, &sale);
     let terminal = open::point_of_sale(context)?;
+    let stored = || terminal.journal().lock().slips().summary(program).cloned();
+    let may_be_extended = stored().is_none() && !typed.is_plain(context.env.unix_ms());
+    if may_be_extended
+        && !args.on_paper
+        && !terminal.is_offline()
+        && let Err(error) = terminal.prepare(program, patience(context)).await
+    {
+        tracing::debug!(%error, "the program is not known yet");
+    }
+    let summary = stored().or_else(|| terminal.online().known_program(program));
+    let order = typed.to_sell(summary.as_ref(), context)?;
+    let ticket = args.ticket.of(request_id, &order);
     let had_slip = terminal.journal().lock().slips().find(request_id).is_some();
     let was_resending = resend::is_resending(terminal.journal());
-    let sold = match args.on_paper {
-        false => terminal.sell(request_id, &sale, patience(context)).await?,
-        true => {
-            let cause = "--on-paper was given".to_owned();
-            Sold::OnPaper(terminal.sell_on_paper(request_id, &sale, cause, false)?)
-        }
+    let sold = if args.on_paper {
+        let cause = "--on-paper was given".to_owned();
+        Sold::OnPaper(terminal.sell_order_on_paper(request_id, &order, cause, false)?)
+    } else {
+        terminal
+            .sell_order(request_id, &order, patience(context))
+            .await?
     };
     let receipt = match sold {
         Sold::OnPaper(receipt) => receipt,
         Sold::Online(answer) => {
             let more = json!({ "paper": false });
             let online = terminal.online();
-            let exit = sale::sold_online(&answer, &sale, ticket, more, online, context).await;
+            let exit = sale::sold_online(&answer, &order, ticket, more, online, context).await;
             resend::after_sale(online, terminal.journal(), was_resending, context).await;
             return exit;
         }
     };
-    let review = terminal.review(&sale);
-    let goods = Goods::of_sale(&sale, terminal.journal().lock().slips().programs());
+    let review = terminal.review_order(&order, Some(request_id));
+    let goods = Goods::of_sale(&order.sale, terminal.journal().lock().slips().programs());
     let (mut value, mut details) = (goods.added_to(to_json(&receipt, &review)), goods.facts());
+    let mut sold = show::units(order.sale.quantity);
+    if let Some(program) = summary.as_ref().filter(|it| it.extended) {
+        let lines = terminal
+            .journal()
+            .lock()
+            .slips()
+            .sold_lines(request_id)
+            .unwrap_or_default();
+        let to_json = |lines: &[SaleLine]| {
+            SaleLine::to_messages(lines)
+                .iter()
+                .map(json::value)
+                .collect::<Value>()
+        };
+        (value["lines"], value["remaining_before"]) = (to_json(&lines), to_json(&review.remaining));
+        (sold, details) = (
+            counter::goods(program, &lines),
+            goods.without_product().facts(),
+        );
+        if !review.remaining.is_empty() {
+            let left = counter::goods(program, &review.remaining);
+            details.push((
+                "left before",
+                format!("at most {left}; sales of other terminals are not known"),
+            ));
+        }
+        if order.or_less {
+            sold.insert_str(0, "up to ");
+            details.push(counter::how_to_settle(
+                program,
+                &request_id.to_string(),
+                &lines,
+            ));
+        }
+    }
     value["repeated"] = json!(had_slip);
     if had_slip {
         // The ID on a slip is encrypted, so the terminal cannot tell whether it is the same person.
@@ -85,7 +134,7 @@ pub(super) async fn run(args: SellArgs, context: &CliContext) -> Result<Exit, Fa
     context.output.print(&value, |painter| {
         in_words(
             &receipt,
-            sale.quantity,
+            &sold,
             &review,
             details,
             &context.time_zone,
@@ -101,7 +150,10 @@ pub(super) fn patience(context: &CliContext) -> Duration {
 }
 
 /// The cluster's default program, or the one that the journal remembers.
-async fn default_program(is_on_paper: bool, context: &CliContext) -> Result<ProgramId, Failure> {
+pub(super) async fn default_program(
+    is_on_paper: bool,
+    context: &CliContext,
+) -> Result<ProgramId, Failure> {
     let terminal = open::point_of_sale(context)?;
     let default = if is_on_paper {
         terminal
@@ -136,13 +188,13 @@ fn to_json(receipt: &PaperReceipt, review: &Review) -> Value {
 
 fn in_words(
     receipt: &PaperReceipt,
-    quantity: u32,
+    sold: &str,
     review: &Review,
     mut details: Vec<(&str, String)>,
     zone: &TimeZone,
     painter: Painter,
 ) -> String {
-    let mut headline = format!("SOLD ON PAPER: {}, written down", show::units(quantity));
+    let mut headline = format!("SOLD ON PAPER: {sold}, written down");
     headline = painter.paint(Style::Warning, &headline);
     for objection in &review.objections {
         let line = format!("CHECK BEFORE YOU HAND OVER THE GOODS: {objection}");
@@ -249,7 +301,7 @@ mod tests {
         review
             .objections
             .push(quorate_terminal::Objection::NotTheirDay);
-        let text = in_words(&receipt, 2, &review, Vec::new(), &zone, painter);
+        let text = in_words(&receipt, "2 units", &review, Vec::new(), &zone, painter);
         assert!(text.contains("THE GOODS: not this person's day"), "{text}");
         assert!(text.contains("quorate void --sale 01010101-"), "{text}");
         assert!(

@@ -1,11 +1,13 @@
 //! `quorate terminal slips`: lists the slips of this terminal with their outcomes, or why they wait.
 
 use jiff::tz::TimeZone;
-use quorate_proto::v1::{DenialReason, SlipOutcome, SlipRejection, UploadSlipsResponse};
+use quorate_proto::v1::{
+    DenialDetail, DenialReason, SlipOutcome, SlipRejection, UploadSlipsResponse,
+};
 use quorate_terminal::{Entry, Slips};
 use serde_json::{Value, json};
 
-use super::{list_journal, open, resend, sell, undo};
+use super::{list_journal, open, resend, sell, settle, undo};
 use crate::{
     commands::goods::Goods,
     context::CliContext,
@@ -23,14 +25,18 @@ pub(super) fn run(context: &CliContext) -> Result<Exit, Failure> {
     let slips = journal.slips();
     let lines = list_journal::read(context)?;
     let notable_lines = notable(&lines).map(|entry| to_json(entry, &lines));
-    let value = json!({
-        "waiting": slips.waiting() + lines.waiting(),
+    let mut value = json!({
+        "waiting": slips.waiting() + slips.settlements_waiting() + lines.waiting(),
         "history_id": slips.history().map(|history| history.to_string()),
         "list_lines": notable_lines.collect::<Vec<_>>(),
         "slips": slips.entries().iter().map(|entry| to_json(entry, slips)).collect::<Vec<_>>(),
     });
+    let settlements = settle::listed(slips, |_| true);
+    if !settlements.is_empty() {
+        value["settlements"] = settle::to_json(&settlements);
+    }
     context.output.print(&value, |painter| {
-        in_words(slips, &lines, &context.time_zone, painter)
+        in_words(slips, &lines, &context.time_zone, painter) + &settle::in_words(&settlements)
     })?;
     Ok(Exit::Ok)
 }
@@ -69,8 +75,11 @@ fn in_words(slips: &Slips, lines: &Slips, zone: &TimeZone, painter: Painter) -> 
             number(slip.sequence),
             time::short(slip.sold_at, zone),
             slip.program.clone(),
-            Goods::of_slip(slip, slips.programs()).product_text(),
-            slip.quantity.to_string(),
+            show::products(
+                &slip.lines,
+                &Goods::of_slip(slip, slips.programs()).product_text(),
+            ),
+            show::quantities(&slip.lines, slip.quantity),
             slip.request_id.clone(),
             state_in_words(entry, journal),
         ]
@@ -174,7 +183,10 @@ pub(crate) fn outcome(answer: &UploadSlipsResponse, written_in: WrittenIn) -> St
         }
     };
     if answer.irregularity() != DenialReason::Unspecified {
-        let reason = answer.irregularity().text();
+        let reason = match answer.irregularity_detail() {
+            DenialDetail::Unspecified => answer.irregularity().text(),
+            detail => detail.text(),
+        };
         text.push_str(&format!(" (irregular: {reason})"));
     }
     for warning in answer.warnings.iter().copied().filter_map(show::warning) {

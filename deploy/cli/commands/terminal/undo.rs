@@ -13,6 +13,7 @@ use crate::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
+        counter,
         output::{Style, facts},
         show,
     },
@@ -53,7 +54,11 @@ pub(crate) async fn run(
     value["slip"] = json!(slip.sequence);
     value["waiting"] = json!(state == UndoState::Waiting);
     context.output.print(&value, |painter| {
-        let units = show::units(slip.quantity);
+        let extended = goods.program.and_then(|program| slips.summary(program));
+        let units = match extended {
+            Some(program) => counter::goods(program, &entry.slip.lines()),
+            None => show::units(slip.quantity),
+        };
         let headline = match state {
             UndoState::Undone => painter.paint(Style::Good, &format!("UNDONE: {units} given back")),
             UndoState::Refused(_) => painter.paint(Style::Bad, &in_words(state, entry)),

@@ -13,11 +13,11 @@ use std::{collections::BTreeMap, path::PathBuf};
 
 use clap::Args;
 use indicatif::ProgressBar;
-use quorate_client::{ReadError, SignedSlip, Terminal};
+use quorate_client::{NationalId, ReadError, SignedSlip, Terminal};
 use quorate_core::limits::RETENTION_MS;
 use quorate_files::{
     Source,
-    paper_list::{self, Line, ListContext, PaperList},
+    paper_list::{self, Extended, Line, ListContext, PaperList},
 };
 use quorate_link::SealingKey;
 use quorate_proto::{
@@ -54,7 +54,7 @@ const UPLOAD_HELP: &str = "\
 A header names the columns: date, time, id, quantity and, if needed, proxy_reason and product (or 날짜, 시각,
 주민등록번호, 수량, 대리사유, 품목), in any order; times are in the context's time zone. Invalid lines are listed
 and do not stop the others. Uploading the same file again counts no sale twice, whichever terminal of the site
-does it.
+does it. Under an extended program, a quantity may have decimals, and a column exception may name a ground.
 
 A line is held back if it seems to correct one that was uploaded before: this site has another paper sale to the
 same person on the same day or at the same time of another day, or this terminal has uploaded the list with
@@ -83,6 +83,10 @@ pub(crate) struct UploadArgs {
     /// The product [default: that of each line, or the program's first]
     #[arg(long, value_name = "ID")]
     product: Option<ProductId>,
+
+    /// The scheme of the IDs [default: the only one of an extended program, or else the context's]
+    #[arg(long, value_name = "SCHEME")]
+    id_scheme: Option<String>,
 
     /// Upload also the lines that seem to be recorded already
     #[arg(long)]
@@ -186,13 +190,19 @@ fn read(
     terminal: &Terminal,
     context: &CliContext,
 ) -> Result<(Vec<Line>, LeftOut), Failure> {
+    let (preferred, card_keys) = (&context.file.value.id_scheme, terminal.card_keys());
+    let default = NationalId::for_program("", preferred, Some(program));
     let list = ListContext {
+        extended: program.extended.then_some(Extended {
+            program,
+            card_keys: &card_keys,
+        }),
         site: terminal.site(),
         key: &terminal.paper_list_key().ok_or_else(unpublished)?,
         program: context.program(args.program)?,
         products: &program.products,
         product: args.product,
-        scheme: &context.file.value.id_scheme,
+        scheme: args.id_scheme.as_deref().unwrap_or(default.scheme()),
         zone: &context.time_zone,
         now_ms: open::env(context).unix_ms(),
     };
@@ -277,7 +287,14 @@ impl Upload<'_> {
                 continue;
             }
             let (by, env) = (self.terminal.identity(), &self.context.env);
-            let slip = SignedSlip::write(&line.sale, by, &self.key, env);
+            let slip = SignedSlip::write_lines(
+                &line.sale,
+                line.exact.as_slice(),
+                line.exception,
+                by,
+                &self.key,
+                env,
+            );
             let slip = slip.map_err(|error| Failure::usage(error.to_string()))?;
             slips.insert(slip.request_id(), slip);
             cleared.push(line);

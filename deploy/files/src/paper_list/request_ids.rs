@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 
-use quorate_client::{ListLine, NationalId, PaperSale, Proxy, SaleRequest};
+use quorate_client::{ListLine, PaperSale, Proxy, SaleLine, SaleRequest};
 use quorate_proto::{ids::RequestId, national_id};
 use zeroize::Zeroizing;
 
@@ -37,8 +37,8 @@ impl Numbering<'_> {
     fn line(&mut self, entry: &Entry) -> Line {
         let context = self.context;
         let number = national_id::normalize(&entry.number);
-        let (request_id, first) = self.next_id(&self.content(entry, &number), entry.line);
-        let citizen = NationalId::new(context.scheme, entry.number.as_str());
+        let (request_id, first) = self.next_id(&self.content(entry, &number), entry);
+        let citizen = entry.citizen.clone();
         let proxy = entry.proxy_ground.map(|ground| Proxy {
             ground,
             buyer: None,
@@ -57,6 +57,10 @@ impl Numbering<'_> {
                 answered_at_ms: None,
                 sale,
             },
+            exact: context
+                .extended
+                .map(|_| SaleLine::new(Some(entry.product), entry.exact)),
+            exception: entry.exception,
             repeats: Some(first).filter(|first| *first != entry.line),
             former_ids: Vec::new(),
             id_has_changed: false,
@@ -65,6 +69,9 @@ impl Numbering<'_> {
     }
 
     fn add_former_ids(&mut self, line: &mut Line, entry: &Entry) {
+        if self.context.extended.is_some() {
+            return;
+        }
         let number = national_id::normalize(&entry.number);
         let current = self.content(entry, &number);
         let typed = Zeroizing::new(entry.number.replace('-', ""));
@@ -94,7 +101,7 @@ impl Numbering<'_> {
             .chain(&other_options)
             .filter(|it| is_changed(it))
         {
-            line.former_ids.push(self.next_id(content, entry.line).0);
+            line.former_ids.push(self.next_id(content, entry).0);
         }
     }
 
@@ -111,13 +118,15 @@ impl Numbering<'_> {
     }
 
     /// The next request id for this content, and the number of the first line that has it.
-    fn next_id(&mut self, content: &ListLine<'_>, line: u64) -> (RequestId, u64) {
-        let first_id = self.context.key.line_request_id(content, 1);
-        let (first_line, count) = self.seen.entry(first_id).or_insert((line, 0));
+    fn next_id(&mut self, content: &ListLine<'_>, entry: &Entry) -> (RequestId, u64) {
+        let key = self.context.key;
+        let id = |nth| key.extended_line_request_id(content, entry.exact, entry.exception, nth);
+        let first_id = id(1);
+        let (first_line, count) = self.seen.entry(first_id).or_insert((entry.line, 0));
         *count += 1;
         match *count {
             1 => (first_id, *first_line),
-            nth => (self.context.key.line_request_id(content, nth), *first_line),
+            nth => (id(nth), *first_line),
         }
     }
 }

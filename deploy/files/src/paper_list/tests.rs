@@ -32,6 +32,7 @@ fn read_with(bytes: &[u8], change: impl FnOnce(&mut ListContext)) -> Result<Pape
         key: &key,
         program: ProgramId::parse("mask").unwrap(),
         products: &products,
+        extended: None,
         product: None,
         scheme: NationalId::KR_RRN,
         zone: &zone,

@@ -260,8 +260,25 @@ pub(crate) fn bearer<T>(request: &Request<T>) -> Option<&str> {
     Some(sent.and_then(|sent| sent.to_str().ok()).unwrap_or_default())
 }
 
-fn granted() -> Option<v1::Verdict> {
+/// Repeats the lines of a request.
+fn balances(lines: &[v1::Line]) -> Vec<v1::LineBalance> {
+    let balance = |line: &v1::Line| v1::LineBalance {
+        product: line.product.clone(),
+        quantity: line.quantity.clone(),
+        remaining: "0".to_owned(),
+    };
+    lines.iter().map(balance).collect()
+}
+
+/// What is recorded of a request, with its terms if it has any.
+fn with_terms(seen: &str, or_less: bool, exception: &str) -> String {
+    let or_less = if or_less { " or less" } else { "" };
+    format!("{seen}{or_less} {exception}").trim_end().to_owned()
+}
+
+fn granted(lines: &[v1::Line]) -> Option<v1::Verdict> {
     Some(v1::Verdict {
+        lines: balances(lines),
         decision: v1::Decision::Granted.into(),
         limit: 2,
         decided_at: Some(prost_types::Timestamp::default()),
@@ -276,9 +293,10 @@ impl Ration for Gateway {
         &self,
         request: Request<v1::CheckRequest>,
     ) -> Result<Response<v1::CheckResponse>, Status> {
-        let seen = request.get_ref().quantity.to_string();
+        let sent = request.get_ref();
+        let seen = with_terms(&sent.quantity.to_string(), sent.or_less, &sent.exception);
         self.act(seen, bearer(&request)).await?;
-        let verdict = granted();
+        let verdict = granted(&sent.lines);
         Ok(Response::new(v1::CheckResponse { verdict }))
     }
 
@@ -286,10 +304,15 @@ impl Ration for Gateway {
         &self,
         request: Request<v1::RecordRequest>,
     ) -> Result<Response<v1::RecordResponse>, Status> {
-        let request_id = request.get_ref().request_id.clone();
-        self.act(request_id.clone(), bearer(&request)).await?;
+        let sent = request.get_ref();
+        let request_id = sent.request_id.clone();
+        self.act(
+            with_terms(&request_id, sent.or_less, &sent.exception),
+            bearer(&request),
+        )
+        .await?;
         Ok(Response::new(v1::RecordResponse {
-            verdict: granted(),
+            verdict: granted(&sent.lines),
             request_id,
             repeated_answer: false,
             undone_at: None,
@@ -312,9 +335,20 @@ impl Ration for Gateway {
 
     async fn settle(
         &self,
-        _: Request<v1::SettleRequest>,
+        request: Request<v1::SettleRequest>,
     ) -> Result<Response<v1::SettleResponse>, Status> {
-        Err(Status::unimplemented("not scripted"))
+        let sent = request.get_ref();
+        self.act(
+            format!("{} of {}", sent.request_id, sent.sale_request_id),
+            bearer(&request),
+        )
+        .await?;
+        Ok(Response::new(v1::SettleResponse {
+            settled: true,
+            lines: balances(&sent.lines),
+            request_id: sent.request_id.clone(),
+            ..v1::SettleResponse::default()
+        }))
     }
 
     async fn get_rules(

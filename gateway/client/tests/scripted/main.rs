@@ -6,6 +6,7 @@
 mod gateway;
 mod history;
 mod operators;
+mod orders;
 mod stock;
 mod stock_and_reports;
 

@@ -34,6 +34,10 @@ impl Stock for Gateway {
         self.act(sent.request_id.clone(), bearer(&request)).await?;
         let stock = v1::ProductStock {
             received: sent.quantity.into(),
+            decimal: Some(v1::DecimalStock {
+                received: sent.decimal_quantity,
+                ..Default::default()
+            }),
             product: sent.product,
             ..v1::ProductStock::default()
         };
@@ -48,6 +52,10 @@ impl Stock for Gateway {
         self.act(sent.request_id.clone(), bearer(&request)).await?;
         let stock = v1::ProductStock {
             adjusted: sent.delta.into(),
+            decimal: Some(v1::DecimalStock {
+                adjusted: sent.decimal_delta,
+                ..Default::default()
+            }),
             product: format!("{} {}", sent.reason, sent.note),
             ..v1::ProductStock::default()
         };

@@ -1,6 +1,7 @@
 //! Whatever fails, every sale on paper is recorded exactly once.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod pumps;
 mod resend;
 mod rules;
 mod support;

@@ -8,16 +8,17 @@ use std::{
 };
 
 use quorate_client::{
-    DeviceKey, KnownHistory, NationalId, Outage, ReadError, SaleRequest, SessionError, SignedSlip,
-    TerminalIdentity, WriteError,
+    DeviceKey, KnownHistory, NationalId, Order, Outage, ReadError, SaleRequest, SessionError,
+    SignedSlip, TerminalIdentity, WriteError,
 };
 use quorate_link::{Env, SealingKey, SealingSecret};
 use quorate_proto::{
     ids::{DeviceId, HistoryId, ProgramId, RequestId, SiteCode},
     time::timestamp,
     v1::{
-        Decision, GetRulesResponse, ProgramSummary, RecordResponse, RulePeriod, SlipOutcome,
-        SlipRejection, UploadSlipsResponse, Verdict, VoidRefusal, VoidRequest, VoidResponse,
+        Decision, GetRulesResponse, LineBalance, ProgramSummary, RecordResponse, RulePeriod,
+        SettleRefusal, SettleRequest, SettleResponse, SlipOutcome, SlipRejection,
+        UploadSlipsResponse, Verdict, VoidRefusal, VoidRequest, VoidResponse,
     },
 };
 use quorate_terminal::{Online, file::JournalFile};
@@ -94,6 +95,12 @@ pub(crate) struct Ledger {
     pub(crate) history: Arc<Mutex<KnownHistory>>,
     /// The history that the terminal learns during its next upload, when its session is refused.
     pub(crate) unnoticed: Arc<Mutex<Option<HistoryId>>>,
+    /// Takes the place of the program `fuel`, with the key of its cards.
+    pub(crate) extended: Option<(ProgramSummary, [u8; 32])>,
+    /// The settlements that it has carried out, with repetitions.
+    pub(crate) settled: Arc<Mutex<Vec<SettleRequest>>>,
+    /// Any but `Unspecified` refuses settlements.
+    pub(crate) settle_refusal: Arc<Mutex<SettleRefusal>>,
 }
 
 impl Ledger {
@@ -113,6 +120,9 @@ impl Ledger {
             periods: vec![two_a_week()],
             history: Arc::default(),
             unnoticed: Arc::default(),
+            extended: None,
+            settled: Arc::default(),
+            settle_refusal: Arc::default(),
         }
     }
 
@@ -278,7 +288,59 @@ impl Online for Ledger {
             id: id.to_owned(),
             ..ProgramSummary::default()
         };
-        Ok(vec![summary("mask"), summary("fuel")])
+        let fuel = self
+            .extended
+            .clone()
+            .map_or_else(|| summary("fuel"), |(program, _)| program);
+        Ok(vec![summary("mask"), fuel])
+    }
+
+    fn card_keys(&self) -> Vec<[u8; 32]> {
+        self.extended.iter().map(|(_, key)| *key).collect()
+    }
+
+    /// Grants every line in full.
+    async fn record_order(
+        &self,
+        request_id: RequestId,
+        order: &Order,
+        time_limit: Duration,
+    ) -> Result<RecordResponse, WriteError> {
+        let mut recorded = self.record(request_id, &order.sale, time_limit).await?;
+        let lines = order.lines.iter().map(|line| LineBalance {
+            product: line.to_message().product,
+            quantity: line.quantity.to_string(),
+            remaining: String::new(),
+        });
+        recorded.verdict.as_mut().unwrap().lines = lines.collect();
+        Ok(recorded)
+    }
+
+    async fn settle(
+        &self,
+        request_id: RequestId,
+        request: SettleRequest,
+        _: Duration,
+    ) -> Result<SettleResponse, WriteError> {
+        if *self.network.lock().unwrap() != NetworkConditions::Fine {
+            return Err(WriteError::Unavailable(outage()));
+        }
+        assert!(request.citizen.is_some() != request.sealed_citizen.is_some());
+        let mut refusal = *self.settle_refusal.lock().unwrap();
+        if !self.counts(RequestId::parse(&request.sale_request_id).unwrap()) {
+            refusal = SettleRefusal::SaleNotFound;
+        }
+        let settled = refusal == SettleRefusal::Unspecified;
+        self.settled
+            .lock()
+            .unwrap()
+            .extend(settled.then_some(request));
+        Ok(SettleResponse {
+            request_id: request_id.to_string(),
+            settled,
+            refusal: refusal.into(),
+            ..SettleResponse::default()
+        })
     }
 
     async fn read_rules(&self, _: ProgramId, _: Duration) -> Result<GetRulesResponse, ReadError> {

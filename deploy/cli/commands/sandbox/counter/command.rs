@@ -53,9 +53,11 @@ impl TerminalCommand {
         }
     }
 
-    pub(super) async fn serve(&mut self, id: &str) -> Result<Served, Stop> {
+    pub(super) async fn serve(&mut self, order: &str) -> Result<Served, Stop> {
         let mut running = self.take_running()?;
-        let served = self.env.timeout(limits::ANSWER_TIME_MAX, running.serve(id));
+        let served = self
+            .env
+            .timeout(limits::ANSWER_TIME_MAX, running.serve(order));
         match served.await {
             Ok(Some(served)) => {
                 self.running = Some(running);
@@ -122,8 +124,7 @@ impl TerminalCommand {
 
 impl Running {
     /// `None`: the command has ended.
-    async fn serve(&mut self, id: &str) -> Option<Served> {
-        let order = format!("{id} {}\n", limits::QUANTITY);
+    async fn serve(&mut self, order: &str) -> Option<Served> {
         self.input
             .as_mut()?
             .write_all(order.as_bytes())

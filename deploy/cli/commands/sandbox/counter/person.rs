@@ -5,11 +5,7 @@ use std::{io, path::PathBuf, thread};
 use tokio::sync::mpsc;
 
 use super::Stop;
-use crate::{
-    commands::sandbox::{limits, transcript::Served},
-    exit::Failure,
-    streams,
-};
+use crate::{commands::sandbox::transcript::Served, exit::Failure, streams};
 
 /// The person at the terminal, who may take any time.
 pub(in crate::commands::sandbox) struct Person {
@@ -33,14 +29,13 @@ impl Person {
         })
     }
 
-    pub(super) async fn serve(&mut self, id: &str) -> Result<Served, Stop> {
+    pub(super) async fn serve(&mut self, id: &str, quantity: &str) -> Result<Served, Stop> {
         if let Some(context) = self.context.take() {
             let context = context.display();
             let set_up =
                 format!("Start the terminal with {context} and no slips. Then press Enter.");
             self.ask(&set_up).await?;
         }
-        let quantity = limits::QUANTITY;
         let question = format!("Customer {id} wants {quantity}. Did the terminal sell? [y/n]");
         loop {
             match &*self.ask(&question).await?.trim().to_lowercase() {

@@ -44,6 +44,11 @@ struct ReadLine {
     sold_at_ms: i64,
     product: String,
     quantity: u32,
+    /// `quantity` exactly, under an extended program.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    decimal_quantity: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    exception: Option<String>,
     proxy_ground: String,
     check_digit_fits: bool,
     /// Whether it would be a duplicate. `None`: it was not compared with the ledger.
@@ -58,8 +63,15 @@ pub(super) async fn run(
     format: ListFormat,
     context: &CliContext,
 ) -> Result<Exit, Failure> {
-    let (now_ms, scheme) = (open::env(context).unix_ms(), &context.file.value.id_scheme);
-    if !program.id_schemes.is_empty() && !program.id_schemes.contains(scheme) {
+    let now_ms = open::env(context).unix_ms();
+    let typed = lines
+        .iter()
+        .map(|line| &line.sale.sale.citizen)
+        .find(|id| !id.is_card());
+    let scheme = typed.map(|id| id.scheme().to_owned());
+    if let Some(scheme) =
+        scheme.filter(|it| !program.id_schemes.is_empty() && !program.id_schemes.contains(it))
+    {
         let note = format!("the program accepts no IDs of the scheme {scheme}");
         left_out.notes.push(note);
     }
@@ -133,8 +145,16 @@ fn as_text(document: &Document, painter: Painter, context: &CliContext) -> Strin
             line.line.to_string(),
             time::short(timestamp(line.sold_at_ms), &context.time_zone),
             line.product.clone(),
-            line.quantity.to_string(),
-            line.proxy_ground.clone(),
+            line.decimal_quantity
+                .clone()
+                .unwrap_or_else(|| line.quantity.to_string()),
+            format!(
+                "{} {}",
+                line.proxy_ground,
+                line.exception.as_deref().unwrap_or_default()
+            )
+            .trim()
+            .to_owned(),
             line.outcome(),
         ]
     });
@@ -156,6 +176,8 @@ impl ReadLine {
             sold_at_ms: line.sale.sold_at_ms,
             product: sale.product.map(|id| id.to_string()).unwrap_or_default(),
             quantity: sale.quantity,
+            decimal_quantity: line.exact.map(|it| it.quantity.to_string()),
+            exception: line.exception.map(|it| it.to_string()),
             proxy_ground: ground.unwrap_or_default(),
             check_digit_fits: reading.is_none_or(|reading| reading.check_digit_fits),
             is_recorded,

@@ -8,7 +8,7 @@ use std::{
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use indicatif::ProgressBar;
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
-use quorate_client::{Outage, PaperSale, RationClient, ReadError, Terminal};
+use quorate_client::{Outage, PaperSale, RationClient, ReadError, SaleLine, Terminal};
 use quorate_files::paper_list::Line;
 use quorate_proto::{
     ids::RequestId,
@@ -118,7 +118,7 @@ impl<'a> EarlierSales<'a> {
                 (Some(old), _) => format!(
                     "{}, but this list was uploaded before with another line of that time: {} (request {}). If this line is a \
                      correction, {HOW_TO_UNDO}. Then, or if both were sold, upload again with --yes",
-                    self.in_words(&line.sale),
+                    self.in_words(line),
                     show::units(old.quantity),
                     old.request_id,
                 ),
@@ -228,17 +228,23 @@ impl<'a> EarlierSales<'a> {
             Found::Other(format!(
                 "{}, but this site has recorded {} on {} for the same person (request {}). If both were sold, upload again with \
                  --yes. If this line is a correction, {HOW_TO_UNDO}",
-                self.in_words(sale),
-                show::units(other.quantity),
+                self.in_words(line),
+                match &other.lines[..] {
+                    [] => show::units(other.quantity),
+                    lines => format!("{} {}", show::quantities(lines, 0), show::products(lines, "")),
+                },
                 time::short(other.sold_at, zone),
                 other.request_id,
             ))
         })
     }
 
-    fn in_words(&self, sale: &PaperSale) -> String {
+    fn in_words(&self, Line { sale, exact, .. }: &Line) -> String {
         let sold_at = time::short(timestamp(sale.sold_at_ms), &self.context.time_zone);
-        format!("{} on {sold_at}", show::units(sale.sale.quantity))
+        match exact.map(SaleLine::to_message) {
+            Some(line) => format!("{} {} on {sold_at}", line.quantity, line.product),
+            None => format!("{} on {sold_at}", show::units(sale.sale.quantity)),
+        }
     }
 }
 

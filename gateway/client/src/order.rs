@@ -1,0 +1,175 @@
+//! A sale under an extended program: exact quantities, several products, `or_less` and exceptions.
+
+use quorate_proto::{
+    ids::{GroundId, ProductId, ProgramId, RequestId},
+    quantity::Amount,
+    v1,
+};
+
+use crate::{
+    national_id::NationalId,
+    sale::{RecordedSale, SaleRequest},
+};
+
+/// A [`SaleRequest`] with what only extended programs take. One that is made [from](From) a sale suits every program.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Order {
+    /// The holder, the program and the proxy. Its product and quantity are ignored if there are `lines`.
+    pub sale: SaleRequest,
+    /// Different products, all granted or none.
+    pub lines: Vec<SaleLine>,
+    /// Grants as much of the only line as the ration allows. It counts at once; say what was handed over with
+    /// [`Terminal::settle`](crate::Terminal::settle).
+    pub or_less: bool,
+    /// One of the program's grounds for an exception.
+    pub exception: Option<GroundId>,
+}
+
+/// An exact quantity of one product.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SaleLine {
+    /// `None`: the program's first product.
+    pub product: Option<ProductId>,
+    /// In the product's unit, with at most its decimals.
+    pub quantity: Amount,
+}
+
+impl Order {
+    /// An order of exact quantities. The product and quantity of its `sale` repeat the first line, rounded up.
+    ///
+    /// ```
+    /// use quorate_client::{NationalId, Order, SaleLine};
+    ///
+    /// let vehicle = NationalId::new("LK-PLATE", "CAB-1234");
+    /// let petrol = SaleLine::new(Some("petrol".parse()?), "12.5".parse()?);
+    /// let mut order = Order::new(vehicle, "lk-fuel-2026".parse()?, vec![petrol]);
+    /// order.or_less = true;
+    /// assert_eq!(order.sale.quantity, 13);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    #[must_use]
+    pub fn new(citizen: NationalId, program: ProgramId, lines: Vec<SaleLine>) -> Self {
+        let first = lines.first().copied();
+        let quantity = first.map_or(0, |line| line.quantity.whole_up());
+        let sale = SaleRequest {
+            product: first.and_then(|line| line.product),
+            ..SaleRequest::new(citizen, program, quantity)
+        };
+        Self {
+            lines,
+            ..sale.into()
+        }
+    }
+
+    /// Whether its `sale` says everything, so that any program takes it.
+    #[must_use]
+    pub const fn is_plain(&self) -> bool {
+        self.lines.is_empty() && !self.or_less && self.exception.is_none()
+    }
+
+    /// What it asks for: its `lines`, or else the product and quantity of its `sale` as one line.
+    #[must_use]
+    pub fn all_lines(&self) -> Vec<SaleLine> {
+        if self.lines.is_empty() {
+            let quantity = Amount::whole(self.sale.quantity);
+            return vec![SaleLine::new(self.sale.product, quantity)];
+        }
+        self.lines.clone()
+    }
+
+    /// The sale that the request `request_id` has made of it.
+    #[must_use]
+    pub fn recorded_as(&self, request_id: RequestId) -> RecordedSale {
+        RecordedSale {
+            citizen: self.sale.citizen.clone(),
+            program: self.sale.program,
+            request_id,
+        }
+    }
+
+    pub(crate) fn to_check(&self) -> v1::CheckRequest {
+        let mut check = self.sale.to_check();
+        if !self.lines.is_empty() {
+            (check.product, check.quantity) = (String::new(), 0);
+        }
+        v1::CheckRequest {
+            lines: SaleLine::to_messages(&self.lines),
+            or_less: self.or_less,
+            exception: self.exception.map_or_else(String::new, |id| id.to_string()),
+            ..check
+        }
+    }
+
+    pub(crate) fn to_record(&self, request_id: RequestId) -> v1::RecordRequest {
+        let check = self.to_check();
+        v1::RecordRequest {
+            request_id: request_id.to_string(),
+            citizen: check.citizen,
+            program: check.program,
+            quantity: check.quantity,
+            product: check.product,
+            proxy: check.proxy,
+            lines: check.lines,
+            or_less: check.or_less,
+            exception: check.exception,
+        }
+    }
+}
+
+impl From<SaleRequest> for Order {
+    fn from(sale: SaleRequest) -> Self {
+        Self {
+            sale,
+            lines: Vec::new(),
+            or_less: false,
+            exception: None,
+        }
+    }
+}
+
+impl SaleLine {
+    /// `None`: of the program's first product.
+    #[must_use]
+    pub const fn new(product: Option<ProductId>, quantity: Amount) -> Self {
+        Self { product, quantity }
+    }
+
+    /// Reads the product and quantity of a `Line` or a `LineBalance`. `None`: they are malformed.
+    #[must_use]
+    pub fn parse(product: &str, quantity: &str) -> Option<Self> {
+        let product = Some(product).filter(|id| !id.is_empty());
+        let product = product.map(str::parse).transpose().ok()?;
+        Some(Self::new(product, quantity.parse().ok()?))
+    }
+
+    /// What a verdict grants, or what a void or a settlement has left of a sale. Malformed lines are left out.
+    #[must_use]
+    pub fn of_answer(lines: &[v1::LineBalance]) -> Vec<Self> {
+        let read = |line: &v1::LineBalance| Self::parse(&line.product, &line.quantity);
+        lines.iter().filter_map(read).collect()
+    }
+
+    /// The reverse of [`SaleLine::to_messages`]. Malformed lines are left out.
+    #[must_use]
+    pub fn of_messages(lines: &[v1::Line]) -> Vec<Self> {
+        let read = |line: &v1::Line| Self::parse(&line.product, &line.quantity);
+        lines.iter().filter_map(read).collect()
+    }
+
+    /// The line as the contract has it.
+    #[must_use]
+    pub fn to_message(self) -> v1::Line {
+        v1::Line {
+            product: self.product.map_or_else(String::new, |id| id.to_string()),
+            quantity: self.quantity.to_string(),
+        }
+    }
+
+    /// The same for several.
+    #[must_use]
+    pub fn to_messages(lines: &[Self]) -> Vec<v1::Line> {
+        lines.iter().map(|line| line.to_message()).collect()
+    }
+}

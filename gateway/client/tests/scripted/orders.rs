@@ -1,0 +1,186 @@
+//! Extended programs: what is sent for an order, a settlement and decimal stock, and how IDs and cards are read.
+
+use quorate_client::{Delta, HolderError, NationalId, Order, SaleLine, WriteError, new_request_id};
+use quorate_proto::{
+    status::ErrorReason,
+    v1::{AdjustmentReason, IdCheck, IdSchemeDefinition, ProgramSummary, id_check::Kind},
+};
+use serde_json::Value;
+
+use crate::{
+    SHORT, TIME_LIMIT,
+    gateway::{Act, Testbed},
+    sale,
+};
+
+const CARDS: &str = include_str!("../../../../proto/vectors/cards.json");
+
+fn line(product: &str, quantity: &str) -> SaleLine {
+    SaleLine::parse(product, quantity).unwrap()
+}
+
+fn fuel() -> ProgramSummary {
+    let luhn = IdCheck {
+        kind: Kind::Luhn.into(),
+        ..IdCheck::default()
+    };
+    ProgramSummary {
+        id: "fuel".to_owned(),
+        extended: true,
+        id_schemes: vec!["PASS".to_owned()],
+        id_scheme_definitions: vec![IdSchemeDefinition {
+            name: "PASS".to_owned(),
+            shapes: vec!["9{11}".to_owned()],
+            checks: vec![luhn],
+        }],
+        ..ProgramSummary::default()
+    }
+}
+
+#[tokio::test]
+async fn an_order_is_sent_with_its_lines_and_without_the_whole_quantity() {
+    let testbed = Testbed::new();
+    let (gateway, address) = testbed.gateway(vec![], Act::Grant).await;
+    let terminal = testbed.terminal(&[address]);
+    let lines = vec![line("rice", "2.500"), line("", "1")];
+    let mut order = Order::new(sale().citizen, sale().program, lines.clone());
+    (order.or_less, order.exception) = (true, "threat".parse().ok());
+    let verdict = terminal.check_order(&order, TIME_LIMIT).await.unwrap();
+    assert_eq!(SaleLine::of_answer(&verdict.lines), lines);
+
+    let id = new_request_id(&testbed.env);
+    let recorded = terminal.record_order(id, &order, TIME_LIMIT).await.unwrap();
+    assert_eq!(recorded.verdict.unwrap().lines[0].quantity, "2.5");
+    terminal
+        .check_order(&sale().into(), TIME_LIMIT)
+        .await
+        .unwrap();
+    assert_eq!(
+        gateway.seen(),
+        [
+            "0 or less threat".to_owned(),
+            format!("{id} or less threat"),
+            "1".to_owned()
+        ]
+    );
+}
+
+#[tokio::test]
+async fn a_settlement_is_retried_with_its_own_id_until_it_is_answered() {
+    use ErrorReason::{OutcomeUnknown, SessionExpired, ShardUnavailable};
+    let testbed = Testbed::new();
+    let script = [OutcomeUnknown, SessionExpired, ShardUnavailable].map(Act::Refuse);
+    let (gateway, address) = testbed.gateway(script.to_vec(), Act::Grant).await;
+    let terminal = testbed.terminal(&[address]);
+    let [sale_id, id] = [(); 2].map(|()| new_request_id(&testbed.env));
+    let (sold, lines) = (
+        Order::from(sale()).recorded_as(sale_id),
+        [line("petrol", "12.345")],
+    );
+    let answer = terminal
+        .settle(id, &sold, &lines, TIME_LIMIT)
+        .await
+        .unwrap();
+    assert!(answer.settled && SaleLine::of_answer(&answer.lines) == lines);
+    assert_eq!(gateway.seen(), vec![format!("{id} of {sale_id}"); 4]);
+}
+
+#[tokio::test]
+async fn a_settlement_without_an_answer_has_an_unknown_outcome() {
+    let testbed = Testbed::new();
+    let (_gateway, address) = testbed.gateway(vec![], Act::Hang).await;
+    let terminal = testbed.terminal(&[address]);
+    terminal.log_in(TIME_LIMIT).await.unwrap();
+    let [sale_id, id] = [(); 2].map(|()| new_request_id(&testbed.env));
+    let sold = Order::from(sale()).recorded_as(sale_id);
+    let answer = terminal.settle(id, &sold, &[line("", "0")], SHORT).await;
+    assert!(
+        matches!(answer, Err(WriteError::OutcomeUnknown { request_id, .. }) if request_id == id),
+        "{answer:?}"
+    );
+}
+
+#[tokio::test]
+async fn decimal_stock_is_sent_as_text_alone() {
+    let testbed = Testbed::new();
+    let (_gateway, address) = testbed.gateway(vec![], Act::Grant).await;
+    let terminal = testbed.terminal(&[address]);
+    let (id, petrol) = (new_request_id(&testbed.env), "petrol".parse().unwrap());
+    let received =
+        terminal.receive_decimal_stock(id, petrol, "6600.50".parse().unwrap(), TIME_LIMIT);
+    let stock = received.await.unwrap().stock.unwrap();
+    assert_eq!(
+        (stock.received, &*stock.decimal.unwrap().received),
+        (0, "6600.5")
+    );
+    for (typed, sent) in [("-0.25", "-0.25"), ("+1.5", "1.5")] {
+        let (delta, reason) = (typed.parse().unwrap(), AdjustmentReason::Counted);
+        let adjusted = terminal.adjust_decimal_stock(id, petrol, delta, reason, "", TIME_LIMIT);
+        let stock = adjusted.await.unwrap().stock.unwrap();
+        assert_eq!(
+            (stock.adjusted, &*stock.decimal.unwrap().adjusted),
+            (0, sent)
+        );
+    }
+    assert!("--1".parse::<Delta>().is_err());
+}
+
+#[test]
+fn the_only_scheme_of_an_extended_program_is_the_default_and_is_checked() {
+    let read = |typed| {
+        let id = NationalId::for_program(typed, NationalId::KR_RRN, Some(&fuel()));
+        assert_eq!(id.scheme(), "PASS");
+        let holder = id.read_for(&fuel(), &[], 0)?;
+        Ok((
+            id.to_message().number,
+            holder.reading.unwrap().claims.id_digit,
+        ))
+    };
+    assert_eq!(
+        read("7992.7398/713"),
+        Ok(("79927398713".to_owned(), Some(3)))
+    );
+    assert_eq!(read("79927398714"), Err(HolderError::CheckDigit));
+    assert_eq!(read("7992739871"), Err(HolderError::Form));
+    let released = ProgramSummary {
+        extended: false,
+        ..fuel()
+    };
+    let id = NationalId::for_program("1", NationalId::KR_RRN, Some(&released));
+    assert_eq!(id.scheme(), NationalId::KR_RRN);
+}
+
+#[test]
+fn cards_are_read_as_in_the_vectors() {
+    let vectors: Value = serde_json::from_str(CARDS).unwrap();
+    let list = |name: &str| vectors[name].as_array().unwrap().clone();
+    let key = |hex: &Value| {
+        let bytes = data_encoding::HEXLOWER.decode(hex.as_str().unwrap().as_bytes());
+        <[u8; 32]>::try_from(bytes.unwrap()).unwrap()
+    };
+    let keys: Vec<_> = list("public_keys").iter().map(key).collect();
+    let read = |case: &Value, program: &ProgramSummary| {
+        let text = case.as_str().or(case["text"].as_str()).unwrap();
+        NationalId::new(NationalId::CARD, text).read_for(program, &keys, 0)
+    };
+    for case in list("cases") {
+        let program = ProgramSummary {
+            id: case["program"].as_str().unwrap().to_owned(),
+            ..fuel()
+        };
+        let card = read(&case, &program).unwrap().card.unwrap();
+        assert_eq!(case["class"], card.class.as_str());
+        assert_eq!(
+            (&case["serial"], &case["members"]),
+            (&card.serial.into(), &card.members.into())
+        );
+        let other = ProgramSummary {
+            id: "rice".to_owned(),
+            ..fuel()
+        };
+        assert_eq!(read(&case, &other), Err(HolderError::CardOfOtherProgram));
+    }
+    for case in list("invalid") {
+        assert!(read(&case, &fuel()).is_err(), "{case}");
+    }
+}

@@ -1,0 +1,401 @@
+//! Settling a sale: online if a gateway answers, and otherwise through the journal.
+//!
+//! | the sale | what is stored without a gateway |
+//! |---|---|
+//! | has `or_less`, and its slip is still held back | that slip again, with what was handed over |
+//! | has `or_less`, and was granted online to this terminal, for a card | a slip with the sale's request id, unless nothing was handed over |
+//! | any other | a `Settle`, which is sent after the sale's slip |
+//!
+//! A slip is preferred, because the ledger takes it after 24 hours too, and with more than was granted.
+
+use std::time::Duration;
+
+use quorate_client::{
+    NationalId, PaperSale, Rejection, SaleLine, SaleRequest, SignedSlip, WriteError,
+};
+use quorate_proto::{
+    ids::{ProgramId, RequestId},
+    quantity::Amount,
+    status::ErrorReason,
+    v1::{SealedCitizen, SettleRefusal, SettleRequest, SettleResponse},
+};
+
+use super::{PointOfSale, SellError, no_answer, refused};
+use crate::{
+    goods,
+    hand_in::Round,
+    journal::Journal,
+    offline,
+    online::Online,
+    settlement::{Settlement, Settling},
+    slips::Slips,
+    undo::UndoError,
+};
+
+/// What was handed over of a sale.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct HandedOver {
+    /// The request that made the sale.
+    pub sale: RequestId,
+    /// The program of the sale.
+    pub program: ProgramId,
+    /// The ID or card of the sale. It is not needed if the journal has the sale's slip.
+    pub citizen: Option<NationalId>,
+    /// Every product of the sale. A quantity may be 0. If this terminal remembers the sale, a single line need not name its product.
+    pub lines: Vec<SaleLine>,
+}
+
+impl HandedOver {
+    /// See the fields.
+    #[must_use]
+    pub const fn new(
+        sale: RequestId,
+        program: ProgramId,
+        citizen: Option<NationalId>,
+        lines: Vec<SaleLine>,
+    ) -> Self {
+        Self {
+            sale,
+            program,
+            citizen,
+            lines,
+        }
+    }
+
+    fn is_nothing(&self) -> bool {
+        self.lines.iter().all(|line| line.quantity == Amount::ZERO)
+    }
+
+    fn citizen(&self) -> Result<&NationalId, SellError> {
+        let missing = "this terminal has no slip of that sale, so the ID is needed";
+        let missing = || wrong(ErrorReason::InvalidCitizenId, missing);
+        self.citizen.as_ref().ok_or_else(missing)
+    }
+
+    /// Without the ID.
+    fn request(&self, request_id: RequestId) -> SettleRequest {
+        SettleRequest {
+            request_id: request_id.to_string(),
+            program: self.program.to_string(),
+            sale_request_id: self.sale.to_string(),
+            lines: SaleLine::to_messages(&self.lines),
+            ..SettleRequest::default()
+        }
+    }
+}
+
+impl<O: Online> PointOfSale<O> {
+    /// Says what was handed over of a sale. `request_id` is the settlement's own. If no gateway answers within `patience`, it is on
+    /// disk when this returns, and the next [`hand_in`](crate::hand_in) carries it out.
+    ///
+    /// # Errors
+    /// See [`SellError`]: nothing was stored. If the journal has failed, repeat the call with the same `request_id`.
+    pub async fn settle(
+        &self,
+        request_id: RequestId,
+        handed: &HandedOver,
+        patience: Duration,
+    ) -> Result<Settling, SellError> {
+        if request_id == handed.sale {
+            let message = "a settlement needs a request id of its own";
+            return Err(wrong(ErrorReason::RequestIdConflict, message));
+        }
+        let (handed, is_stored) = {
+            let mut journal = self.journal.lock();
+            let handed = checked(handed, journal.slips())?;
+            let is_stored = self.settle_slip(&mut journal, request_id, &handed)?;
+            (handed, is_stored)
+        };
+        if !is_stored {
+            let answer = self.settle_online(request_id, &handed, patience).await?;
+            let mut journal = self.journal.lock();
+            let fits_slip = fits_slip(&handed, answer.as_ref(), journal.slips());
+            let is_answered = answer.is_some();
+            match answer {
+                Some(answer) if !fits_slip => {
+                    if answer.settled {
+                        journal.note_handed_over(handed.sale, &handed.lines);
+                    }
+                    return Ok(Settling::Answered(answer));
+                }
+                _ if fits_slip => self.write_slip(&mut journal, &handed)?,
+                _ => self.keep_settlement(&mut journal, request_id, &handed)?,
+            }
+            // The customer has waited for a gateway once.
+            if !is_answered {
+                return Ok(state(journal.slips(), handed.sale));
+            }
+        }
+        self.send_now(handed.sale, patience).await;
+        Ok(state(self.journal.lock().slips(), handed.sale))
+    }
+
+    /// True if the journal has the sale's slip, or a settlement that waits, and now says what was handed over.
+    fn settle_slip(
+        &self,
+        journal: &mut Journal,
+        request_id: RequestId,
+        handed: &HandedOver,
+    ) -> Result<bool, SellError> {
+        let (slips, sale) = (journal.slips(), handed.sale);
+        if let Some(earlier) = slips.settlement(sale).filter(|it| !it.is_refused()) {
+            if earlier.lines() != handed.lines {
+                return Err(wrong(
+                    ErrorReason::RequestIdConflict,
+                    SettleRefusal::AlreadySettled.text(),
+                ));
+            }
+            return Ok(true);
+        }
+        let Some(slip) = slips.find(sale).map(|entry| entry.slip.clone()) else {
+            return Ok(false);
+        };
+        if slips.undo(sale).is_some() {
+            if handed.is_nothing() {
+                return Ok(true);
+            }
+            return Err(wrong(
+                ErrorReason::RequestIdConflict,
+                SettleRefusal::AlreadyVoided.text(),
+            ));
+        }
+        if !slips.is_held(sale, self.env.unix_ms()) {
+            if slip.lines() != handed.lines {
+                self.keep_settlement(journal, request_id, handed)?;
+            }
+        } else if handed.is_nothing() {
+            journal
+                .undo(sale, request_id)
+                .map_err(|error| match error {
+                    UndoError::Journal(error) => error.into(),
+                    other => wrong(ErrorReason::RequestIdConflict, &other.to_string()),
+                })?;
+        } else {
+            journal.replace_slip(slip.with_lines(&handed.lines, self.online.identity()))?;
+            journal.note_handed_over(sale, &handed.lines);
+        }
+        Ok(true)
+    }
+
+    /// `None`: no gateway answered.
+    async fn settle_online(
+        &self,
+        request_id: RequestId,
+        handed: &HandedOver,
+        patience: Duration,
+    ) -> Result<Option<SettleResponse>, SellError> {
+        let request = SettleRequest {
+            citizen: Some(handed.citizen()?.to_message()),
+            ..handed.request(request_id)
+        };
+        if self.is_offline() {
+            return Ok(None);
+        }
+        let patience = self.patience_now(patience);
+        match self.online.settle(request_id, request, patience).await {
+            Ok(answer) => {
+                self.end_outage();
+                Ok(Some(answer))
+            }
+            // The goods have been handed over, so a limit on look-ups is no reason to forget how many.
+            Err(error)
+                if no_answer(&error).is_some() || matches!(error, WriteError::Unavailable(_)) =>
+            {
+                if super::is_unreachable(&error) {
+                    self.journal.lock().note_outage(Some(self.env.unix_ms()));
+                }
+                Ok(None)
+            }
+            Err(error) => Err(SellError::Refused(error)),
+        }
+    }
+
+    /// A slip with the request id of an online sale.
+    fn write_slip(&self, journal: &mut Journal, handed: &HandedOver) -> Result<(), SellError> {
+        let slips = journal.slips();
+        let citizen = self.checked_citizen(handed, slips)?;
+        let sold_at_ms = slips.own_sale(handed.sale).map(|sale| sale.at_ms);
+        let paper = PaperSale {
+            request_id: handed.sale,
+            sequence: slips.next_sequence(),
+            // The time of the grant is the ledger's own, whatever this machine's clock shows.
+            sold_at_ms: sold_at_ms.unwrap_or_else(|| slips.ledger_time_ms(self.env.unix_ms())),
+            answered_at_ms: None,
+            sale: SaleRequest::new(citizen.clone(), handed.program, 0),
+        };
+        let (by, key) = (self.online.identity(), self.sealing_key(slips)?);
+        let slip = SignedSlip::write_lines(&paper, &handed.lines, None, by, &key, &self.env)?;
+        journal.add_slip(slip)?;
+        journal.note_handed_over(handed.sale, &handed.lines);
+        Ok(())
+    }
+
+    fn keep_settlement(
+        &self,
+        journal: &mut Journal,
+        request_id: RequestId,
+        handed: &HandedOver,
+    ) -> Result<(), SellError> {
+        let slips = journal.slips();
+        let sealed = match slips.find(handed.sale).map(|entry| entry.slip.message()) {
+            Some(slip) => SealedCitizen {
+                sealing_key_id: slip.sealing_key_id.clone(),
+                sealed: slip.sealed_citizen.clone(),
+            },
+            None => {
+                let citizen = self.checked_citizen(handed, slips)?;
+                citizen.sealed(&self.sealing_key(slips)?, handed.sale, &self.env)?
+            }
+        };
+        let sold = slips.sold_lines(handed.sale).unwrap_or_default();
+        let is_more = |line: &SaleLine| {
+            let mut same = sold.iter().filter(|it| it.product == line.product);
+            same.any(|it| it.quantity < line.quantity)
+        };
+        if handed.lines.iter().any(is_more) {
+            return Err(wrong(
+                ErrorReason::InvalidQuantity,
+                SettleRefusal::MoreThanSold.text(),
+            ));
+        }
+        let settlement = Settlement {
+            request_id,
+            sale: handed.sale,
+            at_ms: slips.ledger_time_ms(self.env.unix_ms()),
+            request: SettleRequest {
+                sealed_citizen: Some(sealed),
+                ..handed.request(request_id)
+            },
+            answer: None,
+        };
+        journal.keep_settlement(settlement)?;
+        journal.note_handed_over(handed.sale, &handed.lines);
+        Ok(())
+    }
+
+    /// A slip with the id of one sale and the card of another would be recorded as a second sale.
+    fn checked_citizen<'h>(
+        &self,
+        handed: &'h HandedOver,
+        slips: &Slips,
+    ) -> Result<&'h NationalId, SellError> {
+        let citizen = handed.citizen()?;
+        let program = slips
+            .summary(handed.program)
+            .ok_or_else(|| refused(offline::not_extended()))?;
+        let now_ms = slips.ledger_time_ms(self.env.unix_ms());
+        offline::read_holder(citizen, program, slips, now_ms).map_err(refused)?;
+        let tag = self.online.identity().key.card_tag(citizen);
+        let own = slips
+            .own_sale(handed.sale)
+            .filter(|it| !it.card_tag.is_empty());
+        if own.is_some_and(|own| tag.is_none_or(|tag| own.card_tag != tag)) {
+            return Err(wrong(
+                ErrorReason::InvalidCitizenId,
+                "this is not the card of that sale",
+            ));
+        }
+        Ok(citizen)
+    }
+
+    /// Sends what waits of one sale, unless an outage was just found.
+    async fn send_now(&self, sale: RequestId, patience: Duration) {
+        if self.is_offline() {
+            return;
+        }
+        let round = Round {
+            online: &self.online,
+            journal: &self.journal,
+            env: &self.env,
+            only: Some(sale),
+            patience: self.patience_now(patience),
+        };
+        if let Some(error) = round.run(|| {}).await.stopped_by {
+            tracing::info!(%error, "the settlement waits for the next upload");
+        }
+    }
+}
+
+/// With the product of each line, and compared with the sale as far as the journal knows it.
+fn checked(handed: &HandedOver, slips: &Slips) -> Result<HandedOver, SellError> {
+    let mut handed = handed.clone();
+    let sold = slips.sold_lines(handed.sale).unwrap_or_default();
+    if let ([line], [only]) = (&mut handed.lines[..], &sold[..]) {
+        line.product = line.product.or(only.product);
+    }
+    if slips
+        .program_of(handed.sale)
+        .is_some_and(|it| it != handed.program)
+    {
+        return Err(wrong(
+            ErrorReason::UnknownProgram,
+            "that sale was made under another program",
+        ));
+    }
+    let Some(program) = slips.summary(handed.program) else {
+        if slips.find(handed.sale).is_some() {
+            return Err(refused(offline::not_extended()));
+        }
+        return Ok(handed);
+    };
+    let lines = goods::measured(&handed.lines, program);
+    handed.lines = goods::named(&lines.map_err(|error| refused(goods::rejection(error)))?);
+    let in_order = sold.iter().map(|sold| {
+        handed
+            .lines
+            .iter()
+            .find(|it| it.product == sold.product)
+            .copied()
+    });
+    let in_order: Option<Vec<_>> = in_order.collect();
+    match in_order {
+        _ if sold.is_empty() => {}
+        Some(lines) if lines.len() == handed.lines.len() => handed.lines = lines,
+        _ => {
+            return Err(wrong(
+                ErrorReason::InvalidField,
+                SettleRefusal::OtherProducts.text(),
+            ));
+        }
+    }
+    Ok(handed)
+}
+
+/// Whether a slip with the request id of the sale is the way to settle it. With a mistyped ID, that slip would be a second sale, to
+/// somebody else. So a typed ID needs a refusal that shows that the ledger has found the sale, or more than a `Settle` can carry.
+fn fits_slip(handed: &HandedOver, answer: Option<&SettleResponse>, slips: &Slips) -> bool {
+    let own = slips.own_sale(handed.sale);
+    let Some(own) = own.filter(|sale| sale.is_open && !sale.is_on_paper && !handed.is_nothing())
+    else {
+        return false;
+    };
+    let granted = SaleLine::of_messages(&own.lines);
+    let is_more = granted
+        .iter()
+        .zip(&handed.lines)
+        .any(|(granted, kept)| kept.quantity > granted.quantity);
+    match answer.map(SettleResponse::refusal) {
+        Some(refusal) => matches!(
+            refusal,
+            SettleRefusal::MoreThanSold | SettleRefusal::TooLate
+        ),
+        None => is_more || !own.card_tag.is_empty(),
+    }
+}
+
+fn state(slips: &Slips, sale: RequestId) -> Settling {
+    match slips.settlement(sale).map(|it| it.answer.clone()) {
+        Some(Some(answer)) => Settling::Answered(answer),
+        Some(None) => Settling::Waiting,
+        None => Settling::OnSlip,
+    }
+}
+
+fn wrong(reason: ErrorReason, message: &str) -> SellError {
+    refused(Rejection {
+        reason: Some(reason),
+        message: message.to_owned(),
+        field: None,
+    })
+}

@@ -1,0 +1,93 @@
+//! A settlement as the journal keeps it, and how far it has come. Pure.
+//!
+//! Invariant: it is sent only after the slip of its sale, if there is one, has had its outcome.
+
+use prost::Message as _;
+use quorate_client::SaleLine;
+use quorate_proto::{
+    ids::RequestId,
+    v1::{SettleRefusal, SettleRequest, SettleResponse},
+};
+
+/// What was handed over of a sale.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Settlement {
+    /// Names the settlement, however often it is sent.
+    pub request_id: RequestId,
+    /// Names the sale.
+    pub sale: RequestId,
+    /// When it was stored, Unix milliseconds by the ledger's clock.
+    pub at_ms: i64,
+    /// It has the ID in sealed form only.
+    pub request: SettleRequest,
+    /// `None`: it waits.
+    pub answer: Option<SettleResponse>,
+}
+
+/// The result of [`PointOfSale::settle`](crate::PointOfSale::settle).
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum Settling {
+    /// A gateway answered; it may have refused.
+    Answered(SettleResponse),
+    /// The sale's slip says what was handed over, or is undone if that was nothing. [`hand_in`](crate::hand_in) uploads it.
+    OnSlip,
+    /// The settlement is in the journal, and [`hand_in`](crate::hand_in) sends it.
+    Waiting,
+}
+
+impl Settlement {
+    /// What was handed over.
+    #[must_use]
+    pub fn lines(&self) -> Vec<SaleLine> {
+        SaleLine::of_messages(&self.request.lines)
+    }
+
+    /// Whether the ledger has refused it, and keeps the sale as it was.
+    #[must_use]
+    pub fn is_refused(&self) -> bool {
+        self.answer.as_ref().is_some_and(|answer| !answer.settled)
+    }
+
+    /// The answer for a sale that the ledger cannot have.
+    pub(crate) fn not_found(&self) -> SettleResponse {
+        SettleResponse {
+            request_id: self.request_id.to_string(),
+            refusal: SettleRefusal::SaleNotFound.into(),
+            ..SettleResponse::default()
+        }
+    }
+
+    /// The instant (8 bytes, big-endian), the request after its length (a varint), then the answer, if there is one.
+    pub(crate) fn to_bytes(&self) -> Vec<u8> {
+        let request = self.request.encode_length_delimited_to_vec();
+        let answer = self.answer.as_ref().map(SettleResponse::encode_to_vec);
+        [
+            &self.at_ms.to_be_bytes()[..],
+            &request,
+            &answer.unwrap_or_default(),
+        ]
+        .concat()
+    }
+
+    pub(crate) fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        let (at_ms, mut rest) = bytes.split_first_chunk()?;
+        let request = SettleRequest::decode_length_delimited(&mut rest).ok()?;
+        let answer = match rest {
+            [] => None,
+            bytes => Some(
+                SettleResponse::decode(bytes)
+                    .ok()
+                    .filter(SettleResponse::is_decided)?,
+            ),
+        };
+        Some(Self {
+            request_id: RequestId::parse(&request.request_id).ok()?,
+            sale: RequestId::parse(&request.sale_request_id).ok()?,
+            at_ms: i64::from_be_bytes(*at_ms),
+            request,
+            answer,
+        })
+    }
+}

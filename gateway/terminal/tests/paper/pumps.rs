@@ -1,0 +1,428 @@
+//! Cards, baskets and pumps while no gateway answers.
+
+use ed25519_dalek::{Signer as _, SigningKey};
+use quorate_client::{NationalId, Order, SaleLine, WriteError};
+use quorate_proto::{
+    card::{Card, ENCRYPTED_ID_BYTES},
+    v1::{
+        CardUse, DayDigits, Exception, IdSchemeDefinition, Limit, LimitOfPeriod, ProductSummary,
+        ProgramSummary, RulePeriod, SettleRefusal,
+    },
+};
+use quorate_terminal::{
+    HandedOver, Journal, Objection, PointOfSale, Recovery, SellError, Settling, SharedJournal,
+    Slips, Sold, file::JournalFile as _, hand_in, limits,
+};
+
+use crate::{
+    PATIENCE, env_at, point_of_sale, run,
+    support::{Disk, Ledger, NetworkConditions, env, request_id, sale, two_a_week},
+};
+
+type Pump = PointOfSale<Ledger>;
+
+fn signing_key() -> SigningKey {
+    SigningKey::from_bytes(&[8; 32])
+}
+
+/// Cards of different `holder` differ as those of different vehicles do.
+fn card(class: &str, holder: u8) -> Card {
+    let public = signing_key().verifying_key().to_bytes();
+    let mut card = Card {
+        key_id: *public.first_chunk().unwrap(),
+        program: "fuel".parse().unwrap(),
+        class: class.parse().unwrap(),
+        members: 1,
+        serial: 0,
+        id_digit: Some(holder % 10),
+        encrypted_id: [holder; ENCRYPTED_ID_BYTES],
+        signature: [0; 64],
+    };
+    card.signature = signing_key().sign(&card.signed_bytes()).to_bytes();
+    card
+}
+
+fn car(holder: u8) -> NationalId {
+    NationalId::new(NationalId::CARD, card("car", holder).to_text())
+}
+
+/// Cars with an even digit get 15 litres, of which oil counts twice.
+fn ledger() -> Ledger {
+    let products = [("petrol", "1"), ("oil", "2")].map(|(id, weight)| ProductSummary {
+        id: id.to_owned(),
+        decimals: 3,
+        weight: weight.to_owned(),
+        ..ProductSummary::default()
+    });
+    let limit = Limit {
+        amount: "15".to_owned(),
+        classes: vec!["car".to_owned()],
+        ..Limit::default()
+    };
+    let period = RulePeriod {
+        largest_sale: 20,
+        limits: vec![LimitOfPeriod {
+            limit: Some(limit),
+            window_start: two_a_week().start,
+        }],
+        day_digits: Some(DayDigits {
+            of_birth_year: false,
+            digits: vec![0, 2, 4, 6, 8],
+        }),
+        ..two_a_week()
+    };
+    let program = ProgramSummary {
+        id: "fuel".to_owned(),
+        extended: true,
+        products: products.to_vec(),
+        id_schemes: vec!["PLATE".to_owned()],
+        id_scheme_definitions: vec![IdSchemeDefinition {
+            name: "PLATE".to_owned(),
+            shapes: vec!["A{3}9{4}".to_owned()],
+            checks: Vec::new(),
+        }],
+        cards: CardUse::Required.into(),
+        exceptions: vec![Exception {
+            ground: "ambulance".to_owned(),
+            lifts_limits: true,
+        }],
+        ..ProgramSummary::default()
+    };
+    Ledger {
+        periods: vec![period],
+        extended: Some((program, signing_key().verifying_key().to_bytes())),
+        ..Ledger::new()
+    }
+}
+
+/// A terminal that has been online once, and was restarted.
+fn prepared() -> (Ledger, Disk, Pump) {
+    let (ledger, disk) = (ledger(), Disk::default());
+    run(point_of_sale(&ledger, &disk).prepare("fuel".parse().unwrap(), PATIENCE)).unwrap();
+    let pump = point_of_sale(&ledger, &disk);
+    (ledger, disk, pump)
+}
+
+/// Such as "petrol=1.5 oil=2".
+fn lines(text: &str) -> Vec<SaleLine> {
+    let lines = text.split(' ').map(|line| line.split_once('=').unwrap());
+    lines
+        .map(|(product, quantity)| SaleLine::parse(product, quantity).unwrap())
+        .collect()
+}
+
+fn order(holder: NationalId, text: &str) -> Order {
+    Order::new(holder, "fuel".parse().unwrap(), lines(text))
+}
+
+fn authorise(pump: &Pump, sale: u8, holder: NationalId, text: &str) -> Result<Sold, SellError> {
+    let mut order = order(holder, text);
+    order.or_less = true;
+    run(pump.sell_order(request_id(sale), &order, PATIENCE))
+}
+
+fn settle(
+    pump: &Pump,
+    sale: u8,
+    holder: Option<NationalId>,
+    text: &str,
+) -> Result<Settling, SellError> {
+    let handed = HandedOver::new(
+        request_id(sale),
+        "fuel".parse().unwrap(),
+        holder,
+        lines(text),
+    );
+    run(pump.settle(request_id(sale + 100), &handed, PATIENCE))
+}
+
+fn left(pump: &Pump, holder: u8) -> Vec<SaleLine> {
+    pump.review_order(&order(car(holder), "petrol=1"), None)
+        .remaining
+}
+
+fn uploaded(ledger: &Ledger) -> Vec<Vec<SaleLine>> {
+    ledger
+        .handed_in
+        .lock()
+        .unwrap()
+        .iter()
+        .map(|slip| slip.lines())
+        .collect()
+}
+
+fn message<T: std::fmt::Debug>(result: Result<T, SellError>) -> String {
+    match result {
+        Err(SellError::Refused(WriteError::Rejected(rejection))) => rejection.message,
+        other => panic!("not rejected: {other:?}"),
+    }
+}
+
+#[test]
+fn no_slip_is_written_that_a_gateway_could_not_record() {
+    let (ledger, _, pump) = prepared();
+    ledger.set(NetworkConditions::Down);
+    let forged = Card {
+        class: "lorry".parse().unwrap(),
+        ..card("car", 2)
+    };
+    let scanned = |text: &str| pump.id_for(text, "fuel".parse().unwrap(), "KR-RRN");
+    let mut excepted = order(car(2), "petrol=1");
+    excepted.exception = "hurry".parse().ok();
+    for (order, why) in [
+        (order(scanned(&forged.to_text()), "petrol=1"), "signature"),
+        (
+            order(scanned(&forged.to_text()[..90]), "petrol=1"),
+            "scan it again",
+        ),
+        (order(scanned("CAB-123"), "petrol=1"), "not a valid ID"),
+        (order(car(2), "petrol=1.0001"), "3 decimals"),
+        (order(car(2), "petrol=0"), "above 0"),
+        (order(car(2), "diesel=1"), "no such product"),
+        (order(car(2), "petrol=1 =2"), "each of another product"),
+        (excepted, "no such exception"),
+        (
+            Order::new(car(2), sale().program, lines("=1")),
+            "once online",
+        ),
+    ] {
+        let refusal = message(run(pump.sell_order(request_id(1), &order, PATIENCE)));
+        assert!(refusal.contains(why), "{why}: {refusal}");
+    }
+    assert_eq!(pump.journal().lock().slips().waiting(), 0);
+}
+
+#[test]
+fn a_card_has_its_limit_less_the_sales_of_this_terminal() {
+    let (ledger, disk, pump) = prepared();
+    run(pump.sell_order(request_id(1), &order(car(2), "petrol=2.5"), PATIENCE)).unwrap();
+    ledger.set(NetworkConditions::Down);
+    for (sale, text) in [(2, "petrol=1 oil=0.25"), (3, "petrol=7")] {
+        run(pump.sell_order(request_id(sale), &order(car(2), text), PATIENCE)).unwrap();
+    }
+    run(pump.undo(request_id(3), request_id(9), PATIENCE)).unwrap();
+
+    let pump = point_of_sale(&ledger, &disk);
+    assert_eq!(
+        (left(&pump, 2), left(&pump, 4)),
+        (lines("petrol=11"), lines("petrol=15"))
+    );
+    let mut lifted = order(car(2), "petrol=18");
+    lifted.exception = "ambulance".parse().ok();
+    let bus = NationalId::new(NationalId::CARD, card("bus", 2).to_text());
+    let over = Objection::OverAmount("11".parse().unwrap());
+    for (order, expected) in [
+        (order(car(2), "petrol=5 oil=3"), vec![]),
+        (order(car(2), "petrol=5 oil=3.001"), vec![over]),
+        (
+            order(car(2), "oil=10.5"),
+            vec![Objection::LargestSale(20), over],
+        ),
+        (order(car(3), "petrol=1"), vec![Objection::NotTheirDay]),
+        (order(bus, "petrol=1"), vec![Objection::NotEntitled]),
+        (
+            order(NationalId::new("PLATE", "cab-1234"), "petrol=1"),
+            vec![Objection::CardRequired],
+        ),
+        (lifted, vec![]),
+    ] {
+        assert_eq!(
+            pump.review_order(&order, None).objections,
+            expected,
+            "{order:?}"
+        );
+    }
+    let text = card("car", 2).to_text();
+    let is_stored = |part: &[u8]| disk.bytes().windows(part.len()).any(|it| it == part);
+    assert!(!is_stored(&text.as_bytes()[..40]) && !is_stored(&card("car", 2).encrypted_id));
+}
+
+#[test]
+fn the_slip_of_a_running_pump_is_uploaded_with_what_was_pumped() {
+    let (ledger, disk, pump) = prepared();
+    ledger.set(NetworkConditions::LostBack);
+    assert!(matches!(
+        authorise(&pump, 1, car(2), "petrol=40"),
+        Ok(Sold::OnPaper(_))
+    ));
+    assert_eq!(
+        pump.journal().lock().slips().sold_lines(request_id(1)),
+        Some(lines("petrol=15"))
+    );
+    assert!(
+        message(authorise(&pump, 2, car(2), "petrol=1"))
+            .contains("nothing of this product is left")
+    );
+
+    ledger.set(NetworkConditions::Fine);
+    let pump = point_of_sale(&ledger, &disk);
+    assert_eq!(
+        (run(pump.hand_in()).waiting, uploaded(&ledger).len()),
+        (1, 0)
+    );
+    for _ in 0..2 {
+        assert_eq!(settle(&pump, 1, None, "=12.345").unwrap(), Settling::OnSlip);
+    }
+    assert_eq!(run(pump.hand_in()).waiting, 0);
+    assert_eq!(uploaded(&ledger), [lines("petrol=12.345")]);
+    assert!(ledger.settled.lock().unwrap().is_empty());
+    assert_eq!(left(&pump, 2), lines("petrol=2.655"));
+}
+
+#[test]
+fn a_slip_that_is_never_settled_counts_in_full_and_one_without_fuel_is_undone() {
+    let (ledger, _, pump) = prepared();
+    ledger.set(NetworkConditions::Down);
+    for sale in [2, 4] {
+        authorise(&pump, sale, car(sale), "petrol=10").unwrap();
+    }
+    assert_eq!(
+        settle(&pump, 4, None, "petrol=0").unwrap(),
+        Settling::OnSlip
+    );
+    ledger.set(NetworkConditions::Fine);
+    let later = env_at(env().unix_ms() + limits::PUMPING_MS);
+    assert_eq!(
+        run(hand_in(&ledger, pump.journal(), &later, || {})).waiting,
+        0
+    );
+    assert!(ledger.counts(request_id(2)) && !ledger.counts(request_id(4)));
+    assert_eq!(
+        (left(&pump, 2), left(&pump, 4)),
+        (lines("petrol=5"), lines("petrol=15"))
+    );
+}
+
+#[test]
+fn an_online_grant_is_settled_by_a_slip_if_the_connection_is_lost_or_the_pump_overshoots() {
+    let (ledger, _, pump) = prepared();
+    for sale in [2, 4] {
+        assert!(matches!(
+            authorise(&pump, sale, car(sale), "petrol=10"),
+            Ok(Sold::Online(_))
+        ));
+    }
+    *ledger.settle_refusal.lock().unwrap() = SettleRefusal::MoreThanSold;
+    assert_eq!(
+        settle(&pump, 2, Some(car(2)), "petrol=10.02").unwrap(),
+        Settling::OnSlip
+    );
+
+    ledger.set(NetworkConditions::Down);
+    assert!(
+        message(settle(&pump, 4, Some(car(6)), "petrol=7")).contains("not the card of that sale")
+    );
+    assert!(message(settle(&pump, 4, Some(car(4)), "oil=7")).contains("exactly the products"));
+    assert_eq!(
+        settle(&pump, 4, Some(car(4)), "petrol=7").unwrap(),
+        Settling::OnSlip
+    );
+    ledger.set(NetworkConditions::Fine);
+    assert_eq!(run(pump.hand_in()).waiting, 0);
+    assert_eq!(
+        uploaded(&ledger),
+        [lines("petrol=10.02"), lines("petrol=7")]
+    );
+    assert_eq!(
+        ledger.handed_in.lock().unwrap()[1].request_id(),
+        request_id(4)
+    );
+}
+
+#[test]
+fn a_settlement_survives_a_power_cut_follows_its_slip_and_is_sent_again_after_a_restore() {
+    let (ledger, disk, pump) = prepared();
+    ledger.restore("first", &[]);
+    let plate = || NationalId::new("PLATE", "CAB1234");
+    authorise(&pump, 1, plate(), "petrol=10").unwrap();
+    ledger.set(NetworkConditions::Down);
+    run(pump.sell_order(request_id(2), &order(car(2), "petrol=3 oil=1"), PATIENCE)).unwrap();
+    assert!(message(settle(&pump, 2, None, "oil=2 petrol=3")).contains("larger"));
+    assert_eq!(
+        settle(&pump, 2, None, "oil=0 petrol=3").unwrap(),
+        Settling::Waiting
+    );
+    assert_eq!(
+        settle(&pump, 1, Some(plate()), "petrol=4.5").unwrap(),
+        Settling::Waiting
+    );
+    assert!(message(settle(&pump, 1, Some(plate()), "petrol=4")).contains("settled already"));
+    assert!(!disk.bytes().windows(7).any(|bytes| bytes == b"CAB1234"));
+
+    disk.power_on(0);
+    let pump = point_of_sale(&ledger, &disk);
+    ledger.set(NetworkConditions::NotDecided);
+    assert_eq!(run(pump.hand_in()).waiting, 3);
+    ledger.set(NetworkConditions::Fine);
+    for history in ["first", "second"] {
+        ledger.restore(history, &[request_id(2)]);
+        assert_eq!(run(pump.hand_in()).waiting, 0);
+        let sent = std::mem::take(&mut *ledger.settled.lock().unwrap());
+        let sent: Vec<_> = sent
+            .iter()
+            .map(|it| SaleLine::of_messages(&it.lines))
+            .collect();
+        assert_eq!(
+            sent,
+            [lines("petrol=4.5"), lines("petrol=3 oil=0")],
+            "{history}"
+        );
+    }
+}
+
+#[test]
+fn sales_are_forgotten_after_35_days_and_waiting_settlements_are_not() {
+    let (ledger, disk, pump) = prepared();
+    run(pump.sell_order(request_id(1), &order(car(2), "petrol=3"), PATIENCE)).unwrap();
+    ledger.set(NetworkConditions::Down);
+    settle(&pump, 1, Some(car(2)), "petrol=2").unwrap();
+    let later_ms = env().unix_ms() + limits::SETTLED_KEPT_MS + 2 * limits::EXPIRY_DELAY_MS;
+    ledger.history.lock().unwrap().gateway_time_ms = Some(later_ms);
+    run(hand_in(&ledger, pump.journal(), &env_at(later_ms), || {}));
+    let slips = Slips::from_journal(&disk.bytes());
+    assert_eq!(
+        (slips.program_of(request_id(1)), slips.settlements_waiting()),
+        (None, 1)
+    );
+    assert_eq!(left(&point_of_sale(&ledger, &disk), 2), lines("petrol=15"));
+}
+
+#[test]
+fn a_journal_gets_format_3_only_with_an_extended_program() {
+    let format = |number: u8| {
+        let checksum = crc32c::crc32c(&[11, number]).to_be_bytes();
+        [&b"QSJ1\0\0\0\x02"[..], &checksum, &[11, number]].concat()
+    };
+    let has = |disk: &Disk, number| disk.bytes().windows(14).any(|it| it == format(number));
+    let (ledger, disk) = (ledger(), Disk::default());
+    let shop = point_of_sale(&ledger, &disk);
+    run(shop.sell(request_id(1), &sale(), PATIENCE)).unwrap();
+    shop.sell_on_paper(request_id(2), &sale(), String::new(), false)
+        .unwrap();
+    assert!(has(&disk, 2) && !has(&disk, 3));
+    run(shop.prepare("fuel".parse().unwrap(), PATIENCE)).unwrap();
+    assert!(has(&disk, 3));
+}
+
+/// Written by the first build with format 3. Never write it again.
+#[test]
+fn a_journal_of_format_3_opens_whole() {
+    let mut disk = Disk::default();
+    disk.append(include_bytes!("format-3.journal")).unwrap();
+    let (journal, recovery) = Journal::open(Box::new(disk)).unwrap();
+    assert_eq!(recovery, Recovery::default());
+    let slips = journal.slips();
+    let slip = &slips.find(request_id(3)).unwrap().slip;
+    assert_eq!(
+        (slip.lines(), &*slip.message().exception),
+        (lines("petrol=1.5 oil=0.25"), "ambulance")
+    );
+    let [answered, waiting] = [2, 3].map(|sale| slips.settlement(request_id(sale)).unwrap());
+    assert!(answered.answer.as_ref().unwrap().settled && waiting.answer.is_none());
+    assert_eq!(waiting.lines(), lines("petrol=1.25 oil=0.25"));
+    let pump = PointOfSale::new(Ledger::new(), SharedJournal::new(journal), None, env());
+    assert_eq!(
+        (left(&pump, 2), left(&pump, 4)),
+        (lines("petrol=3.25"), lines("petrol=13"))
+    );
+}

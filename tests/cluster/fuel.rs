@@ -1,0 +1,247 @@
+//! A day at a filling station, through the commands: cards, decimals, settlements, an outage, and a list on paper.
+
+use std::{fs, path::Path};
+
+use anyhow::{Context as _, ensure};
+use quorate_client::{AdminClient, NationalId, TIME_LIMIT};
+use quorate_harness::{
+    cli::Cli,
+    cluster::{Cluster, ClusterOptions},
+    shelves::drained,
+    with_cluster,
+};
+use quorate_proto::admin::IssueCardsRequest;
+use serde_json::{Value, json};
+
+use crate::PROGRAM;
+
+/// The window rolls, so that the test does not depend on the day on which it runs.
+const FUEL: &str = "\
+id: fuel
+time_zone: Asia/Seoul
+id_schemes: [{name: PLATE, shapes: ['A{3}9{4}']}]
+cards: optional
+unit: L
+decimals: 3
+products: [{id: petrol, name: Petrol}, {id: diesel, name: Diesel}]
+exceptions: [{ground: ambulance, lifts_limits: true}]
+rules:
+  - {id: a, from: 2020-01-01T00:00, largest_sale: 40, allow: [{amount: 15, per: {days: 7}}]}
+";
+
+#[test]
+fn a_day_at_a_filling_station() {
+    with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
+        give_card_keys(cluster)?;
+        cluster.await_whole().await?;
+        let admin = Cli::new(Path::new(PROGRAM), &cluster.path("context.toml"));
+        let file = cluster.path("fuel.yaml");
+        fs::write(&file, FUEL)?;
+        admin.run(
+            0,
+            &[
+                "admin",
+                "program",
+                "apply",
+                "--now",
+                &file.to_string_lossy(),
+            ],
+        )?;
+        cluster.await_whole().await?;
+        let context = fs::read_to_string(cluster.path("context.toml"))?;
+        let lines = context.lines().filter(|it| !it.starts_with("program = "));
+        let path = cluster.path("station.toml");
+        fs::write(
+            &path,
+            format!(
+                "program = \"fuel\"\n{}",
+                lines.collect::<Vec<_>>().join("\n")
+            ),
+        )?;
+        let cli = Cli::new(Path::new(PROGRAM), &path);
+
+        run(&cli, 0, "stock receive 1000.5")?;
+        run(&cli, 0, "stock receive 500 --product diesel")?;
+        online(&cli)?;
+        through_an_outage(cluster, &cli).await?;
+        a_list_is_typed_in(cluster, &cli)?;
+
+        drained(cluster).await?;
+        let shown = run(&cli, 0, "stock show --program fuel")?;
+        let on_hand = |product: &str| {
+            let mut products = shown["products"].as_array().into_iter().flatten();
+            products
+                .find(|it| it["product"] == product)
+                .map(|it| it["decimal"]["on_hand"].clone())
+        };
+        // Petrol: 20 and 1 online; 7.5, 7.52, 4 and 2.25 in the outage; 3.5 on the list. Diesel: 12.345 online, 1 on the list.
+        ensure!(on_hand("petrol") == Some(json!("954.73")), "{shown}");
+        ensure!(on_hand("diesel") == Some(json!("486.655")), "{shown}");
+        let counted = run(&cli, 0, "stock count 954.5")?;
+        ensure!(counted["decimal_delta"] == "-0.23", "{counted}");
+        drained(cluster).await?;
+        cluster.verify().await.map(|_| ())
+    });
+}
+
+fn give_card_keys(cluster: &mut Cluster) -> anyhow::Result<()> {
+    quorate_client::key_file::write_key(&cluster.path("secrets/card-keys"), &[7; 32])?;
+    let path = cluster.path("gateway-1/gateway.toml");
+    let with_keys = "[secrets]\ncard_keys = \"../secrets/card-keys\"\n";
+    fs::write(
+        &path,
+        fs::read_to_string(&path)?.replace("[secrets]\n", with_keys),
+    )?;
+    cluster.gateways[0].kill();
+    cluster.gateways[0].start(&[])
+}
+
+/// Runs a command whose arguments have no spaces.
+fn run(cli: &Cli, code: i32, line: &str) -> anyhow::Result<Value> {
+    cli.run(code, &line.split(' ').collect::<Vec<_>>())
+}
+
+fn sale(sold: &Value) -> anyhow::Result<&str> {
+    sold["request_id"].as_str().context("no request id")
+}
+
+fn ensure_left(cli: &Cli, holder: &str, litres: &str) -> anyhow::Result<()> {
+    let output = cli.output(&["check", holder, "--qty", "0.001"])?;
+    let verdict: Value = serde_json::from_slice(&output.stdout)?;
+    ensure!(
+        verdict["lines"][0]["remaining"] == litres,
+        "not {litres}: {verdict}"
+    );
+    Ok(())
+}
+
+fn online(cli: &Cli) -> anyhow::Result<()> {
+    let sold = run(cli, 0, "sell cab-1111 --product diesel --qty 30 --or-less")?;
+    ensure!(sold["verdict"]["lines"][0]["quantity"] == "15", "{sold}");
+    let settle = format!(
+        "settle CAB1111 --sale {} --product diesel --qty 12.345",
+        sale(&sold)?
+    );
+    let settled = run(cli, 0, &settle)?;
+    ensure!(settled["lines"][0]["remaining"] == "2.655", "{settled}");
+    run(
+        cli,
+        0,
+        &format!("{settle} --request-id {}", sale(&settled)?),
+    )?;
+    let again = run(cli, 3, &settle)?;
+    ensure!(
+        again["refusal"] == "SETTLE_REFUSAL_ALREADY_SETTLED",
+        "{again}"
+    );
+
+    run(cli, 3, "sell CAB1111 --line petrol=2 --line diesel=1")?;
+    let basket = run(cli, 0, "sell CAB1111 --line petrol=2 --line diesel=0.5")?;
+    run(cli, 0, &format!("void CAB1111 --sale {}", sale(&basket)?))?;
+    run(cli, 0, "sell CAB1111")?;
+    ensure_left(cli, "CAB1111", "1.655")?;
+    run(cli, 0, "sell AMB9999 --qty 20 --exception ambulance")?;
+    for wrong in [
+        "sell CAB111",
+        "sell CAB1111 --qty 0.0001",
+        "sell CAB1111 --exception hurry",
+    ] {
+        run(cli, 2, wrong)?;
+    }
+    Ok(())
+}
+
+async fn through_an_outage(cluster: &mut Cluster, cli: &Cli) -> anyhow::Result<()> {
+    let request = IssueCardsRequest {
+        program: "fuel".to_owned(),
+        holders: vec![NationalId::new("PLATE", "CAB2222").to_message()],
+    };
+    let operator = cluster.operator()?;
+    let issued = operator
+        .call(request, AdminClient::issue_cards, TIME_LIMIT)
+        .await?;
+    let card = &issued.cards.first().context("no card")?.text;
+    let mut granted = Vec::new();
+    for holder in [card, "CAB3333"] {
+        let sold = run(
+            cli,
+            0,
+            &format!("terminal sell {holder} --qty 10 --or-less"),
+        )?;
+        ensure!(sold["paper"] == false, "{sold}");
+        granted.push(sale(&sold)?.to_owned());
+    }
+
+    cluster.gateways[0].kill();
+    let by_slip = run(
+        cli,
+        0,
+        &format!("settle {card} --sale {} --qty 7.5", granted[0]),
+    )?;
+    ensure!(
+        by_slip["slip"] == 1 && by_slip["waiting"] == true,
+        "{by_slip}"
+    );
+    let waiting = run(
+        cli,
+        0,
+        &format!("terminal settle CAB3333 --sale {} --qty 4", granted[1]),
+    )?;
+    ensure!(
+        waiting["slip"].is_null() && waiting["waiting"] == true,
+        "{waiting}"
+    );
+    let second = run(cli, 0, &format!("terminal sell {card} --qty 10 --or-less"))?;
+    ensure!(
+        second["lines"] == json!([{"product": "petrol", "quantity": "7.5"}]),
+        "{second}"
+    );
+    // The pump stops a moment too late.
+    run(
+        cli,
+        0,
+        &format!("settle --sale {} --qty 7.52", sale(&second)?),
+    )?;
+    run(cli, 2, &format!("terminal sell {card} --qty 10 --or-less"))?;
+    run(cli, 2, "terminal sell CAB444 --qty 2.25")?;
+    run(cli, 0, "terminal sell CAB4444 --qty 2.25")?;
+    ensure!(run(cli, 0, "terminal slips")?["waiting"] == 4);
+
+    cluster.gateways[0].start(&[])?;
+    cluster.await_whole().await?;
+    let report = run(cli, 0, "terminal hand-in")?;
+    ensure!(
+        report["waiting"] == 0 && report["settlements"][0]["answer"]["settled"] == true,
+        "{report}"
+    );
+    for (holder, litres) in [("CAB2222", "0"), ("CAB3333", "11"), ("CAB4444", "12.75")] {
+        ensure_left(cli, holder, litres)?;
+    }
+    Ok(())
+}
+
+fn a_list_is_typed_in(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> {
+    let sold = run(cli, 0, "history CAB4444")?["purchases"][0]["sold_at"].take();
+    let sold: jiff::Timestamp = sold.as_str().context("no time")?.parse()?;
+    let at = sold
+        .in_tz("Asia/Seoul")?
+        .strftime("%Y-%m-%d;%H:%M")
+        .to_string();
+    let list = cluster.path("list.csv");
+    fs::write(
+        &list,
+        format!(
+            "date;time;id;product;quantity\n{at};cab 5555;Petrol;3,5\n{at};CAB-5555;diesel;1 L\n"
+        ),
+    )?;
+    for outcome in ["SLIP_OUTCOME_ACCEPTED", "SLIP_OUTCOME_DUPLICATE"] {
+        let uploaded = cli.run(0, &["terminal", "upload", &list.to_string_lossy()])?;
+        ensure!(
+            [0, 1]
+                .iter()
+                .all(|line| uploaded["slips"][line]["outcome"] == outcome),
+            "{uploaded}"
+        );
+    }
+    ensure_left(cli, "CAB5555", "10.5")
+}

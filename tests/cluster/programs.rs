@@ -182,6 +182,24 @@ fn rules_that_have_begun_do_not_change_by_a_new_reading() {
 }
 
 #[test]
+fn every_shipped_program_comes_back_as_a_file_that_changes_nothing() {
+    with_cluster(on_a_monday(), async |cluster| {
+        for entry in fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/deploy/programs"))? {
+            let file = saved(cluster, &fs::read_to_string(entry?.path())?)?;
+            let apply = format!("admin program apply {file}");
+            let id = run(cluster, &apply)?["program"].take();
+            let show = format!("admin program show {}", id.as_str().context("an id")?);
+            saved(cluster, &shown(cluster, &format!("{show} --yaml"))?)?;
+            let again = run(cluster, &apply)?;
+            ensure!(again["unchanged"] == true, "{again}");
+        }
+        let fuel = shown(cluster, "admin program show lk-fuel-2026")?;
+        ensure!(fuel.contains("60 L a calendar week, for bus"), "{fuel}");
+        Ok(())
+    });
+}
+
+#[test]
 fn an_ended_program_is_removed_with_its_records() {
     with_cluster(on_a_monday(), async |cluster| {
         let since_january = FUEL.replace("2020-03-01", "2020-01-01");

@@ -110,7 +110,9 @@ impl Survey<'_> {
         let subject = self.subject(path);
         self.facts.exists(&subject);
         match self.offer(path, json!({ UNKNOWN: 1 }))? {
-            Verdict::UnknownKey(keys) if !self.accepts(path, json!("text"))? => {
+            Verdict::UnknownKey(keys)
+                if path.is_empty() || !self.accepts(path, json!("text"))? =>
+            {
                 return self.table(path, keys);
             }
             Verdict::UnknownKey(keys) => drop(self.table(&below(path, Step::LongForm), keys)?),

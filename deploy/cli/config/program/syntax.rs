@@ -11,6 +11,9 @@ pub(super) fn error(path: &Path, text: &str, error: &Error) -> ConfigError {
     let line = error.location();
     let line = line.and_then(|location| usize::try_from(location.line()).ok());
     let written = line.and_then(|line| text.lines().nth(line.checked_sub(1)?));
+    if let Some(cause) = written.and_then(copied) {
+        return ConfigError::syntax(path, line, cause);
+    }
     let message = match error.without_snippet() {
         Error::SerdeUnknownField { field, .. } if ends_a_number(field, written) => format!(
             "within braces, a comma ends the value before `{field}`; write numbers as 1500 or 1.5"
@@ -66,6 +69,22 @@ pub(super) fn error(path: &Path, text: &str, error: &Error) -> ConfigError {
         }
     };
     ConfigError::syntax(path, line, &message)
+}
+
+/// What a line has brought along from a web page or a word processor. YAML would report only its consequences.
+fn copied(line: &str) -> Option<&'static str> {
+    let indent = &line[..line.len() - line.trim_start().len()];
+    if line.starts_with("```") {
+        Some("this line of backticks is not a part of the program; remove it")
+    } else if indent.contains('\t') {
+        Some("this line is indented with a tab; use spaces")
+    } else if indent.contains('\u{a0}') || line.contains(":\u{a0}") {
+        Some(
+            "this line has a no-break space before its key or after a colon; type an ordinary space",
+        )
+    } else {
+        None
+    }
 }
 
 /// Whether a key is the rest of a number such as 1,5 in this line.

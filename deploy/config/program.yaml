@@ -1,6 +1,6 @@
 # A ration program: quorate admin program apply program.yaml
 # To add rules, append them and apply the file again. The latest active rule whose `from` has passed is in force.
-# See deploy/programs for complete programs.
+# See deploy/programs for complete programs, also with litres, classes of holders, months and IDs of other countries.
 
 id: mask
 time_zone: Asia/Seoul

@@ -43,6 +43,11 @@ fn the_tour() -> anyhow::Result<()> {
 }
 
 #[test]
+fn a_decree_becomes_a_program() -> anyhow::Result<()> {
+    follow("docs/policy/from-a-decree.md")
+}
+
+#[test]
 fn a_program_is_written() -> anyhow::Result<()> {
     follow("docs/policy/write-a-program.md")
 }

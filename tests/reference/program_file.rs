@@ -18,7 +18,10 @@ pub(super) fn page() -> Page {
     );
     page.heading(2, "Example");
     page.code_block("yaml", EXAMPLE);
-    page.text("The programs of South Korea and Taiwan in 2020 are in [`deploy/programs`](../../deploy/programs).");
+    page.text(
+        "[Write a program](../policy/write-a-program.md#lists-of-limits) has an example with `allow`, classes and decimals. Real schemes\n\
+         are in [`deploy/programs`](../../deploy/programs).",
+    );
     page.heading(2, "Keys");
     let scope = keys::scope("program", &["proto/src/limits.rs"]);
     keys::describe(&mut page, &scope, "ProgramFile", |path, _| path.to_owned());

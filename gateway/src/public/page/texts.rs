@@ -5,10 +5,10 @@
 
 use std::{collections::BTreeMap, fmt, sync::LazyLock};
 
-use intl_pluralrules::{PluralCategory, PluralRuleType, PluralRules};
+use icu_locale_core::LanguageIdentifier;
+use icu_plurals::{PluralCategory, PluralRules};
 use serde::Deserialize;
 use serde_json::{Map, Value};
-use unic_langid::LanguageIdentifier;
 
 /// English is the first.
 const FILES: [&str; 4] = [
@@ -130,8 +130,6 @@ pub(super) struct Words {
     pub(super) checked_at: Text,
     pub(super) is_old: Text,
     pub(super) is_incomplete: Text,
-    #[serde(skip)]
-    plurals: Option<PluralRules>,
 }
 
 /// A text with gaps.
@@ -167,16 +165,22 @@ impl Words {
 
     /// The form of a text for this number, which fills its gap `{n}`.
     pub(super) fn counted(&self, text: &Text, n: u64, gaps: &Gaps<'_>) -> Phrase {
-        let category = match self.plurals.as_ref().map(|rules| rules.select(n)) {
-            Some(Ok(PluralCategory::ZERO)) => "zero",
-            Some(Ok(PluralCategory::ONE)) => "one",
-            Some(Ok(PluralCategory::TWO)) => "two",
-            Some(Ok(PluralCategory::FEW)) => "few",
-            Some(Ok(PluralCategory::MANY)) => "many",
-            Some(Ok(PluralCategory::OTHER) | Err(_)) | None => "other",
+        let category = match self.plurals().map(|rules| rules.category_for(n)) {
+            Some(PluralCategory::Zero) => "zero",
+            Some(PluralCategory::One) => "one",
+            Some(PluralCategory::Two) => "two",
+            Some(PluralCategory::Few) => "few",
+            Some(PluralCategory::Many) => "many",
+            Some(PluralCategory::Other) | None => "other",
         };
         let number: &Gaps<'_> = &[("n", &n)];
         phrase(text.form(category), &[number, gaps].concat())
+    }
+
+    /// Looked up for each use, because threads cannot share them. `None`: `language` is no tag.
+    fn plurals(&self) -> Option<PluralRules> {
+        let language: LanguageIdentifier = self.language.parse().ok()?;
+        PluralRules::try_new_cardinal(language.into()).ok()
     }
 }
 
@@ -256,10 +260,7 @@ fn read(file: &str) -> Words {
     all.extend(entries(file));
     // For people: who wrote the file.
     all.remove("origin");
-    let mut words: Words = serde_json::from_value(all.into()).expect(TESTED);
-    let language: LanguageIdentifier = primary(&words.language).parse().expect(TESTED);
-    words.plurals = PluralRules::create(language, PluralRuleType::CARDINAL).ok();
-    words
+    serde_json::from_value(all.into()).expect(TESTED)
 }
 
 #[cfg(test)]
@@ -285,7 +286,7 @@ mod tests {
         let english = entries(FILES[0]);
         for (file, words) in FILES.iter().zip(ALL.iter()) {
             let (own, language) = (entries(file), &words.language);
-            assert!(words.plurals.is_some(), "{language} has no plural rules");
+            assert!(words.plurals().is_some(), "{language} has no plural rules");
             assert!(["ltr", "rtl"].contains(&&*words.direction), "{language}");
             assert!(own.keys().eq(english.keys()), "{language}");
             for (key, value) in own.iter().filter(|(_, it)| !it.is_array()) {

@@ -18,8 +18,7 @@ const STATIONS = [
   [HOSTILE, "7 Trial Street, Colombo 03", "Western", 6.907, 79.854, 60],
   ["محطة المثال", "9 Specimen Avenue, Colombo 03", "Western", 6.909, 79.851, 49],
   ["Coast Fuels", "1 Example Road, Negombo", "Western", 7.208, 79.838, 0],
-  // With these, most sites are outside Korea.
-  ...Array.from({ length: 30 }, (_, at) => [`Hill ${at}`, `${at} Sample Way, Kandy`, "Central", 7.29 + at / 999, 80.63, 0]),
+  ["Hill Fuels", "3 Sample Way, Kandy", "Central", 7.293, 80.635, 0],
 ];
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-abroad-"));
@@ -92,8 +91,10 @@ test("the API has litres, the product's levels, the region and the limits", asyn
 
 test("a visitor gets from a region to a town and its stations", () =>
   onPhone("en-GB", "/", async (page) => {
-    assert.match(await page.locator(".limits").innerText(), /Car, Three-wheeler\s+15 L a week/);
-    assert.deepEqual(await texts(page, ".choices a"), ["Central", "Western"]);
+    assert.match(await page.locator(".limits").innerText(), /Car, Three-wheeler\s+15 L a week\s+Land/);
+    assert.deepEqual(await texts(page, ".limits > p"), ["All products together", "Bring your card with the QR code."]);
+    // The demo's pharmacies follow.
+    assert.deepEqual((await texts(page, ".choices a")).slice(0, 3), ["Central", "Western", "Seoul 서울특별시"]);
     await page.getByRole("link", { name: "Western" }).click();
     await page.getByRole("link", { name: "Colombo 03, Western" }).click();
     assert.equal(await page.locator("h1").innerText(), "In stock at 3 places nearby");

@@ -96,13 +96,17 @@ impl From<Landmark> for KnownLandmark {
     }
 }
 
-/// The places that a visitor can choose from before any search. Each of these names is a query.
-pub(super) fn first_choices(index: &SiteIndex) -> Vec<String> {
-    if index.gazetteer.is_abroad() {
-        return abroad::first_choices(index);
-    }
+/// The places that a visitor can choose from before any search. Each of these names is a query. Korea's page has only Korean
+/// regions, whatever a few of its addresses look like.
+pub(super) fn first_choices(index: &SiteIndex, is_koreas_page: bool) -> Vec<String> {
+    let mut names = if is_koreas_page {
+        Vec::new()
+    } else {
+        abroad::first_choices(index)
+    };
     let regions = region::all().filter(|it| !index.areas.sites(it).is_empty());
-    regions.map(str::to_owned).collect()
+    names.extend(regions.map(str::to_owned));
+    names
 }
 
 /// Finds the place with this name.

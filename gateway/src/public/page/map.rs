@@ -148,7 +148,12 @@ pub(super) fn draw(
         .map(|(x, y, label, class)| pin([x, y], label, class, &mut taken))
         .collect();
     pins.reverse();
-    if index.gazetteer.is_abroad() {
+    let nearest = listed.here.iter().chain(&listed.further).next();
+    let is_abroad = nearest.map_or_else(
+        || index.gazetteer.is_abroad(),
+        |it| !is_korean(&it.site.profile.address),
+    );
+    if is_abroad {
         // The middle of a town with few sites is at one of them, and pins are above their sites if they can be.
         sketch
             .quarters
@@ -164,8 +169,8 @@ pub(super) fn draw(
     });
     let levels =
         [Level::Plenty, Level::Some, Level::Few].map(|it| context.language.words.level(Some(it)));
-    let (rings, zoom) = if index.gazetteer.is_abroad() {
-        let steps = (metres_per_pixel / ZOOM.1).log2().round().max(0.0) as u8;
+    let (rings, zoom) = if is_abroad {
+        let steps = (metres_per_pixel / ZOOM.1).log2().ceil().max(0.0) as u8;
         (
             rings(metres_per_pixel, context.language.words),
             ZOOM.0.saturating_sub(steps).max(ZOOM_MIN),

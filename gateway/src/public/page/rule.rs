@@ -75,6 +75,7 @@ impl RuleText {
                 text.groups = writer.groups(rule);
                 text.notes
                     .extend(text.groups.is_empty().then(|| words.no_ration.to_string()));
+                text.say_shared_once();
             }
             if offer.program.is_extended() {
                 text.notes.extend(writer.notes(rule));
@@ -83,6 +84,25 @@ impl RuleText {
             text.parts.push(words.closed.phrase(&[]));
         }
         Some(text)
+    }
+
+    /// If several limits are all shared by the same products, a note says so for all.
+    fn say_shared_once(&mut self) {
+        let mut limits: Vec<&mut LimitText> = self
+            .groups
+            .iter_mut()
+            .flat_map(|it| &mut it.limits)
+            .collect();
+        let [first, others @ ..] = &limits[..] else {
+            return;
+        };
+        if !others.is_empty()
+            && !first.shared.is_empty()
+            && others.iter().all(|it| it.shared == first.shared)
+        {
+            self.notes.push(first.shared.clone());
+            limits.iter_mut().for_each(|it| it.shared.clear());
+        }
     }
 }
 

@@ -91,21 +91,27 @@ impl<'a> View<'a> {
         }
     }
 
+    /// Whether it shows a program that is not extended, and most sites are in Korea.
+    pub(super) fn is_koreas_page(&self) -> bool {
+        !self.is_extended() && !self.index.gazetteer.is_abroad()
+    }
+
     /// A name that the search finds: the town or quarter with the most sites, or else a site. `None`: Korea's page has its own.
     pub(super) fn example(&self) -> Option<&str> {
-        let gazetteer = &self.index.gazetteer;
-        if !self.is_extended() && !gazetteer.is_abroad() {
+        if self.is_koreas_page() {
             return None;
         }
-        let quarter = gazetteer.quarters.first().map(|it| &*it.name);
-        quarter.or_else(|| Some(&self.index.sites.first()?.profile.name))
+        let gazetteer = &self.index.gazetteer;
+        let town = gazetteer.towns.all().first().map(|it| &*it.own_name);
+        town.or_else(|| Some(&gazetteer.quarters.first()?.name))
+            .or_else(|| Some(&self.index.sites.first()?.profile.name))
     }
 
     pub(super) fn found(&self) -> Found {
         match self.params.near {
             Some(Near::Place(centre)) => Found::at("", centre),
             _ if self.params.query.is_empty() => Found {
-                alternatives: search::first_choices(&self.index),
+                alternatives: search::first_choices(&self.index, self.is_koreas_page()),
                 ..Found::default()
             },
             _ => search::find(&self.index, &self.app.landmarks, &self.params.query),

@@ -432,6 +432,14 @@ mod tests {
     }
 
     #[test]
+    fn a_western_code_page_is_not_read_as_korean() {
+        let bytes = [HEAD.as_bytes(), b"a,1,,,Grifo \xc1ngel,01\na,2,,,two,01\n"].concat();
+        let file = read(&bytes[..]).unwrap();
+        assert_eq!(file.sites.len(), 1);
+        assert!(file.bad_rows[0].fault.contains("`CSV UTF-8`"), "{file:?}");
+    }
+
+    #[test]
     fn invalid_utf8_costs_one_row() {
         let mut bytes = HEAD.as_bytes().to_vec();
         bytes.extend(b"a,1,,,\xff\xfe,01\na,2,,,two,01\n");

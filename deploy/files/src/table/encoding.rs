@@ -50,10 +50,21 @@ pub(super) fn detect(input: &mut Input<'_>) -> io::Result<&'static Encoding> {
     let utf_8 = lines.iter().filter(|it| str::from_utf8(it).is_ok()).count();
     // In this library and on the Web, the name stands for code page 949.
     let is_korean = |line: &&[u8]| !EUC_KR.decode_without_bom_handling(line).1;
-    if utf_8 * 2 < lines.len() && lines.iter().all(is_korean) {
+    if utf_8 * 2 < lines.len()
+        && lines.iter().all(is_korean)
+        && lines.iter().any(|it| ends_korean_word(it))
+    {
         return Ok(EUC_KR);
     }
     Ok(UTF_8)
+}
+
+/// Whether a letter of code page 949 is followed by anything but a Latin one. In a western code page, the first two letters of
+/// `Ángel` also make a Korean syllable.
+fn ends_korean_word(line: &[u8]) -> bool {
+    let text = EUC_KR.decode_without_bom_handling(line).0;
+    let mut after_korean = text.split(|letter: char| !letter.is_ascii()).skip(1);
+    after_korean.any(|rest| !rest.starts_with(|letter: char| letter.is_ascii_alphabetic()))
 }
 
 fn skip_ascii(input: &mut Input<'_>) -> io::Result<()> {

@@ -121,10 +121,6 @@ pub(super) fn find(index: &SiteIndex, landmarks: &[KnownLandmark], typed: &str) 
     {
         return found;
     }
-    let is_abroad = index.gazetteer.is_abroad();
-    if is_abroad && let Some(found) = abroad::find(index, &query) {
-        return found;
-    }
     // Koreans name the larger area first, many others last.
     let mut orders = vec![query.words.clone()];
     if query.words.len() > 1 {
@@ -134,6 +130,12 @@ pub(super) fn find(index: &SiteIndex, landmarks: &[KnownLandmark], typed: &str) 
         let orders = orders.iter();
         orders.map(move |words| Reader::new(index, words, guesses))
     };
+    let is_foreign_region =
+        || abroad::is_region(index, &query) && readers(false).all(|it| it.areas().is_none());
+    let is_abroad = index.gazetteer.is_abroad() || is_foreign_region();
+    if is_abroad && let Some(found) = abroad::find(index, &query) {
+        return found;
+    }
     if let Some(selections) = readers(false).find_map(|it| it.areas().or_else(|| it.shops())) {
         return ranking::choose(index, &query, &selections);
     }

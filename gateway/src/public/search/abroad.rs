@@ -40,6 +40,12 @@ pub(super) fn find(index: &SiteIndex, query: &Query<'_>) -> Option<Found> {
     Some(ranking::choose(index, query, &[selection]))
 }
 
+/// Whether the query is the name of a region.
+pub(super) fn is_region(index: &SiteIndex, query: &Query<'_>) -> bool {
+    let name = plain_words(query.typed).concat();
+    !index.gazetteer.towns.of_region(&name).is_empty()
+}
+
 /// The regions, or the towns if there is only one region.
 pub(super) fn first_choices(index: &SiteIndex) -> Vec<String> {
     let towns = &index.gazetteer.towns;

@@ -13,7 +13,6 @@ use jiff::Timestamp;
 use quorate_link::Env;
 
 use crate::{
-    config,
     exit::{Exit, Failure},
     local_cluster::{
         checklist::Checklist,
@@ -99,10 +98,10 @@ async fn live(
 
 /// Says why a program sells nothing, or that it runs at another time than the real one.
 fn note_time(layout: &Layout, checklist: &Checklist, env: &Env) {
-    let path = layout.program_file();
-    let read = config::read_text(&path).and_then(|text| config::program::parse(&path, &text));
     // A user may have edited it since it was applied.
-    let Ok(program) = read else { return };
+    let Ok(program) = layout.program() else {
+        return;
+    };
     let local = |at: Timestamp| {
         let at = at.to_zoned(program.zone().clone());
         at.strftime("%Y-%m-%dT%H:%M%:z").to_string()

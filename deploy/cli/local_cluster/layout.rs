@@ -5,13 +5,18 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use jiff::Timestamp;
 use quorate_link::{CLOCK_SPEED_MAX, SetClock};
+use quorate_proto::program::Program;
 use serde::{Deserialize, Serialize};
 
 use super::{
     example::ProgramName,
     programs::{Choice, ChoiceParser, OtherProgram},
 };
-use crate::{config::cluster::ClockEntry, exit::Failure, ui::time};
+use crate::{
+    config::{self, cluster::ClockEntry},
+    exit::Failure,
+    ui::time,
+};
 
 /// Distance of the nodes' ports from the first gateway's.
 const NODE_PORTS_ABOVE: u16 = 100;
@@ -175,6 +180,12 @@ impl Layout {
 
     pub(crate) fn program_file(&self) -> PathBuf {
         self.path(format!("program-{}.yaml", self.shape.program_id()))
+    }
+
+    /// Reads [`Self::program_file`], and logs no warnings.
+    pub(crate) fn program(&self) -> Result<Program, Failure> {
+        let path = self.program_file();
+        Ok(config::program::parse(&path, &config::read_text(&path)?)?)
     }
 
     pub(crate) fn sites_file(&self) -> PathBuf {

@@ -69,7 +69,7 @@ pub(crate) async fn populate(
     env: &Env,
 ) -> Result<Populated, Failure> {
     let other = layout.shape.other_program.as_ref();
-    let other = other.map(|_| config::program::load(&layout.program_file()));
+    let other = other.map(|_| layout.program());
     let other = other.transpose()?;
     let file = layout.context_file();
     let context = CliContext::from_file(&file, CALL_TIME_MAX, checklist.output, env.clone())?;

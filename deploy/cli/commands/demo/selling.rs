@@ -121,20 +121,14 @@ impl<'i> Buyer<'i> {
             "sell; the same request again gets the same answer and is recorded once",
             vec![sell.clone(), sell],
         ));
-        let again = judge(
-            invented,
-            self.holder,
-            self.product,
-            self.remaining,
-            self.steps,
-        );
-        if again.is_some_and(|it| it.denied.is_some()) {
+        let is_denied = |steps: &u32| {
+            let judged = judge(invented, self.holder, self.product, *steps, self.steps);
+            judged.is_some_and(|it| it.denied.is_some())
+        };
+        if let Some(more) = [self.steps, self.remaining].into_iter().find(is_denied) {
             steps.push(Step::new(
-                "the whole ration is no longer available: denied, with the reason",
-                vec![format!(
-                    "quorate sell {who} {}",
-                    self.order(self.remaining, program)
-                )],
+                "this is more than the ration allows: denied, with the reason",
+                vec![format!("quorate sell {who} {}", self.order(more, program))],
             ));
         }
         steps.push(Step::new(

@@ -41,6 +41,8 @@ pub(crate) fn holders(program: &Program, now_ms: i64) -> Vec<Holder> {
     let classes = program.classes();
     let mut limits = program.rules().iter().flat_map(|rule| &rule.allow);
     let has_households = limits.any(|limit| limit.allowed(2) != limit.allowed(1));
+    let defined = program.defined_scheme(scheme);
+    let may_have_digit = defined.is_some_and(|it| it.shapes[0].runs().any(|(kind, _)| kind != 'A'));
     let mut random = Prng::new(1);
     let mut holders: Vec<Holder> = Vec::new();
     for index in 0..HOLDERS_MIN.max(PER_CLASS * classes.len()) {
@@ -53,7 +55,7 @@ pub(crate) fn holders(program: &Program, now_ms: i64) -> Vec<Holder> {
             };
             let digit = reading.claims.id_digit;
             found = Some((id, reading.claims));
-            if digit.is_none_or(|digit| usize::from(digit) == index % 10) {
+            if digit.map_or(!may_have_digit, |digit| usize::from(digit) == index % 10) {
                 break;
             }
         }

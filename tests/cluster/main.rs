@@ -6,6 +6,7 @@ mod bad_entries;
 mod bad_files;
 mod bad_input;
 mod bucket;
+mod cards;
 mod cases;
 mod chaos;
 mod counter;

@@ -3,6 +3,7 @@
 mod admission;
 mod audit;
 mod backup;
+mod card;
 mod clock;
 mod device;
 mod gateways;
@@ -78,6 +79,9 @@ pub(crate) enum AdminCommand {
     /// The holders of a program: their class, household and end date
     #[command(subcommand)]
     Register(register::RegisterCommand),
+    /// Ration cards with QR codes, for programs that have them
+    #[command(subcommand, visible_alias = "cards")]
+    Card(card::CardCommand),
     /// Household vouchers, for programs that accept them
     #[command(subcommand)]
     Voucher(voucher::VoucherCommand),
@@ -147,6 +151,7 @@ async fn dispatch(
         AdminCommand::Device(command) => device::run(command, &context()?).await,
         AdminCommand::Program(command) => program::run(command, output, context).await,
         AdminCommand::Register(command) => register::run(command, &context()?).await,
+        AdminCommand::Card(command) => card::run(command, &context()?).await,
         AdminCommand::Voucher(command) => voucher::run(command, &context()?).await,
         AdminCommand::History(args) => history::run(args, &context()?).await,
         AdminCommand::Correct(args) => sales::correct(args, &context()?).await,

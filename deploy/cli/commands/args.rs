@@ -106,6 +106,11 @@ impl CitizenArg {
         })
     }
 
+    /// The value of `--id-scheme`.
+    pub(crate) fn named_scheme(&self) -> Option<String> {
+        self.id_scheme.clone()
+    }
+
     pub(crate) const fn is_given(&self) -> bool {
         self.id.is_some()
     }

@@ -4,6 +4,7 @@
 //! column and does not affect the others; no message repeats a cell, since a misplaced one could hold an ID.
 
 mod holder_ids;
+mod only_ids;
 pub(crate) mod sample;
 #[cfg(test)]
 mod tests;
@@ -19,6 +20,7 @@ use quorate_proto::{
 };
 
 use self::holder_ids::HolderIds;
+pub use self::only_ids::read_ids;
 use crate::{
     counts, dates,
     limits::REGISTER_BYTES_MAX,

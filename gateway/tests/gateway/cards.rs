@@ -306,7 +306,7 @@ async fn a_holder_who_gets_no_card_does_not_affect_the_others() {
     fuel.issue(vec![id("PLATE", "CAB1234")]).await.unwrap();
     let audited = fuel.cluster.node(1).audited().split_off(before);
     assert!(audited.iter().all(|entry| entry.action == "issue-cards"));
-    assert_eq!(audited[0].subject, "4 holders in program fuel");
+    assert_eq!(audited[0].subject, "program fuel, holders: 4");
     assert!(audited[1].subject.starts_with("person "), "{audited:?}");
 
     let too_many = fuel

@@ -97,6 +97,7 @@ impl Cluster {
             ("sealing-keys", 4),
             ("voucher-keys", 5),
             ("backup.key", 6),
+            ("card-keys", 7),
         ];
         for (name, byte) in keys {
             cluster.write(name, &key(byte))?;

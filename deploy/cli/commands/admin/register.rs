@@ -1,6 +1,6 @@
 //! `quorate admin register`: imports the holders of a program, and sets or shows one row.
 
-mod import;
+pub(super) mod import;
 mod reader;
 
 use clap::{Args, Subcommand};

@@ -36,7 +36,7 @@ pub(super) async fn issue(
         let why = format!("at most {most} cards can be issued at once");
         return Err(errors::invalid("holders", why));
     }
-    let mut audited = format!("{} holders in program {program}", ids.len());
+    let mut audited = format!("program {program}, holders: {}", ids.len());
     if let [only] = &ids[..] {
         if let Ok(person) = shared.person(Some(copy(only)), program, deadline).await {
             audited = subject(&person);

@@ -195,7 +195,8 @@ fn day_of(path: &Path, program: &Program, now_ms: i64) -> Date {
     program.zone().to_datetime(at).date()
 }
 
-fn scheme(
+/// The scheme of the IDs in a file.
+pub(in crate::commands::admin) fn scheme(
     named: Option<String>,
     program: &Program,
     context: &CliContext,

@@ -1,0 +1,258 @@
+//! `quorate admin card`: issues and blocks the cards of a program.
+
+mod print_run;
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use quorate_client::{AdminClient, NationalId};
+use quorate_proto::{
+    admin::{BlockCardsRequest, GetHolderRequest, IssueCardsRequest, IssuedCard},
+    card::Card,
+    ids::{ClassId, ProgramId},
+    program::{CardUse, Program},
+    status::ErrorReason,
+};
+use serde_json::json;
+
+use super::Stored;
+use crate::{
+    card_files::CardFiles,
+    commands::args::PersonArgs,
+    context::CliContext,
+    exit::{Exit, Failure},
+    process,
+    ui::{
+        json,
+        output::{Painter, Style, facts},
+    },
+};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum CardCommand {
+    /// Print the card of one holder, or of each in a table; earlier cards stay valid, and all share one ration
+    Issue(IssueArgs),
+    /// Block a holder's cards, and optionally print a new one; what was bought still counts
+    Block(BlockArgs),
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct IssueArgs {
+    #[command(flatten)]
+    person: PersonArgs,
+
+    /// CSV, .xlsx or .ods with a column id, such as the register; needs --csv or --html
+    #[arg(long, value_name = "FILE", conflicts_with = "id")]
+    from: Option<PathBuf>,
+
+    /// The sheet of a workbook [default: the one that has the column]
+    #[arg(long, value_name = "NAME", requires = "from")]
+    sheet: Option<String>,
+
+    #[command(flatten)]
+    files: FileArgs,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct BlockArgs {
+    #[command(flatten)]
+    person: PersonArgs,
+
+    /// Why, for the audit log
+    #[arg(long, value_name = "TEXT")]
+    reason: String,
+
+    /// Then issue a new card; needs the holder's ID, not the card
+    #[arg(long)]
+    replace: bool,
+
+    #[command(flatten)]
+    files: FileArgs,
+}
+
+#[derive(Args, Debug)]
+struct FileArgs {
+    /// Write a new file with the columns id, class, members and card, the text of the QR code
+    #[arg(long, value_name = "FILE")]
+    csv: Option<PathBuf>,
+
+    /// Write a new page with QR codes, to print from a browser
+    #[arg(long, value_name = "FILE")]
+    html: Option<PathBuf>,
+}
+
+impl FileArgs {
+    fn create<'p>(&self, program: &'p Program) -> Result<CardFiles<'p>, Failure> {
+        CardFiles::new(program, self.csv.as_deref(), self.html.as_deref())
+    }
+
+    fn names(&self) -> Vec<String> {
+        let paths = self.csv.iter().chain(&self.html);
+        paths.map(|path| path.display().to_string()).collect()
+    }
+}
+
+pub(crate) async fn run(command: CardCommand, context: &CliContext) -> Result<Exit, Failure> {
+    match command {
+        CardCommand::Issue(args) => issue(args, context).await,
+        CardCommand::Block(args) => block(args, context).await,
+    }
+}
+
+async fn issue(args: IssueArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let program = program(context.program(args.person.program)?, context).await?;
+    if let Some(table) = &args.from {
+        // Dropping the run removes its unfinished files.
+        return tokio::select! {
+            biased;
+            () = process::shutdown_signal()? => Err(Failure::unexpected("it was interrupted, and no file was written")),
+            ended = print_run::run(table, &args, &program, context) => ended,
+        };
+    }
+    let files = args.files.create(&program)?;
+    let (holder, _) = args.person.read(context).await?;
+    let card = issue_one(&holder, &program, files, context).await?;
+    context.output.print_message(&card, |painter| {
+        render(&card, &program, &args.files, painter)
+    })?;
+    Ok(Exit::Ok)
+}
+
+async fn block(args: BlockArgs, context: &CliContext) -> Result<Exit, Failure> {
+    if !args.replace && !args.files.names().is_empty() {
+        return Err(Failure::usage("--csv and --html are for a new card").next("add --replace"));
+    }
+    let program = program(context.program(args.person.program)?, context).await?;
+    let files = args.files.create(&program)?;
+    let (holder, _) = args.person.read(context).await?;
+    if args.replace && holder.is_card() {
+        let what =
+            "a card is replaced only for the holder's ID, because a thief could show the card";
+        return Err(Failure::usage(what).next("give the ID; nothing was blocked"));
+    }
+    let request = BlockCardsRequest {
+        citizen: Some(holder.to_message()),
+        program: program.id().to_string(),
+        // With the serial, a request that arrives twice cannot block the new card.
+        below_serial: serial(&holder, &program, context).await?.saturating_add(1),
+        reason: args.reason,
+    };
+    let blocked = context.change(request, AdminClient::block_cards).await?;
+    let mut card = None;
+    if args.replace {
+        let issued = issue_one(&holder, &program, files, context).await;
+        card = Some(issued.map_err(|failure| {
+            let what = format!(
+                "the cards are blocked, but none was issued: {}",
+                failure.what
+            );
+            Failure { what, ..failure }.next("run `quorate admin card issue`")
+        })?);
+    }
+    let mut value = json::value(&blocked);
+    value["card"] = json!(card.as_ref().map(json::value));
+    let serial = blocked.row.map_or(0, |row| row.card_serial);
+    context.output.print(&value, |painter| {
+        let headline = format!("the holder's cards with a serial below {serial} are blocked");
+        let mut lines = vec![painter.paint(Style::Good, &headline)];
+        if program.cards() == Some(CardUse::Optional) {
+            lines.push("note: this program also accepts the typed ID".to_owned());
+        }
+        lines.extend(card.map(|card| render(&card, &program, &args.files, painter)));
+        lines.join("\n")
+    })?;
+    Ok(Exit::Ok)
+}
+
+/// Of the card that is shown, or else of the holder's valid cards.
+async fn serial(
+    holder: &NationalId,
+    program: &Program,
+    context: &CliContext,
+) -> Result<u32, Failure> {
+    let citizen = holder.to_message();
+    if let Ok(card) = Card::read(&citizen.number) {
+        return Ok(card.serial);
+    }
+    let request = GetHolderRequest {
+        citizen: Some(citizen),
+        program: program.id().to_string(),
+    };
+    let found = context.admin(request, AdminClient::get_holder).await?;
+    Ok(found.row.map_or(0, |row| row.card_serial))
+}
+
+async fn issue_one(
+    holder: &NationalId,
+    program: &Program,
+    mut files: CardFiles<'_>,
+    context: &CliContext,
+) -> Result<IssuedCard, Failure> {
+    let citizen = holder.to_message();
+    let request = IssueCardsRequest {
+        program: program.id().to_string(),
+        holders: vec![citizen.clone()],
+    };
+    let mut issued = context.admin(request, AdminClient::issue_cards).await?;
+    let card = issued.cards.pop().ok_or_else(too_few_cards)?;
+    if !card.error.is_empty() {
+        return Err(Failure {
+            reason: Some(ErrorReason::InvalidCitizenId),
+            ..Failure::usage(card.error)
+        });
+    }
+    // Only a gateway can read the ID on a card.
+    files.add(
+        if holder.is_card() {
+            ""
+        } else {
+            &citizen.number
+        },
+        &card,
+    )?;
+    files.finish()?;
+    Ok(card)
+}
+
+/// The cluster's program with this id, if it has cards.
+async fn program(id: ProgramId, context: &CliContext) -> Result<Program, Failure> {
+    let program = Stored::read(context).await?.get(id)?.clone();
+    if program.cards().is_none() {
+        return Err(Failure::usage(format!("program {id} has no cards"))
+            .next("add `cards: required` or `cards: optional` to its file, and apply it"));
+    }
+    Ok(program)
+}
+
+fn too_few_cards() -> Failure {
+    Failure::unexpected("the gateway has not answered for every holder")
+}
+
+/// Whether the holder is in none of the program's classes, as after a mistyped ID.
+fn lacks_class(card: &IssuedCard, program: &Program) -> bool {
+    !program.classes().is_empty() && card.class == ClassId::other().as_str()
+}
+
+fn render(card: &IssuedCard, program: &Program, files: &FileArgs, painter: Painter) -> String {
+    let mut details = vec![
+        ("class", card.class.clone()),
+        ("members", card.members.to_string()),
+        ("serial", card.serial.to_string()),
+    ];
+    let names = files.names();
+    details.push(if names.is_empty() {
+        ("card", card.text.clone())
+    } else {
+        ("written to", names.join(", "))
+    });
+    let headline = format!("a card of program {} is issued", program.id());
+    let mut text = format!(
+        "{}\n{}",
+        painter.paint(Style::Good, &headline),
+        facts(details)
+    );
+    if lacks_class(card, program) {
+        text.push_str("\nnote: the holder has no class in the register: check the ID");
+    }
+    text
+}

@@ -1,0 +1,205 @@
+//! `quorate admin card issue --from`: cards for a table of holders of any size, in constant memory.
+
+use std::{ops::ControlFlow, path::Path};
+
+use quorate_client::AdminClient;
+use quorate_files::{
+    BadLine, Findings, Source, TableError,
+    register::{self, RegisterContext},
+};
+use quorate_proto::{admin::IssueCardsRequest, program::Program, v1::CitizenId};
+use serde_json::json;
+use tokio::sync::{mpsc, oneshot};
+
+use super::{IssueArgs, lacks_class, too_few_cards};
+use crate::{
+    commands::admin::register::import::scheme,
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{
+        output::{Painter, Style, thousands},
+        progress,
+    },
+};
+
+/// Holders in one request: half of what the contract allows. Each request is one entry of the audit log.
+const HOLDERS_AT_ONCE: usize = 500;
+
+/// Lines that were left out and are listed as text.
+const BAD_LINES_LISTED: usize = 20;
+
+/// Refusals by the gateway that are kept for JSON. Further ones are counted.
+const REFUSALS_KEPT: usize = 10_000;
+
+/// The line of a holder in the table, and their ID.
+type Holder = (u64, CitizenId);
+
+#[derive(Default)]
+struct Tally {
+    issued: u64,
+    without_class: u64,
+    left_out: Vec<BadLine>,
+    left_out_count: usize,
+    notes: Vec<String>,
+}
+
+pub(super) async fn run(
+    table: &Path,
+    args: &IssueArgs,
+    program: &Program,
+    context: &CliContext,
+) -> Result<Exit, Failure> {
+    let names = args.files.names();
+    if names.is_empty() {
+        return Err(Failure::usage("where should the cards go?").next("add --csv or --html"));
+    }
+    let mut files = args.files.create(program)?;
+    let operator = context.operator()?;
+    let (mut holders, findings) = read(table, args, program, context)?;
+    let ticker = progress::ticker("cards", context.output);
+    let mut tally = Tally::default();
+    loop {
+        let mut batch = Vec::with_capacity(HOLDERS_AT_ONCE);
+        while batch.len() < HOLDERS_AT_ONCE
+            && let Some(holder) = holders.recv().await
+        {
+            batch.push(holder);
+        }
+        if batch.is_empty() {
+            break;
+        }
+        let request = IssueCardsRequest {
+            program: program.id().to_string(),
+            holders: batch.iter().map(|(_, id)| id.clone()).collect(),
+        };
+        // A gateway that is busy with sales makes a print run wait.
+        let issued = operator.call(
+            request,
+            AdminClient::issue_cards,
+            context.full_read_time_limit(),
+        );
+        let cards = issued.await?.cards;
+        if cards.len() != batch.len() {
+            return Err(too_few_cards());
+        }
+        for ((line, id), card) in batch.into_iter().zip(cards) {
+            if card.error.is_empty() {
+                files.add(&id.number, &card)?;
+                tally.issued += 1;
+                tally.without_class += u64::from(lacks_class(&card, program));
+            } else {
+                tally.refuse(line, card.error);
+            }
+        }
+        ticker.set_position(tally.issued);
+    }
+    ticker.finish_and_clear();
+    let findings = findings.await;
+    let findings =
+        findings.map_err(|_| Failure::unexpected("the reader of the table has failed"))?;
+    tally.add(findings.map_err(|error| Failure::usage(format!("{}: {error}", table.display())))?);
+    let names = if tally.issued > 0 {
+        files.finish()?;
+        names
+    } else {
+        Vec::new()
+    };
+    let value = json!({
+        "issued": tally.issued,
+        "without_class": tally.without_class,
+        "files": names,
+        "left_out": tally.left_out,
+        "left_out_count": tally.left_out_count,
+        "notes": tally.notes,
+    });
+    context
+        .output
+        .print(&value, |painter| tally.render(&names, painter))?;
+    let is_complete = tally.issued > 0 && tally.left_out_count == 0;
+    Ok(if is_complete { Exit::Ok } else { Exit::Usage })
+}
+
+type Read = oneshot::Receiver<Result<Findings, TableError>>;
+
+/// Reads the table on a thread of its own, one request ahead. It ends when the first receiver is dropped.
+fn read(
+    table: &Path,
+    args: &IssueArgs,
+    program: &Program,
+    context: &CliContext,
+) -> Result<(mpsc::Receiver<Holder>, Read), Failure> {
+    let scheme = scheme(args.person.citizen.named_scheme(), program, context)?;
+    let (path, sheet, program) = (table.to_owned(), args.sheet.clone(), program.clone());
+    let now_ms = context.file.on_cluster_clock(&context.env).unix_ms();
+    let (found, holders) = mpsc::channel(HOLDERS_AT_ONCE);
+    let (end, findings) = oneshot::channel();
+    let reader = move || {
+        let context = RegisterContext {
+            program: &program,
+            scheme: &scheme,
+            now_ms,
+        };
+        let pass_on = |line, id| match found.blocking_send((line, id)) {
+            Ok(()) => ControlFlow::Continue(()),
+            Err(_failed) => ControlFlow::Break(()),
+        };
+        let source = Source::file(&path).map(|source| source.sheet(sheet.as_deref()));
+        let _unwanted = end.send(source.and_then(|it| register::read_ids(it, &context, pass_on)));
+    };
+    let started = std::thread::Builder::new()
+        .name("holders".into())
+        .spawn(reader);
+    started.map_err(|error| Failure::unexpected(format!("cannot start a thread: {error}")))?;
+    Ok((holders, findings))
+}
+
+impl Tally {
+    fn refuse(&mut self, line: u64, message: String) {
+        self.left_out_count += 1;
+        if self.left_out.len() < REFUSALS_KEPT {
+            let column = "id";
+            self.left_out.push(BadLine {
+                line,
+                column,
+                message,
+            });
+        }
+    }
+
+    fn add(&mut self, findings: Findings) {
+        self.notes = findings.notes();
+        self.left_out_count += findings.bad_count;
+        self.left_out.extend(findings.bad_lines);
+        self.left_out.sort_by_key(|bad| bad.line);
+    }
+
+    fn render(&self, files: &[String], painter: Painter) -> String {
+        let mut lines = vec![if self.issued == 0 {
+            painter.paint(Style::Bad, "no card was issued: the table has no valid ID")
+        } else {
+            let plural = if self.issued == 1 { " is" } else { "s are" };
+            let (count, files) = (thousands(self.issued), files.join(" and "));
+            painter.paint(Style::Good, &format!("{count} card{plural} in {files}"))
+        }];
+        if self.without_class > 0 {
+            let count = thousands(self.without_class);
+            lines.push(format!(
+                "note: holders without a class in the register: {count}; import it before you print"
+            ));
+        }
+        lines.extend(self.notes.iter().map(|note| format!("note: {note}")));
+        if self.left_out_count > 0 {
+            let count = thousands(self.left_out_count as u64);
+            lines.push(painter.paint(Style::Bad, &format!("lines without a card: {count}")));
+        }
+        let listed = self.left_out.iter().take(BAD_LINES_LISTED);
+        lines.extend(listed.map(|bad| match bad.column {
+            "" => format!("  line {}: {}", bad.line, bad.message),
+            column => format!("  line {}, {column}: {}", bad.line, bad.message),
+        }));
+        if self.left_out_count > BAD_LINES_LISTED {
+            lines.push("  `-o json` lists more".to_owned());
+        }
+        lines.join("\n")
+    }
+}

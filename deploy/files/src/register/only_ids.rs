@@ -1,0 +1,44 @@
+//! The IDs of a table of holders, without their other columns.
+
+use std::ops::ControlFlow;
+
+use quorate_proto::v1::CitizenId;
+
+use super::{COLUMNS, ID, RegisterContext, holder_ids::HolderIds};
+use crate::{
+    limits::REGISTER_BYTES_MAX,
+    table::{self, Findings, Layout, Row, Source, TableError},
+};
+
+/// Passes the line and the ID of each row with a valid ID to `take`, until that breaks. The table may be a register, or have only the
+/// column `id`.
+///
+/// # Errors
+/// See [`TableError`]. Rows may have been passed on before.
+pub fn read_ids<'a>(
+    source: impl Into<Source<'a>>,
+    context: &RegisterContext,
+    mut take: impl FnMut(u64, CitizenId) -> ControlFlow<()>,
+) -> Result<Findings, TableError> {
+    let layout = Layout {
+        columns: &COLUMNS[0][0],
+        bytes_max: REGISTER_BYTES_MAX,
+        rows_max: usize::MAX,
+    };
+    let (mut ids, is_wanted) = (HolderIds::new(context), std::cell::Cell::new(true));
+    let read_row = |row: &mut Row<'_>| {
+        let id = ids.read(row.text(ID)).map_err(|why| row.fault(ID, why))?;
+        is_wanted.set(take(row.line, id).is_continue());
+        Ok(())
+    };
+    let mut findings = table::read_while(source.into(), &layout, || is_wanted.get(), read_row)?;
+    if let Some(line) = findings.open_line {
+        findings.note(|| {
+            format!("no line break follows line {line}: check that the file was not cut off there")
+        });
+    }
+    if let Some(doubt) = ids.doubt() {
+        findings.note(|| doubt);
+    }
+    Ok(findings)
+}

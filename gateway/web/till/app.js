@@ -1,17 +1,17 @@
 // Starts the till: joins the state machine (machine.js) to its view, its keyboard, and the work that it asks for.
 
 import { hasUnsent, siteFrom, UNREAD } from "./books.js";
-import { html } from "./format.js";
+import { decimalMark, html } from "./format.js";
 import * as journal from "./journal.js";
-import { focusId, listen } from "./keyboard.js";
+import { focusAmount, focusId, listen } from "./keyboard.js";
 import { render } from "./libraries.js";
 import { learned } from "./machine.js";
-import { check, sell, undo, writeSlip } from "./selling.js";
+import { check, sell, settle, undo, writeDueSlips, writeSlip } from "./selling.js";
 import { change, count } from "./stock.js";
 import { dispatch, employ, remember, till } from "./store.js";
 import { keepInStep, look, readJournal, syncNow } from "./sync.js";
 import { App } from "./view.js";
-import { isKorean, words } from "./words.js";
+import { file, words } from "./words.js";
 
 /** The books that are read from the journal only at the start. */
 const FACTS = /** @type {const} */ (["isRevoked", "choice", "rules", "limits", "clock", "stock", "device"]);
@@ -45,18 +45,21 @@ function renew() {
 }
 
 async function run() {
-  employ({ check, sell, writeSlip, undo, change, count, focusId, keepChoice: ({ choice }) => remember("choice", choice) });
+  const atCounter = { check, sell, writeSlip, settle, undo, focusId, focusAmount };
+  employ({ ...atCounter, change, count, keepChoice: ({ choice }) => remember("choice", choice) });
+  dispatch(() => ({ decimalMark }));
   listen();
   addEventListener("online", syncNow);
   // A closed till sends nothing, and its browser may delete what waits.
   addEventListener("beforeunload", (event) => !isRenewing && hasUnsent(till.value.books) && event.preventDefault());
   render(html`<${App} enrolled=${open} />`, document.body);
   await open();
-  await keepInStep(renew);
+  await keepInStep(() => writeDueSlips().then(renew));
 }
 
 document.title = words.title;
-document.documentElement.lang = isKorean ? "ko" : "en";
+document.documentElement.lang = file;
+document.documentElement.dir = words.direction;
 const worker = "/worker.js";
 const policy = /** @type {any} */ (globalThis).trustedTypes?.createPolicy("worker", { createScriptURL: () => worker });
 // Without a network, the worker that is installed stays.

@@ -1,8 +1,9 @@
 // What the till knows of its site: what it can sell, the sales of the day, and the stock.
 
 import { msOf, startOfDayMs, UNKNOWN_CLOCK } from "./clock.js";
+import { DECIMALS_MAX, stepsIn, stepsOf, textOf, wholeUp } from "./quantity.js";
 
-/** @import { Books, Change, Goods, Sale, Site, SiteSale, State } from "./types.js" */
+/** @import { Books, Change, Goods, Line, Product, Sale, Site, SiteSale, State, Task } from "./types.js" */
 
 /** `SaleKind` of the contract. */
 const PAPER = 2;
@@ -52,6 +53,14 @@ export const lookUp = (books, goods) =>
  */
 export const onSale = (books) => (books.choice && lookUp(books, books.choice)) ?? catalogue(books)[0];
 
+/**
+ * Programs that share a product share its decimals.
+ * @param {Books} books
+ * @param {string} id
+ * @returns {Product}
+ */
+export const productOf = (books, id) => catalogue(books).find(({ product }) => product.id === id)?.product ?? { id };
+
 /** @param {State} state */
 export const todayMs = ({ books, nowMs }) => startOfDayMs(nowMs, onSale(books).program.timeZone);
 
@@ -64,6 +73,51 @@ export const isSold = (sale) => !sale.isUndone && !sale.undoId;
  */
 export const isWaiting = (sale) => sale.isPaper && !sale.isForeign && sale.outcome === undefined;
 
+/**
+ * @param {Pick<Sale, "lines" | "product" | "quantity">} sale
+ * @returns {Line[]}
+ */
+export const linesOf = ({ lines, product, quantity }) => lines ?? [{ product, quantity: String(quantity) }];
+
+/**
+ * The fields of a sale with these lines.
+ * @param {Line[]} lines
+ */
+export const withLines = (lines) => ({
+  lines: lines.map(({ product, quantity }) => ({ product, quantity })),
+  product: lines[0].product,
+  quantity: wholeUp(lines[0].quantity),
+});
+
+/**
+ * Whether this till can still say what was handed over of a sale.
+ * @param {Sale} sale
+ */
+export const isSettleable = (sale) => Boolean(sale.lines) && isSold(sale) && !sale.isSettled && !sale.isUnsure && !sale.isForeign;
+
+/**
+ * Whether a sale was granted up to a quantity, and waits for the real one.
+ * @param {Sale} sale
+ */
+export const isAuthorised = (sale) => sale.orLess === true && isSettleable(sale);
+
+/**
+ * The form that settles a sale. That of a grant is empty, so that the clerk must read the meter.
+ * @param {Sale} sale
+ * @param {string} decimalMark
+ * @returns {Task}
+ */
+export function settlementOf(sale, decimalMark) {
+  const texts = linesOf(sale).map((line) => (sale.orLess ? "" : line.quantity.replace(".", decimalMark)));
+  return { kind: "settle", text: "", sale, texts };
+}
+
+/**
+ * Whether the ledger lacks the quantities of a sale, and no slip has them.
+ * @param {Sale} sale
+ */
+export const isUnreported = (sale) => Boolean(sale.settleId || sale.isSlipDue);
+
 /** @param {{ quantity: number }[]} sales */
 export const sumOfUnits = (sales) => sales.reduce((sum, sale) => sum + sale.quantity, 0);
 
@@ -71,7 +125,8 @@ export const sumOfUnits = (sales) => sales.reduce((sum, sale) => sum + sale.quan
  * Whether the till has something that the ledger lacks.
  * @param {Books} books
  */
-export const hasUnsent = ({ slips, changes, sales }) => slips.length + changes.length > 0 || sales.some((sale) => sale.undoId);
+export const hasUnsent = ({ slips, changes, sales }) =>
+  slips.length + changes.length > 0 || sales.some((sale) => sale.undoId || isUnreported(sale));
 
 /**
  * The sales of all tills of the site, newest first.
@@ -93,9 +148,25 @@ export function listed(state) {
  */
 export const lastSale = (state) => listed(state).find((sale) => isSold(sale) && !sale.isForeign);
 
+/**
+ * The ledger lists each line of a sale as a row. This gives one sale for each request, with `lines` if its program is extended.
+ * @param {Books} books
+ * @param {SiteSale[]} rows
+ */
+export function joined(books, rows) {
+  /** @type {Map<string, SiteSale>} */
+  const sales = new Map();
+  for (const row of rows) {
+    const sale = sales.get(row.requestId) ?? row;
+    const line = { product: row.product, quantity: row.decimalQuantity || String(row.quantity) };
+    sales.set(row.requestId, lookUp(books, row)?.program.extended ? { ...sale, lines: [...(sale.lines ?? []), line] } : row);
+  }
+  return [...sales.values()];
+}
+
 /** @param {SiteSale} sale */
-function foreign({ requestId, program, product, quantity, soldAt, voidedAt, kind }) {
-  const sale = { requestId, program, product, quantity, soldAtMs: msOf(soldAt) };
+function foreign({ requestId, program, product, quantity, lines, soldAt, voidedAt, kind }) {
+  const sale = { requestId, program, product, quantity, ...(lines && { lines }), soldAtMs: msOf(soldAt) };
   return { ...sale, isPaper: kind === PAPER, isUndone: Boolean(voidedAt), isForeign: true };
 }
 
@@ -107,6 +178,11 @@ function foreign({ requestId, program, product, quantity, soldAt, voidedAt, kind
  */
 export function reconciled(sale, recorded) {
   if (recorded?.voidedAt && isSold(sale)) return { ...sale, isUnsure: false, isUndone: true, isRefused: false };
+  const isSettled = Boolean(recorded?.grantedQuantity);
+  // The ledger may have granted less than was asked for, and an operator may have settled the sale.
+  if (recorded?.lines && !isWaiting(sale) && (sale.isUnsure || (isSettled && !sale.isSettled))) {
+    return { ...sale, ...withLines(recorded.lines), isUnsure: false, isSettled };
+  }
   return recorded && sale.isUnsure ? { ...sale, isUnsure: false } : sale;
 }
 
@@ -125,24 +201,56 @@ export function ticketChange(before, after) {
 }
 
 /**
- * The stock of a product as it will be once the ledger has everything that waits here.
- * @param {Books} books
- * @param {string} product
+ * @param {Sale | null | undefined} sale
+ * @param {Pick<Product, "id" | "decimals">} product
  */
-export function shelf(books, product) {
-  const known = books.stock?.products.find((it) => it.product === product);
-  let [onHand, held, isStopped] = [Number(known?.onHand ?? 0), known?.held ?? 0, known?.salesStopped ?? false];
-  for (const { method, request } of books.changes.filter((change) => change.request.product === product)) {
-    if (method === "changeHeld") held = Math.max(0, held + (request.delta ?? 0));
-    else if (method === "setHeld") held = request.held ?? 0;
+const heldUsed = (sale, product) =>
+  sale?.held && !sale.isUnsure && !sale.isUndone ? Math.min(stepsIn(sale.held, product), stepsIn(linesOf(sale), product)) : 0;
+
+/**
+ * As `ticketChange`, for the lines of an extended program. What a settlement gives back is held again.
+ * @param {Sale | undefined} before
+ * @param {Sale | null} after
+ * @returns {Change[]}
+ */
+export const heldChanges = (before, after) =>
+  ((after ?? before)?.held ?? []).flatMap(({ product: id }) => {
+    const product = { id, decimals: DECIMALS_MAX };
+    const delta = heldUsed(before, product) - heldUsed(after, product);
+    return delta === 0 ? [] : [{ method: "changeHeld", request: { product: id, decimalDelta: textOf(delta, DECIMALS_MAX) } }];
+  });
+
+/**
+ * The lines of a sale that the ledger's stock has counted.
+ * @param {Sale} sale
+ */
+function linesInLedger(sale) {
+  if (isWaiting(sale)) return (sale.isRaised && sale.granted) || [];
+  return (sale.settleId && sale.granted) || linesOf(sale);
+}
+
+/**
+ * The stock of a product in its steps, as it will be once the ledger has everything that waits here.
+ * @param {Books} books
+ * @param {string} id
+ */
+export function shelf(books, id) {
+  const product = productOf(books, id);
+  /** @type {(exact: string | undefined, whole: bigint | number | undefined) => number} */
+  const steps = (exact, whole = 0) => stepsOf(exact || String(whole), product.decimals);
+  const known = books.stock?.products.find((it) => it.product === id);
+  let [onHand, held] = [steps(known?.decimal?.onHand, known?.onHand), steps(known?.decimal?.held, known?.held)];
+  let isStopped = known?.salesStopped ?? false;
+  for (const { method, request } of books.changes.filter((change) => change.request.product === id)) {
+    if (method === "changeHeld") held = Math.max(0, held + steps(request.decimalDelta, request.delta));
+    else if (method === "setHeld") held = steps(request.decimalHeld, request.held);
     else if (method === "stopSales" || method === "resumeSales") isStopped = method === "stopSales";
-    else onHand += request.quantity ?? request.delta ?? 0;
+    else onHand += steps(request.decimalQuantity ?? request.decimalDelta, request.quantity ?? request.delta);
   }
-  const unsent = books.sales.filter((sale) => sale.undoId || (isWaiting(sale) && !sale.isUndone));
-  for (const sale of unsent.filter((sale) => lookUp(books, sale)?.product.id === product)) {
-    if (sale.undoId) held += ticketsUsed(sale);
-    if (!sale.undoId) onHand -= sale.quantity;
-    else if (!isWaiting(sale) && !sale.isUnsure) onHand += sale.quantity;
+  for (const unsent of books.sales.filter((sale) => sale.undoId || sale.settleId || (isWaiting(sale) && !sale.isUndone))) {
+    const sale = { ...unsent, product: lookUp(books, unsent)?.product.id ?? "" };
+    if (sale.undoId) held += heldUsed(sale, product) + (sale.product === id ? ticketsUsed(sale) : 0);
+    if (!sale.isUnsure) onHand += stepsIn(linesInLedger(sale), product) - stepsIn(sale.undoId ? [] : linesOf(sale), product);
   }
   return { onHand, held, isStopped, available: Math.max(0, onHand - held) };
 }

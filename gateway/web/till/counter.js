@@ -1,20 +1,25 @@
 // The events of the customer at the counter, from the first digit to the sale.
 
-import { catalogue, onSale } from "./books.js";
+import { catalogue, isAuthorised, onSale, settlementOf, withLines } from "./books.js";
 import { EMPTY, edited, personIn } from "./entry.js";
-import { normalize, whole } from "./id.js";
+import { needsEnd, normalize, schemesIn, whole } from "./id.js";
 import { grounds, offerOf, quantities } from "./offer.js";
+import { textOf } from "./quantity.js";
+import { basketOf } from "./ration.js";
 
 /** @import { Answer, Change, Choices, Goods, Question, Sale, Slip, State, Step } from "./types.js" */
 
 /** @type {Choices} */
-const NO_CHOICES = { quantity: null, ground: "", buyer: "", hasTicket: true };
+const NO_CHOICES = { quantity: null, ground: "", buyer: "", hasTicket: true, amount: "", basket: [], exception: "" };
 
 /** A counter without a customer. */
 export const FREE = { entry: EMPTY, customer: null, choices: NO_CHOICES, sold: null };
 
 /** @param {State} state */
-export const schemesOf = ({ books }) => onSale(books).program.idSchemes;
+export const schemesOf = ({ books }) => schemesIn(onSale(books).program);
+
+/** @param {State} state */
+export const isExtended = ({ books }) => Boolean(books.site && onSale(books).program.extended);
 
 /**
  * Whether the clerk has confirmed the sale, so that it can no longer change.
@@ -67,8 +72,9 @@ export function nextGround(state) {
  * @returns {Step}
  */
 export function buyerTyped(state, text) {
-  const buyer = normalize(text);
-  return { ...chosen(state, { buyer }), effects: whole(buyer, schemesOf(state)) ? [{ type: "focusId" }] : [] };
+  const buyer = normalize(text, schemesOf(state));
+  const isComplete = whole(buyer, schemesOf(state)) && !needsEnd(buyer, schemesOf(state));
+  return { ...chosen(state, { buyer }), effects: isComplete ? [{ type: "focusId" }] : [] };
 }
 
 /**
@@ -76,7 +82,16 @@ export function buyerTyped(state, text) {
  * @param {Goods} choice
  * @returns {Step}
  */
-export const goodsChosen = (state, choice) => ({ books: { ...state.books, choice }, effects: [{ type: "keepChoice", choice }] });
+export function goodsChosen(state, choice) {
+  const { choices, books, decimalMark } = state;
+  const isSameProgram = choice.program === onSale(books).program.id;
+  // A line of the basket goes back into the field when its product is chosen.
+  const line = choices.basket.find((it) => it.product === choice.product);
+  const basket = choices.basket.filter((it) => it !== line);
+  const amount = line?.quantity.replace(".", decimalMark) ?? choices.amount;
+  const kept = chosen(state, isSameProgram ? { basket, amount } : { basket: [], amount: "", exception: "" });
+  return { ...kept, books: { ...books, choice }, effects: [{ type: "keepChoice", choice }] };
+}
 
 /** @param {State} state */
 export function nextGoods(state) {
@@ -96,7 +111,7 @@ export function checkIfNeeded(state) {
   const person = personIn(state.entry, schemesOf(state), state.nowMs);
   if (!person) return { customer: null };
   const question = questionOf(state, person.id);
-  // All products of a program share its ration.
+  // All products of a program share its ration. Where they do not, the question has a line.
   const asked = JSON.stringify({ ...question, product: null });
   if (asked === state.customer?.asked) return {};
   const serial = state.checks + 1;
@@ -114,8 +129,13 @@ export function checkIfNeeded(state) {
  */
 function questionOf({ books, choices }, citizen) {
   const { program, product } = onSale(books);
-  const proxy = { ground: choices.ground, buyer: whole(choices.buyer, program.idSchemes) ?? undefined };
-  return { citizen, program: program.id, product: product.id, proxy: choices.ground ? proxy : undefined };
+  const proxy = { ground: choices.ground, buyer: whole(choices.buyer, schemesIn(program)) ?? undefined };
+  const question = { citizen, program: program.id, product: product.id, proxy: choices.ground ? proxy : undefined };
+  if (!program.extended) return question;
+  // The answer for the smallest quantity has all limits, so the till can try any basket without asking again.
+  const first = program.products.find(({ id }) => id === choices.basket[0]?.product) ?? product;
+  const lines = [{ product: first.id, quantity: textOf(1, first.decimals) }];
+  return { ...question, product: "", lines, exception: choices.exception };
 }
 
 /**
@@ -131,21 +151,35 @@ export function checked(state, { serial, mark, answer }) {
 }
 
 /**
+ * What a confirmation would sell: the fields of the sale, and those of its request. Null: nothing.
+ * @param {State} state
+ */
+function termsOf(state) {
+  if (!isExtended(state)) {
+    const offer = offerOf(state);
+    return offer && { isDoubtful: offer.isDoubtful, asked: {}, goods: { quantity: offer.quantity, tickets: offer.tickets } };
+  }
+  const basket = basketOf(state);
+  if (!basket || basket.fault) return null;
+  const { lines, orLess, held, isDoubtful } = basket;
+  return { isDoubtful, asked: { lines, orLess }, goods: { ...withLines(lines), orLess, held, exception: state.choices.exception } };
+}
+
+/**
  * The clerk confirms the offer.
  * @param {State} state
  * @param {{ overrules: boolean }} how
  * @returns {Step}
  */
 export function sell(state, { overrules }) {
-  const [{ customer }, offer] = [state, offerOf(state)];
+  const [{ customer }, offer] = [state, termsOf(state)];
   if (!customer || !offer || (offer.isDoubtful && !overrules)) return {};
   const { serial, unsure, mark, reading } = customer;
-  const question = questionOf(state, customer.id);
+  const question = { ...questionOf(state, customer.id), ...offer.asked };
   const sale = {
     program: question.program,
     product: question.product,
-    quantity: offer.quantity,
-    tickets: offer.tickets,
+    ...offer.goods,
     ground: state.choices.ground,
     name: reading.name,
     mark,
@@ -187,7 +221,10 @@ export function sold(state, { serial, sale, changes, slip }) {
   const { books, beingSent } = afterCall(state, sale, true);
   const slips = slip ? [...books.slips.filter((it) => it.sequence !== slip.sequence), slip] : books.slips;
   const isAtCounter = state.customer?.serial === serial || state.customer?.unsure?.requestId === sale.requestId;
-  return { books: { ...books, changes, slips }, beingSent, ...(isAtCounter && { ...FREE, sold: sale }) };
+  // A form in which the clerk has written something stays.
+  const isFormFree = !state.task || (state.task.texts?.every((text) => !text) ?? false);
+  const form = isAuthorised(sale) && isFormFree && { task: settlementOf(sale, state.decimalMark), isInTask: true };
+  return { books: { ...books, changes, slips }, beingSent, ...(isAtCounter && { ...FREE, sold: sale, ...form }) };
 }
 
 /**
@@ -224,12 +261,12 @@ export function answerLost(state, { serial, sale }) {
  */
 export function handedOver(state, sale) {
   if (state.beingSent.includes(sale.requestId) || state.books.isRevoked) return {};
-  if (state.customer?.unsure?.requestId === sale.requestId && offerOf(state)) return sell(state, { overrules: true });
+  if (state.customer?.unsure?.requestId === sale.requestId && termsOf(state)) return sell(state, { overrules: true });
   return { ...sending(state, sale.requestId), effects: [{ type: "writeSlip", serial: 0, sale }] };
 }
 
 /**
- * The ledger has undone a sale. An answer that counts it is out of date.
+ * The ledger has undone or settled a sale. An answer that counts it is out of date.
  * @param {State} state
  * @param {string} requestId
  * @returns {Step}

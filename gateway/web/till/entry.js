@@ -1,8 +1,9 @@
 // The ID field. It edits like any field, and also takes one card after the other without a key between them.
 
-import { hasLetters, idAtEnd, isBeginning, isCertain, normalize, printed, read, whole } from "./id.js";
+import { CARD, lastCardAt } from "./card.js";
+import { hasLetters, idAtEnd, isBeginning, isCertain, needsEnd, normalize, printed, read, whole } from "./id.js";
 
-/** @import { Entry } from "./types.js" */
+/** @import { Entry, Scheme } from "./types.js" */
 
 /** @type {Entry} */
 export const EMPTY = { text: "", caret: 0, isEnded: false, isRevealed: false };
@@ -11,13 +12,13 @@ export const EMPTY = { text: "", caret: 0, isEnded: false, isRevealed: false };
  * The field after an edit.
  * @param {Entry} entry
  * @param {{ value: string, caret: number }} field as the browser has it now
- * @param {string[]} schemes
+ * @param {Scheme[]} schemes
  * @param {number} nowMs
  * @returns {Entry}
  */
 export function edited(entry, field, schemes, nowMs) {
-  const text = normalize(field.value);
-  const caret = normalize(field.value.slice(0, field.caret)).length;
+  const text = normalize(field.value, schemes);
+  const caret = normalize(field.value.slice(0, field.caret), schemes).length;
   /** @param {string} next */
   const anew = (next) => ({ ...EMPTY, text: next, caret: next.length });
   const isAppended = caret === text.length && text.length > entry.text.length && text.startsWith(entry.text);
@@ -34,31 +35,36 @@ export function edited(entry, field, schemes, nowMs) {
 /**
  * Whose valid number the field has.
  * @param {Entry} entry
- * @param {string[]} schemes
+ * @param {Scheme[]} schemes
  * @param {number} nowMs
  */
-export function personIn({ text }, schemes, nowMs) {
-  const id = whole(text, schemes);
-  const reading = id && read(id, nowMs);
+export function personIn({ text, isEnded }, schemes, nowMs) {
+  const id = isEnded || !needsEnd(text, schemes) ? whole(text, schemes) : null;
+  const reading = id && read(id, nowMs, schemes);
   return id && reading && { id, reading };
 }
 
 /**
  * What is wrong with a field that has no valid number. Null: nothing yet.
  * @param {Entry} entry
- * @param {string[]} schemes
+ * @param {Scheme[]} schemes
  */
 export function faultOf({ text, isEnded }, schemes) {
   // A keyboard that writes Hangul writes no letters of an ID.
   if (hasLetters(schemes) && /\p{Script=Hangul}/u.test(text)) return "hangul";
-  if (!isBeginning(text, schemes)) return "wrong";
+  const canGoOn = isBeginning(text, schemes);
+  const id = whole(text, schemes);
+  if (schemes.includes(CARD) && lastCardAt(text) >= 0 && !id) return isEnded ? "card" : null;
+  const isOfProgram = schemes.some((scheme) => typeof scheme !== "string" && scheme.name === id?.scheme);
+  if (isOfProgram) return isEnded || !canGoOn ? "check-digit" : "unended";
+  if (!canGoOn) return "wrong";
   return text && isEnded ? "incomplete" : null;
 }
 
 /**
  * The field's text with hyphens, and the caret in it.
  * @param {Entry} entry
- * @param {string[]} schemes
+ * @param {Scheme[]} schemes
  */
 export function shown({ text, caret }, schemes) {
   const value = printed(text, schemes);

@@ -1,12 +1,13 @@
 // Times, goods and sales in the clerk's words, for all parts of the view.
 
-import { lookUp, onSale } from "./books.js";
+import { linesOf, lookUp, onSale, productOf } from "./books.js";
 import { inZone } from "./clock.js";
 import { html as untypedHtml } from "./libraries.js";
+import { textOf } from "./quantity.js";
 import { till } from "./store.js";
-import { isKorean, words } from "./words.js";
+import { language, locale, words } from "./words.js";
 
-/** @import { Goods, Product, Program, Sale } from "./types.js" */
+/** @import { Line, Name, Named, Product, Program, Sale } from "./types.js" */
 
 /** The bundle has no types. */
 export const html = /** @type {(strings: TemplateStringsArray, ...values: unknown[]) => unknown} */ (untypedHtml);
@@ -14,7 +15,7 @@ export const html = /** @type {(strings: TemplateStringsArray, ...values: unknow
 /** The program's, whatever this machine's is. */
 export const timeZone = () => onSale(till.value.books).program.timeZone;
 
-const days = inZone(isKorean ? "ko" : "en", { month: "long", day: "numeric", weekday: "short" });
+const days = inZone(locale, { month: "long", day: "numeric", weekday: "short", numberingSystem: "latn" });
 const times = inZone("ko", { hour: "2-digit", minute: "2-digit", hour12: false });
 
 /** @param {number} ms */
@@ -23,22 +24,105 @@ export const day = (ms) => days(ms, timeZone());
 /** @param {number} ms */
 export const time = (ms) => times(ms, timeZone());
 
+/** Cards, meters and the till's own counts have these digits in every language. */
+export const decimalMark = new Intl.NumberFormat(locale, { numberingSystem: "latn" }).format(0.5).replace(/\d/g, "");
+
+/** @param {Program} program */
+const namesOf = (program) => program.languages?.find((names) => names.language === language);
+
+/**
+ * The operator's name for something, in the page's language. The program on sale is asked first.
+ * @param {Named} kind
+ * @param {string} id
+ */
+export function named(kind, id) {
+  const { books } = till.value;
+  const programs = books.site ? [onSale(books).program, ...books.site.programs] : [];
+  return programs.map((program) => wordFor(namesOf(program)?.[kind] ?? {}, id)).find(Boolean);
+}
+
+/** @param {Program} program */
+export const programName = (program) => namesOf(program)?.program || program.id;
+
 /** @param {Product} product */
-export const productName = ({ id, name }) => name || id;
+export const productName = ({ id, name }) => named("products", id) ?? (name || id);
 
 /** @param {{ program: Program, product: Product }} goods */
-export const goodsName = ({ program, product }) =>
-  productName(product) === program.id ? program.id : `${productName(product)} (${program.id})`;
+export function goodsName({ program, product }) {
+  const isPlain = productName(product) === program.id || (program.extended && till.value.books.site?.programs.length === 1);
+  return isPlain ? productName(product) : `${productName(product)} (${programName(program)})`;
+}
 
-/** @param {Goods} goods */
-export const soldName = (goods) => productName(lookUp(till.value.books, goods)?.product ?? { id: goods.product });
+/** @param {string | undefined} unit */
+export const unitName = (unit) => (unit ? (named("units", unit) ?? unit) : "");
+
+/**
+ * An exact quantity with its unit. Without one, it counts pieces.
+ * @param {string} text
+ * @param {string | undefined} unit
+ * @returns {string}
+ */
+export function amount(text, unit) {
+  const number = text.replace(".", decimalMark);
+  return unit ? `${number}\u00a0${unitName(unit)}` : words.units(number);
+}
+
+/**
+ * @param {number} steps
+ * @param {Product} product
+ */
+export const measured = (steps, { decimals, unit }) => amount(textOf(steps, decimals), unit);
+
+/**
+ * The quantities of some lines. If there are several, each has the name of its product.
+ * @param {Line[]} lines
+ */
+export function quantities(lines, withNames = lines.length > 1) {
+  const parts = lines.map((line) => {
+    const product = productOf(till.value.books, line.product);
+    return `${withNames ? `${productName(product)} ` : ""}${amount(line.quantity, product.unit)}`;
+  });
+  return parts.join(" + ");
+}
 
 /** @param {Sale} sale */
-export const described = (sale) => words.sale(words.customer(sale.name), sale.quantity);
+export const soldQuantity = (sale) => (sale.lines ? quantities(sale.lines) : words.units(sale.quantity));
+
+/**
+ * Empty for a basket, whose quantities name its products.
+ * @param {Sale} sale
+ */
+export const soldName = (sale) =>
+  linesOf(sale).length > 1 ? "" : productName(lookUp(till.value.books, sale)?.product ?? { id: sale.product });
+
+/** @param {string} id */
+export const className = (id) => named("classes", id) ?? id;
+
+/** @param {Name | undefined} name */
+export function customerName(name) {
+  if (!name) return words.anotherTill;
+  if ("year" in name) return words.born(name.year, name.month);
+  return [name.holderClass && className(name.holderClass), name.ending && words.ending(name.ending)].filter(Boolean).join(" ");
+}
+
+/** @param {Sale} sale */
+export const described = (sale) => words.sale(customerName(sale.name), soldQuantity(sale));
+
+/**
+ * Why a sale is denied.
+ * @param {{ reason: number, detail?: number }} verdict
+ * @returns {string}
+ */
+export function denialText({ reason, detail = 0 }) {
+  if (!onSale(till.value.books).program.extended) return words.reasons[reason];
+  const { notEntitled, cardBlocked, usedUp, notToday, noVisitLeft } = words.ration;
+  return [null, notEntitled, cardBlocked][detail] ?? [null, usedUp, notToday, noVisitLeft][reason] ?? words.reasons[reason];
+}
 
 /**
  * The word of a table for a key that the gateway has sent.
  * @param {object} table
  * @param {string | number | undefined} key
  */
-export const wordFor = (table, key) => /** @type {Record<string, string | undefined>} */ (table)[String(key)];
+export const wordFor = (table, key) =>
+  Object.hasOwn(table, String(key)) ? /** @type {Record<string, string>} */ (table)[String(key)] : undefined;

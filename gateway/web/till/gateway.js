@@ -97,9 +97,11 @@ async function logIn() {
   // A suspended site can still hand in slips. Its other calls are refused.
   const request = { ...device, challenge, signature, forSlips: true };
   const opened = await sessions.openSession(request, { timeoutMs: 5000 });
-  const { sealingKey, siteName, programs, expiresAt } = opened;
+  const { sealingKey, cardKeys, siteName, programs, expiresAt } = opened;
   // Needed while no gateway answers.
-  const all = programs.map(({ id, products, timeZone, proxyGrounds, idSchemes }) => {
+  const all = programs.map((program) => {
+    if (program.extended) return program;
+    const { id, products, timeZone, proxyGrounds, idSchemes } = program;
     // A program that lists no products has one, with its own id.
     return { id, products: products.length > 0 ? products : [{ id }], timeZone, proxyGrounds, idSchemes };
   });
@@ -111,6 +113,7 @@ async function logIn() {
     program,
     ...ofDefault,
     sealingKey: { id: sealingKey.id, publicKey: sealingKey.publicKey },
+    cardKeys,
   });
   historyId = opened.historyId || historyId;
   historyAskedAt = performance.now();

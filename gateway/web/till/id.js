@@ -1,6 +1,9 @@
-// National IDs as a clerk types them, read as docs/terminals/ids.md says. The gateway checks them again.
+// IDs and cards as a clerk types them, read as docs/terminals/ids.md says. The gateway checks them again.
 
-/** @import { Citizen, Reading } from "./types.js" */
+import { beginsCard, CARD, lastCardAt, readCard } from "./card.js";
+import { beginsShape, hasShape, passesChecks } from "./scheme.js";
+
+/** @import { Citizen, Program, Reading, Scheme } from "./types.js" */
 
 /**
  * How many characters the numbers of each scheme have, and what they can begin with.
@@ -28,6 +31,20 @@ const TAIWANESE_LETTERS = "ABCDEFGHJKLMNPQRSTUVXYWZIO";
 const TAIWANESE_WEIGHTS = [1, 9, 8, 7, 6, 5, 4, 3, 2, 1, 1];
 
 /**
+ * What a program accepts. A card comes first, and a scheme of a later release is left out.
+ * @param {Program} program
+ * @returns {Scheme[]}
+ */
+export const schemesIn = ({ idSchemes, idSchemeDefinitions = [], cards }) => [
+  ...(cards ? [CARD] : []),
+  ...idSchemes.filter((name) => Object.hasOwn(shapes, name)),
+  ...idSchemeDefinitions,
+];
+
+/** @param {Scheme[]} schemes */
+const defined = (schemes) => schemes.filter((scheme) => typeof scheme !== "string");
+
+/**
  * With ASCII for full-width characters and Arabic digits.
  * @param {string} text
  */
@@ -42,69 +59,111 @@ export const visible = (text) => text.replace(INVISIBLE, "");
 
 /**
  * Narrow, in upper case, and without dashes and what cannot be seen. Anything else stays, and makes the number invalid.
+ * Schemes that a program defines also drop points and slashes, and read Devanagari digits.
  * @param {string} text
+ * @param {Scheme[]} [schemes]
  */
-export const normalize = (text) =>
-  visible(narrow(text))
+export function normalize(text, schemes = []) {
+  const general = visible(narrow(text))
     .replace(DASHES, "")
     .replace(/[a-z]/g, (letter) => letter.toUpperCase());
+  if (defined(schemes).length === 0) return general;
+  return general.replace(/[./]/g, "").replace(/[\u0966-\u096f]/g, (digit) => String(digit.charCodeAt(0) - 0x966));
+}
 
 /**
  * Whether more characters can make a number of this normalized text.
  * @param {string} text
- * @param {string[]} schemes
+ * @param {Scheme[]} schemes
  */
 export const isBeginning = (text, schemes) =>
-  schemes.some((scheme) => text.length < shapes[scheme].length && shapes[scheme].begins.test(text));
-
-/** @param {string[]} schemes */
-export const hasLetters = (schemes) => isBeginning("A", schemes);
+  schemes.some((scheme) => {
+    if (typeof scheme !== "string") return beginsShape(text, scheme);
+    return scheme === CARD ? beginsCard(text) : text.length < shapes[scheme].length && shapes[scheme].begins.test(text);
+  });
 
 /**
- * The ID whose shape a normalized text has.
+ * Whether only Enter can tell that a number is complete, because it is also the beginning of a longer one or of a card.
  * @param {string} number
- * @param {string[]} schemes
- * @returns {Citizen | null}
+ * @param {Scheme[]} schemes
  */
-export function whole(number, schemes) {
-  const scheme = schemes.find((scheme) => number.length === shapes[scheme].length && shapes[scheme].begins.test(number));
-  return scheme ? { scheme, number } : null;
+export function needsEnd(number, schemes) {
+  const open = schemes.filter((scheme) => typeof scheme !== "string" || scheme === CARD);
+  return isBeginning(number, defined(schemes).length > 0 ? schemes : open);
 }
 
 /**
- * The ID with which any text ends, and the text before it. Words with spaces between them are no voucher.
+ * Whether a clerk may have to type letters.
+ * @param {Scheme[]} schemes
+ */
+export const hasLetters = (schemes) =>
+  schemes.some((it) => (typeof it === "string" ? it !== CARD && isBeginning("A", [it]) : /[AX]/.test(it.shapes.join())));
+
+/**
+ * The ID whose shape a normalized text has. Of several schemes, one whose checks it passes comes first.
+ * @param {string} number
+ * @param {Scheme[]} schemes
+ * @returns {Citizen | null}
+ */
+export function whole(number, schemes) {
+  const fitting = schemes.filter((scheme) => {
+    if (typeof scheme !== "string") return hasShape(number, scheme);
+    return scheme === CARD ? readCard(number) : number.length === shapes[scheme].length && shapes[scheme].begins.test(number);
+  });
+  const scheme = fitting.find((it) => typeof it === "string" || passesChecks(number, it)) ?? fitting[0];
+  return scheme ? { scheme: typeof scheme === "string" ? scheme : scheme.name, number } : null;
+}
+
+/**
+ * The ID with which any text ends, and the text before it. Words with spaces between them are no voucher. The schemes that
+ * a program defines do not count: a quantity can look like a number plate.
  * @param {string} text
- * @param {string[]} schemes
+ * @param {Scheme[]} schemes
  */
 export function idAtEnd(text, schemes) {
-  for (let start = text.length - 1; start >= 0; start -= 1) {
+  const cardAt = schemes.includes(CARD) ? lastCardAt(text) : -1;
+  if (cardAt >= 0) {
+    const number = normalize(text.slice(cardAt));
+    if (readCard(number)) return { id: { scheme: CARD, number }, before: text.slice(0, cardAt) };
+    if (beginsCard(number)) return null;
+  }
+  const builtIn = schemes.filter((scheme) => typeof scheme === "string" && scheme !== CARD);
+  for (let start = text.length - 1; start >= 0 && builtIn.length > 0; start -= 1) {
     const end = text.slice(start).trimEnd();
-    const id = whole(normalize(end), schemes);
+    const id = whole(normalize(end), builtIn);
     if (id && !(id.scheme === "VOUCHER" && /\s/.test(end))) return { id, before: text.slice(0, start) };
   }
   return null;
 }
 
 /**
- * What a whole number says. Null: its date of birth does not exist, or is in the future.
+ * What a whole number says. Null: its date of birth does not exist or is in the future, or it fails a check that its program
+ * defines.
  * @param {Citizen} id
  * @param {number} nowMs
+ * @param {Scheme[]} [schemes]
  * @returns {Reading | null}
  */
-export function read({ scheme, number }, nowMs) {
+export function read({ scheme, number }, nowMs, schemes = []) {
   if (scheme === "KR-RRN") return readKorean(number, nowMs);
-  const isVoucher = scheme === "VOUCHER";
-  return {
-    birthYear: null,
-    idDigit: isVoucher ? null : Number(number.at(-1)),
-    checkDigitFits: isVoucher || hasTaiwaneseCheckDigit(number),
-    name: { ending: number.slice(-3) },
-  };
+  const plain = { birthYear: null, checkDigitFits: true, name: { ending: number.slice(-3) } };
+  const card = scheme === CARD && readCard(number);
+  if (card) {
+    const { idDigit, holderClass } = card;
+    return { ...plain, idDigit, card, name: { ending: String(idDigit ?? ""), holderClass } };
+  }
+  const definition = defined(schemes).find(({ name }) => name === scheme);
+  if (definition) {
+    const digit = number.match(/\d/g)?.at(-1);
+    return passesChecks(number, definition) ? { ...plain, idDigit: digit ? Number(digit) : null } : null;
+  }
+  if (scheme === "VOUCHER") return { ...plain, idDigit: null };
+  return { ...plain, idDigit: Number(number.at(-1)), checkDigitFits: hasTaiwaneseCheckDigit(number) };
 }
 
 /**
- * Whether a check digit shows that these characters belong together.
- * @param {Citizen} id
+ * Whether a check digit, or the form of a card, shows that these characters belong together.
+ * @param {Citizen} id of a built-in scheme, or a card
  * @param {number} nowMs
  */
 export const isCertain = (id, nowMs) => id.scheme !== "VOUCHER" && read(id, nowMs)?.checkDigitFits === true;
@@ -143,12 +202,12 @@ function hasTaiwaneseCheckDigit(number) {
  * With dots for its last six characters.
  * @param {string} number
  */
-export const hidden = (number) => number.slice(0, -6) + "•".repeat(6);
+export const hidden = (number) => number.slice(0, -6) + "•".repeat(Math.min(6, number.length));
 
 /**
  * With hyphens, as on the card.
  * @param {string} text
- * @param {string[]} schemes
+ * @param {Scheme[]} schemes
  */
 export function printed(text, schemes) {
   if (schemes.includes("KR-RRN") && /^\d*$/.test(text)) return text.replace(/^(\d{6})(\d)/, "$1-$2");

@@ -5,13 +5,19 @@
 // The fact "format" numbers what is stored; without it, the format is 1. The version of the database rises only with a format that
 // the page of an earlier release would misread, because that page cannot open it afterwards.
 
-import { isWaiting, ticketChange } from "./books.js";
+import { heldChanges, isAuthorised, isWaiting, ticketChange } from "./books.js";
 import { expired, inDoubt, undoneAmong } from "./kept.js";
 
 /** @import { Change, Sale, Slip } from "./types.js" */
 
-/** 2: the fact "history", and the fields `resend` and `isUndone` of slips. */
-const FORMAT = 2;
+/**
+ * 2: the fact "history", and the fields `resend` and `isUndone` of slips.
+ * 3: extended programs. Sales and slips with `lines`, grants and settlements, and changes of the stock with decimals.
+ */
+const FORMAT = 3;
+
+/** As long as the ledger lets a site settle a sale. */
+const SETTLE_MS = 86_400_000;
 
 const done = (request) =>
   new Promise((resolve, reject) => {
@@ -73,11 +79,12 @@ export async function register(device, keys) {
  */
 export async function sales(nowMs, answeredAtMs, timeZone) {
   const { format: day } = new Intl.DateTimeFormat("en", { timeZone });
-  const isOpen = (sale) => sale.undoId || isWaiting(sale);
+  const isOpen = (sale, atMs) =>
+    sale.undoId || sale.settleId || isWaiting(sale) || (isAuthorised(sale) && atMs - sale.soldAtMs < SETTLE_MS);
   const isOver = (sale, atMs) => {
     const lastMs = sale.answeredAtMs ?? sale.soldAtMs;
     // If the clock was set back, sales of its old day stay.
-    return !isOpen(sale) && lastMs < atMs && day(lastMs) !== day(atMs);
+    return !isOpen(sale, atMs) && lastMs < atMs && day(lastMs) !== day(atMs);
   };
   const kept = await all("sales");
   const over = kept.filter((sale) => isOver(sale, answeredAtMs ?? 0));
@@ -93,6 +100,15 @@ export async function sales(nowMs, answeredAtMs, timeZone) {
 
 /** Sales that the clerk has undone, and the ledger has not yet. */
 export const beingUndone = async () => (await all("sales")).filter((sale) => sale.undoId);
+
+/**
+ * Sales whose settlement the ledger has not answered.
+ * @returns {Promise<Sale[]>}
+ */
+export const beingSettled = async () => (await all("sales")).filter((sale) => sale.settleId);
+
+/** @returns {Promise<Sale | undefined>} */
+export const sale = async (requestId) => done((await opened).transaction("sales").objectStore("sales").get(requestId));
 
 /**
  * Changes of the stock without an answer, oldest first.
@@ -123,8 +139,9 @@ function editSale(facts, sales, requestId, edit) {
     const sale = edit(read.result);
     if (sale) sales.put(sale);
     else sales.delete(requestId);
-    const change = ticketChange(read.result, sale);
-    if (change) editChanges(facts, (all) => [...all, withId(change)]);
+    if (sale?.lines) facts.put(FORMAT, "format");
+    const changes = [ticketChange(read.result, sale), ...heldChanges(read.result, sale)].filter(Boolean);
+    if (changes.length > 0) editChanges(facts, (all) => [...all, ...changes.map(withId)]);
   };
 }
 

@@ -5,6 +5,7 @@ import { dispatch, till } from "./store.js";
 import { focusMoved } from "./tasks.js";
 
 export const focusId = () => document.getElementById("id")?.focus();
+export const focusAmount = () => document.getElementById("amount")?.focus();
 
 /**
  * @param {Event} event

@@ -3,8 +3,10 @@
 // Invariant: only a function key or a button confirms anything. A scanner is a keyboard that can type any text and Enter at any
 // speed, so no pause tells it from a clerk.
 
+import * as basket from "./basket.js";
 import { UNREAD } from "./books.js";
 import * as counter from "./counter.js";
+import { settleConfirmed, settleNextAsked } from "./settling.js";
 import * as tasks from "./tasks.js";
 
 /** @import { Books, Effect, Note, State, Step } from "./types.js" */
@@ -13,6 +15,8 @@ export const CONFIRM_KEY = "F12";
 /** Confirms a sale although the till doubts it. */
 export const OVERRULE_KEY = "Shift+F12";
 export const TICKET_KEY = "Shift+F7";
+export const LINE_KEY = "Shift+F2";
+export const SETTLE_KEY = "Shift+F4";
 export const TASK_KEYS = { goodsIn: "F6", count: "Shift+F6", tickets: "F7", notice: "F9" };
 
 /** @type {State} */
@@ -20,6 +24,7 @@ export const INITIAL = {
   ...counter.FREE,
   books: UNREAD,
   nowMs: 0,
+  decimalMark: ".",
   isOnline: true,
   refused: null,
   checks: 0,
@@ -33,8 +38,10 @@ export const INITIAL = {
 const keys = {
   Enter: ended,
   Escape: escaped,
-  "+": (state) => counter.quantityChanged(state, 1),
-  "-": (state) => counter.quantityChanged(state, -1),
+  "+": (state) => stepped(state, 1),
+  "-": (state) => stepped(state, -1),
+  [LINE_KEY]: basket.lineAdded,
+  [SETTLE_KEY]: settleNextAsked,
   F2: counter.nextGoods,
   F3: counter.nextGround,
   F4: tasks.undoLastAsked,
@@ -44,16 +51,30 @@ const keys = {
   [TASK_KEYS.tickets]: (state) => tasks.taskOpened(state, "tickets"),
   [TASK_KEYS.notice]: (state) => tasks.taskOpened(state, "notice"),
   [TICKET_KEY]: counter.ticketToggled,
-  [CONFIRM_KEY]: (state) => (state.isInTask ? tasks.taskConfirmed(state) : counter.sell(state, { overrules: false })),
-  [OVERRULE_KEY]: (state) => (state.isInTask ? {} : counter.sell(state, { overrules: true })),
+  [CONFIRM_KEY]: (state) => confirmed(state, { overrules: false }),
+  [OVERRULE_KEY]: (state) => confirmed(state, { overrules: true }),
 };
+
+/** @type {(state: State, by: number) => Step} */
+const stepped = (state, by) => (counter.isExtended(state) ? basket.amountChanged : counter.quantityChanged)(state, by);
+
+/**
+ * @param {State} state
+ * @param {{ overrules: boolean }} how
+ * @returns {Step}
+ */
+function confirmed(state, how) {
+  if (!state.isInTask) return counter.sell(state, how);
+  if (state.task?.kind === "settle") return settleConfirmed(state, how);
+  return how.overrules ? {} : tasks.taskConfirmed(state);
+}
 
 /**
  * The state after an event, and the work to do.
  * @template Detail
  * @param {State} state
  * @param {number} machineMs the time by this machine's clock
- * @param {(state: State, detail: Detail) => Step} event a function of this file, of counter.js or of tasks.js
+ * @param {(state: State, detail: Detail) => Step} event a function of this file, or of another file of events
  * @param {Detail} detail
  * @returns {{ state: State, effects: Effect[] }}
  */

@@ -2,7 +2,7 @@
 
 import { isSold, onSale, shelf, sumOfUnits, todayMs } from "./books.js";
 import { hasWrongTime, msOf } from "./clock.js";
-import { read, whole } from "./id.js";
+import { read, schemesIn, whole } from "./id.js";
 
 /** @import { Born, Customer, Period, Reading, State, Verdict } from "./types.js" */
 
@@ -101,7 +101,7 @@ const covers = ({ bornFirst, bornLast }, year) =>
  * @param {State} state
  * @param {Reading | undefined} reading
  */
-function limitOf(state, reading) {
+export function limitOf(state, reading) {
   const rule = ruleNow(state);
   if (!rule || rule.closed) return state.books.limits[onSale(state.books).program.id]?.limit ?? 1;
   return (rule.birthYearLimits.find((born) => covers(born, reading?.birthYear ?? null)) ?? rule).limit;
@@ -121,12 +121,13 @@ function hasDay({ dayDigits }, { birthYear, idDigit }) {
  * @param {State} state
  * @param {Reading} reading
  */
-function denialBy(rule, { choices, books, nowMs }, reading) {
+export function denialBy(rule, { choices, books, nowMs }, reading) {
   if (rule.closed) return rule.closed;
   const { ground } = choices;
   if (ground && !rule.proxies.some((it) => it.ground === ground && covers(it, reading.birthYear))) return PROXY_NOT_ALLOWED;
-  const buyerId = ground && rule.proxyEitherDay && whole(choices.buyer, onSale(books).program.idSchemes);
-  const buyer = buyerId && read(buyerId, nowMs);
+  const schemes = schemesIn(onSale(books).program);
+  const buyerId = ground && rule.proxyEitherDay && whole(choices.buyer, schemes);
+  const buyer = buyerId && read(buyerId, nowMs, schemes);
   return hasDay(rule, reading) || (buyer && hasDay(rule, buyer)) ? 0 : NOT_YOUR_DAY;
 }
 
@@ -141,10 +142,11 @@ const isMisdated = ({ books }, requestId) => books.slips.some((slip) => slip.req
  * @param {State} state
  * @param {Customer} customer
  * @param {Verdict | undefined} verdict
+ * @param {number} [sinceMs] the start of the window, if the rule has several
  */
-function unseenSales(state, { mark, reading }, verdict) {
+export function unseenSales(state, { mark, reading }, verdict, sinceMs) {
   const windowStart = verdict?.windowStart ?? ruleNow(state)?.windowStart;
-  const fromMs = windowStart ? msOf(windowStart) : todayMs(state);
+  const fromMs = sinceMs ?? (windowStart ? msOf(windowStart) : todayMs(state));
   const { program } = onSale(state.books);
   // Two people can have the same mark, but hardly the same name, too.
   const theirs = state.books.sales.filter((it) => it.mark === mark && JSON.stringify(it.name) === JSON.stringify(reading.name));

@@ -1,9 +1,10 @@
-// Sends what waits in the journal: slips, undoings, and changes of the stock. Each keeps its request id until it is answered.
+// Sends what waits in the journal: slips, settlements, undoings, and changes of the stock. Each keeps its request id until it is answered.
 
-import { isWaiting } from "./books.js";
+import { isWaiting, linesOf, withLines } from "./books.js";
 import { hasWrongTime, isExplained, msOf } from "./clock.js";
 import { ask, watched } from "./connection.js";
 import { undone } from "./counter.js";
+import { described } from "./format.js";
 import { handIn, isUnimplemented, ownKeys, refusal } from "./gateway.js";
 import * as journal from "./journal.js";
 import { learned, noted } from "./machine.js";
@@ -23,7 +24,7 @@ const FINAL_REJECTIONS = [9, 10, 11];
 const FINAL_REFUSALS = /^(INVALID_|REQUEST_ID_CONFLICT|UNKNOWN_PROGRAM)/;
 const SLIPS_PER_CALL_MAX = 100;
 
-/** Slips go first: the ledger must know a sale before it can undo it. Fails if the ledger does not answer. */
+/** Slips go first: the ledger must know a sale before it can settle or undo it. Fails if the ledger does not answer. */
 export const sendAll = () =>
   navigator.locks.request("slips", async () => {
     await correctTimes();
@@ -32,8 +33,10 @@ export const sendAll = () =>
       else if (rejection !== (slip.rejection ?? 0)) await journal.putSlip({ ...slip, rejection });
     });
     const resending = new Set((await journal.resending()).map((slip) => slip.requestId));
-    for (const sale of await journal.beingUndone())
-      if (!isWaiting(sale) && !resending.has(sale.requestId)) await sendUndoing(sale);
+    /** @param {Sale} sale */
+    const isInLedger = (sale) => !isWaiting(sale) && !resending.has(sale.requestId);
+    for (const sale of await journal.beingSettled()) if (isInLedger(sale)) await sendSettlement(sale);
+    for (const sale of await journal.beingUndone()) if (isInLedger(sale)) await sendUndoing(sale);
     for (const change of await journal.changes()) await sendChange(change);
   });
 
@@ -113,6 +116,18 @@ function finalRefusal(error) {
 }
 
 /** @param {Sale} sale */
+async function sendSettlement(sale) {
+  const { settleId: requestId, requestId: saleRequestId, program, sealed: sealedCitizen, lines } = sale;
+  const request = { requestId, saleRequestId, program, sealedCitizen, lines };
+  const answer = await ask("Ration", "settle", request).catch((error) => ({ reason: finalRefusal(error) }));
+  // After a refusal, the list shows what the ledger counts.
+  const counted = withLines(answer.lines?.length ? answer.lines : (sale.granted ?? linesOf(sale)));
+  await journal.changeSale(saleRequestId, (kept = sale) => ({ ...kept, ...counted, settleId: null, answeredAtMs: now() }));
+  if (answer.settled) return dispatch(undone, saleRequestId);
+  dispatch(noted, `${words.ration.notSettled(described(sale))} ${answer.reason ? explain(answer.reason) : words.askOperator}`);
+}
+
+/** @param {Sale} sale */
 async function sendUndoing(sale) {
   const request = { requestId: sale.undoId, saleRequestId: sale.requestId, program: sale.program, sealedCitizen: sale.sealed };
   const answer = await ask("Ration", "void", request).catch((error) => ({ reason: finalRefusal(error) }));
@@ -122,8 +137,8 @@ async function sendUndoing(sale) {
   // The ID that was entered for another till's sale may be the wrong one.
   await journal.changeSale(sale.requestId, (kept = sale) => (sale.isForeign && !isUndone ? null : { ...kept, ...answered }));
   if (isUndone) return dispatch(undone, sale.requestId);
-  const why = answer.reason ? explain(answer.reason) : words.whyNotUndone(answer.refusal);
-  dispatch(noted, `${words.undoRefused}: ${words.sale(words.customer(sale.name), sale.quantity)}. ${why}`);
+  const why = answer.reason ? explain(answer.reason) : (words.whyNotUndone[answer.refusal] ?? words.askOperator);
+  dispatch(noted, `${words.undoRefused}: ${described(sale)}. ${why}`);
 }
 
 /** @param {Change} change */
@@ -132,7 +147,8 @@ async function sendChange({ method, request, wasSent }) {
   try {
     answer = await ask("Stock", method, request);
   } catch (error) {
-    if (method === "changeHeld" && (isUnimplemented(error) || refusal(error) === "INVALID_FIELD")) return setHeldInstead(request);
+    const isUnknown = isUnimplemented(error) || refusal(error) === "INVALID_FIELD";
+    if (method === "changeHeld" && isUnknown && !request.decimalDelta) return setHeldInstead(request);
     dispatch(noted, `${words.changeRefused}: ${explain(finalRefusal(error))}`);
   }
   const changes = await journal.replaceChange(request.requestId, null);

@@ -1,25 +1,32 @@
-// The work at the counter: checks, sales and their undoing. A sale is in the journal before it is sent.
+// The work at the counter: checks, sales, settlements and undoings. A sale is in the journal before it is sent.
 
-import { isSold } from "./books.js";
+import { isSettleable, isSold, onSale, withLines } from "./books.js";
+import { CARD, isGenuine, readCard } from "./card.js";
 import { ask, compareClocks } from "./connection.js";
 import { answerLost, checked, notSold, sending, sold } from "./counter.js";
+import { described } from "./format.js";
 import { ownKeys, refusal } from "./gateway.js";
 import * as journal from "./journal.js";
 import { noted } from "./machine.js";
 import { ruleNow } from "./offer.js";
 import { signed } from "./outbox.js";
+import { settled } from "./settling.js";
 import { mark, seal, timestamp } from "./slip.js";
-import { dispatch, remember, till } from "./store.js";
+import { dispatch, now, remember, till } from "./store.js";
 import { readJournal, refreshRules, refreshSoon, syncNow } from "./sync.js";
 import { words } from "./words.js";
 
-/** @import { Answer, Citizen, Question, Sale, Site, Verdict } from "./types.js" */
+/** @import { Answer, Citizen, Line, Question, Sale, Site, Verdict } from "./types.js" */
 
 /** `Decision` of the contract. */
 const GRANTED = 1;
+/** `CardUse` of the contract. */
+const CARDS_REQUIRED = 2;
 /** How long a clerk waits before a slip is offered. */
 const PATIENCE_MS = 1500;
 const RECORD_TIMEOUT_MS = 4000;
+/** After this time, a grant without a connection goes on a slip in full, as the ledger counts one that is never settled. */
+const SLIP_DUE_MS = 3600_000;
 
 /** @type {Answer} */
 const UNANSWERED = { kind: "unanswered" };
@@ -47,16 +54,34 @@ function failureOf(error) {
  */
 const sealed = (citizen, requestId) => seal(/** @type {Site} */ (till.value.books.site).sealingKey, citizen, requestId);
 
+/**
+ * Why the till itself refuses a card, or an ID instead of one. Null: it does not.
+ * @param {Question} question
+ */
+async function cardFault({ citizen, program }) {
+  const { books } = till.value;
+  const card = citizen.scheme === CARD && readCard(citizen.number);
+  if (!card) return onSale(books).program.cards === CARDS_REQUIRED ? "CARD_REQUIRED" : null;
+  if (card.program !== program) return "CARD_OF_OTHER_PROGRAM";
+  return (await isGenuine(card, books.site?.cardKeys ?? [])) ? null : "CARD_NOT_GENUINE";
+}
+
 /** @param {{ serial: number, question: Question }} effect */
 export async function check({ serial, question }) {
+  const fault = await cardFault(question);
   const marked = await mark((await ownKeys()).marking, question.citizen);
-  /** @param {Answer} answer */
-  const show = (answer) => dispatch(checked, { serial, mark: marked, answer });
+  /** @param {Answer} given */
+  const show = (given) => {
+    const answer = fault && !("verdict" in given) ? { kind: /** @type {const} */ ("failed"), reason: fault } : given;
+    dispatch(checked, { serial, mark: marked, answer });
+  };
+  // A gateway may know a newer key than the till, so it has the last word on a signature.
+  if (fault && fault !== "CARD_NOT_GENUINE") return show(UNANSWERED);
   const wasOnline = till.value.isOnline;
   if (!wasOnline) show(UNANSWERED);
   const waited = setTimeout(show, PATIENCE_MS, UNANSWERED);
   try {
-    const { verdict } = await ask("Ration", "check", { ...question, quantity: 1 });
+    const { verdict } = await ask("Ration", "check", { ...question, quantity: question.lines ? 0 : 1 });
     const isClockNew = compareClocks(verdict.decidedAt);
     show(answerOf(verdict));
     learnRule(question.program, verdict);
@@ -92,22 +117,40 @@ export async function sell({ serial, question, sale: decided }) {
   } catch {
     return dispatch(notSold, { serial, sale, answer: NOT_KEPT });
   }
-  const recording = ask("Ration", "record", { ...question, requestId, quantity: sale.quantity }, RECORD_TIMEOUT_MS);
+  const quantity = question.lines ? 0 : sale.quantity;
+  const recording = ask("Ration", "record", { ...question, requestId, quantity }, RECORD_TIMEOUT_MS);
   const answer = await recording.then(({ verdict }) => answerOf(verdict), failureOf);
   if (answer === UNANSWERED) return dispatch(answerLost, { serial, sale: unsure });
+  const lines = "verdict" in answer ? (answer.verdict.lines ?? []) : [];
+  const granted = sale.lines && lines.length > 0 ? { ...sale, ...withLines(lines) } : sale;
   // If this is not kept, the sale stays unsure until the ledger lists it.
-  const kept = await journal.changeSale(requestId, () => (answer.kind === "yes" ? sale : null)).catch(() => till.value.books);
+  const kept = await journal.changeSale(requestId, () => (answer.kind === "yes" ? granted : null)).catch(() => till.value.books);
   if (answer.kind !== "yes") return dispatch(notSold, { serial, sale, answer });
-  dispatch(sold, { serial, sale, changes: kept.changes });
+  dispatch(sold, { serial, sale: granted, changes: kept.changes });
   if (kept.changes.length > 0) syncNow();
   refreshSoon();
 }
 
 /** @param {{ serial: number, sale: Sale }} effect */
 export async function writeSlip({ serial, sale }) {
+  if (!sale.orLess) return addSlip(serial, sale);
+  // A slip for all that was granted could be reported as over the ration, although less is handed over.
+  const due = { ...sale, isPaper: true, isUnsure: false, isSlipDue: true };
+  try {
+    dispatch(sold, { serial, sale: due, ...(await journal.changeSale(sale.requestId, () => due)) });
+  } catch {
+    dispatch(notSold, { serial, sale, answer: NOT_KEPT });
+  }
+}
+
+/**
+ * @param {number} serial
+ * @param {Sale} sale
+ */
+async function addSlip(serial, sale) {
   const { device, clock } = till.value.books;
-  // Answers can have arrived since a sale whose own answer was lost.
-  const answeredAtMs = sale.isUnsure ? null : clock.answeredAtMs;
+  // Answers can have arrived since a grant, or since a sale whose own answer was lost.
+  const answeredAtMs = sale.isUnsure || sale.orLess ? null : clock.answeredAtMs;
   const slip = {
     ...device,
     requestId: sale.requestId,
@@ -118,15 +161,62 @@ export async function writeSlip({ serial, sale }) {
     sealingKeyId: sale.sealed?.sealingKeyId,
     sealedCitizen: sale.sealed?.sealed,
     answeredAt: answeredAtMs === null ? undefined : timestamp(answeredAtMs),
+    ...(sale.lines && { lines: sale.lines, exception: sale.exception ?? "" }),
   };
-  const onPaper = { ...sale, isPaper: true, isUnsure: false };
+  const onPaper = { ...sale, isPaper: true, isUnsure: false, ...(sale.isSlipDue && { isSlipDue: false }) };
   try {
     const kept = await journal.addSlip((sequence) => signed({ ...slip, sequence }, sale.soldAtMs), onPaper);
     dispatch(sold, { serial, sale: onPaper, ...kept });
   } catch {
-    dispatch(notSold, { serial, sale, answer: NOT_KEPT });
+    if (sale.orLess) dispatch(noted, words.notKept);
+    else dispatch(notSold, { serial, sale, answer: NOT_KEPT });
   }
 }
+
+/**
+ * Keeps what was handed over. It goes to the ledger as a settlement, or on a slip if the ledger may lack the grant or has a
+ * smaller one.
+ * @param {{ requestId: string, lines: Line[], isRaised: boolean }} effect
+ */
+export async function settle({ requestId, lines, isRaised }) {
+  const keep = async () => {
+    const sale = await journal.sale(requestId);
+    if (!sale || !isSettleable(sale) || (isRaised && sale.isPaper && !sale.isSlipDue)) {
+      return dispatch(noted, `${words.ration.notSettled(sale ? described(sale) : "?")} ${words.askOperator}`);
+    }
+    const final = { ...withLines(lines), granted: sale.lines, isSettled: true };
+    // No slip can have a quantity of 0.
+    if (sale.isSlipDue && lines[0].quantity === "0") return journal.changeSale(requestId, () => beingUndone(sale));
+    if (sale.isSlipDue || isRaised) return addSlip(0, { ...sale, ...final, isRaised: !sale.isSlipDue });
+    return journal.changeSale(requestId, (kept = sale) => ({ ...kept, ...final, settleId: crypto.randomUUID() }));
+  };
+  await navigator.locks.request("grants", keep).catch(() => dispatch(noted, words.notKept));
+  await readJournal();
+  dispatch(settled, requestId);
+  syncNow();
+}
+
+/** Writes the slips of grants that the clerk has not settled in time. */
+export async function writeDueSlips() {
+  for (const { requestId } of till.value.books.sales.filter((sale) => sale.isSlipDue && now() - sale.soldAtMs > SLIP_DUE_MS)) {
+    await navigator.locks.request("grants", async () => {
+      const sale = await journal.sale(requestId);
+      if (sale?.isSlipDue) await addSlip(0, sale);
+    });
+  }
+}
+
+/**
+ * A grant without a slip needs none any more. The ledger has it only if its answer was lost.
+ * @param {Sale} sale
+ * @returns {Sale}
+ */
+const beingUndone = (sale) => ({
+  ...sale,
+  ...(sale.isSlipDue && { isSlipDue: false, isPaper: false, isUnsure: true }),
+  undoId: crypto.randomUUID(),
+  isRefused: false,
+});
 
 /**
  * Keeps the clerk's decision. The ledger undoes the sale as soon as it can be reached.
@@ -134,9 +224,9 @@ export async function writeSlip({ serial, sale }) {
  */
 export async function undo({ sale, citizen }) {
   const known = citizen ? { ...sale, sealed: await sealed(citizen, sale.requestId) } : sale;
-  const undoId = crypto.randomUUID();
+  const keep = () => journal.changeSale(sale.requestId, (kept = known) => (isSold(kept) ? beingUndone(kept) : kept));
   try {
-    await journal.changeSale(sale.requestId, (kept = known) => (isSold(kept) ? { ...kept, undoId, isRefused: false } : kept));
+    await navigator.locks.request("grants", keep);
   } catch {
     return dispatch(noted, words.notKept);
   }

@@ -1,5 +1,6 @@
 // Slips: sales without a connection, encrypted and signed as docs/terminals/offline-sales.md describes.
 
+import { CARD, readCard } from "./card.js";
 import { Chacha20Poly1305, CipherSuite, DhkemX25519HkdfSha256, HkdfSha256 } from "./libraries.js";
 
 const suite = new CipherSuite({
@@ -21,14 +22,15 @@ function join(parts) {
 }
 
 /**
- * Encrypts an ID for the gateways. It can only be read together with the request id of its sale.
+ * Encrypts an ID or a card for the gateways. It can only be read together with the request id of its sale.
  * @param {{ id: string, publicKey: Uint8Array }} sealingKey
  * @param {{ scheme: string, number: string }} citizen
  * @param {string} requestId
  */
 export async function seal(sealingKey, citizen, requestId) {
-  const id = new Uint8Array(96);
-  const parts = [citizen.scheme, citizen.number].map((part) => text.encode(part));
+  const card = citizen.scheme === CARD && readCard(citizen.number);
+  const id = new Uint8Array(card ? 224 : 96);
+  const parts = [text.encode(citizen.scheme), card ? card.bytes : text.encode(citizen.number)];
   id.set(join(parts.flatMap((part) => [Uint8Array.of(part.length), part])));
   const sealed = await suite.seal(
     {
@@ -75,6 +77,8 @@ export function signedBytes(slip) {
   ];
   const numbered = fields.map((value, at) => [at + 1, value]);
   if (slip.answeredAt) numbered.push([13, instant(slip.answeredAt)]);
+  for (const { product, quantity } of slip.lines ?? []) numbered.push([14, text.encode(`${product}\0${quantity}`)]);
+  if (slip.exception) numbered.push([15, text.encode(slip.exception)]);
   const framed = numbered.flatMap(([id, value]) => {
     const head = number(5, (view) => {
       view.setUint8(0, id);

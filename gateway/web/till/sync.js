@@ -1,6 +1,6 @@
 // Keeps the till and the ledger in step: sends what waits, and reads the stock, the rules and the sales of the site.
 
-import { hasUnsent, onSale, reconciled, siteFrom } from "./books.js";
+import { hasUnsent, joined, onSale, reconciled, siteFrom } from "./books.js";
 import { ask, compareClocks, watched } from "./connection.js";
 import { listSiteSales, refusal } from "./gateway.js";
 import * as journal from "./journal.js";
@@ -10,6 +10,8 @@ import { followHistory, resendAll } from "./resend.js";
 import { dispatch, now, remember, till } from "./store.js";
 
 /** @import { SiteSale } from "./types.js" */
+
+/** @typedef {{ sold: bigint | string, voided: bigint | string }} Totals */
 
 /** The stock has a sale after this time. */
 const STOCK_DELAY_MS = 1500;
@@ -66,7 +68,8 @@ async function refresh() {
     if (compareClocks(readAt)) syncNow();
     remember("stock", { products, notice });
     dispatch(connectionChanged, { isOnline: true, refused: null });
-    totals = /** @type {{ sold: bigint, voided: bigint }[]} */ (products).map((it) => `${it.sold} ${it.voided}`).join();
+    const figures = /** @type {(Totals & { decimal?: Totals })[]} */ (products).map((it) => it.decimal ?? it);
+    totals = figures.map((it) => `${it.sold} ${it.voided}`).join();
     const isSiteNew = !till.value.books.site;
     if (isSiteNew || performance.now() - rulesReadAt > RULES_MS) await refreshRules();
   } catch (error) {
@@ -96,8 +99,9 @@ export async function look() {
   lookedAt = performance.now();
   if (totals === listedTotals || !till.value.books.site) return;
   /** @type {SiteSale[] | null} */
-  const siteSales = await watched(listSiteSales(onSale(till.value.books).program.id)).catch(() => null);
-  if (!siteSales) return;
+  const rows = await watched(listSiteSales(onSale(till.value.books).program.id)).catch(() => null);
+  if (!rows) return;
+  const siteSales = joined(till.value.books, rows);
   const recorded = new Map(siteSales.map((sale) => [sale.requestId, sale]));
   for (const sale of till.value.books.sales) {
     const listed = recorded.get(sale.requestId);

@@ -1,12 +1,13 @@
 // The events of the forms beside the counter: goods in, a count, tickets, the notice, and the undoing of a sale.
 
-import { lastSale, lookUp, onSale, shelf } from "./books.js";
+import { lastSale, lookUp, onSale, productOf, shelf } from "./books.js";
 import { FREE, hasBought, schemesOf, typed } from "./counter.js";
 import { EMPTY, personIn } from "./entry.js";
-import { idAtEnd, isCertain, normalize } from "./id.js";
+import { idAtEnd, isCertain, normalize, schemesIn } from "./id.js";
+import { readQuantity, stepsOf, textOf } from "./quantity.js";
 import { readUnits, requiredLine, UNITS_MAX } from "./text.js";
 
-/** @import { Books, Change, Effect, Sale, State, Step, Task, TaskKind } from "./types.js" */
+/** @import { Books, Change, Effect, Product, Sale, State, Step, Task, TaskKind } from "./types.js" */
 
 /** `AdjustmentReason` of the contract. */
 const COUNTED = 1;
@@ -83,7 +84,7 @@ export function passCardOn(state, { isEnded }) {
 export function taskConfirmed(state) {
   const { task, customer, sold } = state;
   if (!task) return {};
-  const work = task.sale ? undoing(state, task, task.sale) : stockWork(task, state.books);
+  const work = task.sale ? undoing(state, task, task.sale) : stockWork(task, state);
   if (typeof work === "string") return { task: { ...task, problem: work }, isInTask: true };
   const isOnScreen = task.sale && [sold?.requestId, customer?.unsure?.requestId].includes(task.sale.requestId);
   return { ...(isOnScreen && FREE), task: null, isInTask: false, effects: [{ type: "focusId" }, work] };
@@ -99,7 +100,8 @@ function undoing(state, { text }, sale) {
   if (!sale.isForeign) return { type: "undo", sale };
   // A gateway of an earlier release does not name the program.
   const { program } = lookUp(state.books, sale) ?? onSale(state.books);
-  const entered = personIn({ ...EMPTY, text: normalize(text) }, program.idSchemes, state.nowMs);
+  const schemes = schemesIn(program);
+  const entered = personIn({ ...EMPTY, text: normalize(text, schemes), isEnded: true }, schemes, state.nowMs);
   const person = needsId(state, sale) ? entered : state.customer;
   return person ? { type: "undo", sale: { ...sale, program: program.id, name: person.reading.name }, citizen: person.id } : "id";
 }
@@ -111,25 +113,37 @@ function undoing(state, { text }, sale) {
  */
 const changing = (method, request) => ({ type: "change", change: { method, request } });
 
+const EXACT_FIELDS = { quantity: "decimalQuantity", delta: "decimalDelta", held: "decimalHeld" };
+
+/**
+ * The field of a request with so many steps of a product.
+ * @param {keyof EXACT_FIELDS} name
+ * @param {number} steps
+ * @param {Product} product
+ */
+const field = (name, steps, { decimals }) => (decimals ? { [EXACT_FIELDS[name]]: textOf(steps, decimals) } : { [name]: steps });
+
 /**
  * @param {Task} task
- * @param {Books} books
+ * @param {State} state
  * @returns {Effect | string} the work, or the problem
  */
-function stockWork({ kind, text }, books) {
-  const product = onSale(books).product.id;
+function stockWork({ kind, text }, { books, decimalMark }) {
+  const { program, product: measure } = onSale(books);
+  const product = measure.id;
   if (kind === "notice") {
     const { stored = "", fault } = requiredLine(text, NOTICE_BYTES_MAX);
     return fault && fault !== "blank" ? fault : changing("setNotice", { notice: stored });
   }
-  const units = readUnits(text);
-  if (units === null || (kind === "goodsIn" ? units === 0 : units < 0)) return "units";
+  const units = program.extended ? readQuantity(text, measure, decimalMark) : (readUnits(text) ?? "units");
+  if (typeof units === "string") return units;
+  if (kind === "goodsIn" ? units === 0 : units < 0) return program.extended ? "quantity" : "units";
   if (kind === "count") return { type: "count", product, units };
-  if (kind === "tickets") return changing("setHeld", { product, held: units });
-  if (units > 0) return changing("receiveStock", { product, quantity: units });
+  if (kind === "tickets") return changing("setHeld", { product, ...field("held", units, measure) });
+  if (units > 0) return changing("receiveStock", { product, ...field("quantity", units, measure) });
   // The till shows no stock below 0, so such a mistake would silently swallow the next deliveries.
   if (-units > shelf(books, product).onHand) return "beyondStock";
-  return changing("adjustStock", { product, delta: units, reason: OTHER, note: "correction of received goods" });
+  return changing("adjustStock", { product, ...field("delta", units, measure), reason: OTHER, note: "correction of received goods" });
 }
 
 /**
@@ -145,14 +159,15 @@ export function stoppedOrResumed({ books }) {
  * The corrections after which the ledger has the counted units, once it also has the slips and changes that wait.
  * @param {Books} books
  * @param {string} product
- * @param {number} units
+ * @param {number} units in steps of the product
  */
 export function corrections(books, product, units) {
   /** @type {Change[]} */
   const changes = [];
+  const measure = productOf(books, product);
   for (let left = units - shelf(books, product).onHand; left !== 0; ) {
-    const delta = Math.sign(left) * Math.min(Math.abs(left), UNITS_MAX);
-    changes.push({ method: "adjustStock", request: { product, delta, reason: COUNTED } });
+    const delta = Math.sign(left) * Math.min(Math.abs(left), stepsOf(String(UNITS_MAX), measure.decimals));
+    changes.push({ method: "adjustStock", request: { product, ...field("delta", delta, measure), reason: COUNTED } });
     left -= delta;
   }
   return changes;

@@ -5,14 +5,39 @@
 
 /**
  * @typedef {{ scheme: string, number: string }} Citizen
- * @typedef {{ year: number, month: number } | { ending: string }} Name How the till names a customer.
- * @typedef {{ birthYear: number | null, idDigit: number | null, checkDigitFits: boolean, name: Name }} Reading
- * @typedef {{ id: string, name?: string }} Product
- * @typedef {{ id: string, products: Product[], timeZone: string, proxyGrounds: string[], idSchemes: string[] }} Program
- * @typedef {{ name: string, programs: Program[], sealingKey: { id: string, publicKey: Uint8Array } }} Site
+ * @typedef {{ year: number, month: number } | { ending: string, holderClass?: string }} Name How the till names a customer.
+ * @typedef {{ birthYear: number | null, idDigit: number | null, checkDigitFits: boolean, name: Name,
+ *   card?: import("./card.js").Card }} Reading
+ * @typedef {{ id: string, name?: string, unit?: string, decimals?: number, weight?: string }} Product
+ * @typedef {{ product: string, quantity: string }} Line Its quantity is an exact decimal text.
+ * @typedef {{ name: string, programs: Program[], sealingKey: { id: string, publicKey: Uint8Array },
+ *   cardKeys?: Uint8Array<ArrayBuffer>[] }} Site
  * @typedef {{ program: string, product: string }} Goods
  * @typedef {{ seconds: bigint | number, nanos: number }} Timestamp
  * @typedef {{ bornFirst: number, bornLast: number }} Born
+ */
+
+/**
+ * `ProgramSummary`, `IdSchemeDefinition`, `Names` and `Limit` of the contract. Only an extended program has the optional fields.
+ * @typedef {object} Program
+ * @property {string} id
+ * @property {Product[]} products
+ * @property {string} timeZone
+ * @property {string[]} proxyGrounds
+ * @property {string[]} idSchemes
+ * @property {boolean} [extended]
+ * @property {string} [unit]
+ * @property {string[]} [classes]
+ * @property {Definition[]} [idSchemeDefinitions]
+ * @property {number} [cards]
+ * @property {{ ground: string, liftsLimits: boolean }[]} [exceptions]
+ * @property {Names[]} [languages]
+ * @property {string} [icon]
+ * @typedef {{ name: string, shapes: string[], checks: { kind: number, weights: number[], map: string }[] }} Definition
+ * @typedef {string | Definition} Scheme The name of a built-in scheme, "CARD", or a scheme that a program defines.
+ * @typedef {"products" | "classes" | "siteTypes" | "grounds" | "units" | "idSchemes"} Named
+ * @typedef {{ language: string, program: string } & Record<Named, Record<string, string>>} Names
+ * @typedef {{ amount: string, sales: number, classes: string[], products: string[], perMember: boolean }} Limit
  */
 
 /**
@@ -30,12 +55,13 @@
  * @property {{ ofBirthYear: boolean, digits: number[] }} [dayDigits]
  * @property {(Born & { ground: string })[]} proxies
  * @property {boolean} proxyEitherDay
+ * @property {{ limit: Limit, windowStart?: Timestamp }[]} [limits]
  */
 
 /**
  * `Purchase`, `Verdict`, `SiteSale` and `ProductStock` of the contract.
  * @typedef {{ requestId: string, quantity: number, soldAt: Timestamp, voidedAt?: Timestamp }} Recorded
- * @typedef {Recorded & { ownSite: boolean, siteType: string }} Purchase
+ * @typedef {Recorded & { ownSite: boolean, siteType: string, lines?: Line[] }} Purchase
  * @typedef {object} Verdict
  * @property {number} decision
  * @property {number} reason
@@ -46,8 +72,15 @@
  * @property {Timestamp} [windowStart]
  * @property {Timestamp} [nextEligibleTime]
  * @property {Timestamp} [decidedAt]
- * @typedef {Recorded & Goods & { kind: number }} SiteSale
- * @typedef {{ product: string, onHand: bigint | number, held: number, salesStopped: boolean }} ProductStock
+ * @property {number} [detail]
+ * @property {Line[]} [lines]
+ * @property {{ limit: Limit, allowed: string, remaining: string, windowStart?: Timestamp }[]} [standings]
+ * @property {string} [holderClass]
+ * @property {number} [members]
+ * @typedef {Recorded & Goods & { kind: number, decimalQuantity?: string, grantedQuantity?: string, lines?: Line[] }} SiteSale
+ *   The till joins the rows of a basket in `lines`.
+ * @typedef {{ product: string, onHand: bigint | number, held: number, salesStopped: boolean,
+ *   decimal?: { onHand: string, held: string, sold: string, voided: string } }} ProductStock
  */
 
 /**
@@ -70,6 +103,15 @@
  * @property {string | null} [undoId] The request that undoes it, until that is answered.
  * @property {boolean} [isUndone]
  * @property {boolean} [isRefused] The ledger has refused to undo it.
+ * @property {Line[]} [lines] Under an extended program, as settled. `product` and `quantity` are the first, rounded up.
+ * @property {Line[]} [held] Instead of `tickets`: the most that it takes from the held stock.
+ * @property {string} [exception] The ground that the clerk has stated.
+ * @property {boolean} [orLess] It was granted before the quantity was known.
+ * @property {boolean} [isSlipDue] It was granted without a connection. Its slip is written when the quantity is known.
+ * @property {boolean} [isSettled] Its quantities are final.
+ * @property {Line[]} [granted] Its lines before it was settled.
+ * @property {string | null} [settleId] The request that settles it, until that is answered.
+ * @property {boolean} [isRaised] Its slip raises a grant that the ledger has.
  */
 
 /**
@@ -95,7 +137,7 @@
  * @typedef {object} Change
  * @property {string} method
  * @property {{ requestId?: string, product?: string, quantity?: number, delta?: number, held?: number, reason?: number,
- *   note?: string, notice?: string }} request
+ *   note?: string, notice?: string, decimalQuantity?: string, decimalDelta?: string, decimalHeld?: string }} request
  * @property {boolean} [wasSent] An earlier release has sent it, without an answer.
  */
 
@@ -150,13 +192,15 @@
 
 /**
  * What the clerk has chosen for the next sale. Only that sale or Escape ends it.
- * @typedef {{ quantity: number | null, ground: string, buyer: string, hasTicket: boolean }} Choices
+ * An extended program has `amount` instead of `quantity`: the text for the chosen product. `basket` has the other products.
+ * @typedef {{ quantity: number | null, ground: string, buyer: string, hasTicket: boolean, amount: string, basket: Line[],
+ *   exception: string }} Choices
  */
 
 /**
- * A form beside the counter. An undoing has its `sale`.
- * @typedef {"goodsIn" | "count" | "tickets" | "notice" | "undo"} TaskKind
- * @typedef {{ kind: TaskKind, text: string, problem?: string, sale?: Sale }} Task
+ * A form beside the counter. An undoing has its `sale`, and a settlement also a text for each line.
+ * @typedef {"goodsIn" | "count" | "tickets" | "notice" | "undo" | "settle"} TaskKind
+ * @typedef {{ kind: TaskKind, text: string, problem?: string, sale?: Sale, texts?: string[] }} Task
  */
 
 /**
@@ -168,6 +212,7 @@
  * @typedef {object} State
  * @property {Books} books
  * @property {number} nowMs
+ * @property {string} decimalMark What the page writes before decimals.
  * @property {boolean} isOnline
  * @property {string | null} refused Why the ledger refuses this till.
  * @property {Entry} entry
@@ -183,7 +228,8 @@
 
 /**
  * Work that the state machine asks for.
- * @typedef {Goods & { citizen: Citizen, proxy?: { ground: string, buyer?: Citizen } }} Question
+ * @typedef {Goods & { citizen: Citizen, proxy?: { ground: string, buyer?: Citizen }, lines?: Line[],
+ *   orLess?: boolean, exception?: string }} Question
  * @typedef {{ type: "check", serial: number, question: Question }
  *   | { type: "sell", serial: number, question: Question, sale: Omit<Sale, "requestId"> }
  *   | { type: "writeSlip", serial: number, sale: Sale }
@@ -191,6 +237,8 @@
  *   | { type: "change", change: Change }
  *   | { type: "count", product: string, units: number }
  *   | { type: "keepChoice", choice: Goods }
+ *   | { type: "settle", requestId: string, lines: Line[], isRaised: boolean }
+ *   | { type: "focusAmount" }
  *   | { type: "focusId" }} Effect
  * @typedef {Partial<State> & { effects?: Effect[] }} Step What an event changes, and what must be done.
  */

@@ -2,18 +2,24 @@
 
 import { onSale } from "./books.js";
 import { msOf } from "./clock.js";
-import { schemesOf, sell } from "./counter.js";
+import { isExtended, schemesOf, sell } from "./counter.js";
 import { faultOf } from "./entry.js";
-import { day, html, productName, soldName, wordFor } from "./format.js";
+import { className, customerName, day, denialText, html, named, productName, quantities, soldName, wordFor } from "./format.js";
 import { CONFIRM_KEY, OVERRULE_KEY } from "./machine.js";
 import { offerOf, ruleNow } from "./offer.js";
+import { basketOf, sharesOf } from "./ration.js";
 import { dispatch, till } from "./store.js";
+import { basketOffered, basketSold, standings } from "./view-ration.js";
 import { explain, words } from "./words.js";
 
 /** @import { Offer } from "./offer.js" */
+/** @import { Basket } from "./ration.js" */
 /** @import { Customer, State, Verdict } from "./types.js" */
 
 /** @typedef {{ colour?: string, headline: string, details?: unknown[], rest?: unknown }} Screen */
+
+/** `CardUse` of the contract. */
+const CARDS_REQUIRED = 2;
 
 /** A larger ration is shown as a number only. */
 const BOXES_MAX = 10;
@@ -28,38 +34,53 @@ const symbols = {
 
 export function Answer() {
   const state = till.value;
-  const offer = offerOf(state);
+  const offer = isExtended(state) ? basketOf(state) : offerOf(state);
   const { colour = "", headline, details = [], rest } = screenOf(state, offer);
   const symbol = wordFor(symbols, offer?.isDoubtful ? "doubt" : colour);
-  const who = state.customer?.reading.name ?? state.sold?.name;
+  const who = state.customer ? holderOf(state, state.customer) : state.sold?.name && customerName(state.sold.name);
   const goods = state.sold ? soldName(state.sold) : productName(onSale(state.books).product);
   return html`<section class="answer ${colour} ${offer?.isDoubtful ? "doubt" : ""}">
     <h1 role="status">${symbol && html`<svg viewBox="0 0 24 24" aria-hidden="true"><path d=${symbol} /></svg>`}${headline}</h1>
-    ${who && html`<p class="who">${words.customer(who)} · ${goods}</p>`}
+    ${who && html`<p class="who">${[who, goods].filter(Boolean).join(" · ")}</p>`}
     ${details.filter(Boolean).map((detail) => html`<p>${detail}</p>`)}${rest}
   </section>`;
 }
 
 /**
+ * The customer, with the class and the household that the ledger has, or else the card.
  * @param {State} state
- * @param {Offer | null} offer
+ * @param {Customer} customer
+ */
+function holderOf({ books }, { reading: { name, card }, answer }) {
+  const { holderClass, members = 0 } = ("verdict" in answer && answer.verdict.holderClass ? answer.verdict : card) ?? {};
+  const hasClass = holderClass && onSale(books).program.classes?.length;
+  const person = customerName("ending" in name ? { ending: name.ending } : name);
+  const who = hasClass ? `${className(holderClass)} ${person}` : person;
+  return members > 1 ? `${who} · ${words.ration.members(members)}` : who;
+}
+
+/**
+ * @param {State} state
+ * @param {Offer | Basket | null} offer
  * @returns {Screen}
  */
 function screenOf(state, offer) {
   const { customer, sold, books } = state;
   if (books.isRevoked) return { colour: "bad", headline: words.cannotSell, details: [words.refusals.DEVICE_REVOKED] };
+  if (sold?.lines) return basketSold(sold);
   if (sold) {
     const details = [sold.isPaper && words.soldOnPaper, sold.tickets && words.ticketsUsed(sold.tickets)];
     return { colour: sold.isPaper ? "paper" : "good", headline: words.sold(sold.quantity), details };
   }
   if (!customer) return withoutCustomer(state);
-  if (offer) return offered(state, customer, offer);
+  if (offer) return "lines" in offer ? basketOffered(state, customer, offer) : offered(state, customer, offer);
   const { answer, reading } = customer;
   if (answer.kind === "failed") return { colour: "bad", headline: words.notSold, details: [explain(answer.reason)] };
   if (!("verdict" in answer)) return { headline: words.checking };
-  const { reason, nextEligibleTime: next } = answer.verdict;
+  const { nextEligibleTime: next } = answer.verdict;
   const details = [next && words.nextTime(day(msOf(next))), !reading.checkDigitFits && words.readAgain];
-  return { colour: "bad", headline: words.reasons[reason], details, rest: purchases(answer.verdict) };
+  const limits = isExtended(state) && standings(state, sharesOf(state, customer, answer.verdict));
+  return { colour: "bad", headline: denialText(answer.verdict), details, rest: [limits, purchases(answer.verdict)] };
 }
 
 /**
@@ -68,7 +89,10 @@ function screenOf(state, offer) {
  */
 function withoutCustomer(state) {
   const fault = faultOf(state.entry, schemesOf(state));
-  if (!fault) return { headline: words.next, details: [words.howToBegin] };
+  const hint = onSale(state.books).program.cards === CARDS_REQUIRED ? words.ration.howToScan : words.howToBegin;
+  if (!fault || fault === "unended") return { headline: words.next, details: [fault ? words.ration.howToEnd : hint] };
+  if (fault === "card") return { colour: "bad", headline: words.ration.notACard };
+  if (fault === "check-digit") return { colour: "bad", headline: words.readAgain };
   if (fault === "hangul") return { headline: words.latinLetters };
   return { colour: "bad", headline: fault === "wrong" ? words.refusals.INVALID_CITIZEN_ID : words.incomplete };
 }
@@ -122,9 +146,11 @@ function boxes({ remaining, quantity }) {
 function purchases(verdict) {
   const rows = verdict.purchases
     .filter((purchase) => !purchase.voidedAt)
-    .map(({ soldAt, ownSite, siteType, quantity }) => {
-      const where = ownSite ? words.here : wordFor(words.siteTypes, siteType);
-      return html`<li>${day(msOf(soldAt))} ${where} ${words.units(quantity)}</li>`;
+    .map(({ soldAt, ownSite, siteType, quantity, lines = [] }) => {
+      // Only Korea's types of sites have names of their own.
+      const type = lines.length > 0 ? named("siteTypes", siteType) : wordFor(words.siteTypes, siteType);
+      const what = lines.length > 0 ? quantities(lines, true) : words.units(quantity);
+      return html`<li>${day(msOf(soldAt))} ${ownSite ? words.here : type} ${what}</li>`;
     });
   return html`<ul class="purchases">${rows}</ul>`;
 }

@@ -1,20 +1,25 @@
 // The ID field, and what the clerk can choose for the sale.
 
 import { catalogue, onSale, shelf } from "./books.js";
+import { CameraButton, Viewfinder } from "./camera.js";
 import { needsSetting } from "./clock.js";
 import * as counter from "./counter.js";
 import { shown } from "./entry.js";
-import { goodsName, html, wordFor } from "./format.js";
-import { hasLetters, hidden, whole } from "./id.js";
+import { goodsName, html, named, wordFor } from "./format.js";
+import { hasLetters, hidden, needsEnd, whole } from "./id.js";
 import { focusId } from "./keyboard.js";
-import { TICKET_KEY } from "./machine.js";
+import { pressed, TICKET_KEY } from "./machine.js";
 import { grounds, quantities } from "./offer.js";
 import { dispatch, till } from "./store.js";
+import { Amount, Exception, Lines } from "./view-basket.js";
 import { words } from "./words.js";
 
 /** @import { Entry as Field } from "./types.js" */
 
 /** @typedef {{ target: HTMLInputElement }} Edit */
+
+/** `CardUse` of the contract. */
+const CARDS_REQUIRED = 2;
 
 /** The field is written only when its state is new, and not while an input method composes a character in it. */
 let written = /** @type {Field | null} */ (null);
@@ -25,24 +30,47 @@ const keyboard = () => (hasLetters(counter.schemesOf(till.value)) ? "text" : "nu
 
 export function Entry() {
   const state = till.value;
-  const { value } = shown(state.entry, counter.schemesOf(state));
-  // The queue can see the screen. A doubtful number stays readable.
-  const isHidden = state.customer?.reading.checkDigitFits && !state.entry.isRevealed;
-  /** @param {KeyboardEvent} event */
-  const onKeyDown = ({ key }) => ["ArrowLeft", "Home"].includes(key) && reveal();
+  const warning = needsSetting(state.books.clock) && html`<p class="warning">${words.wrongClock}</p>`;
+  if (counter.isExtended(state)) {
+    const { entry, customer } = state;
+    const canBeEnded = !customer && whole(entry.text, counter.schemesOf(state)) && needsEnd(entry.text, counter.schemesOf(state));
+    // The number pad of a phone may have no Enter.
+    const end = canBeEnded && html`<button class="end" onClick=${() => dispatch(pressed, "Enter")}>${words.ration.check}</button>`;
+    return html`<div class="entry">
+      <div class="row"><${IdField} />${end}${Boolean(onSale(state.books).program.cards) && html`<${CameraButton} />`}</div>
+      <${Viewfinder} />
+      <div class="row"><${Goods} /><${Amount} /></div>
+      <div class="choices"><${Lines} /><${Exception} /><${Buyer} /><${Ticket} /></div>${warning}
+    </div>`;
+  }
   return html`<div class="entry">
-    <div class="number"><label for="id">${words.id}</label>
-      <input id="id" inputmode=${keyboard()} autocomplete="off" spellcheck=${false} ref=${(/** @type {any} */ field) => write(field)}
-        onInput=${onInput} oncompositionend=${onInput} onKeyDown=${onKeyDown} onPointerDown=${reveal} />
-      ${isHidden && html`<span aria-hidden="true">${hidden(value)}</span>`}</div>
+    <${IdField} />
     <div class="quantity" role="group" aria-label=${words.quantity}>
       <button aria-label=${words.fewer} onClick=${() => dispatch(counter.quantityChanged, -1)}>−</button>
       <output>${quantities(state).quantity}</output>
       <button aria-label=${words.more} onClick=${() => dispatch(counter.quantityChanged, 1)}>+</button>
     </div>
-    <div class="choices"><${Goods} /><${Buyer} /><${Ticket} /></div>
-    ${needsSetting(state.books.clock) && html`<p class="warning">${words.wrongClock}</p>`}
+    <div class="choices"><${Goods} /><${Buyer} /><${Ticket} /></div>${warning}
   </div>`;
+}
+
+function IdField() {
+  const state = till.value;
+  const { cards, idSchemes } = onSale(state.books).program;
+  const { value } = shown(state.entry, counter.schemesOf(state));
+  const reading = state.customer?.reading;
+  // The queue can see the screen. A doubtful number stays readable.
+  const isHidden = reading?.checkDigitFits && !state.entry.isRevealed;
+  const isCardOnly = cards === CARDS_REQUIRED;
+  const names = idSchemes.map((scheme) => named("idSchemes", scheme) ?? words.id);
+  const label = [...new Set([...(isCardOnly ? [] : names), ...(cards ? [words.ration.card] : [])])].join(" / ");
+  /** @param {KeyboardEvent} event */
+  const onKeyDown = ({ key }) => ["ArrowLeft", "Home"].includes(key) && reveal();
+  return html`<div class="number"><label for="id">${label}</label>
+    <input id="id" inputmode=${isCardOnly ? "none" : keyboard()} autocomplete="off" spellcheck=${false}
+      ref=${(/** @type {any} */ field) => write(field)}
+      onInput=${onInput} oncompositionend=${onInput} onKeyDown=${onKeyDown} onPointerDown=${reveal} />
+    ${isHidden && html`<span aria-hidden="true">${hidden(reading.card ? value.slice(-6) : value)}</span>`}</div>`;
 }
 
 /** The browser moves the caret, so the field must not be written. */
@@ -87,7 +115,7 @@ function Goods() {
     dispatch(counter.goodsChosen, { program: program.id, product: product.id });
     focusId();
   };
-  return html`<label class="goods">${words.product}<kbd>F2</kbd>
+  return html`<label class="goods"><span>${words.product}</span><kbd>F2</kbd>
     <select value=${all.findIndex((it) => it.product === present.product)} onChange=${choose}>
       ${all.map((goods, at) => html`<option value=${at}>${goodsName(goods)}</option>`)}
     </select></label>`;
@@ -109,7 +137,7 @@ function Buyer() {
     inputmode=${keyboard()} autocomplete="off" value=${buyer} onInput=${type} /></label>`;
   return html`<label>${words.buyer}<kbd>F3</kbd>
       <select value=${ground} onChange=${choose}>
-        ${all.map((id) => html`<option value=${id}>${wordFor(words.grounds, id) ?? id}</option>`)}
+        ${all.map((id) => html`<option value=${id}>${named("grounds", id) ?? wordFor(words.grounds, id) ?? id}</option>`)}
       </select></label>
     ${ground && field}`;
 }

@@ -3,7 +3,7 @@
 import { fromZone, isExplained, msOf, toZone } from "./clock.js";
 import { isClockKnown } from "./connection.js";
 import { isKept } from "./enrol.js";
-import { described, html, timeZone, wordFor } from "./format.js";
+import { customerName, denialText, described, html, timeZone, wordFor } from "./format.js";
 import { focusId } from "./keyboard.js";
 import { dismissed, noted } from "./machine.js";
 import { canBeRedated, correctTime } from "./outbox.js";
@@ -23,8 +23,8 @@ export const Notes = () =>
 function textOf(note) {
   if ("text" in note) return note.text;
   const { answer, notSoldTo } = note;
-  const why = "verdict" in answer ? words.reasons[answer.verdict.reason] : explain("reason" in answer ? answer.reason : null);
-  return `${words.notSold}: ${words.customer(notSoldTo)}. ${why}`;
+  const why = "verdict" in answer ? denialText(answer.verdict) : explain("reason" in answer ? answer.reason : null);
+  return `${words.notSold}: ${customerName(notSoldTo)}. ${why}`;
 }
 
 export function Problems() {

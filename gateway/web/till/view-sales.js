@@ -1,8 +1,10 @@
 // The sales of the site's day.
 
-import { isSold, listed, sumOfUnits, todayMs } from "./books.js";
-import { handedOver } from "./counter.js";
-import { day, html, soldName, time, wordFor } from "./format.js";
+import { isAuthorised, isSettleable, isSold, linesOf, listed, sumOfUnits, todayMs } from "./books.js";
+import { handedOver, isExtended } from "./counter.js";
+import { customerName, day, html, named, quantities, soldName, soldQuantity, time, wordFor } from "./format.js";
+import { summed } from "./quantity.js";
+import { settleAsked } from "./settling.js";
 import { dispatch, till } from "./store.js";
 import { undoAsked } from "./tasks.js";
 import { words } from "./words.js";
@@ -23,7 +25,11 @@ export function Sales() {
     if (drawn.get(sale.requestId)?.look !== look) drawn.set(sale.requestId, { look, row: row(sale, fromMs) });
     return drawn.get(sale.requestId)?.row;
   });
-  return html`<h2>${words.today} <b>${words.totals(counted.length, sumOfUnits(counted))}</b></h2><ul>${rows}</ul>`;
+  // Litres and kilograms have no common sum.
+  const hasLines = isExtended(till.value) || counted.some((sale) => sale.lines);
+  const sum = hasLines ? quantities(summed(counted.flatMap(linesOf))) : words.units(sumOfUnits(counted));
+  const totals = [words.sales(counted.length), sum].filter(Boolean).join(" · ");
+  return html`<h2>${words.today} <b>${totals}</b></h2><ul>${rows}</ul>`;
 }
 
 /**
@@ -32,14 +38,18 @@ export function Sales() {
  */
 function row(sale, todayMs) {
   const isOpen = sale.isUnsure && isSold(sale);
-  const remarks = [soldName(sale), wordFor(words.outcomes, sale.outcome), sale.isRefused && words.undoRefused];
+  const exception = sale.exception && (named("grounds", sale.exception) ?? sale.exception);
+  const quantity = isAuthorised(sale) ? words.ration.upTo(soldQuantity(sale)) : soldQuantity(sale);
+  const settle = html`<button class="settles" onClick=${() => dispatch(settleAsked, sale)}>
+    ${sale.orLess ? words.ration.settle : words.ration.giveBack}</button>`;
+  const remarks = [soldName(sale), exception, wordFor(words.outcomes, sale.outcome), sale.isRefused && words.undoRefused];
   const undo = html`<button onClick=${() => dispatch(undoAsked, sale)}>${words.undo}</button>`;
   const keep = html`<button class="confirms" onClick=${() => dispatch(handedOver, sale)}>${words.handedOver}</button>`;
   return html`<li key=${sale.requestId} class=${sale.isForeign ? "foreign" : "own"}>
     <time>${sale.soldAtMs >= todayMs ? time(sale.soldAtMs) : day(sale.soldAtMs)}</time>
-    <span>${words.customer(sale.name)} <b>${words.units(sale.quantity)}</b> ${sale.isPaper && html`<i>${words.paper}</i>`}
+    <span>${customerName(sale.name)} <b>${quantity}</b> ${sale.isPaper && html`<i>${words.paper}</i>`}
       <small>${remarks.filter(Boolean).join(" · ")}</small></span>
-    ${isSold(sale) ? undo : sale.undoId ? words.undoing : words.undone}
+    ${isSettleable(sale) && settle}${isSold(sale) ? undo : sale.undoId ? words.undoing : words.undone}
     ${isOpen && html`<p class="warning">${words.unsure}${keep}</p>`}
   </li>`;
 }

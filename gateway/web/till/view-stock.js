@@ -1,8 +1,9 @@
 // The stock, and the forms beside the counter.
 
 import { notice, onSale, shelf } from "./books.js";
-import { described, html, productName, wordFor } from "./format.js";
+import { decimalMark, described, html, measured, productName, unitName, wordFor } from "./format.js";
 import { CONFIRM_KEY, pressed, TASK_KEYS } from "./machine.js";
+import { textOf } from "./quantity.js";
 import { dispatch, till } from "./store.js";
 import { drafted, needsId, taskClosed, taskConfirmed } from "./tasks.js";
 import { words } from "./words.js";
@@ -13,10 +14,12 @@ import { words } from "./words.js";
 export function Stock() {
   const { books } = till.value;
   if (!books.stock) return null;
-  const { product } = onSale(books);
+  const { program, product } = onSale(books);
   const { available, held, isStopped } = shelf(books, product.id);
+  const left = product.unit ? `${unitName(product.unit)} ${words.ration.left}` : words.left;
+  const reserved = program.extended ? words.ration.held(measured(held, product)) : words.held(held);
   return html`<p><small>${productName(product)}</small></p>
-    <p class="stock"><b>${available}</b> ${words.left} ${held > 0 && html`<small>${words.held(held)}</small>`}</p>
+    <p class="stock"><b>${textOf(available, product.decimals).replace(".", decimalMark)}</b> ${left} ${held > 0 && html`<small>${reserved}</small>`}</p>
     ${isStopped && html`<p class="warning">${words.stopped}</p>`}
     ${notice(books) && html`<p><small>${words.notice}: ${notice(books)}</small></p>`}`;
 }
@@ -30,7 +33,7 @@ export function Tasks() {
     [shelf(books, onSale(books).product.id).isStopped ? words.resume : words.stop, "F8"],
     [words.notice, TASK_KEYS.notice],
   ].map(([label, key]) => html`<button onClick=${() => dispatch(pressed, key)}>${label}<kbd>${key}</kbd></button>`);
-  return html`<div class="tasks">${buttons}</div>${task && form(till.value, task)}`;
+  return html`<div class="tasks">${buttons}</div>${task && task.kind !== "settle" && form(till.value, task)}`;
 }
 
 /**
@@ -51,8 +54,9 @@ function form(state, task) {
   };
   /** @param {{ target: HTMLInputElement }} event */
   const type = ({ target }) => dispatch(drafted, target.value);
+  const digits = onSale(state.books).product.decimals ? "decimal" : "numeric";
   const field = html`<label>${sale ? words.whoseSale : labelOf(state, task)}
-    <input name="value" autocomplete="off" inputmode=${sale || kind === "notice" ? "text" : "numeric"}
+    <input name="value" autocomplete="off" inputmode=${sale || kind === "notice" ? "text" : digits}
       value=${text} onInput=${type} /></label>`;
   return html`<form class="task" key=${sale?.requestId ?? kind} tabindex="-1" ref=${focus} onSubmit=${submit}>
     ${sale && html`<p><b>${words.undoWhom(described(sale))}</b></p>`}
@@ -70,5 +74,8 @@ function form(state, task) {
  */
 function labelOf({ books }, { kind }) {
   if (kind === "notice") return words.notice;
-  return `${kind === "count" ? words.counted : wordFor(words, kind)}: ${productName(onSale(books).product)}`;
+  const { product } = onSale(books);
+  const counted = product.unit ? words.ration.counted : words.counted;
+  const unit = product.unit ? ` (${unitName(product.unit)})` : "";
+  return `${kind === "count" ? counted : wordFor(words, kind)}: ${productName(product)}${unit}`;
 }

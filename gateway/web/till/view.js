@@ -1,6 +1,6 @@
 // The page of the till: it draws the state, and turns clicks into events.
 
-import { hasUnsent, lastSale } from "./books.js";
+import { hasUnsent, isUnreported, lastSale, onSale } from "./books.js";
 import { Enrol } from "./enrol.js";
 import { described, html } from "./format.js";
 import { CONFIRM_KEY, noted } from "./machine.js";
@@ -11,8 +11,9 @@ import { Answer } from "./view-answer.js";
 import { Entry } from "./view-entry.js";
 import { Notes, Problems } from "./view-problems.js";
 import { Sales } from "./view-sales.js";
+import { Grants, Settlement } from "./view-settle.js";
 import { Stock, Tasks } from "./view-stock.js";
-import { explain, isKorean, switchLanguage, words } from "./words.js";
+import { explain, language, offered, switchLanguage, words } from "./words.js";
 
 /** @param {{ enrolled: () => void }} props */
 export function App({ enrolled }) {
@@ -23,7 +24,8 @@ export function App({ enrolled }) {
   if (!books.site)
     return html`<main class="enrol"><p>${isOnline && refused === null ? words.checking : explain(refused)}</p></main>`;
   return html`<${Header} />
-    <main><${Notes} /><${Entry} /><${Answer} />
+    <main class=${onSale(books).program.extended ? "extended" : undefined}>
+      <${Notes} /><${Entry} /><${Answer} /><${Settlement} /><${Grants} />
       ${books.isRevoked && html`<section class="enrol again"><${Enrol} enrolled=${enrolled} /></section>`}</main>
     <aside><${Stock} /><${Tasks} /><${Problems} /><${Sales} /></aside>
     <${Footer} />`;
@@ -32,13 +34,17 @@ export function App({ enrolled }) {
 function Header() {
   const { books, isOnline } = till.value;
   const connection = isOnline ? words.connected : words.disconnected;
+  const unreported = books.sales.filter(isUnreported).length;
+  const { icon } = onSale(books).program;
+  const image = icon ? html`<span class="icon" aria-hidden="true">${icon}</span>` : html`<img src="/icon.svg" alt="" width="26" height="26" />`;
   const state = [
     books.isRevoked ? words.revoked : connection,
     books.slips.length > 0 && words.slips(books.slips.length),
+    unreported > 0 && words.ration.unsent(unreported),
     books.changes.length > 0 && words.changes(books.changes.length),
   ];
   const colour = isOnline && !hasUnsent(books) ? "good" : "paper";
-  return html`<header><img src="/icon.svg" alt="" width="26" height="26" /><strong>${books.site?.name}</strong>
+  return html`<header>${image}<strong>${books.site?.name}</strong>
     <small>${books.device?.deviceId}</small>
     <span class="state ${books.isRevoked ? "bad" : colour}">${state.filter(Boolean).join(" · ")}</span></header>`;
 }
@@ -55,8 +61,25 @@ function Footer() {
       ${slips.length > 0 && html`<button onClick=${saveSlips}>${words.saveSlips}</button>`}
       <label>${words.handInFile}<input type="file" accept=".json" onChange=${handInFile} /></label>
     </div>
-    <button lang=${isKorean ? "en" : "ko"} onClick=${switchLanguage}>${words.otherLanguage}</button>
+    <${Languages} />
   </footer>`;
+}
+
+/**
+ * What a language calls itself.
+ * @param {string} tag
+ */
+function ownName(tag) {
+  try {
+    return new Intl.DisplayNames(tag, { type: "language" }).of(tag);
+  } catch {
+    return tag;
+  }
+}
+
+function Languages() {
+  const others = (offered ?? ["ko", "en"]).filter((tag) => tag !== language);
+  return others.map((tag) => html`<button lang=${tag} onClick=${() => switchLanguage(tag)}>${ownName(tag)}</button>`);
 }
 
 /**

@@ -1,0 +1,220 @@
+// What the till offers under an extended program: the limits of the customer at the counter, and whether the basket fits them.
+//
+// The limits come from the ledger's answer, or else from today's rule and the card. Amounts are millionths of millionths of the
+// program's unit, because a quantity and a weight have six decimals each.
+
+import { linesOf, onSale, productOf, shelf, todayMs } from "./books.js";
+import { msOf } from "./clock.js";
+import { denialBy, limitOf, ruleNow, unseenSales } from "./offer.js";
+import { readQuantity, scaled, stepsIn, summed, textOf } from "./quantity.js";
+
+/** @import { Customer, Limit, Line, Product, Program, Reading, State, Timestamp, Verdict } from "./types.js" */
+
+export const AMOUNT_DECIMALS = 12;
+const ONE = scaled("1", AMOUNT_DECIMALS);
+
+/** `DenialReason` of the contract. */
+const OVER_LIMIT = 1;
+const ALREADY_VISITED = 3;
+
+/** So many pieces are offered at once. Of a larger ration, the clerk enters how many. */
+const PIECES_OFFERED_MAX = 10;
+
+/**
+ * A holder's share of one limit. A visit counts as one unit.
+ * @typedef {object} Share
+ * @property {Limit} limit
+ * @property {number} fromMs
+ * @property {bigint} allowed
+ * @property {bigint} granted What the ledger would grant.
+ * @property {bigint} left The same, less the sales of this till that the ledger has not counted.
+ */
+
+/**
+ * @typedef {object} Basket
+ * @property {Line[]} lines
+ * @property {boolean} orLess The line is the most that may be handed over.
+ * @property {Line[]} held What it takes from the stock that is held for tickets.
+ * @property {number | null} remaining Steps of the chosen product that fit beside the other lines. Null: no rule is known.
+ * @property {Share[]} shares
+ * @property {Line[]} bought What was bought here that the ledger has not counted.
+ * @property {boolean} isLifted An exception lifts the limits.
+ * @property {boolean} isGuessed The limits depend on a class or a household that the till does not know.
+ * @property {boolean} isEntitled Some amount covers each product.
+ * @property {number} denial Why the rule denies the sale, as far as the till knows. 0: it does not.
+ * @property {string | null} fault What the clerk must change before anything can be sold.
+ * @property {boolean} isDoubtful The clerk must overrule the till to sell.
+ */
+
+/**
+ * Null: nothing can be sold.
+ * @param {State} state
+ * @returns {Basket | null}
+ */
+export function basketOf(state) {
+  const { customer, choices, books } = state;
+  if (!customer || books.isRevoked || !["yes", "unanswered"].includes(customer.answer.kind)) return null;
+  if (customer.unsure) {
+    // Its slip repeats the request, so that the ledger records only one of them.
+    const { lines = [], orLess = false, held = [] } = customer.unsure;
+    const flags = { isLifted: false, isGuessed: false, isEntitled: true, isDoubtful: false };
+    return { lines, orLess, held, remaining: null, shares: [], bought: [], denial: 0, fault: null, ...flags };
+  }
+  const { program, product } = onSale(books);
+  const verdict = "verdict" in customer.answer ? customer.answer.verdict : undefined;
+  const rule = ruleNow(state);
+  const isKnown = Boolean(verdict || (rule && !rule.closed));
+  const isLifted = program.exceptions?.some((it) => it.ground === choices.exception && it.liftsLimits) ?? false;
+  const shares = sharesOf(state, customer, verdict);
+  const others = choices.basket.filter((line) => line.product !== product.id);
+  const largest = rule?.largestSale ? BigInt(rule.largestSale) * ONE : null;
+  const remaining = isKnown ? stepsLeft(program, shares, others, product) : null;
+  const room = largest === null ? Infinity : Number((largest - counted(program, others)) / stepOf(product));
+  const { lines, orLess, fault } = chosenLines(state, others, isLifted ? 0 : Math.min(remaining ?? 0, room));
+
+  const products = lines.length > 0 ? lines.map((line) => line.product) : [product.id];
+  const isEntitled = !isKnown || products.every((id) => shares.some(({ limit }) => covers(limit, id)));
+  /** @param {"granted" | "left"} rest */
+  const isBeyond = (rest) => !isEntitled || (!isLifted && shares.some((it) => counted(program, lines, it.limit) > it[rest]));
+  const isUsedUp = isBeyond("left") || (!isLifted && lines.length === 0 && remaining === 0);
+  const hasNoVisit = !isLifted && shares.some(({ limit, left }) => limit.sales > 0 && left < ONE);
+  const ofRule = !verdict && rule ? denialBy(rule, state, customer.reading) : 0;
+  const denial = ofRule || (hasNoVisit ? ALREADY_VISITED : isUsedUp ? OVER_LIMIT : 0);
+  const isTooLarge = largest !== null && counted(program, lines) > largest;
+  const dependsOnHolder = rule?.limits?.some(({ limit }) => limit.classes.length > 0 || limit.perMember) ?? false;
+  return {
+    lines,
+    orLess,
+    held: choices.hasTicket ? heldOf(state, lines) : [],
+    remaining,
+    shares,
+    bought: summed(unseenSales(state, customer, verdict, earliestMs(shares)).flatMap(linesOf)),
+    isLifted,
+    isGuessed: !verdict && !customer.reading.card && dependsOnHolder,
+    isEntitled,
+    denial,
+    fault: fault ?? (verdict && isBeyond("granted") ? "beyondRation" : isTooLarge ? "tooLarge" : null),
+    isDoubtful: denial !== 0 || !customer.reading.checkDigitFits,
+  };
+}
+
+/**
+ * The basket with the chosen product. Without a quantity, what is measured gets all that fits, to be settled afterwards.
+ * @param {State} state
+ * @param {Line[]} others
+ * @param {number} most steps that fit
+ * @returns {{ lines: Line[], orLess: boolean, fault: string | null }}
+ */
+function chosenLines({ books, choices, decimalMark }, others, most) {
+  const { product } = onSale(books);
+  const plain = { lines: others, orLess: false, fault: null };
+  /** @param {number} steps */
+  const withSteps = (steps) => [...others, { product: product.id, quantity: textOf(steps, product.decimals) }];
+  if (choices.amount.trim()) {
+    const steps = readQuantity(choices.amount, product, decimalMark);
+    if (typeof steps === "string" || steps <= 0) return { ...plain, fault: typeof steps === "string" ? steps : "quantity" };
+    return { ...plain, lines: withSteps(steps) };
+  }
+  if (others.length > 0) return plain;
+  const orLess = Boolean(product.decimals);
+  if (most <= 0 || (!orLess && most > PIECES_OFFERED_MAX)) return { ...plain, fault: "noQuantity" };
+  return { ...plain, lines: withSteps(most), orLess };
+}
+
+/**
+ * The limits of the customer, and what is left of each.
+ * @param {State} state
+ * @param {Customer} customer
+ * @param {Verdict | undefined} verdict
+ * @returns {Share[]}
+ */
+export function sharesOf(state, customer, verdict) {
+  const { program } = onSale(state.books);
+  /** @param {Timestamp | undefined} start */
+  const fromMs = (start) => (start ? msOf(start) : todayMs(state));
+  const known = verdict
+    ? (verdict.standings ?? []).map(({ limit, windowStart, allowed, remaining }) => {
+        const amounts = { allowed: scaled(allowed, AMOUNT_DECIMALS), granted: scaled(remaining, AMOUNT_DECIMALS) };
+        return { limit, fromMs: fromMs(windowStart), ...amounts };
+      })
+    : limitsOf(state, customer.reading).map(({ limit, windowStart }) => {
+        const members = limit.perMember ? (customer.reading.card?.members ?? 1) : 1;
+        const allowed = scaled(limit.amount || String(limit.sales), AMOUNT_DECIMALS) * BigInt(members);
+        return { limit, fromMs: fromMs(windowStart), allowed, granted: allowed };
+      });
+  return known.map((share) => {
+    const unseen = unseenSales(state, customer, verdict, share.fromMs);
+    const used = unseen.reduce((sum, sale) => sum + counted(program, linesOf(sale), share.limit), 0n);
+    return { ...share, left: used > share.granted ? 0n : share.granted - used };
+  });
+}
+
+/**
+ * The limits of today's rule for the class on the card. Without a card, those of all classes apply.
+ * @param {State} state
+ * @param {Reading} reading
+ * @returns {{ limit: Limit, windowStart?: Timestamp }[]}
+ */
+function limitsOf(state, reading) {
+  const rule = ruleNow(state);
+  if (!rule || rule.closed) return [];
+  const { card } = reading;
+  if (rule.limits?.length) {
+    return rule.limits.filter(({ limit: { classes } }) => !card || classes.length === 0 || classes.includes(card.holderClass));
+  }
+  const amount = { amount: String(limitOf(state, reading)), sales: 0, classes: [], products: [], perMember: false };
+  const limits = rule.singleVisit ? [amount, { ...amount, amount: "", sales: 1 }] : [amount];
+  return limits.map((limit) => ({ limit, windowStart: rule.windowStart }));
+}
+
+/** @param {Share[]} shares */
+const earliestMs = (shares) => (shares.length > 0 ? Math.min(...shares.map((share) => share.fromMs)) : undefined);
+
+/**
+ * Whether a limit is an amount towards which the product counts.
+ * @param {Limit} limit
+ * @param {string} product
+ */
+const covers = ({ sales, products }, product) => sales === 0 && (products.length === 0 || products.includes(product));
+
+/**
+ * What one step of a product counts.
+ * @param {Product} product
+ */
+const stepOf = ({ weight, decimals = 0 }) => scaled(weight || "1", AMOUNT_DECIMALS - decimals);
+
+/**
+ * What the lines of one sale count, in all or towards a limit.
+ * @param {Program} program
+ * @param {Line[]} lines
+ * @param {Limit} [limit]
+ */
+function counted(program, lines, limit) {
+  if (limit?.sales) return counted(program, lines) > 0n ? ONE : 0n;
+  const products = program.products.filter((product) => !limit || covers(limit, product.id));
+  return products.reduce((sum, product) => sum + BigInt(stepsIn(lines, product)) * stepOf(product), 0n);
+}
+
+/**
+ * @param {Program} program
+ * @param {Share[]} shares
+ * @param {Line[]} others
+ * @param {Product} product
+ */
+function stepsLeft(program, shares, others, product) {
+  const amounts = shares.filter(({ limit }) => covers(limit, product.id));
+  if (amounts.length === 0 || shares.some(({ limit, left }) => limit.sales > 0 && left < ONE)) return 0;
+  const steps = amounts.map(({ limit, left }) => Number((left - counted(program, others, limit)) / stepOf(product)));
+  return Math.max(0, Math.min(...steps));
+}
+
+/**
+ * @param {State} state
+ * @param {Line[]} lines
+ */
+const heldOf = ({ books }, lines) =>
+  lines.flatMap((line) => {
+    const product = productOf(books, line.product);
+    const steps = Math.min(stepsIn([line], product), shelf(books, product.id).held);
+    return steps > 0 ? [{ product: product.id, quantity: textOf(steps, product.decimals) }] : [];
+  });

@@ -1,0 +1,83 @@
+// The events of the form in which the clerk enters what was handed over after a grant, or what a customer keeps of a sale.
+
+import { cardIn } from "./basket.js";
+import { isAuthorised, isSettleable, linesOf, productOf, settlementOf } from "./books.js";
+import { readQuantity, stepsIn, textOf } from "./quantity.js";
+
+/** @import { Line, Sale, State, Step } from "./types.js" */
+
+/**
+ * @param {State} state
+ * @param {Sale} sale
+ * @returns {Step}
+ */
+export const settleAsked = ({ decimalMark }, sale) => ({ task: settlementOf(sale, decimalMark), isInTask: true });
+
+/**
+ * Opens the form for the grant that has waited longest, or else for the last sale.
+ * @param {State} state
+ */
+export function settleNextAsked(state) {
+  const sale = state.books.sales.findLast(isAuthorised) ?? state.books.sales.find(isSettleable);
+  return sale ? settleAsked(state, sale) : {};
+}
+
+/**
+ * @param {State} state
+ * @param {{ at: number, text: string }} field
+ * @returns {Step}
+ */
+export function lineDrafted(state, { at, text }) {
+  const { task } = state;
+  if (!task?.texts) return {};
+  const card = cardIn(state, text);
+  return { ...card?.step, task: { ...task, texts: task.texts.with(at, card?.before ?? text), problem: undefined } };
+}
+
+/**
+ * Whether the ledger can record more than the sale has: a slip can raise a grant, but not a sale that has a slip.
+ * @param {Sale} sale
+ */
+const canBeRaised = (sale) => sale.orLess === true && (!sale.isPaper || sale.isSlipDue === true);
+
+/**
+ * The clerk confirms the form.
+ * @param {State} state
+ * @param {{ overrules: boolean }} how
+ * @returns {Step}
+ */
+export function settleConfirmed({ task, books, decimalMark }, { overrules }) {
+  if (!task?.sale || !task.texts) return {};
+  const { requestId } = task.sale;
+  const sale = books.sales.find((it) => it.requestId === requestId) ?? task.sale;
+  /** @param {string} problem */
+  const refuse = (problem) => ({ task: { ...task, problem }, isInTask: true });
+  /** @type {Line[]} */
+  const lines = [];
+  let isRaised = false;
+  for (const [at, line] of linesOf(sale).entries()) {
+    const product = productOf(books, line.product);
+    const steps = readQuantity(task.texts[at], product, decimalMark);
+    if (typeof steps === "string" || steps < 0) return refuse(typeof steps === "string" ? steps : "quantity");
+    isRaised ||= steps > stepsIn([line], product);
+    lines.push({ product: product.id, quantity: textOf(steps, product.decimals) });
+  }
+  if (isRaised && !canBeRaised(sale)) return refuse("beyondSale");
+  if (isRaised && !overrules) return refuse("beyondGrant");
+  // A sale can be settled once, so a form that was saved as it was must not use that up.
+  const isUnchanged = !sale.orLess && lines.every((line, at) => line.quantity === linesOf(sale)[at].quantity);
+  /** @type {Step["effects"]} */
+  const work = isUnchanged ? [] : [{ type: "settle", requestId, lines, isRaised }];
+  return { task: null, isInTask: false, effects: [{ type: "focusId" }, ...work] };
+}
+
+/**
+ * The journal has what was handed over. The screen reports it, unless the next customer is there.
+ * @param {State} state
+ * @param {string} requestId
+ * @returns {Step}
+ */
+export function settled({ entry, books }, requestId) {
+  const sale = books.sales.find((it) => it.requestId === requestId);
+  return entry.text || !sale || isAuthorised(sale) ? {} : { sold: sale.isSettled ? sale : null };
+}

@@ -38,8 +38,8 @@ libraries: ## bundle the browser libraries of the till and the console again, af
 	@cp -r gateway/web/libraries $(CARGO_TARGET_DIR)/libraries/source
 	@cd $(CARGO_TARGET_DIR)/libraries/source && npm ci --silent --ignore-scripts && node node_modules/esbuild/install.js \
 		&& npm run --silent bundle
-	@cp $(CARGO_TARGET_DIR)/libraries/vendor/libraries.js gateway/web/vendor/
-	@sha256sum gateway/web/vendor/libraries.js
+	@cp $(CARGO_TARGET_DIR)/libraries/vendor/{libraries,qr}.js gateway/web/vendor/
+	@sha256sum gateway/web/vendor/{libraries,qr}.js
 
 test: deps ## run everything that CI runs: formatting, linters, all tests
 	@.ci/test

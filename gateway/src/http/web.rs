@@ -31,6 +31,7 @@ impl File {
         let content_type = match self.path.rsplit_once('.') {
             Some((_, "css")) => "text/css; charset=utf-8",
             Some((_, "js")) => "text/javascript; charset=utf-8",
+            Some((_, "json")) => "application/json",
             Some((_, "svg")) => "image/svg+xml",
             Some((_, "webmanifest")) => "application/manifest+json",
             _ => "text/html; charset=utf-8",

@@ -3,7 +3,10 @@
 //! It has a listener of its own, so that the page for everybody and the tills never share an origin. Operators' calls are not
 //! served here. National IDs travel over this connection: without TLS, it must not leave the machine.
 
+mod look;
+
 use std::{
+    borrow::Cow,
     hash::{DefaultHasher, Hash as _, Hasher as _},
     sync::Arc,
 };
@@ -15,6 +18,7 @@ use prost_types::FileDescriptorSet;
 use quorate_link::proxies::Listener;
 use quorate_proto::{
     FILE_DESCRIPTOR_SET,
+    program::Program,
     v1::{
         ration_server::RationServer, sessions_server::SessionsServer, slips_server::SlipsServer,
         stock_server::StockServer,
@@ -37,13 +41,17 @@ use crate::{
     limits,
 };
 
-const FILES: [File; 38] = [
+const FILES: &[File] = &[
     file!("/", "till/index.html"),
     file!("/till.css", "shared/look.css", "till/till.css"),
     file!("/icon.svg", "shared/icon.svg"),
     file!("/till.webmanifest", "till/till.webmanifest"),
+    file!("/program.json", "till/program.json"),
     file!("/app.js", "till/app.js"),
+    file!("/basket.js", "till/basket.js"),
     file!("/books.js", "till/books.js"),
+    file!("/camera.js", "till/camera.js"),
+    file!("/card.js", "till/card.js"),
     file!("/clock.js", "till/clock.js"),
     file!("/connection.js", "till/connection.js"),
     file!("/counter.js", "till/counter.js"),
@@ -55,27 +63,41 @@ const FILES: [File; 38] = [
     file!("/journal.js", "till/journal.js"),
     file!("/kept.js", "till/kept.js"),
     file!("/keyboard.js", "till/keyboard.js"),
+    file!("/language.js", "till/language.js"),
     file!("/machine.js", "till/machine.js"),
     file!("/offer.js", "till/offer.js"),
     file!("/outbox.js", "till/outbox.js"),
+    file!("/quantity.js", "till/quantity.js"),
+    file!("/ration.js", "till/ration.js"),
     file!("/resend.js", "till/resend.js"),
     file!("/saved.js", "till/saved.js"),
+    file!("/scheme.js", "till/scheme.js"),
     file!("/selling.js", "till/selling.js"),
+    file!("/settling.js", "till/settling.js"),
     file!("/slip.js", "till/slip.js"),
     file!("/stock.js", "till/stock.js"),
     file!("/store.js", "till/store.js"),
     file!("/sync.js", "till/sync.js"),
     file!("/tasks.js", "till/tasks.js"),
     file!("/text.js", "till/text.js"),
+    file!("/types.js", "till/types.js"),
     file!("/view-answer.js", "till/view-answer.js"),
+    file!("/view-basket.js", "till/view-basket.js"),
     file!("/view-entry.js", "till/view-entry.js"),
     file!("/view-problems.js", "till/view-problems.js"),
+    file!("/view-ration.js", "till/view-ration.js"),
     file!("/view-sales.js", "till/view-sales.js"),
+    file!("/view-settle.js", "till/view-settle.js"),
     file!("/view-stock.js", "till/view-stock.js"),
     file!("/view.js", "till/view.js"),
     file!("/words.js", "till/words.js"),
     file!("/worker.js", "till/worker.js"),
+    file!("/languages/ar.json", "till/languages/ar.json"),
+    file!("/languages/en.json", "till/languages/en.json"),
+    file!("/languages/es.json", "till/languages/es.json"),
+    file!("/languages/ko.json", "till/languages/ko.json"),
     file!("/libraries.js", "vendor/libraries.js"),
+    file!("/qr.js", "vendor/qr.js"),
 ];
 
 /// It has the version of all files at its end. When that changes, browsers install it again, and replace the files.
@@ -103,7 +125,9 @@ pub(crate) async fn serve(
         metrics: shared.metrics.clone(),
         env: env.clone(),
     };
-    let services = Services { shared };
+    let services = Services {
+        shared: shared.clone(),
+    };
     let small = limits::TERMINAL_MESSAGE_BYTES_MAX;
     let routes = Routes::new(RationServer::new(services.clone()).max_decoding_message_size(small))
         .add_service(SessionsServer::new(services.clone()).max_decoding_message_size(small))
@@ -122,9 +146,11 @@ pub(crate) async fn serve(
                 .map(|answer| unbuffered(answer.unwrap_or_else(|never| match never {})))
                 .boxed();
         }
-        let (share, contract) = (share.clone(), contract.clone());
+        let (share, contract, shared) = (share.clone(), contract.clone(), shared.clone());
         let respond = move || {
-            let answer = answer(request.uri().path(), &contract);
+            let map = shared.shards.directory.view();
+            let program = map.as_ref().and_then(|map| map.view().default_program());
+            let answer = answer(request.uri().path(), &contract, program);
             web::respond(gzip::compress(answer, request.headers())).map(Body::new)
         };
         async move { share.run(client, respond).await }.boxed()
@@ -145,16 +171,19 @@ fn is_call(headers: &HeaderMap) -> bool {
     content_type.is_some_and(|it| it.as_bytes().starts_with(b"application/grpc-web"))
 }
 
-fn answer(path: &str, contract: &[u8]) -> Answer {
+fn answer(path: &str, contract: &[u8], program: Option<&Program>) -> Answer {
     let answer = match FILES.iter().find(|file| file.path == path) {
         Some(file) if path == WORKER => {
-            let text = format!("{}\n// {:016x}\n", file.text, version(contract));
+            let text = format!("{}\n// {:016x}\n", file.text, version(contract, program));
             Answer {
                 body: text.into(),
                 ..file.answer()
             }
         }
-        Some(file) => file.answer(),
+        Some(file) => Answer {
+            body: text_of(file, program).into_owned().into(),
+            ..file.answer()
+        },
         None if path == CONTRACT => Answer::ok("application/octet-stream", contract.to_vec()),
         None => Answer::empty(StatusCode::NOT_FOUND),
     };
@@ -162,10 +191,19 @@ fn answer(path: &str, contract: &[u8]) -> Answer {
     web::guarded(answer, "worker")
 }
 
-fn version(contract: &[u8]) -> u64 {
+/// `program` is the default one.
+fn text_of(file: &File, program: Option<&Program>) -> Cow<'static, str> {
+    let program = program.filter(|program| program.is_extended());
+    let own = program.and_then(|program| look::text(file.path, file.text, program));
+    own.map_or(Cow::Borrowed(file.text), Cow::Owned)
+}
+
+fn version(contract: &[u8], program: Option<&Program>) -> u64 {
     let mut hasher = DefaultHasher::new();
     contract.hash(&mut hasher);
-    FILES.iter().for_each(|file| file.text.hash(&mut hasher));
+    for file in FILES {
+        text_of(file, program).hash(&mut hasher);
+    }
     hasher.finish()
 }
 
@@ -189,10 +227,11 @@ mod tests {
 
     #[test]
     fn the_worker_keeps_every_file() {
-        let text = |contract| String::from_utf8(answer(WORKER, contract).body).expect("UTF-8");
+        let text =
+            |contract| String::from_utf8(answer(WORKER, contract, None).body).expect("UTF-8");
         let worker = text(&[]);
         assert_ne!(worker, text(&[1]), "another contract is another version");
-        for path in FILES.map(|file| file.path).into_iter().chain([CONTRACT]) {
+        for path in FILES.iter().map(|file| file.path).chain([CONTRACT]) {
             let is_kept = worker.contains(&format!("\"{path}\""));
             assert_eq!(is_kept, path != WORKER, "{path}");
         }
@@ -200,7 +239,7 @@ mod tests {
 
     #[test]
     fn a_till_reads_the_ids_of_every_scheme() {
-        let shapes = String::from_utf8(answer("/id.js", &[]).body).expect("UTF-8");
+        let shapes = String::from_utf8(answer("/id.js", &[], None).body).expect("UTF-8");
         for scheme in IdScheme::ALL {
             assert!(shapes.contains(scheme.name()), "{scheme}");
         }

@@ -1,0 +1,3 @@
+// The reader of QR codes for browsers that have none. `make libraries` bundles it into gateway/web/vendor/qr.js.
+
+export { decodeQR } from "qr/decode.js";

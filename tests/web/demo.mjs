@@ -17,6 +17,8 @@ export function startDemo(options = []) {
   const ended = once(child, "exit");
   let processes;
   return {
+    /** Has its files, such as cards.csv. */
+    directory: data,
     /** Waits until it is ready, makes it the cluster of all commands, and returns the addresses of its pages. */
     async ready() {
       for await (const line of createInterface(child.stdout)) {

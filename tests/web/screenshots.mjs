@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { launch } from "./browser.mjs";
 import { startDemo } from "./demo.mjs";
+import { cardsOf, FUEL_MORNING, PHONE, STATION } from "./forecourt.mjs";
 import { enrol, sell, show } from "./till.mjs";
 
 const [folder] = process.argv.slice(2);
@@ -85,7 +86,28 @@ try {
     await picture(page, name);
     await page.context().close();
   }
+} catch (error) {
+  await browser.close();
+  throw error;
+} finally {
+  await demo.end();
+}
+
+const fuel = startDemo(FUEL_MORNING);
+try {
+  const pages = await fuel.ready();
+  const till = await open({ ...PHONE, deviceScaleFactor: 2 });
+  await enrol(till, STATION, pages.till);
+  const cards = cardsOf(fuel);
+  for (const holderClass of ["motorcycle", "van"]) {
+    await show(till, cards.today(holderClass).card);
+    await till.locator(".answer.good .sell").click();
+    await till.locator(".settle button[type=button]").click();
+  }
+  await show(till, cards.today("car").card);
+  await till.locator(".answer.good .sell").waitFor();
+  await picture(till, "till-fuel");
 } finally {
   await browser.close();
-  await demo.end();
+  await fuel.end();
 }

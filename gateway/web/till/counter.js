@@ -162,7 +162,11 @@ function termsOf(state) {
   const basket = basketOf(state);
   if (!basket || basket.fault) return null;
   const { lines, orLess, held, isDoubtful } = basket;
-  return { isDoubtful, asked: { lines, orLess }, goods: { ...withLines(lines), orLess, held, exception: state.choices.exception } };
+  return {
+    isDoubtful,
+    asked: { lines, orLess },
+    goods: { ...withLines(lines), orLess, held, exception: state.choices.exception },
+  };
 }
 
 /**

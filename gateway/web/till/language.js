@@ -47,7 +47,8 @@ export function choose(offered, wanted) {
 export function compile(texts, plurals) {
   /** @type {(text: string, values: unknown[]) => string} */
   const fill = (text, values) => text.replace(/\{(\d)\}/g, (_, at) => String(values[at]));
-  if (typeof texts === "string") return /\{\d\}/.test(texts) ? (/** @type {unknown[]} */ ...values) => fill(texts, values) : texts;
+  if (typeof texts === "string")
+    return /\{\d\}/.test(texts) ? (/** @type {unknown[]} */ ...values) => fill(texts, values) : texts;
   if (Array.isArray(texts)) return texts;
   if ("other" in texts) {
     return (/** @type {unknown[]} */ ...values) => fill(texts[plurals.select(Number(values[0]))] ?? texts.other, values);

@@ -188,6 +188,7 @@ const stepOf = ({ weight, decimals = 0 }) => scaled(weight || "1", AMOUNT_DECIMA
  * @param {Program} program
  * @param {Line[]} lines
  * @param {Limit} [limit]
+ * @returns {bigint}
  */
 function counted(program, lines, limit) {
   if (limit?.sales) return counted(program, lines) > 0n ? ONE : 0n;

@@ -16,7 +16,9 @@ const VERHOEFF_PERMUTATION = [1, 5, 7, 6, 2, 8, 3, 0, 9, 4];
  * @param {string} [any]
  */
 const pattern = (shape, any) =>
-  new RegExp(`^${shape.replace(/([9AX])(\{[\d,]+\})?/g, (_, kind, count = "") => `(?:${KINDS[kind]}${any ? `|${any}` : ""})${count}`)}$`);
+  new RegExp(
+    `^${shape.replace(/([9AX])(\{[\d,]+\})?/g, (_, kind, count = "") => `(?:${KINDS[kind]}${any ? `|${any}` : ""})${count}`)}$`,
+  );
 
 /**
  * @param {string} number

@@ -117,7 +117,7 @@ const EXACT_FIELDS = { quantity: "decimalQuantity", delta: "decimalDelta", held:
 
 /**
  * The field of a request with so many steps of a product.
- * @param {keyof EXACT_FIELDS} name
+ * @param {keyof typeof EXACT_FIELDS} name
  * @param {number} steps
  * @param {Product} product
  */
@@ -143,7 +143,12 @@ function stockWork({ kind, text }, { books, decimalMark }) {
   if (units > 0) return changing("receiveStock", { product, ...field("quantity", units, measure) });
   // The till shows no stock below 0, so such a mistake would silently swallow the next deliveries.
   if (-units > shelf(books, product).onHand) return "beyondStock";
-  return changing("adjustStock", { product, ...field("delta", units, measure), reason: OTHER, note: "correction of received goods" });
+  return changing("adjustStock", {
+    product,
+    ...field("delta", units, measure),
+    reason: OTHER,
+    note: "correction of received goods",
+  });
 }
 
 /**

@@ -35,7 +35,8 @@ export function Entry() {
     const { entry, customer } = state;
     const canBeEnded = !customer && whole(entry.text, counter.schemesOf(state)) && needsEnd(entry.text, counter.schemesOf(state));
     // The number pad of a phone may have no Enter.
-    const end = canBeEnded && html`<button class="end" onClick=${() => dispatch(pressed, "Enter")}>${words.ration.check}</button>`;
+    const end =
+      canBeEnded && html`<button class="end" onClick=${() => dispatch(pressed, "Enter")}>${words.ration.check}</button>`;
     return html`<div class="entry">
       <div class="row"><${IdField} />${end}${Boolean(onSale(state.books).program.cards) && html`<${CameraButton} />`}</div>
       <${Viewfinder} />

@@ -28,7 +28,11 @@ const SHOWN_DECIMALS = 3;
 export function basketSold(sale) {
   const colour = sale.isPaper ? "paper" : "good";
   if (isAuthorised(sale)) return { colour, headline: words.ration.authorised(soldQuantity(sale)) };
-  return { colour, headline: words.ration.sold(soldQuantity(sale)), details: [sale.isPaper && !sale.isRaised && words.soldOnPaper] };
+  return {
+    colour,
+    headline: words.ration.sold(soldQuantity(sale)),
+    details: [sale.isPaper && !sale.isRaised && words.soldOnPaper],
+  };
 }
 
 /**
@@ -79,7 +83,8 @@ export function standings({ books }, shares) {
   const text = (counted) => textOf(counted / 10n ** BigInt(AMOUNT_DECIMALS - SHOWN_DECIMALS), SHOWN_DECIMALS);
   const rows = shares.map(({ limit, allowed, left, fromMs }) => {
     /** @param {bigint} counted */
-    const inUnit = (counted) => (limit.sales ? words.ration.visits(text(counted)) : amount(text(counted), onSale(books).program.unit));
+    const inUnit = (counted) =>
+      limit.sales ? words.ration.visits(text(counted)) : amount(text(counted), onSale(books).program.unit);
     const products = limit.products.map((id) => productName(productOf(books, id))).join(" + ");
     const parts = [products, words.ration.standing(inUnit(left), inUnit(allowed)), words.ration.since(day(fromMs))];
     return html`<li>${parts.filter(Boolean).join(" · ")}

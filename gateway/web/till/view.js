@@ -36,7 +36,9 @@ function Header() {
   const connection = isOnline ? words.connected : words.disconnected;
   const unreported = books.sales.filter(isUnreported).length;
   const { icon } = onSale(books).program;
-  const image = icon ? html`<span class="icon" aria-hidden="true">${icon}</span>` : html`<img src="/icon.svg" alt="" width="26" height="26" />`;
+  const image = icon
+    ? html`<span class="icon" aria-hidden="true">${icon}</span>`
+    : html`<img src="/icon.svg" alt="" width="26" height="26" />`;
   const state = [
     books.isRevoked ? words.revoked : connection,
     books.slips.length > 0 && words.slips(books.slips.length),

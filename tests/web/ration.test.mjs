@@ -1,0 +1,242 @@
+// The till under extended programs, without a browser or a cluster: node tests/web/ration.test.mjs
+
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+
+/** `make test` runs a copy of this folder. */
+const repository = process.env.QUORATE_REPOSITORY ?? join(import.meta.dirname, "../..");
+const folder = join(repository, "gateway/web/till");
+const names = ["machine", "counter", "basket", "settling", "books", "ration", "quantity", "id", "card", "language", "entry"];
+const [machine, counter, baskets, settling, books, ration, quantity, ids, cards, language, entry] = await Promise.all(
+  names.map((name) => import(join(folder, `${name}.js`))),
+);
+const json = (...path) => JSON.parse(readFileSync(join(...path), "utf8"));
+const vectors = (name) => json(repository, `proto/vectors/${name}.json`);
+
+const NOW_MS = Date.parse("2026-04-07T08:00Z");
+const at = (ms) => ({ seconds: ms / 1000, nanos: 0 });
+const UNANSWERED = { kind: "unanswered" };
+const MARK = 7;
+const [car, , , household] = vectors("cards").cases.map((it) => it.text);
+
+const limit = (more) => ({ amount: "", sales: 0, classes: [], products: [], perMember: false, ...more });
+const PLATE = { name: "PLATE", shapes: ["A{2,3}9{4}", "9{5,7}"], checks: [] };
+const fuel = {
+  id: "fuel",
+  extended: true,
+  timeZone: "UTC",
+  proxyGrounds: [],
+  idSchemes: ["PLATE"],
+  idSchemeDefinitions: [PLATE],
+  cards: 1,
+  exceptions: [{ ground: "ambulance", liftsLimits: true }],
+  products: [
+    { id: "petrol", decimals: 3, weight: "1" },
+    { id: "can", decimals: 0, weight: "0.1" },
+  ],
+};
+const LIMITS = [
+  limit({ amount: "15", classes: ["car"] }),
+  limit({ amount: "0.02", classes: ["household"], products: ["petrol"], perMember: true }),
+];
+const lines = (...pairs) => pairs.map(([product, quantity]) => ({ product, quantity }));
+const sale = (litres, more) => ({
+  ...{ requestId: "sale", program: "fuel", soldAtMs: NOW_MS - 1000, mark: MARK, name: { ending: "4", holderClass: "car" } },
+  ...books.withLines(lines(["petrol", litres])),
+  ...more,
+});
+
+class Till {
+  state = machine.INITIAL;
+  effects = [];
+
+  constructor(known = {}, rule = {}) {
+    const [start, end] = [at(NOW_MS - 3600_000), at(NOW_MS + 3600_000)];
+    const limits = (rule.limits ?? LIMITS).map((limit) => ({ limit, windowStart: start }));
+    const period = { start, end, closed: 0, largestSale: 20, birthYearLimits: [], proxies: [], ...rule, limits };
+    this.on(machine.learned, { device: {}, site: { programs: [fuel] }, rules: { fuel: [period] }, ...known });
+  }
+
+  on(event, detail) {
+    const { state, effects } = machine.update(this.state, NOW_MS, event, detail);
+    this.state = state;
+    this.effects.push(...effects);
+    return this;
+  }
+
+  press = (key) => this.on(machine.pressed, key);
+  write = (amount) => this.on(baskets.amountTyped, amount);
+  work = (type) => this.effects.filter((it) => it.type === type);
+
+  type(text) {
+    for (const key of text)
+      this.on(counter.typed, { value: this.state.entry.text + key, caret: this.state.entry.text.length + 1 });
+    return this;
+  }
+
+  serve(text, answer = UNANSWERED) {
+    return this.on(baskets.scanned, text).on(counter.checked, { serial: this.state.checks, mark: MARK, answer });
+  }
+
+  get basket() {
+    return ration.basketOf(this.state);
+  }
+}
+
+test("IDs of defined schemes are read as the shared vectors say", () => {
+  const { schemes, cases } = vectors("defined-ids");
+  assert.ok(cases.length > 0);
+  for (const { scheme, typed, normalized, result } of cases) {
+    const checks = (schemes[scheme].check ?? []).map((it) => (it.map ? { kind: 3, ...it } : { kind: it === "luhn" ? 1 : 2 }));
+    const accepted = [{ name: scheme, shapes: schemes[scheme].shapes, checks }];
+    assert.equal(ids.normalize(typed, accepted), normalized);
+    const id = ids.whole(normalized, accepted);
+    const reading = id && ids.read(id, NOW_MS, accepted);
+    assert.deepEqual(reading ? { id_digit: reading.idDigit } : { fault: id ? "check-digit" : "shape" }, result, typed);
+    if (id && !reading) assert.equal(entry.faultOf({ text: normalized, isEnded: true }, accepted), "check-digit");
+  }
+});
+
+test("cards are read and checked as the shared vectors say", async () => {
+  const { cases, typed, invalid, public_keys, program } = vectors("cards");
+  const keys = public_keys.map((hex) => Buffer.from(hex, "hex"));
+  assert.ok(cases.length * typed.length * invalid.length > 0);
+  for (const it of cases) {
+    const card = cards.readCard(it.text);
+    const { bytes, ...fields } = card;
+    assert.deepEqual(fields, { program, holderClass: it.class, members: it.members, serial: it.serial, idDigit: it.id_digit });
+    assert.equal(Buffer.from(bytes).toString("hex"), it.bytes);
+    assert.ok(await cards.isGenuine(card, keys), it.note);
+  }
+  for (const text of typed) assert.equal(ids.normalize(text, [PLATE]), car);
+  for (const { note, text, fault } of invalid) {
+    const card = cards.readCard(text);
+    assert.equal(card === null, fault === "not-a-card", note);
+    if (card) assert.equal(await cards.isGenuine(card, keys), fault === "other-program", note);
+  }
+});
+
+test("quantities are read exactly, and a separator that may mean thousands is not guessed", () => {
+  const read = (text, decimals = 3, mark = ".") => quantity.readQuantity(text, { decimals }, mark);
+  for (const text of ["12.5", "12,5", " ١٢٫٥ ", "۱۲٫۵", "１２．５", "१२.५", "12.5000", "+012,50"])
+    assert.equal(read(text), 12_500, text);
+  assert.deepEqual(
+    ["1.005", "0,125", ".5", "7.", "-0.25", "1000000"].map((it) => read(it)),
+    [1005, 125, 500, 7000, -250, 1e9],
+  );
+  assert.deepEqual([read("6,600"), read("6.600", 3, ","), read("1.000", 0)], ["ambiguous", "ambiguous", "ambiguous"]);
+  assert.deepEqual([read("1.0001"), read("1.5", 0)], ["decimals", "decimals"]);
+  for (const text of ["", ".", "-", "1e3", "1,000.5", "1 000", "12 L", "1000000.001"]) assert.equal(read(text), "quantity", text);
+  assert.deepEqual(
+    [-250, 0, 1005, 12_000].map((steps) => quantity.textOf(steps, 3)),
+    ["-0.25", "0", "1.005", "12"],
+  );
+  assert.deepEqual(quantity.summed(lines(["a", "0.1"], ["a", "0.2"])), lines(["a", "0.3"]));
+});
+
+test("a number that can go on is checked only after Enter, and a scanned card once", () => {
+  const asked = (till) => till.work("check").map(({ question }) => question.citizen.number);
+  assert.deepEqual(asked(new Till().type("CAB1234")), ["CAB1234"]);
+  assert.deepEqual(asked(new Till().type("123456")), []);
+  assert.deepEqual(asked(new Till().type("123456").press("Enter")), ["123456"]);
+  assert.deepEqual(asked(new Till().type(car).press("Enter").type(household)), [car, household]);
+  assert.deepEqual(asked(new Till().type(car.slice(0, 50)).type(household)), [household]);
+  const till = new Till().write(`5${car}`);
+  assert.deepEqual([asked(till), till.state.choices.amount], [[car], "5"]);
+});
+
+test("without a connection, the offer is the card's limit less the sales of this till", () => {
+  const { lines: offered, orLess, isDoubtful } = new Till({ sales: [sale("12.345")] }).serve(car).basket;
+  assert.deepEqual([offered, orLess, isDoubtful], [lines(["petrol", "2.655"]), true, false]);
+  assert.equal(new Till().serve(household).basket.remaining, 19_980);
+  assert.equal(new Till().press("F2").serve(household).basket.isEntitled, false);
+  const typed = new Till().serve("CAB1234").basket;
+  assert.deepEqual([typed.remaining, typed.isGuessed], [20, true]);
+  assert.equal(new Till({}, { dayDigits: { digits: [1, 3, 5, 7, 9] } }).serve(car).basket.denial, 2);
+  assert.equal(new Till({ sales: [sale("1")] }, { limits: [...LIMITS, limit({ sales: 1 })] }).serve(car).basket.denial, 3);
+  assert.equal(new Till({}, { limits: [], limit: 3 }).serve("CAB1234").basket.remaining, 3000, "a rule without a list");
+  const beyond = new Till().serve(car).write("16");
+  assert.deepEqual(beyond.press("F12").work("sell"), []);
+  assert.equal(beyond.press("Shift+F12").work("sell").length, 1);
+  assert.deepEqual(new Till().serve(car).write("20.0010").press("Shift+F12").work("sell"), [], "above the largest sale");
+});
+
+test("a basket counts by weight, and only an exception goes beyond the ledger's answer", () => {
+  const yes = { kind: "yes", verdict: { purchases: [], standings: [{ limit: LIMITS[0], allowed: "15", remaining: "0.6" }] } };
+  const till = new Till().serve(car, yes).write("0,3").press("Shift+F2");
+  assert.deepEqual([till.basket.remaining, till.work("check").length], [3, 1]);
+  assert.deepEqual(till.write("4").press("Shift+F12").work("sell"), []);
+  const [{ question, sale }] = till.write("3").press("F12").work("sell");
+  assert.deepEqual([question.lines, question.orLess, sale.quantity], [lines(["petrol", "0.3"], ["can", "3"]), false, 1]);
+  const lifted = new Till().on(counter.chosen, { exception: "ambulance" }).serve(car, yes);
+  assert.equal(lifted.basket.fault, "noQuantity");
+  assert.equal(lifted.write("18").press("F12").work("sell")[0].question.exception, "ambulance");
+});
+
+test("only a grant can be raised, and only if the clerk overrules the till", () => {
+  const settled = (sold, text, key = "F12") => {
+    const till = new Till({ sales: [sold] }).press("Shift+F4").on(settling.lineDrafted, { at: 0, text }).press(key);
+    return till.state.task?.problem ?? till.work("settle").map((it) => [it.lines[0].quantity, it.isRaised]);
+  };
+  const grant = sale("15", { orLess: true });
+  assert.deepEqual([settled(grant, "7,50"), settled(grant, "0")], [[["7.5", false]], [["0", false]]]);
+  assert.deepEqual([settled(grant, ""), settled(grant, "-1"), settled(grant, "150")], ["quantity", "quantity", "beyondGrant"]);
+  assert.deepEqual(settled(grant, "15.2", "Shift+F12"), [["15.2", true]]);
+  assert.equal(settled({ ...grant, isPaper: true }, "16", "Shift+F12"), "beyondSale");
+  assert.deepEqual([settled(sale("15"), "16", "Shift+F12"), settled(sale("15"), "15")], ["beyondSale", []]);
+});
+
+test("what a settlement gives back is held for tickets again", () => {
+  const grant = sale("15", { held: lines(["petrol", "10"]) });
+  const deltas = (before, after) => books.heldChanges(before, after).map(({ request }) => request.decimalDelta);
+  assert.deepEqual(deltas({ ...grant, isUnsure: true }, grant), ["-10"]);
+  assert.deepEqual(deltas(grant, { ...grant, lines: lines(["petrol", "7.5"]) }), ["2.5"]);
+});
+
+test("a journal of format 3 is read, and the stock allows for all that waits in it", () => {
+  const { facts, sales, slips } = json(import.meta.dirname, "till-format-3.json");
+  assert.equal(facts.format, 3);
+  const known = { ...books.UNREAD, site: books.siteFrom(facts.site), changes: facts.changes, sales, slips };
+  assert.deepEqual(
+    slips.map((slip) => [slip.quantity, slip.lines[0].quantity]),
+    [[4, "3.125"]],
+  );
+  assert.deepEqual(
+    sales.filter(books.isAuthorised).map((sale) => sale.lines),
+    [lines(["petrol", "25"])],
+  );
+  assert.equal(sales.filter(books.isUnreported).length, 2);
+  // Received, given back of 40 L, on the slip, and granted.
+  assert.equal(books.shelf(known, "petrol").onHand, 6_600_500 + 10_000 - 3125 - 25_000);
+});
+
+test("the browser chooses among the program's languages, and other programs have Korean and English", () => {
+  const chosen = (program, ...wanted) => Object.values(language.choose(language.offeredBy(program), wanted));
+  const listing = (...tags) => ({ extended: true, languages: tags.map((language) => ({ language })) });
+  assert.deepEqual([chosen({}, "es-PE", "en")[0], chosen({}, "en-GB")[0]], ["ko", "en"]);
+  assert.deepEqual([chosen(listing(), "si")[0], chosen(listing(), "ar-EG")[0]], ["en", "ar"]);
+  assert.deepEqual(chosen(listing("en", "es"), "qu", "es-PE"), ["es", "es", "es-PE"]);
+  assert.deepEqual(chosen(listing("zh-TW", "es"), "ko"), ["zh-TW", "en", "en"]);
+});
+
+test("every language has every text, with the same gaps, and the scripts use no other", () => {
+  const file = (tag) => json(folder, `languages/${tag}.json`);
+  const shape = (texts, name) => {
+    if (typeof texts !== "string" && !texts.other)
+      return Object.keys(texts).flatMap((key) => shape(texts[key], `${name}.${key}`));
+    return [`${name} ${(texts.other ?? texts).match(/\{\d\}/g)?.sort() ?? ""}`];
+  };
+  const english = shape(file("en"), "words").sort();
+  assert.deepEqual(readdirSync(join(folder, "languages")).sort(), language.SHIPPED.map((tag) => `${tag}.json`).sort());
+  for (const tag of language.SHIPPED) assert.deepEqual(shape(file(tag), "words").sort(), english, tag);
+  const scripts = readdirSync(folder).filter((name) => name.endsWith(".js"));
+  const used = scripts.flatMap((name) => readFileSync(join(folder, name), "utf8").match(/\bwords(\.(?!js\b)\w+)+/g) ?? []);
+  assert.deepEqual(
+    used.filter((name) => !english.some((it) => it.startsWith(`${name} `) || it.startsWith(`${name}.`))),
+    [],
+  );
+  const { visits } = language.compile(file("ar"), new Intl.PluralRules("ar")).ration;
+  assert.deepEqual([1, 2, 3, 11].map(visits), ["زيارة واحدة", "زيارتان", "3 زيارات", "11 زيارة"]);
+});

@@ -16,7 +16,7 @@ RELEASED := 990f90e0
 
 SCREENSHOTS := $(CURDIR)/docs/screenshots
 
-.PHONY: help demo screenshots reference libraries test lint sim mutants fuzz bench bench-recovery bench-peers storm storm-mutant chaos chaos-mutants chaos-clean build deps clean-demo
+.PHONY: help demo screenshots reference libraries test lint sim mutants fuzz bench bench-recovery bench-register bench-peers storm storm-mutant chaos chaos-mutants chaos-clean build deps clean-demo
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 14
@@ -118,6 +118,7 @@ bench: build ## run the benchmarks; writes docs/internals/results/
 	@cargo bench --locked --profile release --bench population
 	@cargo bench --locked --profile release --bench recovery -- sizes
 	@cargo bench --locked --profile release --bench recovery -- archiver
+	@cargo bench --locked --profile release --bench register
 	@cargo bench --locked --profile release --bench replicas
 	@cargo bench --locked --profile release --bench scaling
 	@cargo bench --locked --profile release --bench terminals
@@ -127,6 +128,9 @@ bench: build ## run the benchmarks; writes docs/internals/results/
 
 bench-recovery: build ## measure restore, verify and backup; RECOVERY_FLAGS=archiver measures what the archiver costs
 	@cargo bench --locked --profile release --bench recovery -- $(or $(RECOVERY_FLAGS),sizes)
+
+bench-register: build ## import a register beside sales; REGISTER_FLAGS='--rows 20000000' chooses its size
+	@cargo bench --locked --profile release --bench register -- $(REGISTER_FLAGS)
 
 bench-peers: build ## compare with PostgreSQL, Redis and etcd; PEERS_FLAGS='--rounds 1 --seconds 3' is quick
 	@cargo build --quiet --locked --release --manifest-path tests/peers/Cargo.toml --target-dir $(CARGO_TARGET_DIR)/peers

@@ -74,7 +74,7 @@ impl Archiver {
         Ok(())
     }
 
-    fn restore(&self, into: &Cluster, options: &[&str]) -> anyhow::Result<Value> {
+    pub(crate) fn restore(&self, into: &Cluster, options: &[&str]) -> anyhow::Result<Value> {
         let context = format!("--config={}", into.context().display());
         let restore = [&["restore", &context], options].concat();
         into.cli().run(0, &self.archive.arguments(&restore))
@@ -118,7 +118,7 @@ async fn compare(
     Ok(missing.into_values().collect())
 }
 
-async fn replace_pepper(cluster: &Cluster, archiver: &Archiver) -> anyhow::Result<()> {
+pub(crate) async fn replace_pepper(cluster: &Cluster) -> anyhow::Result<()> {
     let file = cluster.path("secrets/pepper");
     fs::write(
         &file,
@@ -129,7 +129,10 @@ async fn replace_pepper(cluster: &Cluster, archiver: &Archiver) -> anyhow::Resul
         let peppers = cluster.cli().run(0, &["admin", "pepper", "status"]).ok()?;
         Some(peppers["at_gateway"][1].as_str()?.to_owned())
     };
-    archiver.until(cluster, || new_pepper().is_some()).await?;
+    let deadline = cluster.env.monotonic() + TIME_MAX;
+    while new_pepper().is_none() && cluster.env.monotonic() < deadline {
+        cluster.env.sleep(Duration::from_millis(100)).await;
+    }
     let name = new_pepper().context("no new pepper")?;
     cluster
         .cli()
@@ -162,7 +165,7 @@ fn a_destroyed_cluster_is_restored_to_an_instant_between_two_splits_and_to_its_e
         archiver.process.start(&[])?;
         archiver.await_current(cluster).await?;
         operate("node drain 1").await?;
-        replace_pepper(cluster, &archiver).await?;
+        replace_pepper(cluster).await?;
         archiver.await_current(cluster).await?;
         workload.await_grants(SALES, TIME_MAX).await?;
 

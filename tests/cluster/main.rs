@@ -28,6 +28,7 @@ mod page;
 mod paper;
 mod programs;
 mod public;
+mod register;
 mod repair;
 mod replacement;
 mod replay;

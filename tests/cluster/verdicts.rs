@@ -1,6 +1,6 @@
 //! Every row of the tables in `verdicts/tables`, through gRPC on one cluster whose clock is set to the time of each row.
 
-mod cluster;
+pub(crate) mod cluster;
 mod counter;
 
 use std::{collections::BTreeMap, fs, path::Path};

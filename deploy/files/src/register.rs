@@ -15,7 +15,7 @@ use quorate_proto::{
     admin::{self, ImportedRow},
     ids::ClassId,
     limits::MEMBERS_MAX,
-    program::{Allowance, Program},
+    program::{Allowance, Limit, Program},
     register::Entitlement,
 };
 
@@ -62,8 +62,9 @@ pub fn read<'a>(
 ) -> Result<Findings, TableError> {
     let program = context.program;
     let has_classes = !program.classes().is_empty();
+    let counts_members = per_member(program).next().is_some();
     let layout = Layout {
-        columns: &COLUMNS[usize::from(has_classes)][usize::from(counts_members(program))],
+        columns: &COLUMNS[usize::from(has_classes)][usize::from(counts_members)],
         bytes_max: REGISTER_BYTES_MAX,
         rows_max: usize::MAX,
     };
@@ -127,10 +128,10 @@ const fn columns(needs_class: bool, needs_members: bool) -> [Column; 5] {
     ]
 }
 
-/// Whether any amount is for each member. A file without that column would then cut every household to one.
-fn counts_members(program: &Program) -> bool {
-    let mut limits = program.rules().iter().flat_map(|rule| &rule.allow);
-    limits.any(|limit| matches!(limit.allowance, Allowance::AmountPerMember(_)))
+/// The limits that are for each member. A missing number of members would cut a household that has one of them to one member.
+fn per_member(program: &Program) -> impl Iterator<Item = &Limit> {
+    let limits = program.rules().iter().flat_map(|rule| &rule.allow);
+    limits.filter(|limit| matches!(limit.allowance, Allowance::AmountPerMember(_)))
 }
 
 fn entitlement(
@@ -166,16 +167,24 @@ fn entitlement(
         until,
         then: classes.id(row.text(THEN)),
     };
-    let Err(error) = Entitlement::read(&message, program) else {
-        return Ok(message);
-    };
-    let column = match &*error.field {
-        "members" => MEMBERS,
-        "until" => UNTIL,
-        "then" => THEN,
-        _ => CLASS,
-    };
-    Err(row.fault(column, error.why))
+    let read = Entitlement::read(&message, program).map_err(|error| {
+        let column = match &*error.field {
+            "members" => MEMBERS,
+            "until" => UNTIL,
+            "then" => THEN,
+            _ => CLASS,
+        };
+        row.fault(column, error.why)
+    })?;
+    let applies =
+        |it: &Limit| it.is_for(read.class) || read.then.is_some_and(|then| it.is_for(then));
+    if row.text(MEMBERS).is_empty() && per_member(program).any(applies) {
+        return Err(row.fault(
+            MEMBERS,
+            "is missing, and the ration of this class is for each member",
+        ));
+    }
+    Ok(message)
 }
 
 /// The classes of a program by their [`folded`] ids and names. `None`: several have that name.

@@ -129,6 +129,9 @@ async fn an_operator_needs_a_role_and_leaves_an_entry() {
             .partition(|it| it.action == "refused");
         assert_eq!(refusals.len(), callers.len() - admitted.len(), "{method}");
         let entries: Vec<_> = entries.iter().map(|it| &*it.operator).collect();
+        if method == "ImportRegister" {
+            assert_eq!(admitted, ["registrar"]);
+        }
         if FOR_ALL_OPERATORS.contains(&&*method) {
             assert_eq!(admitted.len(), OperatorRole::ALL.len(), "{method}");
             assert!(entries.is_empty(), "{method}: {entries:?}");

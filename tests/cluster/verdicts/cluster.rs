@@ -29,7 +29,7 @@ use tonic::transport::Channel;
 
 const CLUSTER_ID: &str = "verdicts";
 
-pub(super) struct SetCluster {
+pub(crate) struct SetCluster {
     pub(super) env: Env,
     ledger_ms: Arc<AtomicI64>,
     operator: TlsMaterial,
@@ -47,7 +47,7 @@ struct StoppedClock {
 }
 
 impl SetCluster {
-    pub(super) async fn start(at: Timestamp) -> Result<Self> {
+    pub(crate) async fn start(at: Timestamp) -> Result<Self> {
         let authority = CertificateAuthority::new(CLUSTER_ID)?;
         let material = |role| anyhow::Ok(authority.material(&authority.issue(&role, &[])?));
         let mut cluster = Self {
@@ -77,14 +77,17 @@ impl SetCluster {
         Ok(cluster)
     }
 
-    pub(super) fn set_clock(&self, at: Timestamp) {
+    pub(crate) fn set_clock(&self, at: Timestamp) {
         self.ledger_ms.store(at.as_millisecond(), Ordering::Relaxed);
     }
 
     /// Runs an operator's command, which must succeed.
     pub(super) fn run(&self, arguments: &[&str]) -> Result<()> {
-        let cli = Cli::new(Path::new(crate::PROGRAM), &self.dir.path().join("context.toml"));
-        tokio::task::block_in_place(|| cli.run(0, arguments)).map(drop)
+        tokio::task::block_in_place(|| self.cli().run(0, arguments)).map(drop)
+    }
+
+    pub(crate) fn cli(&self) -> Cli {
+        Cli::new(Path::new(crate::PROGRAM), &self.dir.path().join("context.toml"))
     }
 
     /// With the operator's certificate, which terminals' calls ignore.
@@ -94,7 +97,7 @@ impl SetCluster {
     }
 
     /// RocksDB does not survive the end of a process in which it still works.
-    pub(super) async fn stop(self) {
+    pub(crate) async fn stop(self) {
         drop(self.running);
         futures_util::future::join_all(self.ended).await;
     }
@@ -142,7 +145,7 @@ impl SetCluster {
 
     async fn start_gateway(&mut self, nodes: &[InitialNode], tls: TlsMaterial) -> Result<SocketAddr> {
         let keys = RotatingKeys {
-            peppers: vec![[1; 32].into()],
+            peppers: vec![[1; 32].into(), [5; 32].into()],
             voucher_keys: Vec::new(),
             token_keys: vec![[2; 32].into()],
             sealing_keys: vec![[3; 32].into()],

@@ -51,7 +51,7 @@ fn id(shape: &str, cell: &str) -> String {
 fn rows_are_read_as_people_save_them() {
     let program = sample::program(&["A{2,3}9{4}"], true);
     let text = "Register\r\nPlate;Category;Household size;Valid until;Then\r\n\
-        cab-1234;SMALL;3,00;14.05.2026;Large household\r\nKA 0001;other;;;\r\n";
+        cab-1234;SMALL;3,00;14.05.2026;Large household\r\nKA 0001;other;1;;\r\n";
     for (name, bytes) in encoded(text) {
         let (rows, findings) = read_as(&program, sample::SCHEME, &bytes).unwrap();
         assert_eq!(
@@ -72,6 +72,7 @@ fn a_bad_row_is_named_by_line_and_column_and_none_of_its_cells_is_repeated() {
         ("908172,,1,,", "class"),
         ("908172,small,908172,,", "members"),
         ("908172,small,0,,", "members"),
+        ("908172,small,,,", "members"),
         ("908172,small,2.5,,", "members"),
         ("908172,small,1,908172,", "until"),
         ("908172,small,1,01/02/2027,", "until"),
@@ -135,7 +136,7 @@ fn a_file_that_is_cut_off_anywhere_changes_no_row_without_a_word() {
         let (rows, findings) = read_text(&["9{5,6}"], &text[..length]);
         let is_noted = findings.notes().iter().any(|it| it.contains("cut off"));
         assert!(whole.starts_with(&rows) || is_noted, "{rows:?}");
-        // Only the last cell can be lost unnoticed by the reader.
+        // A row whose last cell is missing looks complete.
         let is_kept = |(row, whole): (&String, &String)| {
             whole.trim_end_matches(" small") == row || whole == row
         };

@@ -445,6 +445,35 @@ async fn a_refused_import_stops_and_reports_its_position() {
 }
 
 #[tokio::test]
+async fn the_import_of_a_register_continues_where_its_stream_broke_and_stops_at_a_refusal() {
+    use quorate_proto::admin::{ImportRegisterRequest, ImportedRow};
+
+    let testbed = Testbed::new();
+    let broken = Act::Refuse(ErrorReason::ShardUnavailable);
+    let script = vec![Act::Grant, broken, Act::Grant, Act::Grant];
+    let refused = Act::Refuse(ErrorReason::InvalidField);
+    let (gateway, address) = testbed.gateway(script, refused).await;
+    let (sender, batches) = tokio::sync::mpsc::channel(5);
+    for line in 1..=5 {
+        let row = ImportedRow {
+            line,
+            ..ImportedRow::default()
+        };
+        sender.send(vec![row; line as usize]).await.unwrap();
+    }
+    drop(sender);
+    let (start, mut answered) = (ImportRegisterRequest::default(), Vec::new());
+    let error = testbed
+        .operator(&[testbed.unused_address().await, address])
+        .import_register(start, batches, TIME_LIMIT, |it| answered.push(it.valid))
+        .await
+        .unwrap_err();
+    assert_eq!(gateway.seen(), ["1", "2", "2", "3", "4"]);
+    assert_eq!((answered, error.rows_done), (vec![1, 2, 3], 6));
+    assert!(matches!(error.source, AdminError::Rejected(_)), "{error}");
+}
+
+#[tokio::test]
 async fn a_restore_sends_every_step_and_stops_at_a_refusal() {
     const STEPS: usize = 100;
     let testbed = Testbed::new();

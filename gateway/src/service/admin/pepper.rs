@@ -158,4 +158,26 @@ mod tests {
         assert!(!allows(0, 0) && !allows(1, 1) && !allows(100, 0));
         assert!(allows(2, 1));
     }
+
+    #[test]
+    fn a_refusal_names_only_the_registers_that_were_not_copied() {
+        let register = |program: &str, copied_rows| RegisterTotals {
+            program: program.to_owned(),
+            previous_rows: 10,
+            copied_rows,
+            ..RegisterTotals::default()
+        };
+        let registers = [
+            register("fuel", 10),
+            register("gas", 9),
+            register("rice", 4),
+        ];
+        let request = RetirePepperRequest::default();
+        assert_eq!(check_losses(&registers[..1], &request), Ok(()));
+        let why = check_losses(&registers, &request).expect_err("rows would be lost");
+        assert!(
+            why.starts_with("7 rows of the register of gas and rice "),
+            "{why}"
+        );
+    }
 }

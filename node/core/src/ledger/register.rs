@@ -116,6 +116,41 @@ pub(super) fn holder(
     })
 }
 
+/// Erases a row that has meant the same as no row for the program's period. Only a block of cards stays, because the cards would be
+/// valid again. Returns whether the record has changed.
+pub(super) fn erase_lapsed(
+    step: &Step<'_, '_>,
+    record: &mut CitizenRecord,
+    known: &KnownProgram,
+) -> Result<bool, CoreError> {
+    let Some(row) = record.row.as_deref().copied() else {
+        return Ok(false);
+    };
+    let erased_ms = step.erased_through_ms(known);
+    // The rows under both peppers are counted to show that all were copied.
+    let is_counted = step.facts.peppers.is_some_and(|it| it.previous.is_some());
+    if is_counted || erased_ms < 0 || row.dated_ms.is_none_or(|it| it > erased_ms) {
+        return Ok(false);
+    }
+    let (entitlement, none) = (row.entitlement, Entitlement::default());
+    if entitlement.members != none.members || entitlement.then.is_some_and(|it| it != none.class) {
+        return Ok(false);
+    }
+    if entitlement.class != none.class
+        && (entitlement.until.is_none()
+            || entitlement.class_on(known.calendar.day(erased_ms)?.date) != none.class)
+    {
+        return Ok(false);
+    }
+    let block = RegisterRow {
+        card_serial: row.card_serial,
+        ..RegisterRow::default()
+    };
+    record.row = (block.card_serial > 0).then(|| Box::new(block));
+    record.copied_serial = None;
+    Ok(true)
+}
+
 fn change(
     step: &mut Step<'_, '_>,
     citizen: &CitizenKey,

@@ -17,6 +17,7 @@ use super::{
     errors::Undecided,
     pepper,
     record::{CitizenRecord, StockJournal, UnconfirmedSlip},
+    register,
     rows::{self, KnownProgram},
     settle,
     step::Step,
@@ -89,8 +90,10 @@ fn sweep_citizen(step: &mut Step<'_, '_>, key: Vec<u8>, value: Vec<u8>) -> Resul
         let account = step.account(&record_key, &known, &[sale.request_id])?;
         return store(step, record_key, account, &known);
     }
-    let account = step.account_of(decode(&key, &value)?, &known);
-    if account.has_deletable(&known) || account.record.is_empty() {
+    let mut record = decode(&key, &value)?;
+    let has_lost_row = register::erase_lapsed(step, &mut record, &known)?;
+    let account = step.account_of(record, &known);
+    if has_lost_row || account.has_deletable(&known) || account.record.is_empty() {
         store(step, key, account, &known)?;
     }
     Ok(())

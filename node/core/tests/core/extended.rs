@@ -436,6 +436,49 @@ fn erased_sales_count_until_their_window_ends_and_then_leave_nothing() {
 }
 
 #[test]
+fn a_row_that_entitles_to_nothing_is_erased_but_its_block_stays() {
+    let stored = |shard: &Shard, who| {
+        let key = quorate_core::keys::citizen(&citizen(who), &mask());
+        let record = quorate_core::codec::decode(shard.rows.get(&key)?);
+        let record: quorate_core::ledger::CitizenRecord = record.unwrap();
+        Some(*record.row.unwrap())
+    };
+    let ending = |who, until, has_successor: bool| {
+        let entitlement = entitlement("small", 1, Some(until));
+        CommandBody::SetRegisterRow(SetRegisterRow {
+            citizen: citizen(who),
+            program: mask(),
+            entitlement: Entitlement {
+                then: entitlement.then.filter(|_| has_successor),
+                ..entitlement
+            },
+            dated_ms: None,
+        })
+    };
+    let mut shard = Shard::extended();
+    shard.batch(vec![
+        register(1, "other", 1),
+        register(2, "other", 1),
+        block(2, 1),
+        ending(3, "2019-12-31", false),
+        ending(4, "2019-12-31", true),
+        ending(5, "2099-12-31", false),
+        register(6, "other", 2),
+    ]);
+    let rows = |shard: &Shard| [1, 2, 3, 4, 5, 6, 7].map(|who| stored(shard, who));
+    let mut expected = rows(&shard);
+    shard.pass_days(69);
+    assert_eq!(rows(&shard), expected);
+    shard.pass_days(3);
+    let block = quorate_proto::register::RegisterRow {
+        card_serial: 1,
+        ..Default::default()
+    };
+    expected[..3].copy_from_slice(&[None, Some(block), None]);
+    assert_eq!(rows(&shard), expected);
+}
+
+#[test]
 fn a_row_and_a_block_outlive_the_pepper() {
     let mut shard = Shard::extended();
     shard.apply(block(7, 1));

@@ -38,3 +38,66 @@ fn a_pepper_is_needed_until_its_sales_have_expired() {
         );
     }
 }
+
+#[test]
+fn a_pepper_under_a_register_is_retired_after_its_count_and_the_longest_window() {
+    use quorate_proto::{
+        limits::DAY_MS,
+        program::{Allowance, Limit, Period},
+    };
+
+    let replaced = || {
+        let mut cluster = Cluster::current(1, 3);
+        let limit = Limit::new(Allowance::Sales(1), Period::Rolling(100));
+        let amount = Limit::new(Allowance::Amount("1".parse().unwrap()), Period::DAY);
+        let rule = sample::allowing("r1", 0, vec![amount, limit]);
+        cluster.apply(put(sample::draft(vec![rule]))).unwrap();
+        let (first, name) = (PepperName(7), PepperName(8));
+        for change in [
+            SettingChange::NamePepper { name: first },
+            SettingChange::ReplacePepper {
+                name,
+                proposed_at_ms: 0,
+            },
+        ] {
+            cluster.apply(SystemCommand::ChangeSetting(change)).unwrap();
+        }
+        cluster
+    };
+    let counted = |name, abandon_sales, proposed_at_ms| SettingChange::RetireCountedPepper {
+        name: PepperName(name),
+        abandon_sales,
+        proposed_at_ms,
+    };
+    let end_ms = 102 * DAY_MS;
+    let uncounted = SettingChange::RetirePepper {
+        proposed_at_ms: end_ms,
+    };
+    // A change; a part of its refusal; whether the previous pepper stays.
+    for (change, refusal, stays) in [
+        (uncounted, Some("has not counted"), true),
+        (counted(7, false, PEPPER_KEPT_MS), Some("in 65 days"), true),
+        (counted(7, false, end_ms - 1), Some("in 1 days"), true),
+        (counted(7, false, end_ms), None, false),
+        (
+            counted(7, true, PEPPER_KEPT_MS - 1),
+            Some("still count"),
+            true,
+        ),
+        (counted(7, true, PEPPER_KEPT_MS), None, false),
+        // The rows of another pepper were counted.
+        (counted(6, false, end_ms), None, true),
+    ] {
+        let mut cluster = replaced();
+        match (
+            cluster.apply(SystemCommand::ChangeSetting(change.clone())),
+            refusal,
+        ) {
+            (Ok(_), None) => {}
+            (Err(why), Some(part)) => assert!(why.contains(part), "{change:?}: {why}"),
+            (applied, _) => panic!("{change:?}: {applied:?}"),
+        }
+        let previous = cluster.view().unwrap().peppers.unwrap().previous;
+        assert_eq!(previous.is_some(), stays, "{change:?}");
+    }
+}

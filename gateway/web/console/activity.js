@@ -61,7 +61,8 @@ function salesToday() {
   const [counted, all] = [today("shards_counted"), today("shards_total")];
   if (counted === 0) return UNKNOWN;
   if (counted < all) return [`≥ ${number(today("sales"))}`, words.someShards(`${counted} / ${all}`)];
-  return [number(today("sales")), words.units(number(today("units")))];
+  // Litres and kilograms do not add up. The reports have each product.
+  return [number(today("sales")), overview.value.has_extended_program ? "" : words.units(number(today("units")))];
 }
 
 /** @returns {Figure} */

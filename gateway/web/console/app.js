@@ -177,12 +177,20 @@ function total(gateways) {
   return [...byType.values()].sort((a, b) => Number(!a.type) - Number(!b.type) || a.type.localeCompare(b.type));
 }
 
+/** The console's own names are Korea's. An extended default program names the types itself. */
+function siteTypeName(type) {
+  const { languages } = overview.value;
+  if (!languages || !type) return words.siteType[type] ?? type;
+  const names = languages.find((one) => one.language.split("-")[0] === language) ?? languages[0];
+  return names?.site_types[type] ?? type;
+}
+
 function Admission() {
   const reported = overview.value.status.gateways.flatMap((gateway) => gateway.admission ?? []);
   const [places, siteTypes] = [reported.reduce((sum, gateway) => sum + gateway.places, 0), total(reported)];
   const share = (value) => (100 * Math.min(value, places)) / Math.max(places, 1);
   const row = (one) => html`<tr key=${one.type}>
-    <th scope="row">${words.siteType[one.type] ?? one.type}</th>
+    <th scope="row">${siteTypeName(one.type)}</th>
     <td class="number">${number(perSecond(one.served_recently))}</td>
     <td class="number">${number(perSecond(one.rejected_recently))}</td>
     <td class="number">${one.waiting}</td>

@@ -69,12 +69,20 @@ impl Desk {
             }
             _ => Value::Null,
         };
+        let is_extended = |it: &&admin::Program| {
+            Program::try_from((*it).clone()).is_ok_and(|it| it.is_extended())
+        };
+        let extended: Vec<_> = programs.iter().filter(is_extended).collect();
+        let default = extended.iter().find(|it| it.id == listed.default_program);
         Ok(json!({
             "status": json::value(&status),
             "operator": operator,
             "operations": json::value(&operations?)["operations"],
             "rules": programs.iter().flat_map(rules).collect::<Vec<_>>(),
             "default_program": listed.default_program,
+            "has_extended_program": !extended.is_empty(),
+            // Null: the default program is not extended.
+            "languages": default.map(|it| it.languages.iter().map(json::value).collect::<Vec<_>>()),
             "changes": pending.collect::<Vec<_>>(),
             "approval_required": changes.approval_required,
             "admission": admission.collect::<Vec<_>>(),

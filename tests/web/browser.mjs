@@ -38,8 +38,8 @@ export const quorate = (...options) =>
   JSON.parse(execFileSync(process.env.QUORATE, ["--output=json", ...options], { encoding: "utf8" }));
 
 /** Starts `quorate console`. Its address works once. */
-export async function startConsole() {
-  const options = ["--output=json", "console", "--allow-changes"];
+export async function startConsole(further = ["--allow-changes"]) {
+  const options = ["--output=json", "console", ...further];
   const child = spawn(process.env.QUORATE, options, { stdio: ["ignore", "pipe", "inherit"] });
   for await (const line of createInterface(child.stdout)) return { child, address: JSON.parse(line).address };
   throw new Error("the console has not started");

@@ -44,7 +44,7 @@ mod surroundings;
 mod tour;
 mod traces;
 mod upgrade;
-
+mod verdicts;
 mod verification;
 mod wire;
 

@@ -33,7 +33,10 @@ struct Row {
 
 impl Row {
     fn attribute(&self, name: &str) -> Option<&str> {
-        let mut pairs = self.attributes.split_whitespace().filter_map(|it| it.split_once('='));
+        let mut pairs = self
+            .attributes
+            .split_whitespace()
+            .filter_map(|it| it.split_once('='));
         pairs.find(|(key, _)| *key == name).map(|(_, value)| value)
     }
 
@@ -54,7 +57,12 @@ fn tables() -> Result<BTreeMap<String, Vec<Row>>> {
         let name = path.file_name().context("no name")?.to_string_lossy();
         if let Some(program) = name.strip_suffix(".csv") {
             let rows = csv::Reader::from_path(&path)?.into_deserialize();
-            let rows = rows.map(|row| Ok(Row { program: program.to_owned(), ..row? }));
+            let rows = rows.map(|row| {
+                Ok(Row {
+                    program: program.to_owned(),
+                    ..row?
+                })
+            });
             tables.insert(program.to_owned(), rows.collect::<Result<_>>()?);
         }
     }
@@ -72,8 +80,12 @@ async fn every_verdict_of_the_tables_is_given() -> Result<()> {
 async fn replay(cluster: &SetCluster) -> Result<()> {
     let tables = tables()?;
     for program in tables.keys() {
-        let files = [TABLES, SHIPPED].map(|folder| Path::new(folder).join(format!("{program}.yaml")));
-        let file = files.iter().find(|file| file.exists()).context("no program")?;
+        let files =
+            [TABLES, SHIPPED].map(|folder| Path::new(folder).join(format!("{program}.yaml")));
+        let file = files
+            .iter()
+            .find(|file| file.exists())
+            .context("no program")?;
         cluster.run(&["admin", "program", "apply", &file.to_string_lossy()])?;
     }
     let mut rows: Vec<Row> = tables.into_values().flatten().collect();
@@ -84,11 +96,26 @@ async fn replay(cluster: &SetCluster) -> Result<()> {
     let mut wrong = Vec::new();
     for row in &rows {
         cluster.set_clock(row.time);
-        let answer = counter.play(row).await.with_context(|| format!("{row:?}"))?;
+        let answer = counter
+            .play(row)
+            .await
+            .with_context(|| format!("{row:?}"))?;
         if answer != row.expected() {
-            wrong.push(format!("{} at {} ({}): {answer:?}, not {:?}", row.program, row.time, row.why, row.expected()));
+            wrong.push(format!(
+                "{} at {} ({}): {answer:?}, not {:?}",
+                row.program,
+                row.time,
+                row.why,
+                row.expected()
+            ));
         }
     }
-    ensure!(wrong.is_empty(), "{} of {} differ:\n{}", wrong.len(), rows.len(), wrong.join("\n"));
+    ensure!(
+        wrong.is_empty(),
+        "{} of {} differ:\n{}",
+        wrong.len(),
+        rows.len(),
+        wrong.join("\n")
+    );
     cluster.run(&["admin", "verify"])
 }

@@ -69,7 +69,9 @@ impl SetCluster {
         });
         let nodes: Vec<_> = nodes.collect::<Result<_>>()?;
         for node in &nodes {
-            cluster.start_node(node, &nodes, material(Role::Node(node.node_id))?).await?;
+            cluster
+                .start_node(node, &nodes, material(Role::Node(node.node_id))?)
+                .await?;
         }
         let listening = cluster.start_gateway(&nodes, material(Role::Gateway("one".to_owned()))?);
         cluster.gateway = listening.await?.to_string();
@@ -87,13 +89,22 @@ impl SetCluster {
     }
 
     pub(crate) fn cli(&self) -> Cli {
-        Cli::new(Path::new(crate::PROGRAM), &self.dir.path().join("context.toml"))
+        Cli::new(
+            Path::new(crate::PROGRAM),
+            &self.dir.path().join("context.toml"),
+        )
     }
 
     /// With the operator's certificate, which terminals' calls ignore.
     pub(super) async fn channel(&self) -> Result<Channel> {
         let client = TlsClient::new(&self.operator, &self.env)?;
-        Ok(client.connect(&self.gateway, GATEWAY_SERVER_NAME, ChannelOptions::default()).await?)
+        Ok(client
+            .connect(
+                &self.gateway,
+                GATEWAY_SERVER_NAME,
+                ChannelOptions::default(),
+            )
+            .await?)
     }
 
     /// RocksDB does not survive the end of a process in which it still works.
@@ -102,7 +113,12 @@ impl SetCluster {
         futures_util::future::join_all(self.ended).await;
     }
 
-    async fn start_node(&mut self, node: &InitialNode, all: &[InitialNode], tls: TlsMaterial) -> Result<()> {
+    async fn start_node(
+        &mut self,
+        node: &InitialNode,
+        all: &[InitialNode],
+        tls: TlsMaterial,
+    ) -> Result<()> {
         let config = NodeConfig {
             cluster: ClusterConfig {
                 cluster_id: CLUSTER_ID.to_owned(),
@@ -143,7 +159,11 @@ impl SetCluster {
         Ok(())
     }
 
-    async fn start_gateway(&mut self, nodes: &[InitialNode], tls: TlsMaterial) -> Result<SocketAddr> {
+    async fn start_gateway(
+        &mut self,
+        nodes: &[InitialNode],
+        tls: TlsMaterial,
+    ) -> Result<SocketAddr> {
         let keys = RotatingKeys {
             peppers: vec![[1; 32].into(), [5; 32].into()],
             voucher_keys: Vec::new(),
@@ -174,7 +194,10 @@ impl SetCluster {
         let (ready, listening) = oneshot::channel();
         let run = quorate_gateway::run(config, self.env.clone(), ready, self.shutdown());
         self.spawn(async { run.await.expect("the gateway runs until it is stopped") });
-        listening.await?.terminals.context("the gateway does not listen")
+        listening
+            .await?
+            .terminals
+            .context("the gateway does not listen")
     }
 
     fn shutdown(&self) -> BoxFuture<'static, ()> {

@@ -14,7 +14,10 @@ use quorate_proto::{
     slip::signed_bytes,
     status::{ErrorReason, reason_of},
     time::{instant, timestamp},
-    v1::{self, ration_client::RationClient, sessions_client::SessionsClient, slips_client::SlipsClient},
+    v1::{
+        self, ration_client::RationClient, sessions_client::SessionsClient,
+        slips_client::SlipsClient,
+    },
 };
 use tonic::{Request, Status, transport::Channel};
 
@@ -43,8 +46,14 @@ pub(super) struct Counter {
 }
 
 impl Answer {
-    fn new<'a>(verdict: impl Into<String>, lines: impl IntoIterator<Item = &'a v1::LineBalance>) -> Self {
-        let remaining: Vec<_> = lines.into_iter().map(|line| line.remaining.as_str()).collect();
+    fn new<'a>(
+        verdict: impl Into<String>,
+        lines: impl IntoIterator<Item = &'a v1::LineBalance>,
+    ) -> Self {
+        let remaining: Vec<_> = lines
+            .into_iter()
+            .map(|line| line.remaining.as_str())
+            .collect();
         Self {
             verdict: verdict.into(),
             remaining: remaining.join("+"),
@@ -73,7 +82,12 @@ impl Counter {
             ..Default::default()
         }];
         let batches = futures_util::stream::iter([admin::ImportSitesRequest { sites }]);
-        operator.import_sites(batches).await?.into_inner().message().await?;
+        operator
+            .import_sites(batches)
+            .await?
+            .into_inner()
+            .message()
+            .await?;
         let (site_code, device_id) = (SITE.to_owned(), DEVICE.to_owned());
         let device = admin::EnrollDeviceRequest {
             site_code: site_code.clone(),
@@ -83,10 +97,22 @@ impl Counter {
         };
         operator.enroll_device(device).await?;
         let mut sessions = SessionsClient::new(channel.clone());
-        let asked = v1::GetChallengeRequest { site_code: site_code.clone(), device_id: device_id.clone() };
+        let asked = v1::GetChallengeRequest {
+            site_code: site_code.clone(),
+            device_id: device_id.clone(),
+        };
         let challenge = sessions.get_challenge(asked).await?.into_inner().challenge;
-        let signature = key.sign(&[b"quorate-session-v1", &challenge[..]].concat()).to_vec().into();
-        let login = v1::OpenSessionRequest { site_code, device_id, challenge, signature, for_slips: false };
+        let signature = key
+            .sign(&[b"quorate-session-v1", &challenge[..]].concat())
+            .to_vec()
+            .into();
+        let login = v1::OpenSessionRequest {
+            site_code,
+            device_id,
+            challenge,
+            signature,
+            for_slips: false,
+        };
         Ok(Self {
             env: cluster.env.clone(),
             session: sessions.open_session(login).await?.into_inner(),
@@ -106,7 +132,12 @@ impl Counter {
                 Err(error) => error,
             };
             match error.downcast_ref::<Status>().and_then(reason_of) {
-                Some(ErrorReason::Overloaded | ErrorReason::ShardUnavailable | ErrorReason::OutcomeUnknown | ErrorReason::DeadlinePassed) => {
+                Some(
+                    ErrorReason::Overloaded
+                    | ErrorReason::ShardUnavailable
+                    | ErrorReason::OutcomeUnknown
+                    | ErrorReason::DeadlinePassed,
+                ) => {
                     self.env.sleep(Duration::from_millis(200)).await;
                 }
                 Some(reason) => return Ok(Answer::new(reason.name(), [])),
@@ -128,13 +159,23 @@ impl Counter {
                     until: attribute("until"),
                     then: attribute("then"),
                 });
-                let request = admin::SetRegisterRowRequest { citizen, program, entitlement, reason: String::new() };
+                let request = admin::SetRegisterRowRequest {
+                    citizen,
+                    program,
+                    entitlement,
+                    reason: String::new(),
+                };
                 operator.set_register_row(request).await?;
                 Ok(Answer::new("OK", []))
             }
             "block" => {
                 let below_serial = self.issue_card(row).await? + 1;
-                let request = admin::BlockCardsRequest { citizen, program, below_serial, reason: String::new() };
+                let request = admin::BlockCardsRequest {
+                    citizen,
+                    program,
+                    below_serial,
+                    reason: String::new(),
+                };
                 operator.block_cards(request).await?;
                 Ok(Answer::new("OK", []))
             }
@@ -148,7 +189,8 @@ impl Counter {
 
     async fn sell(&mut self, row: &Row, id: RequestId) -> Result<Answer> {
         if let Some(name) = row.attribute("ref") {
-            self.sales.insert((row.program.clone(), name.to_owned()), id);
+            self.sales
+                .insert((row.program.clone(), name.to_owned()), id);
         }
         let mut request = v1::RecordRequest {
             request_id: id.to_string(),
@@ -164,10 +206,22 @@ impl Counter {
             request.quantity = row.quantity.parse()?;
         }
         let mut ration = RationClient::new(self.channel.clone());
-        let first = ration.record(self.in_session(request.clone())?).await?.into_inner();
-        let again = ration.record(self.in_session(request.clone())?).await?.into_inner();
-        let [first, again] = [first, again].map(|it| v1::Verdict { position: None, ..it.verdict.unwrap_or_default() });
-        ensure!(first == again, "the repeated answer differs: {first:?}, {again:?}");
+        let first = ration
+            .record(self.in_session(request.clone())?)
+            .await?
+            .into_inner();
+        let again = ration
+            .record(self.in_session(request.clone())?)
+            .await?
+            .into_inner();
+        let [first, again] = [first, again].map(|it| v1::Verdict {
+            position: None,
+            ..it.verdict.unwrap_or_default()
+        });
+        ensure!(
+            first == again,
+            "the repeated answer differs: {first:?}, {again:?}"
+        );
         let verdict = match (first.is_granted(), first.detail()) {
             (true, _) if request.or_less => format!("GRANTED {}", first.lines[0].quantity),
             (true, _) => "GRANTED".to_owned(),
@@ -189,9 +243,18 @@ impl Counter {
             sealed_citizen: None,
             lines: lines(row),
         })?;
-        let answer = RationClient::new(self.channel.clone()).settle(request).await?.into_inner();
-        let refusal = answer.refusal().as_str_name().replace("SETTLE_REFUSAL_", "");
-        Ok(Answer::new(if answer.settled { "SETTLED" } else { &refusal }, &answer.lines))
+        let answer = RationClient::new(self.channel.clone())
+            .settle(request)
+            .await?
+            .into_inner();
+        let refusal = answer
+            .refusal()
+            .as_str_name()
+            .replace("SETTLE_REFUSAL_", "");
+        Ok(Answer::new(
+            if answer.settled { "SETTLED" } else { &refusal },
+            &answer.lines,
+        ))
     }
 
     async fn void(&self, row: &Row, id: RequestId) -> Result<Answer> {
@@ -202,14 +265,25 @@ impl Counter {
             sale_request_id: self.sale(row).context("no such sale")?.to_string(),
             sealed_citizen: None,
         })?;
-        let answer = RationClient::new(self.channel.clone()).void(request).await?.into_inner();
+        let answer = RationClient::new(self.channel.clone())
+            .void(request)
+            .await?
+            .into_inner();
         let refusal = answer.refusal().as_str_name().replace("VOID_REFUSAL_", "");
-        Ok(Answer::new(if answer.voided { "VOIDED" } else { &refusal }, &answer.lines).or_whole(answer.remaining))
+        Ok(Answer::new(
+            if answer.voided { "VOIDED" } else { &refusal },
+            &answer.lines,
+        )
+        .or_whole(answer.remaining))
     }
 
     async fn upload(&mut self, row: &Row, id: RequestId) -> Result<Answer> {
         let citizen = self.shown(row).await?;
-        let sealing = self.session.sealing_key.as_ref().context("no sealing key")?;
+        let sealing = self
+            .session
+            .sealing_key
+            .as_ref()
+            .context("no sealing key")?;
         let sealing = SealingKey::from_public(sealing.public_key[..].try_into()?);
         let sold: Timestamp = row.attribute("sold").context("no time of sale")?.parse()?;
         let mut slip = v1::Slip {
@@ -223,19 +297,29 @@ impl Counter {
             lines: lines(row),
             sold_at: Some(timestamp(sold.as_millisecond())),
             sealing_key_id: sealing.id().to_owned(),
-            sealed_citizen: sealing.seal(&citizen.scheme, &citizen.number, id, &self.env)?.into(),
+            sealed_citizen: sealing
+                .seal(&citizen.scheme, &citizen.number, id, &self.env)?
+                .into(),
             ..Default::default()
         };
         slip.signature = self.key.sign(&signed_bytes(&slip)).to_vec().into();
         let request = self.in_session(v1::HandInSlipsRequest { slips: vec![slip] })?;
-        let mut answers = SlipsClient::new(self.channel.clone()).hand_in_slips(request).await?.into_inner();
+        let mut answers = SlipsClient::new(self.channel.clone())
+            .hand_in_slips(request)
+            .await?
+            .into_inner();
         let answer = answers.message().await?.context("no answer")?;
         let verdict = match answer.outcome() {
             v1::SlipOutcome::Accepted => "ACCEPTED".to_owned(),
-            v1::SlipOutcome::OverQuotaRecorded => format!("OVER_QUOTA_RECORDED {}", answer.decimal_over_by),
+            v1::SlipOutcome::OverQuotaRecorded => {
+                format!("OVER_QUOTA_RECORDED {}", answer.decimal_over_by)
+            }
             _ => format!("{answer:?}"),
         };
-        Ok(Answer { remaining: answer.decimal_remaining, ..Answer::new(verdict, []) })
+        Ok(Answer {
+            remaining: answer.decimal_remaining,
+            ..Answer::new(verdict, [])
+        })
     }
 
     /// The card of the row, or else its ID.
@@ -248,13 +332,21 @@ impl Counter {
             self.issue_card(row).await?;
         }
         let number = self.cards.get(&card).context("no such card")?.clone();
-        Ok(v1::CitizenId { scheme: quorate_proto::card::SCHEME.to_owned(), number })
+        Ok(v1::CitizenId {
+            scheme: quorate_proto::card::SCHEME.to_owned(),
+            number,
+        })
     }
 
     /// Returns its serial.
     async fn issue_card(&mut self, row: &Row) -> Result<u32> {
-        let request = admin::IssueCardsRequest { program: row.program.clone(), holders: vec![self.typed(row)?] };
-        let issued = AdminClient::new(self.channel.clone()).issue_cards(request).await?;
+        let request = admin::IssueCardsRequest {
+            program: row.program.clone(),
+            holders: vec![self.typed(row)?],
+        };
+        let issued = AdminClient::new(self.channel.clone())
+            .issue_cards(request)
+            .await?;
         let card = issued.into_inner().cards.pop().context("no card")?;
         ensure!(card.error.is_empty(), "{}", card.error);
         let key = (row.program.clone(), row.holder.clone(), card.serial);
@@ -264,12 +356,17 @@ impl Counter {
 
     fn typed(&self, row: &Row) -> Result<v1::CitizenId> {
         let scheme = self.program(row)?.id_schemes[0].clone();
-        Ok(v1::CitizenId { scheme, number: row.holder.clone() })
+        Ok(v1::CitizenId {
+            scheme,
+            number: row.holder.clone(),
+        })
     }
 
     fn program(&self, row: &Row) -> Result<&v1::ProgramSummary> {
         let mut programs = self.session.programs.iter();
-        programs.find(|it| it.id == row.program).context("the login does not list the program")
+        programs
+            .find(|it| it.id == row.program)
+            .context("the login does not list the program")
     }
 
     fn sale(&self, row: &Row) -> Option<RequestId> {
@@ -287,6 +384,9 @@ impl Counter {
 
 fn lines(row: &Row) -> Vec<v1::Line> {
     let lines = row.product.split('+').zip(row.quantity.split('+'));
-    let line = |(product, quantity): (&str, &str)| v1::Line { product: product.to_owned(), quantity: quantity.to_owned() };
+    let line = |(product, quantity): (&str, &str)| v1::Line {
+        product: product.to_owned(),
+        quantity: quantity.to_owned(),
+    };
     lines.map(line).collect()
 }

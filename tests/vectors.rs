@@ -6,13 +6,14 @@ use std::sync::Arc;
 
 use data_encoding::HEXLOWER;
 use quorate_client::{
-    DeviceKey, ListLine, NationalId, PaperListKey, PaperSale, Proxy, SaleLine, SaleRequest,
-    SignedSlip, TerminalIdentity,
+    DeviceKey, HolderError, ListLine, NationalId, PaperListKey, PaperSale, Proxy, SaleLine,
+    SaleRequest, SignedSlip, TerminalIdentity,
 };
 use quorate_link::{Env, Random, SealingSecret};
-use quorate_proto::{ids::RequestId, quantity::Amount, slip::signed_bytes};
+use quorate_proto::{ids::RequestId, quantity::Amount, slip::signed_bytes, v1::ProgramSummary};
 use serde_json::Value;
 
+const CARDS: &str = include_str!("../proto/vectors/cards.json");
 const EXTENDED_SLIPS: &str = include_str!("../proto/vectors/extended-slips.json");
 const LIST_IDS: &str = include_str!("../proto/vectors/list-ids.json");
 const LOGIN: &str = include_str!("../proto/vectors/login.json");
@@ -29,6 +30,32 @@ fn logins_are_signed_as_in_the_vectors() {
         let public = ed25519_dalek::VerifyingKey::from_bytes(&key.public()).unwrap();
         let verified = public.verify_strict(&bytes(&case["signed_bytes"]), &signature.into());
         assert!(verified.is_ok(), "{}", case["note"]);
+    }
+}
+
+#[test]
+fn cards_are_read_as_in_the_vectors() {
+    let vectors = parse(CARDS);
+    let keys: Vec<_> = list(&vectors["public_keys"]).iter().map(key).collect();
+    let read = |case: &Value, program: &str| {
+        let text = case.as_str().or(case["text"].as_str()).unwrap();
+        let program = ProgramSummary {
+            id: program.to_owned(),
+            extended: true,
+            ..ProgramSummary::default()
+        };
+        NationalId::new(NationalId::CARD, text).read_for(&program, &keys, 0)
+    };
+    for case in list(&vectors["cases"]) {
+        let holder = read(case, case["program"].as_str().unwrap());
+        let card = holder.unwrap().card.unwrap();
+        assert_eq!(case["class"], card.class.as_str());
+        assert_eq!(case["serial"], card.serial);
+        assert_eq!(case["members"], card.members);
+        assert_eq!(read(case, "rice"), Err(HolderError::CardOfOtherProgram));
+    }
+    for case in list(&vectors["invalid"]) {
+        assert!(read(case, "fuel").is_err(), "{case}");
     }
 }
 

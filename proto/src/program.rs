@@ -43,7 +43,7 @@ pub use zone::ZoneRules;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Program {
     /// The holidays ascend, and the time zone has its canonical name.
-    parts: ProgramDraft,
+    parts: Box<ProgramDraft>,
     zone: TimeZone,
     /// See [`Program::is_extended`].
     is_extended: bool,
@@ -143,7 +143,7 @@ impl Program {
         checks::erase_after_days(draft.erase_after_days, &draft.rules)?;
         Ok(Self {
             is_extended: extended::uses_a_later_key(&draft),
-            parts: draft,
+            parts: Box::new(draft),
             zone,
         })
     }
@@ -151,7 +151,7 @@ impl Program {
     /// The parts, to be changed or encoded.
     #[must_use]
     pub fn to_draft(&self) -> ProgramDraft {
-        self.parts.clone()
+        ProgramDraft::clone(&self.parts)
     }
 
     /// The same program as version `version`.
@@ -176,10 +176,10 @@ impl Program {
         Some(Self {
             zone: zone::load(self.time_zone(), Some(rules))?,
             is_extended: self.is_extended,
-            parts: ProgramDraft {
+            parts: Box::new(ProgramDraft {
                 zone_rules: Some(rules.clone()),
                 ..self.to_draft()
-            },
+            }),
         })
     }
 

@@ -26,7 +26,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
             "node/src/transport/",
             // What serves gRPC calls. Routing and the public API do without it.
             "gateway/src/admission",
-            "gateway/src/answers.rs",
+            "gateway/src/answers",
             "gateway/src/auth",
             "gateway/src/errors.rs",
             "gateway/src/lockout.rs",
@@ -127,11 +127,19 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "askama",
-        places: &["gateway/src/public/page"],
+        places: &[
+            "gateway/src/public/page",
+            "gateway/src/service/till/look.rs",
+            "deploy/cli/card_files/sheet.rs",
+        ],
     },
     ForeignCrate {
         name: "utoipa",
-        places: &["gateway/src/public/", "gateway/src/sites/site.rs"],
+        places: &[
+            "gateway/src/public/",
+            "gateway/src/sites/site.rs",
+            "gateway/src/sites/stock.rs",
+        ],
     },
     ForeignCrate {
         name: "pasetors",

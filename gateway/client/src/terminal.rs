@@ -247,6 +247,25 @@ impl Terminal {
     /// Lowers a sale of this site to what was handed over, once and within 24 hours. `lines` names every product of the sale; a
     /// quantity may be 0. The caller keeps `request_id`, which is the settlement's own, until it knows the outcome.
     ///
+    /// ```no_run
+    /// # use quorate_client::{TIME_LIMIT, Terminal};
+    /// # async fn pump(terminal: Terminal, scanned: &str) -> Result<(), Box<dyn std::error::Error>> {
+    /// use quorate_client::{Order, SaleLine};
+    ///
+    /// let petrol = |litres: &str| SaleLine::parse("petrol", litres).ok_or("not a quantity");
+    /// terminal.log_in(TIME_LIMIT).await?;
+    /// let program = terminal.program(TIME_LIMIT).await?;
+    /// let mut order = Order::new(terminal.id_for(scanned, program), program, vec![petrol("40")?]);
+    /// order.or_less = true;
+    /// let sale = terminal.new_request_id();
+    /// if terminal.record_order(sale, &order, TIME_LIMIT).await?.is_granted() {
+    ///     // Pump no more than the line of the verdict.
+    ///     terminal.settle(terminal.new_request_id(), &order.recorded_as(sale), &[petrol("12.345")?], TIME_LIMIT).await?;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
     /// See [`WriteError`]; a refusal is an answer.
     pub async fn settle(

@@ -40,6 +40,7 @@ pub use settle::HandedOver;
 
 /// The result of selling.
 #[derive(Clone, Debug)]
+#[expect(clippy::large_enum_variant, reason = "callers match on the response")]
 pub enum Sold {
     /// A gateway answered; it may have denied the sale.
     Online(RecordResponse),

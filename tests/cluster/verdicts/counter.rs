@@ -104,6 +104,7 @@ impl Counter {
         let challenge = sessions.get_challenge(asked).await?.into_inner().challenge;
         let signature = key
             .sign(&[b"quorate-session-v1", &challenge[..]].concat())
+            .to_bytes()
             .to_vec()
             .into();
         let login = v1::OpenSessionRequest {
@@ -302,7 +303,12 @@ impl Counter {
                 .into(),
             ..Default::default()
         };
-        slip.signature = self.key.sign(&signed_bytes(&slip)).to_vec().into();
+        slip.signature = self
+            .key
+            .sign(&signed_bytes(&slip))
+            .to_bytes()
+            .to_vec()
+            .into();
         let request = self.in_session(v1::HandInSlipsRequest { slips: vec![slip] })?;
         let mut answers = SlipsClient::new(self.channel.clone())
             .hand_in_slips(request)

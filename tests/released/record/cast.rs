@@ -162,12 +162,74 @@ pub(crate) fn stock(change: &str, number: u8) -> String {
     format!("stock {change} --request-id {}", request(0, number))
 }
 
-/// Numbers that the release has issued.
+/// What the release has issued.
 #[derive(Debug)]
-pub(crate) struct Vouchers {
-    pub(crate) used: String,
-    pub(crate) unused: String,
+pub(crate) struct Issued {
+    pub(crate) used_voucher: String,
+    pub(crate) unused_voucher: String,
+    /// Both are those of [`Vehicle::WithNewCard`].
+    pub(crate) blocked_card: String,
+    pub(crate) card: String,
 }
+
+/// A holder of the program `fuel`, named by what happens to it. Displays as a plate, with the program.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Vehicle {
+    /// Has taken less than was granted.
+    Settled,
+    /// Has a grant that was never settled.
+    Granted,
+    /// A van for three, which has bought both products at once.
+    WithBasket,
+    WithNewCard,
+    /// Has a settled slip that waits in the journal.
+    WithSlip,
+}
+
+impl Vehicle {
+    pub(crate) const ALL: [Self; 5] = [
+        Self::Settled,
+        Self::Granted,
+        Self::WithBasket,
+        Self::WithNewCard,
+        Self::WithSlip,
+    ];
+
+    pub(crate) fn plate(self) -> String {
+        format!("ZZA{:04}", self as u8)
+    }
+
+    /// `sell` with these options, as the request with this number.
+    pub(crate) fn buys(self, what: &str, number: u8) -> String {
+        format!("sell {self} {what} --request-id {}", self.request(number))
+    }
+
+    /// Settles the sale of the first request, as the second.
+    pub(crate) fn settles(self, litres: &str) -> String {
+        let (sale, request) = (self.request(1), self.request(2));
+        format!("settle {self} --sale {sale} --qty {litres} --request-id {request}")
+    }
+
+    pub(crate) fn request(self, number: u8) -> String {
+        request(0x80 + self as u8, number)
+    }
+}
+
+impl fmt::Display for Vehicle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} --program fuel", self.plate())
+    }
+}
+
+/// Sells a litre to the holder of a card, as the request of [`Vehicle::WithNewCard`] with this number.
+pub(crate) fn with_card(card: &str, number: u8) -> String {
+    let request = Vehicle::WithNewCard.request(number);
+    format!("sell {card} --program fuel --qty 1 --request-id {request}")
+}
+
+pub(crate) const BASKET: &str = "--line petrol=10.5 --line diesel=40.25";
+pub(crate) const IMPORT_REGISTER: &str =
+    "admin register import $DIR/terminals/vehicles.csv --program fuel --dated 2020-06-01";
 
 /// The terminal at the pharmacy that reads vouchers.
 pub(crate) const VOUCHER_DESK: &str = "voucher-desk";

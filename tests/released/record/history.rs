@@ -17,7 +17,7 @@ use quorate_released::{
 };
 use serde_json::Value;
 
-use crate::cast::{Person::*, *};
+use crate::cast::{Person::*, Vehicle::*, *};
 
 /// Programs and sites.
 const INPUT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/record/input");
@@ -28,7 +28,7 @@ const DISKS: [&str; 3] = ["node-1/data", "node-2/data", "node-3/data"];
 const LISTED_SALES: u32 = 131;
 
 /// Writes the archives of a fixture.
-pub(crate) async fn write(program: &Path, fixture: &Path) -> anyhow::Result<Vouchers> {
+pub(crate) async fn write(program: &Path, fixture: &Path) -> anyhow::Result<Issued> {
     let setup = Setup {
         cluster_id: CLUSTER_ID.to_owned(),
         shards: SHARDS,
@@ -55,7 +55,7 @@ struct History {
 }
 
 impl History {
-    async fn play(&mut self) -> anyhow::Result<Vouchers> {
+    async fn play(&mut self) -> anyhow::Result<Issued> {
         self.found().await?;
         self.in_march().await?;
 
@@ -64,16 +64,22 @@ impl History {
         self.across_peppers().await?;
         self.reshape().await?;
         self.sell_online().await?;
-        let vouchers = self.issue_vouchers().await?;
+        let [used_voucher, unused_voucher] = self.issue_vouchers().await?;
         self.sell_on_paper().await?;
         browser::run(&self.scene, "released/record.mjs")?;
         self.at_third_version().await?;
+        let [blocked_card, card] = self.at_fifth_version().await?;
         self.administer().await?;
         self.leave_slips_waiting().await?;
         self.back_up_and_stop().await?;
 
         self.crash().await?;
-        Ok(vouchers)
+        Ok(Issued {
+            used_voucher,
+            unused_voucher,
+            blocked_card,
+            card,
+        })
     }
 
     async fn found(&mut self) -> anyhow::Result<()> {
@@ -82,7 +88,11 @@ impl History {
         for (name, byte) in [("token-keys", 0x21), ("sealing-keys", 0x31)] {
             self.write_secret(name, &key(byte))?;
         }
-        for (name, byte) in [("voucher-keys", 0x41), ("backup-key", 0x51)] {
+        for (name, byte) in [
+            ("voucher-keys", 0x41),
+            ("backup-key", 0x51),
+            ("card-keys", 0x61),
+        ] {
             self.write_secret(name, &key(byte))?;
         }
         for file in fs::read_dir(INPUT)? {
@@ -228,7 +238,8 @@ impl History {
         .await
     }
 
-    async fn issue_vouchers(&self) -> anyhow::Result<Vouchers> {
+    /// Returns a used and an unused one.
+    async fn issue_vouchers(&self) -> anyhow::Result<[String; 2]> {
         let issued = self
             .run(OPERATOR, OK, "admin voucher issue --count 2")
             .await?;
@@ -238,7 +249,7 @@ impl History {
         };
         let (used, unused) = (number(0)?, number(1)?);
         self.run(VOUCHER_DESK, OK, &redeem(&used, 1)).await?;
-        Ok(Vouchers { used, unused })
+        Ok([used, unused])
     }
 
     async fn sell_on_paper(&self) -> anyhow::Result<()> {
@@ -276,6 +287,35 @@ impl History {
         .await
     }
 
+    /// An extended program. Returns a blocked card, and the one that replaces it.
+    async fn at_fifth_version(&self) -> anyhow::Result<[String; 2]> {
+        let rows = Vehicle::ALL.map(|it| format!("{},car,1,2020-12-31,van\n", it.plate()));
+        let register = format!("id,class,members,until,then\n{}", rows.concat());
+        fs::write(self.path("terminals/vehicles.csv"), register)?;
+        self.operate("admin program apply $DIR/fuel.yaml --now")
+            .await?;
+        let to_van = format!("admin register set {WithBasket} --class van --members 3");
+        self.run_all(&[
+            (OPERATOR, OK, IMPORT_REGISTER.to_owned()),
+            (OPERATOR, OK, to_van),
+            (POST, OK, stock("receive 600.5 --program fuel", 9)),
+            (POST, OK, Settled.buys("--qty 40 --or-less", 1)),
+            (POST, OK, Settled.settles("12.345")),
+            (POST, DENIED, Settled.buys("--qty 3", 3)),
+            (POST, OK, Granted.buys("--qty 40 --or-less", 1)),
+            (POST, OK, WithBasket.buys(BASKET, 1)),
+        ])
+        .await?;
+        let issue = format!("admin card issue {WithNewCard}");
+        let first = self.run(OPERATOR, OK, &issue).await?;
+        let block = format!("admin card block {WithNewCard} --reason lost --replace");
+        let second = self.run(OPERATOR, OK, &block).await?;
+        let text = |card: &Value| card["text"].as_str().map(str::to_owned).context("no card");
+        let cards = [text(&first)?, text(&second["card"])?];
+        self.run(POST, OK, &with_card(&cards[1], 1)).await?;
+        Ok(cards)
+    }
+
     async fn administer(&self) -> anyhow::Result<()> {
         let stolen = format!("--site {PHARMACY_SITE} --device {STOLEN}");
         let water = fs::read_to_string(self.path("water.yaml"))?;
@@ -305,6 +345,7 @@ impl History {
         let correct = format!("terminal correct-time {} {DAY}T10:20", misdated["sequence"]);
         self.scene.clock.set(at("10:24"))?;
         self.scene.start().await?;
+        let (grant, sale) = (WithSlip.buys("--qty 10 --or-less", 1), WithSlip.request(1));
         let unknown_program = Refused.buys_on_paper(1, 1) + " --program unknown";
         self.run_all(&[
             (PHARMACY, OK, unknown_program),
@@ -312,6 +353,12 @@ impl History {
             (PHARMACY, OK, correct),
             (PHARMACY, OK, Served.buys_on_paper(1, 3)),
             (PHARMACY, OK, Unanswered.buys_on_paper(2, 1)),
+            (PHARMACY, OK, format!("terminal {grant} --on-paper")),
+            (
+                PHARMACY,
+                OK,
+                format!("terminal settle --sale {sale} --qty 2.5"),
+            ),
         ])
         .await
     }

@@ -39,11 +39,11 @@ async fn main() -> anyhow::Result<()> {
     fs::create_dir(&fixture).with_context(|| format!("cannot create {}", fixture.display()))?;
 
     println!("writing the data");
-    let vouchers = history::write(&program, &fixture).await?;
+    let issued = history::write(&program, &fixture).await?;
     for case in Case::ALL {
         println!("recording {}", case.file());
         let mut scene = open(case, &program, &fixture).await?;
-        let recorded = record(case, &scene, &vouchers).await;
+        let recorded = record(case, &scene, &issued).await;
         let path = fixture.join(case.file());
         scene.kept_on_failure(recorded)?.save(&path)?;
         drop(scene);
@@ -65,13 +65,9 @@ async fn open(case: Case, program: &Path, fixture: &Path) -> anyhow::Result<Scen
     Ok(scene)
 }
 
-async fn record(
-    case: Case,
-    scene: &Scene,
-    vouchers: &cast::Vouchers,
-) -> anyhow::Result<Transcript> {
+async fn record(case: Case, scene: &Scene, issued: &cast::Issued) -> anyhow::Result<Transcript> {
     let mut exchanges = Vec::new();
-    for question in case.questions(vouchers) {
+    for question in case.questions(issued) {
         let (by, command) = (question.by, &question.command);
         let exchange = Exchange::ask(scene, question.shows, by, command).await?;
         let (answer, code) = (&exchange.answer, question.code);

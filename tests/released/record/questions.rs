@@ -2,7 +2,7 @@
 
 use quorate_released::scene::{OPERATOR, PUBLIC, Setup};
 
-use crate::cast::{Person::*, *};
+use crate::cast::{Person::*, Vehicle::*, *};
 
 /// The customers of `tests/web/released/scene.mjs`, but for the one who buys during the test.
 const TILL_CUSTOMERS: std::ops::RangeInclusive<u32> = 1..=8;
@@ -56,7 +56,7 @@ impl Case {
         }
     }
 
-    pub(crate) fn questions(self, vouchers: &Vouchers) -> Vec<Question> {
+    pub(crate) fn questions(self, issued: &Issued) -> Vec<Question> {
         let mut list = List::default();
         match self {
             Self::Stopped => list.cluster(),
@@ -72,9 +72,10 @@ impl Case {
         }
         list.settings();
         list.ledger();
-        list.repeats(vouchers);
-        list.decisions(vouchers);
+        list.repeats(issued);
+        list.decisions(issued);
         list.slips();
+        list.fuel(issued);
         list.sums("everything adds up afterwards");
         list.questions
     }
@@ -156,7 +157,7 @@ impl List {
         self.ask(POST, OK, "stock sales");
     }
 
-    fn repeats(&mut self, vouchers: &Vouchers) {
+    fn repeats(&mut self, issued: &Issued) {
         self.shows = "a repeated request gets its first answer";
         self.ask(PHARMACY, OK, Served.buys(2, 1));
         self.ask(POST, DENIED, Served.buys(1, 2));
@@ -165,7 +166,7 @@ impl List {
         self.ask(PHARMACY, OK, Frequent.buys(1, 1) + " --program water");
         self.ask(PHARMACY, OK, Voided.voids());
         self.ask(OPERATOR, OK, Corrected.correction());
-        self.ask(VOUCHER_DESK, OK, redeem(&vouchers.used, 1));
+        self.ask(VOUCHER_DESK, OK, redeem(&issued.used_voucher, 1));
         self.ask(PHARMACY, OK, stock("receive 80 --product child", 2));
         self.shows = "a sale whose void came first is a conflict";
         self.ask(PHARMACY, REFUSED, Overtaken.buys(1, 1));
@@ -174,7 +175,7 @@ impl List {
         self.ask(PHARMACY, REFUSED, stock("receive 81 --product child", 2));
     }
 
-    fn decisions(&mut self, vouchers: &Vouchers) {
+    fn decisions(&mut self, issued: &Issued) {
         self.shows = "a used ration is still denied";
         for person in [
             Returning,
@@ -188,12 +189,12 @@ impl List {
             self.ask(PHARMACY, DENIED, person.buys(1, 9));
         }
         self.ask(PHARMACY, DENIED, Frequent.buys(9, 8) + " --program water");
-        self.ask(VOUCHER_DESK, DENIED, redeem(&vouchers.used, 2));
+        self.ask(VOUCHER_DESK, DENIED, redeem(&issued.used_voucher, 2));
         self.shows = "a ration that is left is granted";
         for person in [New, Voided, Corrected, Rejected] {
             self.ask(PHARMACY, OK, person.buys(2, 9));
         }
-        self.ask(VOUCHER_DESK, OK, redeem(&vouchers.unused, 3));
+        self.ask(VOUCHER_DESK, OK, redeem(&issued.unused_voucher, 3));
         self.shows = "a stored sale can be voided or confirmed";
         self.ask(PHARMACY, OK, Represented.voids());
         self.ask(OPERATOR, OK, Unconfirmed.review("confirm"));
@@ -222,6 +223,28 @@ impl List {
         self.shows = "the journal goes on with its numbers and its sealing key";
         self.ask(PHARMACY, OK, New.buys_on_paper(1, 1));
         self.ask(PHARMACY, DENIED, "terminal hand-in");
+    }
+
+    fn fuel(&mut self, issued: &Issued) {
+        self.shows = "an extended program is kept, with its register, sales and stock";
+        self.ask(OPERATOR, OK, "admin program show fuel");
+        self.ask(OPERATOR, OK, IMPORT_REGISTER);
+        for vehicle in Vehicle::ALL {
+            self.ask(OPERATOR, OK, format!("admin history {vehicle}"));
+        }
+        self.ask(POST, OK, "stock show --program fuel");
+        self.shows = "a repeated request gets its first answer";
+        self.ask(POST, OK, Settled.buys("--qty 40 --or-less", 1));
+        self.ask(POST, OK, Settled.settles("12.345"));
+        self.ask(POST, DENIED, Settled.buys("--qty 3", 3));
+        self.ask(POST, OK, WithBasket.buys(BASKET, 1));
+        self.shows = "what was handed over counts, and an open grant counts in full";
+        self.ask(POST, OK, Settled.buys("--qty 40 --or-less", 4));
+        self.ask(POST, DENIED, Granted.buys("--qty 1", 3));
+        self.ask(POST, OK, Granted.settles("7"));
+        self.shows = "a blocked card stays blocked, and its replacement is valid";
+        self.ask(POST, DENIED, with_card(&issued.blocked_card, 2));
+        self.ask(POST, OK, with_card(&issued.card, 3));
     }
 
     fn till(&mut self) {

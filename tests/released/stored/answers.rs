@@ -100,6 +100,21 @@ async fn e_backup_in_a_new_cluster() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+async fn f_disks_after_a_clean_stop() -> anyhow::Result<()> {
+    check("f", "stopped.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn f_disks_after_a_crash() -> anyhow::Result<()> {
+    check("f", "crashed.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn f_backup_in_a_new_cluster() -> anyhow::Result<()> {
+    check("f", "restored.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
 async fn lost_slips_are_noticed() -> anyhow::Result<()> {
     let (mut transcript, scene) = open("b", "stopped.jsonl").await?;
     let exchanges = &mut transcript.exchanges;

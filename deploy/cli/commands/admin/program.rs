@@ -70,7 +70,7 @@ pub(crate) enum ProgramCommand {
     Diff(FileArgs),
     /// Explain the decision on a sale
     #[command(after_help = EXIT_CODES_HELP)]
-    Explain(explain::ExplainArgs),
+    Explain(Box<explain::ExplainArgs>),
     /// Add the file's new rules as shadow rules: counted, not enforced
     Shadow(FileArgs),
     /// Put a shadow or withdrawn rule in force

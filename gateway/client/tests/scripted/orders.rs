@@ -5,15 +5,12 @@ use quorate_proto::{
     status::ErrorReason,
     v1::{AdjustmentReason, IdCheck, IdSchemeDefinition, ProgramSummary, id_check::Kind},
 };
-use serde_json::Value;
 
 use crate::{
     SHORT, TIME_LIMIT,
     gateway::{Act, Testbed},
     sale,
 };
-
-const CARDS: &str = include_str!("../../../../proto/vectors/cards.json");
 
 fn line(product: &str, quantity: &str) -> SaleLine {
     SaleLine::parse(product, quantity).unwrap()
@@ -148,39 +145,4 @@ fn the_only_scheme_of_an_extended_program_is_the_default_and_is_checked() {
     };
     let id = NationalId::for_program("1", NationalId::KR_RRN, Some(&released));
     assert_eq!(id.scheme(), NationalId::KR_RRN);
-}
-
-#[test]
-fn cards_are_read_as_in_the_vectors() {
-    let vectors: Value = serde_json::from_str(CARDS).unwrap();
-    let list = |name: &str| vectors[name].as_array().unwrap().clone();
-    let key = |hex: &Value| {
-        let bytes = data_encoding::HEXLOWER.decode(hex.as_str().unwrap().as_bytes());
-        <[u8; 32]>::try_from(bytes.unwrap()).unwrap()
-    };
-    let keys: Vec<_> = list("public_keys").iter().map(key).collect();
-    let read = |case: &Value, program: &ProgramSummary| {
-        let text = case.as_str().or(case["text"].as_str()).unwrap();
-        NationalId::new(NationalId::CARD, text).read_for(program, &keys, 0)
-    };
-    for case in list("cases") {
-        let program = ProgramSummary {
-            id: case["program"].as_str().unwrap().to_owned(),
-            ..fuel()
-        };
-        let card = read(&case, &program).unwrap().card.unwrap();
-        assert_eq!(case["class"], card.class.as_str());
-        assert_eq!(
-            (&case["serial"], &case["members"]),
-            (&card.serial.into(), &card.members.into())
-        );
-        let other = ProgramSummary {
-            id: "rice".to_owned(),
-            ..fuel()
-        };
-        assert_eq!(read(&case, &other), Err(HolderError::CardOfOtherProgram));
-    }
-    for case in list("invalid") {
-        assert!(read(&case, &fuel()).is_err(), "{case}");
-    }
 }

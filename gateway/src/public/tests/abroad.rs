@@ -24,8 +24,10 @@ use crate::{
 };
 
 /// Address, region, name, coordinates, and grams of rice.
+type Shop = (&'static str, &'static str, &'static str, (f64, f64), u64);
+
 #[rustfmt::skip]
-const SITES: [(&str, &str, &str, (f64, f64), u64); 10] = [
+const SITES: [Shop; 10] = [
     ("Av. Ejemplo (km 3), Jesús María", "Lima", "Bodega El Sol", (-12.0745, -77.0462), 12_750),
     ("Jr. Muestra 5, 15072 Jesus Maria, Lima, Perú", "Lima", "Bodega Luna", (-12.077, -77.049), 999),
     ("Calle Prueba 9, Miraflores", "Lima", "Minimarket Ñandú", (-12.121, -77.03), 600_000),

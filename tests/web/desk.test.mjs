@@ -182,7 +182,12 @@ test("fuel: a vehicle's class is corrected, its sale is lowered to the millilitr
   assert.deepEqual(await barriers(page), []);
 
   const { text } = run("admin", "history", plate, ...FUEL);
-  for (const fact of [/2\.655 of 15 L/, /below serial 1/, /diesel 12\.345 L.*settled from diesel 15 L, case F-2/, /petrol 0\.5 L/]) {
+  for (const fact of [
+    /2\.655 of 15 L/,
+    /below serial 1/,
+    /diesel 12\.345 L.*settled from diesel 15 L, case F-2/,
+    /petrol 0\.5 L/,
+  ]) {
     assert.match(text, fact);
   }
 });

@@ -1,7 +1,7 @@
 //! Describes a program as text, to show and to compare it. Pure.
 
+pub(crate) mod allow;
 mod extended;
-pub(crate) mod limits;
 
 use std::fmt::Display;
 
@@ -158,13 +158,13 @@ fn section(program: &Program, rule: &Rule) -> Section {
 
 /// How much a holder may take, in either form of a rule.
 fn ration(program: &Program, rule: &Rule) -> Vec<Fact> {
-    let largest = limits::with_unit(rule.sale_quantity_max, program.unit());
+    let largest = allow::with_unit(rule.sale_quantity_max, program.unit());
     let largest = fact("largest sale", largest);
     if !rule.allow.is_empty() {
         let entries = rule.allow.iter().enumerate();
         let entries =
-            entries.map(|(index, it)| (limits::label(index), limits::sentence(program, it)));
-        let refused = fact("refused", limits::refused(program, rule));
+            entries.map(|(index, it)| (allow::label(index), allow::sentence(program, it)));
+        let refused = fact("refused", allow::refused(program, rule));
         return entries.chain([refused, largest]).collect();
     }
     let others = rule.birth_year_limits.iter();
@@ -172,7 +172,7 @@ fn ration(program: &Program, rule: &Rule) -> Vec<Fact> {
         .map(|other| format!("{} if born {}", other.limit, years(other.born)))
         .collect();
     vec![
-        fact("limit", limits::with_unit(rule.limit, program.unit())),
+        fact("limit", allow::with_unit(rule.limit, program.unit())),
         fact("other limits", others.join(", ")),
         largest,
         fact("window", window(rule.window)),

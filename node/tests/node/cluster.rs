@@ -1,6 +1,7 @@
 //! Starts three nodes and sends them commands and queries.
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -304,8 +305,12 @@ pub(crate) fn shard_at(position: RingPosition) -> ShardId {
     ShardId::new(index.unwrap() as u32 + 1)
 }
 
+/// On a host of its own, because other tests and outgoing connections take ports of 127.0.0.1 at any moment.
 fn free_address() -> SocketAddr {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    static HOSTS: AtomicU8 = AtomicU8::new(1);
+    let [.., high, low] = std::process::id().to_be_bytes();
+    let host = Ipv4Addr::new(127, high | 0x80, low, HOSTS.fetch_add(1, Ordering::Relaxed));
+    let listener = TcpListener::bind((host, 0)).unwrap();
     listener.local_addr().unwrap()
 }
 

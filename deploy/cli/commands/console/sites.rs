@@ -22,7 +22,8 @@ impl Desk {
         let all = self.all_sites().await?;
         let sites = || all.iter().filter_map(|it| Some((it.site.as_ref()?, it)));
         if let Some(found) = sites().find(|(site, _)| site.code == text) {
-            return Ok(json!([shown(found)]));
+            let published = self.public_site(text).await;
+            return Ok(json!([published.unwrap_or_else(|| shown(found))]));
         }
         if !text.contains(char::is_numeric) {
             return self.public_search(text).await;
@@ -37,6 +38,17 @@ impl Desk {
                 .next("a holder's ID is looked up at the help desk"));
         }
         Ok(found.into())
+    }
+
+    /// A site with its stock. `None`: it is closed, or the public listener does not answer.
+    async fn public_site(&self, code: &str) -> Option<Value> {
+        let mut public = PublicReader::new(
+            self.context.public_address().ok()?,
+            self.context.env.clone(),
+        );
+        let path = format!("/v1/sites/{code}");
+        let answer = public.get(&path, self.context.time_limit).await.ok();
+        read(&answer.filter(|it| it.status == StatusCode::OK)?.body).ok()
     }
 
     /// As the public searches, which knows the names of places.

@@ -11,8 +11,14 @@ pub(super) fn error(path: &Path, text: &str, error: &Error) -> ConfigError {
     let line = error.location();
     let line = line.and_then(|location| usize::try_from(location.line()).ok());
     let written = line.and_then(|line| text.lines().nth(line.checked_sub(1)?));
-    if let Some(cause) = written.and_then(copied) {
-        return ConfigError::syntax(path, line, cause);
+    // The parser blames a value for the indentation of the line that might continue it.
+    let is_no_yaml = matches!(error.without_snippet(), Error::ExternalMessage { .. });
+    let suspects = (1..)
+        .zip(text.lines())
+        .skip(line.map_or(usize::MAX, |it| it.saturating_sub(1)));
+    let mut suspects = suspects.take(1 + usize::from(is_no_yaml));
+    if let Some((line, cause)) = suspects.find_map(|(line, text)| Some((line, copied(text)?))) {
+        return ConfigError::syntax(path, Some(line), cause);
     }
     let message = match error.without_snippet() {
         Error::SerdeUnknownField { field, .. } if ends_a_number(field, written) => format!(

@@ -8,7 +8,7 @@ use quorate_proto::{
     quantity::{Amount, Decimals},
 };
 
-use super::{Fact, counted, fact, limits::with_unit};
+use super::{Fact, allow::with_unit, counted, fact};
 
 /// None for a program that is not extended.
 pub(super) fn facts(program: &Program) -> Vec<Fact> {

@@ -2,7 +2,7 @@ id: books
 time_zone: Asia/Seoul
 id_schemes: [{name: BOOK, shapes: ["9{8}"]}]
 unit: kg
-products: [{id: flour, name: Flour}]
+products: [{id: millet, name: Millet}]
 classes: [small, large]
 rules:
 - id: first

@@ -9,7 +9,7 @@ use quorate_proto::{
 use super::{RATIONS_OF_A_TYPING_ERROR, Remark, listed};
 use crate::{
     config::program::allow::in_entry,
-    ui::program_text::limits::{all_classes, with_unit},
+    ui::program_text::allow::{all_classes, with_unit},
 };
 
 pub(super) fn of_rule(program: &Program, rule: &Rule) -> Vec<Remark> {

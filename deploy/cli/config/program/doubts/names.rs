@@ -3,7 +3,7 @@
 use quorate_proto::{ids::SiteType, program::Program};
 
 use super::Remark;
-use crate::ui::program_text::limits::all_classes;
+use crate::ui::program_text::allow::all_classes;
 
 pub(super) fn unused(program: &Program) -> Vec<Remark> {
     let products = texts(program.product_ids());

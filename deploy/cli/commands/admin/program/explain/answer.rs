@@ -12,8 +12,8 @@ use quorate_proto::{
 use crate::ui::{
     output::{self, Painter, Style},
     program_text::{
+        allow::{self, with_unit},
         counted,
-        limits::{self, with_unit},
     },
     time,
 };
@@ -98,10 +98,10 @@ impl Answer<'_> {
         let rule = self.explained.rule.and_then(|id| self.program.rule(id));
         facts.extend(balance.standings.iter().filter_map(|standing| {
             let index = usize::from(standing.limit);
-            let limit = limits::sentence(self.program, rule?.allow.get(index)?);
+            let limit = allow::sentence(self.program, rule?.allow.get(index)?);
             let (left, allowed) = (standing.left, standing.allowed);
             let text = format!("{limit}: {left} of {allowed} left");
-            Some((limits::label(index), text))
+            Some((allow::label(index), text))
         }));
         let remaining = self.lines(balance).map(|(product, line)| {
             let unit = self.program.measure(Some(product)).unit;

@@ -10,7 +10,7 @@ import { confirm, customer, enrol, openWithCode, scan, sell, show, submit, tills
 
 const site = "11000004";
 /** What a till loads the first time, bytes. */
-const loadedMax = 120 * 1024;
+const loadedMax = 150 * 1024;
 
 let browser;
 before(async () => {

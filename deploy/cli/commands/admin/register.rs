@@ -48,13 +48,17 @@ pub(crate) struct SetArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MEMBERS_MAX)))]
     members: Option<u32>,
 
-    /// The last day of the class [default: it has no end]
+    /// The last day of the class [default: as in the holder's row if the class stays the same, or else no end]
     #[arg(long, value_name = "DATE", value_parser = time::parse_date)]
     until: Option<Date>,
 
-    /// The class after that day [default: other]
+    /// The class after that day [default: as in the holder's row if the class stays the same, or else other]
     #[arg(long, value_name = "CLASS", requires = "until")]
     then: Option<String>,
+
+    /// Remove the end of the class
+    #[arg(long, conflicts_with = "until")]
+    no_end: bool,
 
     /// Why; for the audit log
     #[arg(long, value_name = "TEXT")]
@@ -72,22 +76,11 @@ pub(crate) async fn run(command: RegisterCommand, context: &CliContext) -> Resul
 async fn set(args: SetArgs, context: &CliContext) -> Result<Exit, Failure> {
     let (id, program) = args.holder.read(context).await?;
     let program = with_register(program, context).await?;
-    let members = match args.members {
-        Some(members) => members,
-        None => {
-            let row = holder(&id, &program, context).await?.row;
-            row.and_then(|it| it.entitlement).map_or(1, |it| it.members)
-        }
-    };
+    let row = holder(&id, &program, context).await?.row;
     let request = SetRegisterRowRequest {
         citizen: Some(id.to_message()),
         program: program.id().to_string(),
-        entitlement: Some(Entitlement {
-            class: args.class,
-            members,
-            until: args.until.map(|it| it.to_string()).unwrap_or_default(),
-            then: args.then.unwrap_or_default(),
-        }),
+        entitlement: Some(args.applied_to(row.and_then(|it| it.entitlement))),
         reason: args.reason.unwrap_or_default(),
     };
     let answer = context
@@ -99,6 +92,22 @@ async fn set(args: SetArgs, context: &CliContext) -> Result<Exit, Failure> {
         format!("{}\n{row}", painter.paint(Style::Good, &headline))
     })?;
     Ok(Exit::Ok)
+}
+
+impl SetArgs {
+    /// The corrected row. It keeps what the options do not name; an end belongs to its class.
+    fn applied_to(&self, row: Option<Entitlement>) -> Entitlement {
+        let members = row.as_ref().map_or(1, |it| it.members);
+        let end = row
+            .filter(|it| it.class == self.class && !self.no_end)
+            .unwrap_or_default();
+        Entitlement {
+            class: self.class.clone(),
+            members: self.members.unwrap_or(members),
+            until: self.until.map_or(end.until, |it| it.to_string()),
+            then: self.then.clone().unwrap_or(end.then),
+        }
+    }
 }
 
 async fn show(args: PersonArgs, context: &CliContext) -> Result<Exit, Failure> {
@@ -161,4 +170,42 @@ fn describe(row: Option<&RegisterRow>, program: &Program) -> Vec<(&'static str, 
     }
     about.retain(|(_, value)| !value.is_empty());
     about
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Set {
+        #[command(flatten)]
+        args: SetArgs,
+    }
+
+    #[test]
+    fn a_correction_keeps_what_it_does_not_name() {
+        let row = Entitlement {
+            class: "relief".to_owned(),
+            members: 4,
+            until: "2026-03-31".to_owned(),
+            then: "basic".to_owned(),
+        };
+        for (options, expected) in [
+            ("--class relief --members 3", "3 2026-03-31 basic"),
+            ("--class relief --until 2026-04-30", "4 2026-04-30 basic"),
+            ("--class relief --no-end", "4"),
+            ("--class basic", "4"),
+        ] {
+            let Set { args } = Set::parse_from(["set"].into_iter().chain(options.split(' ')));
+            let Entitlement {
+                members,
+                until,
+                then,
+                ..
+            } = args.applied_to(Some(row.clone()));
+            assert_eq!(format!("{members} {until} {then}").trim(), expected);
+        }
+    }
 }

@@ -151,7 +151,12 @@ async fn block(args: BlockArgs, context: &CliContext) -> Result<Exit, Failure> {
     }
     let mut value = json::value(&blocked);
     value["card"] = json!(card.as_ref().map(json::value));
-    let serial = blocked.row.map_or(0, |row| row.card_serial);
+    let row = blocked.row.unwrap_or_default();
+    // A mistyped ID is blocked like any other, and the lost card would stay valid.
+    if row.dated_at.is_none() && !program.classes().is_empty() {
+        tracing::warn!("this holder is not in the register: check the ID");
+    }
+    let serial = row.card_serial;
     context.output.print(&value, |painter| {
         let headline = format!("the holder's cards with a serial below {serial} are blocked");
         let mut lines = vec![painter.paint(Style::Good, &headline)];

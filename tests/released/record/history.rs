@@ -304,6 +304,12 @@ impl History {
             (POST, DENIED, Settled.buys("--qty 3", 3)),
             (POST, OK, Granted.buys("--qty 40 --or-less", 1)),
             (POST, OK, WithBasket.buys(BASKET, 1)),
+            // The journal learns of the program with an online sale.
+            (
+                PHARMACY,
+                OK,
+                format!("terminal {}", WithSlip.buys("--qty 1", 3)),
+            ),
         ])
         .await?;
         let issue = format!("admin card issue {WithNewCard}");

@@ -40,6 +40,16 @@ pub(crate) struct SetArgs {
     #[command(flatten)]
     holder: PersonArgs,
 
+    #[command(flatten)]
+    row: RowArgs,
+
+    /// Why; for the audit log
+    #[arg(long, value_name = "TEXT")]
+    reason: Option<String>,
+}
+
+#[derive(Args, Debug)]
+struct RowArgs {
     /// One of the program's classes, or `other`
     #[arg(long, value_name = "CLASS")]
     class: String,
@@ -59,10 +69,6 @@ pub(crate) struct SetArgs {
     /// Remove the end of the class
     #[arg(long, conflicts_with = "until")]
     no_end: bool,
-
-    /// Why; for the audit log
-    #[arg(long, value_name = "TEXT")]
-    reason: Option<String>,
 }
 
 pub(crate) async fn run(command: RegisterCommand, context: &CliContext) -> Result<Exit, Failure> {
@@ -80,7 +86,7 @@ async fn set(args: SetArgs, context: &CliContext) -> Result<Exit, Failure> {
     let request = SetRegisterRowRequest {
         citizen: Some(id.to_message()),
         program: program.id().to_string(),
-        entitlement: Some(args.applied_to(row.and_then(|it| it.entitlement))),
+        entitlement: Some(args.row.applied_to(row.and_then(|it| it.entitlement))),
         reason: args.reason.unwrap_or_default(),
     };
     let answer = context
@@ -94,7 +100,7 @@ async fn set(args: SetArgs, context: &CliContext) -> Result<Exit, Failure> {
     Ok(Exit::Ok)
 }
 
-impl SetArgs {
+impl RowArgs {
     /// The corrected row. It keeps what the options do not name; an end belongs to its class.
     fn applied_to(&self, row: Option<Entitlement>) -> Entitlement {
         let members = row.as_ref().map_or(1, |it| it.members);
@@ -181,7 +187,7 @@ mod tests {
     #[derive(Parser)]
     struct Set {
         #[command(flatten)]
-        args: SetArgs,
+        args: RowArgs,
     }
 
     #[test]

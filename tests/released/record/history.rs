@@ -298,6 +298,8 @@ impl History {
         self.run_all(&[
             (OPERATOR, OK, IMPORT_REGISTER.to_owned()),
             (OPERATOR, OK, to_van),
+            // The tests of the till sell masks, which are no longer the first program by id.
+            (OPERATOR, OK, format!("admin program default {PROGRAM}")),
             (POST, OK, stock("receive 600.5 --program fuel", 9)),
             (POST, OK, Settled.buys("--qty 40 --or-less", 1)),
             (POST, OK, Settled.settles("12.345")),

@@ -67,6 +67,10 @@ impl Value {
             Expr::Paren(inner) => of(&inner.expr)?,
             Expr::Cast(cast) => Value::Integer(integer(&cast.expr)?),
             Expr::MethodCall(call) if call.method == "to_owned" => of(&call.receiver)?,
+            Expr::MethodCall(call) if call.method == "pow" => {
+                let exponent = u32::try_from(integer(call.args.first()?)?).ok()?;
+                Value::Integer(integer(&call.receiver)?.pow(exponent))
+            }
             Expr::Array(list) => Value::List(list.elems.iter().map(of).collect::<Option<_>>()?),
             Expr::Path(path) => {
                 // A constant may be defined as that of the same name in another crate.

@@ -9,6 +9,7 @@ import time
 from contextlib import contextmanager
 from dataclasses import replace
 from decimal import Decimal
+from pathlib import Path
 from uuid import uuid4
 
 import pytest
@@ -58,11 +59,20 @@ def _the_demo_is_the_default(demo, monkeypatch):
     monkeypatch.delenv("QUORATE_CONTEXT", raising=False)
 
 
+def has_stopped(pid):
+    return all("State:\tT" in status.read_text() for status in Path(f"/proc/{pid}/task").glob("*/status"))
+
+
 @contextmanager
 def frozen(pids):
     for pid in pids:
         os.kill(pid, signal.SIGSTOP)
     try:
+        # On a busy machine, threads run on for a moment.
+        deadline = time.monotonic() + 30
+        while not all(map(has_stopped, pids)):
+            assert time.monotonic() < deadline
+            time.sleep(0.01)
         yield
     finally:
         for pid in pids:

@@ -135,14 +135,15 @@ test("the page of the masks stays Korean beside it", () =>
     assert.match(await page.locator("h1").innerText(), /곳에 있습니다/);
   }));
 
-for (const locale of ["en", "es", "ar", "ko"]) {
-  test(`no barriers, and nothing wider than 320 pixels: ${locale}`, () =>
-    onPhone(locale, "/", async (page) => {
+test("no language has barriers, or anything wider than 320 pixels", async () => {
+  for (const locale of ["en", "es", "ar", "ko"]) {
+    await onPhone(locale, "/", async (page) => {
       for (const path of ["/", "/?q=colombo+03&all=1", "/?q=atlantis", "/embed?q=colombo+03"]) {
         await page.goto(address + path);
         assert.equal(await language(page), locale);
-        assert.deepEqual(await barriers(page), [], path);
-        assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), path);
+        assert.deepEqual(await barriers(page), [], `${locale} ${path}`);
+        assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${locale} ${path}`);
       }
-    }));
-}
+    });
+  }
+});

@@ -132,9 +132,12 @@ bench-recovery: build ## measure restore, verify and backup; RECOVERY_FLAGS=arch
 bench-register: build ## import a register beside sales; REGISTER_FLAGS='--rows 20000000' chooses its size
 	@cargo bench --locked --profile release --bench register -- $(REGISTER_FLAGS)
 
-bench-peers: build ## compare with PostgreSQL, Redis and etcd; PEERS_FLAGS='--rounds 1 --seconds 3' is quick
+bench-peers: deps ## compare with PostgreSQL, Redis and etcd; PEERS_FLAGS='--rounds 1 --seconds 3' is quick
 	@cargo build --quiet --locked --release --manifest-path tests/peers/Cargo.toml --target-dir $(CARGO_TARGET_DIR)/peers
-	@exec $(CARGO_TARGET_DIR)/peers/release/quorate-peers --program $(QUORATE) $(PEERS_FLAGS)
+	@cargo build --release --locked --workspace --bin quorate --features system-allocator \
+		--config profile.release.package.quorate.opt-level=0 && cp $(QUORATE) $(QUORATE)-counted
+	@cargo build --release --locked --workspace --bin quorate
+	@exec $(CARGO_TARGET_DIR)/peers/release/quorate-peers --program $(QUORATE) --counted-program $(QUORATE)-counted $(PEERS_FLAGS)
 
 storm: deps ## send a cluster more customers than it can serve; CONTROL=1 also runs it without admission; writes docs/internals/results/
 	@cargo build --release --locked --workspace --bin quorate --bin quorate-storm

@@ -46,7 +46,7 @@ use exit::{Exit, Failure};
 use ui::output::Output;
 
 /// Faster than the C library's allocator. RocksDB uses it too. Tests use another one, which counts allocations.
-#[cfg(not(test))]
+#[cfg(not(any(test, feature = "system-allocator")))]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

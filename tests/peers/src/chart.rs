@@ -9,7 +9,7 @@ pub(crate) struct Line {
     pub(crate) points: Vec<(f64, f64)>,
 }
 
-const WIDTH: f64 = 720.0;
+const WIDTH: f64 = 760.0;
 const HEIGHT: f64 = 400.0;
 const LEFT: f64 = 64.0;
 const RIGHT: f64 = 600.0;
@@ -27,12 +27,12 @@ const STYLE: &str = "
   .line0 polyline { stroke-width: 3.5 } .line0 text { font-weight: 600 }
   g polyline { stroke: currentColor } g circle, g text { fill: currentColor }
   .line0 { color: #cf222e } .line1 { color: #6e7781 } .line2 { color: #0969da }
-  .line3 { color: #9a6700 } .line4 { color: #1a7f37 }
+  .line3 { color: #9a6700 } .line4 { color: #1a7f37 } .line5 { color: #8250df } .line6 { color: #1b7c83 }
   @media (prefers-color-scheme: dark) {
     text { fill: #e6edf3 } .page { fill: #0d1117 } .grid { stroke: #30363d }
     g text { fill: currentColor }
     .line0 { color: #ff7b72 } .line1 { color: #9198a1 } .line2 { color: #58a6ff }
-    .line3 { color: #d29922 } .line4 { color: #3fb950 }
+    .line3 { color: #d29922 } .line4 { color: #3fb950 } .line5 { color: #bc8cff } .line6 { color: #39c5cf }
   }";
 
 /// A chart of values over the number of clients.

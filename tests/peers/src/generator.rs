@@ -1,6 +1,7 @@
 //! Closed-loop clients on one thread, as `quorate load` has them.
 
 use std::{
+    collections::BTreeMap,
     path::Path,
     sync::{
         Arc,
@@ -10,11 +11,13 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use rustix::time::{ClockId, clock_gettime};
 use serde::Serialize;
 use tokio::task::JoinSet;
 
-use crate::sale::{Calls, LIMIT, Load, Peer, Sale};
+use crate::{
+    sale::{Calls, Kind, LIMIT, Load, Peer, Sale},
+    usage::{Role, Usage, Used},
+};
 
 /// At the start, not measured.
 pub(crate) const WARM_UP: Duration = Duration::from_secs(2);
@@ -23,13 +26,19 @@ pub(crate) const WARM_UP: Duration = Duration::from_secs(2);
 const RIVALS: u64 = 8;
 
 /// One load on one system.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 pub(crate) struct Round {
     pub(crate) per_second: f64,
     pub(crate) p50_ms: f64,
     pub(crate) p99_ms: f64,
-    /// Processor time of the load generator in relation to real time.
-    pub(crate) generator_cores: f64,
+    /// For one call.
+    pub(crate) usage: BTreeMap<Role, Usage>,
+}
+
+impl Round {
+    pub(crate) fn usage_of(&self, role: Role) -> Usage {
+        self.usage.get(&role).copied().unwrap_or_default()
+    }
 }
 
 /// Starts a system, runs the load on it, and stops it.
@@ -47,34 +56,33 @@ pub(crate) async fn measure<P: Peer>(
         connections.push(Arc::new(peer.connect().await?));
     }
     let next_citizen = Arc::new(AtomicU64::new(0));
-    let (start, processor_before) = (Instant::now(), processor_time());
-    let measured_from = start + WARM_UP;
+    let measured_from = Instant::now() + WARM_UP;
     let mut clients = JoinSet::new();
     for connection in connections.iter().cycle().take(load.clients) {
         clients.spawn(client(
             connection.clone(),
             next_citizen.clone(),
-            load.checks,
+            load.kind == Kind::Checks,
             measured_from,
             measured_from + duration,
         ));
     }
+    let used = Used::during(measured_from, duration, directory).await;
     let mut latencies = Vec::new();
     while let Some(ended) = clients.join_next().await {
         latencies.extend(ended??);
     }
-    let elapsed = measured_from.elapsed().as_secs_f64();
-    let processor = processor_time().saturating_sub(processor_before);
+    let per_second = latencies.len() as f64 / measured_from.elapsed().as_secs_f64();
     latencies.sort_unstable();
     let percentile = |percent: usize| {
         let latency = latencies.get(latencies.len() * percent / 100);
         latency.map(|latency| latency.as_secs_f64() * 1e3)
     };
     Ok(Round {
-        per_second: latencies.len() as f64 / elapsed,
+        per_second,
         p50_ms: percentile(50).context("no call was answered")?,
         p99_ms: percentile(99).context("no call was answered")?,
-        generator_cores: processor.as_secs_f64() / start.elapsed().as_secs_f64(),
+        usage: used.per_call(per_second),
     })
 }
 
@@ -93,9 +101,10 @@ async fn client(
             return Ok(latencies);
         }
         let sale = Sale::first(next_citizen.fetch_add(1, Relaxed));
-        let granted = match checks {
-            true => connection.check(sale).await?,
-            false => connection.sell(sale).await?,
+        let granted = if checks {
+            connection.check(sale).await?
+        } else {
+            connection.sell(sale).await?
         };
         ensure!(granted, "a first sale was denied");
         if start >= measured_from {
@@ -128,9 +137,4 @@ async fn verify(peer: &impl Peer) -> anyhow::Result<()> {
         "the limit is not checked"
     );
     Ok(())
-}
-
-/// The processor time that this process has used.
-fn processor_time() -> Duration {
-    Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default()
 }

@@ -5,8 +5,8 @@
 //! take turns within a load, so that a slow minute affects all of them.
 
 mod chart;
-mod echo;
 mod etcd;
+mod front;
 mod generator;
 mod machine;
 mod postgres;
@@ -15,8 +15,11 @@ mod redis;
 mod report;
 mod sale;
 mod servers;
+mod targets;
+mod usage;
 
 use std::{
+    collections::BTreeSet,
     fs::{self, Permissions},
     io,
     os::unix::fs::PermissionsExt as _,
@@ -24,18 +27,19 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{bail, ensure};
-use clap::{Parser, ValueEnum};
+use anyhow::{Context as _, bail, ensure};
+use clap::{Args, Parser, Subcommand, ValueEnum};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 
+use front::{Front, Log, Nothing, Tables};
 use generator::Round;
 use machine::Machine;
 use report::{Report, Row};
-use sale::Load;
+use sale::{Kind, Load};
 
-/// As in `quorate`, so that neither the echo nor the generator is at a disadvantage.
+/// As in `quorate`, so that neither the front nor the generator is at a disadvantage.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -62,26 +66,74 @@ struct Options {
     #[arg(long, value_name = "FILE", default_value = "quorate")]
     program: PathBuf,
 
-    /// Serve the echo on this port instead
-    #[arg(long, hide = true)]
-    echo_port: Option<u16>,
+    /// The same program with the feature `system-allocator` [default: allocations are not counted]
+    #[arg(long, value_name = "FILE")]
+    counted_program: Option<PathBuf>,
+
+    /// The kinds of load [default: all]
+    #[arg(long, value_enum, value_delimiter = ',')]
+    loads: Vec<Kind>,
+
+    #[command(subcommand)]
+    server: Option<Server>,
+}
+
+/// The processes that this program starts of itself.
+#[derive(Debug, Subcommand)]
+enum Server {
+    #[command(hide = true)]
+    BareFront(ServerArgs),
+    #[command(hide = true)]
+    PostgresFront(ServerArgs),
+    #[command(hide = true)]
+    LogFront(ServerArgs),
+    #[command(hide = true)]
+    Replica(ServerArgs),
+}
+
+#[derive(Args, Debug)]
+struct ServerArgs {
+    directory: PathBuf,
+    port: u16,
+    /// The ports of the backend, or of the followers.
+    others: Vec<u16>,
+}
+
+impl Server {
+    fn run(&self) -> anyhow::Result<()> {
+        fn serve<B: front::Backend>(args: &ServerArgs) -> anyhow::Result<()> {
+            let backend = args.others.first().context("no port of the backend")?;
+            runtime()?.block_on(front::serve::<B>(&args.directory, args.port, *backend))
+        }
+        match self {
+            Self::BareFront(args) => serve::<Nothing>(args),
+            Self::PostgresFront(args) => serve::<Tables>(args),
+            Self::LogFront(args) => serve::<Log>(args),
+            Self::Replica(args) => Ok(front::replicate(&args.directory, args.port, &args.others)?),
+        }
+    }
 }
 
 /// A measured system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ValueEnum)]
-#[serde(rename_all = "lowercase")]
+#[serde(rename_all = "kebab-case")]
 pub(crate) enum System {
     Quorate,
-    Echo,
+    PostgresFront,
+    Limit,
+    #[value(alias = "echo")]
+    Front,
     Postgres,
     Redis,
     Etcd,
 }
 
 impl System {
-    const ALL: [Self; 5] = [
+    const ALL: [Self; 7] = [
         Self::Quorate,
-        Self::Echo,
+        Self::PostgresFront,
+        Self::Limit,
+        Self::Front,
         Self::Postgres,
         Self::Redis,
         Self::Etcd,
@@ -90,40 +142,64 @@ impl System {
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Quorate => "Quorate",
-            Self::Echo => "gRPC echo",
-            Self::Postgres => "PostgreSQL",
-            Self::Redis => "Redis",
-            Self::Etcd => "etcd",
+            Self::PostgresFront => "front + PostgreSQL",
+            Self::Limit => "the limit",
+            Self::Front => "bare front",
+            Self::Postgres => "bare PostgreSQL",
+            Self::Redis => "bare Redis",
+            Self::Etcd => "bare etcd",
         }
     }
 
     /// Its program, and the Debian package that has it.
     const fn package(self) -> Option<(&'static str, &'static str)> {
         match self {
-            Self::Quorate | Self::Echo => None,
-            Self::Postgres => Some(("postgres", "postgresql")),
+            Self::Quorate | Self::Limit | Self::Front => None,
+            Self::Postgres | Self::PostgresFront => Some(("postgres", "postgresql")),
             Self::Redis => Some(("redis-server", "redis-server")),
             Self::Etcd => Some(("etcd", "etcd-server")),
         }
     }
 
+    /// Whether it is measured with this load.
+    fn takes(self, load: Load, options: &Options) -> bool {
+        let is_chosen = options.loads.is_empty() || options.loads.contains(&load.kind);
+        is_chosen
+            && match load.kind {
+                Kind::Sales => true,
+                Kind::Separate | Kind::Checks => {
+                    matches!(self, Self::Quorate | Self::PostgresFront)
+                }
+                Kind::OneSite => self == Self::Quorate,
+                Kind::Counted => self == Self::Quorate && options.counted_program.is_some(),
+            }
+    }
+
     /// Starts it, runs the load, and stops it.
     async fn measure(self, options: &Options, data: &Path, load: Load) -> anyhow::Result<Round> {
+        use generator::measure;
+
         let duration = Duration::from_secs(options.seconds);
+        let counted = options.counted_program.as_ref();
+        let program = counted
+            .filter(|_| load.kind == Kind::Counted)
+            .unwrap_or(&options.program);
         match self {
-            Self::Quorate => quorate::measure(&options.program, data, load, duration).await,
-            Self::Echo => generator::measure::<echo::Echo>(data, load, duration).await,
-            Self::Postgres => generator::measure::<postgres::Postgres>(data, load, duration).await,
-            Self::Redis => generator::measure::<redis::Redis>(data, load, duration).await,
-            Self::Etcd => generator::measure::<etcd::Etcd>(data, load, duration).await,
+            Self::Quorate => quorate::measure(program, data, load, duration).await,
+            Self::PostgresFront => measure::<Front<Tables>>(data, load, duration).await,
+            Self::Limit => measure::<Front<Log>>(data, load, duration).await,
+            Self::Front => measure::<Front<Nothing>>(data, load, duration).await,
+            Self::Postgres => measure::<postgres::Postgres>(data, load, duration).await,
+            Self::Redis => measure::<redis::Redis>(data, load, duration).await,
+            Self::Etcd => measure::<etcd::Etcd>(data, load, duration).await,
         }
     }
 }
 
 fn main() -> anyhow::Result<()> {
     let options = Options::parse();
-    if let Some(port) = options.echo_port {
-        return runtime()?.block_on(echo::serve(port));
+    if let Some(server) = &options.server {
+        return server.run();
     }
     // Some loads have 2,000 connections. The servers inherit the limit.
     let files = getrlimit(Resource::Nofile);
@@ -161,19 +237,18 @@ async fn compare(options: &Options) -> anyhow::Result<()> {
     let data = directory.path().join("data");
     let machine = Machine::describe(directory.path())?;
     println!("{}", machine.text());
-    let mut versions = Vec::new();
-    for system in &systems {
-        let program = match (system, system.package()) {
-            (System::Quorate, _) => Some(options.program.clone()),
-            (_, package) => package.and_then(|(program, _)| servers::find(program)),
-        };
-        if let Some(program) = program {
-            versions.push(format!("{} {}", system.name(), servers::version(&program)?));
-        }
+    let mut versions = BTreeSet::new();
+    if systems.contains(&System::Quorate) {
+        versions.insert(format!("quorate {}", servers::version(&options.program)?));
+    }
+    for (name, _) in systems.iter().filter_map(|system| system.package()) {
+        let program = servers::find(name).context("a program was removed")?;
+        versions.insert(format!("{name} {}", servers::version(&program)?));
     }
     let (mut rows, mut failures) = (Vec::new(), Vec::new());
     for load in Load::ALL {
-        rows.extend(systems.iter().map(|system| Row::new(*system, load)));
+        let measured = systems.iter().filter(|system| system.takes(load, options));
+        rows.extend(measured.map(|system| Row::new(*system, load)));
     }
     let mut slips_per_second = Vec::new();
     for number in 1..=options.rounds {
@@ -192,7 +267,7 @@ async fn compare(options: &Options) -> anyhow::Result<()> {
                 Err(error) => fail(&name, error),
             }
         }
-        if systems.contains(&System::Quorate) {
+        if systems.contains(&System::Quorate) && options.loads.is_empty() {
             empty(&data)?;
             match quorate::upload(&options.program, &data).await {
                 Ok(per_second) => {
@@ -206,7 +281,7 @@ async fn compare(options: &Options) -> anyhow::Result<()> {
     let report = Report {
         date: jiff::Timestamp::now().strftime("%F").to_string(),
         machine,
-        versions,
+        versions: versions.into_iter().collect(),
         seconds: options.seconds,
         rounds: options.rounds,
         rows,

@@ -14,12 +14,12 @@ use crate::{
     servers::{Server, bound_to_us, find, free_ports, run},
 };
 
-/// For both servers. Everything else is PostgreSQL's default.
+/// For all servers. Everything else is PostgreSQL's default.
 const SETTINGS: [&str; 9] = [
     "synchronous_commit=on",
-    "synchronous_standby_names=*",
+    "synchronous_standby_names=any 1 (*)",
     "shared_buffers=1GB",
-    "max_connections=2100",
+    "max_connections=200",
     "listen_addresses=127.0.0.1",
     "unix_socket_directories=",
     // No checkpoint while a load runs.
@@ -50,52 +50,22 @@ const CHECK: &str = "
 
 /// Each connection is a process of the server. 512 clients share these for their sales, as they would behind a connection pool:
 /// more connections are no faster.
-const CONNECTIONS_MAX: usize = 64;
+pub(crate) const CONNECTIONS_MAX: usize = 64;
 
-pub(crate) struct Postgres {
-    // Dropped in this order.
-    _primary: Server,
-    _standby: Server,
-    port: u16,
-}
+pub(crate) struct Postgres(Servers);
 
 impl Peer for Postgres {
     type Connection = Connection;
 
     async fn start(directory: &Path) -> anyhow::Result<Self> {
-        let port = free_ports(&[0, 1])?;
-        let (primary, standby) = (directory.join("primary"), directory.join("standby"));
-        for data in [&primary, &standby] {
-            let mut install = Command::new("install");
-            if getuid().is_root() {
-                install.args(["--owner=postgres", "--group=postgres"]);
-            }
-            run(install.args(["--directory", "--mode=700"]).arg(data))?;
-        }
-        let mut init = program("initdb")?;
-        init.args(["--username=postgres", "--auth=trust", "--encoding=UTF8"]);
-        run(init
-            .args(["--no-locale", "--no-sync", "--pgdata"])
-            .arg(&primary))?;
-        let primary_server = serve("primary", &primary, port, directory)?;
-        let mut copy = program("pg_basebackup")?;
-        copy.args(["--host=127.0.0.1", "--username=postgres", "--port"]);
-        copy.arg(port.to_string());
-        copy.args(["--checkpoint=fast", "--write-recovery-conf", "--no-sync"]);
-        run(copy.arg("--pgdata").arg(&standby))?;
-        let standby_server = serve("standby", &standby, port + 1, directory)?;
-        let peer = Self {
-            _primary: primary_server,
-            _standby: standby_server,
-            port,
-        };
+        let servers = Servers::start(directory, 1)?;
         // Returns when the standby is connected and has synced it.
-        peer.client().await?.batch_execute(TABLE).await?;
-        Ok(peer)
+        client(servers.port).await?.batch_execute(TABLE).await?;
+        Ok(Self(servers))
     }
 
     async fn connect(&self) -> anyhow::Result<Connection> {
-        let client = self.client().await?;
+        let client = client(self.0.port).await?;
         Ok(Connection {
             sell: client.prepare(SELL).await?,
             check: client.prepare(CHECK).await?,
@@ -103,24 +73,68 @@ impl Peer for Postgres {
         })
     }
 
-    /// Checks of many clients follow each other on few connections. Sales do not, because each waits for its commit.
     fn connections(load: Load) -> usize {
-        match load {
-            Load { separate: true, .. } => load.clients,
-            Load { checks: true, .. } => load.shared_connections(),
-            _ => load.clients.min(CONNECTIONS_MAX),
-        }
+        load.clients.min(CONNECTIONS_MAX)
     }
 }
 
-impl Postgres {
-    async fn client(&self) -> anyhow::Result<Client> {
-        let address = format!("host=127.0.0.1 port={} user=postgres", self.port);
-        let (client, connection) = tokio_postgres::connect(&address, NoTls).await?;
-        // Ends with the client. Calls report its errors.
-        tokio::spawn(connection);
-        Ok(client)
+/// A primary and its standbys.
+pub(crate) struct Servers {
+    /// The primary is first, and so it is stopped first.
+    _servers: Vec<Server>,
+    /// Of the primary.
+    pub(crate) port: u16,
+}
+
+impl Servers {
+    pub(crate) fn start(directory: &Path, standbys: u16) -> anyhow::Result<Self> {
+        let offsets: Vec<u16> = (0..=standbys).collect();
+        let port = free_ports(&offsets)?;
+        let mut servers = Vec::new();
+        for offset in offsets {
+            let name = format!("postgres-{offset}");
+            let data = directory.join(&name);
+            let mut install = Command::new("install");
+            if getuid().is_root() {
+                install.args(["--owner=postgres", "--group=postgres"]);
+            }
+            run(install.args(["--directory", "--mode=700"]).arg(&data))?;
+            let mut fill = if offset == 0 {
+                empty_database()?
+            } else {
+                copy_of(port)?
+            };
+            run(fill
+                .args(["--username=postgres", "--no-sync", "--pgdata"])
+                .arg(&data))?;
+            servers.push(serve(&name, &data, port + offset, directory)?);
+        }
+        Ok(Self {
+            _servers: servers,
+            port,
+        })
     }
+}
+
+fn empty_database() -> anyhow::Result<Command> {
+    let mut init = program("initdb")?;
+    init.args(["--auth=trust", "--encoding=UTF8", "--no-locale"]);
+    Ok(init)
+}
+
+fn copy_of(primary_port: u16) -> anyhow::Result<Command> {
+    let mut copy = program("pg_basebackup")?;
+    copy.args(["--host=127.0.0.1", "--port", &primary_port.to_string()]);
+    copy.args(["--checkpoint=fast", "--write-recovery-conf"]);
+    Ok(copy)
+}
+
+pub(crate) async fn client(port: u16) -> anyhow::Result<Client> {
+    let address = format!("host=127.0.0.1 port={port} user=postgres");
+    let (client, connection) = tokio_postgres::connect(&address, NoTls).await?;
+    // Ends with the client. Calls report its errors.
+    tokio::spawn(connection);
+    Ok(client)
 }
 
 /// A program of PostgreSQL, which refuses to run as root.

@@ -13,16 +13,23 @@ use anyhow::{Context as _, ensure};
 use jiff::{SignedDuration, Timestamp, tz::offset};
 use rustix::process::Signal;
 use serde_json::Value;
-use tokio::process::Command;
+use tokio::{
+    io::{AsyncBufReadExt as _, AsyncReadExt as _},
+    process::Command,
+};
 
 use crate::{
     generator::{Round, WARM_UP},
-    sale::Load,
+    sale::{Kind, Load, SITES},
     servers::{Server, bound_to_us, free_ports},
+    usage::{Used, count_memory},
 };
 
 /// More than any load reaches, so that every sale is a citizen's first.
 const CITIZENS: &str = "100000000";
+
+/// What `quorate load` logs before its first call.
+const LOAD_STARTS: &str = "the load starts";
 
 /// Paper sales of one upload.
 const SLIPS: u32 = 5_000;
@@ -36,13 +43,16 @@ struct Cluster {
 }
 
 impl Cluster {
-    fn start(program: &Path, directory: &Path) -> anyhow::Result<Self> {
+    fn start(program: &Path, directory: &Path, counts_memory: bool) -> anyhow::Result<Self> {
         let data = directory.join("demo");
         // One gateway with its public API, three nodes.
         let port = free_ports(&[0, 50, 101, 102, 103])?;
         let mut demo = bound_to_us("TERM");
         demo.arg(program).args(["-o", "json", "demo", "--dir"]);
         demo.arg(&data).args(["--port-base", &port.to_string()]);
+        if counts_memory {
+            count_memory(&mut demo, directory)?;
+        }
         demo.stdout(Stdio::piped());
         let mut server = Server::start(demo, "quorate", directory, Signal::TERM)?;
         let stdout = server.child.stdout.take().context("the output is piped")?;
@@ -66,23 +76,62 @@ pub(crate) async fn measure(
     load: Load,
     duration: Duration,
 ) -> anyhow::Result<Round> {
-    let cluster = Cluster::start(program, directory)?;
+    let cluster = Cluster::start(program, directory, load.kind == Kind::Counted)?;
     let mut command = Command::new(program);
     command.args(["load", "--context"]).arg(&cluster.context);
-    command.args(["--citizens", CITIZENS]);
+    command.args([
+        "-o",
+        "json",
+        "--log",
+        "quorate=info",
+        "--citizens",
+        CITIZENS,
+    ]);
+    command.arg("--sites").arg(write_sites(directory)?);
+    let sites = if load.kind == Kind::OneSite { 1 } else { SITES };
+    command.args(["--site-count", &sites.to_string()]);
     command.args(["--clients", &load.clients.to_string()]);
     command.args(["--connections", &load.shared_connections().to_string()]);
     command.args(["--warmup", &format!("{}s", WARM_UP.as_secs())]);
     command.args(["--duration", &format!("{}s", duration.as_secs())]);
-    command.args(["--checks", if load.checks { "1" } else { "0" }]);
-    let report = json(command).await?;
-    round(&report, if load.checks { "checks" } else { "sales" })
+    let checks = load.kind == Kind::Checks;
+    command.args(["--checks", if checks { "1" } else { "0" }]);
+    command.stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut generator = command.kill_on_drop(true).spawn()?;
+
+    // It first enrols a terminal at each site, and logs them in.
+    let mut log = tokio::io::BufReader::new(generator.stderr.take().context("the log is piped")?);
+    let mut logged = String::new();
+    while !logged.contains(LOAD_STARTS) {
+        ensure!(
+            log.read_line(&mut logged).await? > 0,
+            "quorate: {}",
+            logged.trim()
+        );
+    }
+    let used = Used::during(Instant::now() + WARM_UP, duration, directory).await;
+    log.read_to_string(&mut logged).await?;
+    let output = generator.wait_with_output().await?;
+    ensure!(output.status.success(), "quorate: {}", logged.trim());
+    let report = serde_json::from_slice(&output.stdout)?;
+    round(&report, if checks { "checks" } else { "sales" }, &used)
+}
+
+fn write_sites(directory: &Path) -> anyhow::Result<PathBuf> {
+    let mut table = String::from("code,name,addr,type,latitude,longitude\n");
+    for site in 0..SITES {
+        table +=
+            &format!("P{site},Pharmacy {site},Seoul Test Road {site},01,37.5{site:04},127.0\n");
+    }
+    let path = directory.join("sites.csv");
+    fs::write(&path, table)?;
+    Ok(path)
 }
 
 /// Uploads paper sales from one terminal, and returns how many it uploaded a second. The time includes sealing and signing
 /// them.
 pub(crate) async fn upload(program: &Path, directory: &Path) -> anyhow::Result<f64> {
-    let cluster = Cluster::start(program, directory)?;
+    let cluster = Cluster::start(program, directory, false)?;
     let an_hour_ago = Timestamp::now() - SignedDuration::from_hours(1);
     let sold_at = offset(9).to_datetime(an_hour_ago).strftime("%F,%R");
     let mut list = String::from("date,time,id,quantity\n");
@@ -118,7 +167,7 @@ async fn json(mut command: Command) -> anyhow::Result<Value> {
     Ok(serde_json::from_slice(&output.stdout)?)
 }
 
-fn round(report: &Value, kind: &str) -> anyhow::Result<Round> {
+fn round(report: &Value, kind: &str, used: &Used) -> anyhow::Result<Round> {
     let calls = &report[kind];
     // The gateway may reject calls while there are too many. They do not count towards the rate.
     let unanswered = report["not_answered"].as_object();
@@ -127,10 +176,11 @@ fn round(report: &Value, kind: &str) -> anyhow::Result<Round> {
         && report["unknown"]["count"] == 0;
     ensure!(all_granted, "not every call was granted: {report}");
     let number = |value: &Value| value.as_f64().context("the load's report lacks a number");
+    let per_second = number(&calls["per_second"])?;
     Ok(Round {
-        per_second: number(&calls["per_second"])?,
+        per_second,
         p50_ms: number(&calls["latency_us"]["p50"])? / 1e3,
         p99_ms: number(&calls["latency_us"]["p99"])? / 1e3,
-        generator_cores: number(&report["generator_cores"])?,
+        usage: used.per_call(per_second),
     })
 }

@@ -97,10 +97,7 @@ impl Peer for Redis {
 
     /// `WAIT` blocks its connection, so that every client needs one of its own. Checks can share them.
     fn connections(load: Load) -> usize {
-        match load.checks {
-            true => load.shared_connections(),
-            false => load.clients,
-        }
+        load.clients
     }
 }
 

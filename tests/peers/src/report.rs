@@ -9,27 +9,10 @@ use crate::{
     chart::{Line, chart, thousands},
     generator::Round,
     machine::Machine,
-    sale::Load,
+    sale::{Kind, Load},
+    targets,
+    usage::Role,
 };
-
-/// Quorate's throughput must be at least this many times that of the other system.
-const TARGETS: [(Load, System, f64); 9] = [
-    (Load::sales(512), System::Echo, 0.45),
-    (Load::sales(512), System::Redis, 2.0),
-    (Load::sales(512), System::Postgres, 3.0),
-    (Load::sales(512), System::Etcd, 5.0),
-    (Load::sales(64), System::Echo, 0.3),
-    (Load::sales(64), System::Redis, 1.5),
-    (Load::sales(64), System::Postgres, 1.0),
-    (Load::SEPARATE, System::Echo, 0.6),
-    (Load::CHECKS, System::Echo, 0.7),
-];
-
-/// The median latency of 8 clients, in relation to that of one.
-const EIGHT_TO_ONE_MAX: f64 = 2.0;
-
-/// Paper sales that are uploaded in a second.
-const SLIPS_PER_SECOND_MIN: f64 = 60_000.0;
 
 /// All measurements.
 #[derive(Debug, Serialize)]
@@ -68,12 +51,24 @@ impl Row {
         }
     }
 
-    fn median(&self, value: impl Fn(&Round) -> f64) -> f64 {
+    pub(crate) fn median(&self, value: impl Fn(&Round) -> f64) -> f64 {
         median(self.rounds.iter().map(value).collect())
     }
 
-    fn per_second(&self) -> f64 {
+    pub(crate) fn per_second(&self) -> f64 {
         self.median(|round| round.per_second)
+    }
+
+    /// For one call.
+    pub(crate) fn processor_us(&self, role: Role) -> f64 {
+        self.median(|round| round.usage_of(role).processor_us)
+    }
+
+    /// Of all servers, for one call.
+    pub(crate) fn switches(&self) -> f64 {
+        self.median(|round| {
+            round.usage_of(Role::Front).switches + round.usage_of(Role::Store).switches
+        })
     }
 }
 
@@ -86,7 +81,7 @@ pub(crate) fn median(mut values: Vec<f64>) -> f64 {
 
 impl Report {
     /// `None` if it was not measured.
-    fn row(&self, system: System, load: Load) -> Option<&Row> {
+    pub(crate) fn row(&self, system: System, load: Load) -> Option<&Row> {
         let mut rows = self.rows.iter();
         rows.find(|row| row.system == system && row.load == load && !row.rounds.is_empty())
     }
@@ -103,6 +98,10 @@ impl Report {
             self.rounds,
             self.seconds,
         );
+        text += &format!(
+            "## Targets\n\n{}\n## Measurements\n\n",
+            targets::table(self)
+        );
         text += &self.measurements();
         if !self.slips_per_second.is_empty() {
             let per_second = median(self.slips_per_second.clone());
@@ -115,15 +114,18 @@ impl Report {
         for failure in &self.failures {
             let _ = writeln!(text, "\nFailed: {failure}");
         }
-        text + "\n## Targets\n\n" + &self.targets()
+        text
     }
 
     fn measurements(&self) -> String {
         let mut text = String::from(
-            "| load | system | per second | p50 ms | p99 ms | Quorate / system | generator, µs a call | generator, cores |\n\
-             |---|---|---:|---:|---:|---:|---:|---:|\n",
+            "The last four columns are for one call: the processor time of the client, of the gateway or the front, and of the nodes or \
+             the database; and the thread switches of all servers.\n\n\
+             | load | system | per second | p50 ms | p99 ms | Quorate / system | client µs | front µs | store µs | switches |\n\
+             |---|---|---:|---:|---:|---:|---:|---:|---:|---:|\n",
         );
-        for row in self.rows.iter().filter(|row| !row.rounds.is_empty()) {
+        let timed = self.rows.iter().filter(|row| row.load != Load::COUNTED);
+        for row in timed.filter(|row| !row.rounds.is_empty()) {
             let quorate = self.row(System::Quorate, row.load);
             let ratio = match quorate {
                 Some(quorate) if row.system != System::Quorate => {
@@ -133,53 +135,18 @@ impl Report {
             };
             let _ = writeln!(
                 text,
-                "| {} | {} | {} | {:.1} | {:.1} | {ratio} | {:.0} | {:.2} |",
+                "| {} | {} | {} | {:.1} | {:.1} | {ratio} | {:.0} | {:.0} | {:.0} | {:.1} |",
                 row.load.name(),
                 row.system.name(),
                 thousands(row.per_second().round() as u64),
                 row.median(|round| round.p50_ms),
                 row.median(|round| round.p99_ms),
-                row.median(|round| round.generator_cores / round.per_second * 1e6),
-                row.median(|round| round.generator_cores),
+                row.processor_us(Role::Client),
+                row.processor_us(Role::Front),
+                row.processor_us(Role::Store),
+                row.switches(),
             );
         }
-        text
-    }
-
-    fn targets(&self) -> String {
-        let mut text = String::from("| target | measured | |\n|---|---:|---|\n");
-        let mut add = |target: String, measured: Option<f64>, met: &dyn Fn(f64) -> bool| {
-            let (measured, verdict) = match measured {
-                Some(measured) if met(measured) => (format!("{measured:.2}"), "met"),
-                Some(measured) => (format!("{measured:.2}"), "**missed**"),
-                None => (String::new(), "not measured"),
-            };
-            let _ = writeln!(text, "| {target} | {measured} | {verdict} |");
-        };
-        for (load, system, factor) in TARGETS {
-            let per_second = |system| self.row(system, load).map(Row::per_second);
-            let both = per_second(System::Quorate).zip(per_second(system));
-            add(
-                format!("{}: at least {factor} × {}", load.name(), system.name()),
-                both.map(|(quorate, other)| quorate / other),
-                &|measured| measured >= factor,
-            );
-        }
-        let p50 = |clients| {
-            let row = self.row(System::Quorate, Load::sales(clients))?;
-            Some(row.median(|round| round.p50_ms))
-        };
-        add(
-            format!("sales, 8 clients: p50 at most {EIGHT_TO_ONE_MAX} × that of 1 client"),
-            p50(8).zip(p50(1)).map(|(eight, one)| eight / one),
-            &|measured| measured <= EIGHT_TO_ONE_MAX,
-        );
-        let slips = (!self.slips_per_second.is_empty()).then(|| self.slips_per_second.clone());
-        add(
-            format!("paper sales: at least {SLIPS_PER_SECOND_MIN} a second"),
-            slips.map(median),
-            &|measured| measured >= SLIPS_PER_SECOND_MIN,
-        );
         text
     }
 
@@ -187,7 +154,9 @@ impl Report {
     fn lines(&self, value: impl Fn(&Round) -> f64) -> Vec<Line> {
         let line = |system: System| {
             let mut rows: Vec<&Row> = self.rows.iter().collect();
-            rows.retain(|row| row.system == system && !row.load.checks && !row.rounds.is_empty());
+            rows.retain(|row| {
+                row.system == system && row.load.kind == Kind::Sales && !row.rounds.is_empty()
+            });
             let point = |row: &&Row| (row.load.clients as f64, row.median(&value));
             Line {
                 name: system.name(),

@@ -2,12 +2,19 @@
 
 use std::path::Path;
 
+use clap::ValueEnum;
 use uuid::Uuid;
 
 use crate::chart::thousands;
 
 /// Units that a citizen may buy in a week.
 pub(crate) const LIMIT: i32 = 2;
+
+/// The week of all sales, counted from 1970.
+pub(crate) const WEEK: i32 = 2_920;
+
+/// The sites at which a load sells.
+pub(crate) const SITES: u32 = 2_000;
 
 /// Connections of a protocol that carries many calls at once.
 const SHARED_CONNECTIONS: usize = 8;
@@ -28,9 +35,14 @@ impl Sale {
         let citizen = mix(number);
         Self {
             citizen: citizen.cast_signed(),
-            week: 2_920,
+            week: WEEK,
             request: Uuid::from_u64_pair(mix(citizen), number),
         }
+    }
+
+    /// One of [`SITES`].
+    pub(crate) fn site(self) -> u32 {
+        (self.request.as_u64_pair().0 % u64::from(SITES)) as u32
     }
 
     /// Another sale to the same citizen.
@@ -54,58 +66,66 @@ const fn mix(number: u64) -> u64 {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Load {
     pub(crate) clients: usize,
-    /// Each client has a connection of its own.
-    pub(crate) separate: bool,
-    /// Checks instead of sales.
-    pub(crate) checks: bool,
+    pub(crate) kind: Kind,
+}
+
+/// How a load differs from sales at [`SITES`] over a few connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Kind {
+    /// It does not
+    Sales,
+    /// Each client has a connection of its own
+    Separate,
+    /// Checks instead of sales
+    Checks,
+    /// All sales are at one site
+    OneSite,
+    /// Allocations and copies are counted, which is slow
+    Counted,
 }
 
 impl Load {
-    /// Sales by a crowd in which each client has a connection.
-    pub(crate) const SEPARATE: Self = Self {
-        separate: true,
-        ..Self::sales(2_000)
-    };
-
-    pub(crate) const CHECKS: Self = Self {
-        checks: true,
-        ..Self::sales(512)
-    };
+    pub(crate) const ONE_SITE: Self = Self::new(512, Kind::OneSite);
+    pub(crate) const COUNTED: Self = Self::new(64, Kind::Counted);
 
     /// In the order of the report.
-    pub(crate) const ALL: [Self; 6] = [
+    pub(crate) const ALL: [Self; 8] = [
         Self::sales(1),
         Self::sales(8),
         Self::sales(64),
         Self::sales(512),
-        Self::SEPARATE,
-        Self::CHECKS,
+        Self::ONE_SITE,
+        Self::COUNTED,
+        Self::new(2_000, Kind::Separate),
+        Self::new(512, Kind::Checks),
     ];
 
+    const fn new(clients: usize, kind: Kind) -> Self {
+        Self { clients, kind }
+    }
+
     pub(crate) const fn sales(clients: usize) -> Self {
-        Self {
-            clients,
-            separate: false,
-            checks: false,
-        }
+        Self::new(clients, Kind::Sales)
     }
 
     /// Connections of a protocol that carries many calls at once.
     pub(crate) fn shared_connections(self) -> usize {
-        match self.separate {
-            true => self.clients,
-            false => self.clients.min(SHARED_CONNECTIONS),
+        match self.kind {
+            Kind::Separate => self.clients,
+            _ => self.clients.min(SHARED_CONNECTIONS),
         }
     }
 
     /// For people.
     pub(crate) fn name(self) -> String {
-        let kind = if self.checks { "checks" } else { "sales" };
         let clients = thousands(self.clients as u64);
-        match (self.clients, self.separate) {
-            (1, _) => format!("{kind}, 1 client"),
-            (_, false) => format!("{kind}, {clients} clients"),
-            (_, true) => format!("{kind}, {clients} clients with a connection each"),
+        match self.kind {
+            Kind::Sales if self.clients == 1 => "sales, 1 client".to_owned(),
+            Kind::Sales => format!("sales, {clients} clients"),
+            Kind::Separate => format!("sales, {clients} clients with a connection each"),
+            Kind::Checks => format!("checks, {clients} clients"),
+            Kind::OneSite => format!("sales at one site, {clients} clients"),
+            Kind::Counted => format!("counted sales, {clients} clients"),
         }
     }
 }

@@ -105,6 +105,16 @@ pub(crate) fn bound_to_us(signal: &str) -> Command {
     command
 }
 
+/// A hidden subcommand of this program, which serves until it is killed.
+pub(crate) fn this_program(subcommand: &str, directory: &Path) -> anyhow::Result<Command> {
+    let mut command = bound_to_us("KILL");
+    command
+        .arg(env::current_exe()?)
+        .arg(subcommand)
+        .arg(directory);
+    Ok(command)
+}
+
 /// Finds a program in the path and in Debian's directories for PostgreSQL, newest version first.
 pub(crate) fn find(program: &str) -> Option<PathBuf> {
     let versions = fs::read_dir("/usr/lib/postgresql").into_iter().flatten();

@@ -75,6 +75,7 @@ pub(super) async fn play(
 ) -> Result<Played, Failure> {
     let env = &context.env;
     let history = history(args, &testbed, context).await?;
+    tracing::info!("the load starts");
     let start = env.monotonic();
     let measured_from = start + args.warmup.unwrap_or_default();
     let duration = match args.profile {

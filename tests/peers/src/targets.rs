@@ -1,0 +1,122 @@
+//! What Quorate should reach. Each target is a ratio within one run, or a count, so that it holds on any machine.
+
+use std::fmt::Write as _;
+
+use crate::{
+    System,
+    report::{Report, Row},
+    sale::Load,
+    usage::Role,
+};
+
+const CLIENTS: [usize; 4] = [1, 8, 64, 512];
+
+/// The least rate of sales with each number of [`CLIENTS`], as a multiple of that of another system.
+const RACE: [(System, [f64; 4]); 2] = [
+    (System::PostgresFront, [1.1, 1.0, 1.5, 2.7]),
+    (System::Limit, [0.6, 0.35, 0.3, 0.36]),
+];
+
+/// Clients, and the most thread switches for a sale.
+const SWITCHES: [(usize, f64); 2] = [(1, 20.0), (8, 5.0)];
+
+/// The most processor time for a sale, as a multiple of that of the same role with the bare front.
+const PROCESSOR: [(Role, &str, f64); 2] = [
+    (Role::Front, "the gateway, against the bare front", 2.2),
+    (Role::Client, "our client, against a bare tonic client", 1.4),
+];
+
+/// The most allocations and copied bytes for a sale.
+const MEMORY: [(Role, &str, f64, f64); 2] = [
+    (Role::Front, "the gateway", 1.0, 1.0),
+    (Role::Store, "three nodes", 1.0, 1.0),
+];
+
+/// The least rate of sales at many sites, as a share of that at one.
+const MANY_SITES_MIN: f64 = 0.95;
+
+#[derive(Clone, Copy)]
+enum Bound {
+    AtLeast(f64),
+    AtMost(f64),
+}
+
+/// All targets with their results, in Markdown.
+pub(crate) fn table(report: &Report) -> String {
+    let mut text = String::from("| target | limit | measured | |\n|---|---:|---:|---|\n");
+    let mut add = |what: String, bound, measured| add_line(&mut text, &what, bound, measured);
+    let own = |load| report.row(System::Quorate, load);
+    let ratio = |load, other: Option<&Row>, value: &dyn Fn(&Row) -> f64| {
+        Some(value(own(load)?) / value(other?))
+    };
+
+    for (system, factors) in RACE {
+        for (load, factor) in CLIENTS.map(Load::sales).into_iter().zip(factors) {
+            let measured = ratio(load, report.row(system, load), &Row::per_second);
+            add(
+                format!("{}, against {}", load.name(), system.name()),
+                Bound::AtLeast(factor),
+                measured,
+            );
+        }
+    }
+    for (clients, most) in SWITCHES {
+        let load = Load::sales(clients);
+        add(
+            format!("{}: thread switches for each", load.name()),
+            Bound::AtMost(most),
+            own(load).map(Row::switches),
+        );
+    }
+    let busy = Load::sales(512);
+    for (role, name, most) in PROCESSOR {
+        let measured = ratio(busy, report.row(System::Front, busy), &|row| {
+            row.processor_us(role)
+        });
+        add(
+            format!("{}: processor time of {name}", busy.name()),
+            Bound::AtMost(most),
+            measured,
+        );
+    }
+    for (role, name, allocations, bytes) in MEMORY {
+        let (counted, load) = (
+            own(Load::COUNTED),
+            Load::sales(Load::COUNTED.clients).name(),
+        );
+        let measured = counted.map(|row| row.median(|round| round.usage_of(role).allocations));
+        add(
+            format!("{load}: allocations for each in {name}"),
+            Bound::AtMost(allocations),
+            measured,
+        );
+        let measured =
+            counted.map(|row| row.median(|round| round.usage_of(role).moved_bytes / 1024.0));
+        add(
+            format!("{load}: KiB copied for each in {name}"),
+            Bound::AtMost(bytes),
+            measured,
+        );
+    }
+    let measured = ratio(busy, own(Load::ONE_SITE), &Row::per_second);
+    add(
+        format!("{}, against the same at one site", busy.name()),
+        Bound::AtLeast(MANY_SITES_MIN),
+        measured,
+    );
+    text
+}
+
+fn add_line(text: &mut String, what: &str, bound: Bound, measured: Option<f64>) {
+    let (limit, is_met) = match bound {
+        Bound::AtLeast(least) => (format!("≥ {least}"), measured.map(|it| it >= least)),
+        Bound::AtMost(most) => (format!("≤ {most}"), measured.map(|it| it <= most)),
+    };
+    let verdict = match is_met {
+        Some(true) => "met",
+        Some(false) => "**missed**",
+        None => "not measured",
+    };
+    let measured = measured.map(|it| format!("{it:.2}")).unwrap_or_default();
+    let _ = writeln!(text, "| {what} | {limit} | {measured} | {verdict} |");
+}

@@ -176,14 +176,14 @@ impl Command {
         }
     }
 
-    /// Worker threads; `None`: one per core. The demo needs the main thread, because its children end with the thread
-    /// that started them.
-    pub(crate) fn threads(&self) -> Option<u16> {
+    /// Worker threads. The demo needs the main thread, because its children end with the thread that started them.
+    pub(crate) fn threads(&self) -> u16 {
         match self {
-            Self::Node(_) | Self::Gateway(_) => None,
-            Self::Archiver(_) => Some(2),
-            Self::Load(args) => Some(args.threads()),
-            _ => Some(1),
+            Self::Node(args) => args.threads.or_one_for_each_core(),
+            Self::Gateway(args) => args.threads.or_one_for_each_core(),
+            Self::Archiver(_) => 2,
+            Self::Load(args) => args.threads(),
+            _ => 1,
         }
     }
 

@@ -26,6 +26,7 @@ mod resources;
 mod sites_file;
 mod streams;
 mod synthetic;
+mod threads;
 mod traces;
 mod ui;
 mod verification;

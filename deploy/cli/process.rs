@@ -121,16 +121,14 @@ pub(crate) fn avoid_huge_pages() {
     }
 }
 
-/// A runtime with this many worker threads; `None`: one per core.
-pub(crate) fn runtime(threads: Option<u16>) -> Result<Runtime, Failure> {
+/// A runtime with this many worker threads. A single one is the calling thread.
+pub(crate) fn runtime(threads: u16) -> Result<Runtime, Failure> {
     let mut builder = match threads {
-        Some(1) => runtime::Builder::new_current_thread(),
+        1 => runtime::Builder::new_current_thread(),
         _ => runtime::Builder::new_multi_thread(),
     };
-    if let Some(threads @ 2..) = threads {
-        builder.worker_threads(usize::from(threads));
-    }
     builder
+        .worker_threads(usize::from(threads))
         .enable_all()
         .build()
         .map_err(|error| Failure::unexpected(format!("cannot start: {error}")))

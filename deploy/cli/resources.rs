@@ -12,7 +12,7 @@ pub(crate) fn memory_bytes() -> Option<usize> {
     memory_bytes_in(&|path| fs::read_to_string(path).unwrap_or_default())
 }
 
-/// The threads that run the tasks of this process. A server has one for each core that its control group and its affinity allow.
+/// The threads that run the tasks of this process.
 pub(crate) fn worker_threads() -> usize {
     Handle::current().metrics().num_workers()
 }

@@ -46,7 +46,7 @@ pub(crate) fn start(
     let (tracer, spans) = Tracer::new(config.sampling, env.clone());
     let own_env = env.clone();
     let thread = env.spawn_blocking("traces", async move {
-        let runtime = process::runtime(Some(1)).map_err(|failure| failure.what.into());
+        let runtime = process::runtime(1).map_err(|failure| failure.what.into());
         let export = export(&config, service, spans, &own_env);
         if let Err(error) = runtime.and_then(|runtime| runtime.block_on(export)) {
             tracing::error!(%error, "no traces are sent");

@@ -24,6 +24,7 @@ use crate::{
         ports, prepare, programs,
     },
     process,
+    threads::ThreadArgs,
     ui::output::Output,
 };
 
@@ -39,6 +40,9 @@ pub(crate) struct DemoArgs {
 
     #[command(flatten)]
     shape: ShapeArgs,
+
+    #[command(flatten)]
+    threads: ThreadArgs,
 }
 
 pub(crate) async fn run(args: DemoArgs, output: Output, env: Env) -> Result<Exit, Failure> {
@@ -54,6 +58,7 @@ pub(crate) async fn run(args: DemoArgs, output: Output, env: Env) -> Result<Exit
     prepare::prepare(&layout, is_new, other.as_ref(), &checklist, &env)?;
     migrate::migrate(&layout, &checklist).await?;
     let mut children = Children::new(&layout, &env)?;
+    children.threads = args.threads.in_local_cluster();
     tokio::pin!(stop);
     let ended = tokio::select! {
         biased;

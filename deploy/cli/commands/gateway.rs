@@ -20,6 +20,7 @@ use crate::{
     },
     exit::{Exit, Failure},
     process, resources,
+    threads::ThreadArgs,
     traces::{self, Service},
     ui::output::{Output, Style},
 };
@@ -33,6 +34,9 @@ pub(crate) struct GatewayArgs {
     /// Its clients; overrides the configuration
     #[arg(long, value_enum)]
     role: Option<RoleName>,
+
+    #[command(flatten)]
+    pub(crate) threads: ThreadArgs,
 
     /// End when this process, which must be the parent, ends
     #[arg(long, value_name = "PID", hide = true)]

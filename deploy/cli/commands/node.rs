@@ -12,6 +12,7 @@ use crate::{
     config::{self, join_token::JoinToken, node::NodeFile, reload::follow_files},
     exit::{Exit, Failure},
     process, resources,
+    threads::ThreadArgs,
     traces::{self, Service},
     ui::output::{Output, Style},
 };
@@ -34,6 +35,9 @@ pub(crate) struct NodeArgs {
     /// Run with a low priority, so that a gateway on the same machine can still reject calls when there are too many
     #[arg(long)]
     pub(crate) low_priority: bool,
+
+    #[command(flatten)]
+    pub(crate) threads: ThreadArgs,
 
     /// End when this process, which must be the parent, ends
     #[arg(long, value_name = "PID", hide = true)]

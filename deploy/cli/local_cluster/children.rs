@@ -25,7 +25,7 @@ use super::{
     directory::cannot_write,
     layout::{Layout, ProcessId},
 };
-use crate::{exit::Failure, process};
+use crate::{exit::Failure, process, threads::ThreadArgs};
 
 /// A child that is not ready in this time has failed.
 const READY_TIME_MAX: Duration = Duration::from_secs(60);
@@ -42,6 +42,8 @@ const LOG_TAIL_BYTES: usize = 16 << 10;
 pub(crate) struct Children {
     layout: Layout,
     executable: PathBuf,
+    /// Worker threads of each.
+    pub(crate) threads: u16,
     running: Vec<Running>,
     /// It has no state, so it ends when this is dropped.
     console: Option<Child>,
@@ -101,6 +103,7 @@ impl Children {
         Ok(Self {
             layout: layout.clone(),
             executable,
+            threads: ThreadArgs::IN_LOCAL_CLUSTER,
             running: Vec::new(),
             console: None,
             env: env.clone(),
@@ -229,7 +232,8 @@ impl Children {
         let mut command = Command::new(&self.executable);
         command
             .args(["--output", "json", who.kind(), "--config"])
-            .arg(self.layout.config_file(who));
+            .arg(self.layout.config_file(who))
+            .args(["--threads", &self.threads.to_string()]);
         if matches!(who, ProcessId::Node(_)) {
             command.arg("--low-priority");
             if !self.layout.founded_marker(who).exists() {

@@ -95,7 +95,7 @@ impl Peer for Redis {
         })
     }
 
-    /// `WAIT` blocks its connection, so that every client needs one of its own. Checks can share them.
+    /// `WAIT` blocks its connection, so that every client needs one of its own.
     fn connections(load: Load) -> usize {
         load.clients
     }

@@ -1,0 +1,27 @@
+//! The worker threads of a server.
+
+use std::{num::NonZeroUsize, thread};
+
+use clap::Args;
+
+#[derive(Args, Clone, Copy, Debug)]
+pub(crate) struct ThreadArgs {
+    /// Worker threads of each server. Use 1 where servers share few cores [default: one for each core; in a demo, 1]
+    #[arg(long, value_name = "N", env = "QUORATE_THREADS", value_parser = clap::value_parser!(u16).range(1..=1024))]
+    threads: Option<u16>,
+}
+
+impl ThreadArgs {
+    /// For the processes of a local cluster. With more threads than cores, they would mostly wake each other.
+    pub(crate) const IN_LOCAL_CLUSTER: u16 = 1;
+
+    /// For a server of its own. Its control group and its affinity limit the cores.
+    pub(crate) fn or_one_for_each_core(self) -> u16 {
+        let cores = thread::available_parallelism().map_or(1, NonZeroUsize::get);
+        self.threads.unwrap_or(cores.try_into().unwrap_or(u16::MAX))
+    }
+
+    pub(crate) fn in_local_cluster(self) -> u16 {
+        self.threads.unwrap_or(Self::IN_LOCAL_CLUSTER)
+    }
+}

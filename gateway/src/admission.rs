@@ -22,6 +22,8 @@ mod message;
 mod metadata;
 mod open_calls;
 mod queue;
+#[cfg(test)]
+mod replay;
 mod returns;
 mod traces;
 
@@ -418,8 +420,7 @@ impl Admission {
     }
 
     /// Returns when a rejected terminal may call again, at the latest at the deadline. Sites of one type are called back in turn.
-    pub(crate) async fn wait_for_capacity(&self, session: &Session, deadline: Duration) {
-        let caller = Caller::new(session, Kind::Sale);
+    pub(crate) async fn wait_for_capacity(&self, caller: Caller, deadline: Duration) {
         let line = Arc::clone(self.state().lines.entry(caller.class).or_default());
         let call_back = || self.state().call_back(caller, self.env.monotonic());
         let called_back = async {

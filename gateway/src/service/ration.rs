@@ -19,7 +19,13 @@ use tonic::{Request, Response, Status};
 
 use super::{Services, Shared, settle};
 use crate::{
-    answers, auth::take_id, dispatch::Answered, errors, parse, quota::LookupKind, rule_periods,
+    admission::{Caller, Kind},
+    answers,
+    auth::take_id,
+    dispatch::Answered,
+    errors, parse,
+    quota::LookupKind,
+    rule_periods,
 };
 
 #[tonic::async_trait]
@@ -242,9 +248,10 @@ impl Ration for Services {
         let call = shared.terminal_call(&request).await?;
         // Thousands of these calls wait at once, and headers take most of their memory.
         drop(request);
-        let admission = &shared.admission;
-        admission
-            .wait_for_capacity(&call.session, call.deadline)
+        let caller = Caller::new(&call.session, Kind::Sale);
+        shared
+            .admission
+            .wait_for_capacity(caller, call.deadline)
             .await;
         Ok(Response::new(WaitForCapacityResponse {}))
     }

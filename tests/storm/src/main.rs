@@ -104,6 +104,11 @@ async fn play(options: &Options) -> anyhow::Result<()> {
     let plan = run
         .plan
         .context("the capacity is not known; name it with --capacity")?;
+    if run.plays(Scenario::Pushback) {
+        let stage = Stage::start(&program, 1, None).await?;
+        run.announce(Scenario::Pushback);
+        run.add(Scenario::Pushback, scenarios::pushback(&stage, plan).await?)?;
+    }
     if run.plays(Scenario::Logins) {
         let mut stage = Stage::start(&program, scenarios::LOGIN_GATEWAYS, None).await?;
         run.announce(Scenario::Logins);

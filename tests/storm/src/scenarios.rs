@@ -5,6 +5,7 @@ mod flood;
 mod logins;
 mod one_site;
 mod overload;
+mod pushback;
 mod recovery;
 mod retries;
 
@@ -18,6 +19,7 @@ pub(crate) use flood::flood;
 pub(crate) use logins::{GATEWAYS as LOGIN_GATEWAYS, logins};
 pub(crate) use one_site::one_site;
 pub(crate) use overload::overload;
+pub(crate) use pushback::pushback;
 pub(crate) use recovery::recovery;
 pub(crate) use retries::{retries, triggers};
 
@@ -37,6 +39,8 @@ pub(crate) enum Scenario {
     Recovery,
     /// Clients that send rejected requests again at once, after a storm, the pause of a leader, and a cold start
     Retries,
+    /// One site offers 1.5 times the peak and ignores delays, while another logs in
+    Pushback,
     /// 12,000 connected terminals become 60,000 within a minute
     Logins,
     /// The flood and the retries without admission control, which must fail
@@ -61,6 +65,7 @@ impl Scenario {
             Self::OneSite => "One site with many terminals",
             Self::Recovery => "Recovery after a storm",
             Self::Retries => "Clients that retry at once",
+            Self::Pushback => "A site that ignores delays",
             Self::Logins => "Login storm",
             Self::Control => "Control: without admission",
         }
@@ -74,6 +79,7 @@ impl Scenario {
             Self::OneSite => "storm-one-site.svg",
             Self::Recovery => "storm-recovery.svg",
             Self::Retries => "storm-retries.svg",
+            Self::Pushback => "storm-pushback.svg",
             Self::Logins => "storm-logins.svg",
             Self::Control => "storm-control.svg",
         }

@@ -72,21 +72,11 @@ pub(crate) const ANSWER_MARGIN_MAX: Duration = Duration::from_millis(150);
 /// expensive, so a shorter time would cost throughput. The slowest calls take up to 3 times as long as most.
 pub(crate) const CALL_TIME_TARGET: Duration = Duration::from_millis(80);
 
-/// How long a call waits for its turn. A rejection should take less than 20 ms, and a busy gateway needs most of that to
-/// read the call and to write the answer.
-pub(crate) const WAIT_MAX: Duration = Duration::from_millis(4);
+/// How long a caller below its fair share waits for a permit. It gets one when the next batch of calls ends, unless the cluster stalls.
+pub(crate) const WAIT_MAX: Duration = Duration::from_millis(250);
 
-/// One extra place is reserved for every so many places. Sites and connections with few calls may take it, so that they need
-/// not compete with a few that send too many. So may a sale while checks hold places.
-pub(crate) const PLACES_PER_RESERVED: u32 = 4;
-
-/// How many served calls count as recent, for each place. Beyond this, all counts are halved. Under overload these are the calls of
-/// one to two seconds, which is longer than a flush or a burst lasts.
-pub(crate) const RECENT_CALLS_PER_PLACE: u32 = 24;
-
-/// Calls that a type of site below its share may have in progress, for each place. Its calls pile up whenever the nodes are
-/// slow for a moment.
-pub(crate) const BURST_PER_PLACE: u32 = 4;
+/// Calls of a class that may wait for each permit that it lacks of its share. They pile up whenever the nodes are slow for a moment.
+pub(crate) const WAITING_PER_PERMIT: u32 = 4;
 
 /// A busy gateway takes one new connection in the time in which it serves this many calls. With 8, connected terminals were
 /// rejected in the login storm.
@@ -108,9 +98,6 @@ pub(crate) const UNSERVED_CALLS_AHEAD_MAX: Duration = Duration::from_secs(2);
 
 /// How long after a terminal was rejected no report is read.
 pub(crate) const BUSY_TIME: Duration = Duration::from_secs(2);
-
-/// Calls of one type of site that wait, at most. Fewer do if fewer can be served within [`WAIT_MAX`].
-pub(crate) const WAITING_PER_CLASS_MAX: usize = 128;
 
 /// A slip that is not admitted waits this long before it asks again.
 pub(crate) const SLIP_PAUSE: Duration = Duration::from_millis(100);

@@ -104,7 +104,7 @@ where
             let site_type = session.as_ref().ok().map(|it| it.site.site_type);
             let calls = &gate.metrics.calls;
             let meter = calls.start(request.uri().path(), site_type, &gate.env);
-            let counted = gate.admission.floods.count(owner, peer).await;
+            let counted = gate.admission.reject_rate.count(owner, peer).await;
             let Admitted {
                 request,
                 call,

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use quorate_proto::ids::SiteType;
 
+pub(super) use self::clock::VirtualClock;
 use self::stage::{CAPACITY, Crowd, Manner, play};
 use super::Kind;
 

@@ -16,7 +16,10 @@ use quorate_proto::{
 use tokio::sync::oneshot;
 
 use super::clock::VirtualClock;
-use crate::admission::{Admission, Caller, Class, Kind, Origin, Source};
+use crate::admission::{
+    Admission,
+    caller::{Caller, Class, Kind, Origin, Source},
+};
 
 /// Sales a second that the model serves quickly. At its peak, it serves a third more.
 pub(super) const CAPACITY: f64 = 3000.0;

@@ -2,7 +2,7 @@
 //!
 //! Even a rejection takes processor time, and a caller that ignores rejections can send enough to leave none for others. So every call
 //! counts against its [`Owner`], unless it is a terminal's call that succeeds. While an owner has made too many, the connections
-//! on which it calls are not read, and neither are new ones from its network. Tills usually share the connections of a proxy,
+//! on which it calls are not read. If it has no session, neither are new ones from its network. Tills usually share the connections of a proxy,
 //! so their calls wait instead.
 
 use std::{
@@ -19,15 +19,15 @@ use crate::limits;
 /// Time between two removals of entries that have no effect any more.
 const REMOVE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// See the module's documentation.
-pub(crate) struct Floods {
+/// Slows down callers with too many calls that are not served.
+pub(crate) struct RejectRateLimiter {
     counts: Mutex<Counts>,
     env: Env,
 }
 
 /// A call that counts when this is dropped, also if it was cancelled.
 pub(super) struct Counted<'a> {
-    floods: &'a Floods,
+    limiter: &'a RejectRateLimiter,
     /// `None`: it does not count.
     owner: Option<Owner>,
     peer: Option<PeerInfo>,
@@ -43,10 +43,10 @@ struct Counts {
     removed_at: Duration,
 }
 
-impl Floods {
-    pub(super) fn new(env: Env) -> Floods {
+impl RejectRateLimiter {
+    pub(super) fn new(env: Env) -> RejectRateLimiter {
         let counts = Mutex::default();
-        Floods { counts, env }
+        RejectRateLimiter { counts, env }
     }
 
     /// Begins a call. One without a peer is a till's or was forwarded by a proxy, and waits while its owner has made too
@@ -59,7 +59,7 @@ impl Floods {
             }
         }
         Counted {
-            floods: self,
+            limiter: self,
             // Operators have limits of their own.
             owner: Some(owner).filter(|owner| !matches!(owner, Owner::Operator(_))),
             peer,
@@ -97,10 +97,10 @@ impl Drop for Counted<'_> {
         let Some(owner) = self.owner else {
             return;
         };
-        let env = &self.floods.env;
+        let env = &self.limiter.env;
         let address = self.peer.as_ref().and_then(PeerInfo::address);
         let (network, now) = (network_of(address), env.monotonic());
-        let until = self.floods.counts().add(owner, network, now);
+        let until = self.limiter.counts().add(owner, network, now);
         if let Some((peer, until)) = self.peer.as_ref().zip(until) {
             peer.pause_reading(until, env);
         }
@@ -117,8 +117,11 @@ impl Counts {
         if until <= now {
             return None;
         }
-        let paused = self.paused.entry(network).or_default();
-        *paused = until.max(*paused);
+        // A device is recognised on any connection, so other sites behind its address need not wait.
+        if !matches!(owner, Owner::Device(..)) {
+            let paused = self.paused.entry(network).or_default();
+            *paused = until.max(*paused);
+        }
         Some(until)
     }
 
@@ -165,15 +168,25 @@ mod tests {
 
     #[tokio::test]
     async fn the_calls_of_a_till_wait_when_it_has_made_too_many() {
-        let floods = Floods::new(Env::system());
+        let limiter = RejectRateLimiter::new(Env::system());
         let [flood, other] = [1, 2].map(|number| Owner::Login(network(number)));
-        let begins = |owner| floods.count(owner, None).now_or_never().is_some();
+        let begins = |owner| limiter.count(owner, None).now_or_never().is_some();
         assert!(begins(flood));
-        assert!(floods.counts().due.contains_key(&flood));
-        floods.counts().due.insert(flood, 3600 * SECOND);
+        assert!(limiter.counts().due.contains_key(&flood));
+        limiter.counts().due.insert(flood, 3600 * SECOND);
         assert!(!begins(flood) && begins(other));
-        let due = floods.counts().due[&flood];
+        let due = limiter.counts().due[&flood];
         assert_eq!(due, 3600 * SECOND, "a call that gives up does not count");
+    }
+
+    #[test]
+    fn the_flood_of_a_device_pauses_no_new_connection_of_its_network() {
+        let device = Owner::Device("P-1".parse().unwrap(), "till-1".parse().unwrap());
+        let mut counts = Counts::default();
+        let last = (0..60_000)
+            .map(|_| counts.add(device, network(1), SECOND))
+            .last();
+        assert!(last.unwrap().is_some() && counts.paused.is_empty());
     }
 
     #[test]

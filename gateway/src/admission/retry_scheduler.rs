@@ -7,7 +7,7 @@
 
 use std::{collections::HashMap, time::Duration};
 
-use super::queue::Origin;
+use super::caller::Origin;
 
 /// Shortest time to wait: less would only repeat the rejection.
 const WAIT_MIN: Duration = Duration::from_millis(250);
@@ -26,7 +26,7 @@ const CALLS_PER_RETURN: u32 = 2;
 /// The same beyond [`SHORT_WAIT_MAX`].
 const CALLS_PER_LATE_RETURN: u32 = 6;
 
-/// Terminals are called back when every call has found a place for this long: twice the usual time of a call.
+/// Terminals are called back when every call has got a permit for this long: twice the usual time of a call.
 const CALM_TIME: Duration = Duration::from_millis(150);
 
 /// They may be this far ahead of their pace, so that one timer serves many of them.
@@ -38,9 +38,9 @@ const GOLDEN_STEP: u16 = 40_503;
 /// Time between two removals of origins whose callers are back.
 const REMOVE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// See the module's documentation.
+/// Chooses the retry-after delays of one class.
 #[derive(Debug, Default)]
-pub(crate) struct Returns {
+pub(super) struct RetryScheduler {
     /// When the first caller of the last rejected origin should be back.
     last: Duration,
     /// When the last rejected caller of each origin should be back.
@@ -53,9 +53,9 @@ pub(crate) struct Returns {
     next_call_back: Duration,
 }
 
-impl Returns {
+impl RetryScheduler {
     /// How long one more rejected caller should wait. `interval`: between two served calls.
-    pub(crate) fn next(&mut self, origin: Origin, now: Duration, interval: Duration) -> Duration {
+    pub(super) fn next(&mut self, origin: Origin, now: Duration, interval: Duration) -> Duration {
         let wait_max = match origin {
             Origin::Site(_) => WAIT_MAX,
             Origin::Connection(_) => LOGIN_WAIT_MAX,
@@ -79,8 +79,8 @@ impl Returns {
         }
     }
 
-    /// Notes that a call found no place.
-    pub(crate) fn note_full(&mut self, now: Duration) {
+    /// Notes that a call got no permit.
+    pub(super) fn note_full(&mut self, now: Duration) {
         self.next_call_back = now + CALM_TIME + CALL_BACKS_AHEAD_MAX;
     }
 
@@ -88,7 +88,7 @@ impl Returns {
     ///
     /// # Errors
     /// Not yet: ask again after this long.
-    pub(crate) fn call_back(
+    pub(super) fn call_back(
         &mut self,
         origin: Origin,
         now: Duration,
@@ -158,7 +158,7 @@ mod tests {
     fn a_caller_that_ignores_its_turn_delays_no_other() {
         let now = Duration::from_secs(100);
         for (flood, other) in [(site(1), site(2)), (connection(1), connection(2))] {
-            let mut returns = Returns::default();
+            let mut returns = RetryScheduler::default();
             let waits = (0..100_000).map(|_| returns.next(flood, now, MS));
             assert!(waits.max() >= Some(WAIT_MAX));
             assert!(returns.next(other, now, MS) < WAIT_MIN + 5 * MS);
@@ -167,7 +167,7 @@ mod tests {
 
     #[test]
     fn a_crowd_comes_back_one_by_one() {
-        let mut returns = Returns::default();
+        let mut returns = RetryScheduler::default();
         let now = Duration::from_secs(100);
         let waits: Vec<_> = (0..1000)
             .map(|port| returns.next(connection(port), now, MS))
@@ -180,7 +180,7 @@ mod tests {
 
     #[test]
     fn a_crowd_that_is_too_large_shares_the_last_third_of_the_time() {
-        let mut returns = Returns::default();
+        let mut returns = RetryScheduler::default();
         let now = Duration::from_secs(100);
         let mut ninths = [0; 9];
         let mut next = |terminal: u32| returns.next(site(terminal % 1000), now, MS) - MS;
@@ -195,7 +195,7 @@ mod tests {
 
     #[test]
     fn terminals_return_more_slowly_than_calls_are_served() {
-        let mut returns = Returns::default();
+        let mut returns = RetryScheduler::default();
         let now = Duration::from_secs(100);
         let waits = (0..=100).map(|number| returns.next(site(number), now, MS));
         assert_eq!(waits.max(), Some(WAIT_MIN + 200 * MS));
@@ -203,7 +203,7 @@ mod tests {
 
     #[test]
     fn late_returns_are_further_apart() {
-        let mut returns = Returns::default();
+        let mut returns = RetryScheduler::default();
         let now = Duration::from_secs(100);
         let waits: Vec<_> = (0..=2000)
             .map(|number| returns.next(site(number), now, MS))
@@ -214,7 +214,7 @@ mod tests {
 
     #[test]
     fn terminals_are_called_back_one_by_one_when_calls_find_places() {
-        let mut returns = Returns::default();
+        let mut returns = RetryScheduler::default();
         let mut now = Duration::from_secs(100);
         for number in 0..2000 {
             returns.next(site(number), now, MS);
@@ -242,7 +242,7 @@ mod tests {
 
     #[test]
     fn a_site_whose_terminals_were_called_back_has_its_turns_again() {
-        let mut returns = Returns::default();
+        let mut returns = RetryScheduler::default();
         let now = Duration::from_secs(100);
         let interval = 100 * MS;
         let waits = (0..15).map(|_| returns.next(site(0), now, interval));
@@ -260,7 +260,7 @@ mod tests {
 
     #[test]
     fn a_site_with_many_terminals_returns_no_more_often() {
-        let mut returns = Returns::default();
+        let mut returns = RetryScheduler::default();
         let now = Duration::from_secs(100);
         for small in 1..=50 {
             assert!(returns.next(site(small), now, MS) < 2 * WAIT_MIN);

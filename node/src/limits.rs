@@ -472,9 +472,9 @@ pub(crate) const ELECTION_MAX: Duration = Duration::from_millis(650);
 pub(crate) const OUTBOX_MARKS_MAX: usize = 4096;
 
 /// How often the relays of a node read new outbox rows: all at the same moment, so that deliveries from many shards to one
-/// share a log entry. However many shards there are, each writes at most seven entries per second for the deliveries of a
-/// node, and a sale is visible to the public well within two seconds.
-pub(crate) const OUTBOX_GATHER_TIME: Duration = Duration::from_millis(150);
+/// share a log entry, and the sales of one site share a write of its stock. However many shards there are, each writes at most
+/// three entries per second for the deliveries of a node, and a sale is visible to the public well within two seconds.
+pub(crate) const OUTBOX_GATHER_TIME: Duration = Duration::from_millis(400);
 
 /// Rows that one outbox relay keeps in memory: two megabytes. At the limit it reads no more until some are applied.
 pub(crate) const OUTBOX_RELAY_ROWS_MAX: usize = 8192;

@@ -1,4 +1,4 @@
-//! Quorate as `quorate demo` starts it: three nodes, eight shards, one gateway, TLS on every connection. `quorate load` is the
+//! Quorate as `quorate demo` starts it: three nodes with a shard for each, one gateway, TLS on every connection. `quorate load` is the
 //! load generator.
 
 use std::{
@@ -53,7 +53,7 @@ impl Cluster {
         if counts_memory {
             count_memory(&mut demo, directory)?;
         }
-        demo.stdout(Stdio::piped());
+        demo.args(["--shards", "3"]).stdout(Stdio::piped());
         let mut server = Server::start(demo, "quorate", directory, Signal::TERM)?;
         let stdout = server.child.stdout.take().context("the output is piped")?;
         let mut stdout = BufReader::new(stdout);

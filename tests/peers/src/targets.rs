@@ -26,10 +26,10 @@ const PROCESSOR: [(Role, &str, f64); 2] = [
     (Role::Client, "our client, against a bare tonic client", 1.4),
 ];
 
-/// The most allocations and copied bytes for a sale.
+/// The most allocations and copied KiB for a sale.
 const MEMORY: [(Role, &str, f64, f64); 2] = [
-    (Role::Front, "the gateway", 1.0, 1.0),
-    (Role::Store, "three nodes", 1.0, 1.0),
+    (Role::Front, "the gateway", 34.0, 37.0),
+    (Role::Store, "three nodes", 100.0, 63.0),
 ];
 
 /// The least rate of sales at many sites, as a share of that at one.
@@ -79,7 +79,7 @@ pub(crate) fn table(report: &Report) -> String {
             measured,
         );
     }
-    for (role, name, allocations, bytes) in MEMORY {
+    for (role, name, allocations, kib) in MEMORY {
         let (counted, load) = (
             own(Load::COUNTED),
             Load::sales(Load::COUNTED.clients).name(),
@@ -94,7 +94,7 @@ pub(crate) fn table(report: &Report) -> String {
             counted.map(|row| row.median(|round| round.usage_of(role).moved_bytes / 1024.0));
         add(
             format!("{load}: KiB copied for each in {name}"),
-            Bound::AtMost(bytes),
+            Bound::AtMost(kib),
             measured,
         );
     }

@@ -76,7 +76,11 @@ pub(crate) const CALL_TIME_TARGET: Duration = Duration::from_millis(80);
 pub(crate) const WAIT_MAX: Duration = Duration::from_millis(250);
 
 /// Calls of a class that may wait for each permit that it lacks of its share. They pile up whenever the nodes are slow for a moment.
-pub(crate) const WAITING_PER_PERMIT: u32 = 4;
+pub(crate) const WAITING_PER_PERMIT: u32 = 6;
+
+/// How many served calls count as recent, for each permit. Beyond this, all counts are halved. Under overload these are the calls of
+/// one to two seconds, which is longer than a flush lasts.
+pub(crate) const RECENT_CALLS_PER_PERMIT: u32 = 24;
 
 /// A busy gateway takes one new connection in the time in which it serves this many calls. With 8, connected terminals were
 /// rejected in the login storm.

@@ -2,9 +2,10 @@
 //!
 //! **A call that finds no free permit waits if its caller is below its fair share, and is rejected otherwise.** The permits are shared
 //! among the classes that have calls, those of a class among its sites or networks, and theirs among their terminals. Being below
-//! one of these three shares is enough. Permits of less urgent calls do not count against a class.
+//! one of these three shares is enough. A class uses the permits that it holds for calls at least as urgent, but no more than its part of
+//! the recent calls: its calls pile up whenever the nodes are slow for a moment.
 //!
-//! A free permit goes to the waiting class that holds the least for its weight. There it goes to the most urgent call, and then to the
+//! A free permit goes to the waiting class that uses the least for its weight. There it goes to the most urgent call, and then to the
 //! site and the terminal that had the fewest calls when it arrived.
 //!
 //! Invariants: no permit is given beyond the limit; no call gets one while an earlier call waits, except through the queue.
@@ -52,6 +53,8 @@ pub(super) struct ClassCalls<T> {
     /// No count in these two is 0.
     groups: HashMap<Group, GroupCalls>,
     sources: HashMap<Source, u32>,
+    /// See [`limits::RECENT_CALLS_PER_PERMIT`].
+    recent: u32,
     /// Since this process started.
     pub(super) served_total: u64,
 }
@@ -84,17 +87,15 @@ impl<T> Policy<T> {
         } else {
             self.limit.start(now)
         };
-        let share = self.share(caller.class);
-        let class = self
-            .classes
+        self.classes
             .entry(caller.class)
             .or_insert_with(ClassCalls::new);
-        if free.is_none() && !class.is_below(share, caller) {
+        if free.is_none() && !self.is_below_share(caller) {
             return Decision::Reject;
         }
-        let (calls_of_group, calls_of_source) = class.add(caller.source);
+        let (calls_of_group, calls_of_source) = self.class(caller.class).add(caller.source);
         if let Some(started) = free {
-            class.grant(caller.kind);
+            self.grant(caller.class, caller.kind);
             return Decision::Start(started);
         }
         self.arrivals += 1;
@@ -104,26 +105,24 @@ impl<T> Policy<T> {
             calls_of_source,
             arrival: self.arrivals,
         };
-        class.queue.insert(turn, waiter());
+        self.class(caller.class).queue.insert(turn, waiter());
         Decision::Wait(turn)
     }
 
     /// Gives a free permit to the call whose turn it is. `None`: no permit is free, or no call waits.
     pub(super) fn next(&mut self, now: Duration) -> Option<(T, Started)> {
-        let waiting = self
-            .classes
-            .iter_mut()
-            .filter(|(_, calls)| calls.waiting() > 0);
-        let (_, class) = waiting.min_by_key(|(class, calls)| calls.serving() / class.weight())?;
+        let waiting = self.classes.iter().filter(|(_, calls)| calls.waiting() > 0);
+        let (&class, _) =
+            waiting.min_by_key(|(class, calls)| self.used(calls, Kind::Slip) / class.weight())?;
         let started = self.limit.start(now)?;
-        let (turn, waiter) = class.queue.pop_first()?;
-        class.grant(turn.kind);
+        let (turn, waiter) = self.class(class).queue.pop_first()?;
+        self.grant(class, turn.kind);
         Some((waiter, started))
     }
 
     /// Removes a call that no longer waits, unless it has got a permit.
     pub(super) fn give_up(&mut self, caller: Caller, turn: Turn) {
-        let class = self.class(caller);
+        let class = self.class(caller.class);
         if class.queue.remove(&turn).is_some() {
             class.remove(caller.source);
         }
@@ -142,7 +141,7 @@ impl<T> Policy<T> {
         } else {
             self.limit.abandon(started, now);
         }
-        let class = self.class(caller);
+        let class = self.class(caller.class);
         *class.permits.entry(caller.kind).or_default() -= 1;
         class.remove(caller.source);
     }
@@ -162,10 +161,42 @@ impl<T> Policy<T> {
         &self.classes
     }
 
-    fn class(&mut self, caller: Caller) -> &mut ClassCalls<T> {
-        self.classes
-            .get_mut(&caller.class)
-            .expect("the call has arrived")
+    /// Whether one more call is within the fair share of the caller's class, site or terminal.
+    fn is_below_share(&self, caller: Caller) -> bool {
+        let (class, share) = (&self.classes[&caller.class], self.share(caller.class));
+        let group = class.groups.get(&caller.source.group());
+        let group = group.copied().unwrap_or_default();
+        let own = class.sources.get(&caller.source).copied().unwrap_or(0);
+        let group_share = share / (class.groups.len() as u32 + u32::from(group.calls == 0));
+        let own_share = group_share / (group.sources + u32::from(own == 0));
+        self.used(class, caller.kind) + class.waiting() / limits::WAITING_PER_PERMIT < share
+            || group.calls < group_share
+            || own < own_share
+    }
+
+    /// The permits that count against a call of this kind.
+    fn used(&self, class: &ClassCalls<T>, kind: Kind) -> u32 {
+        let held: u32 = class.permits.range(..=kind).map(|(_, held)| held).sum();
+        let part = f64::from(class.recent) / f64::from(self.recent().max(1));
+        held.min((part * f64::from(self.limit.places())) as u32)
+    }
+
+    fn recent(&self) -> u32 {
+        self.classes.values().map(|calls| calls.recent).sum()
+    }
+
+    fn grant(&mut self, class: Class, kind: Kind) {
+        let calls = self.class(class);
+        *calls.permits.entry(kind).or_default() += 1;
+        calls.recent += 1;
+        calls.served_total += 1;
+        if self.recent() > limits::RECENT_CALLS_PER_PERMIT * self.limit.places() {
+            self.classes.values_mut().for_each(|it| it.recent /= 2);
+        }
+    }
+
+    fn class(&mut self, class: Class) -> &mut ClassCalls<T> {
+        self.classes.get_mut(&class).expect("a call has arrived")
     }
 }
 
@@ -176,6 +207,7 @@ impl<T> ClassCalls<T> {
             queue: BTreeMap::new(),
             groups: HashMap::new(),
             sources: HashMap::new(),
+            recent: 0,
             served_total: 0,
         }
     }
@@ -186,31 +218,6 @@ impl<T> ClassCalls<T> {
 
     pub(super) fn waiting(&self) -> u32 {
         self.queue.len() as u32
-    }
-
-    /// Whether one more call is within the caller's fair share. `share` is that of this class.
-    fn is_below(&self, share: u32, caller: Caller) -> bool {
-        let as_urgent: u32 = self
-            .permits
-            .range(..=caller.kind)
-            .map(|(_, held)| held)
-            .sum();
-        let group = self
-            .groups
-            .get(&caller.source.group())
-            .copied()
-            .unwrap_or_default();
-        let own = self.sources.get(&caller.source).copied().unwrap_or(0);
-        let group_share = share / (self.groups.len() as u32 + u32::from(group.calls == 0));
-        let own_share = group_share / (group.sources + u32::from(own == 0));
-        as_urgent + self.waiting() / limits::WAITING_PER_PERMIT < share
-            || group.calls < group_share
-            || own < own_share
-    }
-
-    fn grant(&mut self, kind: Kind) {
-        *self.permits.entry(kind).or_default() += 1;
-        self.served_total += 1;
     }
 
     /// Counts a call. Returns how many its group and its source have now.

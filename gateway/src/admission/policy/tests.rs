@@ -14,8 +14,10 @@ struct Gateway {
 impl Gateway {
     /// These callers take all permits in turn.
     fn filled_by(callers: impl IntoIterator<Item = Caller, IntoIter: Clone>) -> Self {
-        let mut policy = Policy::new();
-        let callers = callers.into_iter().cycle();
+        Self::filled(Policy::new(), callers.into_iter().cycle())
+    }
+
+    fn filled(mut policy: Policy<&'static str>, callers: impl Iterator<Item = Caller>) -> Self {
         let callers = callers.take(policy.limit.places() as usize);
         let served = callers.map(|caller| match policy.arrive(caller, NOW, || "") {
             Decision::Start(started) => (caller, started),
@@ -120,6 +122,24 @@ fn a_caller_waits_only_below_its_fair_share() {
 }
 
 #[test]
+fn a_class_that_calls_little_is_below_its_share_in_a_burst() {
+    let mut policy = Policy::new();
+    for number in 0..1000 {
+        let caller = match number % 4 {
+            0 => sale(number, 0),
+            _ => post_office(number),
+        };
+        let Decision::Start(started) = policy.arrive(caller, NOW, || "") else {
+            panic!("a permit was free");
+        };
+        policy.end(caller, started, true, NOW);
+    }
+    let burst = (0..150).map(|site| sale(site, 0));
+    let mut gateway = Gateway::filled(policy, burst.chain((0..100).map(post_office)));
+    gateway.wait(sale(1000, 0), "pharmacy").expect("it waits");
+}
+
+#[test]
 fn however_many_callers_arrive_few_wait() {
     let mut gateway = Gateway::filled_by([post_office(0)]);
     let arrivals = (0..100_000).map(|number| sale(number % 10_000, number));
@@ -156,7 +176,8 @@ fn waiting_classes_get_permits_by_their_weights() {
         gateway.wait(login(0, number as u16), "login");
     }
     let first = &gateway.drain()[..50];
-    assert_eq!(first.iter().filter(|it| **it == "login").count(), 10);
+    let logins = first.iter().filter(|it| **it == "login").count();
+    assert!(logins.abs_diff(50 / 5) <= 1, "{logins}");
 }
 
 #[test]
@@ -164,7 +185,7 @@ fn a_call_that_was_given_up_leaves_nothing() {
     let mut gateway = Gateway::filled_by([post_office(0)]);
     let turn = gateway.wait(sale(0, 0), "gone").expect("it waits");
     gateway.policy.give_up(sale(0, 0), turn);
-    let class = gateway.policy.class(sale(0, 0));
+    let class = gateway.policy.class(sale(0, 0).class);
     assert!(class.groups.is_empty() && class.sources.is_empty());
     assert!(gateway.drain().is_empty());
 }

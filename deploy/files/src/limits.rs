@@ -10,6 +10,12 @@ pub(crate) const LIST_BYTES_MAX: u64 = 64 << 20;
 /// Largest file of a register, bytes: a billion holders with 250 bytes each. It is never in memory as a whole.
 pub(crate) const REGISTER_BYTES_MAX: u64 = 256 << 30;
 
+/// Holders before a row of a register with whose rows it is compared, at least. They take 13 MiB.
+pub(crate) const HOLDERS_REMEMBERED: usize = 200_000;
+
+/// Pairs of rows for one holder that a note names.
+pub(crate) const CONFLICTS_LISTED_MAX: usize = 20;
+
 /// Most that is read from a pipe, bytes. It is held in memory, because a table is read more than once.
 pub(crate) const PIPE_BYTES_MAX: u64 = 512 << 20;
 

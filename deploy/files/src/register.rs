@@ -3,6 +3,7 @@
 //! Invariants: rows are passed on as they are read, so memory does not grow with the file; an invalid row is reported by line and
 //! column and does not affect the others; no message repeats a cell, since a misplaced one could hold an ID.
 
+mod conflicts;
 mod holder_ids;
 mod only_ids;
 pub(crate) mod sample;
@@ -19,8 +20,8 @@ use quorate_proto::{
     register::Entitlement,
 };
 
-use self::holder_ids::HolderIds;
 pub use self::only_ids::read_ids;
+use self::{conflicts::Conflicts, holder_ids::HolderIds};
 use crate::{
     counts, dates,
     limits::REGISTER_BYTES_MAX,
@@ -69,6 +70,11 @@ pub fn read<'a>(
         rows_max: usize::MAX,
     };
     let (mut ids, classes) = (HolderIds::new(context), Classes::of(program));
+    let mut conflicts = Conflicts::default();
+    let mut take = |row| {
+        conflicts.add(&row);
+        take(row)
+    };
     // One row is held back, with whether it is short, until it is known whether the file ends within it.
     let (mut last, is_wanted) = (None, Cell::new(true));
     let read_row = |row: &mut Row<'_>| {
@@ -95,8 +101,8 @@ pub fn read<'a>(
             }
         }
     }
-    if let Some(doubt) = ids.doubt() {
-        findings.note(|| doubt);
+    for note in [ids.doubt(), conflicts.note()].into_iter().flatten() {
+        findings.note(|| note);
     }
     Ok(findings)
 }

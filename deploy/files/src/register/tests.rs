@@ -117,6 +117,18 @@ fn what_a_spreadsheet_has_done_to_an_id_is_named() {
 }
 
 #[test]
+fn two_rows_of_one_holder_are_noted_if_they_differ() {
+    let rows = "AB-1,small,1,,\nAB-2,small,1,,\nab 1,large,1,,\nAB2,Small,1,,\n";
+    let (rows, findings) = read_text(&["A{2}9"], &format!("{HEADER}{rows}"));
+    assert_eq!(rows.len(), 4);
+    let notes = findings.notes();
+    assert!(
+        notes.len() == 1 && notes[0].ends_with(": 2 and 4"),
+        "{notes:?}"
+    );
+}
+
+#[test]
 fn a_file_of_rounded_ids_is_noted_although_each_is_valid() {
     let notes = |end: &str| {
         let rows = (0..6).map(|n| format!("12345678901234{n}{end},small,1,,\n"));

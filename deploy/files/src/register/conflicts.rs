@@ -1,0 +1,59 @@
+//! Rows that give one holder different values.
+
+use std::{
+    collections::HashMap,
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
+    mem,
+};
+
+use quorate_proto::admin::ImportedRow;
+
+use crate::limits::{CONFLICTS_LISTED_MAX, HOLDERS_REMEMBERED};
+
+/// Compares each row with those of the last holders.
+#[derive(Default)]
+pub(super) struct Conflicts {
+    /// By the hash of the ID. When `newer` is full, it replaces `older`.
+    newer: HashMap<u64, Seen>,
+    older: HashMap<u64, Seen>,
+    listed: Vec<String>,
+    count: usize,
+}
+
+struct Seen {
+    line: u64,
+    /// The hash of the row's values.
+    values: u64,
+}
+
+impl Conflicts {
+    pub(super) fn add(&mut self, row: &ImportedRow) {
+        if self.newer.len() == HOLDERS_REMEMBERED {
+            mem::swap(&mut self.newer, &mut self.older);
+            self.newer.clear();
+        }
+        let hasher = BuildHasherDefault::<DefaultHasher>::new();
+        let holder = hasher.hash_one(row.citizen.as_ref().map(|id| &id.number));
+        let (line, values) = (row.line, hasher.hash_one(&row.entitlement));
+        let earlier = self.newer.insert(holder, Seen { line, values });
+        let earlier = earlier.as_ref().or_else(|| self.older.get(&holder));
+        if let Some(earlier) = earlier.filter(|it| it.values != values) {
+            self.count += 1;
+            if self.listed.len() < CONFLICTS_LISTED_MAX {
+                self.listed.push(format!("{} and {line}", earlier.line));
+            }
+        }
+    }
+
+    /// `None`: there were none.
+    pub(super) fn note(&self) -> Option<String> {
+        let more = match self.count - self.listed.len() {
+            0 => String::new(),
+            more => format!(", and {more} more pairs"),
+        };
+        (self.count > 0).then(|| {
+            let lines = self.listed.join(", ");
+            format!("these lines give one holder different values, and the later one counts: {lines}{more}")
+        })
+    }
+}

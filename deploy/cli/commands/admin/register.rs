@@ -83,6 +83,11 @@ async fn set(args: SetArgs, context: &CliContext) -> Result<Exit, Failure> {
     let (id, program) = args.holder.read(context).await?;
     let program = with_register(program, context).await?;
     let row = holder(&id, &program, context).await?.row;
+    let before = match row.as_ref().filter(|row| row.dated_at.is_some()) {
+        Some(row) => format!("before, it was:\n{}", facts(describe(Some(row), &program))),
+        None => "note: the holder had no row before; if they should have had one, check the ID"
+            .to_owned(),
+    };
     let request = SetRegisterRowRequest {
         citizen: Some(id.to_message()),
         program: program.id().to_string(),
@@ -95,7 +100,10 @@ async fn set(args: SetArgs, context: &CliContext) -> Result<Exit, Failure> {
     context.output.print_message(&answer, |painter| {
         let headline = format!("the row is in the register of {}", program.id());
         let row = facts(describe(answer.row.as_ref(), &program));
-        format!("{}\n{row}", painter.paint(Style::Good, &headline))
+        format!(
+            "{}\n{row}\n\n{before}",
+            painter.paint(Style::Good, &headline)
+        )
     })?;
     Ok(Exit::Ok)
 }

@@ -285,14 +285,12 @@ impl Tally {
                 .copied()
                 .unwrap_or_default()
         };
-        let seen = Seen {
+        Seen {
             served: self.sales.len() as f64 / f64::from(self.customers),
             per_second: f64::from(self.answers) / time.as_secs_f64(),
             sale_p99: p99(self.sales),
             call_p99: p99(self.calls),
             rejection_p99: p99(self.rejections),
-        };
-        println!("{seen:.3?}");
-        seen
+        }
     }
 }

@@ -62,6 +62,9 @@ test("later loads need no network, and neither an update nor its interruption lo
   const page = await open({ bypassCSP: true });
   await enrol(page, site);
   await page.waitForFunction(() => navigator.serviceWorker.controller);
+  // A route can miss the requests of a page that a worker has just taken over.
+  await page.reload();
+  await page.locator("#id").waitFor();
   await cut(page);
   await sell(page, customer(40), "paper");
   // Another address makes the browser install the worker again, as another version does.

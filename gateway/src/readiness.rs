@@ -68,12 +68,8 @@ impl Readiness {
     }
 
     /// Refuses a call that another gateway should get; `needs_nodes` is false for operators, who must be able to inspect a cluster
-    /// that is down. While the gateway is starting, the call first waits for half of its `time_left`. Returns how long it has waited.
-    pub(crate) async fn admit(
-        &self,
-        needs_nodes: bool,
-        time_left: Duration,
-    ) -> Result<Duration, NotReady> {
+    /// that is down. While the gateway is starting, the call first waits for half of its `time_left`.
+    pub(crate) async fn admit(&self, needs_nodes: bool, time_left: Duration) -> State {
         let verdict = |state: State| match state {
             // Some calls need no leader, and each one checks the pepper itself.
             Err(NotReady::NoLeader | NotReady::Pepper(_) | NotReady::Stopping) => Ok(()),
@@ -85,17 +81,16 @@ impl Readiness {
             state => state,
         };
         if verdict(self.state()).is_ok() {
-            return Ok(Duration::ZERO);
+            return Ok(());
         }
-        let arrived_at = self.now();
-        let starting = (self.started_at + limits::START_TIME_MAX).saturating_sub(arrived_at);
+        let starting = (self.started_at + limits::START_TIME_MAX).saturating_sub(self.now());
         let mut states = self.subscribe();
         let admitted = async { drop(states.wait_for(|state| verdict(*state).is_ok()).await) };
         let _ = self
             .env
             .timeout(starting.min(time_left / 2), admitted)
             .await;
-        verdict(self.state()).map(|()| self.now() - arrived_at)
+        verdict(self.state())
     }
 
     /// Reports [`NotReady::Stopping`] from now on.

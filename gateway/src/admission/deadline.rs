@@ -42,9 +42,9 @@ pub(crate) fn has_passed(header: &[u8]) -> bool {
     read(header).is_some_and(|time| time < limits::TIME_LEFT_MIN)
 }
 
-/// Takes the time for which a call has waited off its header.
+/// Takes the time for which a call has waited off its header, if that is a millisecond or more.
 pub(crate) fn shorten(headers: &mut HeaderMap, waited: Duration) {
-    if !waited.is_zero()
+    if waited.as_millis() > 0
         && let Some(time) = headers.get(HEADER).and_then(|it| read(it.as_bytes()))
     {
         let left = time.saturating_sub(waited).min(OPERATOR.max);

@@ -97,6 +97,7 @@ where
 
     fn call(&mut self, mut request: Request<Body>) -> Self::Future {
         let Guard { mut service, gate } = self.clone();
+        let arrived_at = gate.env.monotonic();
         let peer = own_connection(&mut request);
         let (owner, session) = gate.identify(&request);
         let span = gate.trace(&request, owner);
@@ -109,7 +110,7 @@ where
                 request,
                 call,
                 permit,
-            } = match gate.admit(request, owner, session).await {
+            } = match gate.admit(request, arrived_at, owner, session).await {
                 Ok(admitted) => admitted,
                 Err(status) => {
                     meter.finish(CallEnd::Failed(errors::own_reason(&status)));
@@ -175,9 +176,11 @@ impl Gate {
         }
     }
 
+    /// The caller's deadline runs from `arrived_at`, so each step and the service get only the time that is left.
     async fn admit(
         &self,
         request: Request<Body>,
+        arrived_at: Duration,
         owner: Owner,
         session: Result<Session, Status>,
     ) -> Result<Admitted, Status> {
@@ -191,14 +194,14 @@ impl Gate {
         }
         let path = request.uri().path();
         let is_terminal = path.starts_with("/quorate.v1.");
-        let time_left = deadline::time_for_answer(timeout, deadline::TERMINAL);
-        let mut waited = Duration::ZERO;
+        let time = deadline::time_for_answer(timeout, deadline::TERMINAL);
+        let waited = || self.env.monotonic().saturating_sub(arrived_at);
+        let time_left = || time.saturating_sub(waited());
         if path.starts_with("/quorate.") && path != FOUND_CLUSTER {
-            let admitted = self.readiness.admit(is_terminal, time_left).await;
-            waited = admitted.map_err(|why| errors::not_ready(why, &self.env))?;
+            let admitted = self.readiness.admit(is_terminal, time_left()).await;
+            admitted.map_err(|why| errors::not_ready(why, &self.env))?;
             self.auth.check_peppers()?;
         }
-        let time_left = time_left.saturating_sub(waited);
         if is_terminal {
             self.lockout.check_cluster()?;
         }
@@ -213,13 +216,12 @@ impl Gate {
         let call = open_calls.open(owner, peer.filter(|_| in_time))?;
         let streams = takes_a_stream(path);
         let (mut head, body) = request.into_parts();
-        deadline::shorten(&mut head.headers, waited);
         let (body, permit) = match caller {
             Some(caller) => {
-                let time = time_left.min(limits::MESSAGE_TIMEOUT);
+                let time = time_left().min(limits::MESSAGE_TIMEOUT);
                 let body = message::receive(body, time, &self.env).await?;
                 let _waiting = Span::in_current("admission queue", SpanKind::Internal);
-                let permit = self.admission.admit(caller, time_left).await?;
+                let permit = self.admission.admit(caller, time_left()).await?;
                 (body, Some(permit))
             }
             None => {
@@ -230,6 +232,7 @@ impl Gate {
                 (Body::new(Timed::new(body, limit, self.env.clone())), None)
             }
         };
+        deadline::shorten(&mut head.headers, waited());
         Ok(Admitted {
             request: Request::from_parts(head, body),
             call,
@@ -345,13 +348,20 @@ mod tests {
         time::Duration,
     };
 
+    use bytes::Bytes;
+    use futures_util::stream;
+    use http_body_util::StreamBody;
+    use hyper::body::Frame;
     use quorate_link::Env;
     use quorate_proto::status::{ErrorReason, reason_of};
 
     use super::*;
-    use crate::{RotatingKeys, TerminalsConfig, directory::Directory, sites::Snapshot};
+    use crate::{
+        RotatingKeys, TerminalsConfig, admission::replay::VirtualClock, directory::Directory,
+        sites::Snapshot,
+    };
 
-    /// Answers every call with this code and counts them.
+    /// Answers every call with this code and its own headers, and counts them.
     #[derive(Clone)]
     struct Inner {
         code: Code,
@@ -367,9 +377,11 @@ mod tests {
             Poll::Ready(Ok(()))
         }
 
-        fn call(&mut self, _: Request<Body>) -> Self::Future {
+        fn call(&mut self, request: Request<Body>) -> Self::Future {
             self.calls.fetch_add(1, Relaxed);
-            ready(Ok(Status::new(self.code, "inner").into_http()))
+            let mut response = Status::new(self.code, "inner").into_http();
+            response.headers_mut().extend(request.headers().clone());
+            ready(Ok(response))
         }
     }
 
@@ -382,8 +394,7 @@ mod tests {
         answer(code, request)
     }
 
-    fn gate() -> Gate {
-        let env = Env::system();
+    fn gate(env: Env) -> Gate {
         let config = TerminalsConfig {
             listen: ([127, 0, 0, 1], 0).into(),
             tills: None,
@@ -422,7 +433,7 @@ mod tests {
 
     fn answer(code: Code, request: Request<Body>) -> (Option<ErrorReason>, Code, u32) {
         let calls = Arc::new(AtomicU32::new(0));
-        let mut guard = gate().guard(Inner {
+        let mut guard = gate(Env::system()).guard(Inner {
             code,
             calls: calls.clone(),
         });
@@ -439,6 +450,60 @@ mod tests {
         assert_eq!(call(Code::NotFound, None), (None, Code::NotFound, 1));
     }
 
+    const DELAY: Duration = Duration::from_millis(200);
+
+    /// The timeout that the service sees of a login with one second. The result of `delay` is dropped after [`DELAY`].
+    fn timeout_after<T>(delay: impl FnOnce(&Gate, &mut Request<Body>) -> T) -> http::HeaderValue {
+        let clock = Arc::new(VirtualClock::default());
+        let gate = gate(Env {
+            clock: clock.clone(),
+            ..Env::system()
+        });
+        let request = Request::post("/quorate.v1.Sessions/GetChallenge");
+        let request = request.header(deadline::HEADER, "1S");
+        let mut request = request.body(Body::empty()).unwrap();
+        let held = delay(&gate, &mut request);
+        let (code, calls) = (Code::Ok, Arc::default());
+        let mut call = gate.guard(Inner { code, calls }).call(request);
+        assert!((&mut call).now_or_never().is_none(), "it does not wait");
+        clock.run_until(DELAY, &mut stream::empty::<()>());
+        drop(held);
+        call.now_or_never().unwrap().unwrap().headers()[deadline::HEADER].clone()
+    }
+
+    #[test]
+    fn the_wait_for_a_permit_counts_against_the_deadline() {
+        let timeout = timeout_after(|gate, _| {
+            let other = Caller::login(Some(([192, 0, 2, 1], 1).into()));
+            let admit = || gate.admission.admit(other, Duration::MAX).now_or_never();
+            std::iter::from_fn(|| admit()?.ok()).collect::<Vec<_>>()
+        });
+        assert_eq!(timeout, "800m");
+    }
+
+    #[test]
+    fn the_wait_for_the_message_counts_against_the_deadline() {
+        let timeout = timeout_after(|gate, request| {
+            let frame = Ok::<_, Status>(Frame::data(Bytes::new()));
+            let late = gate.env.clock.sleep(DELAY).map(|()| frame);
+            *request.body_mut() = Body::new(StreamBody::new(late.into_stream()));
+        });
+        assert_eq!(timeout, "800m");
+    }
+
+    #[test]
+    fn the_wait_after_a_flood_counts_against_the_deadline() {
+        let timeout = timeout_after(|gate, request| {
+            let (owner, _) = gate.identify(request);
+            let ahead = limits::UNSERVED_CALLS_AHEAD_MAX + DELAY;
+            let calls = ahead.as_nanos() / limits::UNSERVED_CALL_INTERVAL.as_nanos();
+            let begin = |_| gate.admission.reject_rate.count(owner, None).now_or_never();
+            // All begin before the first one counts.
+            drop((0..calls).map(begin).collect::<Vec<_>>());
+        });
+        assert_eq!(timeout, "800m");
+    }
+
     #[test]
     fn a_call_without_a_session_is_answered_unread() {
         let mut request = Request::new(Body::empty());
@@ -449,7 +514,7 @@ mod tests {
 
     #[test]
     fn the_logins_of_tills_are_counted_by_network() {
-        let gate = gate();
+        let gate = gate(Env::system());
         let owner = |address: [u8; 4]| {
             let mut request = Request::new(Body::empty());
             *request.uri_mut() = "/quorate.v1.Sessions/GetChallenge".parse().unwrap();

@@ -1,8 +1,16 @@
 //! The worker threads of a server.
 
-use std::{num::NonZeroUsize, thread};
+use std::{
+    num::{NonZeroU16, NonZeroUsize},
+    thread,
+};
 
 use clap::Args;
+
+use crate::process;
+
+/// The runtime's own variable. Deployments that have no `--threads` rely on it.
+const TOKIO_VARIABLE: &str = "TOKIO_WORKER_THREADS";
 
 #[derive(Args, Clone, Copy, Debug)]
 pub(crate) struct ThreadArgs {
@@ -18,10 +26,25 @@ impl ThreadArgs {
     /// For a server of its own. Its control group and its affinity limit the cores.
     pub(crate) fn or_one_for_each_core(self) -> u16 {
         let cores = thread::available_parallelism().map_or(1, NonZeroUsize::get);
-        self.threads.unwrap_or(cores.try_into().unwrap_or(u16::MAX))
+        self.chosen()
+            .unwrap_or(cores.try_into().unwrap_or(u16::MAX))
     }
 
     pub(crate) fn in_local_cluster(self) -> u16 {
-        self.threads.unwrap_or(Self::IN_LOCAL_CLUSTER)
+        self.chosen().unwrap_or(Self::IN_LOCAL_CLUSTER)
+    }
+
+    fn chosen(self) -> Option<u16> {
+        self.threads.or_else(|| {
+            let (_, text) = process::variables().find(|(name, _)| name == TOKIO_VARIABLE)?;
+            text.parse()
+                .map(NonZeroU16::get)
+                .inspect_err(|_| {
+                    tracing::warn!(
+                        "{TOKIO_VARIABLE} is ignored: {text:?} is not a number of threads"
+                    )
+                })
+                .ok()
+        })
     }
 }

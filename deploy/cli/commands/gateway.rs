@@ -51,6 +51,11 @@ pub(crate) async fn run(args: GatewayArgs, output: Output, env: Env) -> Result<E
     process::avoid_huge_pages();
     let file = Arc::new(config::load::<GatewayFile>(&args.config)?);
     let mut config = file.to_config(args.role)?;
+    tracing::info!(
+        memory_mib = resources::memory_bytes().map(|bytes| bytes >> 20),
+        threads = resources::worker_threads(),
+        "resources"
+    );
     fit_memory(&mut config, &file.value);
     let service = Service {
         name: "quorate-gateway",

@@ -41,6 +41,7 @@ mod scaling;
 mod stock;
 mod storm;
 mod surroundings;
+mod threads;
 mod tour;
 mod traces;
 mod upgrade;

@@ -7,6 +7,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use quorate_core::CoreError;
 use quorate_proto::ids::ShardId;
@@ -66,18 +67,38 @@ impl From<StorageError> for Cause {
 #[derive(Clone)]
 pub(crate) struct Failure {
     cause: Arc<watch::Sender<Option<Cause>>>,
+    is_closed: Arc<AtomicBool>,
 }
 
 impl Failure {
     pub(crate) fn new() -> Self {
         Self {
             cause: Arc::new(watch::Sender::new(None)),
+            is_closed: Arc::default(),
         }
     }
 
     /// Reports a fatal error, which stops the node. Only the first one is kept.
     pub(crate) fn raise(&self, cause: impl Into<Cause>) {
         let cause = cause.into();
+        match self.is_closed.load(Ordering::Acquire) {
+            true => tracing::info!(%cause, "a task was cut short because the node stops"),
+            false => self.record(cause),
+        }
+    }
+
+    /// Reports a failed write of the log. It is fatal even after [`Failure::close`], because the log is written last.
+    pub(crate) fn log_failed(&self, error: StorageError) {
+        self.record(error.into());
+    }
+
+    /// Call it when all replicas have stopped, before the log is closed. Tasks that still need the log will fail, and that
+    /// must not turn an orderly stop into a crash.
+    pub(crate) fn close(&self) {
+        self.is_closed.store(true, Ordering::Release);
+    }
+
+    fn record(&self, cause: Cause) {
         self.cause.send_if_modified(|current| {
             let is_first = current.is_none();
             if is_first {
@@ -118,6 +139,17 @@ mod tests {
     use quorate_proto::encoding::DecodeError;
 
     use super::*;
+
+    #[test]
+    fn after_the_replicas_have_stopped_only_the_log_can_fail() {
+        let failure = Failure::new();
+        failure.clone().close();
+        failure.raise(StorageError::new("syncing the log", "it is closed"));
+        assert_eq!(failure.cause(), None);
+        let error = StorageError::new("writing the log", "bad sector");
+        failure.log_failed(error.clone());
+        assert_eq!(failure.cause(), Some(error.into()));
+    }
 
     #[test]
     fn only_a_faulty_disk_stops_the_node() {

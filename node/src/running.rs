@@ -279,6 +279,7 @@ impl RunningNode {
     /// readers may still use the engine when this returns.
     pub async fn shutdown(&self) {
         self.replicas.shutdown().await;
+        self.failure.close();
         self.queue.close().await;
         self.committer.lock().await.finished().await;
     }
@@ -292,7 +293,7 @@ fn run_committer(
 ) -> Result<TaskHandle, StorageError> {
     let run = async move {
         if let Err(error) = committer.run().await {
-            failure.raise(error);
+            failure.log_failed(error);
         }
     };
     env.spawn_blocking("log committer", run)

@@ -106,9 +106,7 @@ impl Reconciler {
         let split = view.and_then(|view| view.shard(shard)?.splitting);
         if split.is_some() && self.prepared != split {
             self.prepared = split;
-            if let Err(error) = self.group.state().flush().await
-                && !self.group.closing()
-            {
+            if let Err(error) = self.group.state().flush().await {
                 self.system.failure.raise(error);
             }
         }

@@ -50,7 +50,6 @@ pub(crate) async fn run_flusher(replicas: Arc<ReplicaSet>, upkeep: Upkeep) {
         due = FlushDue::random(&upkeep, env);
         let durable = match replicas.flush().await {
             Ok(durable) => durable,
-            Err(_) if replicas.has_stopped() => return,
             Err(error) => return replicas.system.failure.raise(error),
         };
         last_flush = env.monotonic();

@@ -34,10 +34,7 @@ pub(crate) async fn run_log_expiry(
             async move { engine.release_deleted_rows() },
         );
         if let Err(error) = dropped.await.and_then(|dropped| dropped) {
-            if !replicas.has_stopped() {
-                replicas.system.failure.raise(error);
-            }
-            return;
+            return replicas.system.failure.raise(error);
         }
     }
 }

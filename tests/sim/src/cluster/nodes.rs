@@ -302,6 +302,9 @@ impl Cluster {
             node.up.take()
         };
         if let Some(up) = &up {
+            if let Some(node) = &up.node {
+                self.observe_last_entries(run, node);
+            }
             for watcher in &up.watchers {
                 watcher.abort();
             }

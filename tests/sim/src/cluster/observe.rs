@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use quorate_check::facts::Totals;
 use quorate_link::TaskHandle;
-use quorate_node::seams::{ObservedReplica, RunningNode};
+use quorate_node::seams::{ObservedEntry, ObservedReplica, RunningNode};
 use quorate_proto::cluster::ClusterView;
 use quorate_proto::counts::ShardTotals;
 use quorate_proto::encoding;
@@ -146,12 +146,7 @@ impl Cluster {
         if !self.is_running(run) || invariants.has_given_up(seen.shard, seen.replica.get()) {
             return;
         }
-        let first = invariants.entries_wanted(run, seen.shard);
-        let first = first.max(seen.purged.map_or(0, |purged| purged + 1));
-        let end = seen.last_index.map_or(0, |last| last + 1);
-        // If the log is damaged, the node will notice.
-        let entries = node.observe_entries(seen.shard, first, end);
-        let entries = entries.unwrap_or_default();
+        let entries = self.new_entries(run, node, seen);
         invariants.entry_times(seen.shard, &entries, self.unix_ms());
         invariants.replica(run, seen, &entries);
         let purged = seen.purged.unwrap_or_default();
@@ -173,6 +168,34 @@ impl Cluster {
                 invariants.state(run, seen.shard, &state);
             }
         }
+    }
+
+    /// Checks the times of the last entries of a node that stops. Those of a replica that is too new to be watched would
+    /// otherwise be compared with the time of the next start.
+    pub(super) fn observe_last_entries(&self, run: NodeRun, node: &RunningNode) {
+        let invariants = &self.parts.invariants;
+        for shard in node.shards() {
+            if let Some(seen) = node.observe(shard)
+                && !invariants.has_given_up(shard, seen.replica.get())
+            {
+                let entries = self.new_entries(run, node, &seen);
+                invariants.entry_times(shard, &entries, self.unix_ms());
+            }
+        }
+    }
+
+    fn new_entries(
+        &self,
+        run: NodeRun,
+        node: &RunningNode,
+        seen: &ObservedReplica,
+    ) -> Vec<ObservedEntry> {
+        let first = self.parts.invariants.entries_wanted(run, seen.shard);
+        let first = first.max(seen.purged.map_or(0, |purged| purged + 1));
+        let end = seen.last_index.map_or(0, |last| last + 1);
+        // If the log is damaged, the node will notice.
+        let entries = node.observe_entries(seen.shard, first, end);
+        entries.unwrap_or_default()
     }
 
     /// Passes the state of every replica to the invariants. Returns the cluster's totals.

@@ -33,7 +33,9 @@ use crate::{
     context::CommonOptions,
     exit::EXIT_CODES_HELP,
     log_format::LogFormat,
+    process,
     ui::output::Format,
+    usage_error,
 };
 
 /// A ration ledger: may this person take N more of this today, here?
@@ -119,7 +121,9 @@ pub(crate) enum Command {
 impl Cli {
     /// Parses the command line of this process, and ends it if that is wrong.
     pub(crate) fn read() -> Self {
-        let matches = Self::command().get_matches();
+        let matches = Self::command().try_get_matches().unwrap_or_else(|error| {
+            usage_error::name_variable(error, &Self::command(), process::variables()).exit()
+        });
         let mut cli = Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
         cli.common.is_context_typed =
             matches.value_source("context") == Some(ValueSource::CommandLine);

@@ -29,6 +29,7 @@ mod synthetic;
 mod threads;
 mod traces;
 mod ui;
+mod usage_error;
 mod verification;
 
 use clap::CommandFactory as _;

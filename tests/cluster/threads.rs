@@ -1,5 +1,7 @@
 //! The number of worker threads of nodes and gateways.
 
+use std::process::Command;
+
 use anyhow::ensure;
 use quorate_harness::{cluster::ClusterOptions, with_cluster};
 
@@ -39,4 +41,22 @@ fn each_setting_for_threads_overrides_the_one_before() {
         }
         Ok(())
     });
+}
+
+#[test]
+fn a_variable_with_an_invalid_value_is_named() {
+    for (name, value, flags, is_named) in [
+        ("QUORATE_THREADS", "", &[][..], true),
+        ("QUORATE_THREADS", "0", &[], true),
+        ("QUORATE_LOG_FORMAT", "xml", &[], true),
+        ("QUORATE_THREADS", "2", &["--threads", "two"], false),
+        ("QUORATE_LOG", "two", &["--threads", "two"], false),
+    ] {
+        let mut node = Command::new(PROGRAM);
+        node.args(["node", "--config", "node.toml"]).args(flags);
+        let output = node.env(name, value).output().expect("the program starts");
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(2), "{error}");
+        assert_eq!(error.contains(name), is_named, "{error}");
+    }
 }

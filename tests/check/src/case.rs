@@ -34,6 +34,8 @@ pub(crate) struct Case<'h> {
     pub(crate) records: &'h [(usize, &'h Record)],
     /// Ascending by id. A sale and a slip with the same id are two requests.
     pub(crate) requests: Vec<Request<'h>>,
+    /// Earlier decisions of requests that were decided again; see [`crate::refusals`].
+    forgotten: Vec<Request<'h>>,
     /// Every requested sale, ascending by id.
     ids: Vec<RequestId>,
     pub(crate) sales: Vec<Sale>,
@@ -41,12 +43,14 @@ pub(crate) struct Case<'h> {
 
 impl<'h> Case<'h> {
     pub(crate) fn new(citizen: u64, born: Option<u16>, records: &'h [(usize, &'h Record)]) -> Self {
-        let requests = requests(records);
+        let mut requests = requests(records);
+        let forgotten = attempts::split_off_forgotten(&mut requests, records);
         let mut case = Self {
             citizen,
             born,
             records,
             requests,
+            forgotten,
             ids: Vec::new(),
             sales: Vec::new(),
         };
@@ -77,6 +81,11 @@ impl<'h> Case<'h> {
             self.ids.push(request.id);
             self.sales.push(Sale { quantity, at_ms });
         }
+    }
+
+    /// Every request, once for each of its decisions.
+    pub(crate) fn decisions(&self) -> impl Iterator<Item = &Request<'h>> {
+        self.forgotten.iter().chain(&self.requests)
     }
 
     /// The index of a sale in the table.

@@ -27,6 +27,7 @@ pub mod history;
 mod judge;
 pub mod limits;
 mod model;
+mod refusals;
 mod report;
 pub mod rules;
 pub mod saturation;

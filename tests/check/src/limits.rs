@@ -25,6 +25,12 @@ pub const CITIZENS_PER_TASK: usize = 1024;
 /// Sales to one person that one site may undo on one day.
 pub const VOIDS_PER_DAY_MAX: usize = 8;
 
+/// Denials that the ledger keeps of one person: the 64 of the contract.
+pub const DENIALS_KEPT_MAX: usize = 64;
+
+/// Attempts to undo one sale that the ledger keeps.
+pub const VOID_ATTEMPTS_KEPT_MAX: usize = 8;
+
 /// For how long a site may settle its sale, milliseconds: the 24 hours of the contract.
 pub const SETTLE_MS_MAX: i64 = 24 * 60 * 60 * 1000;
 

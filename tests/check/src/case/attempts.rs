@@ -1,8 +1,11 @@
 //! Requests with all their attempts.
 
-use quorate_proto::ids::RequestId;
+use quorate_proto::{ids::RequestId, sale::VoidRefusal};
 
-use crate::history::{Call, Record, Reply, Verdict};
+use crate::{
+    history::{Call, Record, Reply, Verdict},
+    refusals::{self, Answered, Attempt, Kept, RefusalList},
+};
 
 /// All attempts of one request.
 #[derive(Clone, Debug)]
@@ -68,23 +71,25 @@ pub(crate) fn requests<'h>(records: &[(usize, &'h Record)]) -> Vec<Request<'h>> 
         let (place, record) = records[at];
         match requests.last_mut() {
             Some(last) if last.id == id && rank(last.call) == rank_of => last.add(place, record),
-            _ => {
-                let mut request = Request {
-                    id,
-                    call: &record.call,
-                    attempts: Vec::with_capacity(1),
-                    start_us: u64::MAX,
-                    answered_us: None,
-                    answer: None,
-                    fresh: false,
-                    maybe_done: false,
-                };
-                request.add(place, record);
-                requests.push(request);
-            }
+            _ => requests.push(Request::new(id, &record.call, &[(place, record)])),
         }
     }
     requests
+}
+
+/// Leaves each request its last decision, and returns the earlier ones, which the ledger has forgotten.
+pub(crate) fn split_off_forgotten<'h>(
+    requests: &mut [Request<'h>],
+    records: &[(usize, &'h Record)],
+) -> Vec<Request<'h>> {
+    let mut forgotten = Vec::new();
+    for request in requests.iter_mut().filter(|it| it.attempts.len() > 1) {
+        let (id, call) = (request.id, request.call);
+        let earlier = refusals::split_off_forgotten(&mut request.attempts, records);
+        forgotten.extend(earlier.iter().map(|it| Request::new(id, call, it)));
+        *request = Request::new(id, call, &request.attempts);
+    }
+    forgotten
 }
 
 fn rank(call: &Call) -> u8 {
@@ -114,7 +119,61 @@ pub(crate) fn fits(record: &Record) -> bool {
     }
 }
 
+impl Attempt for Record {
+    fn list(&self) -> Option<RefusalList> {
+        match self.call {
+            Call::Sell { .. } => Some(RefusalList::Denials),
+            Call::Void { sale, .. } | Call::Correct { sale, .. } => {
+                Some(RefusalList::VoidsOf { sale })
+            }
+            Call::Slip { .. } | Call::Check { .. } | Call::List => None,
+        }
+    }
+
+    fn answered(&self) -> Option<Answered> {
+        let (kept, decided_ms) = match &self.reply {
+            Reply::Verdict(it) if it.granted() => (Kept::Always, Some(it.decided_ms)),
+            Reply::Verdict(it) => (Kept::InList, Some(it.decided_ms)),
+            Reply::Voided(it) => match it.refused {
+                None => (Kept::Always, Some(it.decided_ms)),
+                Some(VoidRefusal::SaleNotFound) => (Kept::Never, Some(it.decided_ms)),
+                Some(_) => (Kept::InList, Some(it.decided_ms)),
+            },
+            Reply::HandedIn(it) if it.recorded() => (Kept::Always, None),
+            Reply::HandedIn(_) => (Kept::Never, None),
+            Reply::Listed(_) | Reply::NotDone { .. } | Reply::Unknown { .. } => return None,
+        };
+        Some(Answered {
+            kept,
+            decided_ms,
+            repeated: self.reply.repeated(),
+            position: self.reply.position()?,
+        })
+    }
+
+    fn is_unknown(&self) -> bool {
+        matches!(self.reply, Reply::Unknown { .. })
+    }
+}
+
 impl<'h> Request<'h> {
+    fn new(id: RequestId, call: &'h Call, attempts: &[(usize, &'h Record)]) -> Self {
+        let mut request = Self {
+            id,
+            call,
+            attempts: Vec::with_capacity(attempts.len()),
+            start_us: u64::MAX,
+            answered_us: None,
+            answer: None,
+            fresh: false,
+            maybe_done: false,
+        };
+        for &(place, record) in attempts {
+            request.add(place, record);
+        }
+        request
+    }
+
     fn add(&mut self, place: usize, record: &'h Record) {
         self.attempts.push((place, record));
         match &record.reply {

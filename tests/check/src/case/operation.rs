@@ -104,7 +104,7 @@ impl<'h> Case<'h> {
                 operations.push(operation);
             }
         }
-        for request in &self.requests {
+        for request in self.decisions() {
             if request.is_operation() {
                 operations.push(self.write(run, request));
             }

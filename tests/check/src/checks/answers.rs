@@ -14,7 +14,7 @@ use crate::{
 /// Checks one citizen.
 pub(crate) fn check(case: &Case<'_>, run: &mut Run<'_>) -> Vec<Violation> {
     let mut found = Vec::new();
-    for request in &case.requests {
+    for request in case.decisions() {
         one_answer(case, request, &mut found);
     }
     one_use(case, &mut found);

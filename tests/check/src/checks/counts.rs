@@ -35,7 +35,7 @@ impl Counts {
             self.not_done += u64::from(matches!(record.reply, Reply::NotDone { .. }));
             self.operations += usize::from(is_answered_read(record));
         }
-        for request in &case.requests {
+        for request in case.decisions() {
             self.operations += usize::from(request.is_operation());
             let Some((_, told)) = request.answer else {
                 self.open |= request.maybe_done && !answers::resolved_by_slip(case, request);

@@ -1,7 +1,8 @@
 //! Turns one holder's records into operations, and checks that each request has one content and one answer.
 //!
 //! All attempts of a request are one operation. The exception is an answer that the ledger does not record, such as a refused
-//! settlement: the request is decided again, so each such answer is an operation of its own.
+//! settlement, or that it has forgotten ([`crate::refusals`]): the request is decided again, so each such answer is an operation of
+//! its own.
 
 use std::collections::BTreeMap;
 
@@ -15,6 +16,7 @@ use super::{
 use crate::{
     case::{Mismatch, Stamp},
     checks::violation,
+    refusals::{self, Answered, Attempt, Kept, RefusalList},
     report::{Check, Violation},
     search::{Searched, Timing},
 };
@@ -56,6 +58,11 @@ pub(super) fn operations<'h>(
             .filter(|it| !is_recorded(&record.call, it))
         {
             operations.push(Operation::new((number, record), Some(answer), &clock));
+        }
+    }
+    for (&(id, _), attempts) in &mut requests {
+        for forgotten in refusals::split_off_forgotten(attempts, records) {
+            operations.extend(of_request(id, &forgotten, &clock, found));
         }
     }
     for (&(id, _), attempts) in &requests {
@@ -157,6 +164,40 @@ fn is_repeated(call: &Call, answer: &Answer) -> bool {
     answer.repeated
         || answer.decision.outcome == Outcome::Duplicate
         || matches!(call, Call::Register { .. } | Call::Block { .. })
+}
+
+impl Attempt for Record {
+    fn list(&self) -> Option<RefusalList> {
+        match self.call {
+            Call::Sell { .. } => Some(RefusalList::Denials),
+            Call::Void { sale, .. } => Some(RefusalList::VoidsOf { sale }),
+            _ => None,
+        }
+    }
+
+    /// An answer that is never recorded is an operation already, and is left out.
+    fn answered(&self) -> Option<Answered> {
+        let answer = self
+            .reply
+            .answer()
+            .filter(|it| is_recorded(&self.call, it))?;
+        let is_refusal = self.list().is_some()
+            && !matches!(answer.decision.outcome, Outcome::Granted | Outcome::Voided);
+        Some(Answered {
+            kept: if is_refusal {
+                Kept::InList
+            } else {
+                Kept::Always
+            },
+            decided_ms: answer.decided_ms,
+            repeated: answer.repeated,
+            position: answer.position,
+        })
+    }
+
+    fn is_unknown(&self) -> bool {
+        matches!(self.reply, Reply::Unknown { .. })
+    }
 }
 
 impl<'h> Operation<'h> {

@@ -6,6 +6,7 @@ use quorate_check::{
         AnyHistory, Decimal, check,
         history::{Answer, Call, Fact, History, Outcome, Record, Reply},
     },
+    limits::DENIALS_KEPT_MAX,
 };
 use serde_json::{Value, from_value, json};
 
@@ -498,6 +499,28 @@ fn a_settlement_is_decided_once_and_has_one_answer() {
     let mut refused = pump();
     attempt_again(&mut refused, at).decision.outcome = Outcome::AlreadySettled;
     assert_fails(&refused, &[Check::LogOrder, Check::Linearizable]);
+}
+
+#[test]
+fn a_denial_is_decided_again_only_after_later_ones_have_pushed_it_out() {
+    let denied_again_after = |others: usize| {
+        let mut it = Story::new();
+        it.register(1, &json!({"class": "small", "members": 1}), Some(0));
+        let others = (10..).take(others);
+        for request in [2].into_iter().chain(others).chain([2]) {
+            it.now_ms += 10;
+            let lines = json!([["rice", "11", "10"]]);
+            it.sell(request, &rice("11"), "OVER_LIMIT", &lines, &["10", "2"]);
+        }
+        it.end(&json!([]))
+    };
+    let report = check(&denied_again_after(DENIALS_KEPT_MAX));
+    report.assert_clean();
+    assert_eq!(report.denials, DENIALS_KEPT_MAX as u64 + 2);
+    assert_fails(
+        &denied_again_after(DENIALS_KEPT_MAX - 1),
+        &[Check::DecidedOnce],
+    );
 }
 
 #[test]

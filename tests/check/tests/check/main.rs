@@ -3,6 +3,7 @@
 
 mod extended;
 mod facts;
+mod forgotten;
 mod generated;
 mod mutated;
 mod support;

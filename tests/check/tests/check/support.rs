@@ -8,10 +8,30 @@ use quorate_check::{
     generate::{Options, generate},
     history::{Call, History, Position, Purchase, Record, Reply, SlipReply, Verdict},
 };
-use quorate_proto::{ids::RequestId, outcome::SlipResult};
+use quorate_proto::{ids::RequestId, outcome::SlipResult, sale::Window};
 
 /// The limit of [`valid`].
 pub(crate) const LIMIT: u32 = 10;
+
+/// A calendar week in Seoul.
+pub(crate) const WINDOW: Window = Window {
+    start_ms: 1_583_679_600_000,
+    end_ms: 1_584_284_400_000,
+};
+/// Inside that week.
+pub(crate) const DECIDED_MS: i64 = 1_583_884_800_000;
+
+pub(crate) fn request_id(number: usize) -> RequestId {
+    RequestId::from_bytes((number as u128).to_be_bytes()).unwrap()
+}
+
+pub(crate) fn bought(request: usize, quantity: u32, voided: bool) -> Purchase {
+    Purchase {
+        request: request_id(request),
+        quantity,
+        voided,
+    }
+}
 
 /// A valid history with this limit.
 pub(crate) fn valid(seed: u64, calls: usize) -> History {

@@ -6,7 +6,6 @@ use quorate_check::{
     history::{Call, History, ListReply, Position, Purchase, Record, Reply, Verdict, VoidReply},
     rules::{Rule, Rules, WindowKind},
 };
-use quorate_proto::{ids::RequestId, sale::Window};
 
 use crate::support::*;
 
@@ -50,30 +49,10 @@ fn a_shards_time_that_runs_backwards_between_citizens() {
     }
 }
 
-const WINDOW: Window = Window {
-    start_ms: 1_583_679_600_000,
-    end_ms: 1_584_284_400_000,
-};
-/// Inside the window.
-const DECIDED_MS: i64 = 1_583_884_800_000;
 /// Request ids of the first sale, its void, and the second sale.
-const FIRST: u8 = 1;
-const VOID: u8 = 2;
-const SECOND: u8 = 3;
-
-fn id(last: u8) -> RequestId {
-    let mut bytes = [0; 16];
-    bytes[15] = last;
-    RequestId::from_bytes(bytes).unwrap()
-}
-
-fn bought(request: u8, quantity: u32, voided: bool) -> Purchase {
-    Purchase {
-        request: id(request),
-        quantity,
-        voided,
-    }
-}
+const FIRST: usize = 1;
+const VOID: usize = 2;
+const SECOND: usize = 3;
 
 fn at(index: u64) -> Position {
     (1, 1, index, 0).into()
@@ -105,12 +84,12 @@ fn granted(remaining: u32, after_ms: i64, purchases: Vec<Purchase>, position: Po
 /// requested at `requested_us`; the void is answered at 500.
 fn sold_before_the_void(requested_us: u64) -> History {
     let sell = |request, quantity| Call::Sell {
-        request: id(request),
+        request: request_id(request),
         quantity,
     };
     let void = Call::Void {
-        request: id(VOID),
-        sale: id(FIRST),
+        request: request_id(VOID),
+        sale: request_id(FIRST),
     };
     let first = granted(4, 0, vec![bought(FIRST, 6, false)], at(1));
     let both = vec![bought(FIRST, 6, false), bought(SECOND, 4, false)];

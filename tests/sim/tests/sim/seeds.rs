@@ -20,9 +20,10 @@ const SEEDS: std::ops::Range<u64> = 0..50;
 /// * 4420: a task needs the log after an orderly stop has closed it. That must not be a fatal error.
 /// * 4687: a node stops just after a split. The times of the new shard's entries must be checked then, not at its next start.
 /// * 5932: a follower acknowledges an entry, which is then damaged. The check for a quorum must read the disk first.
+/// * 9830: a request is repeated after 64 later denials have pushed its own out of the record. The checker must allow a second decision.
 /// * 20008: a replaced leader whose successor has a wrong clock must hand over to a drained node if there is no other.
-const REGRESSIONS: [u64; 15] = [
-    93, 161, 188, 213, 215, 991, 1597, 2093, 2565, 3057, 3711, 4420, 4687, 5932, 20_008,
+const REGRESSIONS: [u64; 16] = [
+    93, 161, 188, 213, 215, 991, 1597, 2093, 2565, 3057, 3711, 4420, 4687, 5932, 9830, 20_008,
 ];
 
 /// Seeds whose outage is a lost majority, a foreign disk, and a missing volume in a large cluster.

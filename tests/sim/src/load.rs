@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use quorate_check::history::{Call, History, Position, Record, Reply};
 use quorate_check::rules::{Rule, Rules, WindowKind};
+use quorate_core::limits::DENIALS_KEPT_MAX;
 use quorate_link::Env;
 use quorate_proto::ids::RequestId;
 use quorate_proto::ring::RingRange;
@@ -29,6 +30,8 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(60);
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// Each shard of a healthy cluster decides a sale within this time.
 const SERVE_TIME_MAX: Duration = Duration::from_secs(10);
+/// Denials that the other clients can get for one citizen while a call is on its way.
+const DENIALS_DURING_CALL_MAX: usize = 16;
 /// Among these citizens, every shard has one. Clients never reach them, so their rations are not used up.
 const CITIZENS_SERVED: Range<u64> = 1_000..5_096;
 
@@ -342,6 +345,9 @@ impl Load {
     /// Sends an answered request id with other content, which must be refused. Returns whether it was. The call is not
     /// part of the history.
     async fn conflict(&self, open: Open, choice: u64) -> bool {
+        if may_soon_be_forgotten(&self.lock().records, open) {
+            return false;
+        }
         let reply = self.send(open, choice).await;
         let refused = is_refused_as_conflict(&reply);
         if refused == Some(false) {
@@ -383,6 +389,19 @@ fn is_answered(call: &Call, reply: &Reply) -> bool {
     }
 }
 
+/// Whether the request was denied so many denials ago that its id may be free when another call with it arrives.
+fn may_soon_be_forgotten(records: &[Record], open: Open) -> bool {
+    let may_be_denied = |it: &&Record| match (it.call, &it.reply) {
+        (Call::Sell { .. }, Reply::Verdict(verdict)) => !verdict.granted() && !verdict.repeated,
+        (Call::Sell { .. }, Reply::Unknown { .. }) => true,
+        _ => false,
+    };
+    let of_citizen = records.iter().filter(|it| it.citizen == open.citizen);
+    let denials = of_citizen.filter(may_be_denied);
+    let since = denials.skip_while(|it| it.call.request() != open.call.request());
+    since.count() + DENIALS_DURING_CALL_MAX > DENIALS_KEPT_MAX
+}
+
 /// Whether a request was refused because another one has its id; `None`: the outcome is unknown.
 fn is_refused_as_conflict(reply: &Reply) -> Option<bool> {
     match reply {
@@ -398,6 +417,35 @@ fn is_refused_as_conflict(reply: &Reply) -> Option<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_id_of_an_old_denial_is_not_used_for_a_conflict() {
+        let sale = |number: u64| Call::Sell {
+            request: request_id(0, number),
+            quantity: 1,
+        };
+        let record = |number| Record {
+            client: 0,
+            start_us: 0,
+            end_us: 0,
+            citizen: 7,
+            call: sale(number),
+            reply: Reply::Unknown {
+                cause: String::new(),
+            },
+        };
+        let records: Vec<Record> = (0..DENIALS_KEPT_MAX as u64).map(record).collect();
+        let is_left_out = |number| {
+            let open = Open {
+                client: 0,
+                citizen: 7,
+                call: sale(number),
+            };
+            may_soon_be_forgotten(&records, open)
+        };
+        assert!(is_left_out(0));
+        assert!(!is_left_out(DENIALS_KEPT_MAX as u64 - 1));
+    }
 
     #[test]
     fn a_conflict_is_recognised_by_its_cause() {

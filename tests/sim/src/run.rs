@@ -484,11 +484,21 @@ impl Driver {
         for violation in &report.violations {
             self.invariants.report("history", violation.to_string());
         }
+        if !report.passed() {
+            self.log_records(&history.records);
+        }
         self.coverage
             .event(Event::UnknownOutcome, report.unknown as u64);
         self.coverage
             .event(Event::OverQuota, report.slips_over_quota as u64);
         report.calls
+    }
+
+    /// Logs the records of a history with the line numbers by which its violations name them.
+    fn log_records(&self, records: &[impl fmt::Debug]) {
+        for (line, record) in (2..).zip(records) {
+            self.log.write(format_args!("line {line}: {record:?}"));
+        }
     }
 
     async fn shelf(&self, site: u64) -> Option<Shelf> {

@@ -29,9 +29,7 @@ impl Driver {
                 .report("extended history", violation.to_string());
         }
         if !report.passed() {
-            for (line, record) in (2..).zip(&history.records) {
-                self.log.write(format_args!("line {line}: {record:?}"));
-            }
+            self.log_records(&history.records);
         }
         // If the cluster has counted too few, the other history cannot match the result.
         let others = Totals {

@@ -39,9 +39,14 @@ build() {
   # A copy of the target directory has the dependencies, and leaves the original as it is.
   if [ -d "$compiled" ]; then cp -a --reflink=auto "$compiled" "$work/target"; fi
   export CARGO_TARGET_DIR=$work/target
+  # Today's script finds the library of today's build, if the commit uses the same RocksDB. The commit's own script may have other
+  # compiler flags, and would compile it again.
+  local script=deploy/build-rocksdb.sh
+  if [ -x "$work/sources/$script" ]; then
+    cp "$script" "$work/sources/$script"
+    "$work/sources/$script"
+  fi
   cd "$work/sources"
-  # Finds the library that was compiled for today's build, if the commit uses the same RocksDB.
-  if [ -x deploy/build-rocksdb.sh ]; then deploy/build-rocksdb.sh; fi
   # Cargo compares only file times, and would take today's crates for those of the commit.
   cargo clean --quiet --locked --release --workspace
   cargo build --locked --release --workspace --bin quorate

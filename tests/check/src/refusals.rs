@@ -3,7 +3,7 @@
 //! The ledger keeps a citizen's latest denials, and the latest refused voids of each sale. A second decision is accepted only if
 //! enough other refusals can have come between the two. Each decision is then checked as an operation of its own.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, ops::RangeInclusive};
 
 use quorate_proto::ids::RequestId;
 
@@ -22,9 +22,8 @@ pub(crate) fn split_off_forgotten<'h, R: Attempt>(
         .filter_map(|(_, record)| Some((*record, record.answered()?)))
         .collect();
     answered.sort_by_key(|(_, it)| (it.decided_ms, it.position.index, it.position.ordinal));
-    let decisions = answered.chunk_by(|(_, earlier), (record, later)| {
-        !(later.is_another_decision_than(earlier) && may_be_gone(earlier, later, *record, citizen))
-    });
+    let decisions =
+        answered.chunk_by(|earlier, later| !is_decided_again(*earlier, *later, citizen));
     let attempts_of = |decision: &[(&R, Answered)]| {
         let belongs = |it: Answered| decision.iter().any(|(_, own)| *own == it);
         let attempts = attempts.iter().copied();
@@ -45,6 +44,7 @@ pub(crate) trait Attempt: Positioned {
     fn list(&self) -> Option<RefusalList>;
     fn answered(&self) -> Option<Answered>;
     fn is_unknown(&self) -> bool;
+    fn has_content_of(&self, other: &Self) -> bool;
 }
 
 /// A bounded list in a citizen's record.
@@ -74,13 +74,6 @@ pub(crate) enum Kept {
     Never,
 }
 
-impl Answered {
-    fn is_another_decision_than(&self, earlier: &Self) -> bool {
-        (self.kept, self.decided_ms) != (earlier.kept, earlier.decided_ms)
-            || (!self.repeated && self.position != earlier.position)
-    }
-}
-
 impl RefusalList {
     /// The fewest later refusals that push one out. The void that undid the sale takes one place for good.
     const fn later_refusals_min(self) -> usize {
@@ -91,29 +84,54 @@ impl RefusalList {
     }
 }
 
-/// Whether the ledger can have forgotten the `earlier` answer when it gave the `later` one to the attempt `again`.
-fn may_be_gone<R: Attempt>(
-    earlier: &Answered,
-    later: &Answered,
-    again: &R,
+/// Whether the `later` answer to a request is a new decision, which the ledger may have made after it forgot the `earlier` one.
+fn is_decided_again<R: Attempt>(
+    (first, earlier): (&R, Answered),
+    (again, later): (&R, Answered),
     citizen: &[(usize, &R)],
 ) -> bool {
-    let list = match (earlier.kept, again.list()) {
-        (Kept::Never, _) => return true,
-        (Kept::InList, Some(list)) => list,
-        (Kept::InList, None) | (Kept::Always, _) => return false,
+    let is_new = (later.kept, later.decided_ms) != (earlier.kept, earlier.decided_ms)
+        || (!later.repeated && later.position != earlier.position);
+    let is_still_given = first.start_us() > again.end_us();
+    if !is_new || is_still_given || !again.has_content_of(first) {
+        return false;
+    }
+    match (earlier.kept, again.list()) {
+        (Kept::Never, _) => true,
+        (Kept::InList, Some(list)) => {
+            let records = citizen.iter().map(|(_, record)| *record);
+            let others: Vec<&R> = records
+                .filter(|it| it.list() == Some(list) && it.request() != again.request())
+                .collect();
+            let between = earlier.decided_ms..=later.decided_ms;
+            refusals_max(&others, between, again.end_us()) >= list.later_refusals_min()
+        }
+        (Kept::InList, None) | (Kept::Always, _) => false,
+    }
+}
+
+/// The most requests of these attempts that can have been refused `between` two times of decision. The second one was answered at `until_us`.
+fn refusals_max<R: Attempt>(
+    attempts: &[&R],
+    between: RangeInclusive<Option<i64>>,
+    until_us: u64,
+) -> usize {
+    let is_resolved = |unknown: &R| {
+        attempts.iter().any(|it| {
+            it.request() == unknown.request()
+                && it.start_us() >= unknown.start_us()
+                && it
+                    .answered()
+                    .is_some_and(|it| it.decided_ms <= *between.end())
+        })
     };
-    let between = earlier.decided_ms..=later.decided_ms;
-    let may_be_refused_between = |other: &R| match other.answered() {
+    let may_be_refused = |attempt: &R| match attempt.answered() {
         Some(it) => it.kept == Kept::InList && between.contains(&it.decided_ms),
-        // It can be decided at any time after it was sent.
-        None => other.is_unknown() && other.start_us() <= again.end_us(),
+        None => attempt.is_unknown() && attempt.start_us() <= until_us && !is_resolved(attempt),
     };
-    let others = citizen.iter().map(|(_, other)| *other);
-    let refused: BTreeSet<_> = others
-        .filter(|other| other.list() == Some(list) && other.request() != again.request())
-        .filter(|other| may_be_refused_between(other))
-        .map(Positioned::request)
-        .collect();
-    refused.len() >= list.later_refusals_min()
+    let refused = attempts.iter().filter(|it| may_be_refused(it));
+    refused
+        .map(|it| it.request())
+        .collect::<BTreeSet<_>>()
+        .len()
 }

@@ -154,6 +154,10 @@ impl Attempt for Record {
     fn is_unknown(&self) -> bool {
         matches!(self.reply, Reply::Unknown { .. })
     }
+
+    fn has_content_of(&self, other: &Self) -> bool {
+        self.call == other.call
+    }
 }
 
 impl<'h> Request<'h> {

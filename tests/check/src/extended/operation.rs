@@ -198,6 +198,10 @@ impl Attempt for Record {
     fn is_unknown(&self) -> bool {
         matches!(self.reply, Reply::Unknown { .. })
     }
+
+    fn has_content_of(&self, other: &Self) -> bool {
+        (&self.call, self.site) == (&other.call, other.site)
+    }
 }
 
 impl<'h> Operation<'h> {

@@ -521,6 +521,10 @@ fn a_denial_is_decided_again_only_after_later_ones_have_pushed_it_out() {
         &denied_again_after(DENIALS_KEPT_MAX - 1),
         &[Check::DecidedOnce],
     );
+
+    let mut other_site = denied_again_after(DENIALS_KEPT_MAX);
+    other_site.records[1].site = Some(2);
+    assert_fails(&other_site, &[Check::OneAnswer]);
 }
 
 #[test]

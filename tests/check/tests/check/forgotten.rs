@@ -198,6 +198,30 @@ fn a_sale_whose_answer_was_lost_may_have_pushed_a_denial_out() {
 }
 
 #[test]
+fn lost_answers_that_were_resolved_before_the_denial_push_nothing_out() {
+    let mut story = Story::new();
+    for request in OTHERS..OTHERS + DENIALS_KEPT_MAX {
+        story.sell(request);
+        story.answer_by_repeat();
+    }
+    story.sell(REPEATED);
+    story.sell(REPEATED);
+    assert_decided_twice(story);
+}
+
+#[test]
+fn a_forgotten_denial_is_not_repeated_after_the_second_decision() {
+    let mut story = denied_before(DENIALS_KEPT_MAX);
+    story.void(VOID, SOLD);
+    story.sell(REPEATED);
+    let mut old = story.records[1].clone();
+    let verdict = verdict_mut(&mut old);
+    (verdict.repeated, verdict.position) = (true, story.position());
+    story.push(old.call, old.reply);
+    assert_decided_twice(story);
+}
+
+#[test]
 fn a_forgotten_denial_can_become_a_grant_even_if_that_answer_is_lost() {
     for is_lost in [false, true] {
         let mut story = denied_before(DENIALS_KEPT_MAX);

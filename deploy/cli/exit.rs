@@ -169,7 +169,7 @@ fn advice(reason: Option<ErrorReason>) -> Option<&'static str> {
             "give the device another name, or replace its key with `--replace` and a new key file",
         ),
         ErrorReason::RequestIdConflict => {
-            Some("use another --request-id: this one names another request")
+            Some("do not repeat this request; only a new sale or change gets another --request-id")
         }
         ErrorReason::RoleRequired => Some("choose a context that has such a certificate"),
         ErrorReason::SessionMissing | ErrorReason::SessionExpired | ErrorReason::SessionInvalid => {

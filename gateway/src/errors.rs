@@ -226,7 +226,7 @@ fn rejected(error: CommandError, request_id: Option<RequestId>) -> Status {
     match error.kind {
         CommandErrorKind::RequestIdConflict => with_request_id(
             ErrorReason::RequestIdConflict,
-            "this request id was used before, with other content",
+            "this request id was used before, with other content, or its sale was undone before it arrived",
             request_id,
         ),
         CommandErrorKind::UnknownProgram => program_unknown(),

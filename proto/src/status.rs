@@ -95,7 +95,7 @@ reasons! {
     SiteSuspended = "SITE_SUSPENDED", PermissionDenied, false;
     /// The device is already enrolled with another key, or this key was revoked.
     DeviceKeyConflict = "DEVICE_KEY_CONFLICT", AlreadyExists, false;
-    /// The request id was already used with other content.
+    /// The request id was already used with other content, or its sale was undone before it arrived.
     RequestIdConflict = "REQUEST_ID_CONFLICT", AlreadyExists, false;
     /// The call has no session token.
     SessionMissing = "SESSION_MISSING", Unauthenticated, false;

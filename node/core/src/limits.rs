@@ -75,8 +75,8 @@ pub const OLDER_SALES_CHECKED_MAX: usize = 8;
 /// twice, and a client that sells and voids in a loop fills the person's record.
 pub const VOIDS_PER_DAY_MAX: usize = 8;
 
-/// Attempts to void one sale that are kept; then the oldest refused one is dropped. A repeat of it is decided again,
-/// with the same result, because a refusal never changes. Only the reuse of its request id is no longer detected.
+/// Attempts to void one sale that are kept; then the oldest refused one is dropped. A repeat of it is refused again,
+/// with the current reason and balance, and the reuse of its request id is no longer detected.
 pub const VOID_ATTEMPTS_KEPT_MAX: usize = 8;
 
 // The cluster.

@@ -169,7 +169,7 @@ fn advice(reason: Option<ErrorReason>) -> Option<&'static str> {
             "give the device another name, or replace its key with `--replace` and a new key file",
         ),
         ErrorReason::RequestIdConflict => {
-            Some("do not repeat this request; only a new sale or change gets another --request-id")
+            Some("this call changed nothing; if it is a new request, give it another --request-id")
         }
         ErrorReason::RoleRequired => Some("choose a context that has such a certificate"),
         ErrorReason::SessionMissing | ErrorReason::SessionExpired | ErrorReason::SessionInvalid => {

@@ -20,11 +20,15 @@ const SEEDS: std::ops::Range<u64> = 0..50;
 /// * 4420: a task needs the log after an orderly stop has closed it. That must not be a fatal error.
 /// * 4687: a node stops just after a split. The times of the new shard's entries must be checked then, not at its next start.
 /// * 5932: a follower acknowledges an entry, which is then damaged. The check for a quorum must read the disk first.
-/// * 9830: a request is repeated after 64 later denials have pushed its own out of the record. The checker must allow a second decision.
 /// * 20008: a replaced leader whose successor has a wrong clock must hand over to a drained node if there is no other.
-const REGRESSIONS: [u64; 16] = [
-    93, 161, 188, 213, 215, 991, 1597, 2093, 2565, 3057, 3711, 4420, 4687, 5932, 9830, 20_008,
+const REGRESSIONS: [u64; 15] = [
+    93, 161, 188, 213, 215, 991, 1597, 2093, 2565, 3057, 3711, 4420, 4687, 5932, 20_008,
 ];
+
+/// The same for seeds that run an extended program:
+///
+/// * 9830: a request is repeated after 64 later denials have pushed its own out of the record. The checker must allow a second decision.
+const EXTENDED_REGRESSIONS: [u64; 1] = [9830];
 
 /// Seeds whose outage is a lost majority, a foreign disk, and a missing volume in a large cluster.
 const OUTAGES: [u64; 3] = [98, 233, 79];
@@ -47,7 +51,10 @@ const RARE: [&str; 8] = [
 fn fixed_seeds_pass_and_have_all_frequent_events() {
     let share = |of: u64| {
         let mut counts = Counts::default();
-        let seeds = SEEDS.chain(REGRESSIONS).chain(OUTAGES);
+        let seeds = SEEDS
+            .chain(REGRESSIONS)
+            .chain(EXTENDED_REGRESSIONS)
+            .chain(OUTAGES);
         for seed in seeds.filter(|seed| seed % THREADS == of) {
             let outcome = run(seed, None);
             assert!(
@@ -76,9 +83,12 @@ fn fixed_seeds_pass_and_have_all_frequent_events() {
 }
 
 #[test]
-fn seeds_that_are_kept_for_their_scenario_have_no_extended_program() {
+fn seeds_that_are_kept_for_their_scenario_keep_their_programs() {
     for seed in REGRESSIONS.into_iter().chain(OUTAGES) {
         assert_eq!(Plan::new(seed).extended, None, "seed {seed}");
+    }
+    for seed in EXTENDED_REGRESSIONS {
+        assert!(Plan::new(seed).extended.is_some(), "seed {seed}");
     }
 }
 

@@ -3,38 +3,34 @@
 use std::ffi::OsString;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand, parser::ValueSource};
+use quorate_archive::restore::RestoreArgs;
+use quorate_setup::{
+    deploy::DeployArgs, init::InitArgs, install::InstallArgs, open::OpenArgs, pki::PkiArgs,
+};
+use quorate_shell::{
+    context::CommonOptions, exit::EXIT_CODES_HELP, log_format::LogFormat, process,
+    ui::output::Format,
+};
+use quorate_trial::{demo::DemoArgs, load::LoadArgs, replay::ReplayArgs, sandbox::SandboxArgs};
 
 use crate::{
     commands::{
         admin::AdminCommand,
         archiver::ArchiverArgs,
-        args::{PersonArgs, SaleArgs},
         console::ConsoleArgs,
-        demo::DemoArgs,
-        deploy::DeployArgs,
         doctor::DoctorArgs,
         gateway::GatewayArgs,
-        init::InitArgs,
-        install::InstallArgs,
-        load::LoadArgs,
         manual::{CompletionsArgs, ManArgs},
         migrate::MigrateCommand,
         node::NodeArgs,
-        open::OpenArgs,
-        pki::PkiArgs,
-        replay::ReplayArgs,
-        restore::RestoreArgs,
+    },
+    counter::{
+        args::{PersonArgs, SaleArgs},
         sale::{SellArgs, VoidArgs},
-        sandbox::SandboxArgs,
-        settle::SettleArgs,
+        settlement::SettleArgs,
         stock::StockCommand,
         terminal::TerminalCommand,
     },
-    context::CommonOptions,
-    exit::EXIT_CODES_HELP,
-    log_format::LogFormat,
-    process,
-    ui::output::Format,
     usage_error,
 };
 

@@ -1,51 +1,40 @@
 //! `quorate`: runs nodes and gateways, and is the command line of clerks, operators and testers.
 //!
-//! Arguments, environment, files, signals, clocks and randomness are read in this crate only. Data flows from `main` and
-//! [`cli`] to [`commands`], and from there to [`ui`] and the other shared modules.
+//! [`cli`] parses the arguments. [`counter`] has the commands of clerks, and [`commands`] starts servers and operates a running
+//! cluster. All other commands are in the libraries `quorate-setup`, `quorate-archive` and `quorate-trial`.
 
 #![forbid(unsafe_code)]
 
-mod archive;
 mod audit_chain;
-mod card_files;
 mod cli;
-mod cluster_dir;
 mod commands;
-mod config;
-mod context;
-mod doctor;
-mod exit;
-mod local_cluster;
-mod log_format;
-mod migration;
-mod process;
+mod counter;
 #[cfg(test)]
 #[path = "../../tests/reference/mod.rs"]
 mod reference;
-mod resources;
-mod sites_file;
-mod streams;
-mod synthetic;
-mod threads;
+mod rows;
 mod traces;
-mod ui;
 mod usage_error;
-mod verification;
 
 use clap::CommandFactory as _;
 use futures_util::FutureExt as _;
+use quorate_archive::restore;
 use quorate_client::with_traceparent;
 use quorate_link::Env;
-
-use cli::{Cli, Command};
-use commands::{
-    admin, console, demo, gateway, load, manual, migrate, node, replay, restore, sale, stock,
-    terminal,
+use quorate_setup::{deploy, init, install, open, pki};
+use quorate_shell::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    log_format, process, streams,
+    ui::output::Output,
 };
-use commands::{deploy, init, install, open, pki};
-use context::CliContext;
-use exit::{Exit, Failure};
-use ui::output::Output;
+use quorate_trial::{demo, load, replay, sandbox};
+
+use crate::{
+    cli::{Cli, Command},
+    commands::{admin, archiver, console, doctor, gateway, manual, migrate, node},
+    counter::{sale, settle, stock, terminal},
+};
 
 /// Faster than the C library's allocator. RocksDB uses it too. Tests use another one, which counts allocations.
 #[cfg(not(any(test, feature = "system-allocator")))]
@@ -104,12 +93,12 @@ async fn run(cli: Cli, output: Output, env: Env) -> Result<Exit, Failure> {
         Command::Pki(args) => pki::run(args, &common, output, &env).await,
         Command::Node(args) => node::run(args, output, env).await,
         Command::Gateway(args) => gateway::run(args, output, env).await,
-        Command::Archiver(args) => commands::archiver::run(args, &common, output, env).await,
-        Command::Doctor(args) => commands::doctor::run(args, output, &env).await,
+        Command::Archiver(args) => archiver::run(args, &common, output, env).await,
+        Command::Doctor(args) => doctor::run(args, output, &env).await,
         Command::Check(args) => sale::check(args, &context()?).await,
         Command::Sell(args) => sale::sell(args, &context()?).await,
         Command::Terminal(command) => terminal::run(command, &context()?).await,
-        Command::Settle(args) => commands::settle::run(args, &context()?).await,
+        Command::Settle(args) => settle::run(args, &context()?).await,
         Command::Void(args) => sale::void(args, &context()?).await,
         Command::History(args) => sale::history(args, &context()?).await,
         Command::Stock(command) => stock::run(command, &context()?).await,
@@ -119,7 +108,7 @@ async fn run(cli: Cli, output: Output, env: Env) -> Result<Exit, Failure> {
         Command::Migrate(command) => migrate::run(command, output).await,
         Command::Load(args) => load::run(*args, &context()?).await,
         Command::Replay(args) => replay::run(args, &common, output, env.clone()).await,
-        Command::Sandbox(args) => commands::sandbox::run(args, output, env).await,
+        Command::Sandbox(args) => sandbox::run(args, output, env).await,
         Command::Completions(args) => manual::completions(args, Cli::command(), output),
         Command::Version => manual::version(&Cli::command(), output),
         Command::Man(args) => manual::man(&args, Cli::command()),

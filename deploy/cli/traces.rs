@@ -9,8 +9,8 @@ use std::{
 };
 
 use opentelemetry::{
-    InstrumentationScope, KeyValue,
-    trace::{self as otel, SpanContext, SpanId, TraceFlags, TraceState},
+    InstrumentationScope, KeyValue, trace as otel,
+    trace::{SpanContext, SpanId, TraceFlags, TraceState},
 };
 use opentelemetry_otlp::{RetryPolicy, SpanExporter, WithTonicConfig as _};
 use opentelemetry_sdk::{
@@ -21,9 +21,9 @@ use quorate_link::{
     Env, limits,
     trace::{EndedSpans, SpanKind, SpanRecord, Tracer, Value},
 };
+use quorate_setup::config::traces::TracesConfig;
+use quorate_shell::{exit::Failure, process};
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint};
-
-use crate::{config::traces::TracesConfig, exit::Failure, process};
 
 /// The process that spans come from.
 pub(crate) struct Service {

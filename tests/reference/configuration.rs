@@ -7,7 +7,7 @@ use super::{
 
 /// A kind of configuration file.
 struct File {
-    /// Without `.toml`; also its module in `deploy/cli/config`.
+    /// Without `.toml`; also its module in `deploy/setup/src/config`.
     name: &'static str,
     /// The struct into which it is read.
     root: &'static str,
@@ -59,7 +59,7 @@ const FILES: [File; 6] = [
 ];
 
 pub(super) fn page() -> Page {
-    let mut page = Page::new("Configuration", "deploy/cli/config");
+    let mut page = Page::new("Configuration", "deploy/setup/src/config");
     page.text(
         "Configuration files are TOML. An unknown key is an error. A relative path is relative to the file that contains\n\
          it. Programs are YAML: see [the program file](program-file.md).",
@@ -73,7 +73,7 @@ pub(super) fn page() -> Page {
         page.heading(2, title(file));
         let sample = format!("deploy/config/{}.toml", file.name);
         page.text(format_args!("Sample: [`{sample}`](../../{sample})."));
-        let scope = keys::scope(file.name, file.constants);
+        let scope = keys::scope("deploy/setup/src/config", file.name, file.constants);
         keys::describe(&mut page, &scope, file.root, section);
     }
     page

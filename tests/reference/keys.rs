@@ -15,16 +15,13 @@ use super::{
     source::{self, Scope, doc, last_name},
 };
 
-/// The files in which the keys of `deploy/cli/config/{module}.rs` find their types and constants.
-pub(super) fn scope(module: &str, constants: &[&str]) -> Scope {
-    let own = [format!("deploy/cli/config/{module}.rs")].into_iter();
-    let in_the_client = ["gateway/client/src/context/file.rs".to_owned()];
-    let constants = constants.iter().map(|path| (*path).to_owned());
-    Scope::of_files(
-        own.chain(source::files_below("deploy/cli/config"))
-            .chain(in_the_client)
-            .chain(constants),
-    )
+/// The files in which keys find their types and constants. `{directory}/{module}.rs` takes precedence over its siblings.
+pub(super) fn scope(directory: &str, module: &str, constants: &[&str]) -> Scope {
+    let mut files = source::files_below(directory);
+    files.sort_by_key(|path| *path != format!("{directory}/{module}.rs"));
+    files.push("gateway/client/src/context/file.rs".to_owned());
+    files.extend(constants.iter().map(|path| (*path).to_owned()));
+    Scope::of_files(files)
 }
 
 /// Adds a table for the struct `root`, and one for each struct within it. `title` gets the path of their key, and whether

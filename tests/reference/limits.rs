@@ -29,10 +29,10 @@ const FILES: [(&str, &str); 11] = [
     (NODE, "Nodes"),
     ("proto/link/src/limits.rs", "TLS"),
     ("deploy/backup/src/limits.rs", "Backups"),
-    ("deploy/cli/commands/archiver/limits.rs", "The archiver"),
+    ("deploy/archive/src/archiver/limits.rs", "The archiver"),
     ("deploy/cli/commands/console/limits.rs", "The console"),
     ("deploy/files/src/limits.rs", "Tables"),
-    ("deploy/cli/commands/sandbox/limits.rs", "The sandbox"),
+    ("deploy/trial/src/sandbox/limits.rs", "The sandbox"),
 ];
 
 /// What a limit bounds, its file and its name.

@@ -17,7 +17,7 @@ pub(super) fn page() -> Page {
         ("Gateways", quorate_gateway::metric_registry()),
         (
             "The archiver",
-            crate::commands::archiver::metrics_page().into(),
+            quorate_archive::archiver::metrics_page().into(),
         ),
     ] {
         page.heading(2, title);

@@ -3,13 +3,12 @@
 use std::path::Path;
 
 use super::{keys, markdown::Page};
-use crate::config;
 
 const EXAMPLE: &str = include_str!("program.yaml");
 
 pub(super) fn page() -> Page {
-    config::program::parse(Path::new("program.yaml"), EXAMPLE).expect("the example is valid");
-    let mut page = Page::new("The program file", "deploy/cli/config/program.rs");
+    quorate_policy::parse(Path::new("program.yaml"), EXAMPLE).expect("the example is valid");
+    let mut page = Page::new("The program file", "deploy/policy/src/schema.rs");
     page.text(
         "A program says what is rationed, and by which rules. It is a YAML file in which an unknown key is an error.\n\
          [`quorate admin program explain`](commands.md#quorate-admin-program-explain) tries a sale against the file, and\n\
@@ -23,7 +22,7 @@ pub(super) fn page() -> Page {
          are in [`deploy/programs`](../../deploy/programs).",
     );
     page.heading(2, "Keys");
-    let scope = keys::scope("program", &["proto/src/limits.rs"]);
+    let scope = keys::scope("deploy/policy/src", "schema", &["proto/src/limits.rs"]);
     keys::describe(&mut page, &scope, "ProgramFile", |path, _| path.to_owned());
     page
 }

@@ -9,6 +9,15 @@ struct ForeignCrate {
     places: &'static [&'static str],
 }
 
+/// The binary `quorate`, and the libraries that contain its commands.
+const COMMANDS: &[&str] = &[
+    "deploy/archive/",
+    "deploy/cli/",
+    "deploy/setup/",
+    "deploy/shell/",
+    "deploy/trial/src/",
+];
+
 /// Each foreign crate is used in few modules, so that it can be replaced there.
 const FOREIGN_CRATES: &[ForeignCrate] = &[
     ForeignCrate {
@@ -34,7 +43,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
             "gateway/src/parse",
             "gateway/src/service",
             "gateway/client/",
-            "deploy/cli/commands/sandbox/front",
+            "deploy/trial/src/sandbox/front",
             "deploy/cli/traces.rs",
             "tests/",
         ],
@@ -57,7 +66,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "rustls",
-        places: &["proto/link/", "deploy/cli/archive/connection.rs"],
+        places: &["proto/link/", "deploy/archive/src/place/connection.rs"],
     },
     ForeignCrate {
         name: "tokio_rustls",
@@ -101,15 +110,15 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "object_store",
-        places: &["deploy/cli/archive/"],
+        places: &["deploy/archive/src/place/"],
     },
     ForeignCrate {
         name: "reqwest",
-        places: &["deploy/cli/archive/"],
+        places: &["deploy/archive/src/place/"],
     },
     ForeignCrate {
         name: "crossterm",
-        places: &["deploy/cli/"],
+        places: &["deploy/shell/"],
     },
     ForeignCrate {
         name: "hyper",
@@ -130,7 +139,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
         places: &[
             "gateway/src/public/page",
             "gateway/src/service/till/look.rs",
-            "deploy/cli/card_files/sheet.rs",
+            "deploy/setup/src/card_files/sheet.rs",
         ],
     },
     ForeignCrate {
@@ -147,23 +156,30 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "clap",
-        places: &["deploy/cli/"],
+        places: COMMANDS,
     },
     ForeignCrate {
         name: "comfy_table",
-        places: &["deploy/cli/"],
+        places: &["deploy/shell/"],
     },
     ForeignCrate {
         name: "indicatif",
-        places: &["deploy/cli/"],
+        places: COMMANDS,
     },
     ForeignCrate {
         name: "toml",
-        places: &["deploy/cli/", "gateway/client/src/context.rs", "tests/"],
+        places: &[
+            "deploy/cli/",
+            "deploy/setup/",
+            "deploy/shell/",
+            "deploy/trial/src/",
+            "gateway/client/src/context.rs",
+            "tests/",
+        ],
     },
     ForeignCrate {
         name: "csv",
-        places: &["deploy/cli/"],
+        places: COMMANDS,
     },
     ForeignCrate {
         name: "calamine",
@@ -175,7 +191,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "anyhow",
-        places: &["deploy/cli/", "tests/"],
+        places: &["tests/"],
     },
 ];
 
@@ -196,7 +212,11 @@ const AMBIENT: &[&str] = &[
 const AMBIENT_PLACES: &[&str] = &[
     "proto/link/src/env.rs",
     "proto/link/src/env/",
+    "deploy/archive/",
     "deploy/cli/",
+    "deploy/setup/",
+    "deploy/shell/",
+    "deploy/trial/src/",
     "tests/",
     "proto/build.rs",
 ];
@@ -278,8 +298,9 @@ pub(crate) fn unbiased(file: &SourceFile) -> Vec<Finding> {
 
 /// Finds output to the terminal outside the command line and tests.
 pub(crate) fn printing(file: &SourceFile) -> Vec<Finding> {
-    let may_print = ["deploy/cli/", "tests/"]
+    let may_print = COMMANDS
         .iter()
+        .chain(&["tests/"])
         .any(|at| file.path.starts_with(at));
     if may_print || file.path.ends_with("build.rs") || file.is_test() {
         return Vec::new();

@@ -27,16 +27,15 @@ mod voucher;
 
 use clap::Subcommand;
 use quorate_link::Env;
-
-use crate::{
-    commands::args::PersonArgs,
+use quorate_shell::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
     ui::output::Output,
 };
 
+use crate::counter::args::PersonArgs;
+
 pub(crate) use history::sales_of_holder;
-pub(crate) use program::Stored;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum AdminCommand {

@@ -21,16 +21,16 @@ use prost::Name;
 use quorate_client::{AdminClient, Operator, Rpc};
 use quorate_gateway::console::{Calls, Console};
 use quorate_link::TlsMaterial;
-use serde::Deserialize;
-use serde_json::{Value, json};
-use tokio::sync::Mutex;
-
-use crate::{
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     process,
     ui::{json, output::Style},
 };
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::sync::Mutex;
+
 use audit_log::AuditLog;
 
 #[derive(Args, Debug)]

@@ -4,18 +4,19 @@ use std::{path::PathBuf, process::Command};
 
 use clap::Args;
 use quorate_link::Env;
+use quorate_setup::{
+    config::server::named_or_installed,
+    doctor::{self, Examination, Finding, Verdict},
+};
+use quorate_shell::{
+    exit::{Exit, Failure},
+    ui::output::{Output, Painter, Style},
+};
 use rustix::{
     process::{Gid, Uid, geteuid},
     thread::{set_thread_gid, set_thread_groups, set_thread_uid},
 };
 use serde_json::json;
-
-use crate::{
-    config::server::named_or_installed,
-    doctor::{self, Examination, Finding, Verdict},
-    exit::{Exit, Failure},
-    ui::output::{Output, Painter, Style},
-};
 
 /// The user of the systemd units.
 const SERVICE_USER: &str = "quorate";

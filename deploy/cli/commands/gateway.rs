@@ -9,21 +9,24 @@ use std::{
 use clap::Args;
 use quorate_gateway::{GatewayConfig, GatewayError, Listening};
 use quorate_link::Env;
-use serde_json::json;
-use tokio::sync::oneshot;
-
-use crate::{
+use quorate_setup::{
     config::{
         self,
         gateway::{GatewayFile, RoleName},
         reload::follow_files,
     },
+    resources,
+};
+use quorate_shell::{
     exit::{Exit, Failure},
-    process, resources,
+    process,
     threads::ThreadArgs,
-    traces::{self, Service},
     ui::output::{Output, Style},
 };
+use serde_json::json;
+use tokio::sync::oneshot;
+
+use crate::traces::{self, Service};
 
 #[derive(Args, Debug)]
 pub(crate) struct GatewayArgs {

@@ -4,12 +4,11 @@ use std::{fs, path::PathBuf};
 
 use clap::{Args, Command};
 use clap_complete::Shell;
-use serde_json::json;
-
-use crate::{
+use quorate_shell::{
     exit::{Exit, Failure},
     ui::output::Output,
 };
+use serde_json::json;
 
 #[derive(Args, Clone, Copy, Debug)]
 pub(crate) struct CompletionsArgs {

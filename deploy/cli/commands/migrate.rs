@@ -8,14 +8,15 @@ use quorate_node::{
     DISK_FORMAT,
     migrate::{DiskPair, MigratedDisk},
 };
-use serde_json::json;
-
-use crate::{
-    commands::args::role_parser,
-    exit::{Exit, Failure},
+use quorate_setup::{
     migration::{self, Authority},
+    pki::role_parser,
+};
+use quorate_shell::{
+    exit::{Exit, Failure},
     ui::output::{Output, Painter, Style, table, thousands},
 };
+use serde_json::json;
 
 const DISKS_HELP: &str = "\
 Stop the gateways, wait some seconds, and stop every node. Then convert each disk on its own machine, as the user that runs the \

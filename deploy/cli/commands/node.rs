@@ -4,18 +4,21 @@ use std::path::PathBuf;
 
 use clap::Args;
 use quorate_link::Env;
-use quorate_node::{NodeError, OPEN_FILES, StorageTuning};
+use quorate_node::{OPEN_FILES, StorageTuning};
+use quorate_setup::{
+    config::{self, join_token::JoinToken, node::NodeFile, reload::follow_files},
+    node_error, resources,
+};
+use quorate_shell::{
+    exit::{Exit, Failure},
+    process,
+    threads::ThreadArgs,
+    ui::output::{Output, Style},
+};
 use serde_json::json;
 use tokio::sync::oneshot;
 
-use crate::{
-    config::{self, join_token::JoinToken, node::NodeFile, reload::follow_files},
-    exit::{Exit, Failure},
-    process, resources,
-    threads::ThreadArgs,
-    traces::{self, Service},
-    ui::output::{Output, Style},
-};
+use crate::traces::{self, Service};
 
 #[derive(Args, Debug)]
 pub(crate) struct NodeArgs {
@@ -90,7 +93,7 @@ pub(crate) async fn run(args: NodeArgs, output: Output, env: Env) -> Result<Exit
         quorate_node::run(config, env, ready, Box::pin(shutdown)),
         announcement
     );
-    ended?;
+    ended.map_err(node_error::failure)?;
     announced?;
     Ok(Exit::Ok)
 }
@@ -114,32 +117,5 @@ fn log_resources(caches: &StorageTuning) {
             caches.total_bytes() >> 20,
             memory_bytes >> 20
         );
-    }
-}
-
-impl From<NodeError> for Failure {
-    fn from(error: NodeError) -> Self {
-        let text = error.to_string();
-        match error {
-            NodeError::Config(_) => Self::usage(text).next("correct the cluster's configuration"),
-            NodeError::Tls(_) => Self::usage(text).next("check the files under [tls]"),
-            NodeError::Listen { .. } => {
-                Self::usage(text).next("choose another address, or stop what uses it")
-            }
-            NodeError::Disk(_) => Self::usage(text).next("check data_dir"),
-            NodeError::Owner { dir, user, .. } => {
-                Self::usage(text).next(format!("as root: chown -R {user} {}", dir.display()))
-            }
-            NodeError::AlreadyRunning { .. } => {
-                Self::usage(text).next("stop that process first, or correct data_dir")
-            }
-            NodeError::Storage { .. } => Self::unexpected(text).next(format!(
-                "the other nodes are not affected; {}",
-                quorate_node::REPLACE_DISK
-            )),
-            NodeError::Version(_) | NodeError::Serve(_) | NodeError::Failed(_) => {
-                Self::unexpected(text)
-            }
-        }
     }
 }

@@ -7,14 +7,14 @@ use quorate_client::{AdminClient, Operator};
 use quorate_proto::admin::{
     GatewayStatus, GetAdmissionRequest, GetAdmissionResponse, GetStatusRequest, SiteTypeAdmission,
 };
-use serde::Serialize;
-
-use super::gateways::recent_per_second;
-use crate::{
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::output::{table, thousands},
 };
+use serde::Serialize;
+
+use super::gateways::recent_per_second;
 
 /// Gateways count since they started, so they are asked twice.
 const MEASURED: Duration = Duration::from_secs(1);

@@ -8,18 +8,17 @@ use quorate_proto::{
     admin::{AuditEntry, ListAuditRequest},
     time::timestamp,
 };
+use quorate_shell::{
+    context::CliContext,
+    exit::{EXIT_CODES_HELP, Exit, Failure},
+    ui::{output::Style, time},
+};
 use serde_json::json;
 
 use crate::{
     audit_chain::{Chain, Known},
-    commands::args::CitizenArg,
-    context::CliContext,
-    exit::{EXIT_CODES_HELP, Exit, Failure},
-    ui::{
-        output::Style,
-        rows::{Column, Row, RowFormat, Rows, number, text},
-        time,
-    },
+    counter::args::CitizenArg,
+    rows::{Column, Row, RowFormat, Rows, number, text},
 };
 
 #[derive(Debug, Subcommand)]

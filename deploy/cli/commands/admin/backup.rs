@@ -8,13 +8,11 @@ use std::path::PathBuf;
 
 use clap::Subcommand;
 use jiff::tz::TimeZone;
+use quorate_archive::place::{self, ArchiveArgs};
 use quorate_backup::{Archive, Backup, ListedBackup};
 use quorate_link::Env;
 use quorate_proto::{counts::ShardSummary, time::timestamp};
-use serde_json::{Value, json};
-
-use crate::{
-    archive::{self, ArchiveArgs},
+use quorate_shell::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
     ui::{
@@ -22,6 +20,7 @@ use crate::{
         time,
     },
 };
+use serde_json::{Value, json};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum BackupCommand {
@@ -73,7 +72,7 @@ pub(crate) async fn run(
 }
 
 async fn list(archive: &Archive, output: Output) -> Result<Exit, Failure> {
-    let listed = archive.list().await?;
+    let listed = archive.list().await.map_err(place::failure)?;
     let as_json = |listed: &ListedBackup| match &listed.backup {
         Ok(backup) => described(backup),
         Err(error) => json!({ "backup": listed.name, "error": error.to_string() }),
@@ -102,8 +101,8 @@ async fn list(archive: &Archive, output: Output) -> Result<Exit, Failure> {
 }
 
 async fn verify(archive: &Archive, name: Option<&str>, output: Output) -> Result<Exit, Failure> {
-    let backup = archive.backup(name).await?;
-    let verified = archive::verify(archive, &backup, output).await?;
+    let backup = archive.backup(name).await.map_err(place::failure)?;
+    let verified = place::verify(archive, &backup, output).await?;
     let faults = verified.iter().flat_map(|(shard, summary)| {
         let contradictions = summary.contradictions().into_iter();
         contradictions.map(move |fault| format!("shard {shard}: {fault}"))

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use quorate_client::{AdminClient, NationalId};
+use quorate_policy::stored::Stored;
 use quorate_proto::{
     admin::{BlockCardsRequest, GetHolderRequest, IssueCardsRequest, IssuedCard},
     card::Card,
@@ -13,12 +14,8 @@ use quorate_proto::{
     program::{CardUse, Program},
     status::ErrorReason,
 };
-use serde_json::json;
-
-use super::Stored;
-use crate::{
-    card_files::CardFiles,
-    commands::args::PersonArgs,
+use quorate_setup::card_files::CardFiles;
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     process,
@@ -27,6 +24,9 @@ use crate::{
         output::{Painter, Style, facts},
     },
 };
+use serde_json::json;
+
+use crate::counter::args::PersonArgs;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum CardCommand {

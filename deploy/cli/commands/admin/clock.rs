@@ -7,8 +7,7 @@ use quorate_proto::{
     admin::{SetClockBackRequest, SetClockBackResponse},
     time::unix_ms,
 };
-
-use crate::{
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::output::Style,

@@ -17,11 +17,10 @@ use quorate_proto::{
     limits::TILL_NUMBER_MAX,
     time::timestamp,
 };
-
-use crate::{
-    config::keys,
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
+    keys,
     ui::{
         output::{Style, table},
         time,

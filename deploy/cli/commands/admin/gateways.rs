@@ -7,9 +7,7 @@ use quorate_client::AdminClient;
 use quorate_proto::admin::{
     CallCounts, GatewayState, GatewayStatus, GetStatusRequest, GetStatusResponse,
 };
-use serde_json::json;
-
-use crate::{
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
@@ -18,6 +16,7 @@ use crate::{
         time,
     },
 };
+use serde_json::json;
 
 /// The time whose calls the contract calls recent.
 const RECENT: Duration = Duration::from_secs(10);

@@ -4,19 +4,19 @@
 use std::{cmp::Reverse, collections::BTreeSet, time::Duration};
 
 use quorate_client::{AdminClient, Operator};
+use quorate_policy::stored::Stored;
 use quorate_proto::{
     admin::{GetHolderRequest, ListCitizenSalesRequest, ListCitizenSalesResponse},
     time::instant,
     v1::Purchase,
 };
-
-use super::Stored;
-use crate::{
-    commands::args::PersonArgs,
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{case_file, json, show},
 };
+
+use crate::counter::args::PersonArgs;
 
 pub(super) async fn run(args: PersonArgs, context: &CliContext) -> Result<Exit, Failure> {
     let (citizen, program) = args.read(context).await?;

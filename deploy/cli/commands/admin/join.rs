@@ -15,9 +15,7 @@ use quorate_proto::{
     admin::{GetStatusRequest, GetStatusResponse},
     ids::NodeId,
 };
-use serde_json::json;
-
-use crate::{
+use quorate_setup::{
     cluster_dir::authority,
     config::{
         self,
@@ -25,9 +23,12 @@ use crate::{
         cluster::{ClusterFile, NodeEntry},
         join_token::{JoinToken, TlsTexts},
     },
+};
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
 };
+use serde_json::json;
 
 #[derive(Args, Debug)]
 pub(crate) struct AddArgs {

@@ -7,8 +7,7 @@ use quorate_proto::{
     admin::{GetStatusRequest, GetStatusResponse, Health, ShardStatus},
     status::ErrorReason,
 };
-
-use crate::{context::CliContext, exit::Failure};
+use quorate_shell::{context::CliContext, exit::Failure};
 
 /// For the status: a gateway waits two seconds for a silent node.
 const STATUS_TIME_MAX: Duration = Duration::from_secs(3);

@@ -14,9 +14,7 @@ use quorate_proto::{
     operation::{OperationKind, ReplicaMove, ShardSplit},
     ring::RingRange,
 };
-
-use super::{join, repair, status};
-use crate::{
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
@@ -24,6 +22,8 @@ use crate::{
         progress,
     },
 };
+
+use super::{join, repair, status};
 
 /// How often `--watch` asks for the progress.
 const WATCH_INTERVAL: Duration = Duration::from_millis(500);
@@ -461,12 +461,10 @@ fn detail(operation: &Operation) -> String {
 #[cfg(test)]
 mod tests {
     use clap::Parser as _;
+    use quorate_shell::ui::output::{Format, Output};
 
     use super::*;
-    use crate::{
-        cli::Cli,
-        ui::output::{Format, Output},
-    };
+    use crate::cli::Cli;
 
     fn drain() -> Operation {
         Operation {

@@ -4,8 +4,7 @@ use clap::Subcommand;
 use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
 use quorate_proto::admin::{GetPeppersRequest, Peppers, ReplacePepperRequest, RetirePepperRequest};
-
-use crate::{
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{output::facts, time},

@@ -6,36 +6,34 @@ mod counts;
 mod default;
 mod explain;
 mod remove;
-mod stored;
 mod warnings;
 
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+use quorate_policy::{
+    ProgramInFile, Warning, change,
+    stored::{self, Stored},
+    text::{self, counted},
+    yaml,
+};
 use quorate_proto::{
     admin,
     ids::{ProgramId, RuleId},
     program::Program,
 };
-use serde_json::json;
-
-use self::{apply::Put, warnings::Warnings};
-use crate::{
-    config::{
-        self,
-        program::{ProgramInFile, Warning, change, yaml},
-    },
+use quorate_shell::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
     ui::{
         json,
         moment::Moment,
         output::{self, Output, Style},
-        program_text::{self, counted},
     },
 };
+use serde_json::json;
 
-pub(crate) use stored::Stored;
+use self::{apply::Put, warnings::Warnings};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ProgramCommand {
@@ -210,7 +208,7 @@ async fn shadow(path: &Path, context: &CliContext) -> Result<Exit, Failure> {
     let current = stored.get(file.program().id())?;
     let wanted = file.program().without_rules_dropped_from(current, now_ms);
     let changed = change::with_shadows(current, &wanted)?;
-    let differences = program_text::differences(Some(current), &wanted);
+    let differences = text::differences(Some(current), &wanted);
     let left_out = differences
         .iter()
         .filter_map(|line| line.strip_prefix("~ "));
@@ -237,7 +235,7 @@ async fn activate(
     let instant = instant.transpose().map_err(Failure::usage)?;
     let changed = change::activated(current, rule, instant.map(|at| at.as_millisecond()))?;
     let ambiguity = at.and_then(|at| at.ambiguity(current.zone()));
-    let mut warnings = config::program::warnings(&changed);
+    let mut warnings = quorate_policy::warnings(&changed);
     warnings.extend(ambiguity.map(Warning::new));
     let put = Put::replacing(current, &changed, immediate);
     put.apply(&stored, warnings, context).await
@@ -281,7 +279,7 @@ async fn list(context: &CliContext) -> Result<Exit, Failure> {
 
 fn show(program: &Program, output: Output) -> Result<Exit, Failure> {
     output.print_message(&admin::Program::from(program), |painter| {
-        let sections = program_text::sections(program).into_iter();
+        let sections = text::sections(program).into_iter();
         let texts = sections.map(|section| {
             let name = painter.paint(Style::Strong, &section.name);
             let facts = section.facts.iter();
@@ -317,7 +315,7 @@ async fn diff(file: &Path, context: &CliContext) -> Result<Exit, Failure> {
         wanted = wanted.without_rules_dropped_from(current, now_ms(context));
         wanted = with_period_of(current, &wanted).unwrap_or(wanted);
     }
-    let lines = program_text::differences(current, &wanted);
+    let lines = text::differences(current, &wanted);
     let result = warnings.added_to(json!({ "program": wanted.id().to_string(), "changes": lines }));
     context.output.print(&result, |painter| {
         if lines.is_empty() {

@@ -6,16 +6,14 @@ mod reader;
 use clap::{Args, Subcommand};
 use jiff::civil::Date;
 use quorate_client::{AdminClient, NationalId};
+use quorate_policy::stored::Stored;
 use quorate_proto::{
     admin::{Entitlement, GetHolderRequest, GetHolderResponse, RegisterRow, SetRegisterRowRequest},
     ids::ProgramId,
     limits::MEMBERS_MAX,
     program::Program,
 };
-
-use super::Stored;
-use crate::{
-    commands::args::PersonArgs,
+use quorate_shell::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
     ui::{
@@ -23,6 +21,8 @@ use crate::{
         time,
     },
 };
+
+use crate::counter::args::PersonArgs;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum RegisterCommand {

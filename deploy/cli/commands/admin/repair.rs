@@ -7,6 +7,7 @@ mod refill;
 use std::path::PathBuf;
 
 use clap::Args;
+use quorate_archive::place;
 use quorate_client::AdminClient;
 use quorate_proto::{
     admin::{
@@ -14,10 +15,7 @@ use quorate_proto::{
     },
     ids::Epoch,
 };
-
-use self::refill::ArchivedShards;
-use crate::{
-    archive,
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
@@ -25,6 +23,8 @@ use crate::{
         time,
     },
 };
+
+use self::refill::ArchivedShards;
 
 const WARNING: &str = "\
 What came after these entries is lost, also sales that were acknowledged. A node that starts with its own disk loses nothing:
@@ -64,7 +64,7 @@ pub(crate) async fn run(args: RepairArgs, context: &CliContext) -> Result<Exit, 
     if let Some((place, key)) = args.from.zip(args.key)
         && !plan.shards.is_empty()
     {
-        let archive = archive::open(&place, &key, &context.env)?;
+        let archive = place::open(&place, &key, &context.env)?;
         let shards = ArchivedShards::choose(archive, context).await?;
         for lost in plan
             .shards

@@ -8,15 +8,13 @@ use std::io::Stdout;
 use clap::{Args, Subcommand};
 use jiff::civil::Date;
 use quorate_client::{AdminError, Pages};
-
-use crate::{
+use quorate_shell::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
-    ui::{
-        rows::{Row, RowFormat, Rows},
-        time::parse_date,
-    },
+    ui::time::parse_date,
 };
+
+use crate::rows::{Row, RowFormat, Rows};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ReportCommand {

@@ -2,22 +2,22 @@
 
 use clap::{Args, Subcommand};
 use quorate_client::{AdminClient, SaleLine};
+use quorate_policy::stored::Stored;
 use quorate_proto::{
     admin::{CorrectSaleRequest, ReviewLargeSaleRequest, SettleSaleRequest},
     ids::SiteCode,
     v1::SlipOutcome,
 };
-
-use super::Stored;
-use crate::{
-    commands::{
-        args::{NewRequest, RecordedSaleArgs},
-        order::parse_line,
-        terminal::{WrittenIn, slip_outcome},
-    },
+use quorate_shell::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
     ui::{case_file, show},
+};
+
+use crate::counter::{
+    args::{NewRequest, RecordedSaleArgs},
+    order::parse_line,
+    terminal::{WrittenIn, slip_outcome},
 };
 
 #[derive(Args, Debug)]

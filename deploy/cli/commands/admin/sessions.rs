@@ -11,8 +11,7 @@ use quorate_proto::{
     },
     ids::{SiteCode, SiteType},
 };
-
-use crate::{
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::output::{Style, table},

@@ -6,8 +6,7 @@ mod list;
 use clap::{Args, Subcommand};
 use quorate_client::AdminClient;
 use quorate_proto::{admin::SuspendSiteRequest, ids::SiteCode};
-
-use crate::{
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::output::Style,

@@ -5,13 +5,13 @@ use quorate_client::AdminClient;
 use quorate_proto::admin::{
     GetStatusRequest, GetStatusResponse, Health, Problem, ReplicaStatus, Selling, ShardStatus,
 };
-
-use super::majority;
-use crate::{
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::output::{Painter, Style, bytes, enum_word, table},
 };
+
+use super::majority;
 
 #[derive(Args, Debug)]
 pub(crate) struct StatusArgs {
@@ -283,9 +283,9 @@ fn programs(status: &GetStatusResponse) -> String {
 #[cfg(test)]
 mod tests {
     use quorate_proto::admin::NodeStatus;
+    use quorate_shell::ui::output::{Format, Output};
 
     use super::*;
-    use crate::ui::output::{Format, Output};
 
     fn replica(node_id: u64, health: Health, lag: u64) -> ReplicaStatus {
         ReplicaStatus {

@@ -17,15 +17,14 @@ use clap::Args;
 use flate2::{Compression, write::GzEncoder};
 use jiff::Timestamp;
 use quorate_link::Env;
-use serde::Serialize;
-use serde_json::json;
-
-use crate::{
-    config::server::named_or_installed,
+use quorate_setup::config::server::named_or_installed;
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::output::{Output, Style},
 };
+use serde::Serialize;
+use serde_json::json;
 
 /// Of the archive's files.
 const DIRECTORY: &str = "quorate-support";

@@ -5,8 +5,7 @@ use quorate_client::AdminClient;
 use quorate_proto::admin::{
     FinishUpgradeRequest, GetUpgradeRequest, HoldUpgradeRequest, NodeVersions, Upgrade,
 };
-
-use crate::{
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::output::table,

@@ -4,18 +4,18 @@ use std::path::PathBuf;
 
 use clap::Args;
 use data_encoding::HEXLOWER;
+use quorate_archive::verification::{ProgressFile, to_the_end};
 use quorate_proto::admin::{Health, RegisterTotals, StockVerification, VerifyResponse};
-
-use super::majority;
-use crate::{
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
         output::{Painter, Style, enum_word, facts, table, thousands},
         show,
     },
-    verification::{ProgressFile, to_the_end},
 };
+
+use super::majority;
 
 #[derive(Args, Debug)]
 pub(crate) struct VerifyArgs {

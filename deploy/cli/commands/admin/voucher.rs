@@ -7,12 +7,12 @@ use quorate_proto::{
     admin::{IssueVouchersRequest, Voucher},
     limits,
 };
-
-use crate::{
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
-    ui::rows::{Column, Row, RowFormat, Rows, text},
 };
+
+use crate::rows::{Column, Row, RowFormat, Rows, text};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum VoucherCommand {

@@ -5,10 +5,11 @@ use std::collections::VecDeque;
 
 use quorate_client::AdminClient;
 use quorate_proto::admin::{AuditEntry, ListAuditRequest};
+use quorate_shell::{exit::Failure, ui::json};
 use serde_json::{Value, json};
 
 use super::Desk;
-use crate::{audit_chain::Chain, exit::Failure, ui::json};
+use crate::audit_chain::Chain;
 
 /// The newest entries, which are shown.
 const ENTRIES_SHOWN: usize = 100;

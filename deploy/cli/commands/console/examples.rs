@@ -3,6 +3,7 @@
 use std::num::NonZeroU32;
 
 use quorate_core::ledger::{self, Situation};
+use quorate_policy::{gives_birth_year, gives_last_digit};
 use quorate_proto::{
     admin,
     id_scheme::IdScheme,
@@ -13,15 +14,11 @@ use quorate_proto::{
     sale::{Claims, Goods},
     v1,
 };
+use quorate_shell::{exit::Failure, ui::moment::Moment};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{Desk, limits, programs};
-use crate::{
-    config::program::{gives_birth_year, gives_last_digit},
-    exit::Failure,
-    ui::moment::Moment,
-};
 
 #[derive(Deserialize)]
 struct Trial {

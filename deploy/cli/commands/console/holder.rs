@@ -9,11 +9,12 @@ use quorate_proto::{
     status::ErrorReason,
     time::instant,
 };
+use quorate_shell::{exit::Failure, ui::json};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{Desk, limits};
-use crate::{commands::admin::sales_of_holder, exit::Failure, ui::json};
+use crate::commands::admin::sales_of_holder;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

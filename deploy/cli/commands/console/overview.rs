@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_client::AdminClient;
 use quorate_link::Role;
+use quorate_policy::text;
 use quorate_proto::{
     admin::{
         self, GetAdmissionRequest, GetStatusRequest, ListChangesRequest, ListOperationsRequest,
@@ -13,13 +14,10 @@ use quorate_proto::{
     },
     program::Program,
 };
+use quorate_shell::{exit::Failure, ui::json};
 use serde_json::{Value, json};
 
 use super::Desk;
-use crate::{
-    exit::Failure,
-    ui::{json, program_text},
-};
 
 /// A gateway that does not answer in this time is left out.
 const GATEWAY_TIME_MAX: Duration = Duration::from_secs(2);
@@ -97,7 +95,7 @@ impl Desk {
 /// A program and each of its rules, as `quorate admin program` shows them.
 fn rules(program: &admin::Program) -> Vec<Value> {
     let parsed = Program::try_from(program.clone());
-    let sections = parsed.iter().flat_map(program_text::sections);
+    let sections = parsed.iter().flat_map(text::sections);
     sections
         .map(|section| json!({ "name": section.name, "facts": section.facts }))
         .collect()
@@ -109,13 +107,13 @@ fn with_differences(change: &PendingChange, programs: &[admin::Program]) -> Valu
     let wanted = wanted.and_then(|program| Program::try_from(program.clone()).ok());
     let differences = wanted.as_ref().map(|wanted| {
         if change.is_removed {
-            return vec![program_text::removal(wanted.id().as_str())];
+            return vec![text::removal(wanted.id().as_str())];
         }
         let current = programs
             .iter()
             .find(|program| program.id == wanted.id().as_str());
         let current = current.and_then(|program| Program::try_from(program.clone()).ok());
-        program_text::differences(current.as_ref(), wanted)
+        text::differences(current.as_ref(), wanted)
     });
     json!({
         "number": change.number,
@@ -134,14 +132,13 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::config;
 
     #[test]
     fn a_pending_change_says_what_it_would_change() {
         let text = "id: mask\ntime_zone: Asia/Seoul\nid_schemes: [KR-RRN]\nrules:\n  \
                     - {id: a, from: 2020-03-09T00:00, limit: 2, largest_sale: 2, window: calendar-week}\n";
         let read = |text: &str| {
-            let program = config::program::parse(Path::new("p.yaml"), text).unwrap();
+            let program = quorate_policy::parse(Path::new("p.yaml"), text).unwrap();
             admin::Program::from(&program)
         };
         let change = PendingChange {

@@ -3,21 +3,15 @@
 use std::path::Path;
 
 use quorate_client::AdminClient;
+use quorate_policy::{ProgramInFile, change, text, yaml};
 use quorate_proto::{
     admin::{self, ListProgramsRequest, ListProgramsResponse},
     program::Program,
 };
+use quorate_shell::{config_file, exit::Failure, ui::json};
 use serde_json::{Value, json};
 
 use super::Desk;
-use crate::{
-    config::{
-        self,
-        program::{ProgramInFile, change, yaml},
-    },
-    exit::Failure,
-    ui::{json, program_text},
-};
 
 /// What errors call the text in the page.
 const FILE_NAME: &str = "program";
@@ -81,7 +75,7 @@ impl Desk {
 pub(super) fn decode(request: Value) -> Result<Value, Failure> {
     let bytes: Vec<u8> =
         serde_json::from_value(request).map_err(|_| Failure::usage("the file cannot be read"))?;
-    let text = config::file::decode(Path::new(FILE_NAME), &bytes)?;
+    let text = config_file::decode(Path::new(FILE_NAME), &bytes)?;
     Ok(text.replace("\r\n", "\n").into())
 }
 
@@ -105,7 +99,7 @@ fn check(text: &str, stored: &[Program], now_ms: i64) -> Value {
     let version = |program: &Program| {
         json!({
             "program": json::value(&admin::Program::from(program)),
-            "differences": program_text::differences(current, program),
+            "differences": text::differences(current, program),
         })
     };
     json!({

@@ -2,13 +2,14 @@
 
 use quorate_client::AdminClient;
 use quorate_proto::admin::ReportDailyRequest;
+use quorate_shell::{
+    exit::Failure,
+    ui::{daily, json},
+};
 use serde_json::{Value, json};
 
 use super::{Desk, limits, message};
-use crate::{
-    exit::Failure,
-    ui::{daily, json, rows::Rows},
-};
+use crate::rows::Rows;
 
 impl Desk {
     pub(super) async fn report(&self, request: Value) -> Result<Value, Failure> {

@@ -10,10 +10,10 @@ use quorate_client::{
     public::{PublicError, PublicReader},
 };
 use quorate_proto::admin::{ListSitesRequest, ListedSite, Site};
+use quorate_shell::exit::{Exit, Failure};
 use serde_json::{Value, json};
 
 use super::{Desk, limits::SITES_SHOWN_MAX};
-use crate::exit::{Exit, Failure};
 
 impl Desk {
     /// `request`: the text of the search field. A site that was closed is found by its code only, and has no name.

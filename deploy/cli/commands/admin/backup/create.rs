@@ -1,17 +1,21 @@
 //! `quorate admin backup create`: one backup of a running cluster, with its progress.
 
-use super::print_new;
-use crate::{
-    archive::{ArchiveArgs, copy},
-    commands::admin::majority,
+use quorate_archive::{
+    copy,
+    place::{self, ArchiveArgs},
+};
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::progress,
 };
 
+use super::print_new;
+use crate::commands::admin::majority;
+
 pub(super) async fn run(args: &ArchiveArgs, context: &CliContext) -> Result<Exit, Failure> {
     let archive = args.open(&context.env)?;
-    archive.check().await?;
+    archive.check().await.map_err(place::failure)?;
     let bar = progress::ticker("rows", context.output);
     let report = || async {
         let advice = majority::current_advice(context).await;

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
+use quorate_archive::place;
 use quorate_backup::{Archive, BackupError, Manifest, ShardCopy};
 use quorate_core::{ReadError, codec, keys::StateKind};
 use quorate_link::Env;
@@ -11,13 +12,13 @@ use quorate_proto::{
     cluster::ClusterView,
     ids::ShardId,
 };
-use tokio::sync::mpsc;
-
-use super::print_new;
-use crate::{
+use quorate_shell::{
     exit::{Exit, Failure},
     ui::{output::Output, progress},
 };
+use tokio::sync::mpsc;
+
+use super::print_new;
 
 /// Rows that are read ahead of the archive.
 const ROWS_AHEAD: usize = 4096;
@@ -36,7 +37,7 @@ pub(super) async fn run(
     output: Output,
     env: &Env,
 ) -> Result<Exit, Failure> {
-    archive.check().await?;
+    archive.check().await.map_err(place::failure)?;
     let (cluster_id, mut replicas) = find(data)?;
     let settings = replicas.remove(&ShardId::SYSTEM);
     let settings = settings.map(|(replica, node)| self::settings(&node, replica));
@@ -59,7 +60,7 @@ pub(super) async fn run(
     };
     let backup = archive.complete(manifest).await.map_err(|error| {
         let is_incomplete = matches!(error, BackupError::NotWhole(_));
-        let failure = Failure::from(error);
+        let failure = place::failure(error);
         match is_incomplete {
             true => failure.next("add the data directories of the other nodes with --data"),
             false => failure,
@@ -148,12 +149,12 @@ async fn copy(
     while let Some(next) = arrived.recv().await {
         match next {
             Ok(row) => {
-                writer.add(row).await?;
+                writer.add(row).await.map_err(place::failure)?;
                 rows_total += 1;
             }
             Err(end) => {
                 warn(node, replica.shard, end.map_err(unreadable(node))?);
-                return Ok(writer.finish(rows_total).await?);
+                return Ok(writer.finish(rows_total).await.map_err(place::failure)?);
             }
         }
     }

@@ -1,16 +1,16 @@
 //! `quorate admin backup prune`: deletes what has expired in an archive.
 
 use clap::Args;
+use quorate_archive::place::{self, ArchiveArgs};
 use quorate_backup::{BackupError, Pruned};
 use quorate_link::Env;
-use serde_json::json;
-
-use super::{shown, utc};
-use crate::{
-    archive::ArchiveArgs,
+use quorate_shell::{
     exit::{Exit, Failure},
     ui::output::{Output, Painter, Style, facts, thousands},
 };
+use serde_json::json;
+
+use super::{shown, utc};
 
 const DAY_MS: i64 = 86_400_000;
 
@@ -37,10 +37,10 @@ pub(super) async fn run(args: &PruneArgs, output: Output, env: &Env) -> Result<E
     let keep_ms = i64::from(args.keep_days) * DAY_MS;
     let pruned = archive.prune(keep_ms, args.dry_run).await;
     let pruned = pruned.map_err(|error| match error {
-        BackupError::Damaged { .. } | BackupError::Unreadable { .. } => Failure::from(error).next(
+        BackupError::Damaged { .. } | BackupError::Unreadable { .. } => place::failure(error).next(
             "no data file was deleted, because that backup may need any; bring the file back, or move it out of the archive",
         ),
-        _ => error.into(),
+        _ => place::failure(error),
     })?;
     let result = json!({
         "dry_run": args.dry_run,

@@ -8,12 +8,7 @@ use quorate_files::{
     register::{self, RegisterContext},
 };
 use quorate_proto::{admin::IssueCardsRequest, program::Program, v1::CitizenId};
-use serde_json::json;
-use tokio::sync::{mpsc, oneshot};
-
-use super::{IssueArgs, lacks_class, too_few_cards};
-use crate::{
-    commands::admin::register::import::scheme,
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
@@ -21,6 +16,11 @@ use crate::{
         progress,
     },
 };
+use serde_json::json;
+use tokio::sync::{mpsc, oneshot};
+
+use super::{IssueArgs, lacks_class, too_few_cards};
+use crate::commands::admin::register::import::scheme;
 
 /// Holders in one request: half of what the contract allows. Each request is one entry of the audit log.
 const HOLDERS_AT_ONCE: usize = 500;

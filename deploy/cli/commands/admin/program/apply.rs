@@ -3,19 +3,19 @@
 use std::time::Duration;
 
 use quorate_client::{AdminClient, Operator};
+use quorate_policy::{Warning, stored::Stored};
 use quorate_proto::{
     admin::{GetStatusRequest, ProgramStatus, PutProgramRequest},
     ids::ProgramId,
     program::Program,
 };
-
-use super::{approval::awaits, stored::Stored, warnings::Warnings};
-use crate::{
-    config::program::Warning,
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{json, output::Style, progress},
 };
+
+use super::{approval::awaits, warnings::Warnings};
 
 /// How often the status is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);

@@ -2,6 +2,7 @@
 
 use clap::{Args, Subcommand};
 use quorate_client::AdminClient;
+use quorate_policy::{stored::Stored, text};
 use quorate_proto::{
     admin::{
         ApproveChangeRequest, DiscardChangeRequest, ListChangesRequest, PendingChange,
@@ -9,13 +10,10 @@ use quorate_proto::{
     },
     program::Program,
 };
-
-use super::stored::Stored;
-use crate::{
-    config,
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
-    ui::{output::Style, program_text},
+    ui::output::Style,
 };
 
 #[derive(Args, Clone, Copy, Debug)]
@@ -64,7 +62,7 @@ fn description(change: &PendingChange, stored: &Stored) -> Result<String, Failur
         return Ok("one operator may change programs again".to_owned());
     };
     if change.is_removed {
-        return Ok(program_text::removal(&program.id));
+        return Ok(text::removal(&program.id));
     }
     if change.becomes_default {
         let present = stored.default.map_or_else(String::new, |id| id.to_string());
@@ -76,8 +74,8 @@ fn description(change: &PendingChange, stored: &Stored) -> Result<String, Failur
             .next("use a quorate of the gateway's version")
     })?;
     let mut lines = vec![format!("program {}", wanted.id())];
-    lines.extend(program_text::differences(stored.find(wanted.id()), &wanted));
-    let warnings = config::program::warnings(&wanted).into_iter();
+    lines.extend(text::differences(stored.find(wanted.id()), &wanted));
+    let warnings = quorate_policy::warnings(&wanted).into_iter();
     lines.extend(warnings.map(|warning| format!("warning: {warning}")));
     if change.immediate {
         lines.push("at once, shard by shard".to_owned());

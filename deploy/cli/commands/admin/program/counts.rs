@@ -2,8 +2,7 @@
 
 use quorate_client::AdminClient;
 use quorate_proto::{admin::GetShadowCountsRequest, ids::ProgramId};
-
-use crate::{
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{

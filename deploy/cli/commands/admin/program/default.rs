@@ -1,16 +1,16 @@
 //! Shows and changes the default program: that of tills, terminals and the public where they name none.
 
 use quorate_client::AdminClient;
+use quorate_policy::{Warning, stored::Stored};
 use quorate_proto::{admin::SetDefaultProgramRequest, ids::ProgramId};
-use serde_json::json;
-
-use super::{approval::awaits, stored::Stored, warnings::Warnings};
-use crate::{
-    config::program::Warning,
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{json, output::Style},
 };
+use serde_json::json;
+
+use super::{approval::awaits, warnings::Warnings};
 
 pub(super) async fn show(context: &CliContext) -> Result<Exit, Failure> {
     let default = Stored::read(context).await?.default;

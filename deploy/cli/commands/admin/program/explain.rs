@@ -9,15 +9,15 @@ use std::path::PathBuf;
 
 use clap::Args;
 use quorate_core::ledger;
+use quorate_policy::{ProgramInFile, Warning};
 use quorate_proto::{ids::ProgramId, program::Program};
-
-use self::{answer::Answer, situation::SituationArgs};
-use super::warnings::Warnings;
-use crate::{
-    config::program::{self, ProgramInFile, Warning},
+use quorate_shell::{
     exit::{Exit, Failure},
     ui::{json, output::Output},
 };
+
+use self::{answer::Answer, situation::SituationArgs};
+use super::warnings::Warnings;
 
 #[derive(Args, Debug)]
 pub(crate) struct ExplainArgs {
@@ -45,7 +45,12 @@ pub(super) fn of_stored(
     program: &Program,
     output: Output,
 ) -> Result<Exit, Failure> {
-    run(&args.sale, program, program::warnings(program), output)
+    run(
+        &args.sale,
+        program,
+        quorate_policy::warnings(program),
+        output,
+    )
 }
 
 /// Prints the verdict and its clause.

@@ -2,14 +2,15 @@
 
 use clap::Args;
 use quorate_client::AdminClient;
+use quorate_policy::stored::Stored;
 use quorate_proto::{admin::RemoveProgramRequest, ids::ProgramId};
-
-use super::{approval::awaits, stored::Stored};
-use crate::{
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::output::Style,
 };
+
+use super::approval::awaits;
 
 #[derive(Args, Debug)]
 pub(crate) struct RemoveArgs {

@@ -1,8 +1,8 @@
 //! Shows warnings: on stderr for people, and in the result for programs.
 
+use quorate_policy::Warning;
+use quorate_shell::ui::output::Output;
 use serde_json::{Value, json};
-
-use crate::{config::program::Warning, ui::output::Output};
 
 /// The warnings of one command.
 pub(super) struct Warnings {

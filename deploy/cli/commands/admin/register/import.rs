@@ -14,10 +14,7 @@ use quorate_proto::{
     ids::ProgramId,
     program::Program,
 };
-use serde::Serialize;
-
-use super::reader::{Reading, RegisterFile};
-use crate::{
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     process,
@@ -26,6 +23,9 @@ use crate::{
         progress, time,
     },
 };
+use serde::Serialize;
+
+use super::reader::{Reading, RegisterFile};
 
 /// Bad rows that are listed as text, and in JSON.
 const BAD_ROWS_LISTED: usize = 20;

@@ -8,9 +8,8 @@ use quorate_files::{
 };
 use quorate_link::Env;
 use quorate_proto::{admin::ImportedRow, limits::REGISTER_ROWS_PER_REQUEST_MAX, program::Program};
+use quorate_shell::exit::Failure;
 use tokio::sync::{mpsc, oneshot};
-
-use crate::exit::Failure;
 
 /// What is to be read.
 pub(super) struct RegisterFile {

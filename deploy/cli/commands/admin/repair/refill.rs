@@ -1,5 +1,6 @@
 //! Reads lost shards from the archive, and sends their rows to the repaired ones. One shard is in memory at a time.
 
+use quorate_archive::place;
 use quorate_backup::{Archive, Recovery, RecoveryTarget, Replayed, ReplayedShard, row_error};
 use quorate_client::AdminClient;
 use quorate_core::{
@@ -15,8 +16,7 @@ use quorate_proto::{
     ring::RingRange,
     time::timestamp,
 };
-
-use crate::{context::CliContext, exit::Failure, ui::progress};
+use quorate_shell::{context::CliContext, exit::Failure, ui::progress};
 
 /// The newest state of this cluster in an archive.
 pub(super) struct ArchivedShards {
@@ -33,7 +33,7 @@ impl ArchivedShards {
             cluster_id: Some(status.cluster_id),
             ..RecoveryTarget::default()
         };
-        let recovery = archive.recovery(&target).await?;
+        let recovery = archive.recovery(&target).await.map_err(place::failure)?;
         Ok(Self { archive, recovery })
     }
 
@@ -88,7 +88,8 @@ impl ArchivedShards {
         for (key, value) in replayed.rows(archived.shard) {
             if key == keys::facts(archived.shard) {
                 facts = codec::decode(value)
-                    .map_err(|error| row_error(archived.shard)(error.into()))?;
+                    .map_err(|error| row_error(archived.shard)(error.into()))
+                    .map_err(place::failure)?;
             }
             let Some(row) = plan.row(key, value) else {
                 continue;
@@ -123,7 +124,11 @@ impl ArchivedShards {
         let copy = copies
             .find(|copy| includes(copy.range))
             .ok_or_else(foreign)?;
-        let replayed = self.recovery.replay(&self.archive, copy).await?;
+        let replayed = self
+            .recovery
+            .replay(&self.archive, copy)
+            .await
+            .map_err(place::failure)?;
         let found = replayed.shards().iter().find(|it| includes(it.range));
         let archived = *found.ok_or_else(foreign)?;
         lost.last_entry = archived.log_index;

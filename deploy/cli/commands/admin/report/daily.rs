@@ -3,23 +3,20 @@
 use clap::Args;
 use jiff::{civil::Date, tz::TimeZone};
 use quorate_client::AdminClient;
+use quorate_policy::stored::Stored;
 use quorate_proto::{
     admin::{DailyCounts, ReportDailyRequest},
     ids::ProgramId,
     v1::DenialReason,
 };
-
-use super::{ReportArgs, print};
-use crate::{
-    commands::admin::Stored,
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
-    ui::{
-        daily,
-        rows::{Column, Row, number, text},
-        show,
-    },
+    ui::{daily, show},
 };
+
+use super::{ReportArgs, print};
+use crate::rows::{Column, Row, number, text};
 
 #[derive(Args, Debug)]
 pub(crate) struct DailyArgs {

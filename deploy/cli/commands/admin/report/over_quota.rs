@@ -6,6 +6,7 @@ use clap::Args;
 use jiff::{civil::Date, tz::TimeZone};
 use prost_types::Timestamp;
 use quorate_client::{AdminClient, Operator};
+use quorate_policy::stored::Stored;
 use quorate_proto::{
     admin::{
         GetStatusRequest, OverQuotaSale, ReportOverQuotaRequest, ReportOverQuotaResponse,
@@ -16,17 +17,14 @@ use quorate_proto::{
     time::timestamp,
     v1::SaleKind,
 };
-
-use super::{ReportArgs, print};
-use crate::{
-    commands::admin::Stored,
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
-    ui::{
-        rows::{Column, Row, number, text},
-        show, time,
-    },
+    ui::{show, time},
 };
+
+use super::{ReportArgs, print};
+use crate::rows::{Column, Row, number, text};
 
 /// The report waits no longer for sales that have not reached their sites.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(5);

@@ -6,9 +6,7 @@ use clap::Args;
 use quorate_client::{AdminClient, Operator};
 use quorate_files::sites::SitesFile;
 use quorate_proto::admin::{ImportSitesResponse, ListSitesRequest, Site};
-use serde_json::json;
-
-use crate::{
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     sites_file,
@@ -18,6 +16,7 @@ use crate::{
         progress,
     },
 };
+use serde_json::json;
 
 /// Bad rows that are listed as text; JSON has all that the reader keeps.
 const BAD_ROWS_LISTED: usize = 20;

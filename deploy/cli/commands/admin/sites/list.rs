@@ -4,12 +4,12 @@ use clap::Args;
 use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
 use quorate_proto::admin::{ListSitesRequest, ListedSite};
-
-use crate::{
+use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
-    ui::rows::{Column, Row, RowFormat, Rows, text},
 };
+
+use crate::rows::{Column, Row, RowFormat, Rows, text};
 
 #[derive(Args, Clone, Copy, Debug)]
 pub(crate) struct ListArgs {

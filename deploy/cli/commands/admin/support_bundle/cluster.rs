@@ -11,9 +11,9 @@ use quorate_proto::admin::{
     GetUpgradeRequest, ListChangesRequest, ListOperationsRequest, ListProgramsRequest,
     ListSessionLimitsRequest,
 };
+use quorate_shell::{context::CliContext, exit::Failure, ui::json};
 
 use super::Part;
-use crate::{context::CliContext, exit::Failure, ui::json};
 
 pub(super) async fn parts(context: Result<CliContext, Failure>) -> Vec<Part> {
     let context = match &context {

@@ -11,14 +11,14 @@ use std::{
 use futures_util::future::join_all;
 use quorate_client::public::PublicReader;
 use quorate_link::{Env, client::cause_of};
+use quorate_setup::{
+    config::{cluster::ClusterFile, load, server::ServerFile},
+    doctor,
+};
+use quorate_shell::exit::Failure;
 use tokio::process::Command;
 
 use super::{Part, scrub};
-use crate::{
-    config::{cluster::ClusterFile, load, server::ServerFile},
-    doctor,
-    exit::Failure,
-};
 
 /// Of each log.
 const LOG_BYTES_MAX: u64 = 16 << 20;

@@ -1,6 +1,10 @@
 //! An explanation as a verdict of the contract, and as text. Both show the ration before the sale. Pure.
 
 use quorate_core::ledger::{Explanation, Situation};
+use quorate_policy::text::{
+    allow::{self, with_unit},
+    counted,
+};
 use quorate_proto::{
     ids::ProductId,
     program::Program,
@@ -8,13 +12,8 @@ use quorate_proto::{
     time::timestamp,
     v1::{self, Decision, Verdict},
 };
-
-use crate::ui::{
+use quorate_shell::ui::{
     output::{self, Painter, Style},
-    program_text::{
-        allow::{self, with_unit},
-        counted,
-    },
     time,
 };
 

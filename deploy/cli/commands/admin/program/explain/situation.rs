@@ -5,6 +5,7 @@ use std::num::NonZeroU32;
 use clap::{Args, ValueEnum};
 use jiff::civil::Date;
 use quorate_core::ledger::Situation;
+use quorate_policy::{YEARS_OF_BIRTH, gives_birth_year, gives_last_digit, text::listed};
 use quorate_proto::{
     admin,
     id_scheme::IdScheme,
@@ -15,13 +16,12 @@ use quorate_proto::{
     register::{Entitlement, RegisterRow},
     sale::{Claims, Goods, Proxy},
 };
-
-use crate::{
-    commands::order::Quantity,
-    config::program::{YEARS_OF_BIRTH, gives_birth_year, gives_last_digit},
+use quorate_shell::{
     exit::Failure,
-    ui::{moment::Moment, program_text::listed, time},
+    ui::{moment::Moment, time},
 };
+
+use crate::counter::order::Quantity;
 
 #[derive(Args, Debug)]
 pub(super) struct SituationArgs {

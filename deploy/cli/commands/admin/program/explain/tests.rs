@@ -3,10 +3,11 @@
 use std::path::Path;
 
 use clap::Parser;
+use quorate_policy::shipped;
 use quorate_proto::v1::{DenialDetail, Verdict};
+use quorate_shell::ui::output::Format;
 
 use super::*;
-use crate::{config::program::shipped, ui::output::Format};
 
 #[derive(Parser)]
 struct Options {
@@ -16,7 +17,7 @@ struct Options {
 
 /// The text with single spaces, after the warnings, and the verdict.
 fn explain(id: &str, options: &str) -> Result<(String, Verdict), String> {
-    let program = &program::parse(Path::new(id), shipped::text(id).unwrap()).unwrap();
+    let program = &quorate_policy::parse(Path::new(id), shipped::text(id).unwrap()).unwrap();
     let words = std::iter::once("explain").chain(options.split(' '));
     let sale = Options::try_parse_from(words)
         .map_err(|it| it.to_string())?

@@ -1,0 +1,109 @@
+//! The place of the backups and their key, for the commands that write and read them.
+
+mod bucket;
+mod connection;
+mod directory;
+mod settings;
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use quorate_backup::{Archive, Backup, BackupError};
+use quorate_link::Env;
+use quorate_proto::{counts::ShardSummary, ids::ShardId};
+use quorate_shell::{
+    exit::{Exit, Failure},
+    keys, process,
+    ui::{output::Output, progress},
+};
+
+use bucket::Bucket;
+use directory::ThreadedDirectory;
+
+pub use bucket::{SCHEME, parse_address};
+
+/// The arguments that name an archive.
+#[derive(Args, Debug)]
+pub struct ArchiveArgs {
+    /// Where the backups are: a directory, or s3://BUCKET/PREFIX with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, if it
+    /// is not Amazon's, AWS_ENDPOINT_URL in the environment
+    #[arg(value_name = "PLACE")]
+    place: PathBuf,
+
+    /// The file with their key: 64 hexadecimal digits, as `quorate pki key new` writes them. Without it, no
+    /// backup can be read: keep a copy in another place
+    #[arg(long, value_name = "FILE")]
+    key: PathBuf,
+}
+
+impl ArchiveArgs {
+    /// The archive that the arguments name. Nothing is read from it yet.
+    pub fn open(&self, env: &Env) -> Result<Archive, Failure> {
+        open(&self.place, &self.key, env)
+    }
+}
+
+/// The archive in a directory or a bucket, with the key in this file. Nothing is read from it yet.
+pub fn open(place: &Path, key: &Path, env: &Env) -> Result<Archive, Failure> {
+    let key = keys::read_key(key)?;
+    let text = place.to_str().unwrap_or_default();
+    if text.starts_with(SCHEME) {
+        return Ok(Archive::new(
+            Bucket::open(text, process::variables())?,
+            &key,
+        ));
+    }
+    // Otherwise, backups that are meant for another place would stay on this machine.
+    if (text.contains("://") || text.contains("s3:")) && !place.exists() {
+        return Err(
+            Failure::usage(format!("{text} is no directory and no bucket")).next(format!(
+                "write {SCHEME}BUCKET/PREFIX, and name the store in AWS_ENDPOINT_URL"
+            )),
+        );
+    }
+    Ok(Archive::new(ThreadedDirectory::new(place, env), &key))
+}
+
+/// Reads a whole backup and checks it. Shows the progress on a terminal.
+pub async fn verify(
+    archive: &Archive,
+    backup: &Backup,
+    output: Output,
+) -> Result<Vec<(ShardId, ShardSummary)>, Failure> {
+    let bar = progress::counter("rows read", backup.manifest.rows(), output);
+    let verified = archive.verify(backup, |rows| bar.inc(rows)).await;
+    bar.finish_and_clear();
+    Ok(verified.map_err(failure)?)
+}
+
+/// The exit code and the advice for an error of the archive.
+pub fn failure(error: impl Into<BackupError>) -> Failure {
+    let error = error.into();
+    let exit = match &error {
+        BackupError::NotFound(_) | BackupError::WrongKey { .. } => Exit::Usage,
+        BackupError::Store(_) | BackupError::Unreadable { .. } | BackupError::NotWhole(_) => {
+            Exit::Failed
+        }
+        BackupError::SeveralClusters { .. } | BackupError::LogEnds { fault: None, .. } => {
+            Exit::Usage
+        }
+        BackupError::LogEnds { .. }
+        | BackupError::Missing { .. }
+        | BackupError::Pruned { .. }
+        | BackupError::Damaged { .. }
+        | BackupError::Copy { .. }
+        | BackupError::Row { .. } => Exit::Difference,
+    };
+    let next = match &error {
+        BackupError::SeveralClusters { .. } => Some("choose one with --cluster"),
+        BackupError::LogEnds { .. } => Some(
+            "name that instant with --to, or look for a later backup with `quorate admin backup list`",
+        ),
+        BackupError::NotFound(what) if what == "backup" => Some("is this the right place?"),
+        _ => None,
+    };
+    Failure {
+        next: next.map(str::to_owned),
+        ..Failure::new(exit, error.to_string())
+    }
+}

@@ -1,0 +1,163 @@
+//! `quorate check`, `sell`, `void` and `history`: the sales of the context's terminal.
+
+use clap::Args;
+use quorate_client::{Order, ReadError, RecordedSale, SessionError};
+use quorate_shell::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{counter::Counter, show},
+};
+use serde_json::json;
+
+use crate::counter::{
+    args::{NewRequest, PersonArgs, RecordedSaleArgs, SaleArgs},
+    goods::{self, Goods},
+    sold::{goods_of, sold_online},
+    terminal::{self, undo},
+    ticket::TicketArg,
+};
+
+#[derive(Args, Debug)]
+pub(crate) struct SellArgs {
+    #[command(flatten)]
+    sale: SaleArgs,
+
+    #[command(flatten)]
+    ticket: TicketArg,
+
+    #[command(flatten)]
+    request: NewRequest,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct VoidArgs {
+    #[command(flatten)]
+    sale: RecordedSaleArgs,
+
+    #[command(flatten)]
+    request: NewRequest,
+}
+
+/// Asks whether a sale would be granted.
+pub(crate) async fn check(args: SaleArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let terminal = context.terminal()?;
+    let program = goods::program(args.program, &terminal, context).await?;
+    let typed = args.typed(program, context)?;
+    let login = terminal.log_in(context.time_limit).await;
+    let stored = || terminal::peek_at_slips(context).summary(program).cloned();
+    let summary = if login.is_ok() {
+        terminal.known_program(program)
+    } else {
+        stored()
+    };
+    let order = typed.under(summary.as_ref())?;
+    login.map_err(|error| unanswered(ReadError::Session(error), &order, context))?;
+    let verdict = terminal.check_order(&order, context.time_limit).await;
+    let verdict = verdict.map_err(|error| unanswered(error, &order, context))?;
+    let (goods, zone) = (goods_of(&order.sale, &terminal), &context.time_zone);
+    context.output.print(&goods.with(&verdict), |painter| {
+        match summary.as_ref().filter(|it| it.extended) {
+            Some(program) => Counter {
+                program,
+                zone,
+                painter,
+            }
+            .check(&verdict, goods.without_product().facts()),
+            None => show::check(&verdict, order.sale.quantity, goods.facts(), zone, painter),
+        }
+    })?;
+    Ok(Exit::granted(verdict.is_granted()))
+}
+
+/// A check that no gateway answered, with what the stored rule says.
+fn unanswered(error: ReadError, order: &Order, context: &CliContext) -> Failure {
+    let is_outage = matches!(
+        error,
+        ReadError::Unavailable(_) | ReadError::Session(SessionError::Unavailable(_))
+    );
+    let mut failure = Failure::from(error);
+    if is_outage {
+        let objections = terminal::review(order, context).objections;
+        for objection in objections {
+            failure.what += &format!("; known without a gateway: {objection}");
+        }
+    }
+    failure
+}
+
+/// Decides and records a sale.
+pub(crate) async fn sell(args: SellArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let terminal = context.terminal()?;
+    let program = goods::program(args.sale.program, &terminal, context).await?;
+    let typed = args.sale.typed(program, context)?;
+    let summary = goods::summary(program, &terminal, context).await?;
+    let order = typed.to_sell(summary.as_ref(), context)?;
+    let request_id = args.request.id(&context.env);
+    let answer = terminal.record_order(request_id, &order, context.time_limit);
+    let answer = answer.await?;
+    let ticket = args.ticket.of(request_id, &order);
+    sold_online(&answer, &order, ticket, json!({}), &terminal, context).await
+}
+
+/// Undoes a sale of this site, on the day of that sale, or a slip that waits on this terminal.
+pub(crate) async fn void(args: VoidArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let request_id = args.request.id(&context.env);
+    let (named, sale_id) = (args.sale.person.program, args.sale.sale);
+    let slips = terminal::peek_at_slips(context);
+    if undo::is_in_journal(&slips, sale_id, args.sale.person.citizen.is_given()) {
+        args.sale.person.citizen.skip(context)?;
+        return undo::run(sale_id, request_id, context).await;
+    }
+    let terminal = context.terminal()?;
+    let slip = slips.find(sale_id).map(|entry| entry.slip.message());
+    let named = named.or_else(|| slips.program_of(sale_id));
+    let program = goods::program(named, &terminal, context).await?;
+    let typed = args.sale.person.citizen.typed(context)?;
+    let summary = goods::summary(program, &terminal, context).await?;
+    let sale = RecordedSale {
+        citizen: typed.under(summary.as_ref()),
+        program,
+        request_id: sale_id,
+    };
+    let answer = terminal.void(request_id, &sale, context.time_limit);
+    let answer = answer.await?;
+    if slip.is_some() && answer.voided {
+        undo::note(sale_id, request_id, &answer, context);
+    } else if answer.voided && slips.program_of(sale_id).is_some() {
+        terminal::note_void_of_sale(sale_id, context);
+    } else if answer.voided {
+        terminal::note_void_of_line(sale_id, request_id, &answer, context);
+    }
+    let goods = Goods::of_program(program);
+    context.output.print(&goods.with(&answer), |painter| {
+        let zone = &context.time_zone;
+        match summary.as_ref().filter(|it| it.extended) {
+            Some(program) => Counter {
+                program,
+                zone,
+                painter,
+            }
+            .void(&answer, goods.facts()),
+            None => show::void(&answer, goods.facts(), zone, painter),
+        }
+    })?;
+    Ok(Exit::granted(answer.voided))
+}
+
+/// Lists what a person bought inside the retention time.
+pub(crate) async fn history(args: PersonArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let terminal = context.terminal()?;
+    let program = goods::program(args.program, &terminal, context).await?;
+    let typed = args.citizen.typed(context)?;
+    let summary = goods::summary(program, &terminal, context).await?;
+    let citizen = typed.under(summary.as_ref());
+    let sales = terminal.list(&citizen, program, context.time_limit).await?;
+    if sales.incomplete {
+        tracing::warn!("there are too many sales for this list; `quorate admin history` shows all");
+    }
+    let goods = Goods::of_program(program);
+    context.output.print(&goods.with(&sales), |painter| {
+        show::history(&sales, goods.facts(), &context.time_zone, painter)
+    })?;
+    Ok(Exit::Ok)
+}

@@ -1,0 +1,38 @@
+//! `quorate settle`: lowers a sale of this site to what was handed over.
+
+use quorate_client::RecordedSale;
+use quorate_shell::{
+    context::CliContext,
+    exit::{Exit, Failure},
+};
+
+use crate::counter::{
+    goods::{self, Goods},
+    settlement::{self, SettleArgs},
+    terminal,
+};
+
+/// A sale that the terminal's journal knows is settled through it.
+pub(crate) async fn run(args: SettleArgs, context: &CliContext) -> Result<Exit, Failure> {
+    if terminal::peek_at_slips(context)
+        .program_of(args.sale.sale)
+        .is_some()
+    {
+        return terminal::settle(args, context).await;
+    }
+    let terminal = context.terminal()?;
+    let program = goods::program(args.sale.person.program, &terminal, context).await?;
+    let typed = args.sale.person.citizen.typed(context)?;
+    let summary = goods::summary(program, &terminal, context).await?;
+    let summary = settlement::extended(program, summary)?;
+    let sale = RecordedSale {
+        citizen: typed.under(Some(&summary)),
+        program,
+        request_id: args.sale.sale,
+    };
+    let (request_id, lines) = (args.request.id(&context.env), args.lines());
+    let answer = terminal.settle(request_id, &sale, &lines, context.time_limit);
+    let answer = answer.await?;
+    let value = Goods::of_program(program).with(&answer);
+    settlement::print(&answer, &value, &summary, context)
+}

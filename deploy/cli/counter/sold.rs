@@ -1,0 +1,71 @@
+//! Shows the answer to an online sale, for `quorate sell` and `quorate terminal sell`.
+
+use quorate_client::{Order, SaleRequest, Terminal};
+use quorate_proto::v1::{RecordResponse, Warning};
+use quorate_shell::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{counter::Counter, show},
+};
+use quorate_terminal::KnownProgram;
+use serde_json::{Value, json};
+
+use crate::counter::{goods::Goods, ticket::Ticket};
+
+/// Uses up the ticket of a granted sale, and prints the answer. `more` has further fields for JSON.
+pub(super) async fn sold_online(
+    answer: &RecordResponse,
+    order: &Order,
+    ticket: Option<Ticket>,
+    more: Value,
+    terminal: &Terminal,
+    context: &CliContext,
+) -> Result<Exit, Failure> {
+    let (sale, zone) = (&order.sale, &context.time_zone);
+    let goods = goods_of(sale, terminal);
+    let extended = terminal
+        .known_program(sale.program)
+        .filter(|it| it.extended);
+    let named = if extended.is_some() {
+        goods.without_product()
+    } else {
+        goods
+    };
+    let (mut value, mut details) = (goods.with(answer), named.facts());
+    for (name, field) in more.as_object().into_iter().flatten() {
+        value[name] = field.clone();
+    }
+    if let Some(ticket) = ticket.filter(|_| answer.is_granted()) {
+        let used = ticket.use_up(goods, terminal, context).await;
+        value["ticket_used"] = json!(used.is_ok());
+        details.push(("ticket", used.unwrap_or_else(|advice| advice)));
+    }
+    let mistyped = i32::from(Warning::IdChecksumMismatch);
+    let is_mistyped = answer
+        .verdict
+        .as_ref()
+        .is_some_and(|it| it.warnings.contains(&mistyped));
+    if is_mistyped && answer.is_granted() {
+        let void = format!(
+            "quorate void --program {} --sale {}",
+            sale.program, answer.request_id
+        );
+        let advice = format!("run `{void}` with the ID as you typed it, then sell again");
+        details.insert(0, ("if mistyped", advice));
+    }
+    context.output.print(&value, |painter| match &extended {
+        Some(program) => Counter {
+            program,
+            zone,
+            painter,
+        }
+        .sale(answer, order.or_less, details),
+        None => show::sale(answer, sale.quantity, details, zone, painter),
+    })?;
+    Ok(Exit::granted(answer.is_granted()))
+}
+
+/// For a terminal that has logged in.
+pub(super) fn goods_of(sale: &SaleRequest, terminal: &Terminal) -> Goods {
+    Goods::of_sale(sale, &KnownProgram::all_of(&terminal.programs()))
+}

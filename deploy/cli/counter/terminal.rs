@@ -1,0 +1,56 @@
+//! `quorate terminal`: sells online, or on paper while no gateway answers, and uploads the slips later.
+
+mod answers;
+mod correct_time;
+mod hand_in;
+mod list_journal;
+mod open;
+mod peek;
+mod resend;
+mod sell;
+mod settle;
+mod slip_text;
+mod slips;
+pub(crate) mod undo;
+mod upload;
+mod uploaded_lines;
+
+pub(crate) use list_journal::note_void as note_void_of_line;
+pub(crate) use peek::{peek_at_slips, read_slips, review};
+pub(crate) use settle::{note_void as note_void_of_sale, run as settle};
+pub(crate) use slip_text::{WrittenIn, outcome as slip_outcome};
+
+use clap::Subcommand;
+use quorate_shell::{
+    context::CliContext,
+    exit::{Exit, Failure},
+};
+
+use crate::counter::settlement::SettleArgs;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum TerminalCommand {
+    /// Sell: online if a gateway answers, on paper if none does
+    Sell(sell::SellArgs),
+    /// Say what was handed over of a sale: online if a gateway answers, in the journal if none does
+    Settle(SettleArgs),
+    /// List the slips of this terminal and their outcomes
+    Slips,
+    /// Upload the waiting slips, void those that were undone, send again what the cluster may have lost, and store the rules for the next outage
+    HandIn(hand_in::HandInArgs),
+    /// Correct the time of a waiting slip that was written while the clock was wrong
+    CorrectTime(correct_time::CorrectTimeArgs),
+    /// Upload a list of paper sales, typed in as a CSV file
+    Upload(upload::UploadArgs),
+}
+
+pub(crate) async fn run(command: TerminalCommand, context: &CliContext) -> Result<Exit, Failure> {
+    match command {
+        TerminalCommand::Sell(args) => sell::run(args, context).await,
+        TerminalCommand::Settle(args) => settle::run(args, context).await,
+        TerminalCommand::Slips => slips::run(context),
+        TerminalCommand::HandIn(args) => hand_in::run(args, context).await,
+        TerminalCommand::CorrectTime(args) => correct_time::run(args, context),
+        TerminalCommand::Upload(args) => upload::run(args, context).await,
+    }
+}

@@ -1,0 +1,360 @@
+//! `quorate terminal hand-in`: uploads the waiting slips and prints their outcomes.
+
+use std::{
+    collections::BTreeMap,
+    fs::File,
+    io::Read as _,
+    path::{Path, PathBuf},
+};
+
+use clap::Args;
+use prost::Message as _;
+use quorate_client::{SignedSlip, Terminal};
+use quorate_proto::v1::{HandInSlipsRequest, UploadSlipsResponse};
+use quorate_shell::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{
+        json,
+        output::{Painter, table},
+        progress,
+    },
+};
+use quorate_terminal::{
+    Entry, HandInReport, PointOfSale, Settlement, SharedJournal, UndoState, limits::PUMPING_MS,
+};
+use serde_json::json;
+
+use super::{
+    answers, list_journal, open,
+    resend::Resent,
+    settle,
+    slip_text::{self, WrittenIn},
+    undo, upload,
+};
+use crate::counter::goods;
+
+/// Largest file of saved slips, bytes. A slip has about 600, and a terminal may write 1,000 a day for 35 days.
+const SAVED_BYTES_MAX: u64 = 32 << 20;
+
+/// A slip that was undone before this upload, and how far that has come.
+type Undone = (Entry, UndoState);
+
+/// What an upload has done about sales that are settled afterwards.
+#[derive(Default)]
+struct Pumps {
+    /// Those that waited before it.
+    settlements: Vec<Settlement>,
+    /// Slips that it has left, because their settlement is still to come.
+    held: usize,
+}
+
+impl Pumps {
+    fn after(&self, mut text: String) -> String {
+        if self.held > 0 {
+            let (held, minutes) = (slip_text::count(self.held), PUMPING_MS / 60_000);
+            text = format!(
+                "{}\n\n{held} with --or-less kept for `quorate settle`, for up to {minutes} minutes",
+                text.trim_end()
+            );
+        }
+        text + &settle::in_words(&self.settlements)
+    }
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct HandInArgs {
+    /// Upload the slips that a till of this site has saved, instead of this terminal's own; at most 32 MiB
+    #[arg(long, value_name = "FILE")]
+    file: Option<PathBuf>,
+
+    /// Send the settled slips of the last 35 days again. After a restore or a repair of the cluster, this happens by itself
+    #[arg(long, conflicts_with = "file")]
+    again: bool,
+}
+
+pub(super) async fn run(args: HandInArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let (mut resent, mut pumps) = (Resent::default(), Pumps::default());
+    let (report, undone) = match args.file {
+        Some(path) => (saved(&path, context).await?, Vec::new()),
+        None => own(args.again, &mut resent, &mut pumps, context).await?,
+    };
+    let undone_to_json = |(entry, state): &Undone| {
+        let mut value = undo::to_json(*state);
+        value["sequence"] = json!(entry.slip.message().sequence);
+        value["request_id"] = json!(entry.slip.message().request_id);
+        value
+    };
+    let mut value = json!({
+        "undone": undone.iter().map(undone_to_json).collect::<Vec<_>>(),
+        "slips": report.answers.iter().map(json::value).collect::<Vec<_>>(),
+        "resent": &resent,
+        "waiting": report.waiting,
+        "stopped_by": report.stopped_by.as_ref().map(ToString::to_string),
+    });
+    if !pumps.settlements.is_empty() || pumps.held > 0 {
+        (value["settlements"], value["held"]) =
+            (settle::to_json(&pumps.settlements), json!(pumps.held));
+    }
+    context.output.print(&value, |painter| {
+        let first_time = pumps.after(in_words(&report, &undone, painter));
+        match resent.in_words(painter) {
+            Some(resent) if report.answers.is_empty() && undone.is_empty() => resent,
+            Some(resent) => format!("{}\n\n{resent}", first_time.trim_end()),
+            None => first_time,
+        }
+    })?;
+    if let Some(error) = report.not_stored {
+        return Err(Failure::unexpected(error.to_string())
+            .next("the slips are recorded; uploading them again changes nothing"));
+    }
+    if let Some(error) = report.stopped_by {
+        let failure = Failure::from(error);
+        let waiting = slip_text::count(report.waiting);
+        let what = format!("{waiting} not handed in yet: {}", failure.what);
+        let first = failure
+            .next
+            .as_ref()
+            .map_or(String::new(), |advice| format!("{advice}; then "));
+        let next = format!("{first}hand in again; no slip is lost");
+        return Err(Failure { what, ..failure }.next(next));
+    }
+    let is_refused = |(_, state): &Undone| matches!(state, UndoState::Refused(_));
+    Ok(match answers::exit(counting(&report, &undone)) {
+        Exit::Ok if undone.iter().any(is_refused) => Exit::Denied,
+        Exit::Ok if pumps.settlements.iter().any(Settlement::is_refused) => Exit::Denied,
+        Exit::Ok => resent.exit(),
+        exit => exit,
+    })
+}
+
+/// The answers to the slips that did not end as undone.
+fn counting<'a>(
+    report: &'a HandInReport,
+    undone: &'a [Undone],
+) -> impl Iterator<Item = &'a UploadSlipsResponse> + Clone {
+    report.answers.iter().filter(|answer| {
+        let is_it = |(entry, state): &Undone| {
+            *state == UndoState::Undone && entry.slip.message().request_id == answer.request_id
+        };
+        !undone.iter().any(is_it)
+    })
+}
+
+/// Uploads the slips in this terminal's journal, and the lines of paper lists that the cluster may have lost.
+async fn own(
+    again: bool,
+    resent: &mut Resent,
+    pumps: &mut Pumps,
+    context: &CliContext,
+) -> Result<(HandInReport, Vec<Undone>), Failure> {
+    let terminal = open::point_of_sale(context)?;
+    let lines = list_journal::open_existing(context);
+    if again {
+        for journal in lines.iter().chain([terminal.journal()]) {
+            let marked = journal.lock().resend_all();
+            marked.map_err(|error| Failure::unexpected(error.to_string()))?;
+        }
+    }
+    let to_undo: Vec<_> = {
+        let journal = terminal.journal().lock();
+        let slips = journal.slips();
+        let sales = slips.entries().iter().map(|entry| entry.slip.request_id());
+        let to_undo = sales.filter(|sale| slips.undo_state(*sale) == Some(UndoState::Waiting));
+        to_undo.collect()
+    };
+    let to_settle = settle::listed(terminal.journal().lock().slips(), |it| it.answer.is_none());
+    let mut report = send(terminal.online(), terminal.journal(), resent, context).await;
+    match &lines {
+        Some(lines) if report.stopped_by.is_some() => {
+            report.waiting += lines.lock().slips().waiting()
+        }
+        Some(lines) => {
+            let of_lines = send(terminal.online(), lines, resent, context).await;
+            report.waiting += of_lines.waiting;
+            report.stopped_by = of_lines.stopped_by;
+            report.not_stored = report.not_stored.or(of_lines.not_stored);
+        }
+        None => {}
+    }
+    if report.stopped_by.is_none()
+        && let Err(failure) = prepare(&terminal, context).await
+    {
+        tracing::warn!(error = failure.what, "the stored rules were not renewed");
+    }
+    let journal = terminal.journal().lock();
+    let slips = journal.slips();
+    pumps.settlements = settle::listed(slips, |it| {
+        to_settle.iter().any(|waited| waited.sale == it.sale)
+    });
+    let now_ms = open::env(context).unix_ms();
+    pumps.held = slips
+        .open()
+        .filter(|slip| slips.is_held(slip.request_id(), now_ms))
+        .count();
+    let undone = to_undo
+        .into_iter()
+        .filter(|sale| !report.resent.contains(sale));
+    let undone = undone.filter_map(|sale| slips.find(sale).cloned().zip(slips.undo_state(sale)));
+    let undone = undone.collect();
+    Ok((report, undone))
+}
+
+/// Sends what waits in one journal.
+async fn send(
+    terminal: &Terminal,
+    journal: &SharedJournal,
+    resent: &mut Resent,
+    context: &CliContext,
+) -> HandInReport {
+    let waiting = journal.lock().slips().open().count();
+    let bar = progress::counter("slips", waiting as u64, context.output);
+    let env = open::env(context);
+    let report = quorate_terminal::hand_in(terminal, journal, &env, || bar.inc(1)).await;
+    bar.finish_and_clear();
+    resent.add(&report, journal.lock().slips(), &context.time_zone);
+    report
+}
+
+/// Stores the rules of the terminal's program for the next outage.
+async fn prepare(terminal: &PointOfSale<Terminal>, context: &CliContext) -> Result<(), Failure> {
+    let patience = open::patience(context);
+    let program = match goods::configured(None, context)? {
+        Some(program) => Some(program),
+        None => terminal.default_program(patience).await?,
+    };
+    let program = program.ok_or_else(goods::no_default)?;
+    Ok(terminal.prepare(program, patience).await?)
+}
+
+/// Uploads the slips in a file. The till that has saved them can still upload them, too: each counts once.
+async fn saved(path: &Path, context: &CliContext) -> Result<HandInReport, Failure> {
+    let slips = read(path).map_err(|why| {
+        Failure::usage(format!("{}: {why}", path.display()))
+            .next("name a file that a till has saved")
+    })?;
+    let open = slips.into_iter().map(|slip| (slip.request_id(), slip));
+    let open: BTreeMap<_, _> = open.collect();
+    let all = open.len();
+    let (answers, stopped_by) = upload::upload(&context.terminal()?, open, context).await;
+    let decided = answers.values().filter(|answer| answer.is_final()).count();
+    Ok(HandInReport {
+        answers: answers.into_values().collect(),
+        waiting: all - decided,
+        stopped_by,
+        ..HandInReport::default()
+    })
+}
+
+/// The file is a `HandInSlipsRequest` in JSON, with any number of slips.
+fn read(path: &Path) -> Result<Vec<SignedSlip>, String> {
+    let mut text = Vec::new();
+    let read =
+        File::open(path).and_then(|file| file.take(SAVED_BYTES_MAX + 1).read_to_end(&mut text));
+    if read.map_err(|error| error.to_string())? as u64 > SAVED_BYTES_MAX {
+        return Err(format!("it is larger than {} MiB", SAVED_BYTES_MAX >> 20));
+    }
+    // An editor may have added a byte order mark.
+    let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text);
+    let value = serde_json::from_slice(text).map_err(|error| error.to_string())?;
+    let file: HandInSlipsRequest = json::message(value)?;
+    let slips = file.slips.iter();
+    let slips = slips.map(|slip| SignedSlip::from_bytes(&slip.encode_to_vec()));
+    slips
+        .collect::<Result<_, _>>()
+        .map_err(|error| error.to_string())
+}
+
+fn in_words(report: &HandInReport, undone: &[Undone], painter: Painter) -> String {
+    if report.answers.is_empty() && undone.is_empty() && report.waiting == 0 {
+        return "no slips are waiting".to_owned();
+    }
+    let mut answers: Vec<_> = counting(report, undone).collect();
+    answers.sort_by_key(|answer| answer.sequence);
+    let rows = answers.iter().map(|answer| {
+        [
+            answer.sequence.to_string(),
+            answer.request_id.clone(),
+            slip_text::outcome(answer, WrittenIn::Journal),
+        ]
+    });
+    let undone_rows = undone.iter().map(|(entry, state)| {
+        let slip = entry.slip.message();
+        [
+            slip.sequence.to_string(),
+            slip.request_id.clone(),
+            slip_text::undo_in_words(*state, entry),
+        ]
+    });
+    let text = table(
+        ["slip", "request", "outcome"],
+        &[0],
+        rows.chain(undone_rows),
+    );
+    let mut summary = answers::summary(answers.into_iter(), report.waiting, painter);
+    let done = undone
+        .iter()
+        .filter(|(_, state)| *state == UndoState::Undone)
+        .count();
+    if !undone.is_empty() {
+        summary += &format!("; {done} of {} undone", undone.len());
+    }
+    format!("{summary}\n\n{text}")
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use std::fs;
+
+    use quorate_proto::v1::{SlipOutcome, SlipRejection};
+    use quorate_shell::ui::output::{Format, Output};
+
+    use super::*;
+
+    #[test]
+    fn a_rejected_slip_is_counted_once() {
+        let rejected = |rejection: SlipRejection| UploadSlipsResponse {
+            outcome: SlipOutcome::Rejected.into(),
+            rejection: rejection.into(),
+            ..UploadSlipsResponse::default()
+        };
+        let report = HandInReport {
+            answers: vec![
+                rejected(SlipRejection::InTheFuture),
+                rejected(SlipRejection::Malformed),
+            ],
+            waiting: 1,
+            ..HandInReport::default()
+        };
+        let text = in_words(&report, &[], Output::new(Format::Json, true).painter());
+        assert!(text.contains(" 1 rejected, 1 waiting"), "{text}");
+    }
+
+    #[test]
+    fn the_file_of_a_till_is_read() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("slips.json");
+        // As `gateway/web/till/saved.js` writes it.
+        let text = r#"{"slips":[{"siteCode":"P-1","deviceId":"till-1","sequence":1,
+            "requestId":"9d192b0e-78fb-44c7-ae31-19ea28e78d33","program":"mask","product":"","quantity":2,
+            "soldAt":"2026-12-22T13:51:51.743Z","proxyGround":"age","sealingKeyId":"k","sealedCitizen":"+5im",
+            "signature":"rCmi"}]}"#;
+        fs::write(&path, text).unwrap();
+        let slips = read(&path).unwrap();
+        let slip = slips[0].message();
+        assert_eq!((slip.sequence, slip.quantity), (1, 2));
+        assert_eq!(slip.sold_at.unwrap().nanos, 743_000_000);
+        assert_eq!(slip.sealed_citizen[..], [0xfb, 0x98, 0xa6]);
+
+        fs::write(&path, format!("\u{feff}{text}")).unwrap();
+        assert_eq!(read(&path).unwrap(), slips);
+        File::create(&path).unwrap().set_len(5 << 30).unwrap();
+        assert_eq!(read(&path).unwrap_err(), "it is larger than 32 MiB");
+
+        for wrong in ["", "{}x", r#"{"slips":[{}]}"#, r#"{"sales":[]}"#] {
+            fs::write(&path, wrong).unwrap();
+            assert!(read(&path).is_err(), "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,289 @@
+//! `quorate terminal sell`: sells online if a gateway answers, on paper if none does.
+
+use clap::Args;
+use jiff::{SignedDuration, Timestamp, tz::TimeZone};
+use quorate_client::SaleLine;
+use quorate_proto::{status::ErrorReason, time::timestamp};
+use quorate_shell::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{
+        counter, json,
+        output::{Painter, Style, facts},
+        show, time,
+    },
+};
+use quorate_terminal::{PaperReceipt, Review, SellError, Sold};
+use serde_json::{Value, json};
+
+use super::{open, resend, slip_text};
+use crate::counter::{
+    args::{NewRequest, SaleArgs},
+    goods::{self, Goods},
+    sold::sold_online,
+    ticket::TicketArg,
+};
+
+#[derive(Args, Debug)]
+pub(crate) struct SellArgs {
+    #[command(flatten)]
+    sale: SaleArgs,
+
+    #[command(flatten)]
+    ticket: TicketArg,
+
+    #[command(flatten)]
+    request: NewRequest,
+
+    /// Write a slip without asking a gateway
+    #[arg(long)]
+    on_paper: bool,
+}
+
+pub(super) async fn run(args: SellArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let program = match goods::configured(args.sale.program, context)? {
+        Some(program) => program,
+        None => open::default_program(args.on_paper, context).await?,
+    };
+    // The journal is not locked while the clerk types.
+    let typed = args.sale.typed(program, context)?;
+    let request_id = args.request.id(&context.env);
+    let terminal = open::point_of_sale(context)?;
+    let stored = || terminal.journal().lock().slips().summary(program).cloned();
+    let may_be_extended = stored().is_none() && !typed.is_plain(context.env.unix_ms());
+    if may_be_extended
+        && !args.on_paper
+        && !terminal.is_offline()
+        && let Err(error) = terminal.prepare(program, open::patience(context)).await
+    {
+        tracing::debug!(%error, "the program is not known yet");
+    }
+    let summary = stored().or_else(|| terminal.online().known_program(program));
+    let order = typed.to_sell(summary.as_ref(), context)?;
+    let ticket = args.ticket.of(request_id, &order);
+    let had_slip = terminal.journal().lock().slips().find(request_id).is_some();
+    let was_resending = resend::is_resending(terminal.journal());
+    let sold = if args.on_paper {
+        let cause = "--on-paper was given".to_owned();
+        Sold::OnPaper(
+            terminal
+                .sell_order_on_paper(request_id, &order, cause, false)
+                .map_err(failure)?,
+        )
+    } else {
+        terminal
+            .sell_order(request_id, &order, open::patience(context))
+            .await
+            .map_err(failure)?
+    };
+    let receipt = match sold {
+        Sold::OnPaper(receipt) => receipt,
+        Sold::Online(answer) => {
+            let more = json!({ "paper": false });
+            let online = terminal.online();
+            let exit = sold_online(&answer, &order, ticket, more, online, context).await;
+            resend::after_sale(online, terminal.journal(), was_resending, context).await;
+            return exit;
+        }
+    };
+    let review = terminal.review_order(&order, Some(request_id));
+    let goods = Goods::of_sale(&order.sale, terminal.journal().lock().slips().programs());
+    let (mut value, mut details) = (goods.added_to(to_json(&receipt, &review)), goods.facts());
+    let mut sold = show::units(order.sale.quantity);
+    if let Some(program) = summary.as_ref().filter(|it| it.extended) {
+        let lines = terminal
+            .journal()
+            .lock()
+            .slips()
+            .sold_lines(request_id)
+            .unwrap_or_default();
+        let to_json = |lines: &[SaleLine]| {
+            SaleLine::to_messages(lines)
+                .iter()
+                .map(json::value)
+                .collect::<Value>()
+        };
+        (value["lines"], value["remaining_before"]) = (to_json(&lines), to_json(&review.remaining));
+        (sold, details) = (
+            counter::goods(program, &lines),
+            goods.without_product().facts(),
+        );
+        if !review.remaining.is_empty() {
+            let left = counter::goods(program, &review.remaining);
+            details.push((
+                "left before",
+                format!("at most {left}; sales of other terminals are not known"),
+            ));
+        }
+        if order.or_less {
+            sold.insert_str(0, "up to ");
+            details.push(counter::how_to_settle(
+                program,
+                &request_id.to_string(),
+                &lines,
+            ));
+        }
+    }
+    value["repeated"] = json!(had_slip);
+    if had_slip {
+        // The ID on a slip is encrypted, so the terminal cannot tell whether it is the same person.
+        let note = "NOTHING NEW WAS WRITTEN: this request id has a slip already. For another sale, use another request id";
+        details.insert(0, ("repeated", note.to_owned()));
+    }
+    if let Some(ticket) = ticket {
+        value["ticket_used"] = json!(false);
+        details.push(("ticket", ticket.advice(goods)));
+    }
+    context.output.print(&value, |painter| {
+        in_words(
+            &receipt,
+            &sold,
+            &review,
+            details,
+            &context.time_zone,
+            painter,
+        )
+    })?;
+    Ok(Exit::Ok)
+}
+
+fn to_json(receipt: &PaperReceipt, review: &Review) -> Value {
+    let sold_at = Timestamp::from_millisecond(receipt.sold_at_ms);
+    json!({
+        "paper": true,
+        "request_id": receipt.request_id.to_string(),
+        "sequence": receipt.sequence,
+        "sold_at": sold_at.map(|at| at.to_string()).ok(),
+        "cause": receipt.cause,
+        "maybe_recorded": receipt.maybe_recorded,
+        "clock_ahead_ms": receipt.clock_ahead_ms,
+        "is_time_wrong": receipt.is_time_wrong,
+        "waiting": receipt.waiting,
+        "is_rule_known": review.is_rule_known,
+        "objections": review.objections.iter().map(|it| it.name()).collect::<Vec<_>>(),
+    })
+}
+
+fn in_words(
+    receipt: &PaperReceipt,
+    sold: &str,
+    review: &Review,
+    mut details: Vec<(&str, String)>,
+    zone: &TimeZone,
+    painter: Painter,
+) -> String {
+    let mut headline = format!("SOLD ON PAPER: {sold}, written down");
+    headline = painter.paint(Style::Warning, &headline);
+    for objection in &review.objections {
+        let line = format!("CHECK BEFORE YOU HAND OVER THE GOODS: {objection}");
+        headline += &format!("\n{}", painter.paint(Style::Bad, &line));
+    }
+    details.extend([
+        ("slip", receipt.sequence.to_string()),
+        ("request", receipt.request_id.to_string()),
+        ("sold", time::short(timestamp(receipt.sold_at_ms), zone)),
+        ("why", receipt.cause.clone()),
+        (
+            "waiting",
+            format!("{} to be uploaded", slip_text::count(receipt.waiting)),
+        ),
+        (
+            "to undo it",
+            format!("quorate void --sale {}", receipt.request_id),
+        ),
+    ]);
+    if !review.is_rule_known {
+        details.push((
+            "rule",
+            "not known here, so the sale was not checked against it".to_owned(),
+        ));
+    }
+    if receipt.is_time_wrong {
+        let note = format!(
+            "WRONG TIME: this machine's clock was set back; correct the slip with `quorate terminal correct-time {} TIME`",
+            receipt.sequence
+        );
+        details.push(("clock", painter.paint(Style::Warning, &note)));
+    } else if receipt.clock_ahead_ms != 0 {
+        let error = SignedDuration::from_secs((receipt.clock_ahead_ms / 1000).saturating_abs());
+        let direction = match receipt.clock_ahead_ms > 0 {
+            true => "ahead",
+            false => "behind",
+        };
+        let note = format!(
+            "this machine's clock was {error:#} {direction} at the last online sale, and the slip's time is corrected for that. \
+             Set the clock after the outage. If the slip is rejected for its time, run `quorate terminal correct-time {} TIME`",
+            receipt.sequence
+        );
+        details.push(("clock", painter.paint(Style::Warning, &note)));
+    }
+    if receipt.maybe_recorded {
+        let note = "it may be recorded already; after the upload it counts once";
+        details.push(("note", note.to_owned()));
+    }
+    format!(
+        "{headline}\n{}\n\nupload it with `quorate terminal hand-in`",
+        facts(details)
+    )
+}
+
+/// The exit code and the advice for a sale that was not made.
+pub(super) fn failure(error: SellError) -> Failure {
+    match error {
+        SellError::Refused(error) => error.into(),
+        SellError::Shape(_) => Failure {
+            reason: Some(ErrorReason::InvalidCitizenId),
+            ..Failure::usage(error.to_string())
+        }
+        .next("read the card again"),
+        SellError::NoKey | SellError::Seal(_) => Failure::new(Exit::Unavailable, error.to_string()),
+        SellError::Journal(_) => {
+            Failure::unexpected(error.to_string()).next("nothing was sold; keep the goods")
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use quorate_proto::ids::RequestId;
+    use quorate_shell::ui::output::{Format, Output};
+
+    use super::*;
+
+    #[test]
+    fn a_paper_sale_names_the_next_step() {
+        let receipt = PaperReceipt {
+            request_id: RequestId::from_bytes([1; 16]).unwrap(),
+            sequence: 3,
+            sold_at_ms: 1_583_886_300_000,
+            clock_ahead_ms: -259_200_000,
+            is_time_wrong: false,
+            cause: "no gateway answers".to_owned(),
+            maybe_recorded: true,
+            waiting: 2,
+        };
+        let zone = TimeZone::get("Asia/Seoul").unwrap();
+        let painter = Output::new(Format::Json, true).painter();
+        let mut review = Review::default();
+        review
+            .objections
+            .push(quorate_terminal::Objection::NotTheirDay);
+        let text = in_words(&receipt, "2 units", &review, Vec::new(), &zone, painter);
+        assert!(text.contains("THE GOODS: not this person's day"), "{text}");
+        assert!(text.contains("quorate void --sale 01010101-"), "{text}");
+        assert!(
+            text.starts_with("SOLD ON PAPER: 2 units, written down"),
+            "{text}"
+        );
+        assert!(text.contains("Wed 11 Mar 2020 09:25:00"), "{text}");
+        assert!(text.contains("2 slips to be uploaded"), "{text}");
+        assert!(text.contains("it counts once"), "{text}");
+        assert!(text.contains("clock was 72h behind"), "{text}");
+        assert_eq!(to_json(&receipt, &review)["paper"], true);
+        assert_eq!(
+            to_json(&receipt, &review)["sold_at"],
+            "2020-03-11T00:25:00Z"
+        );
+    }
+}

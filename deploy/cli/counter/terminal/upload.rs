@@ -1,0 +1,390 @@
+//! `quorate terminal upload`: uploads a list of paper sales.
+//!
+//! Lines are compared with the ledger and recorded a few at a time, the oldest first. Invariants: uploading the same file again,
+//! also from another terminal of the site or after an upgrade, counts no sale twice; a line that was corrected since, or typed
+//! twice, adds a second sale only with `--yes`; a line that this terminal has undone stays undone.
+
+mod dry_run;
+mod earlier_sales;
+mod report;
+mod send;
+
+use std::{collections::BTreeMap, path::PathBuf};
+
+use clap::Args;
+use indicatif::ProgressBar;
+use quorate_client::{NationalId, ReadError, SignedSlip, Terminal};
+use quorate_core::limits::RETENTION_MS;
+use quorate_files::{
+    Source,
+    paper_list::{self, Extended, Line, ListContext, PaperList},
+};
+use quorate_link::SealingKey;
+use quorate_proto::{
+    ids::{ProductId, ProgramId, RequestId},
+    v1::{ProgramSummary, SlipOutcome, SlipRejection, UploadSlipsResponse},
+};
+use quorate_shell::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::progress,
+};
+use quorate_terminal::{JournalError, SharedJournal};
+
+use super::{
+    answers, list_journal, open, resend,
+    uploaded_lines::{self, UploadedLine},
+};
+use earlier_sales::{EarlierSales, Found};
+use report::{LeftOut, ListFormat};
+
+pub(super) use send::upload;
+
+/// Persons who are looked up before their lines are recorded, which gives the look-ups back. With those of a dry run, this stays
+/// below the 120 that a gateway allows by default.
+const LOOKUPS_AHEAD: usize = 32;
+
+/// Lines that are recorded together if few need a look-up.
+const BATCH_LINES: usize = 2048;
+
+/// Gateways count a device's paper sales by the day in UTC.
+const DAY_MS: i64 = 24 * 60 * 60 * 1000;
+
+/// The format of the file.
+const UPLOAD_HELP: &str = "\
+A header names the columns: date, time, id, quantity and, if needed, proxy_reason and product (or 날짜, 시각,
+주민등록번호, 수량, 대리사유, 품목), in any order; times are in the context's time zone. Invalid lines are listed
+and do not stop the others. Uploading the same file again counts no sale twice, whichever terminal of the site
+does it. Under an extended program, a quantity may have decimals, and a column exception may name a ground.
+
+A line is held back if it seems to correct one that was uploaded before: this site has another paper sale to the
+same person on the same day or at the same time of another day, or this terminal has uploaded the list with
+another line of the same time. So is a line that is typed twice, or that this site sold online within 15 minutes.
+--yes uploads it as a sale of its own. The check looks up every person, and the gateway limits that: by default,
+after 120 lines that were not recorded, each further one takes a second.
+
+The file contains readable national IDs. Keep it private, and delete it when every line is recorded. The
+terminal keeps the lines with encrypted IDs for 35 days, and uploads them again if the cluster is restored.";
+
+#[derive(Args, Debug)]
+#[command(after_help = UPLOAD_HELP)]
+pub(crate) struct UploadArgs {
+    /// The list as CSV, .xlsx or .ods: date,time,id,quantity,proxy_reason
+    #[arg(value_name = "FILE")]
+    file: PathBuf,
+
+    /// The sheet of a workbook [default: the one that has the columns]
+    #[arg(long, value_name = "NAME")]
+    sheet: Option<String>,
+
+    /// The program [default: the context's]
+    #[arg(long, value_name = "ID")]
+    program: Option<ProgramId>,
+
+    /// The product [default: that of each line, or the program's first]
+    #[arg(long, value_name = "ID")]
+    product: Option<ProductId>,
+
+    /// The scheme of the IDs [default: the only one of an extended program, or else the context's]
+    #[arg(long, value_name = "SCHEME")]
+    id_scheme: Option<String>,
+
+    /// Upload also the lines that seem to be recorded already
+    #[arg(long)]
+    yes: bool,
+
+    /// Show how each line is read, and record nothing
+    #[arg(long)]
+    dry_run: bool,
+
+    /// How the outcomes are printed; `-o json` prints one document
+    #[arg(long, value_enum, default_value_t = ListFormat::Table)]
+    format: ListFormat,
+}
+
+pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let terminal = context.terminal()?;
+    // Gets the newest keys, and fails early if this device is not accepted.
+    terminal.log_in(context.time_limit).await?;
+    let program = program(&args, &terminal, context)?;
+    let (mut lines, mut left_out) = read(&args, &program, &terminal, context)?;
+    tracing::warn!(
+        file = %args.file.display(),
+        "this file contains readable national IDs; delete it when every line is recorded"
+    );
+    let path = uploaded_lines::path(context)?;
+    let before = uploaded_lines::read(&path);
+    let earlier = EarlierSales::new(&before, &mut lines, &args, &terminal, context);
+    earlier.hold_back_known(&before, &mut lines, &mut left_out);
+    // If the device reaches its limit for a day, it is the last sales that wait.
+    lines.sort_by_key(|line| line.sale.sold_at_ms);
+    if args.dry_run {
+        let kept = list_journal::read(context).unwrap_or_default();
+        let earlier = earlier.with_journal(&kept);
+        return dry_run::run(lines, left_out, &program, &earlier, args.format, context).await;
+    }
+    let key = match terminal.sealing_key() {
+        Some(key) => key,
+        None => context.file.sealing_key()?.ok_or_else(unpublished)?,
+    };
+    let journal = list_journal::open(context);
+    if let Some(journal) = &journal {
+        resend::catch_up(&terminal, journal, context).await;
+    }
+    let mut upload = Upload {
+        bar: progress::counter("lines", lines.len() as u64, context.output),
+        terminal: &terminal,
+        context,
+        earlier,
+        key,
+        path,
+        journal,
+        answers: BTreeMap::new(),
+        left_out,
+        too_old_until_ms: i64::MIN,
+    };
+    let stopped_by = upload.all(&mut lines).await?;
+    upload.bar.finish_and_clear();
+    uploaded_lines::merge(&upload.path);
+    report::print(&upload.answers, &upload.left_out, args.format, context)?;
+    if let Some(error) = stopped_by {
+        return Err(Failure::from(error).next("upload the same file again; no sale counts twice"));
+    }
+    Ok(match answers::exit(upload.answers.values()) {
+        Exit::Unavailable => Exit::Unavailable,
+        _ if upload.left_out.count() > 0 => Exit::Usage,
+        exit => exit,
+    })
+}
+
+fn unpublished() -> Failure {
+    Failure::unexpected("the gateway published no keys for paper sales")
+        .next("use a client of the gateways' version")
+}
+
+/// The program of the list. It is never the cluster's default, which can change between two uploads.
+fn program(
+    args: &UploadArgs,
+    terminal: &Terminal,
+    context: &CliContext,
+) -> Result<ProgramSummary, Failure> {
+    let id = context.program(args.program)?;
+    let mut programs = terminal.programs().into_iter();
+    let program = programs.find(|program| program.id == id.as_str());
+    let program = program.ok_or_else(|| {
+        Failure::usage(format!("there is no program \"{id}\"")).next("name one with --program")
+    })?;
+    let mut products: Vec<_> = program.products.iter().map(|it| &*it.id).collect();
+    if products.is_empty() {
+        products.push(&program.id);
+    }
+    if let Some(product) = args.product.filter(|it| !products.contains(&it.as_str())) {
+        let what = format!("program \"{id}\" has no product \"{product}\"");
+        return Err(Failure::usage(what).next(format!("it has {}", products.join(", "))));
+    }
+    Ok(program)
+}
+
+fn read(
+    args: &UploadArgs,
+    program: &ProgramSummary,
+    terminal: &Terminal,
+    context: &CliContext,
+) -> Result<(Vec<Line>, LeftOut), Failure> {
+    let (preferred, card_keys) = (&context.file.value.id_scheme, terminal.card_keys());
+    let default = NationalId::for_program("", preferred, Some(program));
+    let list = ListContext {
+        extended: program.extended.then_some(Extended {
+            program,
+            card_keys: &card_keys,
+        }),
+        site: terminal.site(),
+        key: &terminal.paper_list_key().ok_or_else(unpublished)?,
+        program: context.program(args.program)?,
+        products: &program.products,
+        product: args.product,
+        scheme: args.id_scheme.as_deref().unwrap_or(default.scheme()),
+        zone: &context.time_zone,
+        now_ms: open::env(context).unix_ms(),
+    };
+    let source = Source::file(&args.file).map(|source| source.sheet(args.sheet.as_deref()));
+    let read = source.and_then(|source| paper_list::read(source, &list));
+    let PaperList { lines, findings } = read
+        .map_err(|error| Failure::usage(format!("cannot read {}: {error}", args.file.display())))?;
+    let mut left_out = LeftOut::new(findings);
+    let (own_zone, zone) = (&context.file.value.time_zone, &program.time_zone);
+    if !zone.is_empty() && own_zone != zone {
+        let note = format!(
+            "times are read in {own_zone}, the context's time zone; the program's is {zone}"
+        );
+        left_out.notes.push(note);
+    }
+    Ok((lines, left_out))
+}
+
+/// An upload in progress.
+struct Upload<'a> {
+    terminal: &'a Terminal,
+    context: &'a CliContext,
+    earlier: EarlierSales<'a>,
+    key: SealingKey,
+    /// Where the recorded lines are noted.
+    path: PathBuf,
+    /// Keeps their slips. `None`: it cannot be opened.
+    journal: Option<SharedJournal>,
+    bar: ProgressBar,
+    /// By line; `NOT_DECIDED` if there was no answer.
+    answers: BTreeMap<u64, UploadSlipsResponse>,
+    left_out: LeftOut,
+    /// Lines before this time will be rejected, so their buyers are not looked up. Unix milliseconds.
+    too_old_until_ms: i64,
+}
+
+impl Upload<'_> {
+    /// Gives each line an answer or holds it back. Returns the error that ended it early.
+    async fn all(&mut self, mut lines: &mut [Line]) -> Result<Option<ReadError>, Failure> {
+        while !lines.is_empty() {
+            let length = self.batch_length(lines);
+            let (batch, rest) = lines.split_at_mut(length);
+            if let Some(error) = self.batch(batch).await? {
+                self.leave_waiting(rest, "not answered");
+                return Ok(Some(error));
+            }
+            lines = self.skip_waiting_day(batch, rest);
+        }
+        Ok(None)
+    }
+
+    fn needs_look_up(&self, line: &Line) -> bool {
+        line.sale.sold_at_ms >= self.too_old_until_ms && self.earlier.needs_look_up(line)
+    }
+
+    fn batch_length(&self, lines: &[Line]) -> usize {
+        let lines = &lines[..lines.len().min(BATCH_LINES)];
+        let mut looked_up = (0..lines.len()).filter(|index| self.needs_look_up(&lines[*index]));
+        looked_up.nth(LOOKUPS_AHEAD).unwrap_or(lines.len())
+    }
+
+    /// Compares lines with the ledger, and records those that are not held back.
+    async fn batch(&mut self, lines: &mut [Line]) -> Result<Option<ReadError>, Failure> {
+        let unchecked = lines.iter_mut().filter(|line| self.needs_look_up(line));
+        let found = match self.earlier.look_up(unchecked, &self.bar).await {
+            Ok(found) => found,
+            Err(error) => {
+                self.leave_waiting(lines, "not answered");
+                return Ok(Some(error));
+            }
+        };
+        let (mut cleared, mut slips) = (Vec::new(), BTreeMap::new());
+        for line in &*lines {
+            if let Some(Found::Other(message)) = found.get(&line.number) {
+                self.left_out.hold_back(line.number, message);
+                self.bar.inc(1);
+                continue;
+            }
+            if self.is_undone(line) {
+                self.answers.insert(line.number, duplicate(line));
+                self.bar.inc(1);
+                continue;
+            }
+            let (by, env) = (self.terminal.identity(), &self.context.env);
+            let slip = SignedSlip::write_lines(
+                &line.sale,
+                line.exact.as_slice(),
+                line.exception,
+                by,
+                &self.key,
+                env,
+            );
+            let slip = slip.map_err(|error| Failure::usage(error.to_string()))?;
+            slips.insert(slip.request_id(), slip);
+            cleared.push(line);
+        }
+        let (mut answers, stopped_by) =
+            send::send(self.terminal, slips.clone(), &self.bar, self.context).await;
+        if let Err(error) = self.keep(slips, &answers) {
+            tracing::warn!(%error, "some lines are not kept: upload the file again if the cluster is restored");
+        }
+        let mut recorded = Vec::new();
+        for line in cleared {
+            let answer = answers.remove(&line.sale.request_id);
+            let answer = answer.unwrap_or_else(|| waiting(line, "not answered"));
+            if is_accepted(&answer) {
+                recorded.push(UploadedLine::from(&line.sale));
+            }
+            // This machine's clock is believed only once the ledger has agreed with it.
+            if answer.rejection() == SlipRejection::TooOld {
+                self.too_old_until_ms = open::env(self.context).unix_ms() - RETENTION_MS;
+            }
+            self.answers.insert(line.number, answer);
+        }
+        uploaded_lines::append(&self.path, &recorded);
+        Ok(stopped_by)
+    }
+
+    /// Whether this terminal has undone the sale of a line. A cluster that has lost both would record it as a sale.
+    fn is_undone(&self, line: &Line) -> bool {
+        let has_undo = |it: &SharedJournal| it.lock().slips().undo(line.sale.request_id).is_some();
+        self.journal.as_ref().is_some_and(has_undo)
+    }
+
+    /// Stores the slips that the cluster has accepted.
+    fn keep(
+        &self,
+        slips: BTreeMap<RequestId, SignedSlip>,
+        answers: &BTreeMap<RequestId, UploadSlipsResponse>,
+    ) -> Result<(), JournalError> {
+        let Some(journal) = &self.journal else {
+            return Ok(());
+        };
+        let (mut journal, now_ms) = (journal.lock(), open::env(self.context).unix_ms());
+        for (request_id, slip) in slips {
+            if let Some(answer) = answers.get(&request_id).filter(|it| is_accepted(it)) {
+                journal.add_settled(slip, answer.clone(), now_ms)?;
+            }
+        }
+        journal.sync()
+    }
+
+    /// If no line of a batch was decided, the device has reached its limit for that day. The look-ups for the day's other lines
+    /// would not be given back, so these wait as well. Returns the lines after them.
+    fn skip_waiting_day<'a>(&mut self, batch: &[Line], rest: &'a mut [Line]) -> &'a mut [Line] {
+        let mut answers = batch.iter().filter_map(|it| self.answers.get(&it.number));
+        let all_wait = answers.clone().all(answers::is_undecided);
+        let (true, Some(answer), Some(last)) = (all_wait, answers.next_back(), batch.last()) else {
+            return rest;
+        };
+        let day = |line: &Line| line.sale.sold_at_ms.div_euclid(DAY_MS);
+        let length = rest.partition_point(|line| day(line) == day(last));
+        let (same_day, rest) = rest.split_at_mut(length);
+        self.leave_waiting(same_day, &answer.detail.clone());
+        rest
+    }
+
+    fn leave_waiting(&mut self, lines: &[Line], detail: &str) {
+        let answers = lines.iter().map(|it| (it.number, waiting(it, detail)));
+        self.answers.extend(answers);
+    }
+}
+
+fn is_accepted(answer: &UploadSlipsResponse) -> bool {
+    answer.is_final() && answer.outcome() != SlipOutcome::Rejected
+}
+
+/// The answer of a ledger that has the sale of this line, undone or not.
+fn duplicate(line: &Line) -> UploadSlipsResponse {
+    UploadSlipsResponse {
+        request_id: line.sale.request_id.to_string(),
+        outcome: SlipOutcome::Duplicate.into(),
+        ..UploadSlipsResponse::default()
+    }
+}
+
+fn waiting(line: &Line, detail: &str) -> UploadSlipsResponse {
+    UploadSlipsResponse {
+        request_id: line.sale.request_id.to_string(),
+        outcome: SlipOutcome::NotDecided.into(),
+        detail: detail.to_owned(),
+        ..UploadSlipsResponse::default()
+    }
+}

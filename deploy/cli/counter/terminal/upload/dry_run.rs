@@ -1,0 +1,203 @@
+//! `--dry-run`: shows how each line is read, and which would be refused or held back. Records nothing.
+
+use indicatif::ProgressBar;
+use quorate_core::limits::{RETENTION_MS, SLIP_AHEAD_MS_MAX};
+use quorate_files::paper_list::Line;
+use quorate_proto::{
+    time::timestamp,
+    v1::{ProgramSummary, SlipRejection},
+};
+use quorate_shell::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{
+        output::{Painter, Style, table},
+        time,
+    },
+};
+use serde::Serialize;
+
+use super::{
+    earlier_sales::{EarlierSales, Found},
+    report::{CsvRecord, LeftOut, ListFormat},
+};
+use crate::counter::terminal::open;
+
+/// Persons who are looked up. No sale gives these look-ups back, and the upload that follows needs some of the 120.
+const LOOKUPS_MAX: usize = 80;
+
+/// The document of `-o json`.
+#[derive(Serialize)]
+struct Document {
+    dry_run: bool,
+    program: String,
+    lines: Vec<ReadLine>,
+    #[serde(flatten)]
+    left_out: LeftOut,
+}
+
+/// A line that would be uploaded.
+#[derive(Serialize)]
+struct ReadLine {
+    line: u64,
+    request_id: String,
+    sold_at_ms: i64,
+    product: String,
+    quantity: u32,
+    /// `quantity` exactly, under an extended program.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    decimal_quantity: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    exception: Option<String>,
+    proxy_ground: String,
+    check_digit_fits: bool,
+    /// Whether it would be a duplicate. `None`: it was not compared with the ledger.
+    is_recorded: Option<bool>,
+}
+
+pub(super) async fn run(
+    mut lines: Vec<Line>,
+    mut left_out: LeftOut,
+    program: &ProgramSummary,
+    earlier: &EarlierSales<'_>,
+    format: ListFormat,
+    context: &CliContext,
+) -> Result<Exit, Failure> {
+    let now_ms = open::env(context).unix_ms();
+    let typed = lines
+        .iter()
+        .map(|line| &line.sale.sale.citizen)
+        .find(|id| !id.is_card());
+    let scheme = typed.map(|id| id.scheme().to_owned());
+    if let Some(scheme) =
+        scheme.filter(|it| !program.id_schemes.is_empty() && !program.id_schemes.contains(it))
+    {
+        let note = format!("the program accepts no IDs of the scheme {scheme}");
+        left_out.notes.push(note);
+    }
+    lines.retain(|line| {
+        let rejection = rejection(line, now_ms).filter(|_| !earlier.is_uploaded(line));
+        if let Some(rejection) = rejection {
+            let message = format!("it would be rejected: {}", rejection.text());
+            left_out.add(line.number, "date", message);
+        }
+        rejection.is_none()
+    });
+    let unchecked = lines.iter_mut().filter(|line| earlier.needs_look_up(line));
+    let no_bar = ProgressBar::hidden();
+    let found = earlier
+        .look_up(unchecked.take(LOOKUPS_MAX), &no_bar)
+        .await?;
+    lines.sort_by_key(|line| line.number);
+    let lines = lines.iter().filter_map(|line| {
+        let is_recorded = match found.get(&line.number) {
+            Some(Found::Other(why)) => {
+                left_out.hold_back(line.number, why);
+                return None;
+            }
+            Some(found) => Some(*found == Found::Itself),
+            None => earlier.is_uploaded(line).then_some(true),
+        };
+        Some(ReadLine::new(line, is_recorded, now_ms))
+    });
+    let document = Document {
+        dry_run: true,
+        program: program.id.clone(),
+        lines: lines.collect(),
+        left_out,
+    };
+    if format == ListFormat::Csv && !context.output.is_json() {
+        let records = document.lines.iter().map(ReadLine::as_record);
+        document.left_out.print_csv(records, context)?;
+    } else {
+        let as_text = |painter| as_text(&document, painter, context);
+        context.output.print(&document, as_text)?;
+    }
+    Ok(match document.left_out.count() {
+        0 => Exit::Ok,
+        _ => Exit::Usage,
+    })
+}
+
+/// Why the ledger would reject the line, by this machine's clock.
+fn rejection(line: &Line, now_ms: i64) -> Option<SlipRejection> {
+    match line.sale.sold_at_ms - now_ms {
+        ahead_ms if ahead_ms <= -RETENTION_MS => Some(SlipRejection::TooOld),
+        ahead_ms if ahead_ms > SLIP_AHEAD_MS_MAX => Some(SlipRejection::InTheFuture),
+        _ => None,
+    }
+}
+
+fn as_text(document: &Document, painter: Painter, context: &CliContext) -> String {
+    let count = |is_recorded| {
+        let lines = document.lines.iter();
+        lines.filter(|line| line.is_recorded == is_recorded).count()
+    };
+    let summary = format!(
+        "dry run for program {}: {} new, {} duplicate, {} not compared with the ledger; nothing was recorded",
+        document.program,
+        count(Some(false)),
+        count(Some(true)),
+        count(None),
+    );
+    let rows = document.lines.iter().map(|line| {
+        [
+            line.line.to_string(),
+            time::short(timestamp(line.sold_at_ms), &context.time_zone),
+            line.product.clone(),
+            line.decimal_quantity
+                .clone()
+                .unwrap_or_else(|| line.quantity.to_string()),
+            format!(
+                "{} {}",
+                line.proxy_ground,
+                line.exception.as_deref().unwrap_or_default()
+            )
+            .trim()
+            .to_owned(),
+            line.outcome(),
+        ]
+    });
+    let head = ["line", "sold", "product", "units", "ground", "outcome"];
+    let summary = painter.paint(Style::Strong, &summary);
+    document
+        .left_out
+        .around(&summary, &table(head, &[0, 3], rows), painter)
+}
+
+impl ReadLine {
+    fn new(line: &Line, is_recorded: Option<bool>, now_ms: i64) -> Self {
+        let sale = &line.sale.sale;
+        let reading = sale.citizen.read(now_ms).ok().flatten();
+        let ground = sale.proxy.as_ref().map(|proxy| proxy.ground.to_string());
+        Self {
+            line: line.number,
+            request_id: line.sale.request_id.to_string(),
+            sold_at_ms: line.sale.sold_at_ms,
+            product: sale.product.map(|id| id.to_string()).unwrap_or_default(),
+            quantity: sale.quantity,
+            decimal_quantity: line.exact.map(|it| it.quantity.to_string()),
+            exception: line.exception.map(|it| it.to_string()),
+            proxy_ground: ground.unwrap_or_default(),
+            check_digit_fits: reading.is_none_or(|reading| reading.check_digit_fits),
+            is_recorded,
+        }
+    }
+
+    fn outcome(&self) -> String {
+        let outcome = match self.is_recorded {
+            Some(true) => "duplicate",
+            Some(false) => "new",
+            None => "valid",
+        };
+        if self.check_digit_fits {
+            return outcome.to_owned();
+        }
+        format!("{outcome} (note: the check digit of the ID does not fit)")
+    }
+
+    fn as_record(&self) -> CsvRecord {
+        let (line, request_id) = (self.line.to_string(), self.request_id.clone());
+        [line, request_id, "DRY_RUN".to_owned(), self.outcome()]
+    }
+}

@@ -1,0 +1,164 @@
+//! A program together with its file, so that errors and warnings can name lines.
+
+use std::path::{Path, PathBuf};
+
+use quorate_proto::{
+    limits::ENDED_RULE_KEPT_MS,
+    program::{Program, ProgramDraft},
+    text::composed,
+};
+use quorate_shell::config_file::{self, ConfigError};
+
+use crate::{
+    doubts,
+    draft::{Drafted, draft},
+    lines::Lines,
+    remark::{Remark, Warning},
+    schema::ProgramFile,
+    starts::{self, Start},
+    successor, syntax,
+};
+
+/// A valid program from a file. Parts of it depend on the cluster: see [`Self::among`].
+pub struct ProgramInFile {
+    path: PathBuf,
+    lines: Lines,
+    program: Program,
+    names_id_schemes: bool,
+    starts: Vec<Start>,
+    /// Those that the program alone does not show.
+    doubts: Vec<Remark>,
+}
+
+impl ProgramInFile {
+    /// Reads and validates a file.
+    ///
+    /// # Errors
+    /// Names the file, the line and the rule.
+    pub fn load(path: &Path) -> Result<Self, ConfigError> {
+        Self::parse(path, &config_file::read_text(path)?)
+    }
+
+    /// Reads and validates the text of a file. `path` names it in errors and [warnings](Self::warnings), and is not opened.
+    ///
+    /// # Errors
+    /// Names the file, the line and the rule.
+    pub fn parse(path: &Path, text: &str) -> Result<Self, ConfigError> {
+        let file: ProgramFile =
+            serde_saphyr::from_str(text).map_err(|error| syntax::error(path, text, &error))?;
+        let lines = Lines::of(text);
+        let refuse = |fault: Remark| ConfigError::Syntax {
+            path: path.to_owned(),
+            line: lines.line(&fault.key),
+            message: fault.message,
+        };
+        let Drafted {
+            draft,
+            mut starts,
+            doubts,
+        } = draft(&file, &lines).map_err(refuse)?;
+        let program = starts::validate(&draft, &mut starts)
+            .map_err(|error| refuse(Remark::of_error(error, &draft)))?;
+        Ok(Self {
+            path: path.to_owned(),
+            lines,
+            program,
+            names_id_schemes: file.id_schemes.is_some(),
+            starts,
+            doubts,
+        })
+    }
+
+    /// The program as it would join the `programs` of a cluster, or replace its version there. `now_ms` is the cluster's time.
+    pub fn among(mut self, programs: &[Program], now_ms: i64) -> Self {
+        let shared = doubts::shared_products(&self.program, programs);
+        self.doubts.extend(shared);
+        let Some(stored) = programs.iter().find(|it| it.id() == self.program.id()) else {
+            return self;
+        };
+        let mut draft = self.program.to_draft();
+        if !self.names_id_schemes {
+            draft.id_schemes = Program::implied_id_schemes(Some(stored)).to_vec();
+            draft.defined_schemes = stored.defined_schemes().to_vec();
+        }
+        let beyond = successor::beyond_kept_sales(stored, &self.program, now_ms);
+        self.doubts.extend(beyond);
+        keep_spelling_of_notes(&mut draft, stored);
+        let with_stored_period = ProgramDraft {
+            erase_after_days: draft.erase_after_days.or(stored.erase_after_days()),
+            ..draft.clone()
+        };
+        match Program::new(with_stored_period) {
+            Ok(program) => draft = program.to_draft(),
+            Err(error) => self.doubts.push(Remark::new(
+                "id",
+                format!("the cluster refuses this: {error}"),
+            )),
+        }
+        let mut starts = self.starts.clone();
+        starts::keep_begun(&draft, &mut starts, stored, now_ms);
+        self.program = match starts::validate(&draft, &mut starts) {
+            Ok(program) => {
+                self.starts = starts;
+                program
+            }
+            Err(_) => Program::new(draft).expect("its parts are those of valid programs"),
+        };
+        self
+    }
+
+    /// Adds a warning if the cluster will not replace its `stored` version by this one. The cluster's own error has no line.
+    pub fn question_as_successor(&mut self, stored: &Program, now_ms: i64) {
+        let wanted = self.program.without_rules_dropped_from(stored, now_ms);
+        let shorter = wanted.erase_after_days();
+        if let Some(days) = shorter.filter(|_| wanted.erase_after_ms() < stored.erase_after_ms()) {
+            let message = format!(
+                "the period becomes shorter: stored sales that are older than {days} days will be erased for good"
+            );
+            self.doubts.push(Remark::new("erase_after_days", message));
+        }
+        let stored = stored.without_ended_rules(&wanted, now_ms - ENDED_RULE_KEPT_MS);
+        if let Err(error) = stored.check_successor(&wanted) {
+            let refusal = successor::refusal(error, &stored, &self.program);
+            self.doubts.push(refusal);
+        }
+        self.doubts.extend(successor::cards(&stored, &wanted));
+    }
+
+    /// The validated program.
+    pub const fn program(&self) -> &Program {
+        &self.program
+    }
+
+    /// What its author probably does not mean, in the order of the lines.
+    pub fn warnings(&self) -> Vec<Warning> {
+        let mut all = self.doubts.clone();
+        if !self.names_id_schemes && self.program.id_scheme_names().count() > 1 {
+            let message = format!(
+                "program {} has no `id_schemes`, so a person has one ration for each kind of ID: add a line such as `id_schemes: [KR-RRN]`",
+                self.program.id()
+            );
+            all.push(Remark::new("id", message));
+        }
+        all.extend(starts::doubts(&self.program, &self.starts));
+        all.extend(doubts::of(&self.program));
+        let placed = |doubt: Remark| {
+            Warning::in_file(&self.path, self.lines.line(&doubt.key), doubt.message)
+        };
+        let mut warnings: Vec<_> = all.into_iter().map(placed).collect();
+        warnings.sort_by_key(|warning| warning.line);
+        warnings
+    }
+}
+
+/// Earlier releases stored notes without composing their letters. That alone must not change a rule that has begun.
+fn keep_spelling_of_notes(draft: &mut ProgramDraft, stored: &Program) {
+    for rule in &mut draft.rules {
+        let known = stored.rule(rule.id).map_or(&[][..], |it| &it.proxies);
+        for (proxy, known) in rule.proxies.iter_mut().zip(known) {
+            if composed(&known.note) == proxy.note {
+                proxy.note.clone_from(&known.note);
+            }
+        }
+    }
+}

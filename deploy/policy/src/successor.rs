@@ -1,0 +1,120 @@
+//! Compares a program with the version that the cluster has: why it is refused, and what it would do to holders. Pure.
+
+use jiff::{Timestamp, civil::Date};
+use quorate_core::limits::RETENTION_MS;
+use quorate_proto::{
+    limits::{DAY_MS, ENDED_RULE_KEPT_MS},
+    program::{CardUse, Program, ProgramError, RuleState},
+};
+
+use crate::{allow::in_entry, remark::Remark, text::listed};
+
+const ANOTHER_PROGRAM: &str =
+    "or start a program with another id, in which everybody has a fresh ration";
+
+/// The cluster's refusal to replace `stored` by `wanted`, with what to do instead.
+pub(super) fn refusal(error: ProgramError, stored: &Program, wanted: &Program) -> Remark {
+    let mut refusal = Remark::of_error(error, &wanted.to_draft());
+    let advice = match error {
+        ProgramError::FirstProductChanged => format!("; list {} first", stored.first_product()),
+        ProgramError::TimeZoneChanged if stored.is_extended() => {
+            format!("; keep {}, {ANOTHER_PROGRAM}", stored.time_zone())
+        }
+        ProgramError::ProductRemoved { .. } if stored.is_extended() => {
+            "; keep it, and add a rule in which no `amount` covers it".to_owned()
+        }
+        ProgramError::UnitChanged => match stored.unit() {
+            Some(unit) => format!("; keep `unit: {unit}`, {ANOTHER_PROGRAM}"),
+            None => format!("; leave `unit` out, {ANOTHER_PROGRAM}"),
+        },
+        ProgramError::MeasureChanged { product } => {
+            let listed = wanted.products().iter().find(|it| it.id == product);
+            let (was, is) = (stored.measure(Some(product)), wanted.measure(Some(product)));
+            if was.decimals != is.decimals && listed.is_none_or(|it| it.decimals.is_none()) {
+                "decimals".clone_into(&mut refusal.key);
+            }
+            let (unit, decimals) = (was.unit.unwrap_or("pieces"), was.decimals.get());
+            format!(
+                ", and keep this one in {unit}, with {decimals} decimals and the weight {}",
+                was.weight
+            )
+        }
+        ProgramError::ClassesChanged => format!(
+            "; begin with {}, in this order. To end a class, add a rule in which no `amount` is for it",
+            listed(stored.classes(), "and")
+        ),
+        ProgramError::SchemesChanged => {
+            let kept = stored.defined_schemes().iter().map(|scheme| {
+                let shapes: Vec<_> = scheme.shapes.iter().map(ToString::to_string).collect();
+                format!("{} with its checks and the shapes {shapes:?}", scheme.name)
+            });
+            format!("; keep {}", kept.collect::<Vec<_>>().join(", then "))
+        }
+        ProgramError::AllowChanged { .. } => {
+            ": keep this rule as it was, and append one with a new `id` and a later `from`"
+                .to_owned()
+        }
+        _ => String::new(),
+    };
+    refusal.message = format!("the cluster refuses this: {}{advice}", refusal.message);
+    refusal
+}
+
+/// A change of `cards` is not dated like a rule.
+pub(super) fn cards(stored: &Program, wanted: &Program) -> Option<Remark> {
+    let (key, message) = match (stored.cards(), wanted.cards()) {
+        (Some(_), None) => (
+            "id",
+            "without `cards`, every printed card is denied as soon as this is applied; `cards: optional` accepts cards and typed IDs",
+        ),
+        (None | Some(CardUse::Optional), Some(CardUse::Required)) => (
+            "cards",
+            "typed IDs are denied as soon as this is applied; keep `cards: optional` until every holder has a card",
+        ),
+        _ => return None,
+    };
+    Some(Remark::new(key, message))
+}
+
+/// The entries whose first period begins before the oldest sale that the cluster is sure to have. `now_ms` is its time.
+pub(super) fn beyond_kept_sales(stored: &Program, wanted: &Program, now_ms: i64) -> Vec<Remark> {
+    let kept_ms = kept_ms(stored);
+    // Rules that ended earlier may have been left out.
+    let young_from_ms = now_ms - kept_ms.min(ENDED_RULE_KEPT_MS);
+    let mut starts = stored.rules().iter().map(|rule| rule.effective_from_ms);
+    let oldest = date(wanted, now_ms - kept_ms + DAY_MS);
+    let Some(oldest) = oldest.filter(|_| starts.any(|from_ms| from_ms < young_from_ms)) else {
+        return Vec::new();
+    };
+    let rules = wanted.rules().iter().enumerate();
+    let new =
+        rules.filter(|(_, it)| stored.rule(it.id).is_none() && it.state != RuleState::Withdrawn);
+    let doubts = new.filter_map(|(position, rule)| {
+        let begins = date(wanted, rule.effective_from_ms.max(now_ms))?;
+        let firsts = rule.allow.iter().enumerate();
+        let firsts = firsts.filter_map(|(index, it)| Some((it.per.days_around(begins)?.0, index)));
+        let (first, index) = firsts.min().filter(|(first, _)| *first < oldest)?;
+        let message = format!(
+            "on {begins} its period reaches back to {first}, but the cluster may have erased sales before {oldest}. Those do not \
+             count, so holders can get more at first. From now on the sums are kept; to count every sale, let the period begin on \
+             {oldest} or later"
+        );
+        Some(in_entry(Remark::new("per", message), index).in_rule(position, rule.id))
+    });
+    doubts.collect()
+}
+
+/// How long the cluster keeps a sale of this program, or its sum.
+fn kept_ms(program: &Program) -> i64 {
+    let sums_ms = RETENTION_MS + (i64::from(program.window_days_max()) + 1) * DAY_MS;
+    if program.lists_limits() {
+        sums_ms.max(program.erase_after_ms())
+    } else {
+        program.erase_after_ms()
+    }
+}
+
+fn date(program: &Program, at_ms: i64) -> Option<Date> {
+    let at = Timestamp::from_millisecond(at_ms).ok()?;
+    Some(program.zone().to_datetime(at).date())
+}

@@ -1,0 +1,122 @@
+//! The operator's directory of one cluster, which `quorate init` writes: the authority, the secrets, a bundle for each machine,
+//! and contexts.
+//!
+//! Invariants: `ca/` and `secrets/` have the originals, and bundles and contexts have copies; one command at a time uses it.
+
+pub mod authority;
+pub(crate) mod bundle;
+pub(crate) mod card_keys;
+pub mod secrets;
+
+use std::{
+    fs::File,
+    path::{Path, PathBuf},
+};
+
+use clap::Args;
+use quorate_shell::{exit::Failure, files};
+
+use crate::config::{self, cluster::ClusterFile};
+
+pub(crate) const CLUSTER_FILE: &str = "cluster.toml";
+/// The first operator's context; also the name of every other one.
+pub(crate) const CONTEXT_FILE: &str = "context.toml";
+/// Absent if the cluster is to be filled from a backup.
+pub(crate) const PROGRAM_FILE: &str = "program.yaml";
+/// In the order in which they are imported.
+pub(crate) const SITES_FILES: [&str; 2] = ["first-site.csv", "sites.csv"];
+pub(crate) const MACHINES: &str = "machines";
+pub(crate) const OPERATORS: &str = "operators";
+pub(crate) const TERMINAL: &str = "terminal";
+
+const DEFAULT_DIR: &str = "quorate-cluster";
+
+/// The option that names the directory.
+#[derive(Args, Debug)]
+pub(crate) struct DirArg {
+    /// The cluster's directory, with its authority, secrets and bundles
+    #[arg(long, global = true, value_name = "DIR", env = "QUORATE_DIR", default_value = DEFAULT_DIR)]
+    pub(crate) dir: PathBuf,
+}
+
+/// A directory that exists, locked until it is dropped.
+pub(crate) struct ClusterDir {
+    root: PathBuf,
+    pub(crate) cluster: ClusterFile,
+    _lock: File,
+}
+
+impl ClusterDir {
+    pub(crate) fn open(root: &Path) -> Result<Self, Failure> {
+        let lock = files::lock(root).map_err(|failure| {
+            if root.exists() {
+                return failure;
+            }
+            failure.next("name the directory that `quorate init` has written with --dir")
+        })?;
+        Ok(Self {
+            root: root.to_owned(),
+            cluster: config::load(&root.join(CLUSTER_FILE))?.value,
+            _lock: lock,
+        })
+    }
+
+    pub(crate) fn path(&self, relative: impl AsRef<Path>) -> PathBuf {
+        self.root.join(relative)
+    }
+
+    /// The command line of a subcommand for this directory.
+    pub(crate) fn command(&self, subcommand: &str) -> String {
+        command(subcommand, &self.root)
+    }
+
+    /// The directories of the bundles, by name.
+    pub(crate) fn bundles(&self) -> Result<Vec<PathBuf>, Failure> {
+        self.directories_in(MACHINES)
+    }
+
+    /// The directories of bundles and contexts.
+    pub(crate) fn holders(&self) -> Result<Vec<PathBuf>, Failure> {
+        let terminal = Some(self.path(TERMINAL)).filter(|path| path.is_dir());
+        let operators = self.directories_in(OPERATORS)?;
+        Ok([self.bundles()?, operators, Vec::from_iter(terminal)].concat())
+    }
+
+    /// Replaces an original and its copies. The original is last, so that an interrupted command can be repeated.
+    pub(crate) fn replace_everywhere(
+        &self,
+        original: &Path,
+        content: &[u8],
+    ) -> Result<(), Failure> {
+        let name = files::name_of(original);
+        let copies = self.holders()?.into_iter().map(|dir| dir.join(&name));
+        for copy in copies.filter(|copy| copy.exists()) {
+            files::replace(&copy, content)?;
+        }
+        files::replace(original, content)
+    }
+
+    fn directories_in(&self, relative: &str) -> Result<Vec<PathBuf>, Failure> {
+        let mut paths = files::list(&self.path(relative))?;
+        paths.retain(|path| path.is_dir());
+        Ok(paths)
+    }
+}
+
+/// The command line of a subcommand for the directory `root`.
+pub(crate) fn command(subcommand: &str, root: &Path) -> String {
+    if root == Path::new(DEFAULT_DIR) {
+        return format!("quorate {subcommand}");
+    }
+    format!("quorate {subcommand} --dir {}", shell_word(root))
+}
+
+/// A path as it is typed into a shell.
+pub(crate) fn shell_word(path: &Path) -> String {
+    let text = path.display().to_string();
+    let is_plain = |it: char| it.is_alphanumeric() || "/._-".contains(it);
+    if text.chars().all(is_plain) {
+        return text;
+    }
+    format!("'{}'", text.replace('\'', r"'\''"))
+}

@@ -1,0 +1,176 @@
+//! The certificate authority of a cluster's directory, and the certificates that it has issued.
+//!
+//! Invariant: a certificate is recorded before it is handed out, so that all of an operator's can be revoked.
+
+use std::path::{Path, PathBuf};
+
+use jiff::{SignedDuration, Timestamp, tz::TimeZone};
+use quorate_client::context::{ContextFile, OperatorEntry};
+use quorate_link::{
+    Env, Role,
+    certs::{Certificate, CertificateAuthority, Trust, Validity},
+};
+use quorate_shell::{
+    exit::Failure,
+    files::{self, Tree},
+    keys,
+};
+
+use super::{CONTEXT_FILE, ClusterDir};
+
+/// The trusted authorities and their revocation lists, in a bundle or beside a context.
+pub(crate) const TRUST_COPY: &str = "ca.pem";
+pub(crate) const TRUST_FILE: &str = "ca/ca.pem";
+/// Signs new certificates.
+pub(crate) const KEY_FILE: &str = "ca/ca.key";
+/// Exists while an authority is being replaced.
+pub(crate) const OLD_KEY_FILE: &str = "ca/old.key";
+const ISSUED: &str = "ca/issued";
+
+pub(crate) const CERTIFICATE_DAYS: u16 = 365;
+pub(crate) const AUTHORITY_DAYS: u16 = 3650;
+
+/// From yesterday, because other clocks may be behind this one.
+pub fn valid_for(days: u16, env: &Env) -> Validity {
+    let now = Timestamp::from_millisecond(env.wall_time().machine_ms).unwrap_or_default();
+    let in_days = |days: i64| {
+        let day = TimeZone::UTC.to_datetime(now + SignedDuration::from_hours(24 * days));
+        (
+            day.year().into(),
+            day.month().unsigned_abs(),
+            day.day().unsigned_abs(),
+        )
+    };
+    (in_days(-1), in_days(days.into()))
+}
+
+/// The authority among those in `trusted` that has the key in this file.
+pub fn with_key(
+    cluster_id: &str,
+    trusted: &str,
+    key_file: &Path,
+) -> Result<CertificateAuthority, Failure> {
+    let key = keys::read_secret(key_file)?;
+    CertificateAuthority::from_pem(cluster_id, trusted, &String::from_utf8_lossy(&key))
+        .map_err(|error| Failure::usage(format!("{}: {error}", key_file.display())))
+}
+
+/// The name of a role's certificate, key and configuration, without their extensions.
+pub(crate) const fn stem_of(role: &Role) -> &'static str {
+    match role {
+        Role::Node(_) => "node",
+        Role::Gateway(_) => "gateway",
+        Role::PublicGateway(_) => "public-gateway",
+        Role::Operator(_) => "operator",
+    }
+}
+
+/// Issues a certificate into `files`, with its key and the authorities. Returns it for the record.
+pub(crate) fn issue(
+    authority: &CertificateAuthority,
+    role: &Role,
+    validity: Validity,
+    files: &mut Tree,
+) -> Result<Certificate, Failure> {
+    let issued = authority.issue_valid(role, &[], validity)?;
+    let stem = stem_of(role);
+    files.add(TRUST_COPY, authority.cert_pem());
+    files.add(format!("{stem}.pem"), &issued.cert_pem);
+    files.add(format!("{stem}.key"), &issued.key_pem);
+    Ok(parse_new(&issued.cert_pem))
+}
+
+/// Parses a certificate that was just made.
+pub(crate) fn parse_new(pem: &str) -> Certificate {
+    Certificate::from_pem(pem.as_bytes()).expect("the authority writes valid certificates")
+}
+
+/// Adds the context of the operator whose certificate is in `files`. The other keys are those of `template`.
+pub(crate) fn add_operator_context(template: &ContextFile, files: &mut Tree) {
+    let context = ContextFile {
+        ca: TRUST_COPY.into(),
+        terminal: None,
+        operator: Some(operator_entry(Path::new(""))),
+        ..template.clone()
+    };
+    files.add(CONTEXT_FILE, context_text(&context));
+}
+
+/// The files of an operator in `directory`.
+pub(crate) fn operator_entry(directory: &Path) -> OperatorEntry {
+    OperatorEntry {
+        cert: directory.join("operator.pem"),
+        key: directory.join("operator.key"),
+    }
+}
+
+pub(crate) fn context_text(context: &ContextFile) -> String {
+    let text = toml::to_string(context).expect("its paths are text");
+    format!("# Select it with `quorate --context FILE` or QUORATE_CONTEXT.\n\n{text}")
+}
+
+/// Where a certificate is recorded, relative to the cluster's directory.
+pub(crate) fn record_path(certificate: &Certificate) -> PathBuf {
+    Path::new(ISSUED).join(format!("{}.pem", certificate.serial()))
+}
+
+/// The certificates in a file.
+pub(crate) fn read_all(path: &Path) -> Result<Vec<Certificate>, Failure> {
+    Certificate::all_in(&keys::read(path)?)
+        .map_err(|_| Failure::usage(format!("{} has no certificate in PEM", path.display())))
+}
+
+/// The first certificate in a file.
+pub(crate) fn read(path: &Path) -> Result<Certificate, Failure> {
+    Ok(read_all(path)?.remove(0))
+}
+
+impl ClusterDir {
+    pub(crate) fn trust(&self) -> Result<Trust, Failure> {
+        let path = self.path(TRUST_FILE);
+        Trust::from_pem(&keys::read(&path)?)
+            .map_err(|error| Failure::usage(format!("{}: {error}", path.display())))
+    }
+
+    /// Replaces the trusted authorities, also in all bundles and contexts.
+    pub(crate) fn replace_trust(&self, pem: &str) -> Result<(), Failure> {
+        self.replace_everywhere(&self.path(TRUST_FILE), pem.as_bytes())
+    }
+
+    /// `key_file`: [`KEY_FILE`] or [`OLD_KEY_FILE`].
+    pub(crate) fn authority(&self, key_file: &str) -> Result<CertificateAuthority, Failure> {
+        let trusted = self.trust()?.pem();
+        with_key(&self.cluster.cluster_id, &trusted, &self.path(key_file))
+    }
+
+    pub(crate) fn record(&self, certificate: &Certificate) -> Result<(), Failure> {
+        files::create_dir(&self.path(ISSUED))?;
+        let path = self.path(record_path(certificate));
+        files::replace(&path, certificate.pem().as_bytes())
+    }
+
+    /// Every certificate that was issued here.
+    pub(crate) fn recorded(&self) -> Result<Vec<Certificate>, Failure> {
+        let paths = files::list(&self.path(ISSUED))?;
+        paths.iter().map(|path| read(path)).collect()
+    }
+
+    /// The certificates in bundles and beside contexts, with their files.
+    pub(crate) fn held(&self) -> Result<Vec<(PathBuf, Certificate)>, Failure> {
+        let mut held = Vec::new();
+        for holder in self.holders()? {
+            for path in files::list(&holder)? {
+                if path.extension().is_none_or(|it| it != "pem") || path.ends_with(TRUST_COPY) {
+                    continue;
+                }
+                // A bundle may also carry a proxy's key or certificate.
+                if let Ok(certificate) = Certificate::from_pem(&keys::read(&path)?)
+                    && certificate.role(&self.cluster.cluster_id).is_ok()
+                {
+                    held.push((path, certificate));
+                }
+            }
+        }
+        Ok(held)
+    }
+}

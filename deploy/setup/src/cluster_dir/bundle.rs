@@ -1,0 +1,168 @@
+//! A bundle: the files that one machine has in `/etc/quorate`. It travels as a directory or as a tar archive.
+//!
+//! Invariants: a [`Bundle`] is flat, and its configuration files can be parsed.
+
+use std::{
+    io::{self, Read},
+    path::{Component, Path},
+};
+
+use quorate_shell::{
+    config_file,
+    exit::Failure,
+    files::{self, Tree},
+    keys,
+};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use zeroize::Zeroizing;
+
+use super::CLUSTER_FILE;
+use crate::config::{
+    archiver::ArchiverFile, cluster::ClusterFile, gateway::GatewayFile, node::NodeFile,
+};
+
+pub(crate) const LABEL_FILE: &str = "bundle.toml";
+pub(crate) const NODE_FILE: &str = "node.toml";
+pub(crate) const GATEWAY_FILE: &str = "gateway.toml";
+pub(crate) const PUBLIC_GATEWAY_FILE: &str = "public-gateway.toml";
+pub(crate) const ARCHIVER_FILE: &str = "archiver.toml";
+/// The credentials of the object store. The operator writes it, and the unit reads it.
+pub(crate) const ARCHIVER_VARIABLES_FILE: &str = "archiver.env";
+
+/// A bundle has some kilobytes, and perhaps a file of landmarks.
+const ARCHIVE_BYTES_MAX: u64 = 64 << 20;
+
+/// `bundle.toml`.
+#[derive(Deserialize, Serialize)]
+pub(crate) struct Label {
+    /// Drawn at random. It tells a newer state of this bundle from that of another machine or another `init`.
+    pub(crate) id: String,
+    /// The name of the machine.
+    pub(crate) machine: String,
+    /// Where `quorate deploy` logs in.
+    pub(crate) ssh: String,
+}
+
+pub(crate) struct Bundle {
+    pub(crate) label: Label,
+    pub(crate) files: Tree,
+}
+
+impl Bundle {
+    /// Reads the files of a directory, except hidden ones.
+    pub(crate) fn from_directory(directory: &Path) -> Result<Self, Failure> {
+        let mut tree = Tree::default();
+        for path in files::list(directory)?.iter().filter(|it| it.is_file()) {
+            tree.add(files::name_of(path), Zeroizing::new(keys::read(path)?));
+        }
+        Self::new(tree, directory)
+    }
+
+    pub(crate) fn from_archive(archive: impl Read) -> Result<Self, Failure> {
+        let tree = unpack(archive.take(ARCHIVE_BYTES_MAX)).map_err(|error| {
+            Failure::usage(format!("the input is no tar archive of a bundle: {error}"))
+        })?;
+        Self::new(tree, Path::new("input"))
+    }
+
+    /// The label is last, so that an archive which is cut off is no bundle.
+    pub(crate) fn to_archive(&self) -> io::Result<Zeroizing<Vec<u8>>> {
+        let mut files: Vec<_> = self.files.iter().collect();
+        files.sort_by_key(|(path, _)| path.ends_with(LABEL_FILE));
+        let mut archive = tar::Builder::new(Vec::new());
+        for (path, content) in files {
+            let mut header = tar::Header::new_gnu();
+            header.set_size(content.len() as u64);
+            header.set_mode(0o600);
+            archive.append_data(&mut header, path, content)?;
+        }
+        archive.into_inner().map(Zeroizing::new)
+    }
+
+    /// `origin` is for messages.
+    fn new(files: Tree, origin: &Path) -> Result<Self, Failure> {
+        let label = parse(&files, origin, LABEL_FILE)?.ok_or_else(|| {
+            Failure::usage(format!("{} has no {LABEL_FILE}", origin.display()))
+                .next("a bundle is one of the directories in machines/ that `quorate init` writes")
+        })?;
+        // A mistake must not wait on the machine for its next restart.
+        parse::<ClusterFile>(&files, origin, CLUSTER_FILE)?;
+        parse::<NodeFile>(&files, origin, NODE_FILE)?;
+        parse::<GatewayFile>(&files, origin, GATEWAY_FILE)?;
+        parse::<GatewayFile>(&files, origin, PUBLIC_GATEWAY_FILE)?;
+        parse::<ArchiverFile>(&files, origin, ARCHIVER_FILE)?;
+        Ok(Self { label, files })
+    }
+}
+
+fn parse<T: DeserializeOwned>(
+    files: &Tree,
+    origin: &Path,
+    name: &str,
+) -> Result<Option<T>, Failure> {
+    let path = origin.join(name);
+    let text = files
+        .get(name)
+        .map(|bytes| config_file::decode(&path, bytes));
+    let parsed = text.map(|text| config_file::parse_toml(&path, &text?));
+    Ok(parsed.transpose()?)
+}
+
+fn unpack(archive: impl Read) -> io::Result<Tree> {
+    let mut tree = Tree::default();
+    for entry in tar::Archive::new(archive).entries()? {
+        let mut entry = entry?;
+        let path = entry.path()?.into_owned();
+        let parts: Vec<_> = path
+            .components()
+            .filter(|part| *part != Component::CurDir)
+            .collect();
+        let name = match parts[..] {
+            [] => continue,
+            [Component::Normal(name)] if entry.header().entry_type().is_file() => name,
+            _ => {
+                let what = format!("{} is not a file at its top", path.display());
+                return Err(io::Error::other(what));
+            }
+        };
+        let mut content = Zeroizing::new(Vec::new());
+        if entry.read_to_end(&mut content)? as u64 != entry.size() {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        if !name.as_encoded_bytes().starts_with(b".") {
+            tree.add(name, content);
+        }
+    }
+    Ok(tree)
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    fn archive(name: &str) -> Zeroizing<Vec<u8>> {
+        let mut files = Tree::default();
+        files.add(LABEL_FILE, "id = '1'\nmachine = 'a'\nssh = 'a'");
+        files.add(name, [7; 700]);
+        let bundle = Bundle::new(files, Path::new("a")).unwrap();
+        bundle.to_archive().unwrap()
+    }
+
+    #[test]
+    fn an_archive_is_read_whole_or_not_at_all() {
+        let archive = archive("pepper");
+        assert!(Bundle::from_archive(&archive[..]).is_ok());
+        for length in (0..archive.len()).step_by(16) {
+            if let Ok(bundle) = Bundle::from_archive(&archive[..length]) {
+                assert_eq!(bundle.files.get("pepper"), Some(&[7; 700][..]));
+            }
+        }
+    }
+
+    #[test]
+    fn an_archive_with_a_directory_is_refused() {
+        let refused = Bundle::from_archive(&archive("node-1/pepper")[..]);
+        assert!(refused.err().unwrap().what.contains("node-1/pepper"));
+    }
+}

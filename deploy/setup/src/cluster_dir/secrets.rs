@@ -1,0 +1,123 @@
+//! The files of keys that all gateways for terminals share.
+
+use std::path::{Path, PathBuf};
+
+use clap::ValueEnum;
+use data_encoding::HEXLOWER;
+use quorate_link::{Env, SealingSecret};
+use quorate_shell::{exit::Failure, files::Tree, keys};
+use zeroize::Zeroizing;
+
+use super::ClusterDir;
+
+/// The directory of the originals.
+pub(crate) const SECRETS: &str = "secrets";
+
+/// The key of the backups, among the originals and in the bundle of the archiver.
+pub(crate) const BACKUP_KEY_FILE: &str = "backup.key";
+
+/// The public key of the first sealing key, beside a terminal's context.
+pub(crate) const SEALING_PUBLIC_FILE: &str = "sealing.pub";
+
+/// A secret key, which is wiped when it is dropped.
+pub type Key = Zeroizing<[u8; 32]>;
+
+/// A file of keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Secret {
+    /// Turns national IDs into keys
+    Pepper,
+    /// Encrypt sessions and the codes of new tills
+    TokenKeys,
+    /// Decrypt the IDs on paper sales
+    SealingKeys,
+    /// Make the numbers of vouchers
+    VoucherKeys,
+    /// Sign ration cards
+    CardKeys,
+}
+
+impl Secret {
+    pub(crate) const fn file(self) -> &'static str {
+        match self {
+            Self::Pepper => "pepper",
+            Self::TokenKeys => "token-keys",
+            Self::SealingKeys => "sealing-keys",
+            Self::VoucherKeys => "voucher-keys",
+            Self::CardKeys => "card-keys",
+        }
+    }
+
+    pub(crate) fn path(self, dir: &ClusterDir) -> PathBuf {
+        dir.path(Path::new(SECRETS).join(self.file()))
+    }
+
+    /// Whether it is the file of card keys, in a directory of a release that had none.
+    pub(crate) fn is_absent(self, dir: &ClusterDir) -> bool {
+        self == Self::CardKeys && !self.path(dir).exists()
+    }
+
+    /// At least one key.
+    pub(crate) fn read(self, dir: &ClusterDir) -> Result<Vec<Key>, Failure> {
+        Ok(keys::read_keys(&self.path(dir))?)
+    }
+}
+
+/// All files of keys.
+pub(crate) struct Secrets(Vec<(Secret, Vec<Key>)>);
+
+impl Secrets {
+    pub(crate) fn generate(env: &Env) -> Self {
+        let all = Secret::value_variants().iter();
+        Self(all.map(|it| (*it, vec![random_key(env)])).collect())
+    }
+
+    pub(crate) fn read(dir: &ClusterDir) -> Result<Self, Failure> {
+        let all = Secret::value_variants().iter();
+        let read = all
+            .filter(|it| !it.is_absent(dir))
+            .map(|it| Ok((*it, it.read(dir)?)));
+        read.collect::<Result<_, _>>().map(Self)
+    }
+
+    pub(crate) fn has(&self, secret: Secret) -> bool {
+        self.0.iter().any(|(it, _)| *it == secret)
+    }
+
+    pub(crate) fn files(&self) -> Tree {
+        let mut tree = Tree::default();
+        for (secret, keys) in &self.0 {
+            tree.add(secret.file(), text_of(keys));
+        }
+        tree
+    }
+
+    /// The contents of [`SEALING_PUBLIC_FILE`].
+    pub(crate) fn sealing_public(&self) -> String {
+        let sealing = self.0.iter().find(|(it, _)| *it == Secret::SealingKeys);
+        sealing_public(&sealing.expect("only card keys may be absent").1[0])
+    }
+}
+
+/// A new key from the environment's source of randomness.
+pub fn random_key(env: &Env) -> Key {
+    let mut key = Zeroizing::new([0; 32]);
+    env.random.fill(key.as_mut_slice());
+    key
+}
+
+/// The line with the public key of a sealing key.
+pub(crate) fn sealing_public(key: &Key) -> String {
+    HEXLOWER.encode(SealingSecret::from_bytes(key).public().public()) + "\n"
+}
+
+/// One line for each key.
+pub(crate) fn text_of(keys: &[Key]) -> Zeroizing<String> {
+    // It never grows, so that no copy is left behind.
+    let mut text = Zeroizing::new(String::with_capacity(65 * keys.len()));
+    for key in keys {
+        HEXLOWER.encode_append(key.as_slice(), &mut text);
+        text.push('\n');
+    }
+    text
+}

@@ -1,0 +1,305 @@
+//! `gateway.toml`: one gateway process.
+
+use std::{
+    fmt::Display,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use clap::ValueEnum;
+use quorate_files::{Source, landmarks};
+use quorate_gateway::{
+    CONNECTIONS_DEFAULT, GatewayConfig, LOOKUPS_PER_MINUTE_DEFAULT, Landmark, MapTiles,
+    PAPER_SALES_PER_DAY_DEFAULT, PublicConfig, RotatingKeys, TerminalsConfig, TillsConfig,
+};
+use quorate_link::trace::Tracer;
+use quorate_proto::ids::ProductId;
+use quorate_shell::{config_file::ConfigError, keys};
+use serde::{Deserialize, Serialize};
+
+use super::{Loaded, proxies::ProxiesFile, tls::TlsFiles, traces::GatewayTracesFile};
+
+/// The keys of `gateway.toml`.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct GatewayFile {
+    /// The name of the cluster, as in `cluster.toml`.
+    pub cluster_id: String,
+    /// The gateway's name, as in its certificate.
+    pub name: String,
+    /// Its clients. Default: `all`, with a warning if the gateway then has the secrets and serves the public.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<RoleName>,
+    /// Where terminals and operators connect; not needed in the role `public`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub listen: Option<SocketAddr>,
+    /// Largest number of open connections of terminals and operators, 1 to `CONNECTIONS_MAX`. Each is an open file.
+    /// Default: [`CONNECTIONS_DEFAULT`], or fewer with little memory.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub connections_max: Option<usize>,
+    /// Where `/metrics` and `/ready` are served, over plain HTTP. Choose an internal address. Default: not served.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub metrics_listen: Option<SocketAddr>,
+    /// `host:port` of some nodes. The gateway learns the others from them.
+    pub seeds: Vec<String>,
+    /// How long a terminal's session lasts, `SESSION_LIFETIME_MIN` to `SESSION_LIFETIME_MAX`.
+    #[serde(default = "twelve_hours")]
+    pub session_lifetime_seconds: u64,
+    /// People that a device may look up without selling to them, on average. Further look-ups are rejected for a while.
+    /// Default: [`LOOKUPS_PER_MINUTE_DEFAULT`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lookups_per_minute: Option<u32>,
+    /// Paper sales that a device may record for one day. Further slips stay in its journal until an operator accepts
+    /// them. Default: [`PAPER_SALES_PER_DAY_DEFAULT`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paper_sales_per_day: Option<u32>,
+    /// Whether terminals see request ids, times and regions of other sites' sales. For trials only: a clerk could find
+    /// out where a person shops.
+    #[serde(default)]
+    pub purchases_in_full: bool,
+    /// Its certificate. The files can be replaced while it runs.
+    pub tls: TlsFiles,
+    /// Files with keys of 64 hexadecimal digits, the same at every gateway and readable by their owner only. Required,
+    /// except in the role `public`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secrets: Option<SecretFiles>,
+    /// Tills in browsers: their page, and the services of terminals for it. Default: not served.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tills: Option<TillsFile>,
+    /// The public API and its page. Default: not served.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub public: Option<PublicFile>,
+    /// The load balancers and reverse proxies that each listener believes about the addresses of its clients.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proxies: Option<ProxiesFile>,
+    /// Traces of the calls of terminals. Default: off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub traces: Option<GatewayTracesFile>,
+}
+
+/// The clients of a gateway.
+#[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq, Serialize, ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub enum RoleName {
+    /// Terminals and operators, and the public where it is configured; for trials
+    All,
+    /// Terminals and operators
+    Terminals,
+    /// The public
+    Public,
+}
+
+/// Tills in browsers.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct TillsFile {
+    /// Where they are served, over plain HTTP. National IDs travel there, so it must be a loopback address, unless a
+    /// proxy in front adds TLS.
+    pub listen: SocketAddr,
+    /// Whether a proxy in front adds TLS.
+    #[serde(default)]
+    pub behind_tls_proxy: bool,
+}
+
+/// The public API of a gateway.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct PublicFile {
+    /// Where it is served, over plain HTTP: all data here is public.
+    pub listen: SocketAddr,
+    /// The product of requests that name none. Default: the first product of the first program by id.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub product: Option<String>,
+    /// Largest number of open connections, 1 to `PUBLIC_CONNECTIONS_MAX`. Default: `PUBLIC_CONNECTIONS_DEFAULT`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub connections_max: Option<usize>,
+    /// Whether the public sees only levels of stock, and no numbers.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub levels_only: bool,
+    /// Places that visitors search for, such as stations: a CSV file with the columns name, latitude and longitude.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub landmarks: Option<PathBuf>,
+    /// The tiles of the large map. Default: a sketch of the streets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub map: Option<MapFile>,
+}
+
+/// The tiles of the large map.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct MapFile {
+    /// An https address with `{z}`, `{x}` and `{y}`.
+    pub(crate) tiles: String,
+    /// Whom to name as the source.
+    pub source: String,
+}
+
+/// Files with keys of 64 hexadecimal digits. They must be the same at every gateway.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct SecretFiles {
+    /// Turns a national ID into a key. If it is lost, all purchases are lost. Two lines while it is being replaced.
+    pub pepper: PathBuf,
+    /// Seal session tokens, one key in each line. The first is used, all are accepted. Required, except with `token_key`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub token_keys: Option<PathBuf>,
+    /// Open the national IDs on slips, in the same way.
+    #[serde(alias = "sealing_key")]
+    pub sealing_keys: PathBuf,
+    /// Make the numbers of vouchers, in the same way. Required, except with `token_key`. Without them, every voucher of 6 to 32
+    /// letters and digits is valid.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub voucher_keys: Option<PathBuf>,
+    /// Sign cards and encrypt the IDs on them, in the same way. Default: no card is issued or accepted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub card_keys: Option<PathBuf>,
+    /// The name of `token_keys` in release 2891c27.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub token_key: Option<PathBuf>,
+    /// More files of sealing keys, which only open slips. Release 2891c27 had one key in each file.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub older_sealing_keys: Vec<PathBuf>,
+}
+
+const fn twelve_hours() -> u64 {
+    12 * 3600
+}
+
+impl Loaded<GatewayFile> {
+    /// The gateway validates the values. `role` overrides the file's.
+    pub fn to_config(&self, role: Option<RoleName>) -> Result<GatewayConfig, ConfigError> {
+        let file = &self.value;
+        let role = role.or(file.role).unwrap_or_else(|| {
+            if file.public.is_some() {
+                let path = self.path.display();
+                tracing::warn!(%path, "no `role`: this gateway has the secrets and serves the public, so keep it off the internet");
+            }
+            RoleName::All
+        });
+        let terminals = (role != RoleName::Public).then(|| self.terminals());
+        let public = file.public.as_ref().filter(|_| role != RoleName::Terminals);
+        let public = public.map(|public| self.public(public));
+        let proxies = file.proxies.clone().unwrap_or_default().to_config();
+        // Only checked here: `quorate gateway` starts the tracer.
+        self.traces()?;
+        Ok(GatewayConfig {
+            cluster_id: file.cluster_id.clone(),
+            name: file.name.clone(),
+            terminals: terminals.transpose()?,
+            public: public.transpose()?,
+            metrics_listen: file.metrics_listen,
+            connections_max: file.connections_max.unwrap_or(CONNECTIONS_DEFAULT),
+            seeds: file.seeds.clone(),
+            tls: file.tls.read(self)?.into(),
+            proxies: proxies.map_err(|error| self.invalid(error))?,
+            tracer: Tracer::default(),
+        })
+    }
+
+    /// The keys that may change.
+    pub fn keys(&self) -> Result<RotatingKeys, ConfigError> {
+        let secrets = self.secrets()?;
+        let read = |path: &PathBuf| keys::read_keys(&self.resolve(path)).map_err(ConfigError::from);
+        let (token_keys, voucher_keys) = match (
+            &secrets.token_keys,
+            &secrets.token_key,
+            &secrets.voucher_keys,
+        ) {
+            (Some(_), Some(_), _) => {
+                return Err(
+                    self.invalid("[secrets] has both token_keys and token_key: remove token_key")
+                );
+            }
+            (None, None, _) => return Err(self.missing("secrets.token_keys")),
+            // Only a file of release 2891c27 may lack them. In any other, an oversight would make invented vouchers valid.
+            (Some(_), None, None) => return Err(self.missing("secrets.voucher_keys")),
+            (Some(tokens), None, vouchers) | (None, Some(tokens), vouchers) => (tokens, vouchers),
+        };
+        let mut sealing_keys = read(&secrets.sealing_keys)?;
+        for path in &secrets.older_sealing_keys {
+            let mut older = read(path)?;
+            older.retain(|key| !sealing_keys.contains(key));
+            sealing_keys.append(&mut older);
+        }
+        Ok(RotatingKeys {
+            peppers: read(&secrets.pepper)?,
+            voucher_keys: voucher_keys.as_ref().map_or(Ok(Vec::new()), read)?,
+            card_keys: secrets.card_keys.as_ref().map_or(Ok(Vec::new()), read)?,
+            token_keys: read(token_keys)?,
+            sealing_keys,
+        })
+    }
+
+    fn secrets(&self) -> Result<&SecretFiles, ConfigError> {
+        let secrets = self.value.secrets.as_ref();
+        secrets.ok_or_else(|| self.missing("[secrets]"))
+    }
+
+    fn missing(&self, field: &str) -> ConfigError {
+        self.invalid(format!("{field} is missing: this gateway serves terminals"))
+    }
+
+    fn terminals(&self) -> Result<TerminalsConfig, ConfigError> {
+        let file = &self.value;
+        Ok(TerminalsConfig {
+            listen: file.listen.ok_or_else(|| self.missing("listen"))?,
+            tills: file.tills.as_ref().map(|tills| TillsConfig {
+                listen: tills.listen,
+                behind_tls_proxy: tills.behind_tls_proxy,
+            }),
+            keys: self.keys()?.into(),
+            session_lifetime: Duration::from_secs(file.session_lifetime_seconds),
+            lookups_per_minute: file
+                .lookups_per_minute
+                .unwrap_or(LOOKUPS_PER_MINUTE_DEFAULT),
+            paper_sales_per_day: file
+                .paper_sales_per_day
+                .unwrap_or(PAPER_SALES_PER_DAY_DEFAULT),
+            purchases_in_full: file.purchases_in_full,
+        })
+    }
+
+    fn public(&self, file: &PublicFile) -> Result<PublicConfig, ConfigError> {
+        let mut config = PublicConfig::new(file.listen);
+        let product = file.product.as_deref().map(ProductId::parse);
+        config.product = product
+            .transpose()
+            .map_err(|error| self.invalid(format!("public.product {error}")))?;
+        if let Some(connections_max) = file.connections_max {
+            config.connections_max = connections_max;
+        }
+        if let Some(path) = &file.landmarks {
+            config.landmarks = self.landmarks(&self.resolve(path))?;
+        }
+        config.levels_only = file.levels_only;
+        config.tiles = file.map.as_ref().map(|map| self.tiles(map)).transpose()?;
+        Ok(config)
+    }
+
+    fn landmarks(&self, path: &Path) -> Result<Vec<Landmark>, ConfigError> {
+        let unusable = |error: &dyn Display| {
+            self.invalid(format!("public.landmarks: {}: {error}", path.display()))
+        };
+        let source = Source::file(path).map_err(|error| unusable(&error))?;
+        let file = landmarks::read(source).map_err(|error| unusable(&error))?;
+        quorate_shell::sites_file::log_notes(path, &file.notes);
+        Ok(file.landmarks)
+    }
+
+    fn tiles(&self, file: &MapFile) -> Result<MapTiles, ConfigError> {
+        let url = &file.tiles;
+        let is_address =
+            url.starts_with("https://") && url.bytes().all(|byte| byte.is_ascii_graphic());
+        let has_all = ["{z}", "{x}", "{y}"].iter().all(|part| url.contains(part));
+        // The address becomes a part of a security header, where these separate its parts.
+        if !is_address || !has_all || url.contains([';', ',']) {
+            let what = "public.map.tiles must be an https address with {z}, {x} and {y}";
+            return Err(self.invalid(what));
+        }
+        Ok(MapTiles {
+            url: url.clone(),
+            source: file.source.clone(),
+        })
+    }
+}

@@ -1,0 +1,214 @@
+//! `inventory.toml`: the machines of a new cluster, from which `quorate init` writes all other files.
+
+use std::{net::IpAddr, num::NonZeroU16, path::PathBuf};
+
+use quorate_client::context::PurposeName;
+use quorate_shell::config_file::ConfigError;
+use serde::{Deserialize, de::DeserializeOwned};
+use toml::{Table, Value};
+
+use super::Loaded;
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct InventoryFile {
+    /// The name of the cluster: at most 64 ASCII letters, digits and '-'. Every certificate contains it.
+    pub(crate) cluster_id: String,
+    /// How many people have a right to the ration. It gives the number of shards.
+    pub(crate) population: u64,
+    /// Data shards with which the cluster starts. Default: from `population`.
+    pub(crate) shards: Option<u32>,
+    /// The first program: a file, `mask`, or the id of a program in `deploy/programs`, such as `lk-fuel-2026`. It also gives
+    /// contexts their time zone and their scheme of IDs.
+    pub(crate) program: String,
+    /// What the cluster is for.
+    #[serde(default)]
+    pub(crate) purpose: PurposeName,
+    /// The name of the first operator, who has all roles.
+    #[serde(default = "first")]
+    pub(crate) operator: String,
+    /// A CSV file with the sites.
+    pub(crate) sites: Option<PathBuf>,
+    /// `host:port` of the gateways in contexts, such as that of a load balancer. Default: those of the machines.
+    #[serde(default)]
+    pub(crate) gateway_addresses: Vec<String>,
+    /// Where nodes keep their data.
+    #[serde(default = "var_lib")]
+    pub(crate) data_dir: String,
+    /// Where public gateways listen, in plain HTTP. Default: `127.0.0.1`, for a proxy on the same machine.
+    pub(crate) public_bind: Option<IpAddr>,
+    /// A site with one terminal, for the first sale.
+    pub(crate) first_site: Option<FirstSiteEntry>,
+    /// The machines: at least three with a node, and one with a gateway.
+    pub(crate) machine: Vec<MachineEntry>,
+    /// The continuous archive. One machine needs the role `archiver`.
+    pub(crate) archive: Option<ArchiveEntry>,
+    /// More keys for the files that are written.
+    pub(crate) settings: Option<SettingsEntry>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct FirstSiteEntry {
+    /// Its code. If the file of sites has it too, that row counts.
+    pub(crate) code: String,
+    /// Its name.
+    pub(crate) name: String,
+    /// Its postal address.
+    pub(crate) address: String,
+    /// Two digits: `01` for a pharmacy, `02` for a post office, `03` for a mart.
+    #[serde(rename = "type")]
+    pub(crate) site_type: String,
+    /// The name of its terminal.
+    #[serde(default = "till_1")]
+    pub(crate) terminal: String,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ArchiveEntry {
+    /// `s3://BUCKET/PREFIX`, or a directory of the archiver's machine, such as a mount at `/var/lib/quorate-archive`.
+    pub(crate) place: String,
+    /// The interval between two base backups. Default: that of `archiver.toml`.
+    pub(crate) base_every_hours: Option<NonZeroU16>,
+    /// For how many days every instant can be restored; what is older is deleted. Default: nothing is deleted.
+    pub(crate) keep_days: Option<NonZeroU16>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct MachineEntry {
+    /// The host name or IP address at which the others reach it, without a port.
+    pub(crate) address: String,
+    /// The name of its bundle and of its gateways. Default: the first part of its address.
+    pub(crate) name: Option<String>,
+    /// What it runs.
+    pub(crate) roles: Vec<MachineRole>,
+    /// Its failure domain: a rack, a room, a data centre. Required for a node.
+    pub(crate) zone: Option<String>,
+    /// The id of its node; `init --add` needs it. Default: 1, 2, 3 and so on, in the order of the file.
+    pub(crate) node_id: Option<u64>,
+    /// Where its node keeps its data. Default: that of the inventory.
+    pub(crate) data_dir: Option<String>,
+    /// Where it listens. Default: on all interfaces, or at its address if that is one of loopback.
+    pub(crate) bind: Option<IpAddr>,
+    /// Where `quorate deploy` logs in, such as `admin@192.0.2.1`. Default: its address.
+    pub(crate) ssh: Option<String>,
+    /// Other ports than the usual ones.
+    pub(crate) ports: Option<PortsEntry>,
+}
+
+/// A process of a machine.
+#[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum MachineRole {
+    /// A node
+    Node,
+    /// A gateway for terminals and operators; only these machines get the secrets
+    Gateway,
+    /// A gateway for the public
+    Public,
+    /// The archiver; only this machine gets the key of the backups
+    Archiver,
+}
+
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct PortsEntry {
+    /// For other nodes and gateways. Default: [`NODE_PORT`].
+    pub(crate) node: Option<u16>,
+    /// For the node's metrics and probes. Default: [`NODE_METRICS_PORT`].
+    pub(crate) node_metrics: Option<u16>,
+    /// For terminals and operators. Default: [`GATEWAY_PORT`].
+    pub(crate) gateway: Option<u16>,
+    /// For the gateway's metrics and probes. Default: [`GATEWAY_METRICS_PORT`].
+    pub(crate) gateway_metrics: Option<u16>,
+    /// For the public. Default: [`PUBLIC_PORT`].
+    pub(crate) public: Option<u16>,
+    /// For the public gateway's metrics and probes. Default: [`PUBLIC_METRICS_PORT`].
+    pub(crate) public_metrics: Option<u16>,
+    /// For the archiver's metrics and probes. Default: [`ARCHIVER_METRICS_PORT`].
+    pub(crate) archiver_metrics: Option<u16>,
+}
+
+pub(crate) const NODE_PORT: u16 = 7501;
+pub(crate) const NODE_METRICS_PORT: u16 = 7591;
+pub(crate) const GATEWAY_PORT: u16 = 7400;
+pub(crate) const GATEWAY_METRICS_PORT: u16 = 7490;
+pub(crate) const PUBLIC_PORT: u16 = 7480;
+pub(crate) const PUBLIC_METRICS_PORT: u16 = 7491;
+pub(crate) const ARCHIVER_METRICS_PORT: u16 = 7492;
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct SettingsEntry {
+    /// For `cluster.toml`.
+    pub(crate) cluster: Option<Table>,
+    /// For every `node.toml`.
+    pub(crate) node: Option<Table>,
+    /// For every `gateway.toml`.
+    pub(crate) gateway: Option<Table>,
+    /// For every `public-gateway.toml`.
+    pub(crate) public_gateway: Option<Table>,
+}
+
+fn first() -> String {
+    "first".to_owned()
+}
+
+fn var_lib() -> String {
+    "/var/lib/quorate".to_owned()
+}
+
+fn till_1() -> String {
+    "till-1".to_owned()
+}
+
+/// A configuration file that follows from the inventory.
+pub(crate) struct Derived<T> {
+    pub(crate) value: T,
+    pub(crate) text: String,
+}
+
+impl Loaded<InventoryFile> {
+    /// A file with the keys of `base` and those that `settings` selects.
+    pub(crate) fn derive<T: DeserializeOwned>(
+        &self,
+        base: &serde_json::Value,
+        settings: impl Fn(&SettingsEntry) -> &Option<Table>,
+    ) -> Result<Derived<T>, ConfigError> {
+        let table = Table::try_from(base);
+        let mut table = table.map_err(|error| self.invalid(error.to_string()))?;
+        if let Some(Some(more)) = self.value.settings.as_ref().map(settings) {
+            merge(&mut table, more).map_err(|key| {
+                self.invalid(format!(
+                    "[settings] cannot change `{key}`, which follows from other keys of the inventory"
+                ))
+            })?;
+        }
+        let text = table.to_string();
+        let value = table.try_into().map_err(|error: toml::de::Error| {
+            // Its last line names the key.
+            let message = error.to_string().trim().replace('\n', " ");
+            if message.starts_with("unknown field") {
+                return ConfigError::syntax(&self.path, None, error.message());
+            }
+            self.invalid(format!("[settings]: {message}"))
+        })?;
+        Ok(Derived { value, text })
+    }
+}
+
+/// Fails with the first key that both have.
+fn merge(base: &mut Table, more: &Table) -> Result<(), String> {
+    for (key, value) in more {
+        match (base.get_mut(key), value) {
+            (None, _) => drop(base.insert(key.clone(), value.clone())),
+            (Some(Value::Table(base)), Value::Table(more)) => {
+                merge(base, more).map_err(|inner| format!("{key}.{inner}"))?;
+            }
+            (Some(_), _) => return Err(key.clone()),
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,270 @@
+//! `quorate init`: writes a cluster's directory from an inventory.
+//!
+//! Everything is checked and made in memory, and then written at once. No file is overwritten.
+
+mod archiver;
+mod machines;
+mod opening;
+mod plan;
+#[cfg(test)]
+mod tests;
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use quorate_client::context::ContextFile;
+use quorate_link::{Env, Role, certs::CertificateAuthority};
+use quorate_shell::{
+    exit::{Exit, Failure},
+    files::{self, Tree},
+    keys,
+    ui::output::{Output, Style, table},
+};
+use serde_json::json;
+
+use self::{machines::Issuer, opening::Opening, plan::Plan};
+use crate::{
+    cluster_dir::{
+        self, CLUSTER_FILE, CONTEXT_FILE, ClusterDir, DirArg, MACHINES, OPERATORS, TERMINAL,
+        authority::{self, AUTHORITY_DAYS, CERTIFICATE_DAYS, KEY_FILE, OLD_KEY_FILE, TRUST_FILE},
+        secrets::{self, SECRETS, Secrets},
+        shell_word,
+    },
+    config::{self, inventory::InventoryFile},
+};
+
+/// The arguments of `quorate init`.
+#[derive(Args, Debug)]
+pub struct InitArgs {
+    /// The inventory: machines, zones, roles, the population and the first program
+    #[arg(value_name = "INVENTORY")]
+    inventory: PathBuf,
+
+    #[command(flatten)]
+    dir: DirArg,
+
+    /// For an existing directory: write only the bundles of machines that have none yet
+    #[arg(long)]
+    add: bool,
+
+    /// The new cluster is for a backup of the one with this directory: it gets that authority and those secrets, and no program or
+    /// site
+    #[arg(long, value_name = "OLD_DIR", conflicts_with = "add")]
+    restoring: Option<PathBuf>,
+}
+
+/// Writes a new cluster's directory, or adds the bundles of new machines to it.
+pub fn run(args: &InitArgs, output: Output, env: &Env) -> Result<Exit, Failure> {
+    let inventory = config::load::<InventoryFile>(&args.inventory)?;
+    let root = &args.dir.dir;
+    let plan = if args.add {
+        let dir = ClusterDir::open(root)?;
+        let plan = Plan::additions(&inventory, &dir)?;
+        add(&plan, &dir, env)?;
+        plan
+    } else {
+        files::refuse_existing(root).map_err(|exists| {
+            exists.next(
+                "name a new one with --dir, or add machines with --add; nothing was overwritten",
+            )
+        })?;
+        let plan = Plan::new(&inventory)?;
+        let opening = Opening::read(&inventory, args.restoring.is_none())?;
+        let old = args
+            .restoring
+            .as_deref()
+            .map(ClusterDir::open)
+            .transpose()?;
+        new_cluster(&inventory.value, &plan, opening, old.as_ref(), env)?.create(root)?;
+        plan
+    };
+    print(args, &plan, output)?;
+    Ok(Exit::Ok)
+}
+
+/// All files. `old`: the cluster whose backup this one is for.
+fn new_cluster(
+    inventory: &InventoryFile,
+    plan: &Plan,
+    opening: Opening,
+    old: Option<&ClusterDir>,
+    env: &Env,
+) -> Result<Tree, Failure> {
+    let mut tree = Tree::default();
+    let id = &inventory.cluster_id;
+    let (ca, secrets) = match old {
+        Some(old) => (inherit_authority(id, old, &mut tree)?, Secrets::read(old)?),
+        None => {
+            let validity = authority::valid_for(AUTHORITY_DAYS, env);
+            (
+                CertificateAuthority::new_valid(id, validity)?,
+                Secrets::generate(env),
+            )
+        }
+    };
+    tree.add(TRUST_FILE, ca.cert_pem());
+    tree.add(KEY_FILE, ca.key_pem());
+    tree.add_tree(Path::new(SECRETS), secrets.files());
+    tree.add(CLUSTER_FILE, &plan.cluster_text);
+
+    let mut issuer = Issuer::new(&ca, authority::valid_for(CERTIFICATE_DAYS, env));
+    let context = opening.context(plan, inventory.purpose);
+    let mut backup_key = old.map(archiver::key_in).transpose()?.flatten();
+    for machine in &plan.machines {
+        let mut bundle = machine.bundle(&plan.cluster_text, &secrets, &mut issuer, env)?;
+        if let Some(file) = &machine.archiver {
+            let key = backup_key.get_or_insert_with(|| secrets::random_key(env));
+            bundle.add_tree(
+                Path::new(""),
+                archiver::bundle(file, &context, key, &mut issuer)?,
+            );
+        }
+        tree.add_tree(&Path::new(MACHINES).join(&machine.name), bundle);
+    }
+    if let Some(key) = &backup_key {
+        tree.add_tree(Path::new(SECRETS), archiver::key_file(key));
+    }
+
+    let home = Path::new(OPERATORS).join(&inventory.operator);
+    let mut operator = Tree::default();
+    issuer.issue(&Role::operator(&inventory.operator), &mut operator)?;
+    authority::add_operator_context(&context, &mut operator);
+    tree.add_tree(&home, operator);
+    let first = ContextFile {
+        ca: TRUST_FILE.into(),
+        operator: Some(authority::operator_entry(&home)),
+        ..context.clone()
+    };
+    tree.add(CONTEXT_FILE, authority::context_text(&first));
+    tree.add_tree(Path::new(""), opening.files(context, &ca, &secrets, env));
+    for certificate in issuer.issued {
+        tree.add(authority::record_path(&certificate), certificate.pem());
+    }
+    Ok(tree)
+}
+
+/// With the same authority, terminals need no new configuration.
+fn inherit_authority(
+    cluster_id: &str,
+    old: &ClusterDir,
+    tree: &mut Tree,
+) -> Result<CertificateAuthority, Failure> {
+    if old.cluster.cluster_id == cluster_id {
+        let what = format!(
+            "the old cluster has the id {cluster_id} too, so its nodes and gateways could join the new one"
+        );
+        return Err(Failure::usage(what).next("choose another cluster_id in the inventory"));
+    }
+    if old.path(OLD_KEY_FILE).exists() {
+        tree.add(OLD_KEY_FILE, keys::read_secret(&old.path(OLD_KEY_FILE))?);
+    }
+    authority::with_key(cluster_id, &old.trust()?.pem(), &old.path(KEY_FILE))
+}
+
+/// Each bundle is written whole, so an interrupted run can be repeated.
+fn add(plan: &Plan, dir: &ClusterDir, env: &Env) -> Result<(), Failure> {
+    let (ca, secrets) = (dir.authority(KEY_FILE)?, Secrets::read(dir)?);
+    for machine in &plan.machines {
+        let mut issuer = Issuer::new(&ca, authority::valid_for(CERTIFICATE_DAYS, env));
+        let mut bundle = machine.bundle(&plan.cluster_text, &secrets, &mut issuer, env)?;
+        if let Some(file) = &machine.archiver {
+            let context = config::load::<ContextFile>(&dir.path(CONTEXT_FILE))?.value;
+            let key = archiver::provide_key(dir, env)?;
+            bundle.add_tree(
+                Path::new(""),
+                archiver::bundle(file, &context, &key, &mut issuer)?,
+            );
+        }
+        issuer.issued.iter().try_for_each(|it| dir.record(it))?;
+        bundle.create(&dir.path(MACHINES).join(&machine.name))?;
+    }
+    Ok(())
+}
+
+fn print(args: &InitArgs, plan: &Plan, output: Output) -> Result<(), Failure> {
+    let root = &args.dir.dir;
+    let steps = next_steps(args);
+    let machines = plan.machines.iter().map(|machine| {
+        let bundle = root.join(MACHINES).join(&machine.name);
+        json!({
+            "name": machine.name,
+            "address": machine.host,
+            "node_id": machine.node.as_ref().map(|node| node.value.node_id),
+            "roles": machine.roles(),
+            "bundle": bundle.display().to_string(),
+        })
+    });
+    let result = json!({
+        "dir": root.display().to_string(),
+        "cluster_id": plan.cluster.cluster_id,
+        "shards": plan.cluster.shards,
+        "machines": machines.collect::<Vec<_>>(),
+        "warnings": plan.warnings,
+        "next": steps.iter().map(|(command, _)| command).collect::<Vec<_>>(),
+    });
+    output.print(&result, |painter| {
+        let (id, shards) = (&plan.cluster.cluster_id, plan.cluster.shards);
+        let headline = if args.add {
+            format!("{} has these new bundles", root.display())
+        } else {
+            format!("{} has the files of cluster {id}, with {shards} shards", root.display())
+        };
+        let rows = plan.machines.iter().map(|machine| {
+            let node = machine.node.as_ref().map(|node| &node.value);
+            [
+                machine.name.clone(),
+                machine.host.clone(),
+                machine.roles().join(", "),
+                node.map_or_else(String::new, |node| node.node_id.to_string()),
+                node.map_or_else(String::new, |node| node.zone.clone()),
+            ]
+        });
+        let mut lines = vec![
+            painter.paint(Style::Good, &headline),
+            String::new(),
+            table(["machine", "address", "roles", "node", "zone"], &[3], rows),
+            String::new(),
+        ];
+        for warning in &plan.warnings {
+            lines.push(format!("{} {warning}", painter.paint(Style::Warning, "warning:")));
+        }
+        lines.extend(plan.machines.iter().filter_map(|machine| {
+            let bundle = root.join(MACHINES).join(&machine.name);
+            archiver::reminder(&bundle, &machine.archiver.as_ref()?.value)
+        }));
+        lines.push("Keep this directory secret, and a copy of it offline: without the pepper in it, no purchase can be found.\n\nNext:".to_owned());
+        for (command, purpose) in &steps {
+            lines.push(format!("  {}\n  {command}", painter.paint(Style::Faint, &format!("# {purpose}"))));
+        }
+        lines.join("\n")
+    })
+}
+
+/// Commands, and what they do.
+fn next_steps(args: &InitArgs) -> Vec<(String, &'static str)> {
+    let root = &args.dir.dir;
+    let command = |name| cluster_dir::command(name, root);
+    let context = |directory: &str| shell_word(&root.join(directory).join(CONTEXT_FILE));
+    let mut steps = vec![(
+        command("deploy"),
+        "install each bundle over SSH, and start its services",
+    )];
+    if args.add {
+        return steps;
+    }
+    steps.push((command("open"), "found the cluster"));
+    steps.push(if args.restoring.is_some() {
+        let restore = format!(
+            "quorate restore BACKUPS --key FILE --config {}",
+            context("")
+        );
+        (restore, "fill it from a backup")
+    } else if root.join(TERMINAL).exists() {
+        let sell = format!("quorate --context {} sell", context(TERMINAL));
+        (sell, "sell at the first site")
+    } else {
+        let status = format!("quorate --context {} admin status", context(""));
+        (status, "work as the first operator")
+    });
+    steps
+}

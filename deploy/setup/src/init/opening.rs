@@ -1,0 +1,166 @@
+//! What `quorate open` puts into a new cluster: the program, the sites, and the first terminal.
+
+use std::{fs, path::Path};
+
+use quorate_client::{
+    DeviceKey, NationalId,
+    context::{ContextFile, PurposeName, TerminalEntry},
+};
+use quorate_files::sites::{self, COLUMNS};
+use quorate_link::{Env, certs::CertificateAuthority};
+use quorate_policy::shipped;
+use quorate_proto::{ids::DeviceId, program::Program};
+use quorate_shell::{
+    exit::Failure,
+    files::{self, Tree},
+    keys, sites_file,
+};
+
+use super::plan::Plan;
+use crate::{
+    cluster_dir::{
+        CONTEXT_FILE, PROGRAM_FILE, SITES_FILES, TERMINAL,
+        authority::{self, TRUST_COPY},
+        secrets::{self, SEALING_PUBLIC_FILE, Secrets},
+    },
+    config::{
+        Loaded,
+        inventory::{FirstSiteEntry, InventoryFile},
+    },
+};
+
+const DEVICE_KEY_FILE: &str = "device.key";
+
+/// The checked inputs of `quorate open`.
+pub(super) struct Opening {
+    program: Program,
+    /// The program and the sites.
+    files: Tree,
+    terminal: Option<TerminalEntry>,
+}
+
+impl Opening {
+    /// Unless it `fills` the cluster, the program is read only for the contexts.
+    pub(super) fn read(inventory: &Loaded<InventoryFile>, fills: bool) -> Result<Self, Failure> {
+        let (program, text) = program(inventory)?;
+        let mut opening = Self {
+            program,
+            files: Tree::default(),
+            terminal: None,
+        };
+        if !fills {
+            return Ok(opening);
+        }
+        let [first_site_file, sites_file] = SITES_FILES;
+        opening.files.add(PROGRAM_FILE, text);
+        if let Some(path) = &inventory.value.sites {
+            opening
+                .files
+                .add(sites_file, all_sites(&inventory.resolve(path))?);
+        }
+        if let Some(site) = &inventory.value.first_site {
+            let (table, terminal) = first_site(site)
+                .map_err(|fault| inventory.invalid(format!("[first_site]: {fault}")))?;
+            opening.files.add(first_site_file, table);
+            opening.terminal = Some(terminal);
+        }
+        Ok(opening)
+    }
+
+    /// A context without an identity.
+    pub(super) fn context(&self, plan: &Plan, purpose: PurposeName) -> ContextFile {
+        let scheme = self.program.id_scheme_names().next();
+        ContextFile {
+            gateways: plan.gateways.clone(),
+            public: Vec::new(),
+            ca: TRUST_COPY.into(),
+            program: self.program.id().to_string(),
+            time_zone: self.program.time_zone().to_owned(),
+            id_scheme: scheme.unwrap_or(NationalId::KR_RRN).to_owned(),
+            purpose: Some(purpose),
+            clock: plan.cluster.clock,
+            terminal: None,
+            operator: None,
+        }
+    }
+
+    /// Its files in the cluster's directory.
+    pub(super) fn files(
+        mut self,
+        mut context: ContextFile,
+        authority: &CertificateAuthority,
+        secrets: &Secrets,
+        env: &Env,
+    ) -> Tree {
+        context.terminal = self.terminal;
+        if context.terminal.is_some() {
+            let mut terminal = Tree::default();
+            terminal.add(CONTEXT_FILE, authority::context_text(&context));
+            terminal.add(TRUST_COPY, authority.cert_pem());
+            terminal.add(
+                DEVICE_KEY_FILE,
+                secrets::text_of(&[DeviceKey::generate(env).seed()]),
+            );
+            terminal.add(SEALING_PUBLIC_FILE, secrets.sealing_public());
+            self.files.add_tree(Path::new(TERMINAL), terminal);
+        }
+        self.files
+    }
+}
+
+/// The program, and its file.
+fn program(inventory: &Loaded<InventoryFile>) -> Result<(Program, Vec<u8>), Failure> {
+    let named = &inventory.value.program;
+    if let Some(text) = shipped::text(named) {
+        return Ok((
+            quorate_policy::parse(Path::new(named), text)?,
+            text.as_bytes().to_vec(),
+        ));
+    }
+    let path = inventory.resolve(Path::new(named));
+    if !path.is_file() {
+        let shipped = shipped::ALL.map(|(id, _)| id).join(", ");
+        let shipped = format!("{}, {shipped}", shipped::EXAMPLE_ID);
+        let what = format!("`program`: {named:?} is neither a file nor one of {shipped}");
+        return Err(inventory.invalid(what).into());
+    }
+    Ok((quorate_policy::load(&path)?, keys::read(&path)?))
+}
+
+/// The file, if every row is valid.
+fn all_sites(path: &Path) -> Result<Vec<u8>, Failure> {
+    sites_file::read_whole(path)?;
+    fs::read(path).map_err(|error| files::cannot_read(path, &error))
+}
+
+/// A file of sites with this one, and its terminal.
+fn first_site(site: &FirstSiteEntry) -> Result<(Vec<u8>, TerminalEntry), String> {
+    let row = [
+        &*site.address,
+        &site.code,
+        "",
+        "",
+        &site.name,
+        &site.site_type,
+    ];
+    let mut writer = csv::Writer::from_writer(Vec::new());
+    for record in [COLUMNS, row] {
+        writer
+            .write_record(record)
+            .map_err(|error| error.to_string())?;
+    }
+    let table = writer.into_inner().map_err(|error| error.to_string())?;
+    let mut read = sites::read(&table[..]).map_err(|error| error.to_string())?;
+    if let Some(row) = read.bad_rows.pop() {
+        return Err(row.fault.replace("`addr`", "`address`"));
+    }
+    let device = DeviceId::parse(&site.terminal).map_err(|error| format!("`terminal`: {error}"))?;
+    let terminal = TerminalEntry {
+        site: read.sites.pop().ok_or("its keys are empty")?.code,
+        device: device.to_string(),
+        key: DEVICE_KEY_FILE.into(),
+        sealing_key: Some(SEALING_PUBLIC_FILE.into()),
+        journal: None,
+    };
+    Ok((table, terminal))
+}

@@ -1,0 +1,325 @@
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use std::fs;
+
+use quorate_shell::ui::output::Format;
+use tempfile::TempDir;
+
+use super::*;
+use crate::config::{archiver::ArchiverFile, gateway::GatewayFile, node::NodeFile};
+
+const SAMPLE: &str = include_str!("../../../config/inventory.toml");
+
+/// A place with the sample inventory, in which each first text is replaced by the second.
+fn place(changes: &[(&str, &str)]) -> TempDir {
+    let place = tempfile::tempdir().unwrap();
+    write_inventory(place.path(), changes);
+    let sites = include_str!("../../../config/sites.csv");
+    fs::write(place.path().join("sites.csv"), sites).unwrap();
+    place
+}
+
+fn write_inventory(place: &Path, changes: &[(&str, &str)]) {
+    let text = changes.iter().fold(SAMPLE.to_owned(), |text, (old, new)| {
+        assert!(text.contains(old), "{old}");
+        text.replacen(old, new, 1)
+    });
+    fs::write(place.join("inventory.toml"), text).unwrap();
+}
+
+fn init(place: &Path, dir: &str, add: bool, restoring: Option<&str>) -> Result<Exit, String> {
+    let args = InitArgs {
+        inventory: place.join("inventory.toml"),
+        dir: DirArg {
+            dir: place.join(dir),
+        },
+        add,
+        restoring: restoring.map(|old| place.join(old)),
+    };
+    let ended = run(&args, Output::new(Format::Json, true), &Env::system());
+    ended.map_err(|failure| failure.to_string())
+}
+
+fn plan(changes: &[(&str, &str)]) -> Plan {
+    let place = place(changes);
+    Plan::new(&config::load(&place.path().join("inventory.toml")).unwrap()).unwrap()
+}
+
+fn names(directory: &Path) -> String {
+    let paths = files::list(directory).unwrap();
+    Vec::from_iter(paths.iter().map(|path| files::name_of(path))).join(" ")
+}
+
+#[test]
+fn each_machine_gets_what_it_needs_and_no_other_secret() {
+    let place = place(&[
+        ("# sites =", "sites ="),
+        (
+            "# [settings.gateway.tills]\n# ",
+            "[settings.gateway.tills]\n",
+        ),
+    ]);
+    init(place.path(), "new", false, None).unwrap();
+    let bundle = |name| place.path().join("new/machines").join(name);
+    for (name, files) in [
+        (
+            "node-2",
+            "bundle.toml ca.pem cluster.toml node.key node.pem node.toml",
+        ),
+        (
+            "gateway-1",
+            "bundle.toml ca.pem card-keys gateway.key gateway.pem gateway.toml pepper sealing-keys token-keys voucher-keys",
+        ),
+        (
+            "public-1",
+            "bundle.toml ca.pem public-gateway.key public-gateway.pem public-gateway.toml",
+        ),
+    ] {
+        assert_eq!(names(&bundle(name)), files);
+    }
+    let node = config::load::<NodeFile>(&bundle("node-2").join("node.toml")).unwrap();
+    let node = node.to_config(false).unwrap();
+    assert_eq!((node.node_id.get(), &*node.zone), (2, "daejeon"));
+    assert!(node.metrics_listen.is_some());
+    let gateway = config::load::<GatewayFile>(&bundle("gateway-2").join("gateway.toml")).unwrap();
+    assert!(
+        gateway
+            .to_config(None)
+            .unwrap()
+            .terminals
+            .unwrap()
+            .tills
+            .is_some()
+    );
+
+    let pepper = || fs::read(place.path().join("new/secrets/pepper")).unwrap();
+    let before = pepper();
+    assert!(
+        init(place.path(), "new", false, None)
+            .unwrap_err()
+            .contains("nothing was overwritten")
+    );
+    assert_eq!(pepper(), before);
+}
+
+#[test]
+fn a_bad_inventory_is_explained_and_leaves_nothing() {
+    let node = "roles = [\"node\"]";
+    for (old, new, words) in [
+        (node, "roles = [\"gateway\"]", "and there are 2"),
+        (node, "roles = [\"nodes\"]", "unknown value `nodes`"),
+        (node, "roles = []", "`roles` is empty"),
+        ("population", "populaton", "did you mean `population`?"),
+        ("52_000_000", "0", "`population` is 0"),
+        ("52_000_000", "1\nshards = 301", "take 1 to 300"),
+        ("\"national\"", "\"our cluster\"", "`cluster_id` has"),
+        (
+            "program = \"mask\"",
+            "program = \"masks\"",
+            "neither a file nor",
+        ),
+        ("# sites = \"sites", "sites = \"shops", "cannot read"),
+        ("type = \"01\"", "type = \"bakery\"", "01 for a pharmacy"),
+        ("zone = \"seoul\"", "", "needs a `zone`"),
+        ("\"busan\"", "\"Seoul\"", "spell them alike"),
+        (
+            "node-2.example.org",
+            "node-1.example.org",
+            "named node-1 too",
+        ),
+        (
+            "node-2.example.org",
+            "node-2.example.org:7501",
+            "a port belongs in `ports`",
+        ),
+        ("node-2.example.org", "192.0.2.256", "`address` is"),
+        ("node-2.example.org", "localhost", "loopback"),
+        (
+            "node-2.example.org\"",
+            "node-1.example.org\"\nname = \"b\"",
+            "port 7501 of node-1.example.org is used twice",
+        ),
+        (
+            "node-2.example.org\"",
+            "node-1.example.org\"\nname = \"b\"\nports = { node = 1, node_metrics = 2 }",
+            "give each a `data_dir`",
+        ),
+        (
+            "# ports = { node = 7501",
+            "ports = { node = 7591",
+            "used twice",
+        ),
+        ("# ssh = \"admin", "ssh = \"-admin", "`ssh` is"),
+        (
+            "# gateway_addresses = [\"sales.example.org:7400",
+            "gateway_addresses = [\"sales",
+            "not HOST:PORT",
+        ),
+        (
+            "# [settings.gateway.tills]",
+            "[settings.node]\nzone = \"a\"",
+            "cannot change `zone`",
+        ),
+        (
+            "# [settings.gateway.tills]",
+            "[settings.node]\nlog_keep_second = 1",
+            "did you mean `log_keep_seconds`?",
+        ),
+    ] {
+        let place = place(&[(old, new)]);
+        let error = init(place.path(), "new", false, None).unwrap_err();
+        assert!(error.contains(words), "{new}: {error}");
+        assert_eq!(fs::read_dir(place.path()).unwrap().count(), 2, "{new}");
+    }
+}
+
+#[test]
+fn a_weak_layout_gets_a_warning() {
+    assert_eq!(plan(&[]).warnings, [""; 0]);
+    for (old, new, words) in [
+        ("\"busan\"", "\"seoul\"", "fewer than 3 zones"),
+        (
+            "[\"gateway\"]",
+            "[\"public\"]",
+            "only one machine has a gateway",
+        ),
+        (
+            "[\"gateway\"]",
+            "[\"gateway\", \"public\"]",
+            "keep it off the internet",
+        ),
+        ("52_000_000", "1_000_000_000", "needs 500 shards"),
+    ] {
+        let warnings = plan(&[(old, new)]).warnings;
+        assert!(
+            warnings.len() == 1 && warnings[0].contains(words),
+            "{warnings:?}"
+        );
+    }
+}
+
+#[test]
+fn the_shards_follow_from_the_population() {
+    for (people, shards) in [
+        ("1000", 3),
+        ("52_000_000", 26),
+        ("1_000_000_000", 100),
+        ("5\nshards = 1", 1),
+    ] {
+        assert_eq!(
+            plan(&[("52_000_000", people)]).cluster.shards,
+            shards,
+            "{people}"
+        );
+    }
+}
+
+#[test]
+fn an_added_node_needs_an_unused_id_and_changes_no_other_bundle() {
+    let place = place(&[]);
+    let place = place.path();
+    init(place, "new", false, None).unwrap();
+    let read = |path: &str| fs::read(place.join("new/machines").join(path)).unwrap();
+    let before = read("node-1/node.pem");
+    let add = |id: &str| {
+        let machine = format!(
+            "[[machine]]\naddress = 'node-4'\nzone = 'a'\nroles = ['node']\n{id}\n[[machine]]"
+        );
+        write_inventory(place, &[("[[machine]]", &machine)]);
+        init(place, "new", true, None)
+    };
+    assert!(add("").unwrap_err().contains("above 3"));
+    assert!(add("node_id = 3").is_err());
+    add("node_id = 4").unwrap();
+    assert_eq!(read("node-1/node.pem"), before);
+    assert_eq!(read("node-4/cluster.toml"), read("node-1/cluster.toml"));
+    assert!(
+        add("node_id = 4")
+            .unwrap_err()
+            .contains("has a bundle already")
+    );
+}
+
+#[test]
+fn a_cluster_for_a_restore_needs_another_id() {
+    let place = place(&[]);
+    init(place.path(), "old", false, None).unwrap();
+    let refused = init(place.path(), "new", false, Some("old"));
+    assert!(refused.unwrap_err().contains("another cluster_id"));
+}
+
+/// Changes that give the sample its archive.
+const ARCHIVE: [(&str, &str); 2] = [
+    ("# [archive]\n# place", "[archive]\nplace"),
+    (
+        "# keep_days = 35\n# [[machine]]\n# address = \"archiver-1.example.org\"\n# ",
+        "keep_days = 35\n[[machine]]\naddress = \"archiver-1.example.org\"\n",
+    ),
+];
+
+#[test]
+fn the_archiver_gets_its_own_certificate_and_a_key_that_a_restore_inherits() {
+    for is_added in [false, true] {
+        let place = place(&[]);
+        let place = place.path();
+        if is_added {
+            init(place, "old", false, None).unwrap();
+        }
+        write_inventory(place, &ARCHIVE);
+        init(place, "old", is_added, None).unwrap();
+        let bundle = place.join("old/machines/archiver-1");
+        assert_eq!(
+            names(&bundle),
+            "archiver.toml backup.key bundle.toml ca.pem context.toml operator.key operator.pem"
+        );
+        let file = config::load::<ArchiverFile>(&bundle.join("archiver.toml")).unwrap();
+        assert_eq!(file.value.keep_days.map(u16::from), Some(35));
+        assert_eq!(file.value.metrics_listen.unwrap().port(), 7492);
+        let context = config::load::<ContextFile>(&file.resolve(&file.value.context)).unwrap();
+        assert_eq!(context.value.gateways.len(), 2);
+        let certificate = authority::read(&bundle.join("operator.pem")).unwrap();
+        let role = certificate.role("national").unwrap();
+        assert_eq!(role.to_string(), "operator/archiver/cluster");
+        assert!(
+            place
+                .join("old")
+                .join(authority::record_path(&certificate))
+                .exists()
+        );
+
+        write_inventory(
+            place,
+            &[ARCHIVE[0], ARCHIVE[1], ("\"national\"", "\"next\"")],
+        );
+        init(place, "new", false, Some("old")).unwrap();
+        let key = keys::read_key(&file.resolve(&file.value.key)).unwrap();
+        for copy in ["old/secrets", "new/secrets", "new/machines/archiver-1"] {
+            let copy = keys::read_key(&place.join(copy).join("backup.key")).unwrap();
+            assert!(copy == key);
+        }
+    }
+}
+
+#[test]
+fn a_bad_archive_is_explained() {
+    let section = "[archive]\nplace = \"s3://quorate-archive/national\"\nkeep_days = 35";
+    for (old, new, words) in [
+        (section, "", "needs an [archive]"),
+        ("[\"archiver\"]", "[\"public\"]", "and there are 0"),
+        ("[\"public\"]", "[\"archiver\"]", "and there are 2"),
+        ("s3://quorate-archive", "s3://", "names no bucket"),
+        ("s3://quorate-archive", "backups", "an absolute path"),
+        ("keep_days = 35", "keep_days = 0", "inventory.toml:"),
+        (
+            "# operator = \"first",
+            "operator = \"archiver",
+            "name of the archiver",
+        ),
+    ] {
+        let place = place(&[ARCHIVE[0], ARCHIVE[1], (old, new)]);
+        let error = init(place.path(), "new", false, None).unwrap_err();
+        assert!(error.contains(words), "{new}: {error}");
+    }
+    let elsewhere = plan(&[ARCHIVE[0], ARCHIVE[1], ("s3://quorate-archive", "/srv")]);
+    assert!(elsewhere.warnings[0].contains("ReadWritePaths"));
+}

@@ -1,0 +1,17 @@
+//! Sets up a cluster: its [`config`] files, the operator's [`cluster_dir`], and the commands that lead from an inventory to the first
+//! sale: [`init`], [`deploy`], [`install`] and [`open`]. [`pki`] and [`doctor`] maintain it afterwards.
+
+#![forbid(unsafe_code)]
+
+pub mod card_files;
+pub mod cluster_dir;
+pub mod config;
+pub mod deploy;
+pub mod doctor;
+pub mod init;
+pub mod install;
+pub mod migration;
+pub mod node_error;
+pub mod open;
+pub mod pki;
+pub mod resources;

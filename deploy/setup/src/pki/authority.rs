@@ -1,0 +1,107 @@
+//! `quorate pki authority`: replaces the certificate authority in two steps, between which both are trusted.
+
+use std::fs;
+
+use clap::Subcommand;
+use quorate_link::{Env, certs::CertificateAuthority};
+use quorate_shell::{
+    exit::Failure,
+    files, keys,
+    ui::output::{Output, Style},
+};
+use serde_json::json;
+
+use super::{how_to_deploy, issue::is_usable, list::Listed};
+use crate::cluster_dir::{
+    ClusterDir,
+    authority::{self, AUTHORITY_DAYS, KEY_FILE, OLD_KEY_FILE, TRUST_FILE},
+};
+
+#[derive(Debug, Subcommand)]
+pub(super) enum AuthorityCommand {
+    /// Make a new authority, which signs from now on; the old one stays trusted
+    Add {
+        /// For how many days it is valid
+        #[arg(long, default_value_t = AUTHORITY_DAYS, value_parser = clap::value_parser!(u16).range(2..))]
+        days: u16,
+    },
+    /// Trust only the newest authority, and delete the key of the old one
+    Retire,
+}
+
+pub(super) fn run(
+    command: &AuthorityCommand,
+    dir: &ClusterDir,
+    output: Output,
+    env: &Env,
+) -> Result<(), Failure> {
+    let deploy = how_to_deploy(dir, TRUST_FILE)?;
+    let (headline, next) = match command {
+        AuthorityCommand::Add { days } => {
+            add(*days, dir, env)?;
+            let renew = dir.command("pki renew");
+            let next = format!(
+                "{deploy}, and give the new ca.pem to every operator and terminal; only then run `{renew}`"
+            );
+            ("the old and a new authority are trusted", next)
+        }
+        AuthorityCommand::Retire => {
+            retire(dir)?;
+            ("only the newest authority is trusted", deploy)
+        }
+    };
+    let trust = dir.trust()?;
+    let trusted = trust
+        .authorities()
+        .iter()
+        .map(|it| Listed::new(it, None, None, env));
+    let result = json!({ "authorities": trusted.collect::<Vec<_>>(), "next": next });
+    output.print(&result, |painter| {
+        format!("{}\nNext, {next}.", painter.paint(Style::Good, headline))
+    })
+}
+
+/// The new key is written last, so an interrupted run can be repeated.
+fn add(days: u16, dir: &ClusterDir, env: &Env) -> Result<(), Failure> {
+    let (key_file, old_key_file) = (dir.path(KEY_FILE), dir.path(OLD_KEY_FILE));
+    // An authority whose key is lost, or cannot be used here, can be replaced too.
+    let key = key_file
+        .exists()
+        .then(|| keys::read_secret(&key_file))
+        .transpose()?;
+    if old_key_file.exists() && Some(keys::read_secret(&old_key_file)?) != key {
+        return Err(
+            Failure::usage("an authority is being replaced already").next(format!(
+                "finish that with `{}`",
+                dir.command("pki authority retire")
+            )),
+        );
+    }
+    let new =
+        CertificateAuthority::new_valid(&dir.cluster.cluster_id, authority::valid_for(days, env))?;
+    dir.replace_trust(&[new.cert_pem(), &dir.trust()?.pem()].concat())?;
+    if let Some(key) = key {
+        files::replace(&old_key_file, &key)?;
+    }
+    files::replace(&key_file, new.key_pem().as_bytes())
+}
+
+fn retire(dir: &ClusterDir) -> Result<(), Failure> {
+    let (newest, mut trust) = (dir.authority(KEY_FILE)?, dir.trust()?);
+    let mut held = dir.held()?.into_iter();
+    if let Some((path, _)) = held.find(|(_, it)| is_usable(it, &trust) && !newest.has_issued(it)) {
+        return Err(
+            Failure::usage(format!("{} is still from an old authority", path.display())).next(
+                format!("run `{}`, and deploy that first", dir.command("pki renew")),
+            ),
+        );
+    }
+    trust.keep_only(&newest);
+    dir.replace_trust(&trust.pem())?;
+    let old_key_file = dir.path(OLD_KEY_FILE);
+    if old_key_file.exists() {
+        fs::remove_file(&old_key_file)
+            .map_err(|error| files::cannot_write(&old_key_file, &error))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,240 @@
+//! `quorate pki issue` and `renew`.
+
+use std::path::{Path, PathBuf};
+
+use clap::{Args, ValueEnum};
+use quorate_client::context::ContextFile;
+use quorate_link::{
+    Env, Operator, OperatorRole, Role,
+    certs::{Certificate, Trust},
+    identity::is_peer_name,
+};
+use quorate_proto::ids::NodeId;
+use quorate_shell::{
+    exit::Failure,
+    files::{self, Tree},
+    ui::output::{Output, Style},
+};
+use serde_json::json;
+
+use super::list::{self, Listed};
+use crate::{
+    cluster_dir::{
+        CONTEXT_FILE, ClusterDir, OPERATORS,
+        authority::{self, CERTIFICATE_DAYS, KEY_FILE},
+    },
+    config,
+    pki::role_parser,
+};
+
+#[derive(Args, Debug)]
+pub(super) struct IssueArgs {
+    /// Who holds it
+    #[arg(value_enum)]
+    kind: Kind,
+
+    /// The name of the operator or gateway, or the id of the node
+    name: String,
+
+    /// What an operator may do
+    #[arg(long, value_name = "ROLE,…", value_delimiter = ',', value_parser = role_parser(), required_if_eq("kind", "operator"))]
+    roles: Vec<OperatorRole>,
+
+    /// A new directory for the files [default: operators/NAME in the cluster's directory, or KIND-NAME]
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+
+    #[command(flatten)]
+    days: Days,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum Kind {
+    /// A person or a tool
+    Operator,
+    /// A node
+    Node,
+    /// A gateway for terminals and operators
+    Gateway,
+    /// A gateway for the public
+    Public,
+}
+
+#[derive(Args, Debug)]
+pub(super) struct RenewArgs {
+    /// Files with one certificate each [default: those of all bundles and operators, unless they are revoked]
+    #[arg(value_name = "FILE")]
+    files: Vec<PathBuf>,
+
+    /// Also replace each key, in the .key file beside the certificate
+    #[arg(long)]
+    new_key: bool,
+
+    #[command(flatten)]
+    days: Days,
+}
+
+#[derive(Args, Debug)]
+struct Days {
+    /// For how many days a certificate is valid
+    #[arg(long, default_value_t = CERTIFICATE_DAYS, value_parser = clap::value_parser!(u16).range(2..))]
+    days: u16,
+}
+
+pub(super) fn issue(
+    args: IssueArgs,
+    dir: &ClusterDir,
+    output: Output,
+    env: &Env,
+) -> Result<(), Failure> {
+    let role = role(&args)?;
+    let (ca, trust) = (dir.authority(KEY_FILE)?, dir.trust()?);
+    let stem = authority::stem_of(&role);
+    let is_operator = matches!(role, Role::Operator(_));
+    let out = match args.out {
+        Some(out) => out,
+        None if is_operator => home_of_operator(&args.name, dir, &trust)?,
+        None => format!("{stem}-{}", args.name).into(),
+    };
+    files::refuse_existing(&out)?;
+    let mut tree = Tree::default();
+    let certificate = authority::issue(
+        &ca,
+        &role,
+        authority::valid_for(args.days.days, env),
+        &mut tree,
+    )?;
+    if is_operator && dir.path(CONTEXT_FILE).exists() {
+        let template = config::load::<ContextFile>(&dir.path(CONTEXT_FILE))?;
+        authority::add_operator_context(&template.value, &mut tree);
+    }
+    dir.record(&certificate)?;
+    tree.create(&out)?;
+    let listed = Listed::new(
+        &certificate,
+        Some(&out.join(format!("{stem}.pem"))),
+        Some(&trust),
+        env,
+    );
+    let names: Vec<_> = tree.iter().map(|(path, _)| files::name_of(path)).collect();
+    let result = json!({ "certificate": listed, "dir": out.display().to_string(), "files": names });
+    output.print(&result, |painter| {
+        let headline = format!("{} has {} for {role}", out.display(), names.join(", "));
+        format!(
+            "{}\nIt contains a private key: hand it over secretly.",
+            painter.paint(Style::Good, &headline)
+        )
+    })
+}
+
+fn role(args: &IssueArgs) -> Result<Role, Failure> {
+    let name = args.name.clone();
+    if !is_peer_name(&name) {
+        return Err(Failure::usage(
+            "a name has 1 to 64 ASCII letters, digits and '-'",
+        ));
+    }
+    let roles = args.roles.iter().copied().collect();
+    Ok(match args.kind {
+        Kind::Operator => Role::Operator(Operator { name, roles }),
+        _ if !args.roles.is_empty() => return Err(Failure::usage("only operators have --roles")),
+        Kind::Node => match name.parse() {
+            Ok(id @ 1..) => Role::Node(NodeId::new(id)),
+            _ => return Err(Failure::usage("a node is named by its id, a number from 1")),
+        },
+        Kind::Gateway => Role::Gateway(name),
+        Kind::Public => Role::PublicGateway(name),
+    })
+}
+
+/// The operator's directory. One whose certificate is revoked is renamed first.
+fn home_of_operator(name: &str, dir: &ClusterDir, trust: &Trust) -> Result<PathBuf, Failure> {
+    let home = dir.path(OPERATORS).join(name);
+    let Ok(present) = authority::read(&authority::operator_entry(&home).cert) else {
+        return Ok(home);
+    };
+    if is_usable(&present, trust) {
+        return Err(Failure::usage(format!(
+            "operator {name} has a certificate in {}",
+            home.display()
+        ))
+        .next("`quorate pki renew` extends it; for other roles, revoke it first"));
+    }
+    let aside = home.with_file_name(format!("{name}.revoked-{}", present.serial()));
+    files::rename(&home, &aside).map_err(|error| files::cannot_write(&aside, &error))?;
+    Ok(home)
+}
+
+/// Whether it may be renewed. It may have expired.
+pub(super) fn is_usable(certificate: &Certificate, trust: &Trust) -> bool {
+    trust.has_issuer_of(certificate) && !trust.is_revoked(certificate)
+}
+
+pub(super) fn renew(
+    args: &RenewArgs,
+    dir: &ClusterDir,
+    output: Output,
+    env: &Env,
+) -> Result<(), Failure> {
+    let (ca, trust) = (dir.authority(KEY_FILE)?, dir.trust()?);
+    let mut paths = args.files.clone();
+    if paths.is_empty() {
+        let held = dir.held()?.into_iter();
+        paths.extend(
+            held.filter(|(_, it)| is_usable(it, &trust))
+                .map(|(path, _)| path),
+        );
+    }
+    if paths.is_empty() {
+        return Err(
+            Failure::usage("the directory has no certificate to renew").next("name the files")
+        );
+    }
+    // All are checked before the first is replaced.
+    let checked = paths.iter().map(|path| renewable(path, dir, &trust));
+    let checked = checked.collect::<Result<Vec<_>, _>>()?;
+    let validity = authority::valid_for(args.days.days, env);
+    let mut renewed = Vec::new();
+    for (path, (old, role)) in paths.iter().zip(checked) {
+        let (pem, key) = if args.new_key {
+            let issued = ca.issue_valid(&role, &[], validity)?;
+            (issued.cert_pem, Some(issued.key_pem))
+        } else {
+            (ca.renew(&old, &role, validity)?, None)
+        };
+        let new = authority::parse_new(&pem);
+        // The old one may have been made elsewhere, and stays valid.
+        [&old, &new].into_iter().try_for_each(|it| dir.record(it))?;
+        if let Some(key) = key {
+            files::replace(&path.with_extension("key"), key.as_bytes())?;
+        }
+        files::replace(path, pem.as_bytes())?;
+        renewed.push(Listed::new(&new, Some(path), Some(&trust), env));
+    }
+    output.print(&json!({ "certificates": renewed }), |_| {
+        format!(
+            "{}\n\n`{}` installs those of bundles. Give the others to their holders.",
+            list::as_table(&renewed),
+            dir.command("deploy")
+        )
+    })
+}
+
+/// The certificate in the file, and its role.
+fn renewable(path: &Path, dir: &ClusterDir, trust: &Trust) -> Result<(Certificate, Role), Failure> {
+    let refused = |why: &str| Failure::usage(format!("{}: {why}", path.display()));
+    let certificate = authority::read(path)?;
+    if certificate.is_authority() {
+        return Err(refused("it is that of an authority")
+            .next("`quorate pki authority add` makes a new one"));
+    }
+    let role = certificate.role(&dir.cluster.cluster_id);
+    let role = role.map_err(|error| refused(&error.to_string()))?;
+    if !is_usable(&certificate, trust) {
+        return Err(
+            refused("it is revoked, or not from an authority of this cluster")
+                .next("`quorate pki issue` makes a new one"),
+        );
+    }
+    Ok((certificate, role))
+}

@@ -1,0 +1,104 @@
+//! `quorate pki revoke`: adds an operator's certificates to the revocation lists in `ca.pem`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use quorate_link::{Env, Role, certs::Certificate};
+use quorate_shell::{
+    exit::Failure,
+    ui::output::{Output, Style},
+};
+use serde_json::json;
+
+use super::{how_to_deploy, list::Listed};
+use crate::cluster_dir::{
+    ClusterDir,
+    authority::{self, KEY_FILE, OLD_KEY_FILE, TRUST_FILE},
+};
+
+#[derive(Args, Debug)]
+pub(super) struct RevokeArgs {
+    /// The operator's name
+    operator: String,
+
+    /// A certificate of this operator that `quorate pki list` does not show, because another tool has made it
+    #[arg(long, value_name = "FILE")]
+    cert: Vec<PathBuf>,
+}
+
+pub(super) fn run(
+    args: &RevokeArgs,
+    dir: &ClusterDir,
+    output: Output,
+    env: &Env,
+) -> Result<(), Failure> {
+    let name = &args.operator;
+    let mut trust = dir.trust()?;
+    let is_theirs = |certificate: &Certificate| {
+        let role = certificate.role(&dir.cluster.cluster_id);
+        matches!(role, Ok(Role::Operator(operator)) if operator.name == *name)
+    };
+    let mut certificates = dir.recorded()?;
+    certificates.extend(dir.held()?.into_iter().map(|(_, certificate)| certificate));
+    for path in &args.cert {
+        let certificate = authority::read(path)?;
+        if !is_theirs(&certificate) || !trust.has_issuer_of(&certificate) {
+            let what = format!(
+                "{} is not this cluster's certificate for operator {name}",
+                path.display()
+            );
+            return Err(Failure::usage(what).next("`quorate pki list FILE` shows its holder"));
+        }
+        certificates.push(certificate);
+    }
+    certificates.retain(|it| is_theirs(it) && trust.has_issuer_of(it));
+    certificates.sort_by_cached_key(Certificate::serial);
+    certificates.dedup();
+    if certificates.is_empty() {
+        return Err(
+            Failure::usage(format!("no certificate of operator {name} is known")).next(
+                "`quorate pki list` shows the names; name the file of another one with --cert",
+            ),
+        );
+    }
+
+    let mut authorities = vec![dir.authority(KEY_FILE)?];
+    if dir.path(OLD_KEY_FILE).exists() {
+        authorities.push(dir.authority(OLD_KEY_FILE)?);
+    }
+    for certificate in &certificates {
+        let refused = |why: String| {
+            Failure::usage(format!(
+                "cannot revoke certificate {}: {why}",
+                certificate.serial()
+            ))
+        };
+        let issuer = authorities.iter().find(|it| it.has_issued(certificate));
+        let issuer = issuer.ok_or_else(|| {
+            let old_key = dir.path(OLD_KEY_FILE);
+            refused(format!(
+                "the key of {} is missing; put it in {}",
+                certificate.issuer(),
+                old_key.display()
+            ))
+        })?;
+        let revoked = trust.revoke(certificate, issuer, env.unix_ms());
+        revoked.map_err(|error| refused(error.to_string()))?;
+        dir.record(certificate)?;
+    }
+    dir.replace_trust(&trust.pem())?;
+
+    let next = how_to_deploy(dir, TRUST_FILE)?;
+    let listed = certificates
+        .iter()
+        .map(|it| Listed::new(it, None, Some(&trust), env));
+    let result =
+        json!({ "operator": name, "certificates": listed.collect::<Vec<_>>(), "next": next });
+    output.print(&result, |painter| {
+        let headline = format!("the revocation list has every known certificate of {name}");
+        format!(
+            "{}\nGateways accept them until they have the list: {next}.",
+            painter.paint(Style::Good, &headline)
+        )
+    })
+}

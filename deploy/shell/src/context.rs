@@ -1,0 +1,217 @@
+//! The common options, and the connection of a command: as the context's terminal or as its operator.
+
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use clap::Args;
+use jiff::tz::TimeZone;
+use quorate_client::{
+    AdminClient, Connection, ConnectionOptions, Context, Operator, Rpc, Terminal,
+};
+use quorate_link::{Env, TlsClient};
+use quorate_proto::ids::ProgramId;
+
+use crate::{
+    context_file::{self, DEMO_CONTEXT},
+    exit::Failure,
+    log_format::LogFormat,
+    ui::{
+        output::{Format, Output},
+        time::{self, Span},
+    },
+};
+
+/// Calls that read every record get at least this long.
+const FULL_READ_TIME_MIN: Duration = Duration::from_secs(300);
+
+const COMMON: &str = "Common options";
+
+/// Options that every command has.
+#[derive(Args, Debug)]
+pub struct CommonOptions {
+    /// How results are printed
+    #[arg(short, long, global = true, help_heading = COMMON, value_enum, default_value_t = Format::Table)]
+    pub output: Format,
+
+    /// Which cluster to use, and as whom [default: ./quorate-demo/context.toml]
+    #[arg(long, global = true, help_heading = COMMON, value_name = "FILE", env = "QUORATE_CONTEXT")]
+    context: Option<PathBuf>,
+
+    /// Whether `context` is from the command line, and not from the environment.
+    #[arg(skip)]
+    pub is_context_typed: bool,
+
+    /// How long to wait for an answer, retries included, such as 500ms or 10s; reports, audits and verify get at least 5m
+    #[arg(long, global = true, help_heading = COMMON, value_name = "TIME", default_value = "10s", value_parser = time::parse_span)]
+    pub timeout: Span,
+
+    /// What is logged to stderr, such as `info` or `quorate_node=debug`
+    #[arg(
+        long,
+        global = true,
+        help_heading = COMMON,
+        value_name = "FILTER",
+        env = "QUORATE_LOG",
+        hide_env_values = true
+    )]
+    pub log: Option<String>,
+
+    /// How the log and a final error are written
+    #[arg(long, global = true, help_heading = COMMON, value_name = "FORMAT", value_enum, default_value_t, env = "QUORATE_LOG_FORMAT", hide_env_values = true)]
+    pub log_format: LogFormat,
+}
+
+impl CommonOptions {
+    /// The context, if the command line itself names one.
+    pub fn typed_context(&self) -> Option<&Path> {
+        self.context.as_deref().filter(|_| self.is_context_typed)
+    }
+}
+
+/// What every command needs that calls a cluster.
+pub struct CliContext {
+    /// The context file, with the gateways and the identities.
+    pub file: Context,
+    /// The zone in which times are shown and typed.
+    pub time_zone: TimeZone,
+    /// For one call, retries included.
+    pub time_limit: Span,
+    /// Where results are printed.
+    pub output: Output,
+    /// The clock, randomness and tasks.
+    pub env: Env,
+}
+
+impl CliContext {
+    /// Reads the context that the options name, or else that of a demo in this directory.
+    pub fn new(options: &CommonOptions, output: Output, env: Env) -> Result<Self, Failure> {
+        let path = context_path(options.context.as_deref())?;
+        Self::from_file(&path, options.timeout, output, env)
+    }
+
+    /// With a context file that the command line does not name. `time_limit` is for one call.
+    pub fn from_file(
+        path: &Path,
+        time_limit: Span,
+        output: Output,
+        env: Env,
+    ) -> Result<Self, Failure> {
+        let file = context_file::load(path)?;
+        Ok(Self {
+            time_zone: file.time_zone()?,
+            file,
+            time_limit,
+            output,
+            env,
+        })
+    }
+
+    /// `named`, or the context's program.
+    pub fn program(&self, named: Option<ProgramId>) -> Result<ProgramId, Failure> {
+        match named {
+            Some(program) => Ok(program),
+            None => Ok(self.file.program()?),
+        }
+    }
+
+    /// The first public listener.
+    pub fn public_address(&self) -> Result<String, Failure> {
+        let first = self.file.value.public.first().cloned();
+        first.ok_or_else(|| {
+            Failure::from(self.file.invalid("`public` names no listener"))
+                .next("add the `host:port` of a gateway that serves the public")
+        })
+    }
+
+    /// A connection without a client certificate.
+    pub fn connection(&self) -> Result<Connection, Failure> {
+        Ok(self.connections(1)?.remove(0))
+    }
+
+    /// So many connections without a client certificate, spread over the gateways.
+    pub fn connections(&self, count: usize) -> Result<Vec<Connection>, Failure> {
+        let tls = TlsClient::anonymous(&self.file.ca_pem()?, &self.env)
+            .map_err(|error| self.file.invalid(format!("`ca`: {error}")))?;
+        (0..count).map(|first| self.open(&tls, first)).collect()
+    }
+
+    /// The terminal of the context.
+    pub fn terminal(&self) -> Result<Terminal, Failure> {
+        Ok(Terminal::new(self.connection()?, self.file.terminal()?))
+    }
+
+    /// The operator of the context.
+    pub fn operator(&self) -> Result<Operator, Failure> {
+        Ok(Operator::new(self.open(&self.operator_tls()?, 0)?))
+    }
+
+    /// The operator of the context at each gateway, for what a gateway knows only of itself.
+    pub fn operator_at_each(&self) -> Result<Vec<Operator>, Failure> {
+        let tls = self.operator_tls()?;
+        let gateways = self.file.value.gateways.iter();
+        let connections = gateways.map(|gateway| {
+            let options = ConnectionOptions::default();
+            let gateway = std::slice::from_ref(gateway);
+            Connection::open(gateway, &tls, options, self.env.clone())
+        });
+        let connections = connections.map(|opened| Ok(Operator::new(opened?)));
+        connections.collect()
+    }
+
+    fn operator_tls(&self) -> Result<TlsClient, Failure> {
+        let material = self.file.operator()?;
+        TlsClient::new(&material, &self.env)
+            .map_err(|error| self.file.invalid(format!("`operator`: {error}")).into())
+    }
+
+    /// Reads as the operator, with a method such as `AdminClient::get_status`.
+    pub async fn admin<Message: Clone + Send + Sync, Answer: Send>(
+        &self,
+        request: Message,
+        method: impl for<'a> Rpc<'a, AdminClient, Message, Answer>,
+    ) -> Result<Answer, Failure> {
+        let operator = self.operator()?;
+        Ok(operator.call(request, method, self.time_limit).await?)
+    }
+
+    /// Changes something as the operator, with a method such as `AdminClient::suspend_site`.
+    pub async fn change<Message: Clone + Send + Sync, Answer: Send>(
+        &self,
+        request: Message,
+        method: impl for<'a> Rpc<'a, AdminClient, Message, Answer>,
+    ) -> Result<Answer, Failure> {
+        let operator = self.operator()?;
+        Ok(operator.change(request, method, self.time_limit).await?)
+    }
+
+    /// The time limit of a call that reads every record.
+    pub fn full_read_time_limit(&self) -> Duration {
+        self.time_limit.max(FULL_READ_TIME_MIN)
+    }
+
+    /// A connection that tries the gateway at index `first` first.
+    fn open(&self, tls: &TlsClient, first: usize) -> Result<Connection, Failure> {
+        let mut gateways = self.file.value.gateways.clone();
+        let count = gateways.len().max(1);
+        gateways.rotate_left(first % count);
+        let options = ConnectionOptions::default();
+        Ok(Connection::open(&gateways, tls, options, self.env.clone())?)
+    }
+}
+
+fn context_path(named: Option<&Path>) -> Result<PathBuf, Failure> {
+    if let Some(path) = named {
+        return Ok(path.to_owned());
+    }
+    let demo = PathBuf::from(DEMO_CONTEXT);
+    if demo.exists() {
+        return Ok(demo);
+    }
+    Err(
+        Failure::usage(format!("no cluster is named: there is no ./{DEMO_CONTEXT}")).next(
+            "start `quorate demo` here, or name a context file with --context or QUORATE_CONTEXT",
+        ),
+    )
+}

@@ -1,0 +1,60 @@
+//! Reads the file of sites that `admin sites import`, `load`, `replay` and the demo take.
+
+use std::path::Path;
+
+use quorate_files::{
+    Source,
+    sites::{self, SitesFile},
+};
+
+use crate::exit::Failure;
+
+/// Reads a file of sites, or this sheet of it. Bad rows are listed, not fatal. The caller shows them and the notes.
+///
+/// # Errors
+/// It cannot be read, its header lacks a column, or it holds no valid site.
+pub fn read_sheet(path: &Path, sheet: Option<&str>) -> Result<SitesFile, Failure> {
+    let shown = path.display();
+    let file = Source::file(path).and_then(|source| sites::read(source.sheet(sheet)));
+    let file = file.map_err(|error| Failure::usage(format!("cannot read {shown}: {error}")))?;
+    if file.sites.is_empty() {
+        let first = file.bad_rows.first();
+        let why = first.map_or_else(String::new, |row| {
+            format!("; line {}: {}", row.line, row.fault)
+        });
+        return Err(Failure::usage(format!("{shown} holds no valid site{why}")));
+    }
+    Ok(file)
+}
+
+/// As [`read_sheet`], but what was not read is logged.
+pub fn read(path: &Path) -> Result<SitesFile, Failure> {
+    let file = read_sheet(path, None)?;
+    let left_out = file.bad_rows.first().map(|first| {
+        let (count, line) = (file.bad_count, first.line);
+        format!(
+            "rows that are left out: {count}; line {line}: {}",
+            first.fault
+        )
+    });
+    log_notes(path, file.notes.iter().chain(&left_out));
+    Ok(file)
+}
+
+/// As [`read`], but a bad row is an error.
+pub fn read_whole(path: &Path) -> Result<SitesFile, Failure> {
+    let file = read_sheet(path, None)?;
+    log_notes(path, &file.notes);
+    let Some(row) = file.bad_rows.first() else {
+        return Ok(file);
+    };
+    let what = format!("{}:{}: {}", path.display(), row.line, row.fault);
+    Err(Failure::usage(what).next(format!("invalid rows in all: {}", file.bad_count)))
+}
+
+/// For commands whose result has no place for the notes about a table.
+pub fn log_notes<'a>(path: &Path, notes: impl IntoIterator<Item = &'a String>) {
+    for note in notes {
+        tracing::warn!(file = %path.display(), "{note}");
+    }
+}

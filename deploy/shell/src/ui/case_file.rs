@@ -1,0 +1,258 @@
+//! A holder of an extended program and the corrections of their sales, as text for the help desk. Quantities are exact and have
+//! their units; times are in the program's zone.
+
+use quorate_proto::{
+    admin::{DeniedSale, GetHolderResponse},
+    program::Program,
+    v1::{
+        DenialDetail, DenialReason, Line, LineBalance, Purchase, SettleResponse, Standing,
+        VoidResponse,
+    },
+};
+
+use crate::ui::{
+    output::{Painter, Style, facts, table},
+    show, time,
+};
+
+/// Denials that are listed. The JSON has all.
+const DENIALS_SHOWN: usize = 10;
+
+/// The row of the register, what is left, the sales and the last denials.
+pub fn holder(
+    program: &Program,
+    holder: &GetHolderResponse,
+    sales: &[Purchase],
+    painter: Painter,
+) -> String {
+    let mut about = register(program, holder);
+    about.push(match &*holder.rule_version {
+        "" => ("rule", "none is in force".to_owned()),
+        rule => ("rule", rule.to_owned()),
+    });
+    let left = holder.standings.iter();
+    about.extend(left.map(|it| ("left", standing(program, it))));
+    if holder.standings.is_empty() {
+        about.push(("left", "no ration".to_owned()));
+    }
+    let (id, zone) = (program.id(), program.time_zone());
+    let mut parts = vec![format!("program {id}, times in {zone}\n{}", facts(about))];
+    parts.push(if sales.is_empty() {
+        painter.paint(Style::Faint, "nothing bought")
+    } else {
+        purchases(program, sales)
+    });
+    if !holder.denials.is_empty() {
+        parts.push(denials(program, &holder.denials));
+    }
+    parts.join("\n\n")
+}
+
+/// The answer to `admin correct`.
+pub fn undone(program: &Program, answer: &VoidResponse, painter: Painter) -> String {
+    let headline = if answer.voided {
+        let given_back = balances(program, &answer.lines, |it| &it.quantity);
+        painter.paint(Style::Good, &format!("UNDONE: {given_back} given back"))
+    } else {
+        let refusal = answer.refusal().text();
+        painter.paint(Style::Bad, &format!("NOT UNDONE: {refusal}"))
+    };
+    let about = [
+        left_now(program, &answer.lines),
+        ("request", answer.request_id.clone()),
+        ("decided", time::short(answer.decided_at, program.zone())),
+    ];
+    outcome(&headline, answer.repeated_answer, about, painter)
+}
+
+/// The answer to `admin settle`.
+pub fn settled(program: &Program, answer: &SettleResponse, painter: Painter) -> String {
+    let headline = if answer.settled {
+        painter.paint(Style::Good, "SETTLED")
+    } else {
+        let refusal = answer.refusal().text();
+        painter.paint(Style::Bad, &format!("NOT SETTLED: {refusal}"))
+    };
+    let about = [
+        ("sale", balances(program, &answer.lines, |it| &it.quantity)),
+        left_now(program, &answer.lines),
+        ("request", answer.request_id.clone()),
+        ("decided", time::short(answer.decided_at, program.zone())),
+    ];
+    outcome(&headline, answer.repeated_answer, about, painter)
+}
+
+/// Leaves out the facts that are empty.
+fn outcome<const N: usize>(
+    headline: &str,
+    is_repeated: bool,
+    about: [(&str, String); N],
+    painter: Painter,
+) -> String {
+    let repeated = is_repeated.then(|| painter.paint(Style::Faint, "  (the answer given before)"));
+    let about = facts(about.into_iter().filter(|(_, value)| !value.is_empty()));
+    format!("{headline}{}\n{about}", repeated.unwrap_or_default())
+}
+
+fn left_now(program: &Program, lines: &[LineBalance]) -> (&'static str, String) {
+    ("left now", balances(program, lines, |it| &it.remaining))
+}
+
+fn register(program: &Program, holder: &GetHolderResponse) -> Vec<(&'static str, String)> {
+    let row = holder.row.clone().unwrap_or_default();
+    let mut about = vec![("class", holder.holder_class.clone())];
+    // A row without a date only blocks cards.
+    let listed = row.entitlement.filter(|_| row.dated_at.is_some());
+    let listed = listed.map(|it| {
+        let end = match (&*it.until, &*it.then) {
+            ("", _) => String::new(),
+            (until, "") => format!(" until {until}"),
+            (until, then) => format!(" until {until}, then {then}"),
+        };
+        let dated = time::day(row.dated_at, program.zone());
+        format!("{}{end}; members: {}; dated {dated}", it.class, it.members)
+    });
+    about.push(("register", listed.unwrap_or_else(|| "no row".to_owned())));
+    if program.cards().is_some() {
+        about.push(match row.card_serial {
+            0 => ("cards", "none is blocked".to_owned()),
+            serial => ("cards", format!("those below serial {serial} are blocked")),
+        });
+    }
+    about
+}
+
+/// Such as "2.5 of 15 kg (rice, wheat), Sun 1 Mar 2026 to Tue 31 Mar 2026".
+fn standing(program: &Program, standing: &Standing) -> String {
+    let limit = standing.limit.clone().unwrap_or_default();
+    let mut text = format!("{} of {}", standing.remaining, standing.allowed);
+    if limit.sales > 0 {
+        text.push_str(" visits");
+    } else if let Some(unit) = program.unit() {
+        text.push_str(&format!(" {unit}"));
+    }
+    if !limit.products.is_empty() {
+        text.push_str(&format!(" ({})", limit.products.join(", ")));
+    }
+    if let Some(mut last) = standing.window_end {
+        // The end is exclusive.
+        last.seconds -= 1;
+        let [first, last] = [standing.window_start, Some(last)];
+        let [first, last] = [first, last].map(|at| time::day(at, program.zone()));
+        text.push_str(&format!(", {first} to {last}"));
+    }
+    text
+}
+
+fn purchases(program: &Program, sales: &[Purchase]) -> String {
+    let rows = sales.iter().map(|sale| {
+        [
+            time::short(sale.sold_at, program.zone()),
+            lines(program, &sale.lines),
+            sale.site_code.clone(),
+            show::sale_kind(sale.kind()),
+            sale.request_id.clone(),
+            remarks(program, sale),
+        ]
+    });
+    let head = ["bought", "goods", "site", "how", "request", "remarks"];
+    table(head, &[], rows)
+}
+
+fn remarks(program: &Program, sale: &Purchase) -> String {
+    let in_case = |text: String, case: &str| match case {
+        "" => text,
+        case => format!("{text}, case {case}"),
+    };
+    let named = |what: &str, name: &str| (!name.is_empty()).then(|| format!("{what} ({name})"));
+    let is_open = sale.or_less && sale.settled_at.is_none() && sale.voided_at.is_none();
+    let confirmed = &sale.confirmation_case_number;
+    let remarks = [
+        named("bought by another", &sale.proxy_ground),
+        named("exception", &sale.exception),
+        (sale.over_by > 0).then(|| {
+            let excess = with_unit(program, &sale.product, &sale.decimal_over_by);
+            format!("{excess} over the ration")
+        }),
+        (sale.irregularity() != DenialReason::Unspecified)
+            .then(|| why(sale.irregularity(), sale.irregularity_detail()).to_owned()),
+        sale.awaits_confirmation
+            .then(|| "does not count: an operator must confirm it".to_owned()),
+        (!confirmed.is_empty()).then(|| in_case("confirmed".to_owned(), confirmed)),
+        is_open.then(|| "not settled: counts in full".to_owned()),
+        sale.settled_at.map(|_| {
+            let granted = lines(program, &sale.granted_lines);
+            let text = format!("settled from {granted}");
+            in_case(text, &sale.settlement_case_number)
+        }),
+        sale.voided_at.map(|at| {
+            let text = format!("undone {}", time::short(at, program.zone()));
+            in_case(text, &sale.void_case_number)
+        }),
+    ];
+    let remarks: Vec<_> = remarks.into_iter().flatten().collect();
+    remarks.join("; ")
+}
+
+fn denials(program: &Program, denials: &[DeniedSale]) -> String {
+    let zone = program.zone();
+    let rows = denials.iter().take(DENIALS_SHOWN).map(|denial| {
+        let verdict = denial.verdict.clone().unwrap_or_default();
+        let mut why = why(verdict.reason(), verdict.detail()).to_owned();
+        if verdict.reason() == DenialReason::OverLimit
+            && verdict.detail() == DenialDetail::Unspecified
+        {
+            let left = balances(program, &verdict.lines, |it| &it.remaining);
+            why.push_str(&format!("; left: {left}"));
+        }
+        [
+            time::short(verdict.decided_at, zone),
+            lines(program, &denial.lines),
+            denial.site_code.clone(),
+            why,
+            time::short(verdict.next_eligible_time, zone),
+        ]
+    });
+    let listed = table(
+        ["denied", "asked for", "site", "why", "next sale"],
+        &[],
+        rows,
+    );
+    match denials.len().saturating_sub(DENIALS_SHOWN) {
+        0 => listed,
+        earlier => format!("{listed}\nand {earlier} earlier; `-o json` lists them"),
+    }
+}
+
+fn why(reason: DenialReason, detail: DenialDetail) -> &'static str {
+    match detail {
+        DenialDetail::Unspecified => reason.text(),
+        detail => detail.text(),
+    }
+}
+
+fn lines(program: &Program, lines: &[Line]) -> String {
+    goods(program, lines.iter().map(|it| (&it.product, &it.quantity)))
+}
+
+fn balances(
+    program: &Program,
+    lines: &[LineBalance],
+    quantity: impl Fn(&LineBalance) -> &String,
+) -> String {
+    goods(program, lines.iter().map(|it| (&it.product, quantity(it))))
+}
+
+/// Such as "rice 2.5 kg, sugar 1 kg", for pairs of a product and a quantity.
+fn goods<'a>(program: &Program, lines: impl Iterator<Item = (&'a String, &'a String)>) -> String {
+    let texts = lines
+        .map(|(product, quantity)| format!("{product} {}", with_unit(program, product, quantity)));
+    texts.collect::<Vec<_>>().join(", ")
+}
+
+fn with_unit(program: &Program, product: &str, quantity: &str) -> String {
+    match program.measure(product.parse().ok()).unit {
+        Some(unit) => format!("{quantity} {unit}"),
+        None => quantity.to_owned(),
+    }
+}

@@ -1,0 +1,10 @@
+//! Tries Quorate with invented data: a [`local_cluster`], and the commands [`demo`], [`load`], [`replay`] and [`sandbox`].
+
+#![forbid(unsafe_code)]
+
+pub mod demo;
+pub mod load;
+mod local_cluster;
+pub mod replay;
+pub mod sandbox;
+mod synthetic;

@@ -1,0 +1,164 @@
+//! `quorate load`: generates load, measures latencies, and counts the answers.
+//!
+//! The requests are a pure function of the seed ([`plan`], [`morning`]); [`testbed`] prepares the cluster, [`player`] sends
+//! the requests, [`restock`] replaces the goods, [`report`] prints the result.
+
+mod args;
+mod audit;
+mod buyer;
+mod history;
+mod in_doubt;
+mod morning;
+mod pace;
+mod plan;
+mod player;
+mod report;
+mod restock;
+mod results;
+mod tally;
+mod testbed;
+mod totals;
+
+use std::{collections::BTreeSet, num::NonZeroU64, sync::Arc};
+
+use quorate_client::Operator;
+use quorate_proto::admin;
+use quorate_shell::{
+    context::CliContext,
+    exit::{Exit, Failure},
+};
+
+use crate::synthetic::people::PERSONS_MAX;
+use args::Profile;
+use morning::Morning;
+use plan::{Plan, Steady};
+use report::Report;
+use testbed::Testbed;
+use totals::{Comparison, Totals};
+
+pub use args::LoadArgs;
+
+/// The share of a morning's sales that follow a check, without `--checks`.
+const MORNING_CHECK_SHARE: f64 = 0.25;
+
+/// Sends the load to the cluster of the context, and prints the report.
+pub async fn run(args: LoadArgs, context: &CliContext) -> Result<Exit, Failure> {
+    ensure_they_exist(args.first_citizen, args.citizens)?;
+    let seed = args.seed.unwrap_or_else(|| context.env.random_u64());
+    let verifies = args.verify || args.profile == Profile::Morning;
+    let operator = match verifies || args.sites.is_some() {
+        true => Some(context.operator()?),
+        false => None,
+    };
+    let sites = testbed::sites(&args, operator.as_ref(), context).await?;
+    let site_count = sites.as_ref().map_or(1, Vec::len);
+    let (plan, used_sites, calls) = plan(&args, seed, site_count)?;
+    let testbed = Testbed::new(&args, seed, sites, used_sites, operator.as_ref(), context).await?;
+    let testbed = Arc::new(testbed);
+    context
+        .output
+        .print_progress(&format!("selling program {}", testbed.program));
+    let before = totals(
+        verifies,
+        operator.as_ref(),
+        context,
+        "reading the counts before the load",
+    )
+    .await?;
+    let played = player::play(&args, plan, calls, testbed.clone(), context).await?;
+    restock::restock(&played.tally.sold_at, &testbed).await;
+    if let Some(operator) = operator.as_ref().filter(|_| args.sites.is_some()) {
+        testbed.free_places(operator, context).await;
+    }
+    let after = totals(
+        verifies,
+        operator.as_ref(),
+        context,
+        "reading the counts after the load",
+    )
+    .await?;
+    let comparison = before.zip(after).map(|(before, after)| {
+        Comparison::new(
+            Totals::of_tally(&played.tally),
+            Totals::between(&before, &after),
+        )
+    });
+    let report = Report::new(&args, seed, &played, comparison);
+    context
+        .output
+        .print(&report, |painter| report.render(painter))?;
+    Ok(report.exit())
+}
+
+/// Both arguments are at most [`PERSONS_MAX`].
+fn ensure_they_exist(first: u64, citizens: u64) -> Result<(), Failure> {
+    if first + citizens <= PERSONS_MAX {
+        return Ok(());
+    }
+    let beyond = format!("a seed has {PERSONS_MAX} people, and this range ends after the last one");
+    Err(Failure::usage(beyond).next("lower --first-citizen or --citizens"))
+}
+
+/// A plan, the sites it uses (`None`: all), and the number of its calls, if it ends by itself.
+type PlannedLoad = (Box<dyn Plan>, Option<BTreeSet<usize>>, Option<u64>);
+
+fn plan(args: &LoadArgs, seed: u64, sites: usize) -> Result<PlannedLoad, Failure> {
+    match args.profile {
+        Profile::Steady => {
+            let checks = args.checks.unwrap_or(0.0);
+            let steady = Steady::new(seed, sites, args.citizens, args.qty, checks);
+            Ok((Box::new(steady), None, args.count.map(NonZeroU64::get)))
+        }
+        Profile::Morning => {
+            if args.sites.is_none() {
+                return Err(Failure::usage("a morning needs sites")
+                    .next("name a file of them with --sites"));
+            }
+            let checks = args.checks.unwrap_or(MORNING_CHECK_SHARE);
+            let morning = || Morning::new(seed, sites, args.citizens, checks);
+            let outline = morning().outline();
+            let whole = args.count.is_none() && args.duration.is_none();
+            Ok((
+                Box::new(morning()),
+                Some(outline.sites),
+                whole.then_some(outline.calls),
+            ))
+        }
+    }
+}
+
+/// The cluster's counts so far.
+async fn totals(
+    wanted: bool,
+    operator: Option<&Operator>,
+    context: &CliContext,
+    what: &'static str,
+) -> Result<Option<admin::Totals>, Failure> {
+    let Some(operator) = operator.filter(|_| wanted) else {
+        return Ok(None);
+    };
+    context.output.print_progress(what);
+    let verification = quorate_archive::verification::to_the_end(operator, context, None)
+        .await?
+        .result;
+    let mut data_shards = verification.shards.iter().filter(|it| it.shard != 0);
+    if let Some(missing) = data_shards.find(|it| it.totals.is_none()) {
+        let why = format!(
+            "shard {} cannot be counted: {}",
+            missing.shard, missing.detail
+        );
+        return Err(Failure::new(Exit::Unavailable, why).next("see `quorate admin status`"));
+    }
+    Ok(verification.totals)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_range_of_people_has_an_end() {
+        assert!(ensure_they_exist(0, PERSONS_MAX).is_ok());
+        assert!(ensure_they_exist(1, PERSONS_MAX).is_err());
+    }
+}

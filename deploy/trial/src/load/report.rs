@@ -1,0 +1,442 @@
+//! The report of a load, for people and for programs.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use quorate_check::saturation::is_saturated;
+use quorate_proto::status::ErrorReason;
+use quorate_shell::{
+    exit::Exit,
+    ui::output::{Painter, Style, facts, table, thousands},
+};
+use serde::Serialize;
+
+use super::{
+    args::{LoadArgs, Profile},
+    player::Played,
+    tally::{Answers, Latency, micros},
+    totals::Comparison,
+};
+
+/// Scripts depend on the names. Latencies are microseconds.
+#[derive(Serialize)]
+pub(super) struct Report {
+    profile: &'static str,
+    seed: u64,
+    /// Closed loop; `None`: open loop.
+    clients: Option<u32>,
+    /// Open loop, arrivals a second.
+    rate: Option<f64>,
+    connections: u32,
+    threads: u16,
+    /// Measured time, without the warm-up.
+    elapsed_seconds: f64,
+    /// Cores that the generator used, warm-up included.
+    generator_cores: f64,
+    /// How late the generator started visits (p99); `None`: closed loop.
+    generator_late_us: Option<u64>,
+    /// Whether the generator could not keep the schedule of an open loop. Latencies are left out then, because they would
+    /// be its own.
+    generator_saturated: bool,
+    /// Visits that were due, and that a late generator never started.
+    left_out: u64,
+    sales: Calls,
+    checks: Calls,
+    resent: Resent,
+    unknown: Unknown,
+    /// Attempts beyond the first of their calls.
+    retries: u64,
+    /// Calls without an answer, by cause.
+    not_answered: BTreeMap<String, u64>,
+    /// `None`: not requested.
+    verify: Option<Comparison>,
+    /// All answers.
+    answered: u64,
+}
+
+/// Calls of one kind that were answered.
+#[derive(Serialize)]
+struct Calls {
+    granted: u64,
+    units: u64,
+    denied: BTreeMap<&'static str, u64>,
+    /// Answers inside the measured time; the next two fields are about these.
+    measured: u64,
+    per_second: f64,
+    latency_us: Option<Latency>,
+}
+
+/// Answered requests that were repeated.
+#[derive(Serialize)]
+struct Resent {
+    count: u64,
+    /// Repeats with another answer than the first. Must be 0.
+    unequal: u64,
+}
+
+/// Sales with an unknown outcome at first.
+#[derive(Serialize)]
+struct Unknown {
+    count: u64,
+    /// Answered when they were repeated.
+    resolved: u64,
+    /// Still unknown.
+    left: usize,
+}
+
+impl Calls {
+    fn new(answers: &Answers, elapsed: Duration, saturated: bool) -> Self {
+        let measured = answers.measured();
+        Self {
+            granted: answers.granted,
+            units: answers.units,
+            denied: answers
+                .denied
+                .iter()
+                .map(|(reason, count)| (reason.short_name(), *count))
+                .collect(),
+            measured,
+            per_second: ratio(measured as f64, elapsed.as_secs_f64()),
+            latency_us: (measured > 0 && !saturated).then(|| answers.latency()),
+        }
+    }
+
+    fn answered(&self) -> u64 {
+        self.granted + self.denied.values().sum::<u64>()
+    }
+}
+
+impl Report {
+    pub(super) fn new(
+        args: &LoadArgs,
+        seed: u64,
+        played: &Played,
+        verify: Option<Comparison>,
+    ) -> Self {
+        let tally = &played.tally;
+        let cores = ratio(played.processor.as_secs_f64(), played.wall.as_secs_f64());
+        let late = tally.lateness_p99();
+        // A closed loop is never late: it sends less instead.
+        let saturated =
+            late.is_some_and(|late| is_saturated(cores / f64::from(args.threads), late));
+        Self {
+            profile: match args.profile {
+                Profile::Steady => "steady",
+                Profile::Morning => "morning",
+            },
+            seed,
+            clients: args.rate.is_none().then_some(args.clients),
+            rate: args.rate,
+            connections: args.connections,
+            threads: args.threads,
+            elapsed_seconds: played.elapsed.as_secs_f64(),
+            generator_cores: cores,
+            generator_late_us: late.map(micros),
+            generator_saturated: saturated,
+            left_out: played.left_out,
+            sales: Calls::new(&tally.sales, played.elapsed, saturated),
+            checks: Calls::new(&tally.checks, played.elapsed, saturated),
+            resent: Resent {
+                count: tally.resent,
+                unequal: tally.resent_unequal,
+            },
+            unknown: Unknown {
+                count: tally.unknown,
+                resolved: tally.resolved,
+                left: played.unresolved,
+            },
+            retries: played.retries,
+            not_answered: tally.not_answered.clone(),
+            verify,
+            answered: tally.answered(),
+        }
+    }
+
+    /// The most severe problem decides: a difference, an unknown outcome, no service.
+    pub(super) fn exit(&self) -> Exit {
+        let differs = self.verify.as_ref().is_some_and(|verify| !verify.agrees);
+        // An outcome that is still unknown may explain a difference; nothing explains an unequal answer.
+        if self.resent.unequal > 0 || (differs && self.unknown.left == 0) {
+            Exit::Difference
+        } else if self.unknown.left > 0 {
+            Exit::Unknown
+        } else if self.answered > 0 {
+            Exit::Ok
+        } else if self.not_answered.keys().any(|it| is_wrong_input(it)) {
+            Exit::Usage
+        } else {
+            Exit::Unavailable
+        }
+    }
+
+    pub(super) fn render(&self, painter: Painter) -> String {
+        let mode = match (self.clients, self.rate) {
+            (Some(clients), _) => format!("{} clients", thousands(clients.into())),
+            (None, Some(rate)) => format!("{rate} arrivals a second"),
+            (None, None) => String::new(),
+        };
+        let headline = format!(
+            "{} requests answered, {:.1} s measured: {mode}, {} connections, seed {}",
+            thousands(self.answered),
+            self.elapsed_seconds,
+            self.connections,
+            self.seed
+        );
+        let kinds = [("sales", &self.sales), ("checks", &self.checks)];
+        let rows = kinds
+            .iter()
+            .filter(|(_, calls)| calls.measured > 0)
+            .map(|(name, calls)| {
+                let latency = |value: fn(Latency) -> u64| {
+                    let latency = calls.latency_us.map(value);
+                    latency.map_or_else(|| "-".to_owned(), millis)
+                };
+                [
+                    (*name).to_owned(),
+                    thousands(calls.measured),
+                    thousands(calls.per_second.round() as u64),
+                    latency(|all| all.p50),
+                    latency(|all| all.p90),
+                    latency(|all| all.p99),
+                    latency(|all| all.p99_9),
+                    latency(|all| all.max),
+                ]
+            });
+        let head = [
+            "measured",
+            "answers",
+            "per second",
+            "p50",
+            "p90",
+            "p99",
+            "p99.9",
+            "max",
+        ];
+        let latencies = table(head, &[1, 2, 3, 4, 5, 6, 7], rows);
+        let mut text = format!(
+            "{}\n\n{latencies}\n\n{}",
+            painter.paint(Style::Strong, &headline),
+            facts(self.facts())
+        );
+        if self.generator_saturated {
+            let late = millis(self.generator_late_us.unwrap_or_default());
+            // An idle generator is late if too many requests are unanswered, or if other programs take its cores.
+            let advice = match 2.0 * self.generator_cores > f64::from(self.threads) {
+                true => "more --threads or a lower --rate",
+                false => "a lower --rate",
+            };
+            let warning = format!(
+                "SATURATED: this generator used {:.2} of {} threads, and started 1 % of the visits more than {late} late. \
+                 It cannot measure latencies: use {advice}",
+                self.generator_cores, self.threads
+            );
+            text.push_str("\n\n");
+            text.push_str(&painter.paint(Style::Bad, &warning));
+        }
+        if let Some(verdict) = self.verdict(painter) {
+            text.push_str("\n\n");
+            text.push_str(&verdict);
+        }
+        text
+    }
+
+    fn facts(&self) -> Vec<(&'static str, String)> {
+        let mut facts = vec![(
+            "granted",
+            format!(
+                "{} sales, {} units",
+                thousands(self.sales.granted),
+                thousands(self.sales.units)
+            ),
+        )];
+        facts.push(("denied", reasons(&self.sales.denied)));
+        if self.checks.answered() > 0 {
+            let yes = thousands(self.checks.granted);
+            let no = thousands(self.checks.answered() - self.checks.granted);
+            facts.push(("checked", format!("{yes} yes, {no} no")));
+        }
+        if self.resent.count > 0 {
+            let count = thousands(self.resent.count);
+            let unequal = thousands(self.resent.unequal);
+            facts.push((
+                "sent again",
+                format!("{count} requests, {unequal} answers not the same"),
+            ));
+        }
+        facts.push(("retries", thousands(self.retries)));
+        if !self.not_answered.is_empty() {
+            facts.push(("not answered", reasons(&self.not_answered)));
+        }
+        if self.left_out > 0 {
+            let left_out = thousands(self.left_out);
+            facts.push(("never started", format!("{left_out} arrivals")));
+        }
+        if self.unknown.count > 0 {
+            facts.push((
+                "unknown",
+                format!(
+                    "{} at first, {} answered when repeated, {} left",
+                    thousands(self.unknown.count),
+                    thousands(self.unknown.resolved),
+                    thousands(self.unknown.left as u64)
+                ),
+            ));
+        }
+        facts.push(("generator", format!("{:.2} cores", self.generator_cores)));
+        facts
+    }
+
+    fn verdict(&self, painter: Painter) -> Option<String> {
+        let verify = self.verify.as_ref()?;
+        if verify.agrees {
+            let text = format!(
+                "SAME: the cluster counts {} grants, {} units, and the same denials",
+                thousands(verify.cluster.grants),
+                thousands(verify.cluster.units)
+            );
+            return Some(painter.paint(Style::Good, &text));
+        }
+        let rows = [("here", &verify.own), ("cluster", &verify.cluster)].map(|(who, totals)| {
+            [
+                who.to_owned(),
+                thousands(totals.grants),
+                thousands(totals.units),
+                reasons(&totals.denials),
+            ]
+        });
+        let text = "DIFFERENT: the cluster does not count what was answered here";
+        Some(format!(
+            "{}\n{}",
+            painter.paint(Style::Bad, text),
+            table(["counted", "grants", "units", "denials"], &[1, 2], rows)
+        ))
+    }
+}
+
+fn reasons<K: std::fmt::Display>(counts: &BTreeMap<K, u64>) -> String {
+    if counts.is_empty() {
+        return "0".to_owned();
+    }
+    let each = counts
+        .iter()
+        .map(|(reason, count)| format!("{} {reason}", thousands(*count)));
+    each.collect::<Vec<_>>().join(", ")
+}
+
+fn millis(micros: u64) -> String {
+    format!("{:.1} ms", micros as f64 / 1000.0)
+}
+
+fn ratio(part: f64, whole: f64) -> f64 {
+    if whole > 0.0 { part / whole } else { 0.0 }
+}
+
+/// Whether a call was refused because of an option or the context.
+fn is_wrong_input(reason: &str) -> bool {
+    matches!(
+        ErrorReason::from_name(reason),
+        Some(ErrorReason::InvalidQuantity | ErrorReason::UnknownProgram)
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_proto::v1::Verdict;
+
+    use super::*;
+    use crate::load::{tally::Tally, totals::Totals};
+
+    fn report() -> Report {
+        let none = |granted| Calls {
+            granted,
+            units: granted,
+            denied: BTreeMap::new(),
+            measured: 0,
+            per_second: 0.0,
+            latency_us: None,
+        };
+        Report {
+            profile: "steady",
+            seed: 1,
+            clients: Some(64),
+            rate: None,
+            connections: 8,
+            threads: 1,
+            elapsed_seconds: 10.0,
+            generator_cores: 0.5,
+            generator_late_us: None,
+            generator_saturated: false,
+            left_out: 0,
+            sales: none(10),
+            checks: none(0),
+            resent: Resent {
+                count: 0,
+                unequal: 0,
+            },
+            unknown: Unknown {
+                count: 0,
+                resolved: 0,
+                left: 0,
+            },
+            retries: 0,
+            not_answered: BTreeMap::new(),
+            verify: None,
+            answered: 10,
+        }
+    }
+
+    fn differing() -> Comparison {
+        let cluster = Totals {
+            grants: 11,
+            ..Totals::default()
+        };
+        Comparison::new(Totals::default(), cluster)
+    }
+
+    #[test]
+    fn a_saturated_generator_shows_no_latencies() {
+        let mut answers = Tally::new();
+        let verdict = Verdict::default();
+        answers.checked(&verdict, 1, Some(Duration::from_secs(3)));
+        let calls = |saturated| Calls::new(&answers.checks, Duration::from_secs(1), saturated);
+        assert!(calls(false).latency_us.is_some());
+        assert!(calls(true).latency_us.is_none());
+        assert_eq!(calls(true).measured, 1);
+    }
+
+    #[test]
+    fn the_exit_code_is_that_of_the_worst_problem() {
+        assert_eq!(report().exit(), Exit::Ok);
+        let differs = Report {
+            verify: Some(differing()),
+            ..report()
+        };
+        assert_eq!(differs.exit(), Exit::Difference);
+        let open = Report {
+            unknown: Unknown {
+                count: 1,
+                resolved: 0,
+                left: 1,
+            },
+            ..differs
+        };
+        assert_eq!(open.exit(), Exit::Unknown);
+        let unequal = Report {
+            resent: Resent {
+                count: 2,
+                unequal: 1,
+            },
+            ..open
+        };
+        assert_eq!(unequal.exit(), Exit::Difference);
+        let silent = Report {
+            answered: 0,
+            ..report()
+        };
+        assert_eq!(silent.exit(), Exit::Unavailable);
+        let invalid = Report {
+            not_answered: [("INVALID_QUANTITY".to_owned(), 5)].into(),
+            ..silent
+        };
+        assert_eq!(invalid.exit(), Exit::Usage);
+    }
+}

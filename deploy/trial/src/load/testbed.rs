@@ -1,0 +1,307 @@
+//! Prepares the cluster for a load: imports the sites, enrols a device at each, opens the sessions, and spreads the
+//! connections over the gateways.
+
+use std::{
+    collections::BTreeSet,
+    sync::atomic::{AtomicBool, AtomicU64},
+    time::Duration,
+};
+
+use futures_util::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, stream};
+use quorate_client::{
+    AdminClient, Connection, DeviceKey, NationalId, Operator, SaleRequest, SessionError,
+    SessionsClient, Terminal, TerminalIdentity,
+};
+use quorate_link::Env;
+use quorate_proto::{
+    admin::{ListSessionLimitsRequest, RevokeDeviceRequest},
+    ids::{DeviceId, ProgramId, SiteCode},
+    v1::GetChallengeRequest,
+};
+use quorate_shell::{
+    context::CliContext,
+    exit::Failure,
+    sites_file,
+    ui::{progress, time::Span},
+};
+
+use super::{
+    args::{LoadArgs, Profile},
+    plan::Order,
+};
+use crate::synthetic::people::Population;
+
+/// Sites of the file that a steady load uses without `--site-count`.
+const STEADY_SITES_DEFAULT: u32 = 100;
+
+/// Concurrent enrolments: gateways accept few operator calls at a time.
+const ENROLMENTS: usize = 8;
+
+/// Concurrent logins, and handshakes.
+const LOGINS: usize = 128;
+
+/// How long terminals keep trying to log in while the gateways have too much to do.
+const LOGIN_TIME_MAX: Duration = Duration::from_secs(60);
+
+/// The terminals and people of a load.
+pub(super) struct Testbed {
+    /// By index of the site; `None` for a site without visits.
+    terminals: Vec<Option<Terminal>>,
+    connections: Vec<Connection>,
+    population: Population,
+    first_person: u64,
+    pub(super) program: ProgramId,
+    /// For one call, retries included.
+    pub(super) time_limit: Span,
+    /// Finished calls.
+    pub(super) calls: AtomicU64,
+    /// Orders that were answered.
+    pub(super) answered: AtomicU64,
+    /// Set to start no further visits.
+    pub(super) stopped: AtomicBool,
+    pub(super) env: Env,
+}
+
+/// The sites of the file, imported; `None` without a file.
+pub(super) async fn sites(
+    args: &LoadArgs,
+    operator: Option<&Operator>,
+    context: &CliContext,
+) -> Result<Option<Vec<SiteCode>>, Failure> {
+    let (Some(path), Some(operator)) = (&args.sites, operator) else {
+        return Ok(None);
+    };
+    let mut sites = sites_file::read(path)?.sites;
+    let count_max = match (args.site_count, args.profile) {
+        (Some(count), _) => count,
+        (None, Profile::Steady) => STEADY_SITES_DEFAULT,
+        (None, Profile::Morning) => u32::MAX,
+    };
+    sites.truncate(count_max as usize);
+    if sites.is_empty() {
+        return Err(Failure::usage(format!("{} holds no site", path.display())));
+    }
+    let bar = progress::counter("sites", sites.len() as u64, context.output);
+    let imported = operator
+        .import_sites(&sites, context.time_limit, |done| {
+            bar.set_position(done as u64);
+        })
+        .await;
+    bar.finish_and_clear();
+    imported?;
+    let codes = sites.iter().map(|site| SiteCode::parse(&site.code));
+    let codes = codes.collect::<Result<_, _>>();
+    Ok(Some(codes.expect("the file's codes are valid")))
+}
+
+impl Testbed {
+    /// `sites`: those of the file; `used`: the indices of those that are needed, all if `None`.
+    pub(super) async fn new(
+        args: &LoadArgs,
+        seed: u64,
+        sites: Option<Vec<SiteCode>>,
+        used: Option<BTreeSet<usize>>,
+        operator: Option<&Operator>,
+        context: &CliContext,
+    ) -> Result<Self, Failure> {
+        let connections = context.connections(args.connections as usize)?;
+        let terminals = match (sites, operator) {
+            (Some(sites), Some(operator)) => {
+                enroll(&sites, used, operator, &connections, context).await?
+            }
+            _ => vec![Some(context.terminal()?.over(connections[0].clone()))],
+        };
+        log_in(&terminals, context).await?;
+        if let Some(terminal) = terminals.iter().flatten().next() {
+            connect(terminal, &connections, context).await;
+        }
+        Ok(Self {
+            terminals,
+            connections,
+            population: Population::new(seed),
+            first_person: args.first_citizen,
+            program: context.program(None)?,
+            time_limit: context.time_limit,
+            calls: AtomicU64::new(0),
+            answered: AtomicU64::new(0),
+            stopped: AtomicBool::new(false),
+            env: context.env.clone(),
+        })
+    }
+
+    /// The terminal of a site, as client number `client` uses it.
+    ///
+    /// # Panics
+    /// The plan has a visit at a site that its outline lacks.
+    pub(super) fn terminal(&self, site: usize, client: u64) -> Terminal {
+        let terminal = self.terminals[site]
+            .as_ref()
+            .expect("the outline of a plan has all its sites");
+        let connection = client % self.connections.len() as u64;
+        terminal.over(self.connections[connection as usize].clone())
+    }
+
+    /// Any terminal that is used, as client number `client` uses it.
+    ///
+    /// # Panics
+    /// None is.
+    pub(super) fn any_terminal(&self, client: u64) -> Terminal {
+        let used = self.terminals.iter().position(Option::is_some);
+        self.terminal(used.expect("a load has a terminal"), client)
+    }
+
+    pub(super) fn sale(&self, order: Order) -> SaleRequest {
+        let number = self.population.number(self.first_person + order.person);
+        let citizen = NationalId::new(NationalId::KR_RRN, number.to_text());
+        SaleRequest::new(citizen, self.program, order.quantity)
+    }
+
+    /// Revokes the devices that were enrolled for this load, if the number of terminals at some sites is limited. They would keep their
+    /// places there for minutes. A failure is logged: the load itself has succeeded.
+    pub(super) async fn free_places(&self, operator: &Operator, context: &CliContext) {
+        let revoke = |terminal: &Terminal| {
+            let request = RevokeDeviceRequest {
+                site_code: terminal.site().to_string(),
+                device_id: terminal.device().to_string(),
+                reason: "the load has ended".to_owned(),
+            };
+            let revoked = operator.change(request, AdminClient::revoke_device, context.time_limit);
+            revoked.map_ok(drop)
+        };
+        let freed = async {
+            let method = AdminClient::list_session_limits;
+            let limits = context.admin(ListSessionLimitsRequest {}, method).await?;
+            if !limits.limits.is_empty() {
+                let revoked = stream::iter(self.terminals.iter().flatten().map(revoke));
+                let revoked = revoked.buffer_unordered(ENROLMENTS);
+                revoked.try_collect::<()>().await?;
+            }
+            Ok::<(), Failure>(())
+        };
+        if let Err(error) = freed.await {
+            tracing::warn!(%error, "the terminals of the load may still hold the places of their sites");
+        }
+    }
+
+    /// Attempts beyond the first of their calls.
+    pub(super) fn retries(&self) -> u64 {
+        self.connections.iter().map(Connection::retries).sum()
+    }
+}
+
+/// Enrols a new device, with one key, at every site that is used.
+async fn enroll(
+    sites: &[SiteCode],
+    used: Option<BTreeSet<usize>>,
+    operator: &Operator,
+    connections: &[Connection],
+    context: &CliContext,
+) -> Result<Vec<Option<Terminal>>, Failure> {
+    let key = DeviceKey::generate(&context.env);
+    let device = device_of(&key);
+    let used = used.unwrap_or_else(|| (0..sites.len()).collect());
+    let bar = progress::counter("devices", used.len() as u64, context.output);
+    let identity = |index: usize| TerminalIdentity {
+        site: sites[index],
+        device,
+        key: key.clone(),
+    };
+    let enrolled = stream::iter(used.iter().map(|index| {
+        let device = identity(*index).enrollment();
+        let bar = &bar;
+        async move {
+            operator
+                .change(device, AdminClient::enroll_device, context.time_limit)
+                .await?;
+            bar.inc(1);
+            Ok::<(), Failure>(())
+        }
+    }))
+    .buffer_unordered(ENROLMENTS)
+    .try_collect::<()>()
+    .await;
+    bar.finish_and_clear();
+    enrolled?;
+    let terminal = |index: usize| {
+        let connection = connections[index % connections.len()].clone();
+        Terminal::new(connection, identity(index))
+    };
+    Ok((0..sites.len())
+        .map(|index| used.contains(&index).then(|| terminal(index)))
+        .collect())
+}
+
+/// Named by its key, so that concurrent generators have different devices.
+fn device_of(key: &DeviceKey) -> DeviceId {
+    let [a, b, c, d, e, f, g, h, ..] = key.public();
+    let number = u64::from_be_bytes([a, b, c, d, e, f, g, h]);
+    DeviceId::parse(&format!("load-{number:016x}")).expect("letters, digits and '-'")
+}
+
+/// Makes a call on every connection, so that the load does not measure the handshakes.
+async fn connect(terminal: &Terminal, connections: &[Connection], context: &CliContext) {
+    let request = &GetChallengeRequest {
+        site_code: terminal.site().to_string(),
+        device_id: terminal.device().to_string(),
+    };
+    let bar = &progress::counter("connections", connections.len() as u64, context.output);
+    let call = |connection: Connection| async move {
+        let terminal = terminal.over(connection);
+        // A connection that fails is dialled again by the load, which reports it.
+        let _ = terminal
+            .read(
+                request.clone(),
+                SessionsClient::get_challenge,
+                context.time_limit,
+            )
+            .await;
+        bar.inc(1);
+    };
+    stream::iter(connections.iter().cloned())
+        .for_each_concurrent(LOGINS, call)
+        .await;
+    bar.finish_and_clear();
+}
+
+async fn log_in(terminals: &[Option<Terminal>], context: &CliContext) -> Result<(), Failure> {
+    let terminals: Vec<_> = terminals.iter().flatten().collect();
+    let env = &context.env;
+    let give_up = env.monotonic() + LOGIN_TIME_MAX;
+    let bar = progress::counter("logins", terminals.len() as u64, context.output);
+    let logged_in = stream::iter(terminals.into_iter().map(|terminal| {
+        let bar = &bar;
+        async move {
+            while let Err(error) = terminal.log_in(context.time_limit).await {
+                let wait = match &error {
+                    SessionError::Unavailable(outage) => outage.retry_after,
+                    _ => None,
+                };
+                match wait {
+                    Some(wait) if env.monotonic() + wait < give_up => env.sleep(wait).await,
+                    _ => return Err(error.into()),
+                }
+            }
+            bar.inc(1);
+            Ok::<(), Failure>(())
+        }
+    }))
+    .buffer_unordered(LOGINS)
+    .try_collect::<()>()
+    .await;
+    bar.finish_and_clear();
+    logged_in
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn generators_have_different_devices() {
+        let env = Env::system();
+        let (one, two) = (DeviceKey::generate(&env), DeviceKey::generate(&env));
+        assert_eq!(device_of(&one), device_of(&one));
+        assert_ne!(device_of(&one), device_of(&two));
+        assert!(device_of(&one).as_str().starts_with("load-"));
+    }
+}

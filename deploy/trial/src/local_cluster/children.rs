@@ -1,0 +1,385 @@
+//! Starts, watches and stops the processes of a local cluster.
+//!
+//! Invariant: a child ends with this process, however that ends: by a signal, on failure (dropping a handle kills the
+//! child), or killed itself (the kernel signals the child).
+
+use std::{
+    fs::{self, File},
+    os::unix::process::ExitStatusExt as _,
+    path::{Path, PathBuf},
+    process::{ExitStatus, Stdio},
+    time::Duration,
+};
+
+use futures_util::{FutureExt as _, future::select_all};
+use quorate_link::Env;
+use quorate_shell::{exit::Failure, process, threads::ThreadArgs};
+use rustix::process::Signal;
+use serde_json::{Value, json};
+use tokio::{
+    io::{AsyncBufReadExt as _, BufReader},
+    process::{Child, Command},
+};
+
+use super::{
+    checklist::Checklist,
+    directory::cannot_write,
+    layout::{Layout, ProcessId},
+};
+
+/// A child that is not ready in this time has failed.
+const READY_TIME_MAX: Duration = Duration::from_secs(60);
+
+/// Time between SIGTERM and SIGKILL. A node flushes its state meanwhile.
+const STOP_TIME_MAX: Duration = Duration::from_secs(15);
+
+/// Log lines that are printed when a child fails.
+const LOG_LINES_SHOWN: usize = 8;
+
+/// The end of a log that is read for them, bytes.
+const LOG_TAIL_BYTES: usize = 16 << 10;
+
+pub(crate) struct Children {
+    layout: Layout,
+    executable: PathBuf,
+    /// Worker threads of each.
+    pub(crate) threads: u16,
+    running: Vec<Running>,
+    /// It has no state, so it ends when this is dropped.
+    console: Option<Child>,
+    env: Env,
+}
+
+struct Running {
+    who: ProcessId,
+    pid: u32,
+    child: Child,
+}
+
+/// A child that ended by itself.
+pub(crate) struct Ended {
+    pub(crate) who: ProcessId,
+    pub(crate) how: String,
+    /// Whether it ended without an error, as it does after SIGTERM.
+    pub(crate) was_stopped: bool,
+    /// The last lines of its log; none if it was stopped or killed, because they do not say why.
+    pub(crate) log: Vec<String>,
+}
+
+impl Ended {
+    fn new(who: ProcessId, status: Option<ExitStatus>, log: Vec<String>) -> Self {
+        let was_killed = status.and_then(|status| status.signal()) == Some(Signal::KILL.as_raw());
+        let was_stopped = status.is_some_and(|status| status.success());
+        Self {
+            who,
+            how: describe(status),
+            was_stopped,
+            log: if was_killed || was_stopped {
+                Vec::new()
+            } else {
+                log
+            },
+        }
+    }
+
+    /// The failure of a command that needs every process.
+    pub(crate) fn failure(&self) -> Failure {
+        Failure::unexpected(format!("{} {}", self.who.name(), self.how)).next(self.log.join(" | "))
+    }
+
+    /// Whether it is a node that an operator has removed from the cluster. It cannot be started again.
+    pub(crate) fn was_removed(&self) -> bool {
+        self.log
+            .iter()
+            .any(|line| line.contains(quorate_node::REMOVED))
+    }
+}
+
+impl Children {
+    pub(crate) fn new(layout: &Layout, env: &Env) -> Result<Self, Failure> {
+        let executable = std::env::current_exe().map_err(|error| {
+            Failure::unexpected(format!("this program cannot be found: {error}"))
+        })?;
+        Ok(Self {
+            layout: layout.clone(),
+            executable,
+            threads: ThreadArgs::IN_LOCAL_CLUSTER,
+            running: Vec::new(),
+            console: None,
+            env: env.clone(),
+        })
+    }
+
+    /// Starts all nodes at once: the founders wait for each other.
+    pub(crate) async fn start_nodes(&mut self, checklist: &Checklist) -> Result<(), Failure> {
+        for node in self.layout.nodes() {
+            self.start(node)?;
+        }
+        for node in self.layout.nodes() {
+            self.await_ready(node, checklist).await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn start_gateways(&mut self, checklist: &Checklist) -> Result<(), Failure> {
+        for gateway in self.layout.gateways() {
+            self.start(gateway)?;
+            self.await_ready(gateway, checklist).await?;
+        }
+        Ok(())
+    }
+
+    /// Starts the operator's page, and returns its address.
+    pub(crate) async fn start_console(&mut self) -> Result<String, Failure> {
+        let mut command = Command::new(&self.executable);
+        command
+            .args(["--output", "json", "--context"])
+            .arg(self.layout.context_file())
+            .args(["console", "--allow-changes"])
+            .args(["--parent", &std::process::id().to_string()])
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .process_group(0)
+            .kill_on_drop(true);
+        let failed = |why: String| Failure::unexpected(format!("the console did not start: {why}"));
+        let mut child = command.spawn().map_err(|error| failed(error.to_string()))?;
+        let stdout = child.stdout.take().expect("the output is piped");
+        let mut lines = BufReader::new(stdout).lines();
+        let line = self.env.timeout(READY_TIME_MAX, lines.next_line()).await;
+        let line = line.ok().and_then(Result::ok).flatten();
+        let line = line.ok_or_else(|| failed("it has printed nothing".to_owned()))?;
+        let ready: Value =
+            serde_json::from_str(&line).map_err(|error| failed(error.to_string()))?;
+        let address = ready["address"].as_str().map(str::to_owned);
+        self.console = Some(child);
+        address.ok_or_else(|| failed(line))
+    }
+
+    /// The process id of a running child.
+    pub(crate) fn pid(&self, who: ProcessId) -> Option<u32> {
+        let running = self.running.iter().find(|running| running.who == who);
+        running.map(|running| running.pid)
+    }
+
+    /// Waits until a child ends by itself; forever if none is left.
+    pub(crate) async fn next_end(&mut self) -> Ended {
+        if self.running.is_empty() {
+            return std::future::pending().await;
+        }
+        let waits = self
+            .running
+            .iter_mut()
+            .map(|running| running.child.wait().boxed());
+        let (status, index, _) = select_all(waits).await;
+        let ended = self.running.swap_remove(index);
+        if let Err(failure) = self.write_pids() {
+            tracing::warn!(%failure, "the list of processes is not up to date");
+        }
+        let log = log_tail(&self.layout.log_file(ended.who));
+        Ended::new(ended.who, status.ok(), log)
+    }
+
+    /// Stops gateways first, so that no request is interrupted. When `kill_now` completes, the rest is killed.
+    pub(crate) async fn stop(mut self, kill_now: impl Future<Output = ()>, checklist: &Checklist) {
+        if self.running.is_empty() {
+            return;
+        }
+        let step = checklist.begin("stopping");
+        let env = self.env.clone();
+        let ended_well = tokio::select! {
+            biased;
+            () = kill_now => false,
+            () = async {
+                self.end_all(|who| matches!(who, ProcessId::Gateway(_)), &env).await;
+                self.end_all(|_| true, &env).await;
+            } => true,
+        };
+        for running in &mut self.running {
+            // Fails if it has just ended.
+            let _ended = running.child.kill().await;
+        }
+        // Fails if it was never written.
+        let _removed = fs::remove_file(self.layout.pids_file());
+        step.done(match ended_well {
+            true => "everything stopped",
+            false => "everything killed; the next start recovers",
+        });
+    }
+
+    async fn end_all(&mut self, whom: impl Fn(ProcessId) -> bool, env: &Env) {
+        let (mut asked, rest): (Vec<_>, Vec<_>) = self
+            .running
+            .drain(..)
+            .partition(|running| whom(running.who));
+        for running in &asked {
+            process::terminate(running.pid);
+        }
+        for running in &mut asked {
+            let ended = env.timeout(STOP_TIME_MAX, running.child.wait()).await;
+            if ended.is_err() {
+                tracing::warn!(name = running.who.name(), "did not end in time: killed");
+                let _ended = running.child.kill().await;
+            }
+        }
+        self.running = rest;
+    }
+
+    fn start(&mut self, who: ProcessId) -> Result<(), Failure> {
+        let log_path = self.layout.log_file(who);
+        let log = File::options().create(true).append(true).open(&log_path);
+        let log = log.map_err(|error| cannot_write(&log_path, &error))?;
+        let mut command = Command::new(&self.executable);
+        command
+            .args(["--output", "json", who.kind(), "--config"])
+            .arg(self.layout.config_file(who))
+            .args(["--threads", &self.threads.to_string()]);
+        if matches!(who, ProcessId::Node(_)) {
+            command.arg("--low-priority");
+            if !self.layout.founded_marker(who).exists() {
+                command.arg("--bootstrap");
+            }
+        }
+        command
+            .args(["--parent", &std::process::id().to_string()])
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(log)
+            // Ctrl-C is for this process only, which stops its children in order.
+            .process_group(0)
+            .kill_on_drop(true);
+        let child = command.spawn();
+        let child = child.map_err(|error| {
+            Failure::unexpected(format!("cannot start {}: {error}", who.name()))
+        })?;
+        let pid = child.id().unwrap_or_default();
+        self.running.push(Running { who, pid, child });
+        self.write_pids()
+    }
+
+    /// Waits for the one line that a child prints when it is ready.
+    async fn await_ready(&mut self, who: ProcessId, checklist: &Checklist) -> Result<(), Failure> {
+        let name = who.name();
+        let step = checklist.begin(&name);
+        let log_path = self.layout.log_file(who);
+        let env = self.env.clone();
+        let running = self.running.iter_mut().find(|running| running.who == who);
+        let running = running.expect("a child that was started runs until it is seen to end");
+        let stdout = running.child.stdout.take();
+        let mut lines = BufReader::new(stdout.expect("the output is piped")).lines();
+        match env.timeout(READY_TIME_MAX, lines.next_line()).await {
+            Ok(Ok(Some(_ready))) => {
+                // The pipe stays open, so that the child can print until it ends.
+                drop(env.spawn("child-output", async move {
+                    while let Ok(Some(_)) = lines.next_line().await {}
+                }));
+                let (pid, address) = (running.pid, self.layout.address(who));
+                step.done(&format!("{name:<10} {address:<16} process {pid}"));
+                Ok(())
+            }
+            Ok(_) => {
+                let how = describe(running.child.wait().await.ok());
+                drop(step);
+                checklist.failed(&format!("{name} {how}"));
+                checklist.quote(&log_tail(&log_path));
+                Err(Failure::unexpected(format!("{name} {how} while starting"))
+                    .next(format!("see {}", log_path.display())))
+            }
+            Err(_elapsed) => {
+                drop(step);
+                checklist.quote(&log_tail(&log_path));
+                let seconds = READY_TIME_MAX.as_secs();
+                let what = format!("{name} was not ready after {seconds} s");
+                Err(Failure::unexpected(what).next(format!("see {}", log_path.display())))
+            }
+        }
+    }
+
+    /// Writes the process ids to a file, for people and tests that kill processes.
+    fn write_pids(&self) -> Result<(), Failure> {
+        let list = |kind: &str| {
+            self.running
+                .iter()
+                .filter(|running| running.who.kind() == kind)
+                .map(|running| {
+                    json!({
+                        "name": running.who.name(),
+                        "pid": running.pid,
+                        "address": self.layout.address(running.who),
+                    })
+                })
+                .collect::<Vec<_>>()
+        };
+        let pids = json!({
+            "demo": std::process::id(),
+            "nodes": list("node"),
+            "gateways": list("gateway"),
+        });
+        // Renamed, so that readers never see a partial file.
+        let path = self.layout.pids_file();
+        let new = path.with_extension("json.new");
+        fs::write(&new, format!("{pids:#}\n"))
+            .and_then(|()| fs::rename(&new, &path))
+            .map_err(|error| cannot_write(&path, &error))
+    }
+}
+
+/// The exit status, to follow the name of a process.
+fn describe(status: Option<ExitStatus>) -> String {
+    let Some(status) = status else {
+        return "ended".to_owned();
+    };
+    match (status.code(), status.signal()) {
+        (Some(code), _) => format!("ended with exit code {code}"),
+        (None, Some(signal)) => format!("was killed by signal {signal}"),
+        (None, None) => "ended".to_owned(),
+    }
+}
+
+/// The last lines of a log; none if it cannot be read.
+fn log_tail(path: &Path) -> Vec<String> {
+    let content = fs::read(path).unwrap_or_default();
+    let tail = &content[content.len().saturating_sub(LOG_TAIL_BYTES)..];
+    let text = String::from_utf8_lossy(tail);
+    let lines: Vec<_> = text.lines().map(str::to_owned).collect();
+    lines[lines.len().saturating_sub(LOG_LINES_SHOWN)..].to_vec()
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    #[test]
+    fn the_end_of_a_log_is_its_last_lines() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("node.log");
+        assert!(log_tail(&path).is_empty());
+        let text: String = (0..10_000).map(|line| format!("line {line}\n")).collect();
+        fs::write(&path, text).unwrap();
+        let tail = log_tail(&path);
+        assert_eq!(tail.len(), LOG_LINES_SHOWN);
+        assert_eq!(tail.last().unwrap(), "line 9999");
+    }
+
+    #[test]
+    fn exit_statuses_are_described() {
+        let ended = |raw| describe(Some(ExitStatus::from_raw(raw)));
+        assert_eq!(ended(9), "was killed by signal 9");
+        assert_eq!(ended(2 << 8), "ended with exit code 2");
+    }
+
+    #[test]
+    fn the_log_explains_an_end_unless_the_process_was_stopped_or_killed() {
+        let ended = |raw, line: &str| {
+            let status = Some(ExitStatus::from_raw(raw));
+            Ended::new(ProcessId::Node(1), status, vec![format!("error: {line}")])
+        };
+        assert!(ended(1 << 8, quorate_node::REMOVED).was_removed());
+        assert!(!ended(1 << 8, "the disk is full").was_removed());
+        assert!(!ended(1 << 8, "the disk is full").was_stopped);
+        assert!(ended(9, "cannot connect to a node").log.is_empty());
+        let stopped = ended(0, "cannot connect to a node");
+        assert!(stopped.was_stopped && stopped.log.is_empty());
+    }
+}

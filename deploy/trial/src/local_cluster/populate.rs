@@ -1,0 +1,337 @@
+//! Makes a started cluster ready to sell: waits for the leaders, then adds a program, sites, a device, stock and holders.
+//!
+//! Invariant: idempotent, because it runs at every start.
+
+use std::{fs, time::Duration};
+
+use quorate_client::{
+    AdminClient, AdminError, Operator, ReadError, SessionError, StockClient, Terminal,
+    TerminalIdentity,
+};
+use quorate_link::Env;
+use quorate_proto::{
+    admin::{
+        GetStatusRequest, GetStatusResponse, Health, ProgramStatus, PutProgramRequest, ShardStatus,
+    },
+    ids::SiteCode,
+    program::Program,
+    status::ErrorReason,
+    v1::{GetStockRequest, ReceiveStockRequest, SetHeldRequest, SetNoticeRequest},
+};
+use quorate_shell::{context::CliContext, exit::Failure, sites_file};
+
+use super::{
+    checklist::Checklist,
+    directory::cannot_write,
+    example,
+    invented::{self, holders::Holder},
+    layout::{Layout, ProcessId},
+    register,
+};
+
+/// For one call.
+pub(super) const CALL_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// How long to wait for the leaders.
+const LEADERS_TIME_MAX: Duration = Duration::from_secs(90);
+
+/// How often the status is polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
+
+/// The first stock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum OpeningStock {
+    AtSomeSites,
+    None,
+}
+
+/// A cluster that can sell.
+pub(crate) struct Populated {
+    pub(crate) status: GetStatusResponse,
+    /// `None`: it has the Korean example.
+    pub(crate) invented: Option<Invented>,
+}
+
+/// The holders of a program that is not the Korean example.
+pub(crate) struct Invented {
+    pub(crate) program: Program,
+    pub(crate) holders: Vec<Holder>,
+    /// The text of each holder's card; empty if the program has none.
+    pub(crate) cards: Vec<String>,
+    /// The cluster's time, Unix milliseconds.
+    pub(crate) now_ms: i64,
+}
+
+pub(crate) async fn populate(
+    layout: &Layout,
+    stock: OpeningStock,
+    checklist: &Checklist,
+    env: &Env,
+) -> Result<Populated, Failure> {
+    let other = layout.shape.other_program.as_ref();
+    let other = other.map(|_| layout.program());
+    let other = other.transpose()?;
+    let file = layout.context_file();
+    let context = CliContext::from_file(&file, CALL_TIME_MAX, checklist.output, env.clone())?;
+    let operator = context.operator()?;
+    let status = await_leaders(&operator, checklist, env).await?;
+    mark_founded(layout)?;
+    put_program(layout, &operator, &status, checklist, env).await?;
+    let step = checklist.begin("sites");
+    let sites = sites_file::read(&layout.sites_file())?.sites;
+    let imported = operator.import_sites(&sites, CALL_TIME_MAX, |_| {}).await;
+    imported?;
+    step.done(&match other {
+        Some(_) => format!("{} invented sites", sites.len()),
+        None => format!("{} sites, of all three kinds", sites.len()),
+    });
+    let step = checklist.begin("terminal");
+    let terminal = context.terminal()?;
+    // The directory's list may be that of an earlier release, which has only the first few of the example's sites.
+    let stocked = sites.iter().zip(example::site_codes());
+    let stocked = stocked
+        .take_while(|(site, code)| site.code == *code)
+        .count();
+    let at_sites = match stock {
+        OpeningStock::AtSomeSites if other.is_some() => &sites[..],
+        OpeningStock::AtSomeSites => &sites[..stocked.min(example::OPENING_STOCK.len())],
+        OpeningStock::None => &sites[..1],
+    };
+    let identities = at_sites.iter().map(|site| TerminalIdentity {
+        site: SiteCode::parse(&site.code).expect("the file's codes are valid"),
+        ..terminal.identity().clone()
+    });
+    let mut usable = Vec::new();
+    for (index, identity) in identities.enumerate() {
+        let method = AdminClient::enroll_device;
+        let enrolled = operator.change(identity.enrollment(), method, CALL_TIME_MAX);
+        match enrolled.await {
+            Ok(_) => usable.push((identity, index)),
+            Err(AdminError::Rejected(rejection))
+                if rejection.reason == Some(ErrorReason::DeviceKeyConflict) =>
+            {
+                tracing::warn!(site = %identity.site, "the demo's terminal was revoked or replaced here");
+            }
+            Err(error) => return Err(error.into()),
+        }
+    }
+    step.done(&format!(
+        "terminal {} at site {}",
+        terminal.device(),
+        terminal.site()
+    ));
+    if stock == OpeningStock::None {
+        return Ok(Populated {
+            status: status_of(&operator).await?,
+            invented: None,
+        });
+    }
+    let step = checklist.begin("goods");
+    let connection = context.connection()?;
+    for ((identity, index), number) in usable.into_iter().zip(1..) {
+        // The same at every start, so that each change is made once.
+        let site = identity.site;
+        let key = identity.key.clone();
+        let request_id = |what: &[u8]| key.request_id(&[what, site.as_bytes()]);
+        let terminal = Terminal::new(connection.clone(), identity);
+        if !awaits_goods(&terminal).await? {
+            continue;
+        }
+        if let Some(program) = &other {
+            for (product, quantity) in invented::sites::opening_stock(program, index) {
+                let id = request_id(format!("opening stock of {product}").as_bytes());
+                let request = ReceiveStockRequest {
+                    request_id: id.to_string(),
+                    product: product.to_string(),
+                    quantity,
+                    ..ReceiveStockRequest::default()
+                };
+                let method = StockClient::receive_stock;
+                terminal.write(id, request, method, CALL_TIME_MAX).await?;
+            }
+            continue;
+        }
+        let id = request_id(b"opening stock");
+        let request = ReceiveStockRequest {
+            request_id: id.to_string(),
+            quantity: example::OPENING_STOCK[index],
+            ..ReceiveStockRequest::default()
+        };
+        let method = StockClient::receive_stock;
+        terminal.write(id, request, method, CALL_TIME_MAX).await?;
+        if number == 6 {
+            let id = request_id(b"notice");
+            let request = SetNoticeRequest {
+                request_id: id.to_string(),
+                notice: example::NOTICE.to_owned(),
+            };
+            let method = StockClient::set_notice;
+            terminal.write(id, request, method, CALL_TIME_MAX).await?;
+        }
+        if number == 8 {
+            let id = request_id(b"tickets");
+            let request = SetHeldRequest {
+                request_id: id.to_string(),
+                held: example::HELD,
+                ..SetHeldRequest::default()
+            };
+            let method = StockClient::set_held;
+            terminal.write(id, request, method, CALL_TIME_MAX).await?;
+        }
+    }
+    step.done(&format!(
+        "goods at {} sites; the public sees them at http://{}",
+        at_sites.len(),
+        layout.public_address(ProcessId::Gateway(1))
+    ));
+    let mut invented = None;
+    if let Some(program) = other {
+        let now_ms = layout.shape.time_ms(env.unix_ms());
+        let holders = invented::holders::holders(&program, now_ms);
+        let cards =
+            register::fill(layout, &program, &holders, &operator, checklist, now_ms).await?;
+        invented = Some(Invented {
+            program,
+            holders,
+            cards,
+            now_ms,
+        });
+    }
+    let status = status_of(&operator).await?;
+    Ok(Populated { status, invented })
+}
+
+/// Whether the terminal's site is open and has never received goods. A request id alone would not prevent a second delivery
+/// once it has expired.
+async fn awaits_goods(terminal: &Terminal) -> Result<bool, ReadError> {
+    let method = StockClient::get_stock;
+    match terminal
+        .read(GetStockRequest {}, method, CALL_TIME_MAX)
+        .await
+    {
+        Ok(stock) => Ok(stock.products.iter().all(|product| product.received == 0)),
+        // An operator has suspended the site, or limited its terminals.
+        Err(ReadError::Rejected(_) | ReadError::Session(SessionError::Rejected(_))) => Ok(false),
+        Err(error) => Err(error),
+    }
+}
+
+async fn status_of(operator: &Operator) -> Result<GetStatusResponse, AdminError> {
+    let method = AdminClient::get_status;
+    operator
+        .call(GetStatusRequest {}, method, CALL_TIME_MAX)
+        .await
+}
+
+/// Waits until every shard has a leader and the cluster is healthy.
+async fn await_leaders(
+    operator: &Operator,
+    checklist: &Checklist,
+    env: &Env,
+) -> Result<GetStatusResponse, Failure> {
+    let step = checklist.begin("shards elect their leaders");
+    let give_up = env.monotonic() + LEADERS_TIME_MAX;
+    loop {
+        let problem = match status_of(operator).await {
+            Ok(status) if is_healthy(&status) => {
+                let shards = status.shards.iter().filter(|shard| shard.shard != 0);
+                step.done(&format!("{} shards have leaders", shards.count()));
+                return Ok(status);
+            }
+            Ok(status) => describe(&status),
+            Err(error) => error.to_string(),
+        };
+        if env.monotonic() > give_up {
+            let seconds = LEADERS_TIME_MAX.as_secs();
+            return Err(Failure::unexpected(format!(
+                "the cluster was not healthy after {seconds} s: {problem}"
+            ))
+            .next("see the logs of the nodes"));
+        }
+        env.sleep(POLL_INTERVAL).await;
+    }
+}
+
+fn is_healthy(status: &GetStatusResponse) -> bool {
+    let led = |shard: &ShardStatus| shard.leader().is_some();
+    status.health() == Health::Ok && !status.shards.is_empty() && status.shards.iter().all(led)
+}
+
+fn describe(status: &GetStatusResponse) -> String {
+    let nodes = status
+        .nodes
+        .iter()
+        .filter(|node| node.health() != Health::Ok)
+        .map(|node| format!("node {}: {}", node.node_id, node.detail));
+    let shards = status
+        .shards
+        .iter()
+        .filter(|shard| shard.health() != Health::Ok || shard.leader().is_none())
+        .map(|shard| format!("shard {}: {}", shard.shard, shard.detail));
+    let all: Vec<_> = nodes.chain(shards).take(3).collect();
+    if all.is_empty() {
+        "no shard is known".to_owned()
+    } else {
+        all.join(", ")
+    }
+}
+
+/// From now on, a node with an empty disk joins as a replacement.
+fn mark_founded(layout: &Layout) -> Result<(), Failure> {
+    for node in layout.nodes() {
+        let path = layout.founded_marker(node);
+        fs::write(
+            &path,
+            "This cluster is founded; its nodes never found another.\n",
+        )
+        .map_err(|error| cannot_write(&path, &error))?;
+    }
+    Ok(())
+}
+
+async fn put_program(
+    layout: &Layout,
+    operator: &Operator,
+    status: &GetStatusResponse,
+    checklist: &Checklist,
+    env: &Env,
+) -> Result<(), Failure> {
+    let step = checklist.begin("program");
+    let name = layout.shape.program_id();
+    let is_it = |program: &&ProgramStatus| program.program == name;
+    if let Some(program) = status.programs.iter().find(is_it) {
+        step.done(&format!(
+            "program {}, version {}",
+            program.program, program.version
+        ));
+        return Ok(());
+    }
+    let program = quorate_policy::load(&layout.program_file())?;
+    let request = PutProgramRequest {
+        program: Some((&program).into()),
+        ..PutProgramRequest::default()
+    };
+    operator
+        .change(request, AdminClient::put_program, CALL_TIME_MAX)
+        .await?;
+    // Until a shard has the program, it does not know it.
+    let everywhere = |program: &ProgramStatus| program.shards_current == program.shards_total;
+    let give_up = env.monotonic() + LEADERS_TIME_MAX;
+    while !status_of(operator)
+        .await?
+        .programs
+        .iter()
+        .find(is_it)
+        .is_some_and(everywhere)
+    {
+        if env.monotonic() > give_up {
+            let problem = format!("some shards have not received program {name}");
+            return Err(Failure::unexpected(problem).next("see the logs of the nodes"));
+        }
+        env.sleep(POLL_INTERVAL).await;
+    }
+    let rules = program.rules().len();
+    let plural = if rules == 1 { "" } else { "s" };
+    step.done(&format!("program {}: {rules} rule{plural}", program.id()));
+    Ok(())
+}

@@ -1,0 +1,68 @@
+//! The ports of a local cluster: whether they are free before it starts, and which of its processes run.
+
+use std::net::{Ipv4Addr, TcpListener};
+
+use quorate_shell::exit::Failure;
+
+use super::layout::{Layout, ProcessId};
+
+/// # Errors
+/// A port is in use. The message names it and the process that needs it.
+pub(crate) fn all_free(layout: &Layout) -> Result<(), Failure> {
+    let port = |who| (layout.port(who), who);
+    let public = |who| (layout.public_port(who), who);
+    let tills = |who| (layout.tills_port(who), who);
+    let gateways = layout.gateways().map(port);
+    let gateways = gateways.chain(layout.gateways().map(public));
+    let gateways = gateways.chain(layout.gateways().map(tills));
+    for (port, who) in gateways.chain(layout.nodes().map(port)) {
+        if let Err(error) = TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
+            let name = who.name();
+            let what = match error.kind() {
+                std::io::ErrorKind::AddrInUse => {
+                    format!("port {port} is taken, which {name} needs")
+                }
+                _ => format!("{name} cannot use port {port}: {error}"),
+            };
+            return Err(Failure::usage(what).next(
+                "stop what uses it (another demo?), or give a new demo other ports with --port-base and --dir",
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Whether a process listens on the port of this one: a child, or one that was started by hand in its place.
+pub(crate) fn is_running(layout: &Layout, who: ProcessId) -> bool {
+    TcpListener::bind((Ipv4Addr::LOCALHOST, layout.port(who)))
+        .is_err_and(|error| error.kind() == std::io::ErrorKind::AddrInUse)
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use std::path::Path;
+
+    use super::*;
+    use crate::local_cluster::layout::Shape;
+
+    #[test]
+    fn a_taken_port_is_named_with_the_process_that_needs_it() {
+        let taken = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        let shape = Shape {
+            gateways: 1,
+            nodes: 0,
+            port_base: taken.local_addr().unwrap().port(),
+            ..Shape::default()
+        };
+        let layout = Layout::new(Path::new("demo"), shape);
+        let failure = all_free(&layout).unwrap_err();
+        let port = layout.shape.port_base;
+        let expected = format!("port {port} is taken, which gateway-1 needs");
+        assert!(failure.to_string().starts_with(&expected), "{failure}");
+        assert!(is_running(&layout, ProcessId::Gateway(1)));
+        drop(taken);
+        all_free(&layout).unwrap();
+        assert!(!is_running(&layout, ProcessId::Gateway(1)));
+    }
+}

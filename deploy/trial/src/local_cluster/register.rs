@@ -1,0 +1,129 @@
+//! Puts the invented holders into a demo's register, and prints their cards.
+//!
+//! Invariant: the register is filled once, so that what a user changes survives a restart.
+
+use std::fs;
+
+use jiff::Timestamp;
+use quorate_client::{AdminClient, Operator};
+use quorate_proto::{
+    admin::{self, ImportRegisterRequest, ImportedRow, IssueCardsRequest},
+    program::Program,
+    v1::CitizenId,
+};
+use quorate_setup::card_files::CardFiles;
+use quorate_shell::exit::Failure;
+use tokio::sync::mpsc;
+
+use super::{
+    checklist::Checklist,
+    directory::cannot_write,
+    invented::holders::{self, Holder},
+    layout::Layout,
+    populate::CALL_TIME_MAX,
+};
+
+/// Relative to the demo's directory, as the next two. It is written when the register is filled.
+pub(crate) const HOLDERS_FILE: &str = "holders.csv";
+pub(crate) const CARDS_FILE: &str = "cards.csv";
+pub(crate) const SHEET_FILE: &str = "cards.html";
+
+const DAY_MS: i64 = 24 * 3600 * 1000;
+
+/// Returns the text of each holder's valid card; none if the program has no cards.
+pub(crate) async fn fill(
+    layout: &Layout,
+    program: &Program,
+    holders: &[Holder],
+    operator: &Operator,
+    checklist: &Checklist,
+    now_ms: i64,
+) -> Result<Vec<String>, Failure> {
+    if holders.is_empty() {
+        return Ok(Vec::new());
+    }
+    let step = checklist.begin("holders");
+    let path = layout.path(HOLDERS_FILE);
+    if !path.exists() {
+        if program.lists_limits() {
+            import(program, holders, operator, now_ms).await?;
+        }
+        fs::write(&path, holders::register(holders))
+            .map_err(|error| cannot_write(&path, &error))?;
+    }
+    step.done(&format!(
+        "{} invented holders in {}",
+        holders.len(),
+        path.display()
+    ));
+    if program.cards().is_none() {
+        return Ok(Vec::new());
+    }
+    let step = checklist.begin("cards");
+    let request = IssueCardsRequest {
+        program: program.id().to_string(),
+        holders: holders.iter().map(citizen).collect(),
+    };
+    let issued = operator.call(request, AdminClient::issue_cards, CALL_TIME_MAX);
+    let cards = issued.await?.cards;
+    let (table, sheet) = (layout.path(CARDS_FILE), layout.path(SHEET_FILE));
+    let mut files = CardFiles::replacing(program, Some(&table), Some(&sheet))?;
+    for (holder, card) in holders.iter().zip(&cards) {
+        if !card.error.is_empty() {
+            return Err(Failure::unexpected(format!(
+                "an invented holder gets no card: {}",
+                card.error
+            )));
+        }
+        files.add(&holder.id, card)?;
+    }
+    files.finish()?;
+    step.done(&format!(
+        "their cards in {} and {}",
+        table.display(),
+        sheet.display()
+    ));
+    Ok(cards.into_iter().map(|card| card.text).collect())
+}
+
+async fn import(
+    program: &Program,
+    holders: &[Holder],
+    operator: &Operator,
+    now_ms: i64,
+) -> Result<(), Failure> {
+    // A file that a user imports today is newer.
+    let yesterday = Timestamp::from_millisecond(now_ms - DAY_MS).unwrap_or_default();
+    let row = |(holder, line): (&Holder, u64)| ImportedRow {
+        line,
+        citizen: Some(citizen(holder)),
+        entitlement: Some(admin::Entitlement {
+            class: holder.entitlement.class.to_string(),
+            members: holder.entitlement.members.into(),
+            ..admin::Entitlement::default()
+        }),
+    };
+    let request = ImportRegisterRequest {
+        program: program.id().to_string(),
+        dated: program.zone().to_datetime(yesterday).date().to_string(),
+        dry_run: false,
+        rows: holders.iter().zip(2..).map(row).collect(),
+    };
+    let (_, no_more) = mpsc::channel(1);
+    let mut refused = Vec::new();
+    let imported = operator.import_register(request, no_more, CALL_TIME_MAX, |response| {
+        refused.extend(response.refused);
+    });
+    imported.await.map_err(|error| error.source)?;
+    refused.first().map_or(Ok(()), |row| {
+        let what = format!("an invented holder is refused: {}", row.message);
+        Err(Failure::unexpected(what))
+    })
+}
+
+fn citizen(holder: &Holder) -> CitizenId {
+    CitizenId {
+        scheme: holder.scheme.clone(),
+        number: holder.id.clone(),
+    }
+}

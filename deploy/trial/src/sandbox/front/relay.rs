@@ -1,0 +1,333 @@
+//! One call of the terminal: it is noted in the transcript, and refused or passed on as the faults say.
+
+use std::{
+    convert::Infallible,
+    future,
+    task::{Context, Poll},
+};
+
+use futures_util::{
+    FutureExt as _, StreamExt as _, TryStreamExt as _,
+    future::BoxFuture,
+    stream::{self, BoxStream},
+};
+use http::uri::PathAndQuery;
+use prost::{Message, bytes::Bytes};
+use quorate_client::new_request_id;
+use quorate_link::PeerInfo;
+use quorate_proto::{
+    ids::RequestId,
+    status::{ErrorReason, METADATA_REQUEST_ID, reason_of, to_status},
+    v1::{self, Decision, SlipOutcome},
+};
+use sha2::{Digest as _, Sha256};
+use tonic::{
+    Request, Response, Status, Streaming,
+    body::Body,
+    codegen::Service,
+    server::{Grpc, StreamingService},
+};
+
+use super::{
+    Front,
+    raw::{self, Raw, Upstream},
+};
+use crate::sandbox::{
+    faults::Loss,
+    transcript::{Answer, Call, Method, Upload},
+};
+
+const VOID: &str = "/quorate.v1.Ration/Void";
+const HAND_IN_SLIPS: &str = "/quorate.v1.Slips/HandInSlips";
+
+/// The message of the errors that the sandbox makes up.
+const PLAYED: &str = "played by the sandbox";
+
+type Messages = BoxStream<'static, Result<Bytes, Status>>;
+
+/// The service behind one address of the front.
+#[derive(Clone)]
+pub(super) struct Relay {
+    pub(super) front: Front,
+    /// The index of the address.
+    pub(super) gateway: usize,
+}
+
+/// The relay for one method.
+#[derive(Clone)]
+struct Route {
+    relay: Relay,
+    path: PathAndQuery,
+}
+
+/// A call that is under way.
+#[derive(Clone)]
+struct Exchange {
+    front: Front,
+    upstream: Upstream,
+    connection: Option<PeerInfo>,
+    call: Call,
+    /// Of the call in the transcript.
+    index: usize,
+}
+
+impl Service<http::Request<Body>> for Relay {
+    type Response = http::Response<Body>;
+    type Error = Infallible;
+    type Future = BoxFuture<'static, Result<Self::Response, Infallible>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
+        let path = request.uri().path_and_query().cloned();
+        let route = Route {
+            relay: self.clone(),
+            path: path.unwrap_or_else(|| PathAndQuery::from_static("/")),
+        };
+        async move { Ok(Grpc::new(Raw).streaming(route, request).await) }.boxed()
+    }
+}
+
+impl StreamingService<Bytes> for Route {
+    type Response = Bytes;
+    type ResponseStream = Messages;
+    type Future = BoxFuture<'static, Result<Response<Messages>, Status>>;
+
+    fn call(&mut self, request: Request<Streaming<Bytes>>) -> Self::Future {
+        let answers = self.clone().answer(request);
+        answers.map(|answers| answers.map(Response::new)).boxed()
+    }
+}
+
+impl Route {
+    async fn answer(self, request: Request<Streaming<Bytes>>) -> Result<Messages, Status> {
+        let (metadata, extensions, mut messages) = request.into_parts();
+        let method = Method::of(self.path.path());
+        let message = match method {
+            Method::UploadSlips | Method::Other => Bytes::new(),
+            _ => raw::first(&mut messages).await?,
+        };
+        let has_deadline = metadata.contains_key("grpc-timeout");
+        let (index, call) = self.relay.note(method, has_deadline, &message);
+        let front = self.relay.front;
+        let token = metadata.get("authorization").map(|it| it.as_bytes());
+        let refusal = front.faults().refusal(&call, token);
+        let exchange = Exchange {
+            upstream: Upstream {
+                channel: front.0.upstream.clone(),
+                metadata,
+            },
+            front,
+            connection: extensions.get::<PeerInfo>().cloned(),
+            call,
+            index,
+        };
+        if let Some(refusal) = refusal {
+            let status = to_status(refusal.reason, PLAYED, &[], refusal.retry_after);
+            return Err(exchange.failed(status));
+        }
+        match method {
+            Method::UploadSlips => {
+                let slips = messages.and_then(async |it| decode::<v1::UploadSlipsRequest>(&it));
+                Ok(exchange.slips(slips.map_ok(|it| it.slip.unwrap_or_default()).boxed()))
+            }
+            Method::HandInSlips => {
+                let slips = decode::<v1::HandInSlipsRequest>(&message)?.slips;
+                Ok(exchange.slips(stream::iter(slips).map(Ok).boxed()))
+            }
+            Method::Other => exchange.stream(self.path, messages).await,
+            _ => {
+                let answer = exchange.unary(self.path, message).await?;
+                Ok(stream::iter([Ok(answer)]).boxed())
+            }
+        }
+    }
+}
+
+impl Relay {
+    /// Adds a call to the transcript, and returns it with its index.
+    fn note(&self, method: Method, has_deadline: bool, message: &Bytes) -> (usize, Call) {
+        // The gateway answers a message that cannot be decoded.
+        let (citizen, request_id) = match method {
+            Method::Check => {
+                let check: v1::CheckRequest = decode(message).unwrap_or_default();
+                (check.citizen, None)
+            }
+            Method::Record => {
+                let sale: v1::RecordRequest = decode(message).unwrap_or_default();
+                (sale.citizen, RequestId::parse(&sale.request_id).ok())
+            }
+            _ => (None, None),
+        };
+        let mut transcript = self.front.transcript();
+        let call = Call {
+            at: self.front.0.env.monotonic(),
+            during: transcript.visits.last().map(|visit| visit.customer),
+            gateway: self.gateway,
+            method,
+            has_deadline,
+            customer: citizen.and_then(|citizen| transcript.customer(&citizen.number)),
+            request_id,
+            answer: Answer::None,
+        };
+        transcript.calls.push(call);
+        (transcript.calls.len() - 1, call)
+    }
+}
+
+impl Exchange {
+    async fn unary(&self, path: PathAndQuery, message: Bytes) -> Result<Bytes, Status> {
+        let env = &self.front.0.env;
+        if self.call.method == Method::WaitForCapacity {
+            let left = self.front.faults().overload_left(env.monotonic());
+            env.sleep(left).await;
+        }
+        let reply = self.upstream.unary(path, message.clone()).await;
+        let reply = reply.map_err(|status| self.failed(status))?;
+        let answer = answer_of(self.call.method, &reply)?;
+        if (self.call.method, answer) == (Method::Record, Answer::Granted) {
+            let loss = self.front.faults().loss(&self.call);
+            if let Some(loss) = loss {
+                self.answered(Answer::Lost);
+                return Err(self.lose(loss, decode(&message)?).await);
+            }
+        }
+        self.answered(answer);
+        Ok(reply)
+    }
+
+    /// Never returns if the connection breaks: the call ends with it.
+    async fn lose(&self, loss: Loss, sale: v1::RecordRequest) -> Status {
+        match loss {
+            Loss::Outcome => {
+                let metadata = [(METADATA_REQUEST_ID, &*sale.request_id)];
+                return to_status(ErrorReason::OutcomeUnknown, PLAYED, &metadata, None);
+            }
+            Loss::Sale => self.undo(sale).await,
+            Loss::Gateways => self.front.close_all(),
+            Loss::Connection => {}
+        }
+        self.connection.iter().for_each(PeerInfo::disconnect);
+        future::pending().await
+    }
+
+    /// As another till of the site would.
+    async fn undo(&self, sale: v1::RecordRequest) {
+        let void = v1::VoidRequest {
+            request_id: new_request_id(&self.front.0.env).to_string(),
+            citizen: sale.citizen,
+            program: sale.program,
+            sale_request_id: sale.request_id,
+            sealed_citizen: None,
+        };
+        let path = PathAndQuery::from_static(VOID);
+        if let Err(status) = self.upstream.unary(path, encode(&void)).await {
+            tracing::warn!(reason = ?reason_of(&status), "the sandbox could not undo a sale");
+        }
+    }
+
+    async fn stream(
+        &self,
+        path: PathAndQuery,
+        messages: Streaming<Bytes>,
+    ) -> Result<Messages, Status> {
+        let messages = messages.filter_map(|message| future::ready(message.ok()));
+        let answers = self.upstream.stream(path, messages).await;
+        let answers = answers.map_err(|status| self.failed(status))?;
+        self.answered(Answer::Done);
+        Ok(answers.boxed())
+    }
+
+    /// Passes slips on one by one, so that each can be postponed.
+    fn slips(self, slips: BoxStream<'static, Result<v1::Slip, Status>>) -> Messages {
+        self.answered(Answer::Done);
+        slips.and_then(move |slip| self.clone().slip(slip)).boxed()
+    }
+
+    async fn slip(self, slip: v1::Slip) -> Result<Bytes, Status> {
+        let (index, upload) = self.note_upload(&slip);
+        let reply = if upload.is_postponed {
+            encode(&v1::UploadSlipsResponse {
+                sequence: slip.sequence,
+                request_id: slip.request_id,
+                outcome: SlipOutcome::NotDecided.into(),
+                detail: PLAYED.to_owned(),
+                ..v1::UploadSlipsResponse::default()
+            })
+        } else {
+            let request = encode(&v1::HandInSlipsRequest { slips: vec![slip] });
+            let path = PathAndQuery::from_static(HAND_IN_SLIPS);
+            let reply = self.upstream.unary(path, request).await;
+            reply.map_err(|status| self.failed(status))?
+        };
+        let answer: v1::UploadSlipsResponse = decode(&reply)?;
+        self.front.transcript().uploads[index] = Upload {
+            outcome: answer.outcome(),
+            rejection: answer.rejection(),
+            ..upload
+        };
+        Ok(reply)
+    }
+
+    /// Adds a slip to the transcript, and returns it with its index.
+    fn note_upload(&self, slip: &v1::Slip) -> (usize, Upload) {
+        let request_id = RequestId::parse(&slip.request_id).ok();
+        let sealing = &self.front.0.sealing;
+        let citizen = request_id.and_then(|id| sealing.open(&slip.sealed_citizen, id).ok());
+        let is_postponed = request_id.is_some_and(|id| self.front.faults().postpones(id));
+        let mut transcript = self.front.transcript();
+        let upload = Upload {
+            customer: citizen.and_then(|citizen| transcript.customer(&citizen.number)),
+            request_id,
+            digest: Sha256::digest(slip.encode_to_vec()).into(),
+            is_postponed,
+            outcome: SlipOutcome::Unspecified,
+            rejection: v1::SlipRejection::Unspecified,
+        };
+        transcript.uploads.push(upload);
+        (transcript.uploads.len() - 1, upload)
+    }
+
+    fn answered(&self, answer: Answer) {
+        self.front.transcript().calls[self.index].answer = answer;
+    }
+
+    fn failed(&self, status: Status) -> Status {
+        self.answered(Answer::Failed(reason_of(&status)));
+        status
+    }
+}
+
+fn answer_of(method: Method, reply: &Bytes) -> Result<Answer, Status> {
+    let (verdict, undone_at) = match method {
+        Method::Check => (decode::<v1::CheckResponse>(reply)?.verdict, None),
+        Method::Record => {
+            let recorded: v1::RecordResponse = decode(reply)?;
+            (recorded.verdict, recorded.undone_at)
+        }
+        _ => return Ok(Answer::Done),
+    };
+    Ok(match (verdict.unwrap_or_default().decision(), undone_at) {
+        (Decision::Granted, None) => Answer::Granted,
+        (Decision::Granted, Some(_)) => Answer::Undone,
+        (Decision::Denied | Decision::Unspecified, _) => Answer::Denied,
+    })
+}
+
+fn decode<M: Message + Default>(message: &Bytes) -> Result<M, Status> {
+    let invalid = |_| {
+        to_status(
+            ErrorReason::InvalidField,
+            "the message cannot be decoded",
+            &[],
+            None,
+        )
+    };
+    M::decode(message.clone()).map_err(invalid)
+}
+
+fn encode(message: &impl Message) -> Bytes {
+    message.encode_to_vec().into()
+}

@@ -17,7 +17,13 @@ mod report;
 mod throughput;
 
 use clap::Parser;
-use quorate_harness::{cluster::ClusterOptions, machine, with_cluster};
+use quorate_harness::{
+    cluster::ClusterOptions,
+    machine,
+    scheme::{self, Scheme},
+    with_cluster,
+};
+use quorate_proto::program::Program;
 
 use judge::Judge;
 use report::Report;
@@ -39,6 +45,10 @@ struct Options {
     #[arg(long, default_value_t = 1_000_000)]
     citizens: u64,
 
+    /// The ration program: the id of a shipped one, such as lk-fuel-2026, or a file [default: 100 units a week]
+    #[arg(long, value_name = "ID|FILE", value_parser = scheme::read, requires = "report_dir")]
+    scheme: Option<Program>,
+
     #[command(flatten)]
     output: output::Output,
 }
@@ -48,14 +58,16 @@ fn main() {
     with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
         let machine = machine::describe();
         println!("{machine}");
-        let mut judge = Judge::new(cluster);
+        let scheme = Scheme::install(cluster, options.scheme.as_ref()).await?;
+        let mut judge = Judge::new(cluster, &scheme);
         judge.play_first(cluster)?;
         let loads = throughput::measure(cluster, &options, &mut judge).await?;
-        let failovers = failover::measure(cluster, options.rounds).await?;
+        let failovers = failover::measure(cluster, &scheme, options.rounds).await?;
         let freshness = freshness::measure(cluster, options.seconds.max(10), &mut judge).await?;
-        let filled = throughput::fill(cluster, options.citizens).await?;
+        let filled = throughput::fill(cluster, &scheme, options.citizens).await?;
         let report = Report {
             machine,
+            program: options.scheme.as_ref().map(|it| it.id().to_string()),
             rounds: options.rounds,
             seconds: options.seconds,
             loads,

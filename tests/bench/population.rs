@@ -21,7 +21,7 @@ use clap::Parser;
 use quorate_core::keys;
 use quorate_harness::{
     cluster::{Cluster, ClusterOptions, program_id},
-    machine,
+    machine, median,
     targets::Targets,
 };
 use quorate_node::{
@@ -241,7 +241,8 @@ impl Report {
              |---:|---:|---:|---:|---:|\n",
             self.machine
         );
-        let medians = |it: &Population| [&it.cached, &it.uncached].map(|rates| median(rates));
+        let medians =
+            |it: &Population| [&it.cached, &it.uncached].map(|rates| median(rates.clone()));
         let mut lowest = [f64::INFINITY; 2];
         for population in &self.populations {
             let _ = write!(text, "| {} |", population.millions);
@@ -260,10 +261,4 @@ impl Report {
         }
         format!("{text}\n{targets}")
     }
-}
-
-fn median(rates: &[f64]) -> f64 {
-    let mut rates = rates.to_vec();
-    rates.sort_by(f64::total_cmp);
-    rates[rates.len() / 2]
 }

@@ -17,17 +17,19 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Parser;
-use quorate_check::history::{History, Record, Reply};
+use quorate_check::{AnyHistory, Summary};
 use quorate_harness::{
     cluster::{Cluster, ClusterOptions},
     judge::judge,
     machine,
     recorder::Recorder,
+    scheme::{self, Scheme},
     targets::Targets,
     with_cluster,
     workload::{Workload, WorkloadOptions},
 };
 use quorate_link::Env;
+use quorate_proto::program::Program;
 use quorate_storm::seen::Times;
 use serde::Serialize;
 
@@ -67,6 +69,10 @@ struct Options {
     /// Time between two splits or moves [default: that of a cluster]
     #[arg(long)]
     step_pause_ms: Option<u16>,
+
+    /// The ration program of the clients that call during the changes: the id of a shipped one, such as lk-fuel-2026, or a file [default: 100 units a week]
+    #[arg(long, value_name = "ID|FILE", value_parser = scheme::read, requires = "report_dir")]
+    scheme: Option<Program>,
 
     #[command(flatten)]
     output: output::Output,
@@ -141,9 +147,10 @@ fn main() -> anyhow::Result<()> {
             ..one_shard()
         };
         with_cluster(paced, async |cluster| {
-            report
-                .phases
-                .push((clients, change_under_load(cluster, clients).await?));
+            report.phases.push((
+                clients,
+                change_under_load(cluster, options.scheme.as_ref(), clients).await?,
+            ));
             Ok(())
         });
     }
@@ -168,7 +175,11 @@ fn main() -> anyhow::Result<()> {
         .write("scaling", &report.to_markdown(), &report)
 }
 
-async fn change_under_load(cluster: &mut Cluster, clients: u32) -> anyhow::Result<Vec<Phase>> {
+async fn change_under_load(
+    cluster: &mut Cluster,
+    program: Option<&Program>,
+    clients: u32,
+) -> anyhow::Result<Vec<Phase>> {
     let env = cluster.env.clone();
     let calls = WorkloadOptions {
         clients,
@@ -176,7 +187,8 @@ async fn change_under_load(cluster: &mut Cluster, clients: u32) -> anyhow::Resul
         ..WorkloadOptions::new(1)
     };
     let _awake = machine::Awake::start()?;
-    let workload = Workload::start(cluster, calls)?;
+    let scheme = Scheme::install(cluster, program).await?;
+    let workload = Workload::under(&scheme, cluster, calls).await?;
     // The clients connect and log in.
     env.sleep(WARM_UP).await;
     let mut timeline = Timeline::start(workload.recorder(), &env);
@@ -330,17 +342,15 @@ impl Phase {
         name: &'static str,
         time_us: &Range<u64>,
         disturbed: &[Range<u64>],
-        history: &History,
+        history: &AnyHistory,
     ) -> Self {
-        let calls = history
-            .records
-            .iter()
-            .filter(|call| time_us.contains(&call.start_us));
-        let is_undisturbed = |call: &&Record| {
+        let calls: Vec<_> = history.calls().collect();
+        let calls = calls.iter().filter(|call| time_us.contains(&call.start_us));
+        let is_undisturbed = |call: &&Summary<'_>| {
             let overlaps = |it: &Range<u64>| it.start < call.end_us && call.start_us < it.end;
             !disturbed.iter().any(overlaps)
         };
-        let took = |call: &Record| Duration::from_micros(call.end_us - call.start_us);
+        let took = |call: &Summary<'_>| Duration::from_micros(call.end_us - call.start_us);
         let all = Times::of(calls.clone().map(took));
         let undisturbed = Times::of(calls.clone().filter(is_undisturbed).map(took));
         let ms = |times: &Times, share| times.at(share).as_secs_f64() * 1e3;
@@ -348,9 +358,7 @@ impl Phase {
             name,
             seconds: (time_us.end - time_us.start) as f64 / 1e6,
             calls: all.count(),
-            errors: calls
-                .filter(|call| matches!(call.reply, Reply::NotDone { .. } | Reply::Unknown { .. }))
-                .count(),
+            errors: calls.filter(|call| call.failure.is_some()).count(),
             p50_ms: ms(&all, 0.5),
             p99_ms: ms(&all, 0.99),
             longest_ms: ms(&all, 1.0),

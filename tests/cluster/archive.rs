@@ -8,7 +8,10 @@ use std::{
 
 use anyhow::{Context as _, bail, ensure};
 use jiff::Timestamp;
-use quorate_check::history::{Call, History, Reply};
+use quorate_check::{
+    AnyHistory,
+    history::{Call, Reply},
+};
 use quorate_harness::{
     cluster::{Cluster, ClusterOptions, Process},
     http::{get, metric},
@@ -90,9 +93,12 @@ fn complete_until_ms(restored: &Value) -> anyhow::Result<i64> {
 /// the missing sales were decided.
 async fn compare(
     cluster: &Cluster,
-    history: &History,
+    history: &AnyHistory,
     (from_ms, to_ms): (i64, i64),
 ) -> anyhow::Result<Vec<i64>> {
+    let AnyHistory::Plain(history) = history else {
+        anyhow::bail!("the program takes lines");
+    };
     let people: BTreeSet<_> = history.records.iter().map(|it| it.citizen).collect();
     let stored = purchases(cluster, people).await?.into_values().flatten();
     let is_voided: BTreeMap<_, _> = stored

@@ -165,7 +165,7 @@ async fn back_up(
     let history = workload.finish().await?;
     drained(cluster).await?;
     let at_rest = archive.create(cluster)?;
-    let people = history.records.iter().map(|record| record.citizen);
+    let people = history.calls().map(|call| call.holder);
     let people = people.chain(BUYERS..BUYERS + 9).collect();
     Ok(([under_sales, at_rest], people))
 }
@@ -271,7 +271,7 @@ fn a_lost_majority_is_replaced_by_what_the_last_disk_has() {
         workload.await_grants(SALES, SALES_TIME_MAX).await?;
         let history = workload.finish().await?;
         drained(cluster).await?;
-        let people = history.records.iter().map(|record| record.citizen);
+        let people = history.calls().map(|call| call.holder);
         let people: BTreeSet<u64> = people.collect();
         let bought = purchases(cluster, people.iter().copied()).await?;
         let in_stock = stock(cluster).await?;

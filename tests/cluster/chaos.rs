@@ -16,13 +16,22 @@ use quorate_chaos::{
     schedule::Schedule,
     volume,
 };
-use quorate_harness::cluster::ClusterOptions;
+use quorate_harness::{
+    cluster::ClusterOptions,
+    scheme::{self, FUEL},
+};
 use tokio::runtime::Builder;
 
 use crate::PROGRAM;
 
 /// Injects each of these kinds once, in an order that depends on the seed. Requests the end after so many steps.
-fn inject(kinds: &[Kind], seed: u64, stop_requested_after: usize, operations: bool) {
+fn inject(
+    kinds: &[Kind],
+    seed: u64,
+    stop_requested_after: usize,
+    operations: bool,
+    scheme: Option<&str>,
+) {
     let directory = tempfile::Builder::new()
         .prefix(&volume::run_directory_prefix())
         .tempdir()
@@ -30,6 +39,7 @@ fn inject(kinds: &[Kind], seed: u64, stop_requested_after: usize, operations: bo
     let stop_requested = Arc::new(AtomicBool::new(false));
     let options = RunOptions {
         cluster: ClusterOptions::new(PROGRAM),
+        scheme: scheme.map(|name| scheme::read(name).expect("a shipped program")),
         directory: directory.path().to_owned(),
         capabilities: Capabilities::probe_without_volumes(directory.path()),
         seed,
@@ -82,15 +92,15 @@ fn faults_of_processes_links_clocks_and_syncs_during_operations() {
         Kind::ClockAhead,
         Kind::FailingSync,
     ];
-    inject(&kinds, 1, kinds.len(), true);
+    inject(&kinds, 1, kinds.len(), true, Some(FUEL));
 }
 
 #[test]
 fn a_disk_with_lost_writes_is_refused() {
-    inject(&[Kind::StaleCopy, Kind::LostDatabase], 2, 2, false);
+    inject(&[Kind::StaleCopy, Kind::LostDatabase], 2, 2, false, None);
 }
 
 #[test]
 fn a_run_that_ends_early_is_checked() {
-    inject(&[Kind::PauseNode, Kind::LossyLinks], 3, 1, false);
+    inject(&[Kind::PauseNode, Kind::LossyLinks], 3, 1, false, None);
 }

@@ -7,6 +7,7 @@ use quorate_client::{AdminClient, NationalId, TIME_LIMIT};
 use quorate_harness::{
     cli::Cli,
     cluster::{Cluster, ClusterOptions},
+    scheme::give_card_keys,
     shelves::drained,
     with_cluster,
 };
@@ -32,8 +33,7 @@ rules:
 #[test]
 fn a_day_at_a_filling_station() {
     with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
-        give_card_keys(cluster)?;
-        cluster.await_whole().await?;
+        give_card_keys(cluster).await?;
         let admin = Cli::new(Path::new(PROGRAM), &cluster.path("context.toml"));
         let file = cluster.path("fuel.yaml");
         fs::write(&file, FUEL)?;
@@ -82,18 +82,6 @@ fn a_day_at_a_filling_station() {
         drained(cluster).await?;
         cluster.verify().await.map(|_| ())
     });
-}
-
-fn give_card_keys(cluster: &mut Cluster) -> anyhow::Result<()> {
-    quorate_client::key_file::write_key(&cluster.path("secrets/card-keys"), &[7; 32])?;
-    let path = cluster.path("gateway-1/gateway.toml");
-    let with_keys = "[secrets]\ncard_keys = \"../secrets/card-keys\"\n";
-    fs::write(
-        &path,
-        fs::read_to_string(&path)?.replace("[secrets]\n", with_keys),
-    )?;
-    cluster.gateways[0].kill();
-    cluster.gateways[0].start(&[])
 }
 
 /// Runs a command whose arguments have no spaces.

@@ -38,6 +38,7 @@ mod rules;
 mod rust_client;
 mod sandbox;
 mod scaling;
+mod schemes;
 mod stock;
 mod storm;
 mod surroundings;

@@ -4,10 +4,8 @@
 use std::{fs, time::Duration};
 
 use anyhow::{Context as _, bail, ensure};
-use quorate_check::facts::Fact;
 use quorate_harness::{
     cluster::{Cluster, ClusterOptions, Process},
-    history::Reply,
     judge::judge,
     with_cluster,
     workload::{Workload, WorkloadOptions},
@@ -107,11 +105,8 @@ fn certificates_keys_and_the_pepper_are_replaced_under_load() {
         workload.await_grants(SALES, SALES_TIME_MAX).await?;
 
         let mut history = workload.finish().await?;
-        history.facts.push(Fact::PepperReplaced {});
-        let failed = history.records.iter().find(|record| {
-            let reply = &record.reply;
-            matches!(reply, Reply::NotDone { .. } | Reply::Unknown { .. })
-        });
+        history.add_pepper_replaced();
+        let failed = history.calls().find(|call| call.failure.is_some());
         ensure!(failed.is_none(), "a call failed: {failed:?}");
 
         // New connections to and from this node.

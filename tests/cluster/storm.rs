@@ -42,14 +42,13 @@ fn pharmacies_sell_while_post_offices_send_too_much() {
     #[expect(clippy::disallowed_methods, reason = "`make storm-mutant` sets it")]
     let program = std::env::var("QUORATE_STORM_PROGRAM").unwrap_or_else(|_| PROGRAM.to_owned());
     with_cluster(ClusterOptions::new(&program), async |cluster| {
-        let recorder = Arc::new(Recorder::new(cluster, PATIENCE));
-        let people = Arc::new(People::default());
+        let people = Arc::new(People::new(Recorder::new(cluster, PATIENCE), u64::MAX, 1));
+        let recorder = people.recorder();
         let crowd = async |name, site_type| {
             let tills = tills(cluster, name, site_type).await?;
-            let (people, recorder) = (people.clone(), Some(recorder.clone()));
             let env = cluster.env.clone();
             let manner = Manner::Waits(PATIENCE);
-            anyhow::Ok(Crowd::new(name, tills, manner, people, recorder, env))
+            anyhow::Ok(Crowd::new(name, tills, manner, people.clone(), env))
         };
         let pharmacies = crowd("pharmacies", SiteType::PHARMACY).await?;
         let post_offices = crowd("post-offices", SiteType::POST_OFFICE).await?;

@@ -114,6 +114,17 @@ const LAYERS: &[Layer] = &[
         never: &["openraft", "rocksdb"],
     },
     Layer {
+        name: "quorate-workload",
+        // Only its tests read program files.
+        may_use: &[
+            "quorate-proto",
+            "quorate-client",
+            "quorate-check",
+            "quorate-policy",
+        ],
+        never: &["openraft", "rocksdb", "clap", "tonic", "rand"],
+    },
+    Layer {
         name: "quorate-trial",
         may_use: &[
             "quorate-archive",
@@ -129,6 +140,7 @@ const LAYERS: &[Layer] = &[
             "quorate-setup",
             "quorate-shell",
             "quorate-terminal",
+            "quorate-workload",
         ],
         never: &["openraft", "rocksdb"],
     },
@@ -176,6 +188,8 @@ const LAYERS: &[Layer] = &[
             "quorate-link",
             "quorate-client",
             "quorate-check",
+            "quorate-policy",
+            "quorate-workload",
         ],
         never: &["openraft", "rocksdb"],
     },
@@ -188,6 +202,7 @@ const LAYERS: &[Layer] = &[
             "quorate-node",
             "quorate-gateway",
             "quorate-check",
+            "quorate-workload",
         ],
         never: &["openraft", "rocksdb", "rand"],
     },
@@ -242,6 +257,7 @@ const LAYERS: &[Layer] = &[
             "quorate-archive",
             "quorate-setup",
             "quorate-trial",
+            "quorate-workload",
         ],
         never: &[],
     },

@@ -7,4 +7,3 @@ pub mod load;
 mod local_cluster;
 pub mod replay;
 pub mod sandbox;
-mod synthetic;

@@ -1,11 +1,12 @@
 //! `quorate load`: generates load, measures latencies, and counts the answers.
 //!
-//! The requests are a pure function of the seed ([`plan`], [`morning`]); [`testbed`] prepares the cluster, [`player`] sends
-//! the requests, [`restock`] replaces the goods, [`report`] prints the result.
+//! The requests are a pure function of the seed ([`plan`], [`morning`]); [`customers`] invents their holders, [`testbed`]
+//! prepares the terminals, [`player`] sends the requests, [`restock`] replaces the goods, [`report`] prints the result.
 
 mod args;
 mod audit;
 mod buyer;
+mod customers;
 mod history;
 mod in_doubt;
 mod morning;
@@ -27,9 +28,10 @@ use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
 };
+use quorate_workload::people::PERSONS_MAX;
 
-use crate::synthetic::people::PERSONS_MAX;
 use args::Profile;
+use customers::Customers;
 use morning::Morning;
 use plan::{Plan, Steady};
 use report::Report;
@@ -37,6 +39,8 @@ use testbed::Testbed;
 use totals::{Comparison, Totals};
 
 pub use args::LoadArgs;
+
+pub(crate) use customers::not_enrolled;
 
 /// The share of a morning's sales that follow a check, without `--checks`.
 const MORNING_CHECK_SHARE: f64 = 0.25;
@@ -52,8 +56,18 @@ pub async fn run(args: LoadArgs, context: &CliContext) -> Result<Exit, Failure> 
     };
     let sites = testbed::sites(&args, operator.as_ref(), context).await?;
     let site_count = sites.as_ref().map_or(1, Vec::len);
-    let (plan, used_sites, calls) = plan(&args, seed, site_count)?;
-    let testbed = Testbed::new(&args, seed, sites, used_sites, operator.as_ref(), context).await?;
+    let mut customers = Customers::invent(&args, seed, context).await?;
+    let (plan, used_sites, calls) = plan(&args, seed, &customers, site_count)?;
+    customers.enrol(context).await?;
+    let testbed = Testbed::new(
+        &args,
+        customers,
+        sites,
+        used_sites,
+        operator.as_ref(),
+        context,
+    )
+    .await?;
     let testbed = Arc::new(testbed);
     context
         .output
@@ -83,7 +97,7 @@ pub async fn run(args: LoadArgs, context: &CliContext) -> Result<Exit, Failure> 
             Totals::between(&before, &after),
         )
     });
-    let report = Report::new(&args, seed, &played, comparison);
+    let report = Report::new(&args, seed, &played, &testbed.customers, comparison);
     context
         .output
         .print(&report, |painter| report.render(painter))?;
@@ -102,11 +116,16 @@ fn ensure_they_exist(first: u64, citizens: u64) -> Result<(), Failure> {
 /// A plan, the sites it uses (`None`: all), and the number of its calls, if it ends by itself.
 type PlannedLoad = (Box<dyn Plan>, Option<BTreeSet<usize>>, Option<u64>);
 
-fn plan(args: &LoadArgs, seed: u64, sites: usize) -> Result<PlannedLoad, Failure> {
+fn plan(
+    args: &LoadArgs,
+    seed: u64,
+    customers: &Customers,
+    sites: usize,
+) -> Result<PlannedLoad, Failure> {
     match args.profile {
         Profile::Steady => {
             let checks = args.checks.unwrap_or(0.0);
-            let steady = Steady::new(seed, sites, args.citizens, args.qty, checks);
+            let steady = Steady::new(seed, sites, customers.count, args.qty, checks);
             Ok((Box::new(steady), None, args.count.map(NonZeroU64::get)))
         }
         Profile::Morning => {
@@ -115,7 +134,10 @@ fn plan(args: &LoadArgs, seed: u64, sites: usize) -> Result<PlannedLoad, Failure
                     .next("name a file of them with --sites"));
             }
             let checks = args.checks.unwrap_or(MORNING_CHECK_SHARE);
-            let morning = || Morning::new(seed, sites, args.citizens, checks);
+            let morning = || {
+                Morning::new(seed, sites, customers.count, checks)
+                    .at_most(customers.holders.units_max())
+            };
             let outline = morning().outline();
             let whole = args.count.is_none() && args.duration.is_none();
             Ok((

@@ -1,20 +1,18 @@
 //! Measures how long a shard grants nothing after its leader is killed.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use futures_util::future::join_all;
-use quorate_client::{SaleRequest, Terminal, new_request_id};
-use quorate_harness::citizens;
-use quorate_harness::cluster::{Cluster, program_id};
-use quorate_link::Env;
+use quorate_harness::{
+    cluster::Cluster, judge::judge, probe::new_holder_of_each_shard, recorder::Recorder,
+    scheme::Scheme,
+};
 use serde::Serialize;
 
 /// For one call; the terminal's own retries are part of what is measured.
 const CALL_TIME_MAX: Duration = Duration::from_secs(15);
-/// People that are tried to find one in each shard.
-const PEOPLE_MAX: u64 = 2_000;
+const RETRY_PAUSE: Duration = Duration::from_millis(10);
 
 /// One failover.
 #[derive(Debug, Serialize)]
@@ -28,18 +26,26 @@ pub(crate) struct Failover {
 }
 
 /// Kills the node that leads most shards, several times.
-pub(crate) async fn measure(cluster: &mut Cluster, rounds: usize) -> anyhow::Result<Vec<Failover>> {
+pub(crate) async fn measure(
+    cluster: &mut Cluster,
+    scheme: &Scheme,
+    rounds: usize,
+) -> anyhow::Result<Vec<Failover>> {
+    let recorder = Recorder::under(scheme, cluster, CALL_TIME_MAX);
     let mut failovers = Vec::new();
     for number in 0..rounds {
         println!("killing a leader, round {} of {rounds}", number + 1);
-        failovers.push(kill_one(cluster, number as u64).await?);
+        failovers.push(kill_one(cluster, &recorder).await?);
     }
+    recorder.list_everybody(&cluster.terminal(0)?).await?;
+    judge(cluster, &recorder.take(), false).await?;
     Ok(failovers)
 }
 
-async fn kill_one(cluster: &mut Cluster, number: u64) -> anyhow::Result<Failover> {
+async fn kill_one(cluster: &mut Cluster, recorder: &Recorder) -> anyhow::Result<Failover> {
     let terminal = cluster.terminal(0)?;
-    let people = one_person_per_shard(cluster, &terminal, number).await?;
+    terminal.log_in(CALL_TIME_MAX).await?;
+    let people = new_holder_of_each_shard(cluster, recorder.scheme()).await?;
     let leader = cluster.busiest_leader().await?;
     let led = cluster.led_by(leader).await?;
     let env = cluster.env.clone();
@@ -50,7 +56,11 @@ async fn kill_one(cluster: &mut Cluster, number: u64) -> anyhow::Result<Failover
         let citizen = *people.get(shard).context("a shard without a person")?;
         let (terminal, env) = (terminal.clone(), env.clone());
         waits.push(async move {
-            until_granted(&terminal, &env, citizen).await;
+            // Errors are expected until a new leader is elected; the same id makes the retry safe.
+            let request = terminal.new_request_id();
+            while !recorder.sell(*shard, &terminal, citizen, request).await {
+                env.sleep(RETRY_PAUSE).await;
+            }
             (env.monotonic() - killed).as_secs_f64()
         });
     }
@@ -63,45 +73,4 @@ async fn kill_one(cluster: &mut Cluster, number: u64) -> anyhow::Result<Failover
         first_seconds: *seconds.first().context("the node led nothing")?,
         last_seconds: *seconds.last().context("the node led nothing")?,
     })
-}
-
-/// Sells until every shard has a buyer.
-async fn one_person_per_shard(
-    cluster: &Cluster,
-    terminal: &Terminal,
-    number: u64,
-) -> anyhow::Result<BTreeMap<u32, u64>> {
-    let shards = cluster.leaders().await?.keys().filter(|s| **s != 0).count();
-    let mut people = BTreeMap::new();
-    for index in 0..PEOPLE_MAX {
-        let citizen = 100_000_000 + number * PEOPLE_MAX + index;
-        let recorded = terminal
-            .record(new_request_id(&cluster.env), &sale(citizen), CALL_TIME_MAX)
-            .await?;
-        let position = recorded.verdict.and_then(|verdict| verdict.position);
-        people.insert(position.context("no position")?.shard, citizen);
-        if people.len() == shards {
-            return Ok(people);
-        }
-    }
-    ensure!(people.len() == shards, "some shard never answered");
-    Ok(people)
-}
-
-async fn until_granted(terminal: &Terminal, env: &Env, citizen: u64) {
-    let request_id = new_request_id(env);
-    loop {
-        // Errors are expected until a new leader is elected; the same id makes the retry safe.
-        match terminal
-            .record(request_id, &sale(citizen), CALL_TIME_MAX)
-            .await
-        {
-            Ok(_) => return,
-            Err(_) => env.sleep(Duration::from_millis(10)).await,
-        }
-    }
-}
-
-fn sale(citizen: u64) -> SaleRequest {
-    SaleRequest::new(citizens::national_id(citizen), program_id(), 1)
 }

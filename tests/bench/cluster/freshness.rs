@@ -179,7 +179,12 @@ async fn probe(
     let method = StockClient::get_stock;
     let stock = terminal.read(GetStockRequest {}, method, CALL_TIME_MAX);
     let before = stock.await?;
-    let before = before.products.first().context("a product")?.available;
+    let before = before
+        .products
+        .iter()
+        .find(|it| it.product == program_id().as_str())
+        .context("a product")?
+        .available;
     let request = new_request_id(env);
     let recorded = terminal.record(request, &sale, CALL_TIME_MAX).await?;
     ensure!(recorded.is_granted(), "the probe was denied");

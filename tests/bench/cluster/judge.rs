@@ -4,21 +4,14 @@
 use std::{fs, path::PathBuf};
 
 use anyhow::ensure;
-use quorate_harness::{checker, cluster::Cluster, judge::judge_file};
+use quorate_harness::{checker, cluster::Cluster, judge::judge_file, scheme::Scheme};
 use serde_json::Value;
 
 use crate::{freshness, throughput};
 
-/// The seed of all loads.
-const SEED: &str = "1";
-/// Distance between the first people of two loads: as many as the largest load has, so that no two loads share people.
-const PEOPLE_OF_A_LOAD: u64 = 2_000_000;
-
-/// The steady load: visits, people, and units of a sale. The limit is 100 units a week, so that the fourth sale to a
-/// person is denied.
+/// The steady load: visits and people. Each asks for 30 % of the smallest ration, so that such a holder's fourth sale is denied.
 const VISITS: &str = "20000";
 const PEOPLE: &str = "4000";
-const QUANTITY: &str = "30";
 /// The morning: people, arrivals a second, and sites.
 const MORNING_PEOPLE: &str = "4000";
 const MORNING_RATE: &str = "800";
@@ -28,29 +21,30 @@ const MORNING_SITES: u32 = 20;
 pub(crate) struct Judge {
     history: PathBuf,
     loads: u64,
+    scheme: Scheme,
     /// Checked so far.
     pub(crate) calls: usize,
 }
 
 impl Judge {
-    pub(crate) fn new(cluster: &Cluster) -> Self {
+    pub(crate) fn new(cluster: &Cluster, scheme: &Scheme) -> Self {
         Self {
             history: cluster.path("history-load.jsonl"),
             loads: 0,
+            scheme: scheme.clone(),
             calls: 0,
         }
     }
 
     /// The arguments that give a load its own people and a history.
     pub(crate) fn arguments(&mut self) -> [String; 6] {
-        let first = (self.loads * PEOPLE_OF_A_LOAD).to_string();
         self.loads += 1;
         let history = self.history.to_string_lossy();
         [
             "--seed",
-            SEED,
-            "--first-citizen",
-            &first,
+            &self.loads.to_string(),
+            "--program",
+            self.scheme.program().id().as_str(),
             "--history",
             &history,
         ]
@@ -79,7 +73,10 @@ impl Judge {
 
     /// Runs the first two loads.
     pub(crate) fn play_first(&mut self, cluster: &Cluster) -> anyhow::Result<()> {
-        let steady = ["--count", VISITS, "--citizens", PEOPLE, "--qty", QUANTITY];
+        let quantity = (self.scheme.holders.units_max() * 3)
+            .div_ceil(10)
+            .to_string();
+        let steady = ["--count", VISITS, "--citizens", PEOPLE, "--qty", &quantity];
         self.play_counted(
             cluster,
             "steady",

@@ -2,12 +2,12 @@
 
 use std::fmt::Write as _;
 
-use quorate_harness::{machine::Machine, targets::Targets};
+use quorate_harness::{machine::Machine, median, targets::Targets};
 use serde::Serialize;
 
 use crate::failover::Failover;
 use crate::freshness::Freshness;
-use crate::throughput::{Filled, Measured, TARGET_LOAD, median};
+use crate::throughput::{Filled, Measured, TARGET_LOAD};
 
 // Targets.
 const SALES_PER_SECOND_MIN: f64 = 10_000.0;
@@ -21,6 +21,8 @@ const STOCK_P99_MS_MAX: f64 = 1000.0;
 #[derive(Debug, Serialize)]
 pub(crate) struct Report {
     pub(crate) machine: Machine,
+    /// `None`: the cluster's own.
+    pub(crate) program: Option<String>,
     pub(crate) rounds: usize,
     pub(crate) seconds: u64,
     pub(crate) loads: Vec<Measured>,
@@ -34,6 +36,9 @@ pub(crate) struct Report {
 impl Report {
     pub(crate) fn to_markdown(&self) -> String {
         let mut text = String::from("# Throughput and latency\n\n");
+        if let Some(program) = &self.program {
+            let _ = writeln!(text, "Under the program `{program}`.");
+        }
         let (rounds, seconds) = (self.rounds, self.seconds);
         let _ = writeln!(
             text,
@@ -61,7 +66,7 @@ impl Report {
             text,
             "\nLeader killed (SIGKILL) until every one of its shards grants again: median {:.2} s, longest \
              {longest:.2} s of {} kills.\n",
-            median(last.collect()),
+            median(last),
             self.failovers.len(),
         );
         let freshness = &self.freshness;

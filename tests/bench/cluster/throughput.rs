@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use anyhow::{Context as _, bail, ensure};
-use quorate_harness::{cluster::Cluster, machine};
+use quorate_harness::{cluster::Cluster, machine, median, scheme::Scheme};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -101,13 +101,26 @@ pub(crate) async fn measure(
 
 /// Sells to many people, then measures memory and written bytes. Without a history, because listing all people would
 /// increase the memory.
-pub(crate) async fn fill(cluster: &Cluster, citizens: u64) -> anyhow::Result<Filled> {
+pub(crate) async fn fill(
+    cluster: &Cluster,
+    scheme: &Scheme,
+    citizens: u64,
+) -> anyhow::Result<Filled> {
     println!("selling to {citizens} people");
     let before = written(cluster)?;
     let count = citizens.to_string();
     let report = load(
         cluster,
-        &["--clients", "512", "--count", &count, "--citizens", &count],
+        &[
+            "--clients",
+            "512",
+            "--count",
+            &count,
+            "--citizens",
+            &count,
+            "--program",
+            scheme.program().id().as_str(),
+        ],
     )?;
     let granted = number(&report, "/sales/granted")?.max(1.0);
     let resident = cluster.nodes.iter().map(|node| {
@@ -201,7 +214,7 @@ fn number(report: &Value, pointer: &str) -> anyhow::Result<f64> {
 }
 
 fn summarize(load: &Load, rounds: &[Round]) -> Measured {
-    let median_of = |value: &dyn Fn(&Round) -> f64| median(rounds.iter().map(value).collect());
+    let median_of = |value: &dyn Fn(&Round) -> f64| median(rounds.iter().map(value));
     let latency = |name: &str| {
         median_of(&|round| round.latency_us[name].as_f64().unwrap_or(f64::NAN) / 1000.0)
     };
@@ -215,13 +228,4 @@ fn summarize(load: &Load, rounds: &[Round]) -> Measured {
         generator_cores: median_of(&|round| round.generator_cores),
         rounds: rounds.iter().map(|round| round.per_second).collect(),
     }
-}
-
-/// The middle value; the lower of the two middle ones of an even number.
-pub(crate) fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    values
-        .get(values.len().saturating_sub(1) / 2)
-        .copied()
-        .unwrap_or(f64::NAN)
 }

@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
-use quorate_harness::{cluster::Cluster, http, machine, targets::Targets};
+use quorate_harness::{cluster::Cluster, http, machine, median, targets::Targets};
 use serde::Serialize;
 
 use crate::{KEY_FILE, PROGRAM, Running, output::Output, run_observed, start_cluster};
@@ -172,7 +172,7 @@ impl Report {
         for (pair, (without, with)) in (1..).zip(self.without.iter().zip(&self.with)) {
             let _ = writeln!(text, "| {pair} | {without:.0} | {with:.0} |");
         }
-        let (without, with) = (median(&self.without), median(&self.with));
+        let (without, with) = (median(self.without.clone()), median(self.with.clone()));
         let _ = writeln!(text, "| median | {without:.0} | {with:.0} |");
         let (mut targets, ratio, lag) = (Targets::default(), with / without, self.lag_seconds_max);
         let target = format!("at least {RATIO_MIN} of the sales without an archiver");
@@ -181,10 +181,4 @@ impl Report {
         targets.add(&target, &format!("{lag:.1} s"), lag <= LAG_SECONDS_MAX);
         format!("{text}\n{targets}")
     }
-}
-
-fn median(rates: &[f64]) -> f64 {
-    let mut rates = rates.to_vec();
-    rates.sort_by(f64::total_cmp);
-    rates[(rates.len() - 1) / 2].midpoint(rates[rates.len() / 2])
 }

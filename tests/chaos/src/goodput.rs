@@ -13,6 +13,7 @@ use std::{
     time::Duration,
 };
 
+use quorate_harness::median;
 use quorate_link::{Env, TaskHandle};
 
 /// How often answers are counted.
@@ -72,7 +73,7 @@ impl Goodput {
         let since = self.env.monotonic().saturating_sub(time);
         let samples = lock(&self.samples);
         let from = samples.partition_point(|(at, _)| *at < since);
-        median(rates(&samples[from..]).map(|(_, rate)| rate).collect())
+        median(rates(&samples[from..]).map(|(_, rate)| rate))
     }
 
     /// The number of answers in each second since `begun`.
@@ -183,11 +184,6 @@ fn recovery(samples: &[Sample], ended: Duration, usual: f64) -> Recovery {
         .find(|window| is_good(window) && mean_is_back(window.0));
     recovery.after = for_good.map(|(at, _)| *at - ended);
     recovery
-}
-
-fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    values.get(values.len() / 2).copied().unwrap_or(0.0)
 }
 
 #[cfg(test)]

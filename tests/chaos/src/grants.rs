@@ -9,9 +9,7 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use quorate_client::{Terminal, new_request_id};
-use quorate_harness::{
-    cluster::Cluster, history::Call, probe::citizen_of_each_shard, recorder::Recorder,
-};
+use quorate_harness::{cluster::Cluster, probe::new_holder_of_each_shard, recorder::Recorder};
 use quorate_link::{Env, TaskHandle};
 
 use crate::report::SILENCE_MS_P99_MAX;
@@ -124,7 +122,7 @@ impl Probes {
         }
     }
 
-    /// Finds a citizen in each shard, from index `first` on. The probers are clients `first_client` and up.
+    /// Finds a citizen in each shard. The probers are clients `first_client` and up.
     ///
     /// # Errors
     /// The cluster does not answer.
@@ -132,10 +130,10 @@ impl Probes {
         &mut self,
         cluster: &Cluster,
         recorder: Arc<Recorder>,
-        first: u64,
+
         first_client: u32,
     ) -> anyhow::Result<()> {
-        let people = citizen_of_each_shard(cluster, first).await?;
+        let people = new_holder_of_each_shard(cluster, recorder.scheme()).await?;
         let mut terminals = Vec::new();
         for number in 0..people.len() {
             let terminal = cluster.terminal(first_client as usize + number)?;
@@ -172,16 +170,9 @@ impl Probes {
             let terminal = round.terminals[number].clone();
             let (env, recorder) = (self.env.clone(), round.recorder.clone());
             let tracker = self.tracker.clone();
-            let call = Call::Sell {
-                request: new_request_id(&env),
-                quantity: 1,
-            };
+            let request = new_request_id(&env);
             let probe = async move {
-                loop {
-                    let reply = recorder.call(client, &terminal, citizen, call).await;
-                    if reply.position().is_some() {
-                        break;
-                    }
+                while !recorder.sell(client, &terminal, citizen, request).await {
                     env.sleep(PROBE_PAUSE).await;
                 }
                 lock(&tracker).granted(silence, env.monotonic());

@@ -25,7 +25,7 @@ use quorate_chaos::{
     schedule::Schedule,
     volume,
 };
-use quorate_harness::cluster::ClusterOptions;
+use quorate_harness::{cluster::ClusterOptions, scheme};
 use quorate_link::Env;
 use tokio::{
     runtime::Builder,
@@ -67,6 +67,10 @@ struct Options {
     /// Number of nodes, in three zones. With more than three, the cluster replaces a node that is silent for a minute
     #[arg(long, default_value_t = NODES_MIN, value_parser = value_parser!(u16).range(i64::from(NODES_MIN)..=i64::from(NODES_MAX)))]
     nodes: u16,
+
+    /// The ration program: the id of a shipped one, such as lk-fuel-2026, or a file [default: 100 units a week]
+    #[arg(long, value_name = "ID|FILE")]
+    scheme: Option<String>,
 
     /// Only these kinds, such as kill-node,power-cut
     #[arg(long, value_parser = kind_list)]
@@ -219,6 +223,7 @@ fn chaos(options: &Options) -> anyhow::Result<()> {
         commit: commit(),
         machine: quorate_harness::machine::describe().to_string(),
         nodes: options.nodes,
+        scheme: options.scheme.clone(),
         clients: options.clients,
         interval_ms: options.interval,
         fill: options.fill,
@@ -270,6 +275,7 @@ fn run_options(
     };
     Ok(RunOptions {
         cluster: cluster_options(&program, options.nodes),
+        scheme: options.scheme.as_deref().map(scheme::read).transpose()?,
         directory: directory.0.clone(),
         capabilities,
         seed,
@@ -366,7 +372,7 @@ fn finish(
     report.save(&options.report)?;
     let totals = report.totals;
     println!(
-        "in all runs of {}: {} s, {} faults, {} calls checked, {} power cuts of one node and {} of all, {} attempts with unknown outcome, all resolved, {} runs failed",
+        "in all runs of {}: {} s, {} faults, {} calls checked, {} power cuts of one node and {} of all, {} attempts with unknown outcome, all resolved; failed runs: {}",
         options.report.display(),
         totals.seconds,
         totals.faults,
@@ -431,6 +437,9 @@ fn replay_line(options: &Options, seed: u64) -> String {
         options.interval,
         options.fill
     );
+    if let Some(scheme) = &options.scheme {
+        flags += &format!(" --scheme {scheme}");
+    }
     if let Some(steps) = options.steps {
         flags += &format!(" --steps {steps}");
     }

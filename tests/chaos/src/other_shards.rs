@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_harness::history::Record;
+use quorate_harness::checker::Summary;
 
 use crate::kind::Kind;
 
@@ -42,19 +42,20 @@ pub(crate) fn spares_others(kinds: &[Kind]) -> bool {
 
 /// The rate kept, in percent, in the worst full second of the fault; `None`: too few calls.
 pub(crate) fn kept_percent(
-    records: &[Record],
+    records: &[Summary<'_>],
     interval: Duration,
     fault: &LeaderFault,
 ) -> Option<u64> {
     let shards: BTreeMap<u64, u32> = records
         .iter()
-        .filter_map(|record| Some((record.citizen, record.reply.position()?.shard)))
+        .filter_map(|record| Some((record.holder, record.position?.shard)))
         .collect();
-    let others: Vec<&Record> = records
+    let others: Vec<_> = records
         .iter()
         .filter(|record| {
-            let shard = shards.get(&record.citizen);
-            shard.is_some_and(|shard| !fault.led.contains(shard))
+            let shard = shards.get(&record.holder);
+            // An operator's call also waits for the audit log, which is in another shard.
+            !record.is_by_operator && shard.is_some_and(|shard| !fault.led.contains(shard))
         })
         .collect();
     let rate = |during: Range<u64>| -> Option<f64> {
@@ -64,7 +65,7 @@ pub(crate) fn kept_percent(
         let (mut calls, mut answers, mut time_us) = (0, 0_u64, 0.0);
         for record in calls_of_others {
             calls += 1;
-            answers += u64::from(record.reply.position().is_some());
+            answers += u64::from(record.position.is_some());
             time_us += micros(interval).max(record.end_us - record.start_us) as f64;
         }
         (calls >= CALLS_MIN).then(|| answers as f64 / time_us)
@@ -86,7 +87,7 @@ fn micros(time: Duration) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use quorate_harness::history::{Call, ListReply, Position, Reply};
+    use quorate_harness::history::Position;
 
     use super::*;
 
@@ -113,22 +114,12 @@ mod tests {
                     shard,
                     ..Position::default()
                 };
-                let reply = match is_answered {
-                    true => Reply::Listed(ListReply {
-                        purchases: Vec::new(),
-                        position,
-                    }),
-                    false => Reply::Unknown {
-                        cause: String::new(),
-                    },
-                };
-                records.push(Record {
-                    client: shard,
+                records.push(Summary {
+                    holder: shard.into(),
                     start_us,
                     end_us: start_us + time_us,
-                    citizen: shard.into(),
-                    call: Call::List,
-                    reply,
+                    position: is_answered.then_some(position),
+                    ..Summary::default()
                 });
             }
         }

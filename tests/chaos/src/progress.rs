@@ -42,22 +42,18 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    /// Begins to sell in every shard of a whole cluster, to citizens from index `first_citizen` on.
+    /// Begins to sell in every shard of a whole cluster.
     ///
     /// # Errors
     /// The cluster does not answer.
-    pub(crate) async fn watch(
-        cluster: &Cluster,
-        recorder: Arc<Recorder>,
-        first_citizen: u64,
-    ) -> anyhow::Result<Self> {
+    pub(crate) async fn watch(cluster: &Cluster, recorder: Arc<Recorder>) -> anyhow::Result<Self> {
         let mut sites = Vec::new();
         for site in 0..SITES.len() {
             let terminal = cluster.terminal(site * usize::from(GATEWAYS))?;
             sites.push((stock(&terminal).await?.shard, terminal));
         }
         Ok(Self {
-            sellers: Sellers::start(cluster, recorder, first_citizen).await?,
+            sellers: Sellers::start(cluster, recorder).await?,
             replicas: Replicas::of(&cluster.await_whole().await?),
             sites,
             report: ProgressReport::default(),

@@ -187,10 +187,18 @@ impl Report {
     pub fn to_markdown(&self) -> String {
         let totals = &self.totals;
         let machines: BTreeSet<&str> = self.runs.iter().map(|run| &*run.machine).collect();
+        let mut named = BTreeMap::new();
+        for scheme in self.runs.iter().filter_map(|run| run.scheme.as_ref()) {
+            *named.entry(scheme).or_insert(0) += 1;
+        }
+        let schemes: String = named
+            .iter()
+            .map(|(scheme, runs)| format!(" ({runs} under `{scheme}`)"))
+            .collect();
         let mut text = format!(
             "# Chaos on real processes\n\n\
              Written by `make chaos`; see [the method](../testing.md#chaos-on-real-processes). {}.\n\n\
-             {} runs, {} minutes, {} faults, {} calls checked ({} operations), {} power cuts of one node and {} of all at once,\n\
+             {}{schemes}, {}, {}, {} calls checked ({} operations), {} power cuts of one node and {} of all at once,\n\
              {} attempts with unknown outcome, all resolved.\n\n\
              {}\n\
              ## By kind of fault\n\n\
@@ -198,9 +206,9 @@ impl Report {
              | kind | alone | mixed | goodput recovered, alone | goodput recovered, mixed | relapse | shards grant again, alone | shards not measured | other shards kept at least | longest gap with a majority, alone | the same, mixed |\n\
              |---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n",
             Vec::from_iter(machines).join("; "),
-            totals.runs,
-            totals.seconds / 60,
-            totals.faults,
+            counted(totals.runs as u64, "run"),
+            counted(totals.seconds / 60, "minute"),
+            counted(totals.faults as u64, "fault"),
             totals.calls,
             totals.operations,
             totals.power_cuts,
@@ -219,7 +227,7 @@ impl Report {
         let Totals { runs, failed, .. } = self.totals;
         targets.add(
             "every run ends, and breaks no guarantee",
-            &format!("{failed} of {runs} runs failed"),
+            &format!("{failed} of {} failed", counted(runs as u64, "run")),
             failed == 0,
         );
         let deaths = steps().filter(|step| step.kills_a_leader_alone());
@@ -305,6 +313,11 @@ impl Report {
         }
         Ok(())
     }
+}
+
+/// A number with its noun, such as "1 run" or "2 runs".
+fn counted(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 #[cfg(test)]

@@ -18,13 +18,14 @@ use futures_util::{
     future::{LocalBoxFuture, join},
 };
 use quorate_harness::{
-    checker::{Report as CheckResult, facts::Totals},
+    checker::{AnyHistory, Report as CheckResult, facts::Totals},
     cluster::ClusterOptions,
-    history::{History, Record},
     judge::judge_round,
+    scheme::Scheme,
     shelves::Shelves,
     workload::{Workload, WorkloadOptions},
 };
+use quorate_proto::program::Program;
 use rand::{SeedableRng as _, rngs::StdRng};
 
 use crate::{
@@ -51,21 +52,14 @@ const FILL_TIME_MAX: Duration = Duration::from_secs(3600);
 const WRONG_FROM_THE_START: Duration = Duration::from_secs(2);
 /// Goodput that has not recovered after this time counts as recovered then, far beyond the limit.
 const RECOVERY_MAX: Duration = Duration::from_secs(60);
-/// The first citizens of a round's workload and of its probers.
-const CITIZENS_PER_ROUND: u64 = 100_000;
-const FIRST_PROBED: u64 = 150_000_000;
-const PROBED_PER_ROUND: u64 = 10_000;
-/// The same for the sales that show the progress of each shard in a step.
-const FIRST_WATCHED: u64 = 170_000_000;
-const WATCHED_PER_STEP: u64 = 10_000;
-/// The first citizen of the initial fill.
-const FIRST_FILLED: u64 = 100_000_000;
 
 /// The options of a run.
 #[derive(Clone, Debug)]
 pub struct RunOptions {
     /// Options of the cluster.
     pub cluster: ClusterOptions,
+    /// The ration program; `None`: the cluster's own.
+    pub scheme: Option<Program>,
     /// Directory for its files.
     pub directory: PathBuf,
     /// What this machine permits.
@@ -148,17 +142,19 @@ async fn rounds(
 ) -> anyhow::Result<()> {
     let env = testbed.env();
     let begun = env.monotonic();
+    let scheme = Scheme::install(&mut testbed.cluster, options.scheme.as_ref()).await?;
     let mut verified = Verified {
-        shelves: Some(Shelves::stock_up(&testbed.cluster).await?),
-        ..Verified::default()
+        counted: Totals::default(),
+        shelves: Some(Shelves::stock_up_under(&scheme, &testbed.cluster).await?),
+        filled: None,
+        holders_end: 0,
+        scheme,
     };
     if options.fill > 0 {
-        let history = fill(testbed, options)
+        let history = fill(testbed, &verified.scheme, options)
             .await
             .context("before the first fault")?;
-        let sold = history.records.iter();
-        let sold = sold.filter(|record| record.call.request().is_some());
-        verified.sold = sold.cloned().collect();
+        verified.filled = Some(history.clone());
         let checked = verified.check(testbed, history, report).await;
         log(&format!(
             "filled: {}",
@@ -171,7 +167,7 @@ async fn rounds(
     };
     for number in 0.. {
         let first = report.steps.len();
-        let mut round = Round::begin(testbed, options, number).await?;
+        let mut round = Round::begin(testbed, &verified, options, number).await?;
         for _ in 0..options.steps_per_round {
             let Some(step) = schedule.next().filter(|_| !over(report.steps.len())) else {
                 break;
@@ -201,29 +197,37 @@ async fn rounds(
 }
 
 /// Runs the workload at full speed without faults.
-async fn fill(testbed: &Testbed, options: &RunOptions) -> anyhow::Result<History> {
-    let workload = Workload::start(
+async fn fill(
+    testbed: &Testbed,
+    scheme: &Scheme,
+    options: &RunOptions,
+) -> anyhow::Result<AnyHistory> {
+    let workload = Workload::under(
+        scheme,
         &testbed.cluster,
         WorkloadOptions {
             clients: options.clients,
             interval: Duration::ZERO,
-            first_citizen: FIRST_FILLED,
+
             ..WorkloadOptions::with_slips(options.seed)
         },
-    )?;
+    )
+    .await?;
     workload.await_grants(options.fill, FILL_TIME_MAX).await?;
     workload.finish().await
 }
 
 /// What earlier rounds have checked.
-#[derive(Default)]
 struct Verified {
+    scheme: Scheme,
+    /// Their workloads have used the holders below this index.
+    holders_end: u64,
     counted: Totals,
     /// The sites' stock, checked once after the first round with faults: their lists are read completely and grow
     /// with every sale.
     shelves: Option<Shelves>,
-    /// Sales before that round.
-    sold: Vec<Record>,
+    /// The calls before that round.
+    filled: Option<AnyHistory>,
 }
 
 impl Verified {
@@ -231,14 +235,13 @@ impl Verified {
     async fn check(
         &mut self,
         testbed: &Testbed,
-        history: History,
+        history: AnyHistory,
         report: &mut RunReport,
     ) -> anyhow::Result<CheckResult> {
-        let repeated = history
-            .records
-            .iter()
-            .filter(|record| record.reply.repeated());
-        let repeated = repeated.count() as u64;
+        let repeated = history.calls().filter(|call| call.is_repeated).count() as u64;
+        let holders = history.calls().map(|call| call.holder);
+        let used = holders.filter(|it| self.scheme.of_workloads().contains(it));
+        self.holders_end = used.fold(self.holders_end, |end, holder| end.max(holder + 1));
         let (checked, counted) = judge_round(&testbed.cluster, history, self.counted).await?;
         self.counted = counted;
         report.add_checked(&checked, repeated);
@@ -246,14 +249,15 @@ impl Verified {
     }
 
     /// Checks the stock of every site against all that was sold there, unless that was done before.
-    async fn check_stock(&mut self, testbed: &Testbed, history: &History) -> anyhow::Result<()> {
+    async fn check_stock(&mut self, testbed: &Testbed, history: &AnyHistory) -> anyhow::Result<()> {
         let Some(shelves) = self.shelves.take() else {
             return Ok(());
         };
-        let mut sold = std::mem::take(&mut self.sold);
-        sold.extend(history.records.iter().cloned());
+        let mut everything = history.clone();
+        if let Some(filled) = self.filled.take() {
+            everything.append(filled);
+        }
         testbed.cluster.await_whole().await?;
-        let everything = History::new(history.rules.clone(), sold);
         shelves.judge(&testbed.cluster, &everything).await
     }
 }
@@ -278,24 +282,24 @@ struct Round {
 impl Round {
     async fn begin(
         testbed: &mut Testbed,
+        verified: &Verified,
         options: &RunOptions,
         number: u64,
     ) -> anyhow::Result<Self> {
         let begun = testbed.env().monotonic();
-        let workload = Workload::start(
+        let workload = Workload::under(
+            &verified.scheme,
             &testbed.cluster,
             WorkloadOptions {
                 clients: options.clients,
                 interval: options.interval,
-                first_citizen: number * CITIZENS_PER_ROUND,
+                first_citizen: verified.holders_end,
                 ..WorkloadOptions::with_slips(options.seed.wrapping_add(number))
             },
-        )?;
-        let first = FIRST_PROBED + number * PROBED_PER_ROUND;
+        )
+        .await?;
         let (recorder, clients) = (workload.recorder(), options.clients);
-        let prepared = testbed
-            .probes
-            .prepare(&testbed.cluster, recorder, first, clients);
+        let prepared = testbed.probes.prepare(&testbed.cluster, recorder, clients);
         prepared.await?;
         workload
             .await_grants(FIRST_GRANTS, FIRST_GRANTS_MAX)
@@ -321,7 +325,7 @@ impl Round {
     ) -> anyhow::Result<StepReport> {
         let env = testbed.env();
         let mut rng = StdRng::seed_from_u64(step.seed);
-        let (progress, ()) = join(self.watch_progress(testbed, number), env.sleep(CALM)).await;
+        let (progress, ()) = join(self.watch_progress(testbed), env.sleep(CALM)).await;
         let mut progress = progress?;
         testbed.note_replicas().await?;
         let before = self.goodput.usual(CALM);
@@ -387,16 +391,11 @@ impl Round {
     }
 
     /// `None` during operations: they move the replicas, so it is not known which shards have a majority.
-    async fn watch_progress(
-        &self,
-        testbed: &Testbed,
-        step: usize,
-    ) -> anyhow::Result<Option<Progress>> {
+    async fn watch_progress(&self, testbed: &Testbed) -> anyhow::Result<Option<Progress>> {
         if self.has_operations {
             return Ok(None);
         }
-        let first_citizen = FIRST_WATCHED + step as u64 * WATCHED_PER_STEP;
-        let progress = Progress::watch(&testbed.cluster, self.workload.recorder(), first_citizen);
+        let progress = Progress::watch(&testbed.cluster, self.workload.recorder());
         progress.await.map(Some)
     }
 
@@ -426,8 +425,9 @@ impl Round {
     ) -> anyhow::Result<CheckResult> {
         drop(self.goodput);
         let history = self.workload.finish().await?;
+        let calls: Vec<_> = history.calls().collect();
         for fault in &self.leader_faults {
-            let kept = other_shards::kept_percent(&history.records, self.interval, fault);
+            let kept = other_shards::kept_percent(&calls, self.interval, fault);
             if let Some(step) = report.steps.get_mut(fault.step) {
                 step.others_kept_percent = kept;
             }

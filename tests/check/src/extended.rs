@@ -1,11 +1,12 @@
 //! Histories of an extended program (format 2), and their checks.
 //!
-//! * [`program`]: products, limits and exceptions; [`history`]: calls, answers and facts.
+//! * [`program`]: products, limits and exceptions; [`history`]: calls, answers and facts; [`answers`]: from the client library.
 //! * `ration`: what the limits leave on a day; `model`: one holder's account, and the answer to each call.
 //! * `operation`: the attempts of a request as one operation; `judge`: runs the checks; `stock`: those of sites.
 //!
 //! The model shares no code with the ledger. It keeps every sale, and adds them up again for each answer.
 
+pub mod answers;
 mod decimal;
 pub mod history;
 mod judge;
@@ -16,4 +17,5 @@ mod ration;
 mod stock;
 mod text;
 
-pub use self::{decimal::Decimal, judge::check, text::AnyHistory};
+pub use self::{decimal::Decimal, judge::check};
+pub use crate::AnyHistory;

@@ -24,6 +24,11 @@ pub enum Fact {
     Replica(Replica),
     /// The pepper was replaced during the run, so a citizen may have moved to another shard.
     PepperReplaced {},
+    /// The cluster knew this citizen before the run, so the model cannot predict the answers.
+    KnownBefore {
+        /// Index into the population.
+        citizen: u64,
+    },
 }
 
 /// The stock of a site's only product: what the site reports, and what its clients did.

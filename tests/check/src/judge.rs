@@ -61,8 +61,10 @@ pub fn check_on(history: &History, threads: usize) -> Report {
         groups: groups(&records),
         born: born(&history.facts),
         moved: moved(&history.facts, &records),
+        known_before: known_before(&history.facts),
     };
     in_doubt.extend(&citizens.moved);
+    in_doubt.extend(&citizens.known_before);
     let tasks = AtomicUsize::new(0);
     let sum = Mutex::new((Vec::new(), Counts::default()));
     thread::scope(|scope| {
@@ -91,6 +93,7 @@ pub fn check_on(history: &History, threads: usize) -> Report {
     found.append(&mut facts::check(history, &counts));
     let mut report = counts.report(history.records.len());
     report.shards = shards.len();
+    report.known_before = citizens.known_before.len();
     report.found(found);
     report
 }
@@ -164,6 +167,14 @@ fn born(facts: &[Fact]) -> HashMap<u64, u16> {
     born.collect()
 }
 
+fn known_before(facts: &[Fact]) -> HashSet<u64> {
+    let known = facts.iter().filter_map(|fact| match fact {
+        Fact::KnownBefore { citizen } => Some(*citizen),
+        _ => None,
+    });
+    known.collect()
+}
+
 /// The citizens whom a new pepper may have moved to another shard.
 fn moved(facts: &[Fact], records: &[Numbered<'_>]) -> HashSet<u64> {
     if !facts.contains(&Fact::PepperReplaced {}) {
@@ -198,6 +209,7 @@ struct Citizens<'a, 'h> {
     groups: Vec<&'a [Numbered<'h>]>,
     born: HashMap<u64, u16>,
     moved: HashSet<u64>,
+    known_before: HashSet<u64>,
 }
 
 impl Citizens<'_, '_> {
@@ -213,6 +225,9 @@ impl Citizens<'_, '_> {
             let born = self.born.get(&citizen).copied();
             let case = Case::new(citizen, born, records);
             counts.add(&case);
+            if self.known_before.contains(&citizen) {
+                continue;
+            }
             found.append(&mut answers::check(&case, run));
             let has_moved = self.moved.contains(&citizen);
             if !has_moved {

@@ -6,6 +6,7 @@
 //! * `model`: one citizen's account and the answers that it allows.
 //! * [`check`]: runs every [`Check`]; the [`Report`] names violations, their lines and the reason.
 //! * [`extended`]: the same for a program with lists of limits, decimals, a register and settlements.
+//! * [`AnyHistory`]: a history of either format.
 //! * [`generate`]: valid histories, for benchmarks and as a base for tests.
 //! * [`saturation`]: whether a load generator kept up.
 //!
@@ -16,6 +17,7 @@
 
 #![forbid(unsafe_code)]
 
+mod any;
 mod bits;
 mod calendar;
 mod case;
@@ -33,5 +35,6 @@ pub mod rules;
 pub mod saturation;
 mod search;
 
+pub use any::{AnyHistory, AnyRecord, Summary};
 pub use judge::{check, check_on};
 pub use report::{Check, Report, Violation};

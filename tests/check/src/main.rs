@@ -165,6 +165,10 @@ fn print_table(report: &Report, read: Duration, checked: Duration) {
     for (name, value) in rows {
         table.add_row([name.to_owned(), value]);
     }
+    if report.known_before > 0 {
+        let known = format!("{} citizens who were known before", report.known_before);
+        table.add_row(["not checked".to_owned(), known]);
+    }
     println!("{}", table.trim_fmt());
     if report.passed() {
         println!("\nEvery check passed.");

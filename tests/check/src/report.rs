@@ -147,6 +147,8 @@ pub struct Report {
     pub operations: usize,
     /// Citizens with a call.
     pub citizens: usize,
+    /// Of those, citizens whom the cluster knew before the run. Only the log positions of their answers are checked.
+    pub known_before: usize,
     /// Shards with an answer.
     pub shards: usize,
     /// Sales granted, each counted once.
@@ -198,6 +200,11 @@ impl Report {
 
     /// Sets the violations. The first one of each check is always listed.
     pub(crate) fn found(&mut self, mut violations: Vec<Violation>) {
+        if self.known_before >= self.citizens.max(1) {
+            let why =
+                "the cluster knew every citizen before the run, so no answer can be predicted";
+            violations.push(crate::checks::violation(Check::Conclusive, None, [], why));
+        }
         violations.sort_by(|one, other| (&one.lines, one.check).cmp(&(&other.lines, other.check)));
         self.violations_total = violations.len();
         let mut seen = std::collections::BTreeSet::new();

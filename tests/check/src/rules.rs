@@ -148,13 +148,16 @@ impl Rule {
     /// The limit of a citizen born in this year.
     #[must_use]
     pub fn limit_for(&self, born: Option<u16>) -> u32 {
-        let other = born.and_then(|year| {
-            self.birth_year_limits.iter().find(|other| {
-                let (first, last) = (other.first, other.last);
-                BirthYears { first, last }.contains(year)
-            })
-        });
-        other.map_or(self.limit, |other| other.limit)
+        BirthYearLimit::first_fitting(&self.birth_year_limits, born).unwrap_or(self.limit)
+    }
+}
+
+impl BirthYearLimit {
+    /// The first of these limits that applies to a person born in this year.
+    pub(crate) fn first_fitting(limits: &[Self], born: Option<u16>) -> Option<u32> {
+        let year = born?;
+        let fits = |&&Self { first, last, .. }: &&Self| BirthYears { first, last }.contains(year);
+        limits.iter().find(fits).map(|it| it.limit)
     }
 }
 

@@ -30,6 +30,11 @@ pub(crate) trait Searched {
 
     fn timing(&self) -> Timing;
 
+    /// Whether its answer shows that it has left the account as it was.
+    fn changes_nothing(&self) -> bool {
+        self.timing().is_read
+    }
+
     /// Applies it after an operation with the stamp `last`, if the model allows its answer.
     fn apply(
         &self,
@@ -202,7 +207,7 @@ struct Step<Effect> {
     operation: usize,
     effect: Effect,
     last: Option<Stamp>,
-    /// A matching read: no other choice needs to be tried.
+    /// It has changed nothing: no other choice needs to be tried.
     settled: bool,
 }
 
@@ -255,7 +260,7 @@ impl<O: Searched> Search<'_, O> {
             operation,
             effect,
             last: self.last,
-            settled: timing.is_read,
+            settled: candidate.changes_nothing(),
         });
         self.last = later(self.last, timing.stamp);
         self.required -= usize::from(!self.line.is_optional(operation));

@@ -29,8 +29,6 @@ use quorate_proto::{
 };
 use tempfile::TempDir;
 
-use quorate_check::rules::{Rule, Rules, WindowKind};
-
 use crate::cli::Cli;
 pub use files::ClockOptions;
 use files::{CLUSTER_ID, Files, Secrets, Shape};
@@ -48,7 +46,7 @@ pub const SITES: [&str; 4] = ["harness-1", "harness-2", "harness-3", "harness-4"
 /// The time zone of [`PROGRAM`].
 const TIME_ZONE: &str = "Asia/Seoul";
 /// The rule is in force from this instant on, Unix milliseconds: the first instant of 2020.
-const RULE_FROM_MS: i64 = 1_577_836_800_000;
+pub(crate) const RULE_FROM_MS: i64 = 1_577_836_800_000;
 const DEVICE: &str = "till-1";
 
 /// For one call to the cluster.
@@ -424,14 +422,6 @@ impl Cluster {
     #[must_use]
     pub fn program(&self) -> &Path {
         &self.options.program
-    }
-
-    /// The rules of [`PROGRAM`], for the checker. No recorded call asks for a proxy purchase, for more than
-    /// [`SALE_QUANTITY_MAX`], or for a sale at a suspended site.
-    #[must_use]
-    pub fn rules(&self) -> Rules {
-        let rule = Rule::new(self.options.limit, WindowKind::CalendarWeek).may_deny(&[]);
-        Rules::one(TIME_ZONE, rule.from_ms(RULE_FROM_MS))
     }
 
     /// Units a week that the program allows.

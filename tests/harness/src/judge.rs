@@ -2,17 +2,16 @@
 //!
 //! Invariant: the history of a failed run is saved, whatever failed.
 
-use std::path::Path;
+use std::{fs::File, path::Path};
 
 use anyhow::{Context as _, bail};
 use data_encoding::HEXLOWER;
-use quorate_check::facts::{Fact, Replica, Totals};
+use quorate_check::facts::{Replica, Totals};
 use quorate_proto::admin::VerifyResponse;
 
 use crate::{
-    checker::{self, Report},
+    checker::{AnyHistory, Report, limits::THREADS_DEFAULT},
     cluster::Cluster,
-    history::History,
     shelves::drained,
 };
 
@@ -21,7 +20,7 @@ use crate::{
 ///
 /// # Errors
 /// A check failed; the history is saved beside the cluster's logs.
-pub async fn judge(cluster: &Cluster, history: &History, alone: bool) -> anyhow::Result<Report> {
+pub async fn judge(cluster: &Cluster, history: &AnyHistory, alone: bool) -> anyhow::Result<Report> {
     let mut history = history.clone();
     let since = alone.then(Totals::default);
     let judged = check_with_counts(cluster, &mut history, since).await;
@@ -35,7 +34,7 @@ pub async fn judge(cluster: &Cluster, history: &History, alone: bool) -> anyhow:
 /// A check failed; the history is saved beside the cluster's logs.
 pub async fn judge_round(
     cluster: &Cluster,
-    mut history: History,
+    mut history: AnyHistory,
     since: Totals,
 ) -> anyhow::Result<(Report, Totals)> {
     let judged = async {
@@ -60,8 +59,8 @@ pub async fn totals(cluster: &Cluster) -> anyhow::Result<Totals> {
 /// # Errors
 /// It cannot be read, or a check failed.
 pub fn judge_file(path: &Path) -> anyhow::Result<Report> {
-    let history = History::load(path).with_context(|| path.display().to_string())?;
-    let report = checker::check(&history);
+    let read = || AnyHistory::read(File::open(path)?, THREADS_DEFAULT);
+    let report = read().with_context(|| path.display().to_string())?.check();
     match report.passed() {
         true => Ok(report),
         false => bail!("{report}\nhistory: {}", path.display()),
@@ -72,17 +71,17 @@ pub fn judge_file(path: &Path) -> anyhow::Result<Report> {
 /// history does not have every sale.
 async fn check_with_counts(
     cluster: &Cluster,
-    history: &mut History,
+    history: &mut AnyHistory,
     since: Option<Totals>,
 ) -> anyhow::Result<(Report, Totals)> {
     cluster.await_whole().await?;
     let verification = cluster.verify().await?;
     let counted = totals_of(&verification)?;
     if let Some(since) = since {
-        history.facts.push(Fact::Totals(more_than(since, counted)?));
+        history.add_totals(more_than(since, counted)?);
     }
-    history.facts.extend(replicas_of(&verification));
-    let report = checker::check(history);
+    replicas_of(&verification).for_each(|replica| history.add_replica(replica));
+    let report = history.check();
     match report.passed() {
         true => Ok((report, counted)),
         false => bail!("{report}"),
@@ -92,7 +91,7 @@ async fn check_with_counts(
 /// Saves the history if the check failed.
 pub(crate) fn saved_on_failure<T>(
     cluster: &Cluster,
-    history: &History,
+    history: &AnyHistory,
     judged: anyhow::Result<T>,
 ) -> anyhow::Result<T> {
     judged.map_err(|error| {
@@ -117,17 +116,15 @@ fn totals_of(verification: &VerifyResponse) -> anyhow::Result<Totals> {
 }
 
 /// The digest of every replica of every shard, at the log index where they were compared.
-fn replicas_of(verification: &VerifyResponse) -> impl Iterator<Item = Fact> {
+fn replicas_of(verification: &VerifyResponse) -> impl Iterator<Item = Replica> {
     verification.shards.iter().flat_map(|shard| {
         let answered = shard.replicas.iter();
         let answered = answered.filter(|replica| !replica.digest.is_empty());
-        answered.map(|replica| {
-            Fact::Replica(Replica {
-                shard: shard.shard,
-                node: replica.node_id,
-                index: shard.log_index,
-                digest: HEXLOWER.encode(&replica.digest),
-            })
+        answered.map(|replica| Replica {
+            shard: shard.shard,
+            node: replica.node_id,
+            index: shard.log_index,
+            digest: HEXLOWER.encode(&replica.digest),
         })
     })
 }
@@ -156,6 +153,7 @@ fn more_than(before: Totals, after: Totals) -> anyhow::Result<Totals> {
 mod tests {
     use quorate_check::{
         Check,
+        facts::Fact,
         generate::{Options, generate},
         history::Call,
     };
@@ -214,9 +212,11 @@ mod tests {
             ..VerifyResponse::default()
         };
         let mut history = generate(&Options::new(1, 500));
-        history.facts.extend(replicas_of(&verification));
+        history
+            .facts
+            .extend(replicas_of(&verification).map(Fact::Replica));
         assert_eq!(history.facts.len(), 2, "{:?}", history.facts);
-        let report = checker::check(&history);
+        let report = quorate_check::check(&history);
         assert!(report.failed(Check::Replicas), "{report}");
     }
 }

@@ -1,17 +1,17 @@
 //! Measures how long a shard grants nothing: one prober per shard repeats one sale until it is granted. The sales are
 //! part of the run's history.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, bail};
-use quorate_client::{SaleRequest, new_request_id};
+use quorate_client::new_request_id;
 use tokio::sync::mpsc;
 
 use crate::{
-    citizens,
-    cluster::{Cluster, program_id},
+    cluster::Cluster,
     history::{Call, Reply},
     recorder::Recorder,
+    scheme::Scheme,
 };
 
 /// For one call of a prober: longer than a healthy cluster needs to answer, shorter than the times that are measured.
@@ -22,9 +22,8 @@ const SILENCE_MAX: Duration = Duration::from_secs(60);
 /// Citizens that are tried to find one in each shard.
 const SEARCH_MAX: u64 = 10_000;
 
-fn sale(citizen: u64) -> SaleRequest {
-    SaleRequest::new(citizens::national_id(citizen), program_id(), 1)
-}
+/// Holders that are enrolled at a time for that search.
+const SEARCH_BATCH: u64 = 64;
 
 /// One citizen in each data shard, from index `first` on.
 ///
@@ -34,16 +33,44 @@ pub async fn citizen_of_each_shard(
     cluster: &Cluster,
     first: u64,
 ) -> anyhow::Result<BTreeMap<u32, u64>> {
+    let batch = async |tried| Ok(first + tried..first + tried + SEARCH_BATCH);
+    search(cluster, &Scheme::of(cluster), batch).await
+}
+
+/// One enrolled holder in each data shard, to whom nobody else sells.
+///
+/// # Errors
+/// As of [`citizen_of_each_shard`].
+pub async fn new_holder_of_each_shard(
+    cluster: &Cluster,
+    scheme: &Scheme,
+) -> anyhow::Result<BTreeMap<u32, u64>> {
+    let operator = cluster.operator()?;
+    search(cluster, scheme, async |_| {
+        scheme.reserve(SEARCH_BATCH, &operator).await
+    })
+    .await
+}
+
+/// `batch` returns the next holders after so many were tried.
+async fn search(
+    cluster: &Cluster,
+    scheme: &Scheme,
+    batch: impl AsyncFn(u64) -> anyhow::Result<Range<u64>>,
+) -> anyhow::Result<BTreeMap<u32, u64>> {
     let status = cluster.status().await?;
     let shards = status.shards.iter().filter(|it| it.shard != 0).count();
     let terminal = cluster.terminal(0)?;
     let mut found = BTreeMap::new();
-    for citizen in first..first + SEARCH_MAX {
-        let verdict = terminal.check(&sale(citizen), SILENCE_MAX).await?;
-        let position = verdict.position.context("a verdict without its position")?;
-        found.entry(position.shard).or_insert(citizen);
-        if found.len() == shards {
-            return Ok(found);
+    for tried in (0..SEARCH_MAX).step_by(SEARCH_BATCH as usize) {
+        for citizen in batch(tried).await? {
+            let order = scheme.holders.sale(citizen, 1).order;
+            let verdict = terminal.check_order(&order, SILENCE_MAX).await?;
+            let position = verdict.position.context("a verdict without its position")?;
+            found.entry(position.shard).or_insert(citizen);
+            if found.len() == shards {
+                return Ok(found);
+            }
         }
     }
     bail!("only {} of {shards} shards have citizens", found.len())

@@ -11,7 +11,7 @@ use std::{
 
 use anyhow::bail;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorate_check::rules::Rules;
+use quorate_check::{AnyHistory, AnyRecord, rules::Rules};
 use quorate_client::{
     AdminClient, Operator, PaperSale, RecordedSale, SaleRequest, SignedSlip, Terminal, WriteError,
 };
@@ -21,11 +21,12 @@ use quorate_proto::{
     ids::{ProgramId, RequestId},
     v1::VoidResponse,
 };
+use quorate_workload::Caller;
 
 use crate::{
-    citizens,
-    cluster::{Cluster, program_id},
+    cluster::{Cluster, SITES},
     history::{Call, History, Record, Reply, answers},
+    scheme::Scheme,
 };
 
 /// A citizen who cannot be listed for this long fails the test.
@@ -38,15 +39,16 @@ const FIRST_LISTER: u32 = 1 << 31;
 
 /// Makes and records calls. All callers share its clock.
 pub struct Recorder {
-    rules: Rules,
-    program: ProgramId,
+    scheme: Scheme,
+    /// Its rules, without calls.
+    empty: AnyHistory,
     env: Env,
     started: Duration,
     call_time_limit: Duration,
     sealing_key: SealingKey,
     /// For corrections; or why there is none.
     operator: Result<Operator, String>,
-    records: Mutex<Vec<Record>>,
+    history: Mutex<AnyHistory>,
     /// Where an untaken history is saved.
     untaken: PathBuf,
 }
@@ -55,15 +57,21 @@ impl Recorder {
     /// Starts an empty history. `call_time_limit` is for one call, retries included.
     #[must_use]
     pub fn new(cluster: &Cluster, call_time_limit: Duration) -> Self {
+        Self::under(&Scheme::of(cluster), cluster, call_time_limit)
+    }
+
+    /// The same for any program.
+    #[must_use]
+    pub fn under(scheme: &Scheme, cluster: &Cluster, call_time_limit: Duration) -> Self {
         Self {
-            rules: cluster.rules(),
-            program: program_id(),
+            scheme: scheme.clone(),
+            empty: scheme.holders.history(),
             env: cluster.env.clone(),
             started: cluster.env.monotonic(),
             call_time_limit,
             sealing_key: cluster.sealing_key(),
             operator: cluster.operator().map_err(|error| format!("{error:#}")),
-            records: Mutex::default(),
+            history: Mutex::new(scheme.holders.history()),
             untaken: cluster.path("history.jsonl"),
         }
     }
@@ -71,12 +79,59 @@ impl Recorder {
     /// The same for another program with these rules.
     #[must_use]
     pub fn of(mut self, program: ProgramId, rules: Rules) -> Self {
-        self.program = program;
-        self.rules = rules;
+        self.scheme = Scheme::weekly(program, 1);
+        self.empty = AnyHistory::Plain(History::new(rules, Vec::new()));
+        self.history = Mutex::new(self.empty.clone());
         self
     }
 
-    /// Makes a call and records it.
+    /// The program of its calls.
+    #[must_use]
+    pub const fn scheme(&self) -> &Scheme {
+        &self.scheme
+    }
+
+    /// Makes one attempt to sell a unit, and records it. Returns whether it was answered.
+    pub async fn sell(
+        &self,
+        client: u32,
+        terminal: &Terminal,
+        holder: u64,
+        request: RequestId,
+    ) -> bool {
+        let (sale, start_us) = (self.scheme.holders.sale(holder, 1), self.now_us());
+        let answer = terminal
+            .record_order(request, &sale.order, self.call_time_limit)
+            .await;
+        self.add(sale.recorded(self.caller(client, terminal, start_us), request, &answer))
+            .is_ok()
+    }
+
+    /// The caller of a call that ends now. Sites other than the [`SITES`] share one number.
+    #[must_use]
+    pub fn caller(&self, client: u32, terminal: &Terminal, start_us: u64) -> Caller {
+        let site = SITES.iter().position(|it| *it == terminal.site().as_str());
+        Caller {
+            client,
+            site: site.unwrap_or(SITES.len()) as u64,
+            start_us,
+            end_us: self.now_us(),
+        }
+    }
+
+    /// Adds a record.
+    pub fn push(&self, record: AnyRecord) {
+        lock(&self.history).push(record);
+    }
+
+    /// Adds a record, and returns why its call was not answered.
+    fn add(&self, record: AnyRecord) -> Result<(), String> {
+        let failure = record.summary().failure.map(str::to_owned);
+        self.push(record);
+        failure.map_or(Ok(()), Err)
+    }
+
+    /// Makes a call under a program that takes no lines, and records it.
     pub async fn call(&self, client: u32, terminal: &Terminal, citizen: u64, call: Call) -> Reply {
         let start_us = self.now_us();
         let reply = self.ask(terminal, citizen, call).await;
@@ -86,14 +141,14 @@ impl Recorder {
 
     /// Records a call that the caller has made, from `start_us` until now.
     pub fn note(&self, client: u32, start_us: u64, citizen: u64, call: Call, reply: Reply) {
-        lock(&self.records).push(Record {
+        self.push(AnyRecord::Plain(Record {
             client,
             start_us,
             end_us: self.now_us(),
             citizen,
             call,
             reply,
-        });
+        }));
     }
 
     /// Lists every citizen once more, which the checker needs. No call may be under way, and none may follow.
@@ -107,12 +162,11 @@ impl Recorder {
             .map(|(lister, citizen)| async move {
                 let deadline = self.env.monotonic() + LIST_TIME_MAX;
                 loop {
-                    let reply = self.call(lister, terminal, citizen, Call::List).await;
-                    if reply.position().is_some() {
+                    let Err(cause) = self.list(lister, terminal, citizen).await else {
                         return Ok(());
-                    }
+                    };
                     if self.env.monotonic() > deadline {
-                        bail!("citizen {citizen} is not listed after {LIST_TIME_MAX:?}: {reply:?}");
+                        bail!("citizen {citizen} is not listed after {LIST_TIME_MAX:?}: {cause}");
                     }
                     self.env.sleep(LIST_PAUSE).await;
                 }
@@ -121,9 +175,21 @@ impl Recorder {
         lists.try_collect().await
     }
 
+    async fn list(&self, client: u32, terminal: &Terminal, holder: u64) -> Result<(), String> {
+        let (holders, start_us) = (&self.scheme.holders, self.now_us());
+        let answer = terminal
+            .list(
+                &holders.id(holder),
+                holders.program().id(),
+                self.call_time_limit,
+            )
+            .await;
+        self.add(holders.listed(self.caller(client, terminal, start_us), holder, &answer))
+    }
+
     async fn ask(&self, terminal: &Terminal, citizen: u64, call: Call) -> Reply {
-        let (limit, program) = (self.call_time_limit, self.program);
-        let id = citizens::national_id(citizen);
+        let (limit, program) = (self.call_time_limit, self.scheme.program().id());
+        let id = self.scheme.holders.id(citizen);
         let sale = |quantity| SaleRequest::new(id.clone(), program, quantity);
         match call {
             Call::Check { quantity } => {
@@ -198,17 +264,19 @@ impl Recorder {
     /// Every citizen of a recorded call.
     #[must_use]
     pub fn citizens(&self) -> BTreeSet<u64> {
-        lock(&self.records)
-            .iter()
-            .map(|record| record.citizen)
+        lock(&self.history)
+            .calls()
+            .map(|call| call.holder)
             .collect()
     }
 
     /// Takes the history; the recorder is empty afterwards.
     #[must_use]
-    pub fn take(&self) -> History {
-        let records = std::mem::take(&mut *lock(&self.records));
-        History::new(self.rules.clone(), records)
+    pub fn take(&self) -> AnyHistory {
+        let holders = self.citizens();
+        let mut history = std::mem::replace(&mut *lock(&self.history), self.empty.clone());
+        self.scheme.holders.describe(holders, &mut history);
+        history
     }
 
     /// Clock and tasks.
@@ -227,7 +295,7 @@ impl Recorder {
 impl Drop for Recorder {
     fn drop(&mut self) {
         let untaken = self.take();
-        if !untaken.records.is_empty() {
+        if untaken.calls().next().is_some() {
             // Fails after a successful test, because the directory is removed.
             let _saved = untaken.save(&self.untaken);
         }
@@ -260,15 +328,16 @@ mod tests {
 
     /// With one recorded call.
     fn recorder(untaken: &Path) -> Recorder {
+        let scheme = Scheme::weekly(crate::cluster::program_id(), 1);
         let recorder = Recorder {
-            rules: Rules::limit(1),
-            program: program_id(),
+            empty: scheme.holders.history(),
             env: Env::system(),
             started: Duration::ZERO,
             call_time_limit: Duration::ZERO,
             sealing_key: SealingSecret::from_bytes(&[2; 32]).public().clone(),
             operator: Err("no certificate".to_owned()),
-            records: Mutex::default(),
+            history: Mutex::new(scheme.holders.history()),
+            scheme,
             untaken: untaken.to_owned(),
         };
         let cause = "not the leader".to_owned();
@@ -289,7 +358,7 @@ mod tests {
 
         fs::remove_file(&path).expect("it is there");
         let taken = recorder(&path).take();
-        assert_eq!(taken.records.len(), 1);
+        assert_eq!(taken.calls().count(), 1);
         assert!(!path.exists(), "a taken history is not saved");
 
         // A successful test has removed the directory: this must not panic.

@@ -6,8 +6,8 @@ use anyhow::ensure;
 use quorate_proto::admin::{GetStatusResponse, Health};
 
 use crate::{
+    checker::AnyHistory,
     cluster::{Cluster, Process},
-    history::{Call, History, Reply},
 };
 
 /// The page on upgrading continues with the next node once every replica lags by fewer entries than this.
@@ -66,13 +66,10 @@ pub async fn stop(cluster: &mut Cluster, which: Which) -> anyhow::Result<()> {
 ///
 /// # Errors
 /// A call failed, or its outcome was unknown.
-pub fn check_calls(history: &History) -> anyhow::Result<()> {
-    let online = history.records.iter();
-    let mut online = online.filter(|record| !matches!(record.call, Call::Slip { .. }));
-    let failed = online.find(|record| {
-        let reply = &record.reply;
-        matches!(reply, Reply::NotDone { .. } | Reply::Unknown { .. })
-    });
+pub fn check_calls(history: &AnyHistory) -> anyhow::Result<()> {
+    let failed = history
+        .calls()
+        .find(|call| !call.is_slip && call.failure.is_some());
     ensure!(failed.is_none(), "a call failed: {failed:?}");
     Ok(())
 }

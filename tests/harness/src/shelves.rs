@@ -2,24 +2,29 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use anyhow::{Context as _, bail, ensure};
-use jiff::{ToSpan as _, tz::TimeZone};
-use quorate_check::facts::{Fact, Shelf};
-use quorate_client::{StockClient, Terminal, new_request_id};
-use quorate_proto::{
-    ids::RequestId,
-    time::instant,
-    v1::{
-        AdjustStockRequest, AdjustmentReason, GetStockRequest, ListSiteSalesRequest, ProductStock,
-        ReceiveStockRequest,
+use anyhow::{Context as _, ensure};
+use jiff::ToSpan as _;
+use quorate_check::{
+    AnyHistory, Check,
+    extended::{
+        self,
+        history::{Listed, Stock},
     },
+    facts::{Fact, Shelf},
+};
+use quorate_client::{StockClient, Terminal};
+use quorate_proto::{
+    ids::{ProductId, RequestId},
+    program::Program,
+    time::instant,
+    v1::{AdjustmentReason, GetStockRequest, ListSiteSalesRequest, ProductStock, SiteSale},
 };
 
 use crate::{
-    checker::{self, Check},
     cluster::{Cluster, SITES},
     history::History,
     judge::saved_on_failure,
+    scheme::Scheme,
 };
 
 /// For one call.
@@ -30,11 +35,14 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Units that each site receives, and an adjustment.
 const RECEIVED: u32 = 1_000_000;
 const ADJUSTED: i32 = -7;
+/// A slip of a workload is younger than this, or too old for the list of its site.
+const LISTED_MS: i64 = 24 * 60 * 60 * 1000;
 
 /// The sites of a cluster, each with a terminal.
 pub struct Shelves {
     terminals: Vec<Terminal>,
     gateways: usize,
+    program: Program,
 }
 
 impl Shelves {
@@ -43,40 +51,25 @@ impl Shelves {
     /// # Errors
     /// A call was not answered.
     pub async fn stock_up(cluster: &Cluster) -> anyhow::Result<Self> {
+        Self::stock_up_under(&Scheme::of(cluster), cluster).await
+    }
+
+    /// Enters goods of each product of any program.
+    ///
+    /// # Errors
+    /// A call was not answered.
+    pub async fn stock_up_under(scheme: &Scheme, cluster: &Cluster) -> anyhow::Result<Self> {
         let gateways = cluster.gateways.len();
         let mut shelves = Self {
             terminals: Vec::new(),
             gateways,
+            program: scheme.program().clone(),
         };
         for site in 0..SITES.len() {
             let terminal = cluster.terminal(site * gateways)?;
-            let id = new_request_id(&cluster.env);
-            let receive = ReceiveStockRequest {
-                request_id: id.to_string(),
-                quantity: RECEIVED,
-                ..ReceiveStockRequest::default()
-            };
-            // Sent twice, it must count once.
-            for _ in 0..2 {
-                terminal
-                    .write(
-                        id,
-                        receive.clone(),
-                        StockClient::receive_stock,
-                        CALL_TIME_MAX,
-                    )
-                    .await?;
+            for product in scheme.program().product_ids() {
+                enter_goods(&terminal, product).await?;
             }
-            let id = new_request_id(&cluster.env);
-            let adjust = AdjustStockRequest {
-                request_id: id.to_string(),
-                delta: ADJUSTED,
-                reason: AdjustmentReason::Counted.into(),
-                ..AdjustStockRequest::default()
-            };
-            terminal
-                .write(id, adjust, StockClient::adjust_stock, CALL_TIME_MAX)
-                .await?;
             shelves.terminals.push(terminal);
         }
         Ok(shelves)
@@ -87,37 +80,110 @@ impl Shelves {
     ///
     /// # Errors
     /// An outbox is not empty in time, or a stock is wrong.
-    pub async fn judge(&self, cluster: &Cluster, history: &History) -> anyhow::Result<()> {
+    pub async fn judge(&self, cluster: &Cluster, history: &AnyHistory) -> anyhow::Result<()> {
         let mut history = history.clone();
         let judged = self.check(cluster, &mut history).await;
         saved_on_failure(cluster, &history, judged)
     }
 
-    async fn check(&self, cluster: &Cluster, history: &mut History) -> anyhow::Result<()> {
+    async fn check(&self, cluster: &Cluster, history: &mut AnyHistory) -> anyhow::Result<()> {
         drained(cluster).await?;
-        let clients: BTreeSet<u32> = history.records.iter().map(|record| record.client).collect();
-        for (site, terminal) in self.terminals.iter().enumerate() {
-            let sells_there = |client: &u32| *client as usize / self.gateways % SITES.len() == site;
-            history.facts.push(Fact::Shelf(Shelf {
-                site: SITES[site].to_owned(),
-                clients: clients.iter().copied().filter(sells_there).collect(),
-                expected_received: RECEIVED.into(),
-                expected_adjusted: ADJUSTED.into(),
-                ..shelf(terminal).await?
-            }));
+        match history {
+            AnyHistory::Plain(history) => self.add_shelves(history).await?,
+            AnyHistory::Extended(history) => self.add_stocks(history).await?,
         }
-        let report = checker::check(history);
+        let report = history.check();
         let broken = report.failed(Check::Shelf) || report.failed(Check::ShelfList);
         ensure!(!broken, "{report}");
         Ok(())
     }
 
-    /// The stock of a site's only product.
-    ///
-    /// # Errors
-    /// The call was not answered.
-    pub async fn product(&self, site: usize) -> anyhow::Result<ProductStock> {
-        product(&self.terminals[site]).await
+    async fn add_shelves(&self, history: &mut History) -> anyhow::Result<()> {
+        let clients: BTreeSet<u32> = history.records.iter().map(|record| record.client).collect();
+        for (site, terminal) in self.terminals.iter().enumerate() {
+            let sells_there = |client: &u32| *client as usize / self.gateways % SITES.len() == site;
+            let (stock, sales) = self
+                .reported(terminal, self.program.first_product())
+                .await?;
+            let listed = sales.iter().map(|sale| {
+                Ok(Shelf::sale(
+                    RequestId::parse(&sale.request_id)?,
+                    sale.quantity,
+                    sale.voided_at.is_some(),
+                ))
+            });
+            history.facts.push(Fact::Shelf(Shelf {
+                site: SITES[site].to_owned(),
+                clients: clients.iter().copied().filter(sells_there).collect(),
+                expected_received: RECEIVED.into(),
+                expected_adjusted: ADJUSTED.into(),
+                received: stock.received,
+                adjusted: stock.adjusted,
+                sold: stock.sold,
+                voided: stock.voided,
+                on_hand: stock.on_hand,
+                listed: listed.collect::<anyhow::Result<_>>()?,
+            }));
+        }
+        Ok(())
+    }
+
+    async fn add_stocks(&self, history: &mut extended::history::History) -> anyhow::Result<()> {
+        let exact = |text: &str| text.parse().map_err(anyhow::Error::msg);
+        for (site, terminal) in (0..).zip(&self.terminals) {
+            for product in self.program.product_ids() {
+                let (stock, sales) = self.reported(terminal, product).await?;
+                let whole = (stock.sold.to_string(), stock.voided.to_string());
+                let (sold, voided) = stock.decimal.map_or(whole, |it| (it.sold, it.voided));
+                let listed = sales.iter().map(|sale| {
+                    Ok(Listed {
+                        request: RequestId::parse(&sale.request_id)?,
+                        quantity: exact(&sale.decimal_quantity)?,
+                        voided: sale.voided_at.is_some(),
+                    })
+                });
+                history.facts.push(extended::history::Fact::Stock(Stock {
+                    site,
+                    product: stock.product,
+                    sold: exact(&sold)?,
+                    voided: exact(&voided)?,
+                    listed_from_ms: terminal.env().unix_ms() - LISTED_MS,
+                    listed: listed.collect::<anyhow::Result<_>>()?,
+                }));
+            }
+        }
+        Ok(())
+    }
+
+    /// The stock of a product at a site, with its sales of yesterday and today: a run may cross midnight.
+    async fn reported(
+        &self,
+        terminal: &Terminal,
+        product: ProductId,
+    ) -> anyhow::Result<(ProductStock, Vec<SiteSale>)> {
+        let stock = terminal.read(GetStockRequest {}, StockClient::get_stock, CALL_TIME_MAX);
+        let mut products = stock.await?.products.into_iter();
+        let stock = products.find(|it| it.product == product.as_str());
+        let stock = stock.with_context(|| format!("site {} has no {product}", terminal.site()))?;
+        let updated_at = instant(stock.updated_at).context("no instant")?;
+        let today = self.program.zone().to_datetime(updated_at).date();
+        let mut sales = Vec::new();
+        for date in [today - 1.day(), today] {
+            let request = ListSiteSalesRequest {
+                date: date.to_string(),
+                program: self.program.id().to_string(),
+            };
+            let method = StockClient::list_site_sales;
+            let mut pages = terminal.pages(request, method, CALL_TIME_MAX).await?;
+            while let Some(page) = pages.next().await? {
+                sales.extend(
+                    page.sales
+                        .into_iter()
+                        .filter(|it| it.product == stock.product),
+                );
+            }
+        }
+        Ok((stock, sales))
     }
 }
 
@@ -142,45 +208,17 @@ pub async fn drained(cluster: &Cluster) -> anyhow::Result<()> {
     }
 }
 
-async fn product(terminal: &Terminal) -> anyhow::Result<ProductStock> {
-    let method = StockClient::get_stock;
-    let stock = terminal.read(GetStockRequest {}, method, CALL_TIME_MAX);
-    let stock = stock.await?;
-    let [product] = &stock.products[..] else {
-        bail!("{} products at a site", stock.products.len());
-    };
-    Ok(product.clone())
-}
-
-/// The stock of a site, with its sales of yesterday and today: a run may cross midnight.
-async fn shelf(terminal: &Terminal) -> anyhow::Result<Shelf> {
-    let product = product(terminal).await?;
-    let mut shelf = Shelf {
-        received: product.received,
-        adjusted: product.adjusted,
-        sold: product.sold,
-        voided: product.voided,
-        on_hand: product.on_hand,
-        ..Shelf::default()
-    };
-    let zone = TimeZone::get("Asia/Seoul").context("the program's zone")?;
-    let updated_at = instant(product.updated_at).context("no instant")?;
-    let today = updated_at.to_zoned(zone).date();
-    for date in [today - 1.day(), today] {
-        let request = ListSiteSalesRequest {
-            date: date.to_string(),
-            program: String::new(),
-        };
-        let method = StockClient::list_site_sales;
-        let mut pages = terminal.pages(request, method, CALL_TIME_MAX).await?;
-        while let Some(page) = pages.next().await? {
-            for sale in page.sales {
-                let request_id = RequestId::parse(&sale.request_id)?;
-                let voided = sale.voided_at.is_some();
-                let listed = Shelf::sale(request_id, sale.quantity, voided);
-                shelf.listed.push(listed);
-            }
-        }
+async fn enter_goods(terminal: &Terminal, product: ProductId) -> anyhow::Result<()> {
+    let id = terminal.new_request_id();
+    // Sent twice, it must count once.
+    for _ in 0..2 {
+        terminal
+            .receive_stock(id, product, RECEIVED, CALL_TIME_MAX)
+            .await?;
     }
-    Ok(shelf)
+    let (id, reason) = (terminal.new_request_id(), AdjustmentReason::Counted);
+    terminal
+        .adjust_stock(id, product, ADJUSTED, reason, "", CALL_TIME_MAX)
+        .await?;
+    Ok(())
 }

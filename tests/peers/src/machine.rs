@@ -57,5 +57,5 @@ fn sync_ms(directory: &Path) -> anyhow::Result<f64> {
         times.push(start.elapsed().as_secs_f64() * 1e3);
     }
     fs::remove_file(path)?;
-    Ok(crate::report::median(times))
+    Ok(crate::median::median(times))
 }

@@ -4,11 +4,15 @@
 //! describes how each system is set up. Only one system runs at a time. It starts empty for each load, and all systems
 //! take turns within a load, so that a slow minute affects all of them.
 
+#[expect(dead_code, reason = "only storms have linear axes")]
+#[path = "../../harness/src/chart.rs"]
 mod chart;
 mod etcd;
 mod front;
 mod generator;
 mod machine;
+#[path = "../../harness/src/median.rs"]
+mod median;
 mod postgres;
 mod quorate;
 mod redis;

@@ -6,9 +6,10 @@ use serde::{Serialize, Serializer};
 
 use crate::{
     System,
-    chart::{Line, chart, thousands},
+    chart::{Line, Panel, Scale, thousands, to_svg},
     generator::Round,
     machine::Machine,
+    median::median,
     sale::{Kind, Load},
     targets,
     usage::Role,
@@ -52,7 +53,7 @@ impl Row {
     }
 
     pub(crate) fn median(&self, value: impl Fn(&Round) -> f64) -> f64 {
-        median(self.rounds.iter().map(value).collect())
+        median(self.rounds.iter().map(value))
     }
 
     pub(crate) fn per_second(&self) -> f64 {
@@ -70,13 +71,6 @@ impl Row {
             round.usage_of(Role::Front).switches + round.usage_of(Role::Store).switches
         })
     }
-}
-
-/// The middle value; the lower of the two middle ones of an even number.
-pub(crate) fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    let middle = values.len().saturating_sub(1) / 2;
-    values.get(middle).copied().unwrap_or(f64::NAN)
 }
 
 impl Report {
@@ -159,7 +153,7 @@ impl Report {
             });
             let point = |row: &&Row| (row.load.clients as f64, row.median(&value));
             Line {
-                name: system.name(),
+                name: system.name().to_owned(),
                 points: rows.iter().map(point).collect(),
             }
         };
@@ -169,10 +163,20 @@ impl Report {
     /// Writes `peers.md`, `peers.json` and the charts.
     pub(crate) fn write(&self, directory: &Path) -> anyhow::Result<()> {
         fs::create_dir_all(directory)?;
-        let throughput = chart("Sales per second", &self.lines(|round| round.per_second));
+        let chart = |title, lines| {
+            let x_title = "clients (2,000: with a connection each)";
+            to_svg(&[Panel {
+                title,
+                x_title,
+                scale: Scale::Logarithmic,
+                lines,
+                marks: &[],
+            }])
+        };
+        let throughput = chart("Sales per second", self.lines(|round| round.per_second));
         let latency = chart(
             "Median latency of a sale, ms",
-            &self.lines(|round| round.p50_ms),
+            self.lines(|round| round.p50_ms),
         );
         let charts = "\n![Sales per second, by clients](peers-throughput.svg)\n\n\
                       ![Median latency of a sale, by clients](peers-latency.svg)\n";

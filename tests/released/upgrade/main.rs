@@ -10,6 +10,7 @@ use std::{fs, path::PathBuf};
 
 use anyhow::{Context as _, ensure};
 use clap::{Parser, ValueEnum};
+use quorate_harness::scheme::{self, FUEL};
 
 use trial::{Builds, Trial};
 
@@ -25,6 +26,10 @@ struct Options {
     /// Only this scenario [default: all]
     #[arg(long, value_enum)]
     scenario: Option<Scenario>,
+    /// Only under this ration program: the id of a shipped one, or a file [default: 100 units a week, and then lk-fuel-2026 if the
+    /// release can run it]
+    #[arg(long, value_name = "ID|FILE")]
+    scheme: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -37,7 +42,13 @@ enum Scenario {
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
-    let Options { old, new, scenario } = Options::parse();
+    let Options {
+        old,
+        new,
+        scenario,
+        scheme,
+    } = Options::parse();
+    let program = scheme.as_deref().map(scheme::read).transpose()?;
     let read = |path: &PathBuf| fs::read(path).with_context(|| path.display().to_string());
     ensure!(
         read(&old)? != read(&new)?,
@@ -50,13 +61,26 @@ async fn main() -> anyhow::Result<()> {
     let chosen = scenario.as_ref().map(std::slice::from_ref);
     for scenario in chosen.unwrap_or(Scenario::value_variants()) {
         println!("== {scenario:?}");
-        let mut trial = Trial::start(&builds).await?;
-        let played = match scenario {
-            Scenario::Rolling => scenarios::rolling(&mut trial).await,
-            Scenario::Refills => scenarios::refills(&mut trial).await,
-        };
-        trial.finish(played).await?;
+        let trial = Trial::start(&builds, program.as_ref()).await?;
+        let also_with_fuel = program.is_none() && trial.takes_every_program()?;
+        play(*scenario, trial).await?;
+        if also_with_fuel {
+            println!("== {scenario:?}, under {FUEL}");
+            play(
+                *scenario,
+                Trial::start(&builds, Some(&scheme::read(FUEL)?)).await?,
+            )
+            .await?;
+        }
     }
     println!("passed");
     Ok(())
+}
+
+async fn play(scenario: Scenario, mut trial: Trial) -> anyhow::Result<()> {
+    let played = match scenario {
+        Scenario::Rolling => scenarios::rolling(&mut trial).await,
+        Scenario::Refills => scenarios::refills(&mut trial).await,
+    };
+    trial.finish(played).await
 }

@@ -12,9 +12,11 @@ use quorate_harness::{
     cluster::{Cluster, ClusterOptions},
     judge::judge_round,
     rolling::{self, Which, check_calls},
+    scheme::Scheme,
     shelves::Shelves,
     workload::{Workload, WorkloadOptions},
 };
+use quorate_proto::{ids::ClusterVersion, program::Program};
 use serde_json::Value;
 
 use crate::clerks::Clerks;
@@ -68,25 +70,35 @@ pub(crate) struct Trial {
 }
 
 impl Trial {
-    /// Founds a cluster with the old build, and starts the load.
-    pub(crate) async fn start(builds: &Builds) -> anyhow::Result<Self> {
+    /// Founds a cluster with the old build, and starts the load. Without a program, it sells under the cluster's own.
+    pub(crate) async fn start(builds: &Builds, program: Option<&Program>) -> anyhow::Result<Self> {
         let options = ClusterOptions {
             shards: 2,
             joining: 1,
             ..ClusterOptions::new(&builds.old.to_string_lossy()).gateways(2)
         };
-        let cluster = Cluster::start(options).await?;
+        let mut cluster = Cluster::start(options).await?;
+        let scheme = Scheme::install(&mut cluster, program).await?;
         let load = WorkloadOptions {
             call_time_limit: CALL_TIME_MAX,
             ..WorkloadOptions::with_slips(45)
         };
         Ok(Self {
-            shelves: Shelves::stock_up(&cluster).await?,
+            shelves: Shelves::stock_up_under(&scheme, &cluster).await?,
             clerks: Clerks::start(&cluster, builds)?,
-            workload: Workload::start(&cluster, load)?,
+            workload: Workload::under(&scheme, &cluster, load).await?,
             builds: builds.clone(),
             cluster,
         })
+    }
+
+    /// Whether the old build knows cards, classes and decimals. Only valid before the upgrade.
+    pub(crate) fn takes_every_program(&self) -> anyhow::Result<bool> {
+        let status = self.admin(Build::Old, &["upgrade", "status"])?;
+        let version = status["cluster_version"]
+            .as_u64()
+            .context("no cluster version")?;
+        Ok(version >= ClusterVersion::FIFTH.get().into())
     }
 
     /// Restarts a process with this build, and lets the terminals sell.

@@ -32,7 +32,7 @@ pub mod load;
 pub mod net;
 pub mod plan;
 pub mod point_of_sale;
-pub mod prng;
+pub use quorate_workload::prng;
 pub mod progress;
 mod run;
 pub mod shelves;

@@ -11,13 +11,14 @@ use quorate_check::history::{
 use quorate_gateway::seams::{Dispatch, DispatchError, RecordKeys};
 use quorate_proto::command::{GatewayCommand, RecordSale, RecordSlip, VoidSale};
 use quorate_proto::id_scheme::IdScheme;
-use quorate_proto::ids::{CitizenKey, DeviceId, ProgramId, RequestId, SiteCode, SiteKey, SiteType};
+use quorate_proto::ids::{CitizenKey, DeviceId, ProgramId, SiteCode, SiteKey, SiteType};
 use quorate_proto::outcome::{Outcome, SlipResult};
 use quorate_proto::pepper::PepperName;
 use quorate_proto::query::{Answer, Query};
 use quorate_proto::sale::{self, Claims, Correction, Sale, SaleRequest, SaleSite, VoidBy};
 use quorate_proto::site::Region;
 use quorate_proto::v1::LogPosition;
+pub use quorate_workload::request_id;
 
 /// The cause of [`Reply::NotDone`] starts with this if the shard has rejected the request.
 pub const REJECTED: &str = "rejected: ";
@@ -165,15 +166,6 @@ pub(crate) fn correction() -> Correction {
         reason: "sold in error".to_owned(),
         operator: "operator".to_owned(),
     }
-}
-
-/// Creates a request id that begins with a time, as version 7 UUIDs do.
-pub fn request_id(unix_ms: i64, random: u64) -> RequestId {
-    let mut bytes = [0; 16];
-    bytes[..8].copy_from_slice(&(unix_ms.unsigned_abs() << 16).to_be_bytes());
-    bytes[8..].copy_from_slice(&random.to_be_bytes());
-    bytes[6] = 0x70;
-    RequestId::from_bytes(bytes).expect("byte 6 is not 0")
 }
 
 /// The reply to a command. An unexpected outcome counts as unknown, because the command was decided.

@@ -14,13 +14,8 @@ use std::{
 
 use anyhow::{Context as _, bail, ensure};
 use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, future::BoxFuture, stream};
-use quorate_client::{RationClient, SessionError, WriteError, new_request_id};
-use quorate_harness::{
-    citizens,
-    cluster::program_id,
-    history::{Call as Recorded, answers},
-    recorder::Recorder,
-};
+use quorate_client::{Outage, RationClient, SessionError, WriteError, new_request_id};
+use quorate_harness::recorder::Recorder;
 use quorate_link::Env;
 use quorate_proto::{
     ids::RequestId,
@@ -60,14 +55,35 @@ pub enum Manner {
     Insists,
 }
 
-/// Counts people, so that each buys once, and grants, to compare them with the cluster's.
-#[derive(Debug, Default)]
+/// The customers of all crowds. It counts their grants, to compare them with the cluster's.
 pub struct People {
+    recorder: Recorder,
+    holders: u64,
+    recorded_one_in: u64,
     next: AtomicU64,
     granted: AtomicU64,
 }
 
 impl People {
+    /// So many enrolled holders of the recorder's program, who come one after the other, and then again. Every call about one
+    /// holder in `recorded_one_in` is recorded.
+    #[must_use]
+    pub const fn new(recorder: Recorder, holders: u64, recorded_one_in: u64) -> Self {
+        Self {
+            recorder,
+            holders,
+            recorded_one_in,
+            next: AtomicU64::new(0),
+            granted: AtomicU64::new(0),
+        }
+    }
+
+    /// Has their history.
+    #[must_use]
+    pub const fn recorder(&self) -> &Recorder {
+        &self.recorder
+    }
+
     /// Sales that were granted so far.
     #[must_use]
     pub fn granted(&self) -> u64 {
@@ -86,7 +102,7 @@ struct Shared {
     tills: Vec<Till>,
     manner: Manner,
     people: Arc<People>,
-    recorder: Option<Arc<Recorder>>,
+
     env: Env,
     visits: AtomicU64,
     present: AtomicU64,
@@ -131,31 +147,20 @@ impl Notes {
 #[derive(Clone, Copy)]
 struct Sale {
     request_id: RequestId,
-    citizen: u64,
+    /// Counts the customers of all crowds.
+    customer: u64,
     till: usize,
 }
 
-impl Sale {
-    fn message(&self) -> RecordRequest {
-        RecordRequest {
-            request_id: self.request_id.to_string(),
-            citizen: Some(citizens::national_id(self.citizen).to_message()),
-            program: program_id().to_string(),
-            quantity: 1,
-            ..RecordRequest::default()
-        }
-    }
-}
-
 impl Crowd {
-    /// Customers of these tills. With a recorder, every call is part of its history.
+    /// Customers of these tills.
     #[must_use]
     pub fn new(
         name: &str,
         tills: Vec<Till>,
         manner: Manner,
         people: Arc<People>,
-        recorder: Option<Arc<Recorder>>,
+
         env: Env,
     ) -> Self {
         let shared = Shared {
@@ -163,7 +168,6 @@ impl Crowd {
             tills,
             manner,
             people,
-            recorder,
             env,
             visits: AtomicU64::new(0),
             present: AtomicU64::new(0),
@@ -256,7 +260,7 @@ impl Shared {
         let number = self.visits.fetch_add(1, Relaxed);
         let sale = Sale {
             request_id: new_request_id(&self.env),
-            citizen: self.people.next.fetch_add(1, Relaxed),
+            customer: self.people.next.fetch_add(1, Relaxed),
             till: (number % self.tills.len() as u64) as usize,
         };
         let end = match self.manner {
@@ -316,23 +320,36 @@ impl Shared {
         late: Duration,
         time_limit: Duration,
     ) -> Result<RecordResponse, WriteError> {
-        let start_us = self.recorder.as_ref().map(|recorder| recorder.now_us());
+        let start_us = self.people.recorder.now_us();
         let method = measured(self.seen.clone(), self.env.clone(), late);
         let answer = self.tills[sale.till]
             .terminal
-            .write(sale.request_id, sale.message(), method, time_limit)
+            .write(sale.request_id, self.message(sale), method, time_limit)
             .await;
-        if let Some((recorder, start_us)) = self.recorder.as_ref().zip(start_us) {
-            let call = Recorded::Sell {
-                request: sale.request_id,
-                quantity: 1,
-            };
-            // Each customer is a client of the history, because the calls of one client must not overlap.
-            let client = u32::try_from(sale.citizen).unwrap_or(u32::MAX);
-            let reply = answers::recorded(&answer);
-            recorder.note(client, start_us, sale.citizen, call, reply);
-        }
+        self.note(sale, start_us, &answer);
         answer
+    }
+
+    fn message(&self, sale: Sale) -> RecordRequest {
+        let holders = &self.people.recorder.scheme().holders;
+        holders
+            .sale(sale.customer % self.people.holders, 1)
+            .to_message(sale.request_id)
+    }
+
+    /// Adds an attempt to the history, if its holder is one of those that are recorded.
+    fn note(&self, sale: Sale, start_us: u64, answer: &Result<RecordResponse, WriteError>) {
+        let (recorder, holder) = (&self.people.recorder, sale.customer % self.people.holders);
+        if holder.is_multiple_of(self.people.recorded_one_in) {
+            // Each customer is a client of the history, because the calls of one client must not overlap.
+            let by = recorder.caller(
+                sale.customer as u32,
+                &self.tills[sale.till].terminal,
+                start_us,
+            );
+            let asked = recorder.scheme().holders.sale(holder, 1);
+            recorder.push(asked.recorded(by, sale.request_id, answer));
+        }
     }
 
     /// Makes the sale without the rules of our client.
@@ -342,14 +359,19 @@ impl Shared {
         let mut first = Some(due);
         for _ in 0..TRIES_MAX {
             let due = first.take().unwrap_or_else(|| self.env.monotonic());
+            let start_us = self.people.recorder.now_us();
             let mut client = session.client();
-            let call = client.record(session.request(sale.message(), IMPATIENCE));
+            let call = client.record(session.request(self.message(sale), IMPATIENCE));
             let answer = self.env.timeout(IMPATIENCE, call).await;
             let answer = answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer")));
             self.seen.add_call(due, self.env.monotonic(), &answer);
+            let answer = answer
+                .map(Response::into_inner)
+                .map_err(|status| to_error(&status, sale.request_id));
+            self.note(sale, start_us, &answer);
             match answer {
-                Ok(answer) => return self.sold(answer.get_ref()),
-                Err(status) if changed_nothing(&status) => {}
+                Ok(answer) => return self.sold(&answer),
+                Err(WriteError::Unavailable(_)) => {}
                 Err(_) => end = VisitEnd::Unknown,
             }
         }
@@ -361,6 +383,8 @@ impl Shared {
             Some(verdict) if verdict.is_granted() => {
                 self.people.granted.fetch_add(1, Relaxed);
             }
+            // Holders who come again may have used up their ration. A denial takes the same path through the log.
+            Some(_) if self.people.next.load(Relaxed) > self.people.holders => {}
             verdict => self.fail(&format!(
                 "the first purchase of a person ended with {verdict:?}"
             )),
@@ -428,12 +452,23 @@ fn measured(
     }
 }
 
-/// Whether the gateway is certain that it recorded nothing.
-fn changed_nothing(status: &Status) -> bool {
-    matches!(
-        reason_of(status),
-        Some(ErrorReason::Overloaded | ErrorReason::ShardUnavailable | ErrorReason::DeadlinePassed)
-    )
+/// The outcome is unknown, unless the gateway is certain that it recorded nothing.
+fn to_error(status: &Status, request_id: RequestId) -> WriteError {
+    let (reason, message) = (reason_of(status), status.message().to_owned());
+    match reason {
+        Some(
+            ErrorReason::Overloaded | ErrorReason::ShardUnavailable | ErrorReason::DeadlinePassed,
+        ) => WriteError::Unavailable(Outage {
+            reason,
+            message,
+            attempts: 1,
+            retry_after: None,
+        }),
+        _ => WriteError::OutcomeUnknown {
+            request_id,
+            cause: message,
+        },
+    }
 }
 
 /// A poisoned lock means that another thread has failed; its data is still useful.

@@ -18,11 +18,15 @@ use anyhow::{Context as _, ensure};
 use clap::Parser;
 use futures_util::FutureExt as _;
 use jiff::Timestamp;
-use quorate_harness::machine::{self, Machine};
+use quorate_harness::{
+    machine::{self, Machine},
+    scheme,
+};
+use quorate_proto::program::Program;
 
 use report::{Outcome, Report};
 use scenarios::{Plan, Scenario};
-use stage::Stage;
+use stage::{Customers, Stage};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -53,6 +57,14 @@ struct Options {
     /// Sales a second that the cluster can serve with a p99 of 100 ms [default: measured]
     #[arg(long)]
     capacity: Option<f64>,
+
+    /// The ration program: the id of a shipped one, such as lk-fuel-2026, or a file [default: 100 units a week]
+    #[arg(long, value_name = "ID|FILE", requires = "report_dir")]
+    scheme: Option<String>,
+
+    /// Holders of a program that needs a register or cards. When all have come, they come again
+    #[arg(long, default_value_t = 200_000, value_parser = clap::value_parser!(u64).range(1000..))]
+    holders: u64,
 
     /// Where the report is written
     #[arg(long, default_value = "docs/internals/results")]
@@ -95,6 +107,14 @@ async fn play(options: &Options) -> anyhow::Result<()> {
     let _awake = machine::Awake::start()?;
     let mut run = Run {
         options,
+        customers: Customers {
+            program: options
+                .scheme
+                .as_deref()
+                .map(without_rotation)
+                .transpose()?,
+            enrolled: options.holders,
+        },
         // Later this process is restricted to some cores.
         machine: machine::describe(),
         plan: options.capacity.map(|capacity| Plan { capacity, time }),
@@ -105,12 +125,13 @@ async fn play(options: &Options) -> anyhow::Result<()> {
         .plan
         .context("the capacity is not known; name it with --capacity")?;
     if run.plays(Scenario::Pushback) {
-        let stage = Stage::start(&program, 1, None).await?;
+        let stage = Stage::start(&program, &run.customers, 1, None).await?;
         run.announce(Scenario::Pushback);
         run.add(Scenario::Pushback, scenarios::pushback(&stage, plan).await?)?;
     }
     if run.plays(Scenario::Logins) {
-        let mut stage = Stage::start(&program, scenarios::LOGIN_GATEWAYS, None).await?;
+        let mut stage =
+            Stage::start(&program, &run.customers, scenarios::LOGIN_GATEWAYS, None).await?;
         run.announce(Scenario::Logins);
         let outcome = scenarios::logins(&mut stage, plan).await?;
         run.add(Scenario::Logins, outcome)?;
@@ -123,7 +144,17 @@ async fn play(options: &Options) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Reads a program, and lets everybody buy on every day: a customer's first sale must be granted.
+fn without_rotation(name: &str) -> anyhow::Result<Program> {
+    let mut draft = scheme::read(name)?.to_draft();
+    for rule in &mut draft.rules {
+        (rule.rotation, rule.proxy_either_day) = (None, false);
+    }
+    Ok(Program::new(draft)?)
+}
+
 struct Run<'r> {
+    customers: Customers,
     options: &'r Options,
     machine: Machine,
     /// `None` until the capacity is known.
@@ -154,7 +185,7 @@ impl Run<'_> {
         if chosen.is_empty() && self.plan.is_some() {
             return Ok(());
         }
-        let mut stage = Stage::start(program, 1, None).await?;
+        let mut stage = Stage::start(program, &self.customers, 1, None).await?;
         let plan = match self.plan {
             Some(plan) => plan,
             None => {
@@ -187,7 +218,7 @@ impl Run<'_> {
     /// Without admission, the targets must be missed. Otherwise the scenarios prove nothing.
     async fn control(&mut self, program: &Path, plan: Plan) -> anyhow::Result<()> {
         self.announce(Scenario::Control);
-        let mut stage = Stage::start(program, 1, Some(NO_ADMISSION)).await?;
+        let mut stage = Stage::start(program, &self.customers, 1, Some(NO_ADMISSION)).await?;
         let flood = scenarios::flood(&mut stage, plan, CONTROL_FLOOD).await?;
         let retries = scenarios::triggers(&mut stage, plan).await?;
         let bars = flood.bars.iter().chain(&retries.bars);

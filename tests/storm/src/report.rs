@@ -12,7 +12,7 @@ use std::{
 use anyhow::Context as _;
 use clap::ValueEnum as _;
 use quorate_check::saturation::is_saturated;
-use quorate_harness::machine::Machine;
+use quorate_harness::{machine::Machine, median};
 use quorate_storm::seen::{CallEnd, Seen, Times, VisitEnd};
 use serde::{Deserialize, Serialize};
 
@@ -368,14 +368,6 @@ pub(crate) fn are_valid(rounds: &[Row]) -> bool {
 
 pub(crate) fn ms(time: Duration) -> f64 {
     time.as_secs_f64() * 1000.0
-}
-
-/// # Panics
-/// There are no values.
-pub(crate) fn median(values: impl Iterator<Item = f64>) -> f64 {
-    let mut values: Vec<_> = values.collect();
-    values.sort_by(f64::total_cmp);
-    values[values.len() / 2]
 }
 
 #[cfg(test)]

@@ -6,10 +6,13 @@ use anyhow::{Context as _, bail, ensure};
 use futures_util::future::join_all;
 use quorate_harness::{
     cluster::{Cluster, ClusterOptions},
+    judge::judge,
     machine::{cpu_time, stolen_time},
+    recorder::Recorder,
+    scheme::Scheme,
 };
 use quorate_link::Env;
-use quorate_proto::ids::SiteType;
+use quorate_proto::{ids::SiteType, program::Program};
 use quorate_storm::{
     crowd::{Crowd, Manner, People},
     seen::{Seen, Window},
@@ -44,7 +47,20 @@ const RISE: Duration = Duration::from_millis(1500);
 /// Between two steps.
 const PAUSE: Duration = Duration::from_secs(2);
 
-/// See the module's documentation.
+/// The calls about one holder in so many are recorded. Recording all would slow down the generator.
+const RECORDED_ONE_IN: u64 = 64;
+/// For the last list of such a holder.
+const LIST_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// Whom the customers stand for.
+pub(crate) struct Customers {
+    /// `None`: the cluster's own.
+    pub(crate) program: Option<Program>,
+    /// The number of holders, if they must be enrolled.
+    pub(crate) enrolled: u64,
+}
+
+/// A cluster and its crowds.
 pub(crate) struct Stage {
     pub(crate) cluster: Cluster,
     pub(crate) people: Arc<People>,
@@ -105,6 +121,7 @@ impl Stage {
     /// Starts a cluster. `bug`: a deliberate one, which the program must have.
     pub(crate) async fn start(
         program: &Path,
+        customers: &Customers,
         gateways: u16,
         bug: Option<&str>,
     ) -> anyhow::Result<Self> {
@@ -122,13 +139,24 @@ impl Stage {
                 process.environment("QUORATE_BUG", bug);
             }
         }
-        let founded = cluster.found().await;
+        let founded = async {
+            cluster.found().await?;
+            Scheme::install(&mut cluster, customers.program.as_ref()).await
+        };
+        let founded = founded.await;
         pin(std::process::id(), &format!("1-{}", cores - 1))?;
-        founded?;
+        let scheme = founded?;
+        let mut holders = scheme.holders.count();
+        if scheme.holders.need_enrolment() {
+            holders = holders.min(customers.enrolled);
+            println!("  enrolling {holders} holders");
+            scheme.enrol(0..holders, &cluster.operator()?).await?;
+        }
+        let recorder = Recorder::under(&scheme, &cluster, LIST_TIME_MAX);
         let env = cluster.env.clone();
         Ok(Self {
             cluster,
-            people: Arc::default(),
+            people: Arc::new(People::new(recorder, holders, RECORDED_ONE_IN)),
             env,
             generator_cores: cores - 1,
             speed: SpeedMeter::start(CLUSTER_CORE),
@@ -176,7 +204,7 @@ impl Stage {
     /// A crowd whose sales are checked at the end.
     pub(crate) fn crowd(&mut self, name: &str, tills: Vec<Till>, manner: Manner) -> Crowd {
         let (people, env) = (self.people.clone(), self.env.clone());
-        let crowd = Crowd::new(name, tills, manner, people, None, env);
+        let crowd = Crowd::new(name, tills, manner, people, env);
         self.others.push(crowd.clone());
         crowd
     }
@@ -266,11 +294,15 @@ impl Stage {
         Ok(steps)
     }
 
-    /// Resolves unknown outcomes, and compares the grants that customers saw with those of the cluster.
+    /// Resolves unknown outcomes, checks the history, and compares the grants that customers saw with those of the cluster.
     pub(crate) async fn verify(&self) -> anyhow::Result<u64> {
         for crowd in &self.others {
             crowd.settle().await?;
         }
+        let recorder = self.people.recorder();
+        recorder.list_everybody(&self.cluster.terminal(0)?).await?;
+        let report = judge(&self.cluster, &recorder.take(), false).await?;
+        println!("the history of one holder in {RECORDED_ONE_IN}: {report}");
         let verification = self.cluster.verify().await?;
         let counted = verification.totals.context("no totals")?.grants;
         let granted = self.people.granted();

@@ -118,7 +118,7 @@ impl Output {
 }
 
 /// Colours text if colours are on.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Painter {
     styled: bool,
 }

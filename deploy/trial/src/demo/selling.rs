@@ -9,10 +9,11 @@ use quorate_link::Env;
 use quorate_proto::{
     id_scheme::IdScheme, ids::ProductId, program::Program, register::RegisterRow, sale::Goods,
 };
+use quorate_workload::Holder;
 
 use super::tour::{Step, quoted};
 use crate::local_cluster::{
-    invented::{holders::Holder, sites},
+    invented::sites,
     layout::Layout,
     populate::Invented,
     register::{HOLDERS_FILE, SHEET_FILE},

@@ -9,17 +9,15 @@ use quorate_shell::{
     exit::Failure,
     ui::output::{self, Painter, Style},
 };
+use quorate_workload::people::example_person;
 use serde::Serialize;
 
 use super::selling::{self, Selling};
-use crate::{
-    local_cluster::{
-        children::Children,
-        example,
-        layout::{Layout, ProcessId},
-        populate::Populated,
-    },
-    synthetic::people::example_person,
+use crate::local_cluster::{
+    children::Children,
+    example,
+    layout::{Layout, ProcessId},
+    populate::Populated,
 };
 
 /// The running processes, and the suggested commands.

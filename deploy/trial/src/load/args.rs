@@ -3,12 +3,12 @@
 use std::{num::NonZeroU64, path::PathBuf};
 
 use clap::{Args, ValueEnum};
+use quorate_proto::ids::ProgramId;
 use quorate_shell::ui::time::{self, Span};
-
-use crate::synthetic::people::PERSONS_MAX;
+use quorate_workload::people::PERSONS_MAX;
 
 /// The duration of a steady load without `--duration`.
-pub(super) const DURATION_DEFAULT: Span = Span::from_secs(10);
+const DURATION_DEFAULT: Span = Span::from_secs(10);
 
 /// The arguments of `quorate load`.
 #[derive(Args, Debug)]
@@ -16,6 +16,15 @@ pub struct LoadArgs {
     /// The kind of load
     #[arg(long, value_enum, default_value_t = Profile::Steady)]
     pub(super) profile: Profile,
+
+    /// The program to sell [default: that of the context]
+    #[arg(long, value_name = "ID")]
+    pub(super) program: Option<ProgramId>,
+
+    /// Invent holders for the program although the cluster is not a trial. Their rows stay in the register, and a real holder
+    /// with the same ID loses what is sold
+    #[arg(long)]
+    pub(super) invent_holders: bool,
 
     /// Closed loop: this many clients, each waiting for its answer before its next request
     #[arg(long, value_name = "N", default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..=100_000))]
@@ -51,7 +60,7 @@ pub struct LoadArgs {
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub(super) qty: u32,
 
-    /// Size of the population
+    /// Size of the population; only as many as the load can reach are put into the register
     #[arg(long, value_name = "N", default_value_t = 1_000_000, value_parser = clap::value_parser!(u64).range(1..=PERSONS_MAX))]
     pub(super) citizens: u64,
 
@@ -94,6 +103,12 @@ pub(crate) enum Profile {
 }
 
 impl LoadArgs {
+    /// The time after the warm-up; `None`: the load ends by its count or by itself.
+    pub(super) fn measured_time(&self) -> Option<Span> {
+        let has_no_end = self.profile == Profile::Steady && self.count.is_none();
+        self.duration.or(has_no_end.then_some(DURATION_DEFAULT))
+    }
+
     /// Threads of the runtime.
     pub const fn threads(&self) -> u16 {
         self.threads

@@ -2,13 +2,12 @@
 
 use std::{sync::OnceLock, time::Duration};
 
-use quorate_check::history::{Call, answers};
 use quorate_client::{
     Outage, ReadError, Rejection, SessionError, Terminal, WriteError, new_request_id,
 };
 use quorate_proto::{ids::RequestId, status::ErrorReason, v1::RecordResponse};
 
-use super::{history::Caller, in_doubt::InDoubt, plan::Order, results::Results};
+use super::{in_doubt::InDoubt, plan::Order, results::Results};
 
 /// One order at one terminal.
 pub(super) struct Buyer<'a> {
@@ -25,16 +24,19 @@ impl Buyer<'_> {
     /// Returns whether there was an answer.
     pub(super) async fn check(&self, start: Duration) -> bool {
         let results = self.results;
-        let quantity = self.order.quantity;
         let sale = results.testbed.sale(self.order);
-        let answer = self.terminal.check(&sale, results.testbed.time_limit).await;
+        let answer = self
+            .terminal
+            .check_order(&sale.order, results.testbed.time_limit)
+            .await;
         let end = results.now();
         if let Some(history) = &results.history {
-            let call = Call::Check { quantity };
-            history.add(self.caller(), start, end, call, answers::checked(&answer));
+            history.add(self.client, self.site, start..end, |by| {
+                sale.checked(by, &answer)
+            });
         }
         results.count(|tally| match &answer {
-            Ok(verdict) => tally.checked(verdict, quantity, results.latency(start, end)),
+            Ok(verdict) => tally.checked(verdict, sale.goods, results.latency(start, end)),
             Err(error) => tally.failed(read_cause(error)),
         });
         if let Err(ReadError::Unavailable(outage)) = &answer {
@@ -46,23 +48,23 @@ impl Buyer<'_> {
     /// Returns the answer, if there was one.
     pub(super) async fn sell(&self, start: Duration) -> Option<(RequestId, RecordResponse)> {
         let results = self.results;
-        let quantity = self.order.quantity;
         let request_id = new_request_id(&results.testbed.env);
         let sale = results.testbed.sale(self.order);
         let limit = results.testbed.time_limit;
-        let answer = self.terminal.record(request_id, &sale, limit).await;
+        let answer = self
+            .terminal
+            .record_order(request_id, &sale.order, limit)
+            .await;
         let end = results.now();
         if let Some(history) = &results.history {
-            let call = Call::Sell {
-                request: request_id,
-                quantity,
-            };
-            history.add(self.caller(), start, end, call, answers::recorded(&answer));
+            history.add(self.client, self.site, start..end, |by| {
+                sale.recorded(by, request_id, &answer)
+            });
         }
         results.count(|tally| match &answer {
             Ok(answer) => {
                 let latency = results.latency(start, end);
-                tally.sold(answer, self.site, quantity, latency);
+                tally.sold(answer, self.site, sale.goods, latency);
             }
             Err(WriteError::OutcomeUnknown { .. }) => tally.unknown += 1,
             Err(error) => tally.failed(write_cause(error)),
@@ -98,14 +100,14 @@ impl Buyer<'_> {
         let sale = results.testbed.sale(self.order);
         let start = results.now();
         let limit = results.testbed.time_limit;
-        let answer = self.terminal.record(request_id, &sale, limit).await;
+        let answer = self
+            .terminal
+            .record_order(request_id, &sale.order, limit)
+            .await;
         if let Some(history) = &results.history {
-            let call = Call::Sell {
-                request: request_id,
-                quantity: self.order.quantity,
-            };
-            let reply = answers::recorded(&answer);
-            history.add(self.caller(), start, results.now(), call, reply);
+            history.add(self.client, self.site, start..results.now(), |by| {
+                sale.recorded(by, request_id, &answer)
+            });
         }
         results.count(|tally| {
             tally.resent += 1;
@@ -118,13 +120,6 @@ impl Buyer<'_> {
                 tally.resent_unequal += u64::from(!equal);
             }
         });
-    }
-
-    fn caller(&self) -> Caller {
-        Caller {
-            client: self.client,
-            person: self.order.person,
-        }
     }
 }
 

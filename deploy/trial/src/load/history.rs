@@ -6,15 +6,14 @@ use std::{
     collections::BTreeSet,
     fs::File,
     io::{self, BufWriter},
+    ops::Range,
     path::Path,
-    sync::{Mutex, PoisonError},
+    sync::{Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
-use quorate_check::{
-    history::{Call, Record, Reply, Writer},
-    rules::Rules,
-};
+use quorate_check::{AnyHistory, AnyRecord};
+use quorate_workload::{Caller, Holders};
 
 use super::tally::micros;
 
@@ -25,77 +24,92 @@ const BUFFER_BYTES: usize = 256 << 20;
 /// A history file. Write errors are kept and returned at the end.
 pub(super) struct HistoryFile {
     started: Duration,
+    /// The ledger's time at the start, Unix milliseconds.
+    pub(super) started_ms: i64,
+    /// Without records, which go to the file at once.
+    history: AnyHistory,
     state: Mutex<State>,
 }
 
 struct State {
-    writer: Writer<BufWriter<File>>,
+    file: BufWriter<File>,
     failure: Option<io::Error>,
     /// Persons with a call.
     persons: BTreeSet<u64>,
 }
 
-/// Who makes a call, and about whom.
-#[derive(Clone, Copy)]
-pub(super) struct Caller {
-    /// Calls of one client do not overlap.
-    pub(super) client: u64,
-    pub(super) person: u64,
-}
-
 impl HistoryFile {
-    /// Starts a file. `limit`: units that the rule in force allows.
-    pub(super) fn create(path: &Path, limit: u32, started: Duration) -> io::Result<Self> {
-        let file = BufWriter::with_capacity(BUFFER_BYTES, File::create(path)?);
-        let state = State {
-            writer: Writer::new(file, &Rules::limit(limit))?,
+    /// Starts a file with the first line of an empty history.
+    pub(super) fn create(
+        path: &Path,
+        history: AnyHistory,
+        started: Duration,
+        started_ms: i64,
+    ) -> io::Result<Self> {
+        let mut file = BufWriter::with_capacity(BUFFER_BYTES, File::create(path)?);
+        history.write(&mut file)?;
+        let state = Mutex::new(State {
+            file,
             failure: None,
             persons: BTreeSet::new(),
-        };
+        });
         Ok(Self {
             started,
-            state: Mutex::new(state),
+            started_ms,
+            history,
+            state,
         })
     }
 
-    /// Adds a call that took place between two monotonic times.
+    /// Adds a call that a client made at a site between two monotonic times. Calls of one client do not overlap.
     pub(super) fn add(
         &self,
-        caller: Caller,
-        start: Duration,
-        end: Duration,
-        call: Call,
-        reply: Reply,
+        client: u64,
+        site: usize,
+        time: Range<Duration>,
+        record: impl FnOnce(Caller) -> AnyRecord,
     ) {
-        let record = Record {
+        let record = record(Caller {
             // The first of four billion calls is long over when its number is used again.
-            client: caller.client as u32,
-            start_us: micros(start.saturating_sub(self.started)),
-            end_us: micros(end.saturating_sub(self.started)),
-            citizen: caller.person,
-            call,
-            reply,
-        };
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        state.persons.insert(caller.person);
+            client: client as u32,
+            site: site as u64,
+            start_us: micros(time.start.saturating_sub(self.started)),
+            end_us: micros(time.end.saturating_sub(self.started)),
+        });
+        let mut state = self.state();
+        state.persons.insert(record.summary().holder);
         if state.failure.is_none() {
-            state.failure = state.writer.record(&record).err();
+            state.failure = record.write(&mut state.file).err();
         }
     }
 
     /// Every person with a call.
     pub(super) fn persons(&self) -> BTreeSet<u64> {
-        let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        state.persons.clone()
+        self.state().persons.clone()
     }
 
-    /// Writes the rest.
-    pub(super) fn finish(self) -> io::Result<()> {
-        let state = self.state.into_inner();
-        let state = state.unwrap_or_else(PoisonError::into_inner);
-        match state.failure {
-            Some(failure) => Err(failure),
-            None => state.writer.finish()?.get_ref().sync_all(),
+    /// Writes the facts about the persons, of whom the cluster knew some before the load.
+    pub(super) fn finish(
+        mut self,
+        holders: &Holders,
+        known_before: &BTreeSet<u64>,
+    ) -> io::Result<()> {
+        let mut state = self
+            .state
+            .into_inner()
+            .unwrap_or_else(PoisonError::into_inner);
+        if let Some(failure) = state.failure {
+            return Err(failure);
         }
+        holders.describe(state.persons, &mut self.history);
+        for person in known_before {
+            self.history.add_known_before(*person);
+        }
+        self.history.write_facts(&mut state.file)?;
+        state.file.into_inner()?.sync_all()
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -3,16 +3,10 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
-use quorate_check::history::{Call, answers};
 use quorate_proto::{ids::RequestId, v1::RecordResponse};
 use quorate_shell::context::CliContext;
 
-use super::{
-    history::{Caller, HistoryFile},
-    plan::Order,
-    tally::Tally,
-    testbed::Testbed,
-};
+use super::{history::HistoryFile, plan::Order, tally::Tally, testbed::Testbed};
 
 /// How long unknown outcomes are retried after the load.
 const RESOLVE_TIME_MAX: Duration = Duration::from_secs(60);
@@ -61,7 +55,7 @@ pub(super) async fn resolve(
         while let Some((sale, answer)) = answers.next().await {
             match answer {
                 Some(answer) => {
-                    tally.sold(&answer, sale.site, sale.order.quantity, None);
+                    tally.sold(&answer, sale.site, testbed.sale(sale.order).goods, None);
                     tally.resolved += 1;
                 }
                 None => left.push(sale),
@@ -84,19 +78,16 @@ async fn repeat(
     let request = testbed.sale(sale.order);
     let start = testbed.env.monotonic();
     let answer = terminal
-        .record(sale.request_id, &request, testbed.time_limit)
+        .record_order(sale.request_id, &request.order, testbed.time_limit)
         .await;
     if let Some(history) = history {
-        let caller = Caller {
-            client: sale.client,
-            person: sale.order.person,
-        };
-        let call = Call::Sell {
-            request: sale.request_id,
-            quantity: sale.order.quantity,
-        };
-        let reply = answers::recorded(&answer);
-        history.add(caller, start, testbed.env.monotonic(), call, reply);
+        let record = |by| request.recorded(by, sale.request_id, &answer);
+        history.add(
+            sale.client,
+            sale.site,
+            start..testbed.env.monotonic(),
+            record,
+        );
     }
     answer.ok()
 }

@@ -8,11 +8,15 @@ use std::{
     collections::{BTreeSet, BinaryHeap},
 };
 
+use quorate_workload::prng::Prng;
+
 use super::plan::{Act, Order, Plan, Visit};
-use crate::synthetic::prng::Prng;
 
 /// The shares of visits for 1, 2, 3 and 4 persons.
 const FAMILY_SHARES: [f64; 4] = [0.55, 0.20, 0.13, 0.12];
+
+/// The most persons of one visit.
+pub(super) const FAMILY_MAX: u64 = FAMILY_SHARES.len() as u64;
 
 /// The share of sales with two units; the others have one.
 const TWO_UNITS_SHARE: f64 = 0.9;
@@ -35,6 +39,7 @@ pub(crate) struct Morning {
     persons: u64,
     next_person: u64,
     check_share: f64,
+    quantity_max: u32,
     visits: u64,
     /// By the visit after which they are due.
     second_attempts: BinaryHeap<Reverse<SecondAttempt>>,
@@ -66,8 +71,17 @@ impl Morning {
             persons,
             next_person: 0,
             check_share,
+            quantity_max: u32::MAX,
             visits: 0,
             second_attempts: BinaryHeap::new(),
+        }
+    }
+
+    /// The same morning, in which nobody asks for more units than this.
+    pub(super) fn at_most(self, quantity_max: u32) -> Self {
+        Self {
+            quantity_max,
+            ..self
         }
     }
 
@@ -135,7 +149,7 @@ impl Morning {
         };
         Order {
             person,
-            quantity,
+            quantity: quantity.min(self.quantity_max),
             act,
         }
     }

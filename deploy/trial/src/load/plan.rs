@@ -1,6 +1,6 @@
 //! The requests of a load. They depend on the seed only, not on the answers or the number of clients.
 
-use crate::synthetic::prng::Prng;
+use quorate_workload::prng::Prng;
 
 /// One customer at a site, with one order or, for a family, several.
 #[derive(Clone, Debug, PartialEq, Eq)]

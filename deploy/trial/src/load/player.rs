@@ -8,6 +8,8 @@ use std::{
 };
 
 use indicatif::ProgressBar;
+use quorate_check::{AnyHistory, history::History, rules::Rules};
+use quorate_proto::time::unix_ms;
 use quorate_shell::{
     context::CliContext,
     exit::Failure,
@@ -17,13 +19,13 @@ use quorate_shell::{
 use tokio::sync::{Semaphore, oneshot, watch};
 
 use super::{
-    args::{DURATION_DEFAULT, LoadArgs, Profile},
+    args::LoadArgs,
     audit::audit,
     buyer::Buyer,
     history::HistoryFile,
     in_doubt::{self, InDoubt},
     pace::{Arrival, Feed, Schedule},
-    plan::{Act, Order, Plan},
+    plan::{Act, Plan},
     results::Results,
     tally::Tally,
     testbed::Testbed,
@@ -78,10 +80,7 @@ pub(super) async fn play(
     tracing::info!("the load starts");
     let start = env.monotonic();
     let measured_from = start + args.warmup.unwrap_or_default();
-    let duration = match args.profile {
-        Profile::Steady if args.count.is_none() => Some(args.duration.unwrap_or(DURATION_DEFAULT)),
-        _ => args.duration,
-    };
+    let duration = args.measured_time();
     let feed = Arc::new(Feed::new(
         plan,
         Schedule {
@@ -132,10 +131,9 @@ pub(super) async fn play(
     bar.finish_and_clear();
     let unresolved =
         in_doubt::resolve(open, &testbed, history.as_deref(), &mut tally, context).await;
-    if let Some(history) = &history {
-        audit(history, &testbed, context).await?;
+    if let Some(history) = history {
+        finish_history(history, &testbed, context).await?;
     }
-    finish_history(history)?;
     Ok(Played {
         tally,
         elapsed: end.saturating_sub(measured_from),
@@ -255,7 +253,7 @@ impl Worker {
     }
 }
 
-/// Starts the history. It begins with the limit in force, which a check returns.
+/// Starts the history. A check returns the ledger's time, and the limit in force in case the program is not known.
 async fn history(
     args: &LoadArgs,
     testbed: &Testbed,
@@ -264,29 +262,34 @@ async fn history(
     let Some(path) = &args.history else {
         return Ok(None);
     };
-    let order = Order {
-        person: 0,
-        quantity: 1,
-        act: Act::Check,
-    };
+    let holders = &testbed.customers.holders;
+
+    let order = holders.sale(0, 1).order;
     let verdict = testbed
         .any_terminal(0)
-        .check(&testbed.sale(order), context.time_limit)
+        .check_order(&order, context.time_limit)
         .await?;
-    let limit = verdict.limit;
-    let file = HistoryFile::create(path, limit, context.env.monotonic());
+    let started_ms = verdict.decided_at.as_ref().and_then(unix_ms).unwrap_or(0);
+    let empty = if testbed.customers.stand_ins.is_some() {
+        AnyHistory::Plain(History::new(Rules::limit(verdict.limit), Vec::new()))
+    } else {
+        holders.history()
+    };
+    let file = HistoryFile::create(path, empty, context.env.monotonic(), started_ms);
     let file =
         file.map_err(|error| Failure::usage(format!("cannot write {}: {error}", path.display())))?;
     Ok(Some(Arc::new(file)))
 }
 
-fn finish_history(history: Option<Arc<HistoryFile>>) -> Result<(), Failure> {
-    let Some(history) = history else {
-        return Ok(());
-    };
+async fn finish_history(
+    history: Arc<HistoryFile>,
+    testbed: &Testbed,
+    context: &CliContext,
+) -> Result<(), Failure> {
+    let known_before = audit(&history, testbed, context).await?;
     let history = Arc::into_inner(history).expect("the workers have ended");
     history
-        .finish()
+        .finish(&testbed.customers.holders, &known_before)
         .map_err(|error| Failure::unexpected(format!("the history is incomplete: {error}")))
 }
 
@@ -322,7 +325,7 @@ fn processor_time() -> Span {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::synthetic::prng::mix;
+    use quorate_workload::prng::mix;
 
     #[test]
     fn the_processor_time_grows() {

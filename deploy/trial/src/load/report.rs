@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use quorate_check::saturation::is_saturated;
-use quorate_proto::status::ErrorReason;
+use quorate_proto::{status::ErrorReason, v1::DenialReason};
 use quorate_shell::{
     exit::Exit,
     ui::output::{Painter, Style, facts, table, thousands},
@@ -12,8 +12,9 @@ use serde::Serialize;
 
 use super::{
     args::{LoadArgs, Profile},
+    customers::Customers,
     player::Played,
-    tally::{Answers, Latency, micros},
+    tally::{Answers, Latency, Tally, micros},
     totals::Comparison,
 };
 
@@ -51,6 +52,8 @@ pub(super) struct Report {
     verify: Option<Comparison>,
     /// All answers.
     answered: u64,
+    /// Why every answer was a denial; `None`: something was granted, or nothing was answered.
+    nothing_granted: Option<String>,
 }
 
 /// Calls of one kind that were answered.
@@ -110,6 +113,7 @@ impl Report {
         args: &LoadArgs,
         seed: u64,
         played: &Played,
+        customers: &Customers,
         verify: Option<Comparison>,
     ) -> Self {
         let tally = &played.tally;
@@ -148,6 +152,7 @@ impl Report {
             not_answered: tally.not_answered.clone(),
             verify,
             answered: tally.answered(),
+            nothing_granted: nothing_granted(tally, customers.stand_ins.as_deref()),
         }
     }
 
@@ -181,7 +186,12 @@ impl Report {
             self.connections,
             self.seed
         );
-        let kinds = [("sales", &self.sales), ("checks", &self.checks)];
+        let sales = if self.sales.granted > 0 {
+            "sales"
+        } else {
+            "denials"
+        };
+        let kinds = [(sales, &self.sales), ("checks", &self.checks)];
         let rows = kinds
             .iter()
             .filter(|(_, calls)| calls.measured > 0)
@@ -217,6 +227,10 @@ impl Report {
             painter.paint(Style::Strong, &headline),
             facts(self.facts())
         );
+        if let Some(why) = &self.nothing_granted {
+            text.push_str("\n\n");
+            text.push_str(&painter.paint(Style::Bad, &format!("NOTHING GRANTED: {why}")));
+        }
         if self.generator_saturated {
             let late = millis(self.generator_late_us.unwrap_or_default());
             // An idle generator is late if too many requests are unanswered, or if other programs take its cores.
@@ -312,6 +326,31 @@ impl Report {
     }
 }
 
+/// Explains the most frequent denial, if no sale was granted. A load without sales is judged by its checks.
+fn nothing_granted(tally: &Tally, stand_ins: Option<&str>) -> Option<String> {
+    let answers = [&tally.sales, &tally.checks]
+        .into_iter()
+        .find(|it| it.granted > 0 || !it.denied.is_empty());
+    let answers = answers.filter(|it| it.granted == 0)?;
+    let (reason, _) = answers.denied.iter().max_by_key(|(_, count)| **count)?;
+    let why = match reason {
+        DenialReason::OverLimit | DenialReason::AlreadyVisited => {
+            "the holders have no ration left for this quantity; try another --seed or a lower --qty"
+        }
+        DenialReason::NotYourDay => "it is not the day of these holders; try more of them",
+        DenialReason::ProgramClosed => {
+            "the program sells nothing now; see `quorate admin program show`"
+        }
+        DenialReason::SiteTypeNotAllowed => {
+            "sites of this type may not sell; name others with --sites"
+        }
+        DenialReason::SiteSuspended => "the site is suspended",
+        DenialReason::IdSchemeNotAccepted => "the program does not accept the IDs of these holders",
+        other => other.short_name(),
+    };
+    Some(stand_ins.map_or_else(|| why.to_owned(), |more| format!("{why}. {more}")))
+}
+
 fn reasons<K: std::fmt::Display>(counts: &BTreeMap<K, u64>) -> String {
     if counts.is_empty() {
         return "0".to_owned();
@@ -343,7 +382,7 @@ mod tests {
     use quorate_proto::v1::Verdict;
 
     use super::*;
-    use crate::load::{tally::Tally, totals::Totals};
+    use crate::load::{tally::tests::masks, totals::Totals};
 
     fn report() -> Report {
         let none = |granted| Calls {
@@ -381,6 +420,7 @@ mod tests {
             not_answered: BTreeMap::new(),
             verify: None,
             answered: 10,
+            nothing_granted: None,
         }
     }
 
@@ -396,11 +436,38 @@ mod tests {
     fn a_saturated_generator_shows_no_latencies() {
         let mut answers = Tally::new();
         let verdict = Verdict::default();
-        answers.checked(&verdict, 1, Some(Duration::from_secs(3)));
+        answers.checked(&verdict, masks(1), Some(Duration::from_secs(3)));
         let calls = |saturated| Calls::new(&answers.checks, Duration::from_secs(1), saturated);
         assert!(calls(false).latency_us.is_some());
         assert!(calls(true).latency_us.is_none());
         assert_eq!(calls(true).measured, 1);
+    }
+
+    #[test]
+    fn a_load_without_a_grant_says_why_and_has_no_rate_of_sales() {
+        let mut tally = Tally::new();
+        tally.sales.denied.insert(DenialReason::ProgramClosed, 10);
+        let denied = Report {
+            sales: Calls {
+                granted: 0,
+                measured: 10,
+                ..report().sales
+            },
+            nothing_granted: nothing_granted(&tally, None),
+            ..report()
+        };
+        let text = denied.render(Painter::default());
+        assert!(
+            text.contains("NOTHING GRANTED: the program sells nothing now"),
+            "{text}"
+        );
+        assert!(
+            text.contains("\ndenials") && !text.contains("\nsales"),
+            "{text}"
+        );
+        assert_eq!(denied.exit(), Exit::Ok);
+        tally.sales.granted = 1;
+        assert_eq!(nothing_granted(&tally, None), None);
     }
 
     #[test]

@@ -4,7 +4,11 @@ use std::{collections::BTreeMap, iter, time::Duration};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_client::{StockClient, Terminal, WriteError, new_request_id};
-use quorate_proto::{ids::ProgramId, limits::STOCK_QUANTITY_MAX, v1::ReceiveStockRequest};
+use quorate_proto::{
+    ids::{ProductId, ProgramId},
+    limits::STOCK_QUANTITY_MAX,
+    v1::ReceiveStockRequest,
+};
 
 use super::testbed::Testbed;
 
@@ -14,13 +18,13 @@ const DELIVERIES: usize = 64;
 /// Time for a delivery, even if the calls of the load had less.
 const DELIVERY_TIME_MIN: Duration = Duration::from_secs(30);
 
-/// `sold`: units by index of the site. A failure is logged: the load itself has succeeded.
-pub(super) async fn restock(sold: &BTreeMap<usize, u64>, testbed: &Testbed) {
+/// `sold`: steps by index of the site and product. A failure is logged: the load itself has succeeded.
+pub(super) async fn restock(sold: &BTreeMap<(usize, ProductId), u64>, testbed: &Testbed) {
     let deliveries = sold
         .iter()
-        .flat_map(|(site, units)| quantities(*units).map(move |quantity| (*site, quantity)));
+        .flat_map(|(shelf, steps)| quantities(*steps).map(move |steps| (*shelf, steps)));
     let received = stream::iter(deliveries)
-        .map(|(site, quantity)| receive(site, quantity, testbed))
+        .map(|((site, product), steps)| receive(site, product, steps, testbed))
         .buffer_unordered(DELIVERIES)
         .try_collect::<()>()
         .await;
@@ -29,15 +33,34 @@ pub(super) async fn restock(sold: &BTreeMap<usize, u64>, testbed: &Testbed) {
     }
 }
 
-async fn receive(site: usize, quantity: u32, testbed: &Testbed) -> Result<(), WriteError> {
+async fn receive(
+    site: usize,
+    product: ProductId,
+    steps: u32,
+    testbed: &Testbed,
+) -> Result<(), WriteError> {
     let id = new_request_id(&testbed.env);
     let terminal = testbed.terminal(site, site as u64);
-    let request = ReceiveStockRequest {
+    let mut request = ReceiveStockRequest {
         request_id: id.to_string(),
-        product: first_product(testbed.program, &terminal),
-        quantity,
+        product: product.to_string(),
         ..Default::default()
     };
+    if testbed.customers.stand_ins.is_some() {
+        request.product = first_product(testbed.program, &terminal);
+    }
+    let decimals = testbed
+        .customers
+        .holders
+        .program()
+        .measure(Some(product))
+        .decimals;
+    // Gateways of release 0.2.0 read only whole quantities.
+    if decimals.get() == 0 {
+        request.quantity = steps;
+    } else {
+        request.decimal_quantity = decimals.text(steps);
+    }
     let method = StockClient::receive_stock;
     // After a load that was too high, the gateways ask terminals to wait.
     let time_limit = testbed.time_limit.max(DELIVERY_TIME_MIN);
@@ -45,7 +68,7 @@ async fn receive(site: usize, quantity: u32, testbed: &Testbed) -> Result<(), Wr
     Ok(())
 }
 
-/// What a load sells. A program that lists no products has one with its own id.
+/// What a load sells if it cannot read the program. A program that lists no products has one with its own id.
 fn first_product(program: ProgramId, terminal: &Terminal) -> String {
     let mut programs = terminal.programs().into_iter();
     let found = programs.find(|it| it.id == program.as_str());

@@ -6,7 +6,11 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use hdrhistogram::Histogram;
-use quorate_proto::v1::{DenialReason, RecordResponse, Verdict};
+use quorate_proto::{
+    ids::ProductId,
+    v1::{DenialReason, RecordResponse, Verdict},
+};
+use quorate_workload::Goods;
 use serde::Serialize;
 
 /// Longer latencies are recorded as this one.
@@ -20,6 +24,8 @@ pub(crate) struct Answers {
     pub(crate) granted: u64,
     /// Units granted.
     pub(crate) units: u64,
+    /// The same in the smallest steps of their products, as the cluster counts them.
+    pub(crate) steps: u64,
     pub(crate) denied: BTreeMap<DenialReason, u64>,
     /// Microseconds, of answers inside the measured time.
     latency: Histogram<u64>,
@@ -30,15 +36,17 @@ impl Answers {
         Self {
             granted: 0,
             units: 0,
+            steps: 0,
             denied: BTreeMap::new(),
             latency: histogram(),
         }
     }
 
-    fn count(&mut self, verdict: &Verdict, quantity: u32) {
+    fn count(&mut self, verdict: &Verdict, goods: Goods) {
         if verdict.is_granted() {
             self.granted += 1;
-            self.units += u64::from(quantity);
+            self.units += u64::from(goods.amount().whole_up());
+            self.steps += u64::from(goods.steps);
         } else {
             *self.denied.entry(verdict.reason()).or_default() += 1;
         }
@@ -47,6 +55,7 @@ impl Answers {
     fn merge(&mut self, other: &Self) {
         self.granted += other.granted;
         self.units += other.units;
+        self.steps += other.steps;
         for (reason, count) in &other.denied {
             *self.denied.entry(*reason).or_default() += count;
         }
@@ -89,8 +98,8 @@ pub(crate) struct Latency {
 pub(crate) struct Tally {
     pub(crate) sales: Answers,
     pub(crate) checks: Answers,
-    /// Units sold, by index of the site.
-    pub(crate) sold_at: BTreeMap<usize, u64>,
+    /// Steps sold, by index of the site and product.
+    pub(crate) sold_at: BTreeMap<(usize, ProductId), u64>,
     /// Answered requests that were repeated.
     pub(crate) resent: u64,
     /// Repeats with another answer than the first.
@@ -132,8 +141,8 @@ impl Tally {
     }
 
     /// `latency` is `None` outside the measured time.
-    pub(crate) fn checked(&mut self, verdict: &Verdict, quantity: u32, latency: Option<Duration>) {
-        self.checks.count(verdict, quantity);
+    pub(crate) fn checked(&mut self, verdict: &Verdict, goods: Goods, latency: Option<Duration>) {
+        self.checks.count(verdict, goods);
         measure(&mut self.checks.latency, latency);
     }
 
@@ -142,14 +151,14 @@ impl Tally {
         &mut self,
         answer: &RecordResponse,
         site: usize,
-        quantity: u32,
+        goods: Goods,
         latency: Option<Duration>,
     ) {
         let verdict = answer.verdict.as_ref();
         self.sales
-            .count(verdict.unwrap_or(&Verdict::default()), quantity);
+            .count(verdict.unwrap_or(&Verdict::default()), goods);
         if answer.is_granted() {
-            *self.sold_at.entry(site).or_default() += u64::from(quantity);
+            *self.sold_at.entry((site, goods.product)).or_default() += u64::from(goods.steps);
         }
         measure(&mut self.sales.latency, latency);
     }
@@ -161,8 +170,8 @@ impl Tally {
     pub(crate) fn merge(&mut self, other: &Self) {
         self.sales.merge(&other.sales);
         self.checks.merge(&other.checks);
-        for (site, units) in &other.sold_at {
-            *self.sold_at.entry(*site).or_default() += units;
+        for (shelf, steps) in &other.sold_at {
+            *self.sold_at.entry(*shelf).or_default() += steps;
         }
         self.resent += other.resent;
         self.resent_unequal += other.resent_unequal;
@@ -198,10 +207,18 @@ pub(crate) fn micros(duration: Duration) -> u64 {
 }
 
 #[cfg(test)]
-mod tests {
-    use quorate_proto::v1::Decision;
+pub(super) mod tests {
+    use quorate_proto::{quantity::Decimals, v1::Decision};
 
     use super::*;
+
+    pub(in crate::load) fn masks(steps: u32) -> Goods {
+        Goods {
+            product: "mask".parse().expect("an id"),
+            decimals: Decimals::NONE,
+            steps,
+        }
+    }
 
     fn granted() -> Verdict {
         Verdict {
@@ -229,19 +246,19 @@ mod tests {
     fn tallies_of_workers_add_up() {
         let ms = |ms| Some(Duration::from_millis(ms));
         let mut one = Tally::new();
-        one.sold(&recorded(granted()), 7, 2, ms(10));
-        one.sold(&recorded(over_limit()), 7, 1, ms(20));
+        one.sold(&recorded(granted()), 7, masks(2), ms(10));
+        one.sold(&recorded(over_limit()), 7, masks(1), ms(20));
         one.failed("OVERLOADED");
         let mut two = Tally::new();
-        two.sold(&recorded(over_limit()), 8, 1, None);
-        two.checked(&granted(), 1, ms(1));
+        two.sold(&recorded(over_limit()), 8, masks(1), None);
+        two.checked(&granted(), masks(1), ms(1));
         two.failed("OVERLOADED");
         assert_eq!(two.lateness_p99(), None);
         two.started(ms(3));
         one.merge(&two);
         assert_eq!(one.lateness_p99().map(|late| late.as_millis()), Some(3));
         assert_eq!((one.sales.granted, one.sales.units), (1, 2));
-        assert_eq!(one.sold_at, BTreeMap::from([(7, 2)]));
+        assert_eq!(one.sold_at, BTreeMap::from([((7, masks(2).product), 2)]));
         assert_eq!(one.sales.denied[&DenialReason::OverLimit], 2);
         assert_eq!(one.not_answered["OVERLOADED"], 2);
         assert_eq!(one.answered(), 4);
@@ -254,7 +271,7 @@ mod tests {
         let mut tally = Tally::new();
         for ms in 1..=1000 {
             let latency = Some(Duration::from_millis(ms));
-            tally.sold(&recorded(granted()), 0, 1, latency);
+            tally.sold(&recorded(granted()), 0, masks(1), latency);
         }
         let latency = tally.sales.latency();
         let near = |found: u64, ms: u64| found.abs_diff(ms * 1000) <= ms;
@@ -268,7 +285,7 @@ mod tests {
     fn long_latencies_are_capped() {
         let mut tally = Tally::new();
         let long = Some(Duration::from_secs(10_000));
-        tally.sold(&recorded(granted()), 0, 1, long);
+        tally.sold(&recorded(granted()), 0, masks(1), long);
         assert!(tally.sales.latency().max >= micros(LATENCY_MAX));
     }
 }

@@ -9,8 +9,8 @@ use std::{
 
 use futures_util::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, stream};
 use quorate_client::{
-    AdminClient, Connection, DeviceKey, NationalId, Operator, SaleRequest, SessionError,
-    SessionsClient, Terminal, TerminalIdentity,
+    AdminClient, Connection, DeviceKey, Operator, SessionError, SessionsClient, Terminal,
+    TerminalIdentity,
 };
 use quorate_link::Env;
 use quorate_proto::{
@@ -24,12 +24,13 @@ use quorate_shell::{
     sites_file,
     ui::{progress, time::Span},
 };
+use quorate_workload::Sale;
 
 use super::{
     args::{LoadArgs, Profile},
+    customers::Customers,
     plan::Order,
 };
-use crate::synthetic::people::Population;
 
 /// Sites of the file that a steady load uses without `--site-count`.
 const STEADY_SITES_DEFAULT: u32 = 100;
@@ -48,8 +49,7 @@ pub(super) struct Testbed {
     /// By index of the site; `None` for a site without visits.
     terminals: Vec<Option<Terminal>>,
     connections: Vec<Connection>,
-    population: Population,
-    first_person: u64,
+    pub(super) customers: Customers,
     pub(super) program: ProgramId,
     /// For one call, retries included.
     pub(super) time_limit: Span,
@@ -98,7 +98,7 @@ impl Testbed {
     /// `sites`: those of the file; `used`: the indices of those that are needed, all if `None`.
     pub(super) async fn new(
         args: &LoadArgs,
-        seed: u64,
+        customers: Customers,
         sites: Option<Vec<SiteCode>>,
         used: Option<BTreeSet<usize>>,
         operator: Option<&Operator>,
@@ -118,9 +118,8 @@ impl Testbed {
         Ok(Self {
             terminals,
             connections,
-            population: Population::new(seed),
-            first_person: args.first_citizen,
-            program: context.program(None)?,
+            program: customers.holders.program().id(),
+            customers,
             time_limit: context.time_limit,
             calls: AtomicU64::new(0),
             answered: AtomicU64::new(0),
@@ -150,10 +149,8 @@ impl Testbed {
         self.terminal(used.expect("a load has a terminal"), client)
     }
 
-    pub(super) fn sale(&self, order: Order) -> SaleRequest {
-        let number = self.population.number(self.first_person + order.person);
-        let citizen = NationalId::new(NationalId::KR_RRN, number.to_text());
-        SaleRequest::new(citizen, self.program, order.quantity)
+    pub(super) fn sale(&self, order: Order) -> Sale {
+        self.customers.holders.sale(order.person, order.quantity)
     }
 
     /// Revokes the devices that were enrolled for this load, if the number of terminals at some sites is limited. They would keep their

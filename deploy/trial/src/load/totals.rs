@@ -31,7 +31,7 @@ impl Totals {
         let denials = sales.denied.iter();
         Self {
             grants: sales.granted,
-            units: sales.units,
+            units: sales.steps,
             denials: denials
                 .map(|(reason, count)| (reason.short_name().to_owned(), *count))
                 .collect(),

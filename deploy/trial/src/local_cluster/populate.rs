@@ -19,12 +19,12 @@ use quorate_proto::{
     v1::{GetStockRequest, ReceiveStockRequest, SetHeldRequest, SetNoticeRequest},
 };
 use quorate_shell::{context::CliContext, exit::Failure, sites_file};
+use quorate_workload::{Holder, examples};
 
 use super::{
     checklist::Checklist,
     directory::cannot_write,
-    example,
-    invented::{self, holders::Holder},
+    example, invented,
     layout::{Layout, ProcessId},
     register,
 };
@@ -187,7 +187,7 @@ pub(crate) async fn populate(
     let mut invented = None;
     if let Some(program) = other {
         let now_ms = layout.shape.time_ms(env.unix_ms());
-        let holders = invented::holders::holders(&program, now_ms);
+        let holders = examples::holders(&program, now_ms);
         let cards =
             register::fill(layout, &program, &holders, &operator, checklist, now_ms).await?;
         invented = Some(Invented {

@@ -23,6 +23,7 @@ use quorate_setup::{
     },
 };
 use quorate_shell::{exit::Failure, keys};
+use quorate_workload::examples;
 use serde::Serialize;
 use zeroize::Zeroizing;
 
@@ -30,7 +31,7 @@ use super::{
     checklist::Checklist,
     directory::cannot_write,
     example,
-    invented::{holders, sites},
+    invented::sites,
     layout::{CLUSTER_ID, Layout, ProcessId},
     programs::OtherProgram,
 };
@@ -94,7 +95,7 @@ pub(crate) fn prepare(
         write(&layout.sites_file(), &sites::sites(program))?;
         write(&layout.path(LANDMARKS_FILE), &sites::landmarks(program))?;
         program.time_zone().clone_into(&mut context.time_zone);
-        let scheme = holders::scheme(program).or_else(|| program.id_scheme_names().next());
+        let scheme = examples::scheme(program).or_else(|| program.id_scheme_names().next());
         context.id_scheme = scheme.map_or(context.id_scheme, str::to_owned);
     } else {
         write(&layout.program_file(), layout.shape.program.text())?;

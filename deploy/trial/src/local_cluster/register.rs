@@ -7,19 +7,16 @@ use std::fs;
 use jiff::Timestamp;
 use quorate_client::{AdminClient, Operator};
 use quorate_proto::{
-    admin::{self, ImportRegisterRequest, ImportedRow, IssueCardsRequest},
+    admin::{ImportRegisterRequest, IssueCardsRequest},
     program::Program,
-    v1::CitizenId,
+    register::Entitlement,
 };
 use quorate_setup::card_files::CardFiles;
 use quorate_shell::exit::Failure;
-use tokio::sync::mpsc;
+use quorate_workload::{Holder, import_rows};
 
 use super::{
-    checklist::Checklist,
-    directory::cannot_write,
-    invented::holders::{self, Holder},
-    layout::Layout,
+    checklist::Checklist, directory::cannot_write, invented::sites::table, layout::Layout,
     populate::CALL_TIME_MAX,
 };
 
@@ -48,8 +45,7 @@ pub(crate) async fn fill(
         if program.lists_limits() {
             import(program, holders, operator, now_ms).await?;
         }
-        fs::write(&path, holders::register(holders))
-            .map_err(|error| cannot_write(&path, &error))?;
+        fs::write(&path, to_file(holders)).map_err(|error| cannot_write(&path, &error))?;
     }
     step.done(&format!(
         "{} invented holders in {}",
@@ -62,7 +58,7 @@ pub(crate) async fn fill(
     let step = checklist.begin("cards");
     let request = IssueCardsRequest {
         program: program.id().to_string(),
-        holders: holders.iter().map(citizen).collect(),
+        holders: holders.iter().map(Holder::to_message).collect(),
     };
     let issued = operator.call(request, AdminClient::issue_cards, CALL_TIME_MAX);
     let cards = issued.await?.cards;
@@ -94,36 +90,22 @@ async fn import(
 ) -> Result<(), Failure> {
     // A file that a user imports today is newer.
     let yesterday = Timestamp::from_millisecond(now_ms - DAY_MS).unwrap_or_default();
-    let row = |(holder, line): (&Holder, u64)| ImportedRow {
-        line,
-        citizen: Some(citizen(holder)),
-        entitlement: Some(admin::Entitlement {
-            class: holder.entitlement.class.to_string(),
-            members: holder.entitlement.members.into(),
-            ..admin::Entitlement::default()
-        }),
-    };
+    let row = |(holder, line): (&Holder, u64)| holder.to_row(line);
     let request = ImportRegisterRequest {
         program: program.id().to_string(),
         dated: program.zone().to_datetime(yesterday).date().to_string(),
         dry_run: false,
         rows: holders.iter().zip(2..).map(row).collect(),
     };
-    let (_, no_more) = mpsc::channel(1);
-    let mut refused = Vec::new();
-    let imported = operator.import_register(request, no_more, CALL_TIME_MAX, |response| {
-        refused.extend(response.refused);
-    });
-    imported.await.map_err(|error| error.source)?;
-    refused.first().map_or(Ok(()), |row| {
-        let what = format!("an invented holder is refused: {}", row.message);
-        Err(Failure::unexpected(what))
-    })
+    let imported = import_rows(request, operator, CALL_TIME_MAX).await;
+    imported.map(drop).map_err(crate::load::not_enrolled)
 }
 
-fn citizen(holder: &Holder) -> CitizenId {
-    CitizenId {
-        scheme: holder.scheme.clone(),
-        number: holder.id.clone(),
-    }
+/// A file as `quorate admin register import` takes it.
+fn to_file(holders: &[Holder]) -> String {
+    let rows = holders.iter().map(|holder| {
+        let Entitlement { class, members, .. } = holder.entitlement;
+        [holder.id.clone(), class.to_string(), members.to_string()]
+    });
+    table(["id", "class", "members"], rows)
 }

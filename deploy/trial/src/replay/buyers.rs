@@ -1,8 +1,7 @@
 //! Invented buyers: each buys once, on a day that the rotation of March 2020 allows.
 
 use jiff::civil::{Date, Weekday, date};
-
-use crate::synthetic::people::rrn::{Rrn, SERIALS, Sex};
+use quorate_workload::people::rrn::{Rrn, SERIALS, Sex};
 
 /// The last digits of the year of birth, Monday to Friday. Other days are open to all.
 const DIGITS: [[i16; 2]; 5] = [[1, 6], [2, 7], [3, 8], [4, 9], [5, 0]];

@@ -11,6 +11,7 @@ use quorate_proto::{
     v1::{CitizenId, GetStockRequest},
 };
 use quorate_shell::{context::CliContext, exit::Failure};
+use quorate_workload::people::Population;
 
 use super::{
     counter::{Counter, Stop},
@@ -21,7 +22,7 @@ use super::{
     transcript::{Customer, Transcript, Visit},
     wish::Wish,
 };
-use crate::{local_cluster::checklist::Checklist, synthetic::people::Population};
+use crate::local_cluster::checklist::Checklist;
 
 /// The same in every run, so that two reports can be compared.
 const CUSTOMERS: Population = Population::new(1);

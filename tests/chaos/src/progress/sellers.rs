@@ -12,9 +12,7 @@ use std::{
 
 use anyhow::Context as _;
 use quorate_client::{Terminal, new_request_id};
-use quorate_harness::{
-    cluster::Cluster, history::Call, probe::citizen_of_each_shard, recorder::Recorder,
-};
+use quorate_harness::{cluster::Cluster, probe::new_holder_of_each_shard, recorder::Recorder};
 use quorate_link::{Env, TaskHandle};
 
 /// Above the numbers of all other clients.
@@ -48,12 +46,8 @@ struct Sales {
 }
 
 impl Sellers {
-    /// Finds a citizen in each shard, from index `first_citizen` on, and begins to sell.
-    pub(super) async fn start(
-        cluster: &Cluster,
-        recorder: Arc<Recorder>,
-        first_citizen: u64,
-    ) -> anyhow::Result<Self> {
+    /// Finds a citizen in each shard, and begins to sell.
+    pub(super) async fn start(cluster: &Cluster, recorder: Arc<Recorder>) -> anyhow::Result<Self> {
         let mut sellers = Self {
             shared: Arc::new(Shared {
                 env: cluster.env.clone(),
@@ -63,7 +57,7 @@ impl Sellers {
             }),
             tasks: Vec::new(),
         };
-        let citizens = citizen_of_each_shard(cluster, first_citizen).await?;
+        let citizens = new_holder_of_each_shard(cluster, sellers.shared.recorder.scheme()).await?;
         for (client, (shard, citizen)) in (FIRST_CLIENT..).zip(citizens) {
             let terminal = cluster.terminal(client as usize)?;
             terminal.log_in(ANSWER_TIME_MAX).await?;
@@ -111,12 +105,7 @@ async fn sell(shared: Arc<Shared>, shard: u32, client: u32, terminal: Terminal, 
     let (env, recorder) = (&shared.env, &shared.recorder);
     while !shared.stop.load(Ordering::Relaxed) {
         let (request, requested) = (new_request_id(env), env.monotonic());
-        let call = Call::Sell {
-            request,
-            quantity: 1,
-        };
-        let attempt = || recorder.call(client, &terminal, citizen, call);
-        while attempt().await.position().is_none() {
+        while !recorder.sell(client, &terminal, citizen, request).await {
             env.sleep(RETRY_PAUSE).await;
         }
         let answered = env.monotonic();

@@ -35,6 +35,9 @@ pub struct RunReport {
     /// Number of nodes; 0 if it is not known.
     #[serde(default)]
     pub nodes: u16,
+    /// The ration program, as it was named; `None`: the cluster's own.
+    #[serde(default)]
+    pub scheme: Option<String>,
     /// Number of clients of the workload.
     pub clients: u32,
     /// Milliseconds between two calls of a client, on average.

@@ -104,6 +104,7 @@ impl Counts {
             calls,
             operations: self.operations,
             citizens: self.citizens,
+            known_before: 0,
             shards: 0,
             grants: self.receipts.grants,
             units_granted: self.receipts.units_granted,

@@ -30,26 +30,37 @@ pub(crate) fn check(history: &History, counts: &Counts) -> Vec<Violation> {
             check_shelf(line, shelf, &sales, &mut found);
         }
     }
-    let mut states: BTreeMap<(u32, u64), (usize, &Replica)> = BTreeMap::new();
-    for (at, fact) in history.facts.iter().enumerate() {
-        let line = history.records.len() + at;
+    let mut digests = Digests::default();
+    for (line, fact) in (history.records.len()..).zip(&history.facts) {
         match fact {
             Fact::Totals(totals) => conserved(line, totals, counts, &mut found),
-            Fact::Replica(replica) => {
-                let key = (replica.shard, replica.index);
-                let (first, one) = *states.entry(key).or_insert((line, replica));
-                if one.digest != replica.digest {
-                    let why = format!(
-                        "shard {} at index {}: node {} has {}, node {} has {}",
-                        key.0, key.1, one.node, one.digest, replica.node, replica.digest
-                    );
-                    found.push(violation(Check::Replicas, None, [first, line], why));
-                }
-            }
-            Fact::Shelf(_) | Fact::Born { .. } | Fact::PepperReplaced {} => {}
+            Fact::Replica(replica) => found.extend(digests.compare(line, replica)),
+            Fact::Shelf(_)
+            | Fact::Born { .. }
+            | Fact::PepperReplaced {}
+            | Fact::KnownBefore { .. } => {}
         }
     }
     found
+}
+
+/// The first replica that was reported for each shard and log index, with its line.
+#[derive(Default)]
+pub(crate) struct Digests<'h>(BTreeMap<(u32, u64), (usize, &'h Replica)>);
+
+impl<'h> Digests<'h> {
+    /// Compares a replica with the first one at the same index.
+    pub(crate) fn compare(&mut self, line: usize, replica: &'h Replica) -> Option<Violation> {
+        let key = (replica.shard, replica.index);
+        let (first, one) = *self.0.entry(key).or_insert((line, replica));
+        (one.digest != replica.digest).then(|| {
+            let why = format!(
+                "shard {} at index {}: node {} has {}, node {} has {}",
+                key.0, key.1, one.node, one.digest, replica.node, replica.digest
+            );
+            violation(Check::Replicas, None, [first, line], why)
+        })
+    }
 }
 
 fn conserved(line: usize, totals: &Totals, counts: &Counts, found: &mut Vec<Violation>) {

@@ -18,6 +18,12 @@ impl Decimal {
     /// One unit.
     pub const ONE: Self = Self(MILLION);
 
+    /// So many whole units.
+    #[must_use]
+    pub const fn whole(units: u32) -> Self {
+        Self(units as u64 * MILLION)
+    }
+
     /// Whether it is 0.
     #[must_use]
     pub const fn is_zero(&self) -> bool {

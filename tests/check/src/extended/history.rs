@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{Decimal, program::Program};
 use crate::{
     checks::order::Positioned,
+    facts::{Replica, Totals},
     history::{Position, is_false, text},
 };
 
@@ -173,8 +174,9 @@ pub struct Answer {
     /// True if this repeats an earlier answer.
     #[serde(default, skip_serializing_if = "is_false")]
     pub repeated: bool,
-    /// Of this answer's own entry, repeated or not.
-    pub position: Position,
+    /// Of this answer's own entry, repeated or not. The operators' API gives none for a change of the register.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub position: Option<Position>,
 }
 
 /// What a shard has decided. Fields that an answer does not have are empty.
@@ -214,6 +216,8 @@ pub enum Outcome {
     QuantityTooLarge,
     /// No amount of the holder's class covers a product.
     NotEntitled,
+    /// The rotation gives the holder other days.
+    NotYourDay,
     /// No visit is left.
     AlreadyVisited,
     /// An amount is too small.
@@ -280,6 +284,34 @@ pub enum Fact {
     Stock(Stock),
     /// The pepper was replaced during the run, so a holder may have moved to another shard.
     PepperReplaced {},
+    /// What was true of a holder before their first call.
+    Enrolled(Enrolled),
+    /// The cluster knew this holder before the run, so the model cannot predict the answers.
+    KnownBefore {
+        /// As in the records.
+        holder: u64,
+    },
+    /// The cluster's counts, with units in steps. Only if the history has every sale of the cluster.
+    Totals(Totals),
+    /// The state of one replica.
+    Replica(Replica),
+}
+
+/// What a holder's ID says, and their first row of the register.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Enrolled {
+    /// As in the records.
+    pub holder: u64,
+    /// Older than every row that the run sets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub row: Option<Row>,
+    /// The year of birth.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub born: Option<u16>,
+    /// The last digit of the ID.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id_digit: Option<u8>,
 }
 
 /// What a site reports of one product.
@@ -340,6 +372,12 @@ impl Call {
 }
 
 impl Reply {
+    /// The position at which it was decided, if it says so.
+    #[must_use]
+    pub fn position(&self) -> Option<Position> {
+        self.answer()?.position
+    }
+
     /// The answer, if there was one.
     #[must_use]
     pub const fn answer(&self) -> Option<&Answer> {
@@ -365,7 +403,7 @@ impl From<Outcome> for Decision {
 
 impl Positioned for Record {
     fn position(&self) -> Option<Position> {
-        self.reply.answer().map(|answer| answer.position)
+        self.reply.position()
     }
 
     fn request(&self) -> Option<RequestId> {

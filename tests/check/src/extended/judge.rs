@@ -11,9 +11,11 @@ use super::{
 };
 use crate::{
     checks::{
+        facts::Digests,
         order::{self, Placed, Positioned as _},
         violation,
     },
+    facts::Totals,
     report::{Check, Report, Violation},
     search,
 };
@@ -78,17 +80,30 @@ fn check_all<'h>(history: &'h History, terms: &Terms<'h>, report: &mut Report) -
             .or(times.first_key_value());
         nearest.map_or(0, |(_, at_ms)| *at_ms)
     };
+    let (mut enrolled, mut known_before) = (BTreeMap::new(), BTreeSet::new());
+    for fact in &history.facts {
+        if let Fact::Enrolled(it) = fact {
+            enrolled.insert(it.holder, it);
+        } else if let Fact::KnownBefore { holder } = fact {
+            known_before.insert(*holder);
+        }
+    }
+    report.known_before = known_before.len();
+    let is_pepper_replaced = history.facts.contains(&Fact::PepperReplaced {});
     let mut sold = Vec::new();
     for (&holder, records) in &holders {
         let operations = operation::operations(records, clock, &mut found);
         let positions = records.iter().filter_map(|(_, record)| record.position());
         let logs: BTreeSet<u32> = positions.map(|at| at.shard).collect();
-        // Only real time orders the two logs of a holder whom a new pepper has moved.
-        if logs.len() < 2 || !history.facts.contains(&Fact::PepperReplaced {}) {
-            order::one_shard(holder, records, &mut found);
-            found.extend(replay(Check::LogOrder, holder, terms, &operations));
+        if !known_before.contains(&holder) {
+            let terms = &terms.of(enrolled.get(&holder).copied());
+            // Only real time orders the two logs of a holder whom a new pepper has moved.
+            if logs.len() < 2 || !is_pepper_replaced {
+                order::one_shard(holder, records, &mut found);
+                found.extend(replay(Check::LogOrder, holder, terms, &operations));
+            }
+            found.extend(replay(Check::Linearizable, holder, terms, &operations));
         }
-        found.extend(replay(Check::Linearizable, holder, terms, &operations));
         sold.extend(stock::last_list(records, &mut found));
         report.operations += operations.len();
         let denials = operations.iter().filter(|it| {
@@ -101,7 +116,30 @@ fn check_all<'h>(history: &'h History, terms: &Terms<'h>, report: &mut Report) -
     }
     sold.iter().for_each(|sale| count(sale, terms, report));
     found.append(&mut stock::check(history, &sold));
+    found.extend(check_cluster(history, report));
     found
+}
+
+/// Compares the cluster's counts with those of the report, and its replicas with each other.
+fn check_cluster(history: &History, report: &Report) -> impl Iterator<Item = Violation> {
+    let listed = Totals {
+        grants: report.grants,
+        units_granted: report.units_granted,
+        slips: report.slips,
+        units_on_slips: report.units_on_slips,
+        voids: report.voids,
+        units_voided: report.units_voided,
+    };
+    let mut digests = Digests::default();
+    let facts = (history.records.len()..).zip(&history.facts);
+    facts.filter_map(move |(line, fact)| match fact {
+        Fact::Totals(totals) if *totals != listed => {
+            let why = format!("the cluster counts {totals:?}, the clients {listed:?}");
+            Some(violation(Check::Conservation, None, [line], why))
+        }
+        Fact::Replica(replica) => digests.compare(line, replica),
+        _ => None,
+    })
 }
 
 /// Why the model cannot execute a record.
@@ -120,6 +158,7 @@ fn misfit(record: &Record, program: &Program) -> Option<&'static str> {
         record.call,
         Call::Check(_) | Call::Sell { .. } | Call::Settle { .. } | Call::Void { .. }
     );
+    let needs_position = !matches!(record.call, Call::Register { .. } | Call::Block { .. });
     if !is_valid {
         Some(
             "an order has one or more lines of different products of the program, and only one with `or_less`",
@@ -131,6 +170,13 @@ fn misfit(record: &Record, program: &Program) -> Option<&'static str> {
             .is_some_and(|it| it.decided_ms.is_none())
     {
         Some("the answer has no `decided_ms`")
+    } else if needs_position
+        && record
+            .reply
+            .answer()
+            .is_some_and(|it| it.position.is_none())
+    {
+        Some("the answer has no `position`")
     } else {
         (record.end_us < record.start_us).then_some("the call ended before it began")
     }

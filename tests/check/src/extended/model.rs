@@ -134,6 +134,8 @@ impl Account {
             Err(Outcome::QuantityTooLarge)
         } else if lines.iter().any(|line| ration.remaining(&line.0).is_none()) {
             Err(Outcome::NotEntitled)
+        } else if !ration.is_their_day() {
+            Err(Outcome::NotYourDay)
         } else if is_lifted || ration.has_room(&lines) {
             Ok(lines)
         } else if ration.has_visit() {

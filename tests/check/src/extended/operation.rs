@@ -130,7 +130,7 @@ fn of_request<'h>(
         timing.start_us = timing.start_us.min(record.start_us);
         timing.answered_us = timing.answered_us.min(Some(record.end_us));
         if is_repeated(&record.call, answer) {
-            let positions = timing.before.into_iter().chain([answer.position]);
+            let positions = timing.before.into_iter().chain(answer.position);
             timing.before = positions.min_by_key(|at| (at.index, at.ordinal));
         } else if answer.position != original.position {
             report(Check::DecidedOnce, other, "was decided twice");
@@ -191,7 +191,7 @@ impl Attempt for Record {
             },
             decided_ms: answer.decided_ms,
             repeated: answer.repeated,
-            position: answer.position,
+            position: answer.position?,
         })
     }
 
@@ -217,7 +217,7 @@ impl<'h> Operation<'h> {
             timing: Timing {
                 start_us: record.start_us,
                 answered_us: answer.map(|_| record.end_us),
-                place: original.map(|it| it.position),
+                place: original.and_then(|it| it.position),
                 before: None,
                 stamp: None,
                 is_read: record.call.request().is_none(),
@@ -266,6 +266,18 @@ impl<'h> Searched for Operation<'h> {
 
     fn timing(&self) -> Timing {
         self.timing
+    }
+
+    /// Without this, the search would try the concurrent refusals of an outage in every order.
+    fn changes_nothing(&self) -> bool {
+        let outcome = self.answer.map(|it| it.decision.outcome);
+        let effective = match self.record.1.call {
+            Call::Sell { .. } => Outcome::Granted,
+            Call::Settle { .. } => Outcome::Settled,
+            Call::Void { .. } => Outcome::Voided,
+            _ => return self.timing.is_read,
+        };
+        outcome.is_some_and(|it| it != effective)
     }
 
     fn apply(

@@ -1,9 +1,10 @@
-//! An extended program, as far as the model needs it. Rotations, site types and proxies are not modelled.
+//! An extended program, as far as the model needs it. Site types and proxies are not modelled.
 
 use jiff::civil::Date;
 use serde::{Deserialize, Serialize};
 
 use super::Decimal;
+use crate::rules::BirthYearLimit;
 
 /// The program of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,6 +46,36 @@ pub struct Rule {
     pub largest_sale: Decimal,
     /// All that apply must hold. Empty: the program is closed.
     pub allow: Vec<Limit>,
+    /// Other amounts by year of birth. The first that fits replaces each amount of `allow`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub birth_year_limits: Vec<BirthYearLimit>,
+    /// `None`: everybody may buy on every day.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rotation: Option<Rotation>,
+}
+
+/// Who may buy on which day. A holder without the digit may always buy.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Rotation {
+    /// The last digit of the year of birth counts, and not that of the ID.
+    #[serde(default)]
+    pub of_birth_year: bool,
+    /// Which digits may buy.
+    pub turns: Turns,
+    /// Everybody may buy on these days.
+    #[serde(default)]
+    pub open_days: Vec<Date>,
+}
+
+/// How the day decides which digits may buy.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Turns {
+    /// Odd digits on odd dates, even digits on even dates.
+    OddEven,
+    /// The digits of each day, from Monday to Sunday.
+    Weekdays([Vec<u8>; 7]),
 }
 
 /// One entry of a rule's list.
@@ -100,6 +131,17 @@ impl Product {
     #[must_use]
     pub const fn step(&self) -> Decimal {
         Decimal(Decimal::ONE.0 / 10_u64.pow(self.decimals))
+    }
+}
+
+impl Rotation {
+    pub(super) fn admits(&self, digit: u8, day: Date) -> bool {
+        let weekday = usize::from(day.weekday().to_monday_zero_offset().unsigned_abs());
+        self.open_days.contains(&day)
+            || match &self.turns {
+                Turns::OddEven => digit % 2 == day.day().unsigned_abs() % 2,
+                Turns::Weekdays(digits) => digits[weekday].contains(&digit),
+            }
     }
 }
 

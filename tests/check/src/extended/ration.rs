@@ -8,15 +8,16 @@ use jiff::{
 
 use super::{
     Decimal,
-    history::{Line, Row},
+    history::{Enrolled, Line, Row},
     program::{Limit, Most, Program, Rule},
 };
-use crate::calendar::RulesError;
+use crate::{calendar::RulesError, rules::BirthYearLimit};
 
-/// A valid program.
+/// A valid program, and the holder to whom it is applied.
 pub(super) struct Terms<'p> {
     pub(super) program: &'p Program,
     zone: TimeZone,
+    holder: Option<&'p Enrolled>,
 }
 
 /// What counts of an earlier sale: its time in Unix milliseconds, and its lines.
@@ -47,7 +48,20 @@ impl<'p> Terms<'p> {
         {
             return Err(RulesError::Measure);
         }
-        Ok(Self { program, zone })
+        Ok(Self {
+            program,
+            zone,
+            holder: None,
+        })
+    }
+
+    /// The same for a holder about whom the history may have a fact.
+    pub(super) fn of(&self, holder: Option<&'p Enrolled>) -> Self {
+        Self {
+            program: self.program,
+            zone: self.zone.clone(),
+            holder,
+        }
     }
 
     /// The local day of an instant.
@@ -69,6 +83,9 @@ impl<'p> Terms<'p> {
             .iter()
             .rfind(|rule| rule.from_ms <= at_ms);
         let (rule, today) = (rule.filter(|rule| !rule.allow.is_empty())?, self.day(at_ms));
+        let row = row.or_else(|| self.holder?.row.as_ref());
+        let born = self.holder.and_then(|it| it.born);
+        let by_birth = BirthYearLimit::first_fitting(&rule.birth_year_limits, born);
         let class = row.and_then(|row| match row.until {
             Some(last) if last < today => row.then.as_deref(),
             _ => Some(row.class.as_str()),
@@ -76,7 +93,7 @@ impl<'p> Terms<'p> {
         let members = u128::from(row.map_or(1, |row| row.members));
         let left = |limit: &Limit| {
             let allowed = match limit.most {
-                Most::Amount(amount) => amount.times(Decimal::ONE),
+                Most::Amount(amount) => by_birth.map_or(amount, Decimal::whole).times(Decimal::ONE),
                 Most::PerMember(amount) => amount.times(Decimal::ONE) * members,
                 Most::Sales(sales) => visit() * u128::from(sales),
             };
@@ -158,6 +175,18 @@ impl Ration<'_> {
             self.terms
                 .fitting(product, if self.has_visit() { least } else { 0 }),
         )
+    }
+
+    pub(super) fn is_their_day(&self) -> bool {
+        let Some((rotation, holder)) = self.rule.rotation.as_ref().zip(self.terms.holder) else {
+            return true;
+        };
+        let digit = if rotation.of_birth_year {
+            holder.born.map(|year| (year % 10) as u8)
+        } else {
+            holder.id_digit
+        };
+        digit.is_none_or(|digit| rotation.admits(digit, self.today))
     }
 
     pub(super) fn has_visit(&self) -> bool {

@@ -6,21 +6,23 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{history::History, program::Program, ration::Terms};
 use crate::{
+    AnyHistory,
+    any::write_line,
     history::{self, HistoryError, read::LineError},
     limits,
-    report::Report,
 };
 
 const FORMAT: u32 = 2;
 
-/// A history of either format.
-#[derive(Clone, Debug, PartialEq)]
-pub enum AnyHistory {
-    /// Format 1.
-    Plain(history::History),
-    /// Format 2.
-    Extended(History),
-}
+/// The keys that make a line a fact.
+const FACTS: [&str; 6] = [
+    "stock",
+    "pepper_replaced",
+    "enrolled",
+    "known_before",
+    "totals",
+    "replica",
+];
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -60,7 +62,7 @@ impl AnyHistory {
                 return Err(LineError::Field { field, why }.at(line));
             }
             let object: serde_json::Map<String, serde_json::Value> = parse(&line, number)?;
-            if object.contains_key("stock") || object.contains_key("pepper_replaced") {
+            if FACTS.iter().any(|key| object.contains_key(*key)) {
                 facts.push(parse(&line, number)?);
             } else if facts.is_empty() {
                 records.push(parse(&line, number)?);
@@ -73,15 +75,6 @@ impl AnyHistory {
             records,
             facts,
         }))
-    }
-
-    /// Checks it. Format 1 is checked on this many threads.
-    #[must_use]
-    pub fn check_on(&self, threads: usize) -> Report {
-        match self {
-            Self::Plain(history) => crate::check_on(history, threads),
-            Self::Extended(history) => super::check(history),
-        }
     }
 }
 
@@ -104,11 +97,6 @@ impl History {
             .try_for_each(|it| write_line(&mut to, it))?;
         self.facts.iter().try_for_each(|it| write_line(&mut to, it))
     }
-}
-
-fn write_line(to: &mut impl Write, value: &impl Serialize) -> io::Result<()> {
-    serde_json::to_writer(&mut *to, value)?;
-    to.write_all(b"\n")
 }
 
 /// With its line break; empty at the end. Of a line that is too long, only the start is read.

@@ -12,7 +12,7 @@ use quorate_proto::{
 use super::{ListReply, Position, Purchase, Reply, SlipReply, Verdict, VoidReply};
 
 /// An answer without a log position, a time, a reason or a request id cannot be checked.
-const INCOMPLETE: &str = "a field of the answer is missing or unknown";
+pub(crate) const INCOMPLETE: &str = "a field of the answer is missing or unknown";
 
 /// The reply to a check.
 #[must_use]
@@ -148,7 +148,7 @@ fn purchase(purchase: &v1::Purchase) -> Option<Purchase> {
     })
 }
 
-fn position(position: Option<v1::LogPosition>) -> Option<Position> {
+pub(crate) fn position(position: Option<v1::LogPosition>) -> Option<Position> {
     position.map(|position| Position {
         shard: position.shard,
         term: position.term,
@@ -157,6 +157,6 @@ fn position(position: Option<v1::LogPosition>) -> Option<Position> {
     })
 }
 
-fn unix_ms(at: Option<prost_types::Timestamp>) -> Option<i64> {
+pub(crate) fn unix_ms(at: Option<prost_types::Timestamp>) -> Option<i64> {
     at.as_ref().and_then(time::unix_ms)
 }

@@ -343,7 +343,14 @@ impl LineError {
 
     /// The error of a fact if the line has a fact's key, otherwise that of a record.
     fn of_either(line: &[u8]) -> Self {
-        let names = ["born", "shelf", "totals", "replica", "pepper_replaced"];
+        let names = [
+            "born",
+            "shelf",
+            "totals",
+            "replica",
+            "pepper_replaced",
+            "known_before",
+        ];
         let object = serde_json::from_slice::<serde_json::Map<_, serde_json::Value>>(line);
         match object {
             Ok(object) if names.iter().any(|name| object.contains_key(*name)) => {

@@ -100,7 +100,7 @@ impl History {
         written.unwrap_or_default()
     }
 
-    fn write<W: Write>(&self, mut writer: Writer<W>) -> io::Result<W> {
+    pub(crate) fn write<W: Write>(&self, mut writer: Writer<W>) -> io::Result<W> {
         for record in &self.records {
             writer.record(record)?;
         }

@@ -382,7 +382,7 @@ fn numbers(record: &mut Record) -> Vec<&mut Decimal> {
 fn attempt_again(history: &mut History, of: usize) -> &mut Answer {
     let mut record = history.records[of].clone();
     (record.start_us, record.end_us) = (record.end_us + 10, record.end_us + 20);
-    answer(&mut record).position.ordinal += 1;
+    answer(&mut record).position.as_mut().unwrap().ordinal += 1;
     history.records.push(record);
     answer(history.records.last_mut().unwrap())
 }
@@ -601,4 +601,70 @@ fn the_examples_of_both_formats_in_the_documentation_pass() {
     for example in examples {
         example.check_on(1).assert_clean();
     }
+}
+
+/// Holder 7 has bought 4 kg on an odd date, under a rotation. Only a fact has their row.
+fn enrolled(id_digit: u8) -> History {
+    let mut it = Story::new();
+    it.history.program.rules[0].rotation = from_value(json!({"turns": "odd_even"})).unwrap();
+    it.sell(
+        1,
+        &rice("4"),
+        "GRANTED",
+        &json!([["rice", "4", "6"]]),
+        &["6", "1"],
+    );
+    let history = it.end(&json!([{"request": id(1), "lines": [["rice", "4", "4"]]}]));
+    let row = json!({"class": "small", "members": 1});
+    with_fact(
+        history,
+        json!({"enrolled": {"holder": 7, "row": row, "id_digit": id_digit}}),
+    )
+}
+
+fn with_fact(mut history: History, fact: Value) -> History {
+    history.facts.push(from_value(fact).unwrap());
+    history
+}
+
+#[test]
+fn a_grant_on_the_day_of_other_holders_is_found() {
+    check(&enrolled(5)).assert_clean();
+    let mut even = enrolled(4);
+    assert!(check(&even).failed(Check::Linearizable));
+    let holiday = json!({"turns": "odd_even", "open_days": ["2026-03-03"]});
+    even.program.rules[0].rotation = from_value(holiday).unwrap();
+    check(&even).assert_clean();
+}
+
+#[test]
+fn counts_and_replicas_of_the_cluster_must_agree() {
+    let counted = |grams: u64| {
+        let totals = json!({"grants": 1, "units_granted": grams, "slips": 0, "units_on_slips": 0, "voids": 0, "units_voided": 0});
+        check(&with_fact(enrolled(5), json!({"totals": totals})))
+    };
+    counted(4000).assert_clean();
+    assert!(counted(4001).failed(Check::Conservation));
+    let replica =
+        |node, digest| json!({"replica": {"shard": 1, "node": node, "index": 9, "digest": digest}});
+    let differing = with_fact(with_fact(enrolled(5), replica(1, "a")), replica(2, "b"));
+    assert!(check(&differing).failed(Check::Replicas));
+}
+
+#[test]
+fn only_a_change_of_the_register_may_lack_its_position() {
+    let mut history = pump();
+    answer(&mut history.records[0]).position = None;
+    check(&history).assert_clean();
+    answer(&mut history.records[1]).position = None;
+    assert!(check(&history).failed(Check::FittingReply));
+}
+
+#[test]
+fn a_history_of_known_holders_alone_is_inconclusive() {
+    let report = check(&with_fact(
+        enrolled(4),
+        json!({"known_before": {"holder": 7}}),
+    ));
+    assert!(report.failed(Check::Conclusive) && !report.failed(Check::Linearizable));
 }

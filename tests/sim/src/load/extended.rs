@@ -6,7 +6,6 @@
 mod calls;
 mod program;
 mod replies;
-mod requests;
 mod stock;
 
 use std::collections::BTreeSet;
@@ -16,14 +15,14 @@ use quorate_check::extended::history::{Call, Fact, History, Record, Reply};
 use quorate_check::history::Position;
 use quorate_link::Env;
 use quorate_proto::cluster::SettingChange;
+use quorate_workload::{Kind, Request, Requests, is_final};
 
-use super::{ANSWER_TIME_MAX, RETRY_PAUSE};
+use super::{ANSWER_TIME_MAX, LoadKind, RETRY_PAUSE};
 use crate::cluster::Cluster;
 use crate::coverage::Coverage;
 use crate::plan::SITES;
 use crate::point_of_sale::PEPPERS;
 use crate::prng::Prng;
-use requests::{Request, Requests};
 
 /// Enough for requests about one holder to overlap.
 const CLIENTS: u64 = 3;
@@ -50,7 +49,11 @@ impl ExtendedLoad {
             stopped: false,
             running: 0,
             has_program: false,
-            requests: Requests::new(Prng::new(cluster.plan().seed).fork("extended requests")),
+            requests: Requests::new(
+                program::menu(),
+                0..u64::MAX,
+                Prng::new(cluster.plan().seed).fork("extended requests"),
+            ),
             records: Vec::new(),
         };
         Arc::new(Self {
@@ -105,7 +108,7 @@ impl ExtendedLoad {
         let mut state = self.lock();
         let mut lost = Vec::new();
         state.records.retain_mut(|record| {
-            if !record.reply.answer().is_some_and(|it| is_lost(it.position)) {
+            if !record.reply.position().is_some_and(&is_lost) {
                 return true;
             }
             let cause = "a repair has lost it".to_owned();
@@ -172,7 +175,7 @@ impl ExtendedLoad {
                 let (kind, requests) = self.lock().requests.next(self.env.unix_ms());
                 let replies = self.call(&requests, prng.u64()).await;
                 if replies.iter().any(|reply| reply.answer().is_some()) {
-                    self.coverage.load(kind);
+                    self.coverage.load(kind.into());
                 }
                 for (request, reply) in requests.into_iter().zip(&replies) {
                     self.lock().requests.note(request, reply);
@@ -204,7 +207,7 @@ impl ExtendedLoad {
         for request in requests {
             for attempt in 0.. {
                 let replies = self.call(std::slice::from_ref(&request), attempt).await;
-                if replies.iter().all(requests::is_final) {
+                if replies.iter().all(is_final) {
                     break;
                 }
                 if self.env.monotonic() > deadline {
@@ -228,22 +231,40 @@ impl ExtendedLoad {
             vec![Reply::NotDone { cause }; requests.len()]
         };
         for (request, reply) in requests.iter().zip(&replies) {
-            if let Some(answer) = reply.answer().filter(|_| request.call.request().is_some()) {
-                self.cluster.acknowledged(answer.position);
+            if let Some(position) = reply
+                .position()
+                .filter(|_| request.call.request().is_some())
+            {
+                self.cluster.acknowledged(position);
             }
-            self.lock().records.push(Record {
-                site: request.site,
-                start_us,
-                end_us: now_us(),
-                holder: request.holder,
-                call: request.call.clone(),
-                reply: reply.clone(),
-            });
+            self.lock()
+                .records
+                .push(request.to_record(start_us, now_us(), reply.clone()));
         }
         replies
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl From<Kind> for LoadKind {
+    fn from(kind: Kind) -> Self {
+        match kind {
+            Kind::Check => Self::Check,
+            Kind::List => Self::List,
+            Kind::Basket => Self::Basket,
+            Kind::OrLess => Self::OrLess,
+            Kind::Slip => Self::Slip,
+            Kind::Settle => Self::Settle,
+            Kind::SettleBySlip => Self::SettleBySlip,
+            Kind::Void => Self::Void,
+            Kind::Register => Self::Register,
+            Kind::Import => Self::Import,
+            Kind::Block => Self::Block,
+            Kind::Repeat => Self::Repeat,
+            Kind::Resolve => Self::Resolve,
+        }
     }
 }

@@ -7,12 +7,10 @@
 use std::time::Duration;
 
 use anyhow::ensure;
+use quorate_harness::median;
 
 use super::Plan;
-use crate::{
-    report::{Outcome, median},
-    stage::Stage,
-};
+use crate::{report::Outcome, stage::Stage};
 
 const P99_MAX: Duration = Duration::from_millis(100);
 const SHARE: f64 = 0.99;

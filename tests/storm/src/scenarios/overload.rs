@@ -1,11 +1,12 @@
 //! More customers than can be served: how many are, and how fast.
 
+use quorate_harness::median;
 use std::time::Duration;
 
 use super::Plan;
 use crate::{
     plot::Chart,
-    report::{Bar, Outcome, Row, are_valid, median},
+    report::{Bar, Outcome, Row, are_valid},
     stage::Stage,
 };
 

@@ -1,14 +1,19 @@
 //! One site offers more than the peak with `quorate load --rate`, which ignores retry-after delays. Meanwhile terminals of another
 //! site connect from the same address, and log in.
 
-use std::{process::Stdio, time::Duration};
+use std::{
+    io::{BufRead as _, BufReader},
+    process::Stdio,
+    time::Duration,
+};
 
 use anyhow::{Context as _, ensure};
+use quorate_harness::median;
 use serde_json::Value;
 
 use super::Plan;
 use crate::{
-    report::{Bar, Outcome, median, ms},
+    report::{Bar, Outcome, ms},
     stage::{SETTLING, Stage},
 };
 
@@ -31,7 +36,7 @@ pub(crate) async fn pushback(stage: &Stage, plan: Plan) -> anyhow::Result<Outcom
         floods.push(flood);
         logins.extend(times);
     }
-    let (peak, flood) = (median(peaks.into_iter()), median(floods.into_iter()));
+    let (peak, flood) = (median(peaks), median(floods));
     let slowest = logins.iter().max().copied().map(ms);
     let what = format!(
         "goodput while one site offers {OFFERED} x the peak and ignores delays, of the peak"
@@ -60,12 +65,28 @@ async fn load(stage: &Stage, plan: Plan, pace: &str) -> anyhow::Result<(f64, Vec
     let (cluster, env) = (&stage.cluster, &stage.env);
     let warm_up = format!("--warmup={}s", SETTLING.as_secs());
     let duration = format!("--duration={}s", plan.time.as_secs());
-    let arguments = ["load", "--citizens=100000000", pace, &warm_up, &duration];
+    let program = format!(
+        "--program={}",
+        stage.people.recorder().scheme().program().id()
+    );
+    let arguments = [
+        "load",
+        "--citizens=100000000",
+        &program,
+        pace,
+        &warm_up,
+        &duration,
+    ];
     let mut command = cluster.cli().command(&arguments);
-    let generator = command
+    let mut generator = command
+        .arg("--log=info")
         .stdout(Stdio::piped())
-        .stderr(Stdio::null())
+        .stderr(Stdio::piped())
         .spawn()?;
+    // It may have to enrol holders first. The pipe stays open until the load has ended.
+    let mut log = BufReader::new(generator.stderr.as_mut().context("no log")?).lines();
+    let has_started = log.any(|line| line.is_ok_and(|line| line.contains("the load starts")));
+    ensure!(has_started, "the load did not start: {}", generator.wait()?);
     env.sleep(SETTLING).await;
     let (end, mut logins) = (env.monotonic() + plan.time, Vec::new());
     while env.monotonic() + LOGIN_INTERVAL < end {

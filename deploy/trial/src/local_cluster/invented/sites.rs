@@ -110,7 +110,7 @@ pub(crate) fn opening_stock(program: &Program, index: usize) -> Vec<(ProductId, 
 }
 
 /// CSV.
-pub(super) fn table<const N: usize>(
+pub(crate) fn table<const N: usize>(
     header: [&str; N],
     rows: impl Iterator<Item = [String; N]>,
 ) -> String {

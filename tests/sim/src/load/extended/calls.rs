@@ -11,10 +11,10 @@ use quorate_proto::outcome::Outcome;
 use quorate_proto::query::Query;
 use quorate_proto::register::{BlockCards, Entitlement, ImportRegisterRows, SetRegisterRow};
 use quorate_proto::sale::{Claims, Goods, SaleRequest, Terms, VoidBy};
+use quorate_workload::Request;
 
 use super::program::{self, parse};
 use super::replies;
-use super::requests::Request;
 use crate::point_of_sale::{self, PointOfSale, cause, correction, device, site_code};
 
 /// Makes one call: a request, or the rows of an import. Returns a reply for each. `deadline` is on the gateway's monotonic clock.

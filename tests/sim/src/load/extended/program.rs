@@ -7,17 +7,18 @@ use quorate_proto::program::{
     Allowance, CardUse, Exception, Limit, Period, Product, Program, ProgramDraft, Rule, sample,
 };
 use quorate_proto::quantity::Decimals;
+use quorate_workload::{Cards, Menu, Offer};
 
-use crate::plan::ZONE;
+use crate::plan::{SITES, ZONE};
 
 /// Each with its decimals and its weight.
 pub(super) const PRODUCTS: [(&str, u32, &str); 3] =
     [("rice", 3, "1"), ("oil", 0, "0.916"), ("sugar", 1, "1.5")];
-pub(super) const CLASSES: [&str; 2] = ["small", "large"];
+const CLASSES: [&str; 2] = ["small", "large"];
 /// The first lifts the limits.
-pub(super) const GROUNDS: [&str; 2] = ["storm", "no-print"];
+const GROUNDS: [&str; 2] = ["storm", "no-print"];
 /// Three units of each product fit.
-pub(super) const LARGEST_SALE: u32 = 11;
+const LARGEST_SALE: u32 = 11;
 
 pub(super) fn id() -> ProgramId {
     parse("grain")
@@ -118,7 +119,36 @@ pub(super) fn for_the_model() -> model::Program {
             from_ms: 0,
             largest_sale,
             allow,
+            birth_year_limits: Vec::new(),
+            rotation: None,
         }],
+    }
+}
+
+/// What its clients ask for. Only with `or_less` do they exceed the largest sale.
+pub(super) fn menu() -> Menu {
+    let offer = |(product, decimals, _): (&str, u32, &str)| {
+        let steps = |units: u32| u64::from(units) * 10_u64.pow(decimals);
+        Offer {
+            product: product.to_owned(),
+            step: Decimal(step(product)),
+            in_basket: steps(3),
+            or_less: steps(LARGEST_SALE + 2),
+            on_slip: steps(5),
+        }
+    };
+    Menu {
+        offers: PRODUCTS.map(offer).into(),
+        lines_max: PRODUCTS.len(),
+        grounds: GROUNDS.map(parse).into(),
+        cards: Cards::Below(4),
+        classes: CLASSES.map(parse).into(),
+        last_days: [8, 12, 13].map(|day| date(2020, 3, day)).into(),
+        has_imports: true,
+        slip_ages_days: Menu::SLIP_AGES_DAYS.into(),
+        sites: SITES,
+        hot_holders: 4,
+        follow_ups_max: u32::MAX,
     }
 }
 

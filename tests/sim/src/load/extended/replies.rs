@@ -74,7 +74,7 @@ fn answered(decision: Decision, decided_ms: Option<i64>, repeated: bool, at: Log
         decision,
         decided_ms,
         repeated,
-        position: place(at),
+        position: Some(place(at)),
     })
 }
 

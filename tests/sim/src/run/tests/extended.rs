@@ -39,7 +39,7 @@ fn rows_and_settlements_follow_their_holders_to_a_new_pepper() {
         let records = load.extended().unwrap().history().records;
         let placed = records
             .iter()
-            .filter_map(|it| Some((it.holder, it.reply.answer()?.position.shard)));
+            .filter_map(|it| Some((it.holder, it.reply.position()?.shard)));
         let placed: BTreeSet<_> = placed.collect();
         let holders: BTreeSet<_> = placed.iter().map(|(holder, _)| holder).collect();
         assert!(

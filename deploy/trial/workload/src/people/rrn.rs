@@ -8,22 +8,27 @@ use std::fmt;
 use jiff::civil::Date;
 
 /// Five-digit serials.
-pub(crate) const SERIALS: u32 = 100_000;
+pub const SERIALS: u32 = 100_000;
 
+/// Part of the seventh digit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Sex {
+pub enum Sex {
+    /// An odd digit.
     Male = 0,
+    /// An even digit.
     Female = 1,
 }
 
 /// A number that is valid by construction: its 13 digits.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct Rrn(u64);
+pub struct Rrn(u64);
 
 impl Rrn {
+    /// The number with these parts.
+    ///
     /// # Panics
     /// The year of birth is not in 1900–2099, or `serial` is not below [`SERIALS`].
-    pub(crate) fn new(birthday: Date, sex: Sex, foreigner: bool, serial: u32) -> Self {
+    pub fn new(birthday: Date, sex: Sex, foreigner: bool, serial: u32) -> Self {
         assert!(
             (1900..2100).contains(&birthday.year()),
             "a birthday lies in 1900–2099: {birthday}"
@@ -45,7 +50,7 @@ impl Rrn {
     }
 
     /// As on the card.
-    pub(crate) fn to_text(self) -> String {
+    pub fn to_text(self) -> String {
         format!("{:06}-{:07}", self.0 / 10_000_000, self.0 % 10_000_000)
     }
 }

@@ -1,4 +1,6 @@
-//! Invented holders of every class of a program, with IDs that its schemes accept.
+//! The holders of a demo: a few of every class, with short IDs that are easy to type.
+//!
+//! Invariant: a program's examples never change. A demo that an earlier release has started has them in its register.
 
 use quorate_proto::{
     id_scheme::{DefinedScheme, IdScheme},
@@ -6,11 +8,15 @@ use quorate_proto::{
     national_id::{self, Reading},
     program::Program,
     register::Entitlement,
-    sale::Claims,
 };
 
-use super::sites::table;
-use crate::synthetic::{people::Population, prng::Prng};
+use crate::{
+    Holder,
+    ids::{DIGITS, LETTERS, alphabet},
+    people::Population,
+    prng::Prng,
+    rations,
+};
 
 /// Holders of each class. Their last digits are odd and even in turn, so that it is somebody's day.
 const PER_CLASS: usize = 2;
@@ -21,26 +27,13 @@ const HOLDERS_MIN: usize = 10;
 /// Random IDs that are tried for one holder. One in 97 passes the strictest check, and one in ten has the wanted last digit.
 const ATTEMPTS_MAX: usize = 20_000;
 
-const LETTERS: &[u8] = b"ABCDEFGHJKLMNPRSTUVWXYZ";
-const DIGITS: &[u8] = b"0123456789";
-const BOTH: &[u8] = b"0123456789ABCDEFGHJKLMNPRSTUVWXYZ";
-
-pub(crate) struct Holder {
-    /// The name of the scheme.
-    pub(crate) scheme: String,
-    pub(crate) id: String,
-    pub(crate) claims: Claims,
-    pub(crate) entitlement: Entitlement,
-}
-
 /// All are of one scheme. Empty if the program takes only vouchers, or no ID could be found that passes its checks.
-pub(crate) fn holders(program: &Program, now_ms: i64) -> Vec<Holder> {
+pub fn holders(program: &Program, now_ms: i64) -> Vec<Holder> {
     let Some(scheme) = scheme(program) else {
         return Vec::new();
     };
     let classes = program.classes();
-    let mut limits = program.rules().iter().flat_map(|rule| &rule.allow);
-    let has_households = limits.any(|limit| limit.allowed(2) != limit.allowed(1));
+    let households = rations::household_sizes(program);
     let defined = program.defined_scheme(scheme);
     let may_have_digit = defined.is_some_and(|it| it.shapes[0].runs().any(|(kind, _)| kind != 'A'));
     let mut random = Prng::new(1);
@@ -67,11 +60,7 @@ pub(crate) fn holders(program: &Program, now_ms: i64) -> Vec<Holder> {
             claims,
             entitlement: Entitlement {
                 class: class.copied().unwrap_or_else(ClassId::other),
-                members: if has_households {
-                    [4, 2, 6, 1, 3][index % 5]
-                } else {
-                    1
-                },
+                members: households[index % households.len()],
                 ..Entitlement::default()
             },
         });
@@ -80,18 +69,9 @@ pub(crate) fn holders(program: &Program, now_ms: i64) -> Vec<Holder> {
 }
 
 /// The first scheme whose IDs can be invented: only a gateway makes vouchers.
-pub(crate) fn scheme(program: &Program) -> Option<&str> {
+pub fn scheme(program: &Program) -> Option<&str> {
     let mut names = program.id_scheme_names();
     names.find(|name| *name != IdScheme::Voucher.name())
-}
-
-/// A file as `quorate admin register import` takes it.
-pub(crate) fn register(holders: &[Holder]) -> String {
-    let rows = holders.iter().map(|holder| {
-        let Entitlement { class, members, .. } = holder.entitlement;
-        [holder.id.clone(), class.to_string(), members.to_string()]
-    });
-    table(["id", "class", "members"], rows)
 }
 
 /// A random ID, if it passes the checks of its scheme.
@@ -107,7 +87,7 @@ fn candidate(
     }
     let scheme = scheme.parse().ok()?;
     let id = if scheme == IdScheme::KrRrn {
-        Population::new(random.number()).number(0).to_text()
+        Population::new(random.u64()).number(0).to_text()
     } else {
         let (region, sex) = (pick(LETTERS, random), pick(b"12", random));
         format!("{region}{sex}{:08}", random.below(100_000_000))
@@ -124,9 +104,7 @@ fn of_shape(scheme: &DefinedScheme, random: &mut Prng) -> String {
             let characters = match kind {
                 // A spreadsheet program would drop a zero at the beginning.
                 '9' if id.is_empty() => &DIGITS[1..],
-                '9' => DIGITS,
-                'A' => LETTERS,
-                _ => BOTH,
+                _ => alphabet(kind),
             };
             id.push(pick(characters, random));
         }
@@ -135,25 +113,15 @@ fn of_shape(scheme: &DefinedScheme, random: &mut Prng) -> String {
 }
 
 fn pick(characters: &[u8], random: &mut Prng) -> char {
-    char::from(characters[random.below(characters.len() as u64) as usize])
+    char::from(*random.pick(characters))
 }
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "tests")]
-    use std::{collections::BTreeSet, path::Path};
+    use std::collections::BTreeSet;
 
     use super::*;
-    use crate::local_cluster::programs::tests::shipped;
-
-    const NOW_MS: i64 = 1_780_000_000_000;
-
-    fn with_schemes(schemes: &str) -> Program {
-        let rule =
-            "{id: a, from: 2026-01-01T00:00, largest_sale: 5, allow: [{amount: 5, per: day}]}";
-        let text = format!("id: p\ntime_zone: UTC\nid_schemes: {schemes}\nrules: [{rule}]");
-        quorate_policy::parse(Path::new("p.yaml"), &text).unwrap()
-    }
+    use crate::tests::{NOW_MS, shipped, with_schemes};
 
     #[test]
     fn every_class_and_every_last_digit_has_a_holder() {

@@ -1,8 +1,11 @@
-//! The simulation's random numbers: SplitMix64.
+//! Seeded random numbers: SplitMix64.
 //!
 //! Implemented here, so that a seed gives the same numbers after any upgrade of a dependency.
 
 use std::time::Duration;
+
+/// The fractional part of the golden ratio, in 64 bits.
+pub(crate) const GOLDEN_SECTION: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// A stream of random numbers, fixed by its seed.
 #[derive(Clone, Debug)]
@@ -32,7 +35,7 @@ impl Prng {
 
     /// A uniform number.
     pub fn u64(&mut self) -> u64 {
-        self.state = self.state.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        self.state = self.state.wrapping_add(GOLDEN_SECTION);
         mix(self.state)
     }
 
@@ -69,6 +72,24 @@ impl Prng {
         self.below(1000) < times
     }
 
+    /// A number in `[0, 1)`.
+    pub fn fraction(&mut self) -> f64 {
+        // 53 bits are what a double holds exactly.
+        (self.u64() >> 11) as f64 / (1_u64 << 53) as f64
+    }
+
+    /// True in `share` of the cases.
+    pub fn happens(&mut self, share: f64) -> bool {
+        self.fraction() < share
+    }
+
+    /// Puts the items into a random order.
+    pub fn shuffle<T>(&mut self, items: &mut [T]) {
+        for last in (1..items.len()).rev() {
+            items.swap(last, self.index(last + 1));
+        }
+    }
+
     /// A duration in `[first, last]`, in microseconds.
     pub fn duration(&mut self, first: Duration, last: Duration) -> Duration {
         let micros = |duration: Duration| u64::try_from(duration.as_micros()).unwrap_or(u64::MAX);
@@ -94,8 +115,13 @@ impl Prng {
     }
 }
 
+/// As [`mix`], which would leave 0 as it is.
+pub(crate) fn hash(value: u64) -> u64 {
+    mix(value.wrapping_add(GOLDEN_SECTION))
+}
+
 /// Spreads every bit of the input over the output.
-pub(crate) fn mix(value: u64) -> u64 {
+pub fn mix(value: u64) -> u64 {
     let value = (value ^ (value >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let value = (value ^ (value >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     value ^ (value >> 31)
@@ -104,6 +130,30 @@ pub(crate) fn mix(value: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn numbers_are_uniform_and_repeatable() {
+        let mut prng = Prng::new(3);
+        let mut counts = [0_u32; 10];
+        for _ in 0..100_000 {
+            counts[prng.below(10) as usize] += 1;
+        }
+        assert!(
+            counts.iter().all(|count| (9_500..10_500).contains(count)),
+            "{counts:?}"
+        );
+        let draw = || Prng::new(3).u64();
+        assert_eq!(draw(), draw());
+    }
+
+    #[test]
+    fn a_shuffle_loses_nothing() {
+        let mut items: Vec<_> = (0..100).collect();
+        Prng::new(1).shuffle(&mut items);
+        assert_ne!(items, (0..100).collect::<Vec<_>>());
+        items.sort_unstable();
+        assert_eq!(items, (0..100).collect::<Vec<_>>());
+    }
 
     #[test]
     fn the_numbers_of_a_seed_never_change() {

@@ -4,12 +4,12 @@
 //! number: those with equal serials differ in their point on the scale of birthdays, because the fractional
 //! parts of successive multiples of the golden ratio lie farther apart than one birthday is wide.
 
-pub(crate) mod rrn;
+pub mod rrn;
 
 use jiff::civil::{Date, date};
-use quorate_link::Env;
+use quorate_client::Env;
 
-use crate::synthetic::prng::mix;
+use crate::prng::{GOLDEN_SECTION, hash};
 
 use rrn::{Rrn, SERIALS, Sex};
 
@@ -48,15 +48,17 @@ const DAYS_A_YEAR: u64 = 365;
 /// `persons / SERIALS` many; `n` successive multiples of the golden ratio lie at least 1 / (√5 · n) apart;
 /// the widest birthday takes 441 / 5185 / 5 / 365 of the scale, which is less than 1 / 21,000; so n may
 /// reach 21,000 / √5 > 9,000.
-pub(crate) const PERSONS_MAX: u64 = 9_000 * SERIALS as u64;
+pub const PERSONS_MAX: u64 = 9_000 * SERIALS as u64;
 
+/// The people of one seed.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Population {
+pub struct Population {
     seed: u64,
 }
 
 impl Population {
-    pub(crate) const fn new(seed: u64) -> Self {
+    /// The same seed gives the same people.
+    pub const fn new(seed: u64) -> Self {
         Self { seed }
     }
 
@@ -64,7 +66,7 @@ impl Population {
     ///
     /// # Panics
     /// `index` is not below [`PERSONS_MAX`].
-    pub(crate) fn number(self, index: u64) -> Rrn {
+    pub fn number(self, index: u64) -> Rrn {
         assert!(
             index < PERSONS_MAX,
             "a person's index is below {PERSONS_MAX}: {index}"
@@ -72,10 +74,10 @@ impl Population {
         let serials = u64::from(SERIALS);
         let (block, place) = (index / serials, index % serials);
         // Odd and not a multiple of 5: multiplying by it permutes the serials.
-        let serial = (place * 48_271 + mix(self.seed) % serials) % serials;
+        let serial = (place * 48_271 + hash(self.seed) % serials) % serials;
         let birthday = birthday(birth_point(self.seed, serial, block));
         // Sex and nationality play no part in keeping numbers apart.
-        let random = mix(self.seed ^ mix(index));
+        let random = hash(self.seed ^ hash(index));
         let sex = if random & 1 == 0 {
             Sex::Male
         } else {
@@ -90,8 +92,7 @@ impl Population {
 /// Where on the scale of birthdays, `[0, 1)` in 64 bits, a person stands: at random for its serial, and one
 /// golden section farther for each further person of that serial.
 fn birth_point(seed: u64, serial: u64, block: u64) -> u64 {
-    const GOLDEN_SECTION: u64 = 0x9e37_79b9_7f4a_7c15;
-    mix(seed ^ serial.rotate_left(32)).wrapping_add(block.wrapping_mul(GOLDEN_SECTION))
+    hash(seed ^ serial.rotate_left(32)).wrapping_add(block.wrapping_mul(GOLDEN_SECTION))
 }
 
 fn birthday(point: u64) -> Date {
@@ -120,7 +121,7 @@ fn day_of(year: i16, days: u64) -> Date {
 }
 
 /// The number of a synthetic person, for examples.
-pub(crate) fn example_person(env: &Env) -> String {
+pub fn example_person(env: &Env) -> String {
     Population::new(env.random_u64()).number(0).to_text()
 }
 

@@ -1,0 +1,35 @@
+//! Invents holders and their requests for any ration program. Loads, chaos runs, storms, benchmarks and the simulation share it.
+//!
+//! * [`Holders`]: numbered holders with valid IDs, their rows of the register, and what each may buy. It [enrols](Holders::enrol)
+//!   them at a cluster, and [starts](Holders::history) a history with the program as the checker's model has it.
+//! * [`Requests`]: a mix of checks, sales, settlements, voids, slips and changes of the register, drawn from a [`Menu`].
+//!   A [`Sender`] makes those calls.
+//! * [`examples`]: the few holders of a demo. [`people`]: Korean numbers. [`prng`]: random numbers.
+//!
+//! Everything depends only on the program and a seed, except the texts of cards and vouchers, which a gateway makes.
+
+#![forbid(unsafe_code)]
+
+mod enrol;
+pub mod examples;
+mod holders;
+mod ids;
+mod menu;
+mod model;
+pub mod people;
+pub mod prng;
+mod rations;
+mod record;
+mod requests;
+mod send;
+
+pub use enrol::{EnrolError, import_rows};
+pub use holders::{Holder, Holders, Sale};
+pub use menu::{Cards, Menu, Offer};
+pub use rations::Goods;
+pub use record::Caller;
+pub use requests::{Kind, Request, Requests, is_final, request_id};
+pub use send::Sender;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,250 @@
+//! Makes the call of a [`Request`] with the client library, as a terminal or as an operator.
+
+use std::time::Duration;
+
+use quorate_check::extended::{
+    answers,
+    history::{self, Call, Line, Reply, Row},
+};
+use quorate_client::{
+    AdminClient, Operator, Order, PaperSale, RecordedSale, RequestId, SaleLine, SealingKey,
+    SignedSlip, Terminal,
+};
+use quorate_proto::admin::{
+    self, BlockCardsRequest, CorrectSaleRequest, SetRegisterRowRequest, SettleSaleRequest,
+};
+
+use crate::{Holders, Request};
+
+/// The reason and the case number that the audit log gets.
+const REASON: &str = "workload";
+
+/// Everything that a call needs.
+pub struct Sender<'a> {
+    /// They must be enrolled.
+    pub holders: &'a Holders,
+    /// At the site of the request; any terminal for an operator's request.
+    pub terminal: &'a Terminal,
+    /// For the requests without a site.
+    pub operator: &'a Operator,
+    /// The key to which slips are sealed.
+    pub sealing_key: &'a SealingKey,
+    /// For one call, retries included.
+    pub time_limit: Duration,
+}
+
+impl Sender<'_> {
+    /// Makes one attempt.
+    ///
+    /// # Panics
+    /// The request was not drawn from the [menu of these holders](crate::Menu::of).
+    pub async fn send(&self, asked: &Request) -> Reply {
+        let Self {
+            terminal,
+            time_limit,
+            ..
+        } = *self;
+        let (holder, program) = (asked.holder, self.holders.program().id());
+        let sold = |request_id| RecordedSale {
+            citizen: self.holders.id(holder),
+            program,
+            request_id,
+        };
+        match &asked.call {
+            Call::Check(order) => answers::checked(
+                &terminal
+                    .check_order(&self.order(holder, order), time_limit)
+                    .await,
+            ),
+            Call::Sell { request, order } => {
+                let order = self.order(holder, order);
+                answers::recorded(&terminal.record_order(*request, &order, time_limit).await)
+            }
+            Call::Slip {
+                request,
+                order,
+                sold_ms,
+            } => {
+                self.hand_in(*request, self.order(holder, order), *sold_ms)
+                    .await
+            }
+            Call::Settle {
+                request,
+                sale,
+                lines,
+            } => {
+                let (sale, lines) = (sold(*sale), sale_lines(lines));
+                match asked.site {
+                    Some(_) => answers::settled(
+                        &terminal.settle(*request, &sale, &lines, time_limit).await,
+                    ),
+                    None => self.settle_as_operator(*request, &sale, &lines).await,
+                }
+            }
+            Call::Void { request, sale } => match asked.site {
+                Some(_) => {
+                    answers::voided(&terminal.void(*request, &sold(*sale), time_limit).await)
+                }
+                None => self.correct(*request, &sold(*sale)).await,
+            },
+            Call::Register { row, dated_ms, .. } => {
+                assert!(
+                    dated_ms.is_none(),
+                    "a gateway takes only whole days as dates"
+                );
+                self.set_row(holder, row).await
+            }
+            Call::Block { below_serial, .. } => self.replace_card(holder, *below_serial).await,
+            Call::List => answers::listed(
+                &terminal
+                    .list(&self.holders.id(holder), program, time_limit)
+                    .await,
+            ),
+        }
+    }
+
+    fn order(&self, holder: u64, asked: &history::Order) -> Order {
+        let shown = match asked.card {
+            Some(_) => {
+                self.holders
+                    .card(holder, asked.card)
+                    .expect("the card was issued")
+                    .1
+            }
+            None => self.holders.id(holder),
+        };
+        let mut order = Order::new(shown, self.holders.program().id(), sale_lines(&asked.lines));
+        order.or_less = asked.or_less;
+        order.exception = asked
+            .exception
+            .as_ref()
+            .map(|it| it.parse().expect("a ground of the program"));
+        order
+    }
+
+    /// Each attempt signs the slip anew; it stays the same sale.
+    async fn hand_in(&self, request_id: RequestId, order: Order, sold_at_ms: i64) -> Reply {
+        let paper = PaperSale {
+            request_id,
+            sequence: 1,
+            sold_at_ms,
+            answered_at_ms: None,
+            sale: order.sale,
+        };
+        let (by, env) = (self.terminal.identity(), self.terminal.env());
+        let slips = match SignedSlip::write_lines(
+            &paper,
+            &order.lines,
+            order.exception,
+            by,
+            self.sealing_key,
+            env,
+        ) {
+            Ok(slip) => [slip],
+            Err(error) => {
+                return Reply::NotDone {
+                    cause: error.to_string(),
+                };
+            }
+        };
+        let mut answer = None;
+        let answered = |_, received| answer = Some(received);
+        let ended = self
+            .terminal
+            .hand_in(&slips, self.time_limit, answered)
+            .await;
+        answers::handed_in(answer, ended)
+    }
+
+    async fn settle_as_operator(
+        &self,
+        id: RequestId,
+        sale: &RecordedSale,
+        lines: &[SaleLine],
+    ) -> Reply {
+        let request = SettleSaleRequest {
+            request_id: id.to_string(),
+            citizen: Some(sale.citizen.to_message()),
+            program: sale.program.to_string(),
+            sale_request_id: sale.request_id.to_string(),
+            lines: SaleLine::to_messages(lines),
+            reason: REASON.to_owned(),
+            case_number: REASON.to_owned(),
+        };
+        let answer = self
+            .operator
+            .write(id, request, AdminClient::settle_sale, self.time_limit);
+        answers::settled(&answer.await.map(|it| it.result.unwrap_or_default()))
+    }
+
+    async fn correct(&self, id: RequestId, sale: &RecordedSale) -> Reply {
+        let request = CorrectSaleRequest {
+            request_id: id.to_string(),
+            citizen: Some(sale.citizen.to_message()),
+            program: sale.program.to_string(),
+            sale_request_id: sale.request_id.to_string(),
+            reason: REASON.to_owned(),
+            case_number: REASON.to_owned(),
+        };
+        let answer = self
+            .operator
+            .write(id, request, AdminClient::correct_sale, self.time_limit);
+        answers::voided(&answer.await.map(|it| it.result.unwrap_or_default()))
+    }
+
+    async fn set_row(&self, holder: u64, row: &Row) -> Reply {
+        let request = SetRegisterRowRequest {
+            citizen: Some(self.holders.id(holder).to_message()),
+            program: self.holders.program().id().to_string(),
+            entitlement: Some(admin::Entitlement {
+                class: row.class.clone(),
+                members: row.members.into(),
+                until: row.until.map(|it| it.to_string()).unwrap_or_default(),
+                then: row.then.clone().unwrap_or_default(),
+            }),
+            reason: REASON.to_owned(),
+        };
+        answers::changed(
+            &self
+                .operator
+                .change(request, AdminClient::set_register_row, self.time_limit)
+                .await,
+        )
+    }
+
+    /// Blocks the holder's cards, and issues a new one. Without that, the outcome counts as unknown, so that both are repeated.
+    async fn replace_card(&self, holder: u64, below_serial: u32) -> Reply {
+        let Self {
+            holders,
+            operator,
+            time_limit,
+            ..
+        } = *self;
+        let request = BlockCardsRequest {
+            citizen: Some(holders.id(holder).to_message()),
+            program: holders.program().id().to_string(),
+            below_serial,
+            reason: REASON.to_owned(),
+        };
+        let blocked = operator
+            .change(request, AdminClient::block_cards, time_limit)
+            .await;
+        if blocked.is_ok()
+            && let Err(error) = holders
+                .issue_cards(holder..holder + 1, operator, time_limit)
+                .await
+        {
+            return Reply::Unknown {
+                cause: error.to_string(),
+            };
+        }
+        answers::changed(&blocked)
+    }
+}
+
+fn sale_lines(lines: &[Line]) -> Vec<SaleLine> {
+    let line = |(product, quantity): &Line| {
+        SaleLine::parse(product, &quantity.to_string()).expect("a line of the program")
+    };
+    lines.iter().map(line).collect()
+}

@@ -1,0 +1,164 @@
+//! `quorate load` and the workload of chaos runs under every shipped program, and some unusual ones, on one cluster.
+
+use std::{fs, time::Duration};
+
+use anyhow::{Context as _, ensure};
+use quorate_check::{AnyHistory, Report, extended::history::Outcome};
+use quorate_harness::{
+    cli::Cli,
+    cluster::{Cluster, ClusterOptions},
+    judge::{judge, judge_file},
+    scheme::{self, FUEL, Scheme},
+    shelves::Shelves,
+    with_cluster,
+    workload::{Workload, WorkloadOptions},
+};
+use quorate_policy::shipped;
+use quorate_workload::Holders;
+use serde_json::Value;
+
+use crate::PROGRAM;
+
+const GRANTS_TIME_MAX: Duration = Duration::from_secs(120);
+
+/// What no shipped program has: vouchers, and limits by year of birth beside optional cards.
+const UNUSUAL: [&str; 2] = [
+    "id: water\ntime_zone: UTC\nid_schemes: [VOUCHER]\n\
+     rules: [{id: a, from: 2024-01-01T00:00, limit: 6, largest_sale: 6, window: calendar-week}]",
+    "id: milk\ntime_zone: UTC\nid_schemes: [KR-RRN]\ncards: optional\n\
+     rules: [{id: a, from: 2024-01-01T00:00, limit: 3, limits: [{born: '1980..', limit: 5}], largest_sale: 5, window: calendar-week}]",
+];
+
+#[test]
+fn every_program_sells_and_its_histories_pass() {
+    with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
+        let mut names = shipped::ALL.map(|(id, _)| id.to_owned()).to_vec();
+        for (number, text) in UNUSUAL.iter().enumerate() {
+            let path = cluster.path(&format!("unusual-{number}.yaml"));
+            fs::write(&path, text)?;
+            names.push(path.display().to_string());
+        }
+        for name in names {
+            let scheme = Scheme::install(cluster, Some(&scheme::read(&name)?)).await?;
+            let played = async {
+                mixed_calls(cluster, &scheme).await?;
+                two_loads(cluster, &scheme)
+            };
+            played.await.context(name)?;
+        }
+        a_real_row_stays(cluster)?;
+        outside_a_trial(cluster)
+    });
+}
+
+async fn mixed_calls(cluster: &Cluster, scheme: &Scheme) -> anyhow::Result<()> {
+    let shelves = Shelves::stock_up_under(scheme, cluster).await?;
+    let workload = Workload::under(scheme, cluster, WorkloadOptions::with_slips(1)).await?;
+    workload.await_grants(60, GRANTS_TIME_MAX).await?;
+    let history = workload.finish().await?;
+    let report = judge(cluster, &history, false).await?;
+    println!("{}: {report}", scheme.program().id());
+    ensure!(report.slips > 0, "{report}");
+    if let AnyHistory::Extended(history) = &history {
+        let mut answers = history.records.iter().filter_map(|it| it.reply.answer());
+        ensure!(
+            answers.any(|it| it.decision.outcome == Outcome::Settled),
+            "nothing was settled"
+        );
+    }
+    shelves.judge(cluster, &history).await
+}
+
+/// The second load meets the holders of the first again.
+fn two_loads(cluster: &Cluster, scheme: &Scheme) -> anyhow::Result<()> {
+    let program = scheme.program().id();
+    let (first, checked) = load(cluster, &format!("--program={program} --count=40 --verify"))?;
+    // The day may change during a load, and with it the holders who may buy.
+    let too_late = first["sales"]["denied"]["NOT_YOUR_DAY"]
+        .as_u64()
+        .unwrap_or(0);
+    ensure!(
+        checked.grants + too_late == 40 && first["sales"]["granted"] == checked.grants,
+        "{first}"
+    );
+    ensure!(
+        first["verify"]["agrees"] == true && checked.known_before == 0,
+        "{first}"
+    );
+    let (_, checked) = load(
+        cluster,
+        &format!("--program={program} --count=200 --citizens=60 --checks=0.2"),
+    )?;
+    ensure!(
+        checked.citizens == 60 && checked.known_before <= 40,
+        "{checked}"
+    );
+    Ok(())
+}
+
+/// An invented ID is that of a holder whom an operator has registered.
+fn a_real_row_stays(cluster: &Cluster) -> anyhow::Result<()> {
+    let holders = Holders::new(scheme::read("my-petrol")?, 1, cluster.env.unix_ms());
+    let file = cluster.path("register.csv");
+    fs::write(&file, format!("id,class\n{},other\n", holders.get(1007).id))?;
+    let import = [
+        "admin",
+        "register",
+        "import",
+        &file.to_string_lossy(),
+        "--program=my-petrol",
+        "--dated=2024-01-01",
+    ];
+    cluster.cli().run(0, &import)?;
+    let (played, checked) = load(
+        cluster,
+        "--program=my-petrol --first-citizen=1000 --count=20",
+    )?;
+    ensure!(
+        (checked.grants, checked.denials, checked.known_before) == (19, 1, 1),
+        "{played}"
+    );
+    Ok(())
+}
+
+fn outside_a_trial(cluster: &Cluster) -> anyhow::Result<()> {
+    let context = cluster.path("production.toml");
+    fs::write(
+        &context,
+        fs::read_to_string(cluster.context())?.replace("\"trial\"", "\"production\""),
+    )?;
+    let cli = Cli::new(cluster.program(), &context);
+    let registers = || anyhow::Ok(cli.run(0, &["admin", "verify"])?["totals"]["registers"].clone());
+    let before = registers()?;
+    let denied = cli.run(0, &["load", "--program", FUEL, "--count=5"])?;
+    let why = denied["nothing_granted"].as_str().unwrap_or_default();
+    ensure!(
+        why.contains("--invent-holders") && registers()? == before,
+        "{denied}"
+    );
+    let sold = cli.run(
+        0,
+        &["load", "--program=in-lpg", "--count=5", "--invent-holders"],
+    )?;
+    ensure!(
+        sold["nothing_granted"].is_null() && registers()? != before,
+        "{sold}"
+    );
+    Ok(())
+}
+
+/// Returns the reports of the load and of the checker.
+fn load(cluster: &Cluster, options: &str) -> anyhow::Result<(Value, Report)> {
+    let history = cluster.path("load.jsonl");
+    let path = history.to_string_lossy();
+    let mut arguments = vec![
+        "load",
+        "--clients=8",
+        "--connections=1",
+        "--seed=1",
+        "--history",
+        &path,
+    ];
+    arguments.extend(options.split(' '));
+    Ok((cluster.cli().run(0, &arguments)?, judge_file(&history)?))
+}

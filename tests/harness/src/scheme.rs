@@ -1,0 +1,206 @@
+//! The ration program under which a run sells, with its invented holders: the cluster's own, a shipped one, or that of a file.
+
+use std::{
+    fs,
+    ops::Range,
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use anyhow::{Context as _, ensure};
+use quorate_client::{AdminClient, Operator, key_file};
+use quorate_link::Env;
+use quorate_policy::shipped;
+use quorate_proto::{
+    admin::{GetStatusResponse, PutProgramRequest},
+    ids::ProgramId,
+    program::{Program, ProgramDraft, Rule, RuleState, WindowKind, sample},
+};
+use quorate_workload::Holders;
+
+use crate::{
+    citizens,
+    cluster::{Cluster, RULE_FROM_MS, SALE_QUANTITY_MAX, program_id},
+};
+
+/// The shipped program with cards, a register, decimals and a rotation.
+pub const FUEL: &str = "lk-fuel-2026";
+
+/// For one call, on a busy machine.
+const CALL_TIME_MAX: Duration = Duration::from_secs(60);
+
+/// A program of a cluster, and its holders. Clones share them.
+#[derive(Clone)]
+pub struct Scheme {
+    /// Workloads use the [first half](Scheme::of_workloads), and probes the second.
+    pub holders: Arc<Holders>,
+    reserved: Arc<AtomicU64>,
+}
+
+/// Reads a shipped program or a file, and changes it so that it sells now, at sites of every type. It keeps the rule in force, or
+/// else its last open one, and that rule never ends.
+///
+/// # Errors
+/// There is no such program, it is not valid, or it has no open rule.
+pub fn read(name: &str) -> anyhow::Result<Program> {
+    let text =
+        shipped::text(name).map_or_else(|| fs::read_to_string(name), |text| Ok(text.to_owned()));
+    let text = text.with_context(|| {
+        let ids = shipped::ALL.map(|(id, _)| id).join(", ");
+        format!("{name} is neither a readable file nor one of {ids}")
+    })?;
+    let program = quorate_policy::parse(Path::new(name), &text)?;
+    let is_open = |rule: &&Rule| rule.state == RuleState::Active && !rule.closed;
+    let in_force = program.rule_at(Env::system().unix_ms()).filter(is_open);
+    let rule = in_force.or_else(|| program.rules().iter().rfind(is_open));
+    let mut rule = rule
+        .with_context(|| format!("{name} has no rule that sells"))?
+        .clone();
+    rule.effective_from_ms = RULE_FROM_MS;
+    rule.site_types.clear();
+    if matches!(rule.window, WindowKind::FixedDates { .. }) {
+        rule.window = WindowKind::RollingDays(rule.window_days_max().try_into()?);
+    }
+    Ok(Program::new(ProgramDraft {
+        rules: vec![rule],
+        ..program.to_draft()
+    })?)
+}
+
+impl Scheme {
+    /// The program that every cluster starts with. Its holders are the [`citizens`].
+    #[must_use]
+    pub fn of(cluster: &Cluster) -> Self {
+        Self::weekly(program_id(), cluster.limit())
+    }
+
+    pub(crate) fn weekly(id: ProgramId, limit: u32) -> Self {
+        let rule = Rule {
+            sale_quantity_max: SALE_QUANTITY_MAX,
+            ..sample::rule("harness", RULE_FROM_MS, limit)
+        };
+        let program = Program::new(ProgramDraft {
+            id,
+            ..sample::draft(vec![rule])
+        });
+        Self::new(Holders::numbered_by(
+            program.expect("a valid program"),
+            citizens::number,
+            RULE_FROM_MS,
+        ))
+    }
+
+    /// Adds a program to the cluster, and waits until every shard has it. `None`: [the cluster's own](Scheme::of).
+    ///
+    /// # Errors
+    /// The cluster refuses the program, or does not answer.
+    pub async fn install(cluster: &mut Cluster, program: Option<&Program>) -> anyhow::Result<Self> {
+        let Some(program) = program else {
+            return Ok(Self::of(cluster));
+        };
+        if program.cards().is_some() {
+            give_card_keys(cluster).await?;
+        }
+        let put = PutProgramRequest {
+            program: Some(program.into()),
+            ..PutProgramRequest::default()
+        };
+        let put = cluster
+            .operator()?
+            .change(put, AdminClient::put_program, CALL_TIME_MAX)
+            .await;
+        put.with_context(|| format!("cannot add program {}", program.id()))?;
+        let is_everywhere = async |status: &GetStatusResponse| {
+            let mut programs = status.programs.iter();
+            programs.any(|it| {
+                it.program == program.id().as_str() && it.shards_current == it.shards_total
+            })
+        };
+        cluster
+            .await_status("every shard has the program", is_everywhere)
+            .await?;
+        Ok(Self::new(Holders::new(
+            program.clone(),
+            0,
+            cluster.env.unix_ms(),
+        )))
+    }
+
+    fn new(holders: Holders) -> Self {
+        Self {
+            holders: Arc::new(holders),
+            reserved: Arc::default(),
+        }
+    }
+
+    /// The program.
+    #[must_use]
+    pub fn program(&self) -> &Program {
+        self.holders.program()
+    }
+
+    /// The holders to whom workloads may sell.
+    #[must_use]
+    pub fn of_workloads(&self) -> Range<u64> {
+        0..self.holders.count() / 2
+    }
+
+    /// Gives these holders the rows, cards or vouchers that they need.
+    ///
+    /// # Errors
+    /// The cluster does not answer, or has other rows for them.
+    pub async fn enrol(&self, holders: Range<u64>, operator: &Operator) -> anyhow::Result<()> {
+        let known = self
+            .holders
+            .enrol(holders, operator, CALL_TIME_MAX, &|_| {})
+            .await;
+        let known = known.context("cannot enrol holders")?;
+        ensure!(
+            known.is_empty(),
+            "the register has other rows for the holders {known:?}"
+        );
+        Ok(())
+    }
+
+    /// Enrols so many holders that no other caller gets.
+    pub(crate) async fn reserve(
+        &self,
+        count: u64,
+        operator: &Operator,
+    ) -> anyhow::Result<Range<u64>> {
+        let first = self.of_workloads().end + self.reserved.fetch_add(count, Ordering::Relaxed);
+        ensure!(
+            first + count <= self.holders.count(),
+            "the program has too few IDs for this run"
+        );
+        self.enrol(first..first + count, operator).await?;
+        Ok(first..first + count)
+    }
+}
+
+/// Restarts each gateway that has no key for cards with one. Clusters start without it, because release 0.2.0 refuses the setting.
+///
+/// # Errors
+/// A file cannot be written, or a gateway does not start.
+pub async fn give_card_keys(cluster: &mut Cluster) -> anyhow::Result<()> {
+    let keys = cluster.path("secrets/card-keys");
+    if !keys.exists() {
+        key_file::write_key(&keys, &[7; 32])?;
+    }
+    for index in 0..cluster.gateways.len() {
+        let path = cluster.path(&format!("gateway-{}/gateway.toml", index + 1));
+        let settings = fs::read_to_string(&path)?;
+        if !settings.contains("card_keys") {
+            let with_keys = "[secrets]\ncard_keys = \"../secrets/card-keys\"\n";
+            fs::write(&path, settings.replace("[secrets]\n", with_keys))?;
+            cluster.gateways[index].kill();
+            cluster.gateways[index].start(&[])?;
+            cluster.await_gateway(index).await?;
+        }
+    }
+    cluster.await_whole().await.map(drop)
+}

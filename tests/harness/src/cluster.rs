@@ -578,6 +578,12 @@ impl Cluster {
         self.operator_at(&self.gateway_addresses())
     }
 
+    /// Another operator. Gateways admit few calls of each at once, so a busy one must not share the name of the test.
+    pub(crate) fn operator_named(&self, name: &str) -> anyhow::Result<Operator> {
+        let tls = TlsClient::new(&self.material(&Role::operator(name))?, &self.env)?;
+        Ok(Operator::new(self.connect(&tls, 0)?))
+    }
+
     fn operator_at(&self, gateways: &[String]) -> anyhow::Result<Operator> {
         let material = self.files.material(&Role::operator("harness"))?;
         let tls = TlsClient::new(&material, &self.env)?;

@@ -12,7 +12,7 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use quorate_client::{AdminClient, Operator, key_file};
+use quorate_client::{AdminClient, AdminError, Operator, key_file};
 use quorate_link::Env;
 use quorate_policy::shipped;
 use quorate_proto::{
@@ -20,7 +20,7 @@ use quorate_proto::{
     ids::ProgramId,
     program::{Program, ProgramDraft, Rule, RuleState, WindowKind, sample},
 };
-use quorate_workload::Holders;
+use quorate_workload::{EnrolError, Holders};
 
 use crate::{
     citizens,
@@ -32,6 +32,7 @@ pub const FUEL: &str = "lk-fuel-2026";
 
 /// For one call, on a busy machine.
 const CALL_TIME_MAX: Duration = Duration::from_secs(60);
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// A program of a cluster, and its holders. Clones share them.
 #[derive(Clone)]
@@ -154,11 +155,21 @@ impl Scheme {
     /// # Errors
     /// The cluster does not answer, or has other rows for them.
     pub async fn enrol(&self, holders: Range<u64>, operator: &Operator) -> anyhow::Result<()> {
-        let known = self
-            .holders
-            .enrol(holders, operator, CALL_TIME_MAX, &|_| {})
-            .await;
-        let known = known.context("cannot enrol holders")?;
+        let env = Env::system();
+        let deadline = env.monotonic() + CALL_TIME_MAX;
+        let known = loop {
+            match self
+                .holders
+                .enrol(holders.clone(), operator, CALL_TIME_MAX, &|_| {})
+                .await
+            {
+                // A gateway prints no cards while it rejects terminals.
+                Err(EnrolError::Call(AdminError::Unavailable(_))) if env.monotonic() < deadline => {
+                    env.sleep(RETRY_PAUSE).await
+                }
+                ended => break ended.context("cannot enrol holders")?,
+            }
+        };
         ensure!(
             known.is_empty(),
             "the register has other rows for the holders {known:?}"

@@ -24,15 +24,15 @@ pub(super) fn clients(
     menu: Menu,
 ) -> anyhow::Result<Vec<Arc<tokio::sync::Mutex<dyn super::Client>>>> {
     let requests = Requests::new(menu, shared.holders(0), Prng::new(shared.options.seed));
-    let (requests, operator) = (Arc::new(Mutex::new(requests)), cluster.operator()?);
+    let (requests, operator) = (
+        Arc::new(Mutex::new(requests)),
+        cluster.operator_named("workload")?,
+    );
+    let sessions = (0..SITES.len()).map(|site| cluster.terminal(site * cluster.gateways.len()));
+    let sessions = sessions.collect::<anyhow::Result<Vec<_>>>()?;
     let client = |number| {
         let connection = cluster.connection(number)?;
-        let terminal = |site| {
-            Terminal::new(
-                connection.clone(),
-                cluster.identity(site * cluster.gateways.len()),
-            )
-        };
+        let terminal = |site: usize| sessions[site].over(connection.clone());
         let client = Client {
             terminals: std::array::from_fn(terminal),
             operator: operator.clone(),

@@ -1,5 +1,7 @@
 //! The project's conventions as tests. Each failure lists the violations and says how to fix them.
 
+#[path = "tidy/commit.rs"]
+mod commit;
 #[path = "tidy/crates.rs"]
 mod crates;
 #[path = "tidy/docs.rs"]
@@ -10,6 +12,8 @@ mod layers;
 mod rules;
 #[path = "tidy/source.rs"]
 mod source;
+#[path = "tidy/version.rs"]
+mod version;
 
 use std::{collections::BTreeSet, fs, path::Path};
 

@@ -94,7 +94,7 @@ pub(crate) enum Command {
     /// Fill a new, empty cluster from a backup and its archived log
     #[command(after_help = EXIT_CODES_HELP)]
     Restore(RestoreArgs),
-    /// Convert the disks and operators' certificates of release 2891c27, while the cluster is stopped
+    /// Convert the disks and operators' certificates of release 0.1.0, while the cluster is stopped
     #[command(subcommand)]
     Migrate(MigrateCommand),
     /// Generate load and measure; afterwards, the sites receive the goods that they sold
@@ -107,7 +107,7 @@ pub(crate) enum Command {
     Sandbox(SandboxArgs),
     /// Print the script with which a shell completes commands and options
     Completions(CompletionsArgs),
-    /// Print the version
+    /// Print the version, and the commit of this build
     Version,
     /// Write the man pages
     #[command(hide = true)]

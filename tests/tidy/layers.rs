@@ -240,8 +240,14 @@ const LAYERS: &[Layer] = &[
         never: &["openraft", "rocksdb"],
     },
     Layer {
+        name: "quorate-commit",
+        may_use: &[],
+        never: &[],
+    },
+    Layer {
         name: "quorate",
         may_use: &[
+            "quorate-commit",
             "quorate-proto",
             "quorate-link",
             "quorate-core",

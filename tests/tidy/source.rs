@@ -24,6 +24,15 @@ pub(crate) struct Finding {
 }
 
 impl SourceFile {
+    /// Reads the file at a path from the root of the repository.
+    pub(crate) fn read(path: &str) -> SourceFile {
+        let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(path));
+        SourceFile {
+            path: path.to_owned(),
+            text: text.unwrap_or_else(|error| panic!("{path}: {error}")),
+        }
+    }
+
     /// Whether the file contains only tests, benchmarks, examples or code for them.
     pub(crate) fn is_test(&self) -> bool {
         let name = self.path.rsplit('/').next().unwrap_or_default();

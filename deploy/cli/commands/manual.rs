@@ -10,6 +10,12 @@ use quorate_shell::{
 };
 use serde_json::json;
 
+/// The commit of this build, if it is known. Unit tests go without it, so that a commit does not rebuild them.
+#[cfg(not(test))]
+const COMMIT: Option<&str> = quorate_commit::commit!();
+#[cfg(test)]
+const COMMIT: Option<&str> = None;
+
 #[derive(Args, Clone, Copy, Debug)]
 pub(crate) struct CompletionsArgs {
     /// The shell that reads the script
@@ -47,7 +53,11 @@ pub(crate) fn man(args: &ManArgs, program: Command) -> Result<Exit, Failure> {
 }
 
 pub(crate) fn version(program: &Command, output: Output) -> Result<Exit, Failure> {
-    let value = json!({ "version": program.get_version() });
-    output.print(&value, |_| program.render_version())?;
+    let value = json!({ "version": program.get_version(), "commit": COMMIT });
+    // Scripts read the version as the second word of the only line.
+    output.print(&value, |_| match COMMIT {
+        Some(commit) => format!("{} ({commit})", program.render_version().trim_end()),
+        None => program.render_version(),
+    })?;
     Ok(Exit::Ok)
 }

@@ -1,10 +1,7 @@
-//! `limits.md`: the constants of every `limits.rs`, with their values and reasons.
-//!
-//! In those files, a comment of one line between two empty lines is a heading.
+//! `limits.md`: the limits that a user can meet, with their values from the `limits.rs` files.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-use jiff::Timestamp;
 use syn::Item;
 
 use super::{
@@ -19,54 +16,139 @@ const CORE: &str = "node/core/src/limits.rs";
 const GATEWAY: &str = "gateway/src/limits.rs";
 const NODE: &str = "node/src/limits.rs";
 const TERMINAL: &str = "gateway/terminal/src/limits.rs";
-
-/// The files, and the titles of their sections.
-const FILES: [(&str, &str); 11] = [
-    (PROTO, "Data"),
-    (CORE, "The ledger"),
-    (TERMINAL, "Terminals"),
-    (GATEWAY, "Gateways"),
-    (NODE, "Nodes"),
-    ("proto/link/src/limits.rs", "TLS"),
-    ("deploy/backup/src/limits.rs", "Backups"),
-    ("deploy/archive/src/archiver/limits.rs", "The archiver"),
-    ("deploy/cli/commands/console/limits.rs", "The console"),
-    ("deploy/files/src/limits.rs", "Tables"),
-    ("deploy/trial/src/sandbox/limits.rs", "The sandbox"),
-];
+const LINK: &str = "proto/link/src/limits.rs";
+const CONSOLE: &str = "deploy/cli/commands/console/limits.rs";
+const TABLES: &str = "deploy/files/src/limits.rs";
 
 /// What a limit bounds, its file and its name.
-type Highlight = (&'static str, &'static str, &'static str);
+type Limit = (&'static str, &'static str, &'static str);
 
-/// The limits that each kind of reader meets first.
+/// The sections of the page. A limit belongs here if a user's input, code or installation can exceed it.
 #[rustfmt::skip]
-const HIGHLIGHTS: [(&str, &[Highlight]); 3] = [
-    ("policy officers", &[
-        ("Days in a rule's window", PROTO, "WINDOW_DAYS_MAX"),
+const SECTIONS: &[(&str, &[Limit])] = &[
+    ("Programs", &[
+        ("Programs of a cluster", CORE, "PROGRAMS_MAX"),
         ("Rule versions of a program", PROTO, "RULES_MAX"),
         ("Products of a program", PROTO, "PRODUCTS_MAX"),
-        ("Notice for a change of a program", CORE, "PROGRAM_LEAD_MS"),
-        ("Days with daily counts, for reports", CORE, "DAY_COUNTS_KEPT_DAYS"),
+        ("Entries of `allow` in a rule", PROTO, "ALLOW_MAX"),
+        ("Days in a period of `allow`", PROTO, "PERIOD_DAYS_MAX"),
+        ("Days in a `window`, for a rule without `allow`", PROTO, "WINDOW_DAYS_MAX"),
+        ("Units that a rule allows in one period", PROTO, "RULE_LIMIT_MAX"),
+        ("Decimals of a quantity", PROTO, "DECIMALS_MAX"),
+        ("Weight of a product", PROTO, "WEIGHT_MAX"),
+        ("Classes of holders", PROTO, "CLASSES_MAX"),
+        ("Members of a household", PROTO, "MEMBERS_MAX"),
+        ("Grounds for exceptions", PROTO, "EXCEPTIONS_MAX"),
+        ("Grounds for proxies in a rule", PROTO, "PROXIES_MAX"),
+        ("Limits by birth year in a rule", PROTO, "BIRTH_YEAR_LIMITS_MAX"),
+        ("Holidays", PROTO, "HOLIDAYS_MAX"),
+        ("ID schemes that a program defines", PROTO, "DEFINED_SCHEMES_MAX"),
+        ("Shapes of such a scheme", PROTO, "SHAPES_MAX"),
+        ("Characters in an ID of such a scheme", PROTO, "DEFINED_ID_CHARACTERS_MAX"),
+        ("Languages", PROTO, "LANGUAGES_MAX"),
+        ("Name of a product", PROTO, "LABEL_BYTES_MAX"),
+        ("All names in all languages", PROTO, "NAMES_BYTES_MAX"),
+        ("Unit or icon", PROTO, "SYMBOL_BYTES_MAX"),
+        ("Shortest notice for a change", CORE, "PROGRAM_LEAD_MS"),
+        ("Changes that await approval", CORE, "PENDING_CHANGES_MAX"),
+        ("Time until an ended rule can be left out", PROTO, "ENDED_RULE_KEPT_MS"),
     ]),
-    ("makers of terminals", &[
+    ("Reports and corrections", &[
+        ("Days with daily counts", CORE, "DAY_COUNTS_KEPT_DAYS"),
+        ("Rows of a report in the console", CONSOLE, "REPORT_ROWS_MAX"),
+        ("Smallest `erase_after_days`, with periods of up to a week", PROTO, "ERASE_AFTER_DAYS_MIN"),
+        ("Largest `erase_after_days`", PROTO, "ERASE_AFTER_DAYS_MAX"),
+        ("Time for which the audit log names a person", PROTO, "AUDIT_PEOPLE_KEPT_MS"),
+        ("Case number of a correction", PROTO, "CASE_NUMBER_BYTES_MAX"),
+        ("Reason of a correction", PROTO, "CORRECTION_TEXT_BYTES_MAX"),
+    ]),
+    ("Sales and stock", &[
+        ("Products in one sale", PROTO, "LINES_MAX"),
         ("Time to repeat a request or upload a slip", CORE, "RETENTION_MS"),
+        ("Denials of one holder that are kept for repeats", CORE, "DENIALS_KEPT_MAX"),
+        ("Time to settle a sale", CORE, "SETTLE_MS_MAX"),
+        ("Voids of one site for one person in a day", CORE, "VOIDS_PER_DAY_MAX"),
+        ("Time for which a site's list has a sale", CORE, "SITE_SALES_KEPT_MS"),
+        ("Text of a card", PROTO, "CARD_BYTES_MAX"),
+        ("Units in one change of stock", PROTO, "STOCK_QUANTITY_MAX"),
+        ("Changes of a site's stock that are kept for repeats", CORE, "STOCK_CHANGES_KEPT_MAX"),
+        ("Notice of a site, or note of an adjustment", PROTO, "STOCK_TEXT_BYTES_MAX"),
+    ]),
+    ("Calls of terminals", &[
         ("Deadline of a call that sets none", GATEWAY, "CALL_TIMEOUT_DEFAULT"),
         ("Longest deadline", GATEWAY, "CALL_TIMEOUT_MAX"),
-        ("Largest message", GATEWAY, "TERMINAL_MESSAGE_BYTES_MAX"),
+        ("Message", GATEWAY, "TERMINAL_MESSAGE_BYTES_MAX"),
+        ("Headers of a call", GATEWAY, "HEADER_BYTES_MAX"),
+        ("Time to sign the challenge of a login", GATEWAY, "CHALLENGE_LIFETIME"),
+        ("Session", GATEWAY, "SESSION_LIFETIME_MAX"),
+        ("Session at a site with a limit of terminals", GATEWAY, "COUNTED_SESSION_LIFETIME"),
+        ("Open calls of a connection", GATEWAY, "STREAMS_PER_CONNECTION_MAX"),
+        ("Open calls of a device, at a busy gateway", GATEWAY, "CALLS_PER_DEVICE_MAX"),
+        ("Lists that a device reads at once", GATEWAY, "LISTS_PER_DEVICE_MAX"),
+        ("Pause between two messages of a stream", GATEWAY, "STREAM_SILENCE_MAX"),
+        ("Look-ups without a sale in a minute, by default", GATEWAY, "LOOKUPS_PER_MINUTE_DEFAULT"),
+    ]),
+    ("Paper sales", &[
+        ("Slip", GATEWAY, "SLIP_BYTES_MAX"),
         ("Slips in one `HandInSlips`", GATEWAY, "SLIPS_HANDED_IN_MAX"),
         ("Time by which a slip may be dated ahead", CORE, "SLIP_AHEAD_MS_MAX"),
-        ("Voids of one site for one person in a day", CORE, "VOIDS_PER_DAY_MAX"),
-        ("Look-ups without a sale in a minute, by default", GATEWAY, "LOOKUPS_PER_MINUTE_DEFAULT"),
         ("Paper sales of a device in a day, by default", GATEWAY, "PAPER_SALES_PER_DAY_DEFAULT"),
+        ("Journal of a Rust terminal", TERMINAL, "JOURNAL_BYTES_MAX"),
+        ("Settled slips that such a journal keeps", TERMINAL, "SETTLED_KEPT"),
     ]),
-    ("operators", &[
-        ("Nodes of a cluster", CORE, "NODES_MAX"),
+    ("The public API", &[
+        ("Sites in a page of `/v1/sites`", GATEWAY, "PUBLIC_PAGE_ROWS_MAX"),
+        ("Radius of `near`, in metres", GATEWAY, "PUBLIC_RADIUS_M_MAX"),
+        ("Address in a search", GATEWAY, "PUBLIC_ADDRESS_BYTES_MAX"),
+        ("URL and headers of a request", GATEWAY, "PUBLIC_REQUEST_BYTES_MAX"),
+        ("Clients of `/v1/deltas` at one gateway", GATEWAY, "DELTA_SUBSCRIBERS_MAX"),
+        ("Public connections of a gateway, by default", GATEWAY, "PUBLIC_CONNECTIONS_DEFAULT"),
+    ]),
+    ("Sites and imported tables", &[
+        ("Devices of a site", CORE, "SITE_DEVICES_MAX"),
+        ("Products of a site, in all programs", CORE, "SITE_PRODUCTS_MAX"),
+        ("Name of a site", GATEWAY, "SITE_NAME_BYTES_MAX"),
+        ("Address of a site", PROTO, "SITE_TEXT_BYTES_MAX"),
+        ("Name of a region", PROTO, "REGION_BYTES_MAX"),
+        ("File of sites", TABLES, "FILE_BYTES_MAX"),
+        ("File of a register", TABLES, "REGISTER_BYTES_MAX"),
+        ("Paper list, or file of landmarks", TABLES, "LIST_BYTES_MAX"),
+        ("Lines of a paper list", TABLES, "PAPER_LINES_MAX"),
+        ("Table from a pipe", TABLES, "PIPE_BYTES_MAX"),
+        ("Workbook, unpacked", TABLES, "UNPACKED_BYTES_MAX"),
+        ("Row of a table", TABLES, "ROW_BYTES_MAX"),
+        ("Line breaks within a row", TABLES, "ROW_LINE_BREAKS_MAX"),
+        ("Rows that are searched for the header", TABLES, "HEADER_ROWS_MAX"),
+    ]),
+    ("Calls of operators", &[
+        ("Longest deadline", GATEWAY, "ADMIN_TIMEOUT_MAX"),
+        ("Message", GATEWAY, "OPERATOR_MESSAGE_BYTES_MAX"),
+        ("Open calls of one operator at a gateway", GATEWAY, "CALLS_PER_OPERATOR_MAX"),
+        ("Sites in one batch of an import", GATEWAY, "IMPORT_BATCH_SITES_MAX"),
+        ("Rows of a register in one request", PROTO, "REGISTER_ROWS_PER_REQUEST_MAX"),
+        ("Cards in one request", GATEWAY, "CARDS_PER_REQUEST_MAX"),
+        ("Vouchers in one request", PROTO, "VOUCHERS_MAX"),
+        ("Verifications that a gateway runs at once", GATEWAY, "VERIFICATIONS_AT_ONCE"),
+    ]),
+    ("The cluster", &[
+        ("Cluster id", LINK, "CLUSTER_ID_BYTES_MAX"),
+        ("Nodes", CORE, "NODES_MAX"),
+        ("Shards", CORE, "SHARDS_MAX"),
         ("Replicas of a shard", CORE, "REPLICAS"),
         ("Replicas for each node, on average", CORE, "REPLICAS_PER_NODE_MAX"),
-        ("Devices of a site", CORE, "SITE_DEVICES_MAX"),
+        ("Operations in progress", CORE, "OPERATIONS_AT_ONCE"),
         ("Error of a node's clock at which it is not used", NODE, "CLOCK_WRONG_MS"),
+        ("Duration of a write at which a disk counts as hung", NODE, "DISK_HANG_AFTER"),
         ("Open files of a node", NODE, "OPEN_FILES"),
         ("Connections of a gateway, by default", GATEWAY, "CONNECTIONS_DEFAULT"),
+        ("Connections of browser tills to a gateway", GATEWAY, "TILLS_CONNECTIONS_MAX"),
+        ("Open logins from one network, at a busy gateway", GATEWAY, "LOGINS_PER_NETWORK_MAX"),
+        ("Keys of one kind that a gateway accepts", GATEWAY, "KEYS_MAX"),
+        ("Shortest time until a replaced pepper can be retired", PROTO, "PEPPER_KEPT_MS"),
+        ("Header of the PROXY protocol", LINK, "PROXY_HEADER_BYTES_MAX"),
+        ("Time to send that header", LINK, "PROXY_HEADER_TIMEOUT"),
+        ("Peers that are logged for the same mistake in forwarding", LINK, "PROXY_WARNINGS_MAX"),
+        ("Spans that wait to be exported", LINK, "SPANS_QUEUED_MAX"),
     ]),
 ];
 
@@ -84,33 +166,22 @@ const GROWING: [[&str; 2]; 8] = [
 ];
 
 pub(super) fn page() -> Page {
-    let sources = ["deploy", "gateway", "node", "proto"]
-        .into_iter()
-        .flat_map(source::files_below);
-    let found: BTreeSet<String> = sources
-        .filter(|path| path.ends_with("/limits.rs"))
-        .collect();
-    let listed = BTreeSet::from(FILES.map(|(path, _)| path.to_owned()));
-    assert_eq!(found, listed, "list every limits.rs in {}", file!());
-
     let mut page = Page::new("Limits", "the limits.rs of each crate");
     page.text(
-        "The first three tables have the limits that most readers meet. The sections at the end list the limits of each part,\n\
-         with their reasons. A limit is fixed in the build, unless it is the default of a [configuration key](configuration.md).",
+        "These are the limits that your files, calls or installation can meet. A value is a maximum unless its row says otherwise. It is\n\
+         fixed in the build, unless it is the default of a [configuration key](configuration.md). For its reason, search the source\n\
+         for its name: the `limits.rs` of each crate explains these limits and the internal ones.",
     );
-    let scopes = FILES.map(|(path, _)| (path, Scope::of_files([path, PROTO])));
-    let scope = |path: &str| {
-        let found = scopes.iter().find(|(other, _)| *other == path);
-        &found.expect("the file is listed").1
-    };
-    for (readers, highlights) in HIGHLIGHTS {
-        page.heading(2, format_args!("For {readers}"));
-        let rows = highlights.iter().map(|(what, path, name)| {
-            [
-                (*what).to_owned(),
-                value(name, scope(path)).to_string(),
-                code(name),
-            ]
+    let mut scopes = BTreeMap::new();
+    for (title, limits) in SECTIONS {
+        page.heading(2, title);
+        let rows = limits.iter().map(|&(what, path, name)| {
+            let scope = scopes
+                .entry(path)
+                .or_insert_with(|| Scope::of_files([path, PROTO]));
+            let value = Value::of_constant(name, scope);
+            let value = value.unwrap_or_else(|| panic!("{path} has no limit {name}"));
+            [what.to_owned(), value.to_string(), code(name)]
         });
         page.table(["limit", "value", "name"], rows);
     }
@@ -122,77 +193,29 @@ pub(super) fn page() -> Page {
         ["what", "how it grows"],
         GROWING.map(|row| row.map(str::to_owned)),
     );
-    for (path, title) in FILES {
-        page.heading(2, title);
-        page.text(format_args!("Defined in [`{path}`](../../{path})."));
-        for (heading, text) in groups(&source::read(path)) {
-            if let Some(heading) = heading {
-                page.heading(3, heading);
-            }
-            let items = source::items(&text);
-            let rows = items.iter().filter_map(|item| row(item, scope(path)));
-            page.table(["name", "value", "meaning and reason"], rows);
-        }
-    }
     page
 }
 
-/// The parts of a file, each with its heading.
-fn groups(text: &str) -> Vec<(Option<&str>, String)> {
-    let mut groups = Vec::new();
-    let mut group = (None, String::new());
-    for paragraph in text.split("\n\n") {
-        match paragraph
-            .strip_prefix("// ")
-            .filter(|it| !it.contains('\n'))
-        {
-            Some(heading) => {
-                groups.push(group);
-                group = (Some(heading.trim_end_matches('.')), String::new());
+#[test]
+fn every_limit_is_explained_in_the_source() {
+    let sources = ["deploy", "gateway", "node", "proto"]
+        .into_iter()
+        .flat_map(source::files_below);
+    let mut explained = 0;
+    for path in sources.filter(|path| path.ends_with("/limits.rs")) {
+        for item in source::items(&source::read(&path)) {
+            // Assertions have no name.
+            if let Item::Const(limit) = item
+                && limit.ident != "_"
+            {
+                assert!(
+                    !source::doc(&limit.attrs).is_empty(),
+                    "{path}: {} has no doc comment",
+                    limit.ident
+                );
+                explained += 1;
             }
-            None => group.1 += &format!("{paragraph}\n"),
         }
     }
-    groups.push(group);
-    groups
-}
-
-fn row(item: &Item, scope: &Scope) -> Option<[String; 3]> {
-    let Item::Const(constant) = item else {
-        return None;
-    };
-    // Assertions have no name.
-    let name = Some(constant.ident.to_string()).filter(|name| name != "_")?;
-    let meaning = source::doc(&constant.attrs);
-    let value = match value(&name, scope) {
-        Value::Time(since_1970) if meaning.contains("Unix milliseconds") => {
-            let instant = Timestamp::UNIX_EPOCH + since_1970;
-            instant.strftime("%F").to_string()
-        }
-        Value::Bytes(bytes) if name.ends_with("_PER_SECOND") => {
-            format!("{}/s", Value::Bytes(bytes))
-        }
-        value => value.to_string(),
-    };
-    let has_unit = value.contains([' ', '-']);
-    let meaning = if has_unit {
-        without_units(meaning)
-    } else {
-        meaning
-    };
-    Some([code(name), value, meaning])
-}
-
-/// A doc comment without the unit of its constant, which need not be the one in which the value is shown.
-fn without_units(mut text: String) -> String {
-    for unit in ["Unix milliseconds", "milliseconds", "bytes"] {
-        for mark in [".", ":", ";"] {
-            text = text.replace(&format!(", {unit}{mark}"), mark);
-        }
-    }
-    text
-}
-
-fn value(name: &str, scope: &Scope) -> Value {
-    Value::of_constant(name, scope).unwrap_or_else(|| panic!("there is no limit {name}"))
+    assert!(explained > 500, "found only {explained} limits");
 }

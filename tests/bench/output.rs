@@ -29,7 +29,7 @@ impl Output {
         let path = self.report_dir.join(name);
         let page =
             format!("{markdown}\nWritten by `make bench`; see [the method](../benchmarks.md).\n");
-        fs::write(path.with_extension("md"), page)?;
+        quorate_harness::results::write_page(&path.with_extension("md"), &page)?;
         let json = serde_json::to_string_pretty(report)?;
         fs::write(path.with_extension("json"), json + "\n")?;
         println!("written to {}", self.report_dir.display());

@@ -7,6 +7,8 @@
 
 #[path = "public/load.rs"]
 mod load;
+#[path = "../harness/src/results.rs"]
+pub mod results;
 #[path = "public/sites.rs"]
 mod sites;
 #[expect(
@@ -92,7 +94,7 @@ fn main() {
         "/../docs/internals/results"
     ));
     let json = serde_json::to_string_pretty(&report).expect("numbers can be written as JSON");
-    fs::write(directory.join("public.md"), text).expect("write the report");
+    results::write_page(&directory.join("public.md"), &text).expect("write the report");
     fs::write(directory.join("public.json"), json + "\n").expect("write the report");
 }
 

@@ -305,12 +305,11 @@ impl Report {
         if let Some(parent) = path.parent() {
             fs::create_dir_all(parent)?;
         }
-        let texts = [("json", self.to_json()?), ("md", self.to_markdown())];
-        for (extension, text) in texts {
-            let draft = path.with_extension("new");
-            fs::write(&draft, text)?;
-            fs::rename(draft, path.with_extension(extension))?;
-        }
+        // The JSON file holds the earlier runs too, so it is replaced atomically.
+        let draft = path.with_extension("new");
+        fs::write(&draft, self.to_json()?)?;
+        fs::rename(draft, path.with_extension("json"))?;
+        quorate_harness::results::write_page(&path.with_extension("md"), &self.to_markdown())?;
         Ok(())
     }
 }

@@ -92,7 +92,7 @@ fn run(options: &Options) -> anyhow::Result<()> {
     let rows = rows?;
     println!("\n{}", report::table(&rows));
     if options.faults.is_empty() {
-        fs::write(&options.report, report::page(&rows)?)?;
+        quorate_harness::results::write_page(&options.report, &report::page(&rows)?)?;
     }
     Ok(())
 }

@@ -29,6 +29,7 @@ mod median;
 mod need;
 pub mod probe;
 pub mod recorder;
+pub mod results;
 pub mod rolling;
 mod scene;
 pub mod scheme;

@@ -17,6 +17,8 @@ mod postgres;
 mod quorate;
 mod redis;
 mod report;
+#[path = "../../harness/src/results.rs"]
+mod results;
 mod sale;
 mod servers;
 mod targets;

@@ -85,8 +85,7 @@ impl Report {
             "# Comparison with other systems\n\n\
              May this citizen buy one more this week? If so, record it, synced in two copies before the answer. \
              Written by `make bench-peers`; see [how each system is set up](../benchmarks.md#comparison-with-other-systems).\n\n\
-             {}, {}. Servers and load generator share the cores. {}. Medians of {} × {} s.\n\n",
-            self.date,
+             {}. Servers and load generator share the cores. {}. Medians of {} × {} s.\n\n",
             self.machine.text(),
             self.versions.join(", "),
             self.rounds,
@@ -182,7 +181,7 @@ impl Report {
                       ![Median latency of a sale, by clients](peers-latency.svg)\n";
         fs::write(directory.join("peers-throughput.svg"), throughput)?;
         fs::write(directory.join("peers-latency.svg"), latency)?;
-        fs::write(directory.join("peers.md"), self.to_markdown() + charts)?;
+        crate::results::write_page(&directory.join("peers.md"), &(self.to_markdown() + charts))?;
         let json = serde_json::to_string_pretty(self)?;
         fs::write(directory.join("peers.json"), json + "\n")?;
         println!("written to {}", directory.display());

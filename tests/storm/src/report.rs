@@ -278,7 +278,7 @@ impl Report {
                 fs::write(dir.join(scenario.chart_file()), chart.to_svg())?;
             }
         }
-        fs::write(dir.join("storm.md"), self.to_markdown())?;
+        quorate_harness::results::write_page(&dir.join("storm.md"), &self.to_markdown())?;
         let json = serde_json::to_string(self)?;
         Ok(fs::write(dir.join("storm.json"), json + "\n")?)
     }

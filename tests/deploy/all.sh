@@ -11,13 +11,13 @@ output=$(mktemp)
 trap 'rm -f -- "$output"' EXIT
 results=()
 status=0
-for suite in package container helm install alerts proxies; do
+for suite in package container helm install upgrade-page alerts proxies; do
   printf '\n== make test-%s\n' "$suite"
   SECONDS=0
   result=passed
   make --no-print-directory "test-$suite" "PROGRAM=$program" 2>&1 | tee "$output" || result=FAILED status=1
   left_out=$(sed -n 's/^not run: /; &/p' "$output" | tr -d '\n')
-  results+=("$(printf '%-15s %s in %d s%s' "test-$suite" "$result" "$SECONDS" "$left_out")")
+  results+=("$(printf '%-18s %s in %d s%s' "test-$suite" "$result" "$SECONDS" "$left_out")")
 done
 printf '%s\n' "" "${results[@]}"
 exit "$status"

@@ -22,9 +22,9 @@ USER = "admin"
 CONTEXT = "--context quorate-cluster/context.toml"
 
 
-def blocks(language):
+def blocks(language, page=PAGE):
     """The page's code blocks in a language, by the name that follows it."""
-    return dict(re.findall(rf"^```{language} (\S+)\n(.*?)^```$", PAGE.read_text(), re.MULTILINE | re.DOTALL))
+    return dict(re.findall(rf"^```{language} (\S+)\n(.*?)^```$", page.read_text(), re.MULTILINE | re.DOTALL))
 
 
 def as_user(machine, script, **options):
@@ -55,7 +55,7 @@ def prepare(desk, servers):
     hosts = "".join(f"{machine.address} {host}\n" for host, machine in servers.items())
     for machine in [desk, *servers.values()]:
         machine.run(f"printf '{hosts}' >> /etc/hosts; useradd --create-home --shell /bin/bash {USER}")
-        machine.run(f"echo '{USER} ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/{USER}; cp /media/*.deb ~{USER}")
+        machine.run(f"echo '{USER} ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/{USER}; cp -r /media/* ~{USER}")
     key = as_user(desk, "mkdir -m 700 .ssh; ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519; cat .ssh/id_ed25519.pub")
     for host, machine in servers.items():
         as_user(machine, "mkdir -m 700 .ssh; cat > .ssh/authorized_keys", input=key)

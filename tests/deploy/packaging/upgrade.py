@@ -1,0 +1,157 @@
+"""Runs the commands of docs/operating/upgrading.md: from the packages of the last release to today's, back, and forward again.
+
+The old packages are built by that release's own script. Two machines have the .deb, and one has the .tar.gz.
+
+Usage: RELEASED=COMMIT python3 tests/deploy/packaging/upgrade.py PROGRAM
+"""
+
+import json
+import os
+import sys
+
+from install import USER, as_user, blocks, prepare
+from package import Machine
+from support import DENIED, ROOT, need, passed, program, provided, run, sandbox, wait_until
+
+PAGE = blocks("sh", ROOT / "docs/operating/upgrading.md")
+INSTALL_PAGE = blocks("sh")
+INVENTORY = """
+cluster_id = "upgrade"
+population = 100_000
+program = "mask"
+first_site = { code = "11000001", name = "First pharmacy", address = "1 Example Street", type = "01" }
+archive = { place = "/var/lib/quorate-archive" }
+machine = [
+    { address = "one", zone = "a", roles = ["node", "archiver"] },
+    { address = "two", zone = "b", roles = ["node", "gateway", "public"] },
+    { address = "tar", zone = "c", roles = ["node", "gateway"] },
+]
+"""
+# The machine and the unit of each process, in the order of the page.
+PROCESSES = [
+    ("one", "node"),
+    ("two", "node"),
+    ("tar", "node"),
+    ("two", "gateway"),
+    ("tar", "gateway"),
+    ("two", "public-gateway"),
+    ("one", "archiver"),
+]
+CONTEXT = "export QUORATE_CONTEXT=quorate-cluster/context.toml"
+
+
+class Installation:
+    """A cluster of the old release, and its operator's machine. A release is "old" or "new", like its directory on the page."""
+
+    def __init__(self, debian, media, versions):
+        run("podman", "network", "create", "machines")
+        self.versions = versions
+        self.desk = Machine("desk", debian, media)
+        self.servers = {name: Machine(name, debian, media) for name in ["one", "two", "tar"]}
+        self.expected = dict.fromkeys(PROCESSES, versions["old"])
+        self.customers = []
+        prepare(self.desk, self.servers)
+        for machine in [self.desk, *self.servers.values()]:
+            as_user(machine, "cd old\n" + INSTALL_PAGE["install-tar" if machine.name == "tar" else "install"])
+        as_user(self.desk, "cat > inventory.toml", input=INVENTORY)
+        as_user(self.desk, "quorate init inventory.toml; quorate deploy; quorate open --wait 180s")
+        self.wait_until_caught_up()
+
+    def operate(self, script):
+        return as_user(self.desk, f"{CONTEXT}\n{script}")
+
+    def install(self, machine, release):
+        as_user(machine, PAGE[f"{release}-{'tar' if machine.name == 'tar' else 'deb'}"])
+        assert as_user(machine, "quorate version") == self.versions[release]
+
+    def roll(self, release, processes):
+        """Restarts one process after the other on a release, and sells after each."""
+        installed = set()
+        for host, unit in processes:
+            if host not in installed:
+                self.install(self.servers[host], release)
+                installed.add(host)
+                # The page's check must show that the processes still run the other binary.
+                self.check_processes(host)
+            as_user(self.servers[host], PAGE[f"restart-{unit}"])
+            self.expected[host, unit] = self.versions[release]
+            self.wait_until_caught_up()
+            self.check_processes(host)
+            self.sell()
+        self.install(self.desk, release)
+        number = self.versions[release].split()[1]
+        wait_until(f"three nodes and three gateways report {number}", lambda: self.reported() == [number] * 6)
+
+    def wait_until_caught_up(self):
+        self.desk.wait_until(f"cd ~{USER}; {CONTEXT}\n{PAGE['caught-up']}")
+
+    def check_processes(self, host):
+        shown = sorted(as_user(self.servers[host], PAGE["running"]).splitlines())
+        expected = sorted(f"quorate-{unit}.service: {version}" for (at, unit), version in self.expected.items() if at == host)
+        assert shown == expected, f"{host} runs {shown}, not {expected}"
+
+    def reported(self):
+        return [line.split()[-1] for line in self.operate(PAGE["reported"]).splitlines()]
+
+    def sell(self):
+        # The 9 means that this person was born in 1800.
+        self.customers.append(f"000101-9{len(self.customers):06}")
+        assert "GRANTED" in self.sell_to(self.customers[-1])
+
+    def sell_to(self, person, **options):
+        sale = "quorate --context quorate-cluster/terminal/context.toml --timeout 60s sell - --qty 2"
+        return as_user(self.desk, sale, input=person, **options)
+
+    def is_held(self):
+        return json.loads(self.operate("quorate -o json admin upgrade status"))["held"]
+
+
+def build_packages(commit, binaries, scratch):
+    sources, media = scratch / "released", scratch / "media"
+    sources.mkdir()
+    run("git", "-C", ROOT, "archive", "--output", scratch / "released.tar", commit)
+    run("tar", "-xf", scratch / "released.tar", "-C", sources)
+    run(sources / "deploy/package/build.sh", binaries["old"], media / "old")
+    run(ROOT / "deploy/package/build.sh", binaries["new"], media / "new")
+    return media
+
+
+def check(cluster):
+    old, new = cluster.versions["old"], cluster.versions["new"]
+    cluster.sell()
+    cluster.operate(PAGE["prepare"])
+    assert cluster.is_held()
+    passed(f"the old packages ({old}) sell and archive; the cluster version is held")
+
+    cluster.roll("new", PROCESSES)
+    passed(f"nodes, gateways and the archiver run {new}; until its restart, the check showed each on the old binary")
+    cluster.roll("old", reversed(PROCESSES))
+    passed("all have returned to the old packages")
+    cluster.roll("new", PROCESSES)
+    cluster.operate(PAGE["finish"])
+    for person in cluster.customers:
+        cluster.sell_to(person, code=DENIED)
+    passed(f"the second upgrade is finished, and all {len(cluster.customers)} sales still count")
+
+    print(
+        cluster.servers["one"].run(
+            "quorate restore /var/lib/quorate-archive --key /etc/quorate/backup.key --dry-run", user="quorate"
+        )
+    )
+    passed("the archive that both releases wrote passes the checks of a restore")
+
+
+def main():
+    quorate = program()
+    commit = os.environ.get("RELEASED") or sys.exit("set RELEASED to the commit of the last release")
+    need(**{"dpkg-shlibdeps": "dpkg-dev"})
+    debian = provided("debian")
+    binaries = {"old": run(ROOT / "tests/released/build.sh", commit, stderr=None, timeout=None), "new": quorate}
+    versions = {release: run(binary, "version") for release, binary in binaries.items()}
+    assert versions["old"] != versions["new"], f"both binaries are {versions['old']}"
+    with sandbox() as scratch:
+        check(Installation(debian, build_packages(commit, binaries, scratch), versions))
+
+
+if __name__ == "__main__":
+    main()

@@ -14,6 +14,7 @@ DEMO_DIR ?= quorate-demo
 # The commit of the last release.
 RELEASED := 990f90e0
 
+RESULTS := docs/internals/results
 SCREENSHOTS := $(CURDIR)/docs/screenshots
 
 .PHONY: help demo screenshots reference libraries test lint sim mutants fuzz bench bench-recovery bench-register bench-peers storm storm-mutant chaos chaos-mutants chaos-clean build deps clean-demo
@@ -33,11 +34,18 @@ screenshots: build ## take the pictures of the README from a demo of its own, wi
 reference: deps ## write docs/reference again, after a change of commands, keys, reasons, limits or metrics
 	@WRITE_REFERENCE=1 RUSTC_WRAPPER=$(CURDIR)/.ci/rustc cargo test --locked --release --workspace --bin quorate reference::
 
+.PHONY: docs audit
+docs: ## build the manual as a site with search, into dist/manual or into DOCS_DIR
+	@mdbook=$$(.ci/need mdbook) && python3 -B deploy/manual/build.py "$$mdbook" $(or $(DOCS_DIR),dist/manual)
+
+audit: ## look up security advisories for crates and bundled npm packages; needs the network
+	@.ci/audit
+
 libraries: ## bundle the browser libraries of the till and the console again, after a change in gateway/web/libraries
 	@rm -rf $(CARGO_TARGET_DIR)/libraries/source && mkdir -p $(CARGO_TARGET_DIR)/libraries/vendor
 	@cp -r gateway/web/libraries $(CARGO_TARGET_DIR)/libraries/source
 	@cd $(CARGO_TARGET_DIR)/libraries/source && npm ci --silent --ignore-scripts && node node_modules/esbuild/install.js \
-		&& npm run --silent bundle
+		&& npm run --silent bundle && python3 -B licences.py
 	@cp $(CARGO_TARGET_DIR)/libraries/vendor/{libraries,qr}.js gateway/web/vendor/
 	@sha256sum gateway/web/vendor/{libraries,qr}.js
 
@@ -79,11 +87,15 @@ image: $(if $(PROGRAM),,build) ## build the container image; IMAGE names it, and
 # `cargo install` compiles the program again, so PROGRAM leaves it out, unless CARGO_INSTALL=yes is given.
 export CARGO_INSTALL ?= $(if $(PROGRAM),no,yes)
 
-test-deploy: $(if $(PROGRAM),,build) ## as root: test the packages, the image, the chart, the install page, the alerts and the proxies
+test-deploy: $(if $(PROGRAM),,build) ## as root: test the packages, the image, the chart, the install and upgrade pages, the alerts and the proxies
 	@tests/deploy/all.sh $(or $(PROGRAM),$(QUORATE))
 
 test-package test-container test-helm test-install: test-%: $(if $(PROGRAM),,build)
 	@python3 -B tests/deploy/packaging/$*.py $(or $(PROGRAM),$(QUORATE))
+
+.PHONY: test-upgrade-page
+test-upgrade-page: $(if $(PROGRAM),,build)
+	@RELEASED=$(RELEASED) python3 -B tests/deploy/packaging/upgrade.py $(or $(PROGRAM),$(QUORATE))
 
 sim: deps ## simulate a cluster: SEEDS=0..10000 runs many seeds, SEED=7 replays one (VERBOSE=1 prints its log)
 	@cargo build --release --locked --workspace --bin quorate-sim
@@ -124,7 +136,7 @@ bench: build ## run the benchmarks; writes docs/internals/results/
 	@cargo bench --locked --profile release --bench terminals
 	@cargo bench --locked --profile release --package quorate-gateway --bench public
 	@deploy/install-build-deps.sh --browser
-	@web=$$(.ci/need browser) && QUORATE=$(QUORATE) node $$web/bench.mjs docs/internals/results
+	@web=$$(.ci/need browser) && QUORATE=$(QUORATE) node $$web/bench.mjs $(RESULTS) && tests/bench/stamp.sh $(RESULTS)/pages.md
 
 bench-recovery: build ## measure restore, verify and backup; RECOVERY_FLAGS=archiver measures what the archiver costs
 	@cargo bench --locked --profile release --bench recovery -- $(or $(RECOVERY_FLAGS),sizes)

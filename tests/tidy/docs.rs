@@ -9,6 +9,15 @@ use crate::{
 
 const README_WORDS_MAX: usize = 1000;
 
+/// Where the pages of the manual are.
+const MANUAL: [&str; 5] = [
+    "docs",
+    "README.md",
+    "CHANGELOG.md",
+    "CONTRIBUTING.md",
+    "SECURITY.md",
+];
+
 /// The pages with measurements.
 const RESULTS: &str = "docs/internals/results/";
 
@@ -30,7 +39,7 @@ fn links_lead_to_files_and_headings() {
 #[test]
 fn named_paths_exist() {
     let mut files = everything(&EXTENSIONS);
-    files.push(read("Makefile"));
+    files.push(SourceFile::read("Makefile"));
     // The tests of these rules invent paths.
     files.retain(|file| !file.path.starts_with("tests/tidy/"));
     report(
@@ -40,8 +49,55 @@ fn named_paths_exist() {
 }
 
 #[test]
+fn the_summary_lists_every_page_once() {
+    let summary = SourceFile::read("docs/SUMMARY.md");
+    let wrong = files(&MANUAL, &["md"]).into_iter().filter_map(|page| {
+        let from_root = format!("../{}", page.path);
+        let path = page.path.strip_prefix("docs/").unwrap_or(&from_root);
+        let count = links(&summary.text).filter(|(_, it)| *it == path).count();
+        (count != 1 && page.path != summary.path)
+            .then(|| page.at(1, format!("listed {count} times")))
+    });
+    report(wrong.collect(), "List the page in docs/SUMMARY.md.");
+}
+
+#[test]
+fn results_name_their_date_and_version() {
+    let mut pages = files(&[RESULTS], &["md"]);
+    assert!(pages.len() > 10, "found only {} pages", pages.len());
+    let new = tempfile::NamedTempFile::new().expect("a temporary file");
+    quorate_harness::results::write_page(new.path(), "# Title\n\nText.\n")
+        .expect("the page is written");
+    let text = fs::read_to_string(&new).expect("the page can be read");
+    assert!(
+        text.contains(env!("CARGO_PKG_VERSION")) && text.ends_with(".\n\nText.\n"),
+        "{text}"
+    );
+    pages.push(SourceFile {
+        path: "a new page".to_owned(),
+        text,
+    });
+
+    let date = |page: &SourceFile| {
+        let stamp = page.text.lines().nth(2)?.strip_prefix("Measured on ")?;
+        let (date, _) = stamp.split_once(" with version ")?;
+        date.parse::<jiff::civil::Date>().ok()
+    };
+    let unstamped = pages.iter().filter(|page| date(page).is_none());
+    report(
+        unstamped
+            .map(|page| page.at(3, "no date and version"))
+            .collect(),
+        "Write the page with `quorate_harness::results::write_page`.",
+    );
+}
+
+#[test]
 fn the_readme_is_short() {
-    let words = read("README.md").text.split_whitespace().count();
+    let words = SourceFile::read("README.md")
+        .text
+        .split_whitespace()
+        .count();
     assert!(
         words <= README_WORDS_MAX,
         "README.md has {words} words: move details to docs/"
@@ -50,12 +106,12 @@ fn the_readme_is_short() {
 
 #[test]
 fn the_figures_of_the_readme_are_those_of_the_results() {
-    let readme = read("README.md");
+    let readme = SourceFile::read("README.md");
     let mut stale = Vec::new();
     let mut checked = 0;
     for (line, text) in prose(&readme) {
         for (label, page) in links(text).filter(|(_, target)| target.starts_with(RESULTS)) {
-            let results = read(page).text;
+            let results = SourceFile::read(page).text;
             let measured: Vec<_> = numbers(&results).collect();
             checked += numbers(label).count();
             let missing = numbers(label).filter(|number| !measured.contains(number));
@@ -72,17 +128,9 @@ fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-fn read(path: &str) -> SourceFile {
-    SourceFile {
-        path: path.to_owned(),
-        text: fs::read_to_string(root().join(path))
-            .unwrap_or_else(|error| panic!("{path}: {error}")),
-    }
-}
-
 /// The source and the documentation.
 fn everything(extensions: &[&str]) -> Vec<SourceFile> {
-    let tops = [&TOPS[..], &["docs", "README.md", "CHANGELOG.md"]].concat();
+    let tops = [&TOPS[..], &MANUAL].concat();
     files(&tops, extensions)
 }
 

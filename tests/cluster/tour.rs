@@ -43,6 +43,11 @@ fn the_tour() -> anyhow::Result<()> {
 }
 
 #[test]
+fn the_readme_sells_and_denies() -> anyhow::Result<()> {
+    follow("README.md")
+}
+
+#[test]
 fn a_decree_becomes_a_program() -> anyhow::Result<()> {
     follow("docs/policy/from-a-decree.md")
 }

@@ -1,4 +1,4 @@
-//! `quorate migrate`: converts what release 2891c27 has stored. It needs no running cluster, and changes no existing file.
+//! `quorate migrate`: converts what release 0.1.0 has stored. It needs no running cluster, and changes no existing file.
 
 use std::path::PathBuf;
 

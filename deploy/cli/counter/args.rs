@@ -184,7 +184,7 @@ fn accept_argument(purpose: Option<PurposeName>) -> Result<(), Failure> {
         "an ID on the command line stays in the shell's history and in the list of processes";
     match purpose {
         Some(PurposeName::Trial) => Ok(()),
-        // Scripts for release 2891c27 pass IDs as arguments, and its contexts have no purpose.
+        // Scripts for release 0.1.0 pass IDs as arguments, and its contexts have no purpose.
         None => {
             tracing::warn!(
                 "{RISK}: write `-` and pass it on standard input, or set `purpose` in the context"

@@ -1,4 +1,4 @@
-//! The steps of a migration from release 2891c27, which `quorate migrate` and `quorate demo` share.
+//! The steps of a migration from release 0.1.0, which `quorate migrate` and `quorate demo` share.
 
 use std::{
     fs::File,

@@ -50,7 +50,7 @@ pub struct DemoArgs {
 pub async fn run(args: DemoArgs, output: Output, env: Env) -> Result<Exit, Failure> {
     let stop = process::shutdown_signal()?;
     let checklist = Checklist::new(output);
-    // Before the directory is emptied: the file may be wrong, or be in it.
+    // Read the file first: it may be invalid, or inside the directory that we wipe.
     let other = args.shape.other_program()?;
     let program = other.as_ref().map(|other| &other.program);
     let _lock = directory::take(&args.dir, args.fresh)?;

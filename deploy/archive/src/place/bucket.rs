@@ -91,7 +91,7 @@ pub fn parse_address(url: &str) -> Result<(&str, &str), Failure> {
 }
 
 impl Bucket {
-    /// `variables`: those of the environment, of which the standard ones of Amazon's tools are used.
+    /// Reads the standard `AWS_*` variables from `variables`.
     pub(super) fn open(
         url: &str,
         variables: impl IntoIterator<Item = (String, String)>,

@@ -52,7 +52,7 @@ pub(super) struct Endpoints {
 struct Variables(HashMap<Key, String>);
 
 impl Settings {
-    /// `variables`: those of the environment, of which the standard ones of Amazon's tools are used.
+    /// Reads the standard `AWS_*` variables from `variables`.
     pub(super) fn read(
         bucket: &str,
         variables: impl IntoIterator<Item = (String, String)>,

@@ -154,10 +154,10 @@ pub struct SecretFiles {
     /// Sign cards and encrypt the IDs on them, in the same way. Default: no card is issued or accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub card_keys: Option<PathBuf>,
-    /// The name of `token_keys` in release 2891c27.
+    /// The name of `token_keys` in release 0.1.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token_key: Option<PathBuf>,
-    /// More files of sealing keys, which only open slips. Release 2891c27 had one key in each file.
+    /// More files of sealing keys, which only open slips. Release 0.1.0 had one key in each file.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub older_sealing_keys: Vec<PathBuf>,
 }
@@ -212,7 +212,7 @@ impl Loaded<GatewayFile> {
                 );
             }
             (None, None, _) => return Err(self.missing("secrets.token_keys")),
-            // Only a file of release 2891c27 may lack them. In any other, an oversight would make invented vouchers valid.
+            // Only a file of release 0.1.0 may lack them. In any other, an oversight would make invented vouchers valid.
             (Some(_), None, None) => return Err(self.missing("secrets.voucher_keys")),
             (Some(tokens), None, vouchers) | (None, Some(tokens), vouchers) => (tokens, vouchers),
         };

@@ -1,4 +1,4 @@
-//! Converts the directory of a demo of release 2891c27: the disks, the operator's certificate, and the gateways' files.
+//! Converts the directory of a demo of release 0.1.0: the disks, the operator's certificate, and the gateways' files.
 //!
 //! The new files are first written below `migrating`, at the paths that they will have. When all are complete, that directory is
 //! renamed to `migrated`, and each file takes the place of the old one, which moves to `format-1`. A start after an interruption

@@ -66,6 +66,8 @@ flags=(
 )
 # Without it, RocksDB computes the CRC-32C of every log record in software. x86 processors have had SSE4.2 since 2011.
 [ "$machine" != "Linux x86_64" ] || flags+=(-msse4.2)
+# The same for Arm, where RocksDB checks at run time whether the processor has these instructions.
+[ "$machine" != "Linux aarch64" ] || flags+=(-march=armv8-a+crc+crypto)
 key=$({ basename "$rocksdb"; "$cxx" --version; echo "$machine ${flags[*]} $files_per_group $unused"; } | cksum | cut -d' ' -f1)
 library=$dir/$(basename "$rocksdb")-$key
 [ ! -f "$library/librocksdb.a" ] || use "$library"

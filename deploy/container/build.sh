@@ -23,16 +23,18 @@ engine=${ENGINE:-$(command -v podman || echo docker)}
 context=$(mktemp -d)
 trap 'rm -rf -- "$context"' EXIT
 
-install -D --strip "$program" "$context/files/usr/bin/quorate"
-install -D -m 644 "$here/../../LICENSE" "$context/files/usr/share/doc/quorate/LICENSE"
 install -d -m 770 "$context/state/quorate"
 if [ "$base" = scratch ]; then
   "$here/libraries.sh" "$program" "$context/files"
   # For backups to an object store.
   authorities=/etc/ssl/certs/ca-certificates.crt
   if [ -f $authorities ]; then install -D -m 644 $authorities "$context/files$authorities"; fi
+  "$here/licences.sh" "$context/files"
 fi
+install -D --strip "$program" "$context/files/usr/bin/quorate"
+"$here/../package/documents.sh" "$program" "$context/files/usr/share/doc/quorate"
+processor=$(sed -n 's/^Processor: //p' "$context/files/usr/share/doc/quorate/REQUIREMENTS")
 
 "$engine" build --file "$here/Containerfile" --build-arg "BASE=$base" --label "org.opencontainers.image.version=$version" \
-  --tag "$image" "$context" >&2
+  --label "quorate.processor=$processor" --tag "$image" "$context" >&2
 echo "$image"

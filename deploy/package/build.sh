@@ -51,7 +51,7 @@ stage() {
 
   cp -r deploy/{programs,config,monitoring,proxies} "$dir/share/quorate"
   rm "$dir"/share/quorate/config/*.service
-  cp -r README.md CHANGELOG.md LICENSE docs "$dir/share/doc/quorate"
+  cp -r README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md docs "$work"/documents/* "$dir/share/doc/quorate"
   chmod -R u=rwX,go=rX "$dir"
 }
 
@@ -82,6 +82,7 @@ write_deb() {
     text=${text//@MAINTAINER@/"$maintainer"}
     text=${text//@SIZE@/"$size"}
     text=${text//@LIBRARIES@/"$libraries"}
+    text=${text//@REQUIREMENTS@/"$(sed 's/^/  /' "$work/documents/REQUIREMENTS")"}
     text=${text//@UNITS@/"${units[*]}"}
     put "$root/DEBIAN/$template" <<<"$text"
   done
@@ -96,7 +97,7 @@ follow_debian_policy() {
   local doc=$1/doc/quorate
   mv "$1"/zsh/{site-functions,vendor-completions}
   rm "$doc/LICENSE"
-  put "$doc/copyright" <deploy/package/debian/copyright
+  cat deploy/package/debian/copyright "$doc/THIRD-PARTY-NOTICES" | put "$doc/copyright"
   gzip -9n <CHANGELOG.md >"$doc/changelog.gz"
   printf '%s\n' "quorate ($version-$revision) unstable; urgency=medium" "" "  * See changelog.gz." "" \
     " -- $maintainer  $(date -uRd "@$SOURCE_DATE_EPOCH")" | gzip -9n >"$doc/changelog.Debian.gz"
@@ -114,6 +115,7 @@ publish() {
   echo "$out/$1"
 }
 
+deploy/package/documents.sh "$program" "$work/documents"
 write_tar
 if command -v dpkg-shlibdeps >/dev/null; then
   write_deb

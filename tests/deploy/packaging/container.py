@@ -8,6 +8,7 @@ import os
 import re
 import shutil
 import urllib.parse
+from pathlib import Path
 
 from support import (
     DENIED,
@@ -16,6 +17,7 @@ from support import (
     Cluster,
     attempt,
     build_image,
+    check_documents,
     get,
     inspect,
     need,
@@ -61,6 +63,12 @@ def check_image(quorate):
     version = run(quorate, "--version")
     assert run("podman", "run", "--rm", image, "--version") == version
     passed(f"the image from scratch has {int(inspect(image, '.Size')) >> 20} MiB, and does not run as root")
+    documents = Path(run("podman", "image", "mount", image)) / "usr/share/doc"
+    check_documents(lambda name: (documents / "quorate" / name).read_text())
+    assert "libc6: glibc 2." in (documents / "SOURCES").read_text() and (documents / "libstdc++6/copyright").is_file()
+    run("podman", "image", "unmount", image)
+    assert inspect(image, 'index .Labels "org.opencontainers.image.version"') == version.split()[1]
+    passed("it has the version of the binary, and the licences of all that it contains")
     derived = build_image(quorate, BASE=image, IMAGE="localhost/derived")
     assert run("podman", "run", "--rm", derived, "--version") == version
     passed("an image can be built on another base")

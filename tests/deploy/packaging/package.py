@@ -18,6 +18,7 @@ from support import (
     ROOT,
     Cluster,
     attempt,
+    check_documents,
     get,
     inspect,
     need,
@@ -62,6 +63,8 @@ class Machine:
         self.name = name
         # systemd needs SYS_ADMIN for the mounts of a unit.
         options = ["--systemd", "always", "--cap-add", "SYS_ADMIN", "--security-opt", "apparmor=unconfined", "--memory", "2g"]
+        # As on a real machine, root may see which binary a process of another user runs.
+        options += ["--cap-add", "SYS_PTRACE"]
         options += ["--name", name, "--network", "machines", "--volume", f"{packages}:/media:ro"]
         run("podman", "run", "--detach", *options, "--rootfs", f"{debian}:O", "/lib/systemd/systemd")
         self.address = inspect(name, ".NetworkSettings.Networks.machines.IPAddress")
@@ -101,6 +104,7 @@ def cargo_install(root):
 def check_files(machine, prefix):
     machine.run(f"ls {' '.join(f'{prefix}/share/{name}' for name in SHARED_FILES)}")
     assert machine.run("stat -c %U:%G:%a /etc/quorate /var/lib/quorate").split() == ["quorate:quorate:750", "quorate:quorate:700"]
+    check_documents(lambda name: machine.run(f"cat {prefix}/share/doc/quorate/{name}"))
     assert "--config" in machine.run("man quorate-node")
     complete = "source /usr/share/bash-completion/bash_completion; _completion_loader quorate || true; complete -p quorate"
     machine.run(f"set +e; {complete}")
@@ -194,11 +198,14 @@ def check(quorate, debian, scratch, with_cargo):
     run(ROOT / "deploy/package/build.sh", quorate, media / "next", env=os.environ | {"PACKAGE_REVISION": "2"})
     run("lintian", "--allow-root", "--fail-on", "error", *media.glob("*.deb"))
     passed("lintian finds no error")
+    fields = run("dpkg-deb", "--field", *media.glob("*.deb"))
+    assert f"Version: {run(quorate, '--version').split()[1]}-1\n" in fields and "C library: glibc 2." in fields, fields
 
     run("podman", "network", "create", "machines")
     machines = deb, tar, everything = [Machine(name, debian, media) for name in ["deb", "tar", "all"]]
     if with_cargo:
         check_demo(tar, "/media/cargo/bin/quorate")
+        assert f"({run('git', '-C', ROOT, 'rev-parse', 'HEAD')[:12]})" in tar.run("/media/cargo/bin/quorate version")
         passed("cargo install --git: the demo sells on a machine without the checkout")
     for machine in [deb, everything]:
         machine.run("dpkg --install /media/*.deb")

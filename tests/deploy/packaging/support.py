@@ -4,6 +4,7 @@ import contextlib
 import ctypes
 import json
 import os
+import re
 import resource
 import shutil
 import signal
@@ -127,6 +128,17 @@ def configure_podman(scratch):
 def build_image(program, **variables):
     """Builds the image as `make image` does, and returns its name."""
     return run(ROOT / "deploy/container/build.sh", program, env=os.environ | {"ENGINE": "podman"} | variables)
+
+
+def check_documents(read):
+    """`read` returns a file of the directory share/doc/quorate in a package or image."""
+    notices = read("THIRD-PARTY-NOTICES")
+    parts = ["RocksDB, in", "LZ4, in", "mimalloc, in", "(tzdb)", "\ntokio 1.", "leaflet.js", "== preact"]
+    holders = ["The LevelDB Authors", "Yann Collet", "Microsoft Corporation", "Apache Arrow", "Tokio Contributors", "Agafonkin"]
+    assert [text for text in parts + holders if text not in notices] == []
+    assert "\nproptest " not in notices, "only tests use this crate"
+    requirements = read("REQUIREMENTS")
+    assert re.search(r"Processor: \w.*glibc 2\.\d+ .*GLIBCXX_3\.4", requirements, re.DOTALL), requirements
 
 
 def inspect(container, field):

@@ -80,7 +80,7 @@ class Installation:
             self.sell()
         self.install(self.desk, release)
         number = self.versions[release].split()[1]
-        wait_until(f"three nodes and three gateways report {number}", lambda: self.reported() == [number] * 6)
+        wait_until(f"three nodes and two gateways report {number}", lambda: self.reported() == [number] * 5)
 
     def wait_until_caught_up(self):
         self.desk.wait_until(f"cd ~{USER}; {CONTEXT}\n{PAGE['caught-up']}")
@@ -133,11 +133,8 @@ def check(cluster):
         cluster.sell_to(person, code=DENIED)
     passed(f"the second upgrade is finished, and all {len(cluster.customers)} sales still count")
 
-    print(
-        cluster.servers["one"].run(
-            "quorate restore /var/lib/quorate-archive --key /etc/quorate/backup.key --dry-run", user="quorate"
-        )
-    )
+    restore = "quorate restore /var/lib/quorate-archive --key /etc/quorate/backup.key --dry-run"
+    assert "CAN BE RESTORED" in cluster.servers["one"].run(restore, user="quorate")
     passed("the archive that both releases wrote passes the checks of a restore")
 
 

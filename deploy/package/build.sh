@@ -97,7 +97,7 @@ follow_debian_policy() {
   local doc=$1/doc/quorate
   mv "$1"/zsh/{site-functions,vendor-completions}
   rm "$doc/LICENSE"
-  cat deploy/package/debian/copyright "$doc/THIRD-PARTY-NOTICES" | put "$doc/copyright"
+  put "$doc/copyright" <deploy/package/debian/copyright
   gzip -9n <CHANGELOG.md >"$doc/changelog.gz"
   printf '%s\n' "quorate ($version-$revision) unstable; urgency=medium" "" "  * See changelog.gz." "" \
     " -- $maintainer  $(date -uRd "@$SOURCE_DATE_EPOCH")" | gzip -9n >"$doc/changelog.Debian.gz"

@@ -1,15 +1,6 @@
 //! The ration program under which a run sells, with its invented holders: the cluster's own, a shipped one, or that of a file.
 
-use std::{
-    fs,
-    ops::Range,
-    path::Path,
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
-    time::Duration,
-};
+use std::{fs, ops::Range, path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use quorate_client::{AdminClient, AdminError, Operator, key_file};
@@ -21,6 +12,7 @@ use quorate_proto::{
     program::{Program, ProgramDraft, Rule, RuleState, WindowKind, sample},
 };
 use quorate_workload::{EnrolError, Holders};
+use tokio::sync::Mutex;
 
 use crate::{
     citizens,
@@ -34,12 +26,16 @@ pub const FUEL: &str = "lk-fuel-2026";
 const CALL_TIME_MAX: Duration = Duration::from_secs(60);
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
+/// Enrolled in advance for probes, because an import waits while a gateway is busy.
+const SPARE_HOLDERS: u64 = 1000;
+
 /// A program of a cluster, and its holders. Clones share them.
 #[derive(Clone)]
 pub struct Scheme {
     /// Workloads use the [first half](Scheme::of_workloads), and probes the second.
     pub holders: Arc<Holders>,
-    reserved: Arc<AtomicU64>,
+    /// Enrolled holders of the second half whom no probe has taken yet.
+    spare: Arc<Mutex<Range<u64>>>,
 }
 
 /// Reads a shipped program or a file, and changes it so that it sells now, at sites of every type. It keeps the rule in force, or
@@ -132,9 +128,10 @@ impl Scheme {
     }
 
     fn new(holders: Holders) -> Self {
+        let half = holders.count() / 2;
         Self {
             holders: Arc::new(holders),
-            reserved: Arc::default(),
+            spare: Arc::new(Mutex::new(half..half)),
         }
     }
 
@@ -177,19 +174,25 @@ impl Scheme {
         Ok(())
     }
 
-    /// Enrols so many holders that no other caller gets.
+    /// So many enrolled holders, whom no other caller gets.
     pub(crate) async fn reserve(
         &self,
         count: u64,
         operator: &Operator,
     ) -> anyhow::Result<Range<u64>> {
-        let first = self.of_workloads().end + self.reserved.fetch_add(count, Ordering::Relaxed);
+        let mut spare = self.spare.lock().await;
+        let taken = spare.start..spare.start + count;
         ensure!(
-            first + count <= self.holders.count(),
+            taken.end <= self.holders.count(),
             "the program has too few IDs for this run"
         );
-        self.enrol(first..first + count, operator).await?;
-        Ok(first..first + count)
+        if taken.end > spare.end {
+            let end = self.holders.count().min(taken.end + SPARE_HOLDERS);
+            self.enrol(spare.end..end, operator).await?;
+            spare.end = end;
+        }
+        spare.start = taken.end;
+        Ok(taken)
     }
 }
 

@@ -8,15 +8,22 @@ use std::{
 };
 
 use futures_util::future::BoxFuture;
-use quorate_check::{AnyRecord, Summary, extended::history::Reply};
+use quorate_check::{
+    AnyRecord, Summary,
+    extended::history::{Call, Reply},
+};
 use quorate_client::{Operator, SealingKey, Terminal};
-use quorate_workload::{Menu, Request, Requests, Sender, is_final, prng::Prng};
+use quorate_workload::{Kind, Menu, Request, Requests, Sender, is_final, prng::Prng};
+use tokio::sync::Semaphore;
 
 use super::Shared;
 use crate::{
     cluster::{Cluster, SITES},
     recorder::lock,
 };
+
+/// Concurrent calls of the operator: half of those that a gateway admits, because a call that has timed out may still be running.
+const OPERATOR_CALLS_MAX: usize = 4;
 
 pub(super) fn clients(
     cluster: &Cluster,
@@ -30,12 +37,14 @@ pub(super) fn clients(
     );
     let sessions = (0..SITES.len()).map(|site| cluster.terminal(site * cluster.gateways.len()));
     let sessions = sessions.collect::<anyhow::Result<Vec<_>>>()?;
+    let permits = Arc::new(Semaphore::new(OPERATOR_CALLS_MAX));
     let client = |number| {
         let connection = cluster.connection(number)?;
         let terminal = |site: usize| sessions[site].over(connection.clone());
         let client = Client {
             terminals: std::array::from_fn(terminal),
             operator: operator.clone(),
+            permits: permits.clone(),
             sealing_key: cluster.sealing_key(),
             requests: requests.clone(),
             shared: shared.clone(),
@@ -49,6 +58,8 @@ struct Client {
     /// One at each site, over this client's connection.
     terminals: [Terminal; SITES.len()],
     operator: Operator,
+    /// For the operator's calls.
+    permits: Arc<Semaphore>,
     sealing_key: SealingKey,
     requests: Arc<Mutex<Requests>>,
     shared: Arc<Shared>,
@@ -57,7 +68,10 @@ struct Client {
 impl super::Client for Client {
     fn call(&mut self) -> BoxFuture<'_, ()> {
         Box::pin(async {
-            for request in self.next_requests() {
+            let permit = self.permits.try_acquire().ok();
+            let requests = self.next_requests(permit.is_some());
+            let _permit = permit.filter(|_| requests.iter().any(is_by_operator));
+            for request in requests {
                 let reply = self.send(&request).await;
                 lock(&self.requests).note(request, &reply);
             }
@@ -68,6 +82,11 @@ impl super::Client for Client {
         Box::pin(async move {
             let next = || lock(&self.requests).open.pop();
             while let Some(request) = next() {
+                let _permit = if is_by_operator(&request) {
+                    Some(self.permits.acquire().await?)
+                } else {
+                    None
+                };
                 while let reply = self.send(&request).await
                     && !is_final(&reply)
                 {
@@ -82,11 +101,20 @@ impl super::Client for Client {
 }
 
 impl Client {
-    fn next_requests(&self) -> Vec<Request> {
+    /// While the operator is busy, its requests are left out. Waiting would let the shard of the audit log stall every client.
+    fn next_requests(&self, is_operator_free: bool) -> Vec<Request> {
         let mut requests = lock(&self.requests);
         let enrolled = self.shared.holders(requests.holders_wanted());
         requests.add_holders(enrolled.end);
-        requests.next(self.shared.env().unix_ms()).1
+        loop {
+            let (kind, next) = requests.next(self.shared.env().unix_ms());
+            if is_operator_free || !next.iter().any(is_by_operator) {
+                return next;
+            }
+            if kind == Kind::Resolve {
+                requests.open.extend(next);
+            }
+        }
     }
 
     async fn send(&self, request: &Request) -> Reply {
@@ -106,4 +134,9 @@ impl Client {
         recorder.push(AnyRecord::Extended(record));
         reply
     }
+}
+
+/// Lists have no site either, but any terminal makes them.
+fn is_by_operator(request: &Request) -> bool {
+    request.site.is_none() && request.call != Call::List
 }

@@ -286,7 +286,10 @@ impl Round {
         options: &RunOptions,
         number: u64,
     ) -> anyhow::Result<Self> {
-        let begun = testbed.env().monotonic();
+        verified
+            .scheme
+            .enrol_spares(&testbed.cluster.operator()?)
+            .await?;
         let workload = Workload::under(
             &verified.scheme,
             &testbed.cluster,
@@ -299,6 +302,8 @@ impl Round {
         )
         .await?;
         let (recorder, clients) = (workload.recorder(), options.clients);
+        // The history begins after the first holders are enrolled.
+        let begun = testbed.env().monotonic() - Duration::from_micros(recorder.now_us());
         let prepared = testbed.probes.prepare(&testbed.cluster, recorder, clients);
         prepared.await?;
         workload

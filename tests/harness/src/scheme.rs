@@ -26,7 +26,7 @@ pub const FUEL: &str = "lk-fuel-2026";
 const CALL_TIME_MAX: Duration = Duration::from_secs(60);
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
-/// Enrolled in advance for probes, because an import waits while a gateway is busy.
+/// Enrolled in advance for probes: enough for a round of chaos.
 const SPARE_HOLDERS: u64 = 1000;
 
 /// A program of a cluster, and its holders. Clones share them.
@@ -174,6 +174,21 @@ impl Scheme {
         Ok(())
     }
 
+    /// Enrols holders for probes in advance. Call it before a workload starts: an import waits while a gateway is busy.
+    ///
+    /// # Errors
+    /// As of [`Scheme::enrol`].
+    pub async fn enrol_spares(&self, operator: &Operator) -> anyhow::Result<()> {
+        self.top_up(&mut *self.spare.lock().await, operator).await
+    }
+
+    async fn top_up(&self, spare: &mut Range<u64>, operator: &Operator) -> anyhow::Result<()> {
+        let end = self.holders.count().min(spare.start + SPARE_HOLDERS);
+        self.enrol(spare.end..end, operator).await?;
+        spare.end = end;
+        Ok(())
+    }
+
     /// So many enrolled holders, whom no other caller gets.
     pub(crate) async fn reserve(
         &self,
@@ -182,15 +197,13 @@ impl Scheme {
     ) -> anyhow::Result<Range<u64>> {
         let mut spare = self.spare.lock().await;
         let taken = spare.start..spare.start + count;
+        if taken.end > spare.end {
+            self.top_up(&mut spare, operator).await?;
+        }
         ensure!(
-            taken.end <= self.holders.count(),
+            taken.end <= spare.end,
             "the program has too few IDs for this run"
         );
-        if taken.end > spare.end {
-            let end = self.holders.count().min(taken.end + SPARE_HOLDERS);
-            self.enrol(spare.end..end, operator).await?;
-            spare.end = end;
-        }
         spare.start = taken.end;
         Ok(taken)
     }

@@ -301,9 +301,15 @@ impl Report {
 
     fn verdict(&self, painter: Painter) -> Option<String> {
         let verify = self.verify.as_ref()?;
+        // The cluster counts a product with decimals in its smallest steps.
+        let units = if verify.own.units == self.sales.units {
+            "units"
+        } else {
+            "steps"
+        };
         if verify.agrees {
             let text = format!(
-                "SAME: the cluster counts {} grants, {} units, and the same denials",
+                "SAME: the cluster counts {} grants, {} {units}, and the same denials",
                 thousands(verify.cluster.grants),
                 thousands(verify.cluster.units)
             );
@@ -321,7 +327,7 @@ impl Report {
         Some(format!(
             "{}\n{}",
             painter.paint(Style::Bad, text),
-            table(["counted", "grants", "units", "denials"], &[1, 2], rows)
+            table(["counted", "grants", units, "denials"], &[1, 2], rows)
         ))
     }
 }

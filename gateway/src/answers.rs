@@ -1,6 +1,6 @@
 //! The answers of shards as messages of the contract.
 
-mod extended;
+mod balance;
 mod stock;
 
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use quorate_proto::{
 
 use crate::dispatch::Answered;
 
-pub(crate) use extended::{settled, standings};
+pub(crate) use balance::{settled, standings};
 pub(crate) use stock::{notice_set, site_sale, site_stock, stock_changed};
 
 /// Who sees a person's sales.
@@ -64,7 +64,7 @@ pub(crate) fn verdict(
     let decimals = reader.decimals(lines.clone().next().and_then(|it| it.product));
     let rest = reader
         .extended_program()
-        .map(|program| extended::verdict(&verdict, lines, program));
+        .map(|program| balance::verdict(&verdict, lines, program));
     v1::Verdict {
         decision: match verdict.denied {
             None => Decision::Granted,
@@ -120,7 +120,7 @@ pub(crate) fn voided(
     let decimals = reader.decimals(void.lines.first().map(|line| line.product));
     let lines = reader
         .extended_program()
-        .map(|program| extended::lines(&void.lines, program));
+        .map(|program| balance::lines(&void.lines, program));
     v1::VoidResponse {
         voided: void.refused.is_none(),
         refusal: void.refused.map_or(0, i32::from),

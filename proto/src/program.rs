@@ -7,8 +7,8 @@ mod checks;
 pub mod contract;
 mod erasure;
 mod error;
-mod extended;
 mod limit;
+mod options;
 mod product;
 mod rule;
 #[doc(hidden)]
@@ -29,8 +29,8 @@ use crate::{
 };
 
 pub use error::{LimitError, ProgramError, RuleError};
-pub use extended::{CardUse, Exception, Names};
 pub use limit::{Allowance, Limit, Period};
+pub use options::{CardUse, Exception, Names};
 pub use product::{Measure, Product, StockLevels};
 pub(crate) use rule::optional_date;
 pub use rule::{
@@ -127,7 +127,7 @@ impl Program {
         draft.time_zone = zone.iana_name().ok_or(ProgramError::TimeZone)?.to_owned();
         checks::products(&draft.products)?;
         checks::id_schemes(&draft.id_schemes, &draft.defined_schemes)?;
-        extended::check(&draft)?;
+        options::check(&draft)?;
         draft.holidays = checks::holidays(draft.holidays)?;
         if draft.rules.is_empty() || draft.rules.len() > limits::RULES_MAX {
             return Err(ProgramError::RuleCount);
@@ -142,7 +142,7 @@ impl Program {
         }
         checks::erase_after_days(draft.erase_after_days, &draft.rules)?;
         Ok(Self {
-            is_extended: extended::uses_a_later_key(&draft),
+            is_extended: options::uses_a_later_key(&draft),
             parts: Box::new(draft),
             zone,
         })
@@ -213,7 +213,7 @@ impl Program {
         kept.parts
             .rules
             .retain(|rule| !ended.contains(rule) || newer.rule(rule.id).is_some());
-        kept.is_extended = extended::uses_a_later_key(&kept.parts);
+        kept.is_extended = options::uses_a_later_key(&kept.parts);
         kept
     }
 

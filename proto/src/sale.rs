@@ -1,7 +1,7 @@
 //! Sales: the request, the decision, and the record.
 
 pub mod contract;
-mod extended;
+mod terms;
 
 use std::num::NonZeroU32;
 
@@ -16,7 +16,7 @@ use crate::{
     site::Region,
 };
 
-pub use extended::{
+pub use terms::{
     Balance, DenialDetail, LineBalance, SaleDetails, SettleRefusal, Settlement, SoldLine, Standing,
     Terms, VerdictDetails,
 };

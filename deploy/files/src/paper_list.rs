@@ -4,7 +4,7 @@
 //! part of an ID; the same line of the same list always gets the same request id, whichever terminal of the site reads the
 //! list and in whatever order the lines are.
 
-mod extended;
+mod order_cells;
 mod request_ids;
 #[cfg(test)]
 mod tests;
@@ -24,7 +24,7 @@ use crate::{
     table::{self, Column, Fault, Findings, Layout, Row, Source, TableError, plain},
 };
 
-pub use extended::Extended;
+pub use order_cells::Extended;
 
 /// With the columns of extended programs.
 const LAYOUT: Layout = Layout {

@@ -249,7 +249,7 @@ impl Journal {
         self.write(Record::Settlement(settlement), waits)
     }
 
-    /// Stores an extended program and the keys of cards for the next outage, without the names in other languages.
+    /// Stores the summary of a program and the keys of cards for the next outage, without the names in other languages.
     pub(crate) fn keep_summary(
         &mut self,
         id: ProgramId,
@@ -304,7 +304,7 @@ impl Journal {
         let (slips, overdue_ms) = (&self.slips, now_ms.saturating_sub(EXPIRY_DELAY_MS));
         let is_overdue =
             |entry| slips.is_expired(entry, overdue_ms) && slips.is_expired(entry, now_ms);
-        if !slips.entries().iter().any(is_overdue) && !slips.has_expired_extended(overdue_ms) {
+        if !slips.entries().iter().any(is_overdue) && !slips.has_expired_orders(overdue_ms) {
             return Ok(());
         }
         self.compact(Some(now_ms))

@@ -39,7 +39,6 @@
 mod clock;
 #[doc(hidden)]
 pub mod decoders;
-mod extended;
 pub mod file;
 mod frame;
 mod goods;
@@ -50,6 +49,7 @@ pub mod limits;
 mod offline;
 mod online;
 mod open;
+mod orders;
 mod own_sale;
 mod point_of_sale;
 mod programs;

@@ -16,10 +16,10 @@ use quorate_proto::{
 
 use crate::{
     clock::KnownClock,
-    extended::Extended,
     frame::scan,
     limits::{SETTLED_KEPT, SETTLED_KEPT_MS},
     offline::Offline,
+    orders::Orders,
     own_sale::OwnSale,
     programs::KnownProgram,
     record::{FORMAT_PLAIN, Record, Settled},
@@ -48,7 +48,7 @@ pub struct Slips {
     history: Option<HistoryId>,
     /// By the request id of the sale.
     resends: HashMap<RequestId, Resend>,
-    extended: Extended,
+    orders: Orders,
 }
 
 /// One slip.
@@ -186,21 +186,21 @@ impl Slips {
         .review()
     }
 
-    /// An extended program, as it was when a gateway last answered. `None` for any other.
+    /// A program that takes lines, as it was when a gateway last answered. `None` for any other.
     #[must_use]
     pub fn summary(&self, program: ProgramId) -> Option<&ProgramSummary> {
-        self.extended.summaries.get(&program)
+        self.orders.summaries.get(&program)
     }
 
     /// The settlement of this sale, if it had to be stored.
     #[must_use]
     pub fn settlement(&self, sale: RequestId) -> Option<&Settlement> {
-        self.extended.settlements.get(&sale)
+        self.orders.settlements.get(&sale)
     }
 
     /// Every stored settlement, in no particular order.
     pub fn settlements(&self) -> impl Iterator<Item = &Settlement> {
-        self.extended.settlements.values()
+        self.orders.settlements.values()
     }
 
     /// The number of settlements that wait. They are not among [`Self::waiting`].
@@ -238,19 +238,19 @@ impl Slips {
     }
 
     pub(crate) fn own_sale(&self, sale: RequestId) -> Option<&OwnSale> {
-        self.extended.sales.get(&sale)
+        self.orders.sales.get(&sale)
     }
 
     /// The remembered sales that were made, and not undone.
     pub(crate) fn standing_sales(&self) -> impl Iterator<Item = (RequestId, &OwnSale)> {
-        let sales = self.extended.sales.iter().map(|(id, sale)| (*id, sale));
+        let sales = self.orders.sales.iter().map(|(id, sale)| (*id, sale));
         sales.filter(|(id, sale)| {
             self.undo(*id).is_none() && (!sale.is_on_paper || self.find(*id).is_some())
         })
     }
 
     pub(crate) fn card_keys(&self) -> &[[u8; 32]] {
-        &self.extended.card_keys
+        &self.orders.card_keys
     }
 
     pub(crate) fn period_at(&self, program: ProgramId, at_ms: i64) -> Option<&RulePeriod> {
@@ -266,8 +266,8 @@ impl Slips {
     }
 
     /// Whether an own sale or an answered settlement is of no more use at this time of the ledger.
-    pub(crate) fn has_expired_extended(&self, now_ms: i64) -> bool {
-        let oldest_ms = self.extended.oldest_ms();
+    pub(crate) fn has_expired_orders(&self, now_ms: i64) -> bool {
+        let oldest_ms = self.orders.oldest_ms();
         oldest_ms.is_some_and(|at_ms| now_ms.saturating_sub(at_ms) >= SETTLED_KEPT_MS)
     }
 
@@ -385,16 +385,14 @@ impl Slips {
                 }
             }
             Record::Summary(program, summary) => {
-                self.extended.summaries.insert(program, summary);
+                self.orders.summaries.insert(program, summary);
             }
-            Record::CardKeys(keys) => self.extended.card_keys = keys,
+            Record::CardKeys(keys) => self.orders.card_keys = keys,
             Record::OwnSale(id, sale) => {
-                self.extended.sales.insert(id, sale);
+                self.orders.sales.insert(id, sale);
             }
             Record::Settlement(settlement) => {
-                self.extended
-                    .settlements
-                    .insert(settlement.sale, settlement);
+                self.orders.settlements.insert(settlement.sale, settlement);
             }
         }
     }
@@ -427,7 +425,7 @@ impl Slips {
 
     /// Lets every slip that the cluster has accepted wait again, and every void and stored settlement that it has carried out.
     fn resend_all(&mut self) {
-        for settlement in self.extended.settlements.values_mut() {
+        for settlement in self.orders.settlements.values_mut() {
             settlement.answer.take_if(|answer| answer.settled);
         }
         for entry in &self.entries {
@@ -503,7 +501,7 @@ impl Slips {
         }
         let rules = self.rules.clone().into_iter();
         records.extend(rules.map(|(program, rules)| Record::Rules(program, rules)));
-        records.extend(self.extended.compacted(now_ms));
+        records.extend(self.orders.compacted(now_ms));
         for entry in entries {
             let request_id = entry.slip.request_id();
             if dropped > 0 && self.is_spare(entry) {

@@ -1,6 +1,6 @@
 //! Programs in the operators' contract: [`admin::Program`] from and to [`Program`].
 
-mod extended;
+mod parts;
 
 use jiff::civil::Date;
 use thiserror::Error;
@@ -28,7 +28,7 @@ impl TryFrom<admin::Program> for Program {
     fn try_from(program: admin::Program) -> Result<Self, FieldError> {
         let products = program.products.into_iter().enumerate();
         let products = products.map(|(index, product)| {
-            extended::read_product(&Field(format!("program.products[{index}]")), product)
+            parts::read_product(&Field(format!("program.products[{index}]")), product)
         });
         let field = Field("program".to_owned());
         let holidays = program.holidays.iter();
@@ -57,9 +57,9 @@ impl TryFrom<admin::Program> for Program {
             unit: optional(program.unit),
             decimals: field.decimals(program.decimals)?,
             classes: field.parse_all("classes", &program.classes)?,
-            defined_schemes: extended::read_schemes(&field, &program.id_scheme_definitions)?,
-            cards: extended::read_cards(&field, program.cards)?,
-            exceptions: extended::read_exceptions(&field, &program.exceptions)?,
+            defined_schemes: parts::read_schemes(&field, &program.id_scheme_definitions)?,
+            cards: parts::read_cards(&field, program.cards)?,
+            exceptions: parts::read_exceptions(&field, &program.exceptions)?,
             languages: program.languages.into_iter().map(Into::into).collect(),
             icon: optional(program.icon),
         };
@@ -72,7 +72,7 @@ impl TryFrom<admin::Program> for Program {
 
 impl From<&Program> for admin::Program {
     fn from(program: &Program) -> Self {
-        let products = program.products().iter().map(extended::write_product);
+        let products = program.products().iter().map(parts::write_product);
         Self {
             id: program.id().to_string(),
             time_zone: program.time_zone().to_owned(),
@@ -90,7 +90,7 @@ impl From<&Program> for admin::Program {
             decimals: program.parts.decimals.map(|it| it.get().into()),
             classes: program.classes().iter().map(ToString::to_string).collect(),
             id_scheme_definitions: program.defined_schemes().iter().map(Into::into).collect(),
-            cards: extended::write_cards(program.cards()),
+            cards: parts::write_cards(program.cards()),
             exceptions: program.exceptions().iter().map(Into::into).collect(),
             languages: program.languages().iter().map(Into::into).collect(),
             icon: program.icon().unwrap_or_default().to_owned(),
@@ -206,7 +206,7 @@ fn read_rule(field: &Field, rule: admin::RuleVersion) -> Result<Rule, FieldError
         closed: rule.closed,
         allow: (rule.allow.iter().enumerate())
             .map(|(index, limit)| {
-                extended::read_limit(&Field(format!("{}.allow[{index}]", field.0)), limit)
+                parts::read_limit(&Field(format!("{}.allow[{index}]", field.0)), limit)
             })
             .collect::<Result<_, _>>()?,
     })

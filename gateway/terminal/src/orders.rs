@@ -1,4 +1,4 @@
-//! What a journal keeps for extended programs: their summaries, the keys of cards, own sales and settlements. Pure.
+//! What a journal keeps for orders with lines: the summaries of programs, the keys of cards, own sales and settlements. Pure.
 
 use std::collections::BTreeMap;
 
@@ -14,9 +14,9 @@ use crate::{
     settlement::Settlement,
 };
 
-/// Empty on a terminal that sells under no extended program.
+/// Empty on a terminal that sells under no program that takes lines.
 #[derive(Debug, Default)]
-pub(crate) struct Extended {
+pub(crate) struct Orders {
     pub(crate) summaries: BTreeMap<ProgramId, ProgramSummary>,
     pub(crate) card_keys: Vec<[u8; 32]>,
     /// By the request id of the sale.
@@ -25,7 +25,7 @@ pub(crate) struct Extended {
     pub(crate) settlements: BTreeMap<RequestId, Settlement>,
 }
 
-impl Extended {
+impl Orders {
     /// When the oldest sale or answered settlement was stored, Unix milliseconds.
     pub(crate) fn oldest_ms(&self) -> Option<i64> {
         let answered = self.settlements.values().filter(|it| it.answer.is_some());

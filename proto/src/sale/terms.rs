@@ -1,4 +1,4 @@
-//! What sales of extended programs have in addition: further lines, exceptions, cards, balances and settlements.
+//! The terms of a sale beyond one whole quantity: further lines, exceptions, cards, balances and settlements.
 
 use std::num::NonZeroU32;
 
@@ -12,7 +12,7 @@ use crate::{
     quantity::Amount,
 };
 
-/// The rest of a request under an extended program.
+/// The rest of a request under a program that takes lines.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Terms {
     /// The lines after the first. No product is on two lines.
@@ -29,7 +29,7 @@ pub struct Terms {
     pub card_serial: Option<u32>,
 }
 
-/// The rest of a verdict under an extended program.
+/// The rest of a verdict under a program that takes lines.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct VerdictDetails {
     /// Says more than the reason of a denial.
@@ -80,7 +80,7 @@ pub struct Standing {
     pub window: Window,
 }
 
-/// The rest of a sale under an extended program.
+/// The rest of a sale under a program that takes lines.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct SaleDetails {
     /// The lines after the first, as they were granted.

@@ -1,4 +1,4 @@
-//! The parts of answers that only extended programs have.
+//! The exact parts of answers: lines, the standing of each limit, and settlements.
 
 use quorate_proto::{
     ids::{RequestId, RuleId},
@@ -11,7 +11,7 @@ use quorate_proto::{
 
 use crate::dispatch::Answered;
 
-/// A verdict with only the extended fields, for a request of these lines.
+/// A verdict with only the fields of the balance, for a request of these lines.
 pub(super) fn verdict(
     verdict: &Verdict,
     asked: impl Iterator<Item = Goods>,
@@ -25,7 +25,7 @@ pub(super) fn verdict(
             .and_then(|it| it.granted)
             .unwrap_or(goods.quantity)
             .get(),
-        // An answer that is repeated from before the program was extended has no balance.
+        // An answer that is repeated from before the program took lines has no balance.
         remaining: balance
             .and_then(|it| it.remaining.get(index).copied())
             .unwrap_or(verdict.remaining),

@@ -1,4 +1,4 @@
-//! The cells of a list that only an extended program can read: its own IDs and cards, decimals, and exceptions.
+//! The cells of a list that are read with the summary of its program: its own IDs and cards, decimals, and exceptions.
 
 use quorate_client::NationalId;
 use quorate_proto::{
@@ -10,7 +10,7 @@ use quorate_proto::{
 use super::ListContext;
 use crate::{counts, ids, table::plain};
 
-/// An extended program, as a login describes it.
+/// A program that takes lines, as a login describes it.
 #[derive(Clone, Copy, Debug)]
 pub struct Extended<'a> {
     /// Its schemes, products and exceptions.

@@ -1,4 +1,4 @@
-//! The parts of extended programs in the contracts, and the summary that terminals get.
+//! The products, limits, ID schemes, cards and names of a program in the contracts, and the summary that terminals get.
 
 use super::{Field, FieldError, optional};
 use crate::{

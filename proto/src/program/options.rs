@@ -1,4 +1,4 @@
-//! What only extended programs have, besides lists of limits: classes, schemes of IDs, cards, exceptions and names.
+//! The optional parts of a program: units, classes, schemes of IDs, cards, exceptions and names.
 
 use std::collections::BTreeMap;
 
@@ -233,7 +233,7 @@ pub(super) fn uses_a_later_key(draft: &ProgramDraft) -> bool {
             && languages.is_empty())
 }
 
-/// Checks the keys that only extended programs have, except those of rules.
+/// Checks the optional keys, except those of rules.
 pub(super) fn check(draft: &ProgramDraft) -> Result<(), ProgramError> {
     let units = draft.products.iter().map(|product| &product.unit);
     let mut symbols = units.chain([&draft.unit, &draft.icon]).flatten();

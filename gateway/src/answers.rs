@@ -35,19 +35,19 @@ pub(crate) struct Reader {
     pub(crate) first_product: Option<ProductId>,
     /// Of the program.
     pub(crate) zone: TimeZone,
-    /// Where to find the program, if it is extended.
-    pub(crate) extended: Option<(Arc<ShardMap>, ProgramId)>,
+    /// Where to find the program, if it takes lines.
+    pub(crate) with_lines: Option<(Arc<ShardMap>, ProgramId)>,
 }
 
 impl Reader {
     /// Of a product; `None`: of the first one.
     pub(crate) fn decimals(&self, product: Option<ProductId>) -> Decimals {
-        let program = self.extended_program();
+        let program = self.program_with_lines();
         program.map_or(Decimals::NONE, |it| it.measure(product).decimals)
     }
 
-    fn extended_program(&self) -> Option<&Program> {
-        let (map, id) = self.extended.as_ref()?;
+    fn program_with_lines(&self) -> Option<&Program> {
+        let (map, id) = self.with_lines.as_ref()?;
         map.program(id)
     }
 }
@@ -63,7 +63,7 @@ pub(crate) fn verdict(
     let window = verdict.window;
     let decimals = reader.decimals(lines.clone().next().and_then(|it| it.product));
     let rest = reader
-        .extended_program()
+        .program_with_lines()
         .map(|program| balance::verdict(&verdict, lines, program));
     v1::Verdict {
         decision: match verdict.denied {
@@ -90,7 +90,7 @@ pub(crate) fn verdict(
 
 pub(crate) fn purchases(sales: &[Sale], reader: &Reader) -> Vec<v1::Purchase> {
     let own_site = reader.own_site.as_ref();
-    let program = reader.extended_program();
+    let program = reader.program_with_lines();
     let purchase = |sale: &Sale| {
         if own_site.is_some_and(|own_site| *own_site != sale.site.code) && !reader.in_full {
             let purchase = sale.to_purchase_elsewhere(reader.first_product, &reader.zone);
@@ -119,7 +119,7 @@ pub(crate) fn voided(
     let void = answered.answer;
     let decimals = reader.decimals(void.lines.first().map(|line| line.product));
     let lines = reader
-        .extended_program()
+        .program_with_lines()
         .map(|program| balance::lines(&void.lines, program));
     v1::VoidResponse {
         voided: void.refused.is_none(),
@@ -205,7 +205,7 @@ mod tests {
             in_full: false,
             first_product: ProductId::parse("kf-mask").ok(),
             zone: TimeZone::get("Asia/Seoul").unwrap(),
-            extended: None,
+            with_lines: None,
         }
     }
 

@@ -297,7 +297,7 @@ impl Auth {
             let program = program.ok_or_else(errors::program_unknown)?;
             match program.defined_scheme(scheme) {
                 Some(defined) => NationalId::parse_defined(defined, number),
-                None if program.is_extended() => Err(NationalIdError::NotOfProgram),
+                None if !program.defined_schemes().is_empty() => Err(NationalIdError::NotOfProgram),
                 None => Err(NationalIdError::Scheme(unknown)),
             }
         } else {

@@ -194,9 +194,9 @@ impl Shared {
         let map = self.shards.directory.view();
         let (id, program) = (program, map.as_ref().and_then(|map| map.program(&program)));
         Reader {
-            extended: map
+            with_lines: map
                 .clone()
-                .filter(|_| program.is_some_and(Program::is_extended))
+                .filter(|_| program.is_some_and(Program::takes_lines))
                 .map(|map| (map, id)),
             own_site,
             in_full: self.purchases_in_full,

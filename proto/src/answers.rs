@@ -15,6 +15,14 @@ impl v1::DenialReason {
     }
 }
 
+impl v1::ProgramSummary {
+    /// Whether its sales may have lines, with decimals, `or_less`, exceptions and settlements. Its answers then have a balance.
+    #[must_use]
+    pub const fn takes_lines(&self) -> bool {
+        self.extended
+    }
+}
+
 impl v1::Verdict {
     /// True if it grants the sale, or denies it for a reason that this version knows.
     #[must_use]

@@ -73,7 +73,7 @@ pub struct SaleRequest {
     /// Whether the ID has a wrong check digit. Korean numbers issued since October 2020 have none, so this only counts.
     #[n(8)]
     pub id_mismatch: bool,
-    /// Set if the gateway knows the program as extended.
+    /// Set if the gateway knows that the program takes lines.
     #[n(9)]
     pub terms: Option<Box<Terms>>,
 }
@@ -161,7 +161,7 @@ pub struct Verdict {
     /// Sales in the last month of the window that were not undone at that time, newest first.
     #[n(7)]
     pub sales: Vec<Sale>,
-    /// Set if the program is extended. The units above are then steps of the first line's product, by its tightest limit.
+    /// Set if the program takes lines. The units above are then steps of the first line's product, by its tightest limit.
     #[n(8)]
     pub details: Option<Box<VerdictDetails>>,
 }
@@ -221,7 +221,7 @@ pub struct Sale {
     /// Set if it was copied from the person's record under an earlier pepper.
     #[n(16)]
     pub copied: Option<Copied>,
-    /// Set if the program was extended.
+    /// Set if the program took lines.
     #[n(17)]
     pub details: Option<Box<SaleDetails>>,
 }

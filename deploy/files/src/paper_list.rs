@@ -26,7 +26,7 @@ use crate::{
 
 pub use order_cells::Extended;
 
-/// With the columns of extended programs.
+/// With the columns of programs that take lines.
 const LAYOUT: Layout = Layout {
     columns: &[
         Column::required(
@@ -84,7 +84,7 @@ const PROXY: usize = 4;
 const PRODUCT: usize = 5;
 const EXCEPTION: usize = 6;
 
-/// For a program that is not extended.
+/// For a program that takes no lines.
 const LAYOUT_OF_PRODUCTS: Layout = Layout {
     columns: LAYOUT.columns.split_at(EXCEPTION).0,
     ..LAYOUT
@@ -107,7 +107,7 @@ pub struct ListContext<'a> {
     pub program: ProgramId,
     /// Its products, as a login lists them.
     pub products: &'a [ProductSummary],
-    /// Set if the program is extended.
+    /// Set if the program takes lines.
     pub extended: Option<Extended<'a>>,
     /// The product that the user has named for the whole list.
     pub product: Option<ProductId>,
@@ -135,9 +135,9 @@ pub struct Line {
     pub number: u64,
     /// It names its product.
     pub sale: PaperSale,
-    /// Under an extended program: its product and quantity, which `sale` has rounded up.
+    /// If the program takes lines: its product and quantity, which `sale` has rounded up.
     pub exact: Option<SaleLine>,
-    /// Under an extended program: the ground of an exception.
+    /// If the program takes lines: the ground of an exception.
     pub exception: Option<GroundId>,
     /// The number of the first line that is equal to this one.
     pub repeats: Option<u64>,
@@ -192,7 +192,7 @@ pub fn read<'a>(
 struct Entry {
     line: u64,
     sold_at_ms: i64,
-    /// As it was typed; normalised under an extended program.
+    /// As it was typed; normalised if the program takes lines.
     number: Zeroizing<String>,
     citizen: NationalId,
     /// Rounded up.

@@ -60,6 +60,7 @@ impl NationalId {
     #[must_use]
     pub fn for_program(typed: &str, preferred: &str, program: Option<&ProgramSummary>) -> Self {
         let only = program.and_then(|program| match &program.id_schemes[..] {
+            // Under other programs, released clients send the preferred scheme and get a denial.
             [only] if program.extended => Some(only.as_str()),
             _ => None,
         });

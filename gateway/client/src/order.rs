@@ -1,4 +1,4 @@
-//! A sale under an extended program: exact quantities, several products, `or_less` and exceptions.
+//! What a holder asks for: exact quantities, several products, `or_less` and exceptions.
 
 use quorate_proto::{
     ids::{GroundId, ProductId, ProgramId, RequestId},
@@ -11,7 +11,8 @@ use crate::{
     sale::{RecordedSale, SaleRequest},
 };
 
-/// A [`SaleRequest`] with what only extended programs take. One that is made [from](From) a sale suits every program.
+/// What a holder asks for. Every program takes a [plain](Order::is_plain) order; any other needs one that
+/// [takes lines](v1::ProgramSummary::takes_lines).
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Order {

@@ -63,7 +63,7 @@ impl SignedSlip {
         Self::write_lines(paper, &[], None, by, key, env)
     }
 
-    /// The same under an extended program. `lines`, if there are any, replace the product and quantity of the sale.
+    /// The same with lines and an exception. `lines`, if there are any, replace the product and quantity of the sale.
     ///
     /// # Errors
     /// See [`SealError`].

@@ -169,7 +169,7 @@ impl Terminal {
         self.send_check(sale.to_check(), time_limit)
     }
 
-    /// As [`Terminal::check`]. The verdict's `lines` and `standings` say what is left under an extended program.
+    /// As [`Terminal::check`]. The verdict's `lines` and `standings` say what is left, if the program takes lines.
     ///
     /// # Errors
     /// See [`ReadError`]; a denial is an answer.

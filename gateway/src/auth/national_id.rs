@@ -41,7 +41,7 @@ pub(crate) enum NationalIdError {
     /// Not supported.
     #[error(transparent)]
     Scheme(UnknownIdScheme),
-    /// Neither built in, nor defined by this extended program.
+    /// Neither built in, nor defined by this program, which defines others.
     #[error("the program has no ID scheme of this name")]
     NotOfProgram,
     /// Not a number of its scheme.

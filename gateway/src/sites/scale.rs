@@ -16,8 +16,8 @@ pub(crate) struct Scale {
     pub(crate) levels: StockLevels,
     /// `None`: pieces.
     pub(crate) unit: Option<Arc<str>>,
-    /// Whether its program is extended: answers then have exact quantities beside the whole ones.
-    pub(crate) is_extended: bool,
+    /// Whether answers have exact quantities beside the whole ones.
+    pub(crate) is_exact: bool,
 }
 
 /// The scales of all products.
@@ -35,7 +35,7 @@ impl Scale {
             decimals: measure.decimals,
             levels: program.stock_levels(Some(product)),
             unit: measure.unit.map(Arc::from),
-            is_extended: program.is_extended(),
+            is_exact: program.takes_lines(),
         }
     }
 
@@ -57,7 +57,7 @@ impl Scales {
         }
         // The stock of a removed program stays at its sites.
         let removed = &map.view().removed_programs;
-        let is_whole = !removed.is_empty() && !removed.iter().any(Program::is_extended);
+        let is_whole = !removed.is_empty() && !removed.iter().any(Program::takes_lines);
         Scales {
             listed,
             unlisted: is_whole.then(Scale::default),

@@ -56,7 +56,7 @@ pub(crate) struct Stock {
     pub(crate) available: Option<u64>,
     /// Whole units reserved by number tickets, rounded down; `None` as for `available`.
     pub(crate) held: Option<u32>,
-    /// `available` exactly; `None` as for that, or if the product's program is not extended.
+    /// `available` exactly; `None` as for that, or if the product's scale is not exact.
     pub(crate) decimal_available: Option<String>,
     /// `held` exactly; `None` as for `decimal_available`.
     pub(crate) decimal_held: Option<String>,
@@ -92,7 +92,7 @@ impl Stock {
     fn of(record: &StockRecord, scale: &Scale, levels_only: bool) -> Stock {
         let reported = record.is_reported().then_some(record);
         let counted = reported.filter(|_| !levels_only);
-        let exact = counted.filter(|_| scale.is_extended);
+        let exact = counted.filter(|_| scale.is_exact);
         let step_ms = if levels_only {
             limits::PUBLIC_LEVELS_TIME_STEP_MS
         } else {

@@ -4,7 +4,7 @@
 //! its own ([`file`]) and syncs each before the sale is reported. [`hand_in`] uploads them to a gateway, in any order,
 //! as often as necessary. [`PointOfSale::undo`] undoes a slip, and [`PointOfSale::review`] applies the stored rule to a sale;
 //! neither needs a connection. Settled slips are kept for 35 days, and [sent again](Resend) if the cluster may have lost them.
-//! [`PointOfSale::sell_order`] and [`PointOfSale::settle`] serve extended programs: decimals, baskets, cards and pumps.
+//! [`PointOfSale::sell_order`] and [`PointOfSale::settle`] also serve decimals, baskets, cards and pumps.
 //!
 //! Invariants: a sale has one request id, online and on paper, so that a sale whose online outcome is unknown is
 //! recorded once; a slip is on disk before the goods are handed over; a slip is kept until a gateway has returned its

@@ -1,4 +1,4 @@
-//! What a terminal can say about a sale under an extended program from its journal alone. Pure.
+//! What a terminal can say about an order from its journal alone. Pure.
 
 use quorate_client::{Holder, NationalId, Order, Rejection, SaleLine, TerminalIdentity};
 use quorate_proto::{
@@ -26,14 +26,14 @@ pub(crate) struct Offline<'a> {
 }
 
 impl Offline<'_> {
-    /// The lines for its slip; none for a program that is not extended. With `or_less`, the line has as much as seems to fit.
+    /// The lines for its slip; none for a program that takes none. With `or_less`, the line has as much as seems to fit.
     pub(crate) fn lines(&self) -> Result<Vec<SaleLine>, Rejection> {
         let order = self.order;
         let Some(program) = self.slips.summary(order.sale.program) else {
             if order.is_plain() && !order.sale.citizen.is_card() {
                 return Ok(Vec::new());
             }
-            return Err(not_extended());
+            return Err(takes_no_lines());
         };
         let holder = self.holder(&order.sale.citizen, program)?;
         let mut lines = goods::ordered(order, program).map_err(goods::rejection)?;
@@ -121,7 +121,7 @@ pub(crate) fn read_holder(
     })
 }
 
-pub(crate) fn not_extended() -> Rejection {
+pub(crate) fn takes_no_lines() -> Rejection {
     Rejection {
         reason: Some(ErrorReason::UnknownProgram),
         message: "no gateway answers, and this terminal does not know that the program takes decimals, baskets, settlements or cards: \

@@ -1,4 +1,4 @@
-//! What a terminal remembers of its sales under an extended program. Pure.
+//! What a terminal remembers of its sales with lines. Pure.
 //!
 //! Sales to cards are counted against the card's limits during an outage. Sales with `or_less` are remembered for their settlement.
 //! Invariant: nothing here is derived from a typed ID.

@@ -72,7 +72,7 @@ pub struct PaperReceipt {
 /// Why nothing was sold.
 #[derive(Debug, thiserror::Error)]
 pub enum SellError {
-    /// A gateway refused the request as wrong, or would by what the journal knows of an extended program. Nothing was recorded.
+    /// A gateway refused the request as wrong, or would by what the journal knows of the program. Nothing was recorded.
     #[error(transparent)]
     Refused(WriteError),
     /// No gateway answered, and the ID is not valid.
@@ -199,7 +199,7 @@ impl<O: Online> PointOfSale<O> {
     /// See [`ReadError`]: what was stored before stays.
     pub async fn prepare(&self, program: ProgramId, patience: Duration) -> Result<(), ReadError> {
         let mut programs = self.keep_programs(patience).await?.into_iter();
-        if let Some(summary) = programs.find(|it| it.extended && it.id == program.as_str())
+        if let Some(summary) = programs.find(|it| it.takes_lines() && it.id == program.as_str())
             && let Err(error) =
                 self.journal
                     .lock()
@@ -365,7 +365,7 @@ impl<O: Online> PointOfSale<O> {
         self.sell_order_on_paper(request_id, &sale.clone().into(), cause, maybe_recorded)
     }
 
-    /// The same for an order. Under an extended program, the ID or card and the lines are checked first. With `or_less`, the slip has
+    /// The same for an order. If the program takes lines, the ID or card and the lines are checked first. With `or_less`, the slip has
     /// as much as can be left of the ration, and is [held](Slips::is_held) for its settlement.
     ///
     /// # Errors

@@ -1,4 +1,4 @@
-//! Applies the stored limits of an extended program to a sale for which no gateway can be asked. Pure.
+//! Applies the stored limits of a program to a sale for which no gateway can be asked. Pure.
 //!
 //! The result is an upper bound. A card says the class and the members, and the terminal subtracts its own sales to that card. It
 //! knows no blocks, and no sales of other terminals. For a typed ID, only the limits that are the same for everybody apply.

@@ -1,7 +1,7 @@
 //! Applies the stored rule to a sale for which no gateway can be asked. Pure.
 //!
 //! The result is advice for the clerk. A terminal does not know what the person has bought before, not even on its own slips,
-//! because it cannot read their IDs. Cards are the exception: `ration.rs` has the limits of extended programs.
+//! because it cannot read their IDs. Cards are the exception: `ration.rs` applies their limits.
 
 use std::fmt;
 
@@ -25,7 +25,7 @@ pub struct Review {
     pub is_rule_known: bool,
     /// Empty: nothing is known that speaks against the sale.
     pub objections: Vec<Objection>,
-    /// Under an extended program: the most that can be left of each product before this sale, as far as a limit is known.
+    /// If the program takes lines: the most that can be left of each product before this sale, as far as a limit is known.
     pub remaining: Vec<SaleLine>,
 }
 
@@ -47,7 +47,7 @@ pub enum Objection {
     NotTheirDay,
     /// More units than this, which is the person's whole ration.
     OverLimit(u32),
-    /// The ID or card is not valid under an extended program. No slip is written for it.
+    /// The ID or card is not valid under the program. No slip is written for it.
     InvalidId(HolderError),
     /// The ID was typed, and the program requires a card.
     CardRequired,

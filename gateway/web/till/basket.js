@@ -1,6 +1,6 @@
-// The events of a basket under an extended program: quantities, further products, and what the camera has read.
+// The events of a basket: quantities, further products, and what the camera has read.
 
-import { onSale } from "./books.js";
+import { onSale, takesLines } from "./books.js";
 import { chosen, goodsChosen, isDecided, schemesOf, typed } from "./counter.js";
 import { EMPTY } from "./entry.js";
 import { idAtEnd, isCertain } from "./id.js";
@@ -66,7 +66,7 @@ export function amountChanged(state, by) {
 export function furtherLine({ books, choices, decimalMark }) {
   const { program, product } = onSale(books);
   const steps = readQuantity(choices.amount, product, decimalMark);
-  if (!program.extended || typeof steps === "string" || steps <= 0) return null;
+  if (!takesLines(program) || typeof steps === "string" || steps <= 0) return null;
   const others = choices.basket.filter((line) => line.product !== product.id);
   const basket = [...others, { product: product.id, quantity: textOf(steps, product.decimals) }];
   const next = program.products.find(({ id }) => !basket.some((line) => line.product === id));

@@ -3,7 +3,7 @@
 import { msOf, startOfDayMs, UNKNOWN_CLOCK } from "./clock.js";
 import { DECIMALS_MAX, stepsIn, stepsOf, textOf, wholeUp } from "./quantity.js";
 
-/** @import { Books, Change, Goods, Line, Product, Sale, Site, SiteSale, State, Task } from "./types.js" */
+/** @import { Books, Change, Goods, Line, Product, Program, Sale, Site, SiteSale, State, Task } from "./types.js" */
 
 /** `SaleKind` of the contract. */
 const PAPER = 2;
@@ -31,6 +31,12 @@ export const UNREAD = {
  * @returns {Site | undefined}
  */
 export const siteFrom = (stored) => stored && { programs: [{ ...stored, id: stored.program }], ...stored };
+
+/**
+ * Whether the sales of a program have lines: decimals, baskets, exceptions and settlements.
+ * @param {Program | undefined} program
+ */
+export const takesLines = (program) => Boolean(program?.extended);
 
 /**
  * Every product of every program. The first is the default.
@@ -149,7 +155,7 @@ export function listed(state) {
 export const lastSale = (state) => listed(state).find((sale) => isSold(sale) && !sale.isForeign);
 
 /**
- * The ledger lists each line of a sale as a row. This gives one sale for each request, with `lines` if its program is extended.
+ * The ledger lists each line of a sale as a row. This gives one sale for each request, with `lines` if its program takes them.
  * @param {Books} books
  * @param {SiteSale[]} rows
  */
@@ -159,7 +165,7 @@ export function joined(books, rows) {
   for (const row of rows) {
     const sale = sales.get(row.requestId) ?? row;
     const line = { product: row.product, quantity: row.decimalQuantity || String(row.quantity) };
-    sales.set(row.requestId, lookUp(books, row)?.program.extended ? { ...sale, lines: [...(sale.lines ?? []), line] } : row);
+    sales.set(row.requestId, takesLines(lookUp(books, row)?.program) ? { ...sale, lines: [...(sale.lines ?? []), line] } : row);
   }
   return [...sales.values()];
 }
@@ -208,7 +214,7 @@ const heldUsed = (sale, product) =>
   sale?.held && !sale.isUnsure && !sale.isUndone ? Math.min(stepsIn(sale.held, product), stepsIn(linesOf(sale), product)) : 0;
 
 /**
- * As `ticketChange`, for the lines of an extended program. What a settlement gives back is held again.
+ * As `ticketChange`, for a sale with lines. What a settlement gives back is held again.
  * @param {Sale | undefined} before
  * @param {Sale | null} after
  * @returns {Change[]}

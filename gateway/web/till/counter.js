@@ -1,6 +1,6 @@
 // The events of the customer at the counter, from the first digit to the sale.
 
-import { catalogue, isAuthorised, onSale, settlementOf, withLines } from "./books.js";
+import { catalogue, isAuthorised, onSale, settlementOf, takesLines, withLines } from "./books.js";
 import { EMPTY, edited, personIn } from "./entry.js";
 import { needsEnd, normalize, schemesIn, whole } from "./id.js";
 import { grounds, offerOf, quantities } from "./offer.js";
@@ -19,7 +19,7 @@ export const FREE = { entry: EMPTY, customer: null, choices: NO_CHOICES, sold: n
 export const schemesOf = ({ books }) => schemesIn(onSale(books).program);
 
 /** @param {State} state */
-export const isExtended = ({ books }) => Boolean(books.site && onSale(books).program.extended);
+export const hasBasket = ({ books }) => Boolean(books.site && takesLines(onSale(books).program));
 
 /**
  * Whether the clerk has confirmed the sale, so that it can no longer change.
@@ -131,7 +131,7 @@ function questionOf({ books, choices }, citizen) {
   const { program, product } = onSale(books);
   const proxy = { ground: choices.ground, buyer: whole(choices.buyer, schemesIn(program)) ?? undefined };
   const question = { citizen, program: program.id, product: product.id, proxy: choices.ground ? proxy : undefined };
-  if (!program.extended) return question;
+  if (!takesLines(program)) return question;
   // The answer for the smallest quantity has all limits, so the till can try any basket without asking again.
   const first = program.products.find(({ id }) => id === choices.basket[0]?.product) ?? product;
   const lines = [{ product: first.id, quantity: textOf(1, first.decimals) }];
@@ -155,7 +155,7 @@ export function checked(state, { serial, mark, answer }) {
  * @param {State} state
  */
 function termsOf(state) {
-  if (!isExtended(state)) {
+  if (!hasBasket(state)) {
     const offer = offerOf(state);
     return offer && { isDoubtful: offer.isDoubtful, asked: {}, goods: { quantity: offer.quantity, tickets: offer.tickets } };
   }

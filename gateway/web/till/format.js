@@ -1,6 +1,6 @@
 // Times, goods and sales in the clerk's words, for all parts of the view.
 
-import { linesOf, lookUp, onSale, productOf } from "./books.js";
+import { linesOf, lookUp, onSale, productOf, takesLines } from "./books.js";
 import { inZone } from "./clock.js";
 import { html as untypedHtml } from "./libraries.js";
 import { textOf } from "./quantity.js";
@@ -49,7 +49,7 @@ export const productName = ({ id, name }) => named("products", id) ?? (name || i
 
 /** @param {{ program: Program, product: Product }} goods */
 export function goodsName({ program, product }) {
-  const isPlain = productName(product) === program.id || (program.extended && till.value.books.site?.programs.length === 1);
+  const isPlain = productName(product) === program.id || (takesLines(program) && till.value.books.site?.programs.length === 1);
   return isPlain ? productName(product) : `${productName(product)} (${programName(program)})`;
 }
 
@@ -114,7 +114,7 @@ export const described = (sale) => words.sale(customerName(sale.name), soldQuant
  * @returns {string}
  */
 export function denialText({ reason, detail = 0 }) {
-  if (!onSale(till.value.books).program.extended) return words.reasons[reason];
+  if (!takesLines(onSale(till.value.books).program)) return words.reasons[reason];
   const { notEntitled, cardBlocked, usedUp, notToday, noVisitLeft } = words.ration;
   return [null, notEntitled, cardBlocked][detail] ?? [null, usedUp, notToday, noVisitLeft][reason] ?? words.reasons[reason];
 }

@@ -56,7 +56,7 @@ const keys = {
 };
 
 /** @type {(state: State, by: number) => Step} */
-const stepped = (state, by) => (counter.isExtended(state) ? basket.amountChanged : counter.quantityChanged)(state, by);
+const stepped = (state, by) => (counter.hasBasket(state) ? basket.amountChanged : counter.quantityChanged)(state, by);
 
 /**
  * @param {State} state

@@ -1,4 +1,4 @@
-// What the till offers under an extended program: the limits of the customer at the counter, and whether the basket fits them.
+// What the till offers for a basket: the limits of the customer at the counter, and whether the basket fits them.
 //
 // The limits come from the ledger's answer, or else from today's rule and the card. Amounts are millionths of millionths of the
 // program's unit, because a quantity and a weight have six decimals each.

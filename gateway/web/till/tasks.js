@@ -1,6 +1,6 @@
 // The events of the forms beside the counter: goods in, a count, tickets, the notice, and the undoing of a sale.
 
-import { lastSale, lookUp, onSale, productOf, shelf } from "./books.js";
+import { lastSale, lookUp, onSale, productOf, shelf, takesLines } from "./books.js";
 import { FREE, hasBought, schemesOf, typed } from "./counter.js";
 import { EMPTY, personIn } from "./entry.js";
 import { idAtEnd, isCertain, normalize, schemesIn } from "./id.js";
@@ -135,9 +135,9 @@ function stockWork({ kind, text }, { books, decimalMark }) {
     const { stored = "", fault } = requiredLine(text, NOTICE_BYTES_MAX);
     return fault && fault !== "blank" ? fault : changing("setNotice", { notice: stored });
   }
-  const units = program.extended ? readQuantity(text, measure, decimalMark) : (readUnits(text) ?? "units");
+  const units = takesLines(program) ? readQuantity(text, measure, decimalMark) : (readUnits(text) ?? "units");
   if (typeof units === "string") return units;
-  if (kind === "goodsIn" ? units === 0 : units < 0) return program.extended ? "quantity" : "units";
+  if (kind === "goodsIn" ? units === 0 : units < 0) return takesLines(program) ? "quantity" : "units";
   if (kind === "count") return { type: "count", product, units };
   if (kind === "tickets") return changing("setHeld", { product, ...field("held", units, measure) });
   if (units > 0) return changing("receiveStock", { product, ...field("quantity", units, measure) });

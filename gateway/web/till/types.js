@@ -103,7 +103,7 @@
  * @property {string | null} [undoId] The request that undoes it, until that is answered.
  * @property {boolean} [isUndone]
  * @property {boolean} [isRefused] The ledger has refused to undo it.
- * @property {Line[]} [lines] Under an extended program, as settled. `product` and `quantity` are the first, rounded up.
+ * @property {Line[]} [lines] As settled, if the program takes lines. `product` and `quantity` are the first, rounded up.
  * @property {Line[]} [held] Instead of `tickets`: the most that it takes from the held stock.
  * @property {string} [exception] The ground that the clerk has stated.
  * @property {boolean} [orLess] It was granted before the quantity was known.
@@ -192,7 +192,7 @@
 
 /**
  * What the clerk has chosen for the next sale. Only that sale or Escape ends it.
- * An extended program has `amount` instead of `quantity`: the text for the chosen product. `basket` has the other products.
+ * A basket has `amount` instead of `quantity`: the text for the chosen product. `basket` has the other products.
  * @typedef {{ quantity: number | null, ground: string, buyer: string, hasTicket: boolean, amount: string, basket: Line[],
  *   exception: string }} Choices
  */

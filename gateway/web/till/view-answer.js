@@ -2,7 +2,7 @@
 
 import { onSale } from "./books.js";
 import { msOf } from "./clock.js";
-import { isExtended, schemesOf, sell } from "./counter.js";
+import { hasBasket, schemesOf, sell } from "./counter.js";
 import { faultOf } from "./entry.js";
 import { className, customerName, day, denialText, html, named, productName, quantities, soldName, wordFor } from "./format.js";
 import { CONFIRM_KEY, OVERRULE_KEY } from "./machine.js";
@@ -34,7 +34,7 @@ const symbols = {
 
 export function Answer() {
   const state = till.value;
-  const offer = isExtended(state) ? basketOf(state) : offerOf(state);
+  const offer = hasBasket(state) ? basketOf(state) : offerOf(state);
   const { colour = "", headline, details = [], rest } = screenOf(state, offer);
   const symbol = wordFor(symbols, offer?.isDoubtful ? "doubt" : colour);
   const who = state.customer ? holderOf(state, state.customer) : state.sold?.name && customerName(state.sold.name);
@@ -79,7 +79,7 @@ function screenOf(state, offer) {
   if (!("verdict" in answer)) return { headline: words.checking };
   const { nextEligibleTime: next } = answer.verdict;
   const details = [next && words.nextTime(day(msOf(next))), !reading.checkDigitFits && words.readAgain];
-  const limits = isExtended(state) && standings(state, sharesOf(state, customer, answer.verdict));
+  const limits = hasBasket(state) && standings(state, sharesOf(state, customer, answer.verdict));
   return { colour: "bad", headline: denialText(answer.verdict), details, rest: [limits, purchases(answer.verdict)] };
 }
 

@@ -1,4 +1,4 @@
-// What the clerk can choose under an extended program: the quantity, further products, and an exception.
+// What the clerk can choose for a basket: the quantity, further products, and an exception.
 
 import { amountTyped, furtherLine, lineAdded, lineRemoved } from "./basket.js";
 import { onSale } from "./books.js";

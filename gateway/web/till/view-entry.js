@@ -31,7 +31,7 @@ const keyboard = () => (hasLetters(counter.schemesOf(till.value)) ? "text" : "nu
 export function Entry() {
   const state = till.value;
   const warning = needsSetting(state.books.clock) && html`<p class="warning">${words.wrongClock}</p>`;
-  if (counter.isExtended(state)) {
+  if (counter.hasBasket(state)) {
     const { entry, customer } = state;
     const canBeEnded = !customer && whole(entry.text, counter.schemesOf(state)) && needsEnd(entry.text, counter.schemesOf(state));
     // The number pad of a phone may have no Enter.

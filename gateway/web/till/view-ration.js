@@ -1,4 +1,4 @@
-// The answer under an extended program: what is available, the button that sells, and how each limit stands.
+// The answer for a basket: what is available, the button that sells, and how each limit stands.
 
 import { isAuthorised, onSale, productOf } from "./books.js";
 import { sell } from "./counter.js";

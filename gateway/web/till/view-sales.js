@@ -1,7 +1,7 @@
 // The sales of the site's day.
 
 import { isAuthorised, isSettleable, isSold, linesOf, listed, sumOfUnits, todayMs } from "./books.js";
-import { handedOver, isExtended } from "./counter.js";
+import { handedOver, hasBasket } from "./counter.js";
 import { customerName, day, html, named, quantities, soldName, soldQuantity, time, wordFor } from "./format.js";
 import { summed } from "./quantity.js";
 import { settleAsked } from "./settling.js";
@@ -26,7 +26,7 @@ export function Sales() {
     return drawn.get(sale.requestId)?.row;
   });
   // Litres and kilograms have no common sum.
-  const hasLines = isExtended(till.value) || counted.some((sale) => sale.lines);
+  const hasLines = hasBasket(till.value) || counted.some((sale) => sale.lines);
   const sum = hasLines ? quantities(summed(counted.flatMap(linesOf))) : words.units(sumOfUnits(counted));
   const totals = [words.sales(counted.length), sum].filter(Boolean).join(" · ");
   return html`<h2>${words.today} <b>${totals}</b></h2><ul>${rows}</ul>`;

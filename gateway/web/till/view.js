@@ -1,6 +1,6 @@
 // The page of the till: it draws the state, and turns clicks into events.
 
-import { hasUnsent, isUnreported, lastSale, onSale } from "./books.js";
+import { hasUnsent, isUnreported, lastSale, onSale, takesLines } from "./books.js";
 import { Enrol } from "./enrol.js";
 import { described, html } from "./format.js";
 import { CONFIRM_KEY, noted } from "./machine.js";
@@ -24,7 +24,7 @@ export function App({ enrolled }) {
   if (!books.site)
     return html`<main class="enrol"><p>${isOnline && refused === null ? words.checking : explain(refused)}</p></main>`;
   return html`<${Header} />
-    <main class=${onSale(books).program.extended ? "extended" : undefined}>
+    <main class=${takesLines(onSale(books).program) ? "with-basket" : undefined}>
       <${Notes} /><${Entry} /><${Answer} /><${Settlement} /><${Grants} />
       ${books.isRevoked && html`<section class="enrol again"><${Enrol} enrolled=${enrolled} /></section>`}</main>
     <aside><${Stock} /><${Tasks} /><${Problems} /><${Sales} /></aside>

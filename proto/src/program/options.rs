@@ -68,10 +68,17 @@ pub struct Names {
 }
 
 impl Program {
-    /// Whether it uses anything that came with the fifth cluster version. Only then may its sales have several lines, decimals,
-    /// exceptions and settlements, and its answers have a balance.
+    /// Whether it uses anything that came with the fifth cluster version. This is a storage version: use it only for version
+    /// gates, and to keep the output of earlier releases for the programs that they could read.
     #[must_use]
     pub const fn is_extended(&self) -> bool {
+        self.is_extended
+    }
+
+    /// Whether its sales may have lines, with decimals, `or_less`, exceptions and settlements. Its answers then have a balance.
+    #[must_use]
+    pub const fn takes_lines(&self) -> bool {
+        // Builds before the fifth cluster version cannot read such sales, and may serve any program that they can read.
         self.is_extended
     }
 

@@ -150,7 +150,7 @@ impl Sale {
         }
     }
 
-    /// Adds the lines of an extended program to [`Sale::to_purchase_elsewhere`], and rounds its quantity up.
+    /// Adds the lines to [`Sale::to_purchase_elsewhere`], and rounds its quantity up.
     #[must_use]
     pub fn with_lines(&self, purchase: v1::Purchase, program: &Program) -> v1::Purchase {
         let first = self.lines().next().map_or(0, |line| line.kept);
@@ -162,7 +162,7 @@ impl Sale {
         }
     }
 
-    /// Adds all that an extended program records to [`Sale::to_purchase`].
+    /// Adds the lines and the other details to [`Sale::to_purchase`].
     #[must_use]
     pub fn with_details(&self, purchase: v1::Purchase, program: &Program) -> v1::Purchase {
         let decimals = program.measure(self.goods.product).decimals;

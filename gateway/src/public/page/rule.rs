@@ -77,6 +77,7 @@ impl RuleText {
                     .extend(text.groups.is_empty().then(|| words.no_ration.to_string()));
                 text.say_shared_once();
             }
+            // The released page of the other programs has no notes.
             if offer.program.is_extended() {
                 text.notes.extend(writer.notes(rule));
             }

@@ -185,7 +185,7 @@ impl Context<'_> {
         };
         // Minutes on foot are of no use to somebody who needs fuel.
         let distance = |distance_m| {
-            if self.shown.scale.is_extended {
+            if self.shown.scale.is_exact {
                 words.length(distance_m)
             } else {
                 words.distance(distance_m)

@@ -65,8 +65,8 @@ const COLUMNS: &str = "code,name,type,address,region,latitude,longitude,product,
                        sales_stopped,suspended,notice,updated_at,received_at,last_sale_at,\
                        distance_m";
 
-/// The further columns for an extended program.
-const EXTENDED_COLUMNS: &str = ",decimal_available,decimal_held,unit";
+/// The further columns for exact quantities.
+const EXACT_COLUMNS: &str = ",decimal_available,decimal_held,unit";
 
 pub(super) fn write(
     format: Format,
@@ -146,8 +146,8 @@ fn geo_json(envelope: &Envelope, found: &[Found<'_>], shown: &Shown) -> Vec<u8> 
 
 /// RFC 4180, with the fields of the JSON rows as columns. Names and notices are written by sites, so none is a formula.
 fn csv(found: &[Found<'_>], shown: &Shown) -> Vec<u8> {
-    let further = if shown.scale.is_extended {
-        EXTENDED_COLUMNS
+    let further = if shown.scale.is_exact {
+        EXACT_COLUMNS
     } else {
         ""
     };

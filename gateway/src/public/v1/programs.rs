@@ -99,11 +99,11 @@ impl ProductName {
     fn of(offer: Offer<'_>, scales: &Scales) -> ProductName {
         let program = offer.program;
         let measure = program
-            .is_extended()
+            .takes_lines()
             .then(|| program.measure(Some(offer.product)));
         let scale = scales
             .get(offer.product)
-            .filter(|it| it.is_extended || program.is_extended());
+            .filter(|it| it.is_exact || program.takes_lines());
         ProductName {
             id: offer.product.to_string(),
             name: offer.name(),

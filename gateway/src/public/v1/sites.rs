@@ -61,7 +61,7 @@ pub(in crate::public) fn answer(app: &App, query: Option<&str>, headers: &Header
         query.format,
         shown.program,
         shown.product,
-        shown.scale.is_extended,
+        shown.scale.is_exact,
         all.len(),
         freshness.is_complete(),
     );

@@ -367,7 +367,8 @@ pub(in crate::service) fn recorded(
     let slip = recorded.answer;
     let in_full = reader.in_full || reader.own_site.is_none();
     let decimals = reader.decimals(slip.product);
-    let exactly = |steps: u32| (in_full && reader.extended.is_some()).then(|| decimals.text(steps));
+    let exactly =
+        |steps: u32| (in_full && reader.with_lines.is_some()).then(|| decimals.text(steps));
     let (outcome, rejection) = match slip.result {
         SlipResult::Accepted => (v1::SlipOutcome::Accepted, None),
         SlipResult::Duplicate => (v1::SlipOutcome::Duplicate, None),

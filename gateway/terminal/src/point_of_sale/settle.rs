@@ -283,7 +283,7 @@ impl<O: Online> PointOfSale<O> {
         let citizen = handed.citizen()?;
         let program = slips
             .summary(handed.program)
-            .ok_or_else(|| refused(offline::not_extended()))?;
+            .ok_or_else(|| refused(offline::takes_no_lines()))?;
         let now_ms = slips.ledger_time_ms(self.env.unix_ms());
         offline::read_holder(citizen, program, slips, now_ms).map_err(refused)?;
         let tag = self.online.identity().key.card_tag(citizen);
@@ -335,7 +335,7 @@ fn checked(handed: &HandedOver, slips: &Slips) -> Result<HandedOver, SellError> 
     }
     let Some(program) = slips.summary(handed.program) else {
         if slips.find(handed.sale).is_some() {
-            return Err(refused(offline::not_extended()));
+            return Err(refused(offline::takes_no_lines()));
         }
         return Ok(handed);
     };

@@ -32,7 +32,7 @@ pub enum LinesError {
     /// The fields `quantity` and `product`.
     #[error(transparent)]
     Goods(#[from] GoodsError),
-    /// The program is not extended, or not known.
+    /// The program takes no lines, or is not known.
     #[error(
         "the program takes one whole quantity only, without `lines`, `or_less`, `exception` or a settlement"
     )]
@@ -113,12 +113,12 @@ ordered!(RecordRequest, |record| record.or_less, false);
 ordered!(Slip, |_| false, true);
 
 impl Ordered<'_> {
-    /// The first line, and the rest if the program is extended. `None`: the caller does not know the program.
+    /// The first line, and the rest if the program takes lines. `None`: the caller does not know the program.
     ///
     /// # Errors
     /// See [`LinesError`].
     pub fn read(self, program: Option<&Program>) -> Result<(Goods, Option<Terms>), LinesError> {
-        let Some(program) = program.filter(|program| program.is_extended()) else {
+        let Some(program) = program.filter(|program| program.takes_lines()) else {
             if self.or_less || !self.lines.is_empty() || !self.exception.is_empty() {
                 return Err(LinesError::NotExtended);
             }
@@ -171,7 +171,7 @@ pub fn settled_lines(
     program: &Program,
     lines: &[v1::Line],
 ) -> Result<Vec<(ProductId, u32)>, LinesError> {
-    if !program.is_extended() {
+    if !program.takes_lines() {
         return Err(LinesError::NotExtended);
     }
     if !(1..=limits::LINES_MAX).contains(&lines.len()) {

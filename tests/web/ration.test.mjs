@@ -1,4 +1,4 @@
-// The till under extended programs, without a browser or a cluster: node tests/web/ration.test.mjs
+// The till under programs that take lines, without a browser or a cluster: node tests/web/ration.test.mjs
 
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
@@ -212,10 +212,12 @@ test("a journal of format 3 is read, and the stock allows for all that waits in 
   assert.equal(books.shelf(known, "petrol").onHand, 6_600_500 + 10_000 - 3125 - 25_000);
 });
 
-test("the browser chooses among the program's languages, and other programs have Korean and English", () => {
+test("the browser chooses among the program's languages, and Korea's pages have Korean and English", () => {
   const chosen = (program, ...wanted) => Object.values(language.choose(language.offeredBy(program), wanted));
   const listing = (...tags) => ({ extended: true, languages: tags.map((language) => ({ language })) });
   assert.deepEqual([chosen({}, "es-PE", "en")[0], chosen({}, "en-GB")[0]], ["ko", "en"]);
+  const inZone = (timeZone) => chosen({ timeZone }, "es-PE")[0];
+  assert.deepEqual(["America/Lima", "Asia/Seoul"].map(inZone), ["es", "ko"]);
   assert.deepEqual([chosen(listing(), "si")[0], chosen(listing(), "ar-EG")[0]], ["en", "ar"]);
   assert.deepEqual(chosen(listing("en", "es"), "qu", "es-PE"), ["es", "es", "es-PE"]);
   assert.deepEqual(chosen(listing("zh-TW", "es"), "ko"), ["zh-TW", "en", "en"]);

@@ -6,6 +6,7 @@ use http::{
     header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS},
 };
 use http_body_util::Full;
+use quorate_proto::program::Program;
 
 use crate::http::answer::Answer;
 
@@ -38,6 +39,13 @@ impl File {
         };
         Answer::ok(content_type, self.text.into())
     }
+}
+
+/// Whether the pages of a program are those of Korea's mask scheme: Korean and English, with a mask as their icon.
+///
+/// They were released for programs that cannot name languages or an icon, and suit only those in Korea.
+pub(crate) fn has_korean_pages(program: &Program) -> bool {
+    !program.is_extended() && matches!(program.time_zone(), "Asia/Seoul" | "ROK")
 }
 
 /// An answer to a page that handles secrets: the browser loads nothing for it from elsewhere, sends its address to nobody,

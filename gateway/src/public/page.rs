@@ -71,7 +71,7 @@ pub(super) fn answer(
         .with(CONTENT_SECURITY_POLICY, policy(app, path))
         // The address of the page says where its visitor is.
         .with(REFERRER_POLICY, HeaderValue::from_static("no-referrer"));
-    Some(if view.is_extended() && view.params.lang.is_none() {
+    Some(if view.follows_browser && view.params.lang.is_none() {
         answer.varies_by("Accept-Language")
     } else {
         answer

@@ -193,7 +193,7 @@ fn answer(path: &str, contract: &[u8], program: Option<&Program>) -> Answer {
 
 /// `program` is the default one.
 fn text_of(file: &File, program: Option<&Program>) -> Cow<'static, str> {
-    let program = program.filter(|program| program.is_extended());
+    let program = program.filter(|program| !web::has_korean_pages(program));
     let own = program.and_then(|program| look::text(file.path, file.text, program));
     own.map_or(Cow::Borrowed(file.text), Cow::Owned)
 }

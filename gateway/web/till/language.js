@@ -5,15 +5,18 @@
 /** The files in `languages`. The first stands in for any other language. */
 export const SHIPPED = ["en", "ko", "es", "ar"];
 
+const KOREAN_ZONES = ["Asia/Seoul", "ROK"];
+
 /** @param {string} tag */
 const primary = (tag) => tag.toLowerCase().split("-")[0];
 
 /**
- * The languages of a program's pages, the default first. Null: it is not extended, and has Korean and English.
- * @param {Pick<Program, "extended" | "languages">} program
+ * The languages of a program's pages, the default first. Null: it has Korea's pages, in Korean and English.
+ * The gateway's `has_korean_pages` decides likewise.
+ * @param {Partial<Pick<Program, "extended" | "languages" | "timeZone">>} program
  */
-export function offeredBy({ extended, languages = [] }) {
-  if (!extended) return null;
+export function offeredBy({ extended, languages = [], timeZone = KOREAN_ZONES[0] }) {
+  if (!extended && KOREAN_ZONES.includes(timeZone)) return null;
   return languages.length > 0 ? languages.map((names) => names.language) : SHIPPED;
 }
 

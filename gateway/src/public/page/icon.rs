@@ -1,12 +1,12 @@
-//! The sign of the page: Korea's mask, or the symbol of an extended program.
+//! The sign of the page: Korea's mask, or the symbol of a program.
 
 use askama::Template;
 use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
 
 use super::{files, render};
-use crate::public::offers::Offer;
+use crate::{http::web::has_korean_pages, public::offers::Offer};
 
-/// The symbol of an extended program that has none.
+/// The symbol of a program that has none.
 const SYMBOL: &str = "📍";
 
 /// The sign of the page.
@@ -25,7 +25,9 @@ struct SymbolPicture<'a> {
 
 impl Icon {
     pub(super) fn of(offer: Option<Offer<'_>>) -> Icon {
-        let program = offer.map(|it| it.program).filter(|it| it.is_extended());
+        let program = offer
+            .map(|it| it.program)
+            .filter(|it| !has_korean_pages(it));
         let symbol = program.map(|it| it.icon().unwrap_or(SYMBOL).to_owned());
         let href = symbol.as_deref().map_or_else(
             || files::ASSETS.icon.clone(),

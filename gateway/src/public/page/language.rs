@@ -5,7 +5,7 @@ use std::{cmp::Reverse, collections::BTreeMap, fmt::Display};
 use quorate_proto::program::{Names, Program};
 
 use super::texts::{self, Words, primary};
-use crate::{limits, public::offers::Offer};
+use crate::{http::web::has_korean_pages, limits, public::offers::Offer};
 
 /// A language of a page.
 #[derive(Clone, Copy)]
@@ -19,14 +19,14 @@ pub(super) struct Language<'a> {
 }
 
 impl<'a> Language<'a> {
-    /// At least one, the default first. A program that is not extended has Korean and English.
+    /// At least one, the default first.
     pub(super) fn all_of(program: Option<&'a Program>) -> Vec<Language<'a>> {
         let language = |tag: &'a str, names| Language {
             tag,
             words: Words::of(tag).unwrap_or_else(Words::english),
             names,
         };
-        let Some(program) = program.filter(|it| it.is_extended()) else {
+        let Some(program) = program.filter(|it| !has_korean_pages(it)) else {
             return vec![language("ko", [None; 2]), language("en", [None; 2])];
         };
         match program.languages() {
@@ -68,9 +68,9 @@ impl<'a> Language<'a> {
         best.map(|(_, language)| language)
     }
 
-    /// What links need in order to keep it. Without a parameter, a program that is not extended has Korean.
-    pub(super) fn parameter(&self, is_extended: bool) -> Option<String> {
-        (is_extended || self.tag != "ko").then(|| self.tag.to_owned())
+    /// What links need in order to keep it. Without a parameter, a page that does not follow the browser is Korean.
+    pub(super) fn parameter(&self, follows_browser: bool) -> Option<String> {
+        (follows_browser || self.tag != "ko").then(|| self.tag.to_owned())
     }
 
     /// What it calls itself; `None`: we do not ship it.

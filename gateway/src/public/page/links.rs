@@ -27,7 +27,7 @@ impl View<'_> {
         let translation = |language: &Language<'_>| Translation {
             tag: language.tag.to_owned(),
             name: language.own_name(),
-            href: self.link(|params| params.lang = language.parameter(self.is_extended())),
+            href: self.link(|params| params.lang = language.parameter(self.follows_browser)),
         };
         others.map(translation).collect()
     }

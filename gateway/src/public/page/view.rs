@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use http::{HeaderMap, header::ACCEPT_LANGUAGE};
-use quorate_proto::{program::Program, shard_map::ShardMap};
+use quorate_proto::shard_map::ShardMap;
 
 use super::{
     language::Language,
@@ -13,6 +13,7 @@ use super::{
     texts::Words,
 };
 use crate::{
+    http::web::has_korean_pages,
     public::{
         app::App,
         offers::Offer,
@@ -31,6 +32,8 @@ pub(super) struct View<'a> {
     /// Those that the program offers, its default first.
     pub(super) languages: Vec<Language<'a>>,
     pub(super) language: Language<'a>,
+    /// Whether `Accept-Language` chooses the language. Korea's pages are Korean in every browser.
+    pub(super) follows_browser: bool,
     pub(super) params: Params,
     pub(super) shown: Shown,
     pub(super) now_ms: i64,
@@ -54,12 +57,11 @@ impl<'a> View<'a> {
             .lang
             .as_ref()
             .and_then(|tag| Language::find(&languages, tag));
-        // The page of a program that is not extended is Korean in every browser.
-        let is_extended = program.is_some_and(Program::is_extended);
-        let header = headers.get(ACCEPT_LANGUAGE).filter(|_| is_extended);
+        let follows_browser = !program.is_none_or(has_korean_pages);
+        let header = headers.get(ACCEPT_LANGUAGE).filter(|_| follows_browser);
         let accepted = || Language::accepted(&languages, header?.to_str().ok()?);
         let language = asked.or_else(accepted).unwrap_or(languages[0]);
-        params.lang = asked.and_then(|it| it.parameter(is_extended));
+        params.lang = asked.and_then(|it| it.parameter(follows_browser));
         View {
             offer: program
                 .zip(shown.product)
@@ -70,13 +72,10 @@ impl<'a> View<'a> {
             cluster,
             languages,
             language,
+            follows_browser,
             params,
             shown,
         }
-    }
-
-    pub(super) fn is_extended(&self) -> bool {
-        self.offer.is_some_and(|it| it.program.is_extended())
     }
 
     pub(super) fn words(&self) -> &'static Words {
@@ -91,9 +90,9 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Whether it shows a program that is not extended, and most sites are in Korea.
+    /// Whether it shows a program with Korea's pages, and most sites are in Korea.
     pub(super) fn is_koreas_page(&self) -> bool {
-        !self.is_extended() && !self.index.gazetteer.is_abroad()
+        !self.follows_browser && !self.index.gazetteer.is_abroad()
     }
 
     /// A name that the search finds: the town or quarter with the most sites, or else a site. `None`: Korea's page has its own.

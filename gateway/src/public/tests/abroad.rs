@@ -1,4 +1,4 @@
-//! An extended program with sites outside Korea, through the API, the search and the page.
+//! Programs with sites outside Korea, through the API, the search and the page.
 
 use std::sync::Arc;
 
@@ -414,6 +414,31 @@ fn the_page_speaks_the_browsers_language_with_the_programs_names() {
         &text(page(&app, "", "en")),
         &[">Arequipa</a>", ">臺北市</a>"],
     );
+}
+
+#[test]
+fn a_program_in_lima_has_a_spanish_page_with_or_without_an_icon() {
+    for icon in [None, Some("⛽")] {
+        let draft = ProgramDraft {
+            time_zone: "America/Lima".to_owned(),
+            icon: icon.map(str::to_owned),
+            ..sample::draft(vec![sample::rule("r1", at("2020-03-01T00:00:00"), 2)])
+        };
+        let program = Program::new(draft).unwrap();
+        assert_eq!(program.is_extended(), icon.is_some());
+        let app = app_showing(sites(0), false);
+        apply(&app, 2, program);
+
+        let spanish = page(&app, "q=jesus+maria", "es-PE");
+        assert_eq!(spanish.headers["vary"], "Accept-Language");
+        let symbol = icon.unwrap_or("📍");
+        assert_has(
+            &text(spanish),
+            &["<html lang=\"es\">", "P. ej., Jesús María", symbol],
+        );
+        assert_has(&text(page(&app, "", "fr")), &["<html lang=\"en\">"]);
+        assert_has(&text(page(&app, "lang=ko", "es")), &["<html lang=\"ko\">"]);
+    }
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! What the page of a till takes from an extended default program before it is registered: languages, icon and name.
+//! What the page of a till takes from the default program before it is registered: languages, icon and name.
 
 use askama::Template;
 use quorate_proto::program::Program;
@@ -20,7 +20,12 @@ pub(super) fn text(path: &str, usual: &str, program: &Program) -> Option<String>
         "/program.json" => {
             let languages = names.iter().map(|it| json!({ "language": it.language }));
             let languages: Vec<Value> = languages.collect();
-            Some(json!({ "extended": true, "languages": languages }).to_string())
+            let summary = json!({
+                "extended": program.is_extended(),
+                "languages": languages,
+                "timeZone": program.time_zone(),
+            });
+            Some(summary.to_string())
         }
         "/icon.svg" => {
             let symbol = program.icon().unwrap_or(SYMBOL);

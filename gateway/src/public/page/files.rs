@@ -6,7 +6,7 @@ use std::{
     sync::LazyLock,
 };
 
-use base64::{Engine as _, prelude::BASE64_STANDARD};
+use data_encoding::BASE64;
 use http::{HeaderValue, header::CACHE_CONTROL};
 use sha2::{Digest as _, Sha256};
 
@@ -23,7 +23,7 @@ const STYLE: &str = concat!(
 
 /// Allows [`STYLE`], and no other style in a page.
 pub(super) static STYLE_SOURCE: LazyLock<String> =
-    LazyLock::new(|| format!("'sha256-{}'", BASE64_STANDARD.encode(Sha256::digest(STYLE))));
+    LazyLock::new(|| format!("'sha256-{}'", BASE64.encode(&Sha256::digest(STYLE))));
 
 const ALL: [File; 5] = [
     file!("/page.js", "public/page.js"),

@@ -4,11 +4,13 @@
 //! in whole, in part or not at all; after `replace` the file holds either the old bytes or the new ones.
 
 use std::{
-    fs::{self, File, OpenOptions, TryLockError},
+    fs::{File, OpenOptions, TryLockError},
     io::{self, Read as _, Write as _},
     os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf},
 };
+
+use quorate_link::durable;
 
 use crate::limits::JOURNAL_BYTES_MAX;
 
@@ -79,7 +81,7 @@ impl DiskFile {
         let lock = private()
             .create(true)
             .truncate(false)
-            .open(beside(path, "lock"));
+            .open(path.with_added_extension("lock"));
         let lock = lock.map_err(failed)?;
         match lock.try_lock() {
             Ok(()) => {}
@@ -92,7 +94,7 @@ impl DiskFile {
             .open(path)
             .map_err(failed)?;
         file.sync_all().map_err(failed)?;
-        sync_directory(path).map_err(failed)?;
+        durable::sync_parent(path).map_err(failed)?;
         Ok(Self {
             path: path.to_owned(),
             file,
@@ -120,12 +122,7 @@ impl JournalFile for DiskFile {
     }
 
     fn replace(&mut self, bytes: &[u8]) -> io::Result<()> {
-        let new = beside(&self.path, "new");
-        let mut file = private().create(true).truncate(true).open(&new)?;
-        file.write_all(bytes)?;
-        file.sync_all()?;
-        fs::rename(&new, &self.path)?;
-        sync_directory(&self.path)?;
+        durable::replace(&self.path, bytes)?;
         self.file = private().append(true).open(&self.path)?;
         Ok(())
     }
@@ -152,26 +149,10 @@ fn private() -> OpenOptions {
     options
 }
 
-fn beside(path: &Path, suffix: &str) -> PathBuf {
-    let mut name = path.file_name().unwrap_or_default().to_owned();
-    name.push(".");
-    name.push(suffix);
-    path.with_file_name(name)
-}
-
-/// A new directory entry is durable once the directory is synced.
-fn sync_directory(path: &Path) -> io::Result<()> {
-    let directory = match path.parent() {
-        Some(parent) if !parent.as_os_str().is_empty() => parent,
-        _ => Path::new("."),
-    };
-    File::open(directory)?.sync_all()
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-    use std::os::unix::fs::PermissionsExt as _;
+    use std::{fs, os::unix::fs::PermissionsExt as _};
 
     use super::*;
 

@@ -10,6 +10,7 @@
 //! * [`proxies`]: the addresses of clients behind load balancers.
 //! * [`trace`]: how long the steps of sampled calls took.
 //! * [`log`]: a log that never stops or blocks the process.
+//! * [`durable`]: files that are replaced atomically.
 //! * [`monitoring`]: the server for metrics and probes.
 //! * [`sealing`]: encryption of national IDs on offline slips.
 //! * [`env`](mod@env): time, randomness and task spawning, passed explicitly. [`SetClock`] gives a trial cluster its
@@ -26,6 +27,7 @@ pub mod client;
 pub mod concurrency;
 #[doc(hidden)]
 pub mod decoders;
+pub mod durable;
 pub mod env;
 mod gathered;
 mod handshakes;

@@ -32,7 +32,7 @@ mod upgrade;
 mod verify;
 mod vouchers;
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use futures_util::stream::BoxStream;
 use quorate_link::OperatorRole;
@@ -73,10 +73,11 @@ use quorate_proto::{
     cluster::SettingChange,
     command::GatewayCommand,
     deferred::DeferredWrite,
+    shard_map::ShardMap,
 };
 use tonic::{Request, Response, Status, Streaming};
 
-use permissions::Permission;
+use permissions::*;
 use report::Report;
 
 use super::{Services, Shared};
@@ -87,6 +88,8 @@ use crate::{
     dispatch::Answered,
     errors, parse,
 };
+
+type Reply<T> = Result<Response<T>, Status>;
 
 /// An operator's call that was admitted.
 struct Admitted {
@@ -140,6 +143,29 @@ impl Services {
         self.admit_operator(request, operator.name)
     }
 
+    /// As [`Self::admit_reader`], and waits for the shard map.
+    async fn admit_to_map<T: Sync>(
+        &self,
+        request: &Request<T>,
+    ) -> Result<(Admitted, Arc<ShardMap>), Status> {
+        let admitted = self.admit_reader(request)?;
+        let map = self.shared.shard_map(admitted.deadline).await?;
+        Ok((admitted, map))
+    }
+
+    /// Admits a call and adds it to the audit log under its `subject`. Returns the message only after both have succeeded.
+    async fn audited<T>(
+        &self,
+        request: Request<T>,
+        permission: &Permission,
+        subject: impl FnOnce(&T) -> String,
+    ) -> Result<(T, Admitted), Status> {
+        let call = self.admit(&request, permission).await?;
+        let message = request.into_inner();
+        let admitted = call.record(&self.shared, &subject(&message)).await?;
+        Ok((message, admitted))
+    }
+
     /// Admits an operator who has the permission. A refusal is recorded in the audit log, too.
     async fn admit<T>(
         &self,
@@ -164,7 +190,7 @@ impl Services {
             "refused: the operator has no role for this"
         );
         // Never deferred: an operator without a role could use up the room that revocations need.
-        let refusal = OperatorAction::new(&admitted.operator, permissions::REFUSED, action);
+        let refusal = OperatorAction::new(&admitted.operator, REFUSED, action);
         let (position, command) = (
             Target::Position(POSITION),
             GatewayCommand::RecordAction(refusal),
@@ -191,8 +217,7 @@ impl Services {
 
     /// Admits any operator to a verification, unless the shards are still being filled.
     async fn admit_verification<T: Sync>(&self, request: &Request<T>) -> Result<Admitted, Status> {
-        let admitted = self.admit_reader(request)?;
-        let map = self.shared.shard_map(admitted.deadline).await?;
+        let (admitted, map) = self.admit_to_map(request).await?;
         if map.view().is_being_restored() {
             return Err(errors::being_restored(self.shared.env()));
         }
@@ -222,12 +247,8 @@ fn subject(person: &Person) -> String {
 
 #[tonic::async_trait]
 impl Admin for Services {
-    async fn get_status(
-        &self,
-        request: Request<GetStatusRequest>,
-    ) -> Result<Response<GetStatusResponse>, Status> {
-        let admitted = self.admit_reader(&request)?;
-        let map = self.shared.shard_map(admitted.deadline).await?;
+    async fn get_status(&self, request: Request<GetStatusRequest>) -> Reply<GetStatusResponse> {
+        let (admitted, map) = self.admit_to_map(&request).await?;
         let response = status::get(&self.shared, &map, admitted.deadline).await;
         Ok(Response::new(response))
     }
@@ -237,8 +258,8 @@ impl Admin for Services {
     async fn import_sites(
         &self,
         request: Request<Streaming<ImportSitesRequest>>,
-    ) -> Result<Response<Self::ImportSitesStream>, Status> {
-        let call = self.admit(&request, &permissions::IMPORT_SITES).await?;
+    ) -> Reply<Self::ImportSitesStream> {
+        let call = self.admit(&request, &IMPORT_SITES).await?;
         let batches = request.into_inner();
         let admitted = call.record(&self.shared, "a list of sites").await?;
         let responses = sites::import(self.shared.clone(), batches, admitted);
@@ -250,20 +271,16 @@ impl Admin for Services {
     async fn import_register(
         &self,
         request: Request<Streaming<admin::ImportRegisterRequest>>,
-    ) -> Result<Response<Self::ImportRegisterStream>, Status> {
-        let call = self.admit(&request, &permissions::IMPORT_REGISTER).await?;
+    ) -> Reply<Self::ImportRegisterStream> {
+        let call = self.admit(&request, &IMPORT_REGISTER).await?;
         let responses = register::import(self.shared.clone(), request.into_inner(), call).await?;
         Ok(Response::new(responses))
     }
 
     type ListSitesStream = BoxStream<'static, Result<ListSitesResponse, Status>>;
 
-    async fn list_sites(
-        &self,
-        request: Request<ListSitesRequest>,
-    ) -> Result<Response<Self::ListSitesStream>, Status> {
-        let admitted = self.admit_reader(&request)?;
-        let map = self.shared.shard_map(admitted.deadline).await?;
+    async fn list_sites(&self, request: Request<ListSitesRequest>) -> Reply<Self::ListSitesStream> {
+        let (_admitted, map) = self.admit_to_map(&request).await?;
         Ok(Response::new(Box::pin(site_list::list(
             &self.shared,
             &map,
@@ -273,15 +290,15 @@ impl Admin for Services {
     async fn enroll_device(
         &self,
         request: Request<EnrollDeviceRequest>,
-    ) -> Result<Response<EnrollDeviceResponse>, Status> {
-        let call = self.admit(&request, &permissions::ENROLL_DEVICE).await?;
-        let request = request.into_inner();
-        let subject = format!("device {} of site {}", request.device_id, request.site_code);
-        let subject = match &*request.replace_reason {
-            "" => subject,
-            reason => format!("{subject}, replacing its key: {reason}"),
+    ) -> Reply<EnrollDeviceResponse> {
+        let subject = |it: &EnrollDeviceRequest| {
+            let subject = format!("device {} of site {}", it.device_id, it.site_code);
+            match &*it.replace_reason {
+                "" => subject,
+                reason => format!("{subject}, replacing its key: {reason}"),
+            }
         };
-        let admitted = call.record(&self.shared, &subject).await?;
+        let (request, admitted) = self.audited(request, &ENROLL_DEVICE, subject).await?;
         let response = sites::enroll(&self.shared, request, &admitted).await?;
         Ok(Response::new(response))
     }
@@ -289,13 +306,11 @@ impl Admin for Services {
     async fn issue_enrollment_code(
         &self,
         request: Request<IssueEnrollmentCodeRequest>,
-    ) -> Result<Response<IssueEnrollmentCodeResponse>, Status> {
-        let call = self
-            .admit(&request, &permissions::ISSUE_ENROLLMENT_CODE)
+    ) -> Reply<IssueEnrollmentCodeResponse> {
+        let subject = |it: &IssueEnrollmentCodeRequest| format!("site {}", it.site_code);
+        let (request, admitted) = self
+            .audited(request, &ISSUE_ENROLLMENT_CODE, subject)
             .await?;
-        let request = request.into_inner();
-        let subject = format!("site {}", request.site_code);
-        let admitted = call.record(&self.shared, &subject).await?;
         let deadline = admitted.deadline;
         let issued = self
             .shared
@@ -307,11 +322,9 @@ impl Admin for Services {
     async fn list_devices(
         &self,
         request: Request<ListDevicesRequest>,
-    ) -> Result<Response<ListDevicesResponse>, Status> {
-        let call = self.admit(&request, &permissions::LIST_DEVICES).await?;
-        let request = request.into_inner();
-        let subject = format!("site {}", request.site_code);
-        let admitted = call.record(&self.shared, &subject).await?;
+    ) -> Reply<ListDevicesResponse> {
+        let subject = |it: &ListDevicesRequest| format!("site {}", it.site_code);
+        let (request, admitted) = self.audited(request, &LIST_DEVICES, subject).await?;
         let response = devices::list(&self.shared, &request, admitted.deadline).await?;
         Ok(Response::new(response))
     }
@@ -319,8 +332,8 @@ impl Admin for Services {
     async fn revoke_device(
         &self,
         request: Request<RevokeDeviceRequest>,
-    ) -> Result<Response<RevokeDeviceResponse>, Status> {
-        let call = self.admit(&request, &permissions::REVOKE_DEVICE).await?;
+    ) -> Reply<RevokeDeviceResponse> {
+        let call = self.admit(&request, &REVOKE_DEVICE).await?;
         let request = request.into_inner();
         let subject = format!(
             "device {} of site {}: {}",
@@ -334,26 +347,21 @@ impl Admin for Services {
     async fn accept_device_slips(
         &self,
         request: Request<AcceptDeviceSlipsRequest>,
-    ) -> Result<Response<AcceptDeviceSlipsResponse>, Status> {
-        let call = self
-            .admit(&request, &permissions::ACCEPT_DEVICE_SLIPS)
-            .await?;
-        let request = request.into_inner();
-        let subject = format!("device {} of site {}", request.device_id, request.site_code);
-        let admitted = call.record(&self.shared, &subject).await?;
+    ) -> Reply<AcceptDeviceSlipsResponse> {
+        let subject = |it: &AcceptDeviceSlipsRequest| {
+            format!("device {} of site {}", it.device_id, it.site_code)
+        };
+        let (request, admitted) = self.audited(request, &ACCEPT_DEVICE_SLIPS, subject).await?;
         let response = devices::accept_slips(&self.shared, &request, admitted.deadline).await?;
         Ok(Response::new(response))
     }
 
-    async fn put_program(
-        &self,
-        request: Request<PutProgramRequest>,
-    ) -> Result<Response<PutProgramResponse>, Status> {
-        let call = self.admit(&request, &permissions::PUT_PROGRAM).await?;
-        let request = request.into_inner();
-        let id = request.program.as_ref().map(|program| &*program.id);
-        let subject = format!("program {}", id.unwrap_or_default());
-        let admitted = call.record(&self.shared, &subject).await?;
+    async fn put_program(&self, request: Request<PutProgramRequest>) -> Reply<PutProgramResponse> {
+        let subject = |it: &PutProgramRequest| {
+            let id = it.program.as_ref().map(|program| &*program.id);
+            format!("program {}", id.unwrap_or_default())
+        };
+        let (request, admitted) = self.audited(request, &PUT_PROGRAM, subject).await?;
         let response = program::put(&self.shared, request, &admitted).await?;
         Ok(Response::new(response))
     }
@@ -361,81 +369,68 @@ impl Admin for Services {
     async fn list_changes(
         &self,
         request: Request<ListChangesRequest>,
-    ) -> Result<Response<ListChangesResponse>, Status> {
-        let admitted = self.admit_reader(&request)?;
-        let map = self.shared.shard_map(admitted.deadline).await?;
+    ) -> Reply<ListChangesResponse> {
+        let (_admitted, map) = self.admit_to_map(&request).await?;
         Ok(Response::new(changes::list(&map)))
     }
 
     async fn approve_change(
         &self,
         request: Request<ApproveChangeRequest>,
-    ) -> Result<Response<ApproveChangeResponse>, Status> {
-        let call = self.admit(&request, &permissions::APPROVE_CHANGE).await?;
-        let number = request.get_ref().number;
-        let admitted = call
-            .record(&self.shared, &format!("change {number}"))
-            .await?;
-        changes::approve(&self.shared, number, &admitted).await?;
+    ) -> Reply<ApproveChangeResponse> {
+        let subject = |it: &ApproveChangeRequest| format!("change {}", it.number);
+        let (request, admitted) = self.audited(request, &APPROVE_CHANGE, subject).await?;
+        changes::approve(&self.shared, request.number, &admitted).await?;
         Ok(Response::new(ApproveChangeResponse {}))
     }
 
     async fn discard_change(
         &self,
         request: Request<DiscardChangeRequest>,
-    ) -> Result<Response<DiscardChangeResponse>, Status> {
-        let call = self.admit(&request, &permissions::DISCARD_CHANGE).await?;
-        let number = request.get_ref().number;
-        let admitted = call
-            .record(&self.shared, &format!("change {number}"))
-            .await?;
-        changes::discard(&self.shared, number, admitted.deadline).await?;
+    ) -> Reply<DiscardChangeResponse> {
+        let subject = |it: &DiscardChangeRequest| format!("change {}", it.number);
+        let (request, admitted) = self.audited(request, &DISCARD_CHANGE, subject).await?;
+        changes::discard(&self.shared, request.number, admitted.deadline).await?;
         Ok(Response::new(DiscardChangeResponse {}))
     }
 
     async fn set_default_program(
         &self,
         request: Request<SetDefaultProgramRequest>,
-    ) -> Result<Response<SetDefaultProgramResponse>, Status> {
-        let call = self
-            .admit(&request, &permissions::SET_DEFAULT_PROGRAM)
-            .await?;
-        let id = &request.get_ref().program;
-        let admitted = call.record(&self.shared, &format!("program {id}")).await?;
-        let response = program::set_default(&self.shared, id, &admitted).await?;
+    ) -> Reply<SetDefaultProgramResponse> {
+        let subject = |it: &SetDefaultProgramRequest| format!("program {}", it.program);
+        let (request, admitted) = self.audited(request, &SET_DEFAULT_PROGRAM, subject).await?;
+        let response = program::set_default(&self.shared, &request.program, &admitted).await?;
         Ok(Response::new(response))
     }
 
     async fn remove_program(
         &self,
         request: Request<RemoveProgramRequest>,
-    ) -> Result<Response<RemoveProgramResponse>, Status> {
-        let call = self.admit(&request, &permissions::REMOVE_PROGRAM).await?;
-        let id = &request.get_ref().program;
-        let admitted = call.record(&self.shared, &format!("program {id}")).await?;
-        let response = program::remove(&self.shared, id, &admitted).await?;
+    ) -> Reply<RemoveProgramResponse> {
+        let subject = |it: &RemoveProgramRequest| format!("program {}", it.program);
+        let (request, admitted) = self.audited(request, &REMOVE_PROGRAM, subject).await?;
+        let response = program::remove(&self.shared, &request.program, &admitted).await?;
         Ok(Response::new(response))
     }
 
     async fn require_approval(
         &self,
         request: Request<RequireApprovalRequest>,
-    ) -> Result<Response<RequireApprovalResponse>, Status> {
-        let call = self.admit(&request, &permissions::REQUIRE_APPROVAL).await?;
-        let required = request.get_ref().required;
-        let subject = match required {
-            true => "changes of programs need a second operator",
-            false => "one operator may change programs",
+    ) -> Reply<RequireApprovalResponse> {
+        let subject = |it: &RequireApprovalRequest| {
+            String::from(if it.required {
+                "changes of programs need a second operator"
+            } else {
+                "one operator may change programs"
+            })
         };
-        let admitted = call.record(&self.shared, subject).await?;
-        let response = changes::require_approval(&self.shared, required, &admitted).await?;
+        let (request, admitted) = self.audited(request, &REQUIRE_APPROVAL, subject).await?;
+        let response = changes::require_approval(&self.shared, request.required, &admitted).await?;
         Ok(Response::new(response))
     }
 
-    async fn verify(
-        &self,
-        request: Request<VerifyRequest>,
-    ) -> Result<Response<VerifyResponse>, Status> {
+    async fn verify(&self, request: Request<VerifyRequest>) -> Reply<VerifyResponse> {
         let admitted = self.admit_verification(&request).await?;
         let response = verify::verify(&self.shared, admitted.deadline).await?;
         Ok(Response::new(response))
@@ -446,7 +441,7 @@ impl Admin for Services {
     async fn run_verification(
         &self,
         request: Request<Streaming<RunVerificationRequest>>,
-    ) -> Result<Response<Self::RunVerificationStream>, Status> {
+    ) -> Reply<Self::RunVerificationStream> {
         let (metadata, extensions, saved) = request.into_parts();
         let request = Request::from_parts(metadata, extensions, ());
         let admitted = self.admit_verification(&request).await?;
@@ -457,19 +452,16 @@ impl Admin for Services {
     async fn list_programs(
         &self,
         request: Request<ListProgramsRequest>,
-    ) -> Result<Response<ListProgramsResponse>, Status> {
-        let admitted = self.admit_reader(&request)?;
-        let map = self.shared.shard_map(admitted.deadline).await?;
+    ) -> Reply<ListProgramsResponse> {
+        let (_admitted, map) = self.admit_to_map(&request).await?;
         Ok(Response::new(program::list(&map)))
     }
 
     async fn get_shadow_counts(
         &self,
         request: Request<GetShadowCountsRequest>,
-    ) -> Result<Response<GetShadowCountsResponse>, Status> {
-        let call = self
-            .admit_report(&request, &permissions::GET_SHADOW_COUNTS)
-            .await?;
+    ) -> Reply<GetShadowCountsResponse> {
+        let call = self.admit_report(&request, &GET_SHADOW_COUNTS).await?;
         let request = request.into_inner();
         let subject = format!("program {}", request.program);
         let admitted = call.record(&self.shared, &subject).await?;
@@ -482,16 +474,16 @@ impl Admin for Services {
     async fn suspend_site(
         &self,
         request: Request<SuspendSiteRequest>,
-    ) -> Result<Response<SuspendSiteResponse>, Status> {
-        let call = self.admit(&request, &permissions::SUSPEND_SITE).await?;
-        let request = request.into_inner();
-        let status = match (request.suspended, request.closed) {
-            (_, true) => "closed",
-            (true, false) => "suspended",
-            (false, false) => "open",
+    ) -> Reply<SuspendSiteResponse> {
+        let subject = |it: &SuspendSiteRequest| {
+            let status = match (it.suspended, it.closed) {
+                (_, true) => "closed",
+                (true, false) => "suspended",
+                (false, false) => "open",
+            };
+            format!("site {}: {status}", it.site_code)
         };
-        let subject = format!("site {}: {status}", request.site_code);
-        let admitted = call.record(&self.shared, &subject).await?;
+        let (request, admitted) = self.audited(request, &SUSPEND_SITE, subject).await?;
         let response = sites::suspend(&self.shared, request, admitted.deadline).await?;
         Ok(Response::new(response))
     }
@@ -499,14 +491,14 @@ impl Admin for Services {
     async fn limit_sessions(
         &self,
         request: Request<LimitSessionsRequest>,
-    ) -> Result<Response<LimitSessionsResponse>, Status> {
-        let call = self.admit(&request, &permissions::LIMIT_SESSIONS).await?;
-        let request = request.into_inner();
-        let most = request.terminals_max;
-        let most = most.map_or_else(|| "any number of".to_owned(), |most| most.to_string());
-        let subject = format!("{most} terminals for sites of type {}", request.site_type);
-        let subject = operations::marked_if_planned(subject, request.dry_run);
-        let admitted = call.record(&self.shared, &subject).await?;
+    ) -> Reply<LimitSessionsResponse> {
+        let subject = |it: &LimitSessionsRequest| {
+            let most = it.terminals_max;
+            let most = most.map_or_else(|| "any number of".to_owned(), |most| most.to_string());
+            let subject = format!("{most} terminals for sites of type {}", it.site_type);
+            operations::marked_if_planned(subject, it.dry_run)
+        };
+        let (request, admitted) = self.audited(request, &LIMIT_SESSIONS, subject).await?;
         let map = self.shared.shard_map(admitted.deadline).await?;
         let response = sessions::limit(&self.shared, &map, &request, admitted.deadline).await?;
         Ok(Response::new(response))
@@ -515,20 +507,17 @@ impl Admin for Services {
     async fn list_session_limits(
         &self,
         request: Request<ListSessionLimitsRequest>,
-    ) -> Result<Response<ListSessionLimitsResponse>, Status> {
-        let admitted = self.admit_reader(&request)?;
-        let map = self.shared.shard_map(admitted.deadline).await?;
+    ) -> Reply<ListSessionLimitsResponse> {
+        let (_admitted, map) = self.admit_to_map(&request).await?;
         Ok(Response::new(sessions::list(&map)))
     }
 
     async fn forget_sessions(
         &self,
         request: Request<ForgetSessionsRequest>,
-    ) -> Result<Response<ForgetSessionsResponse>, Status> {
-        let call = self.admit(&request, &permissions::FORGET_SESSIONS).await?;
-        let request = request.into_inner();
-        let subject = format!("site {}", request.site_code);
-        let admitted = call.record(&self.shared, &subject).await?;
+    ) -> Reply<ForgetSessionsResponse> {
+        let subject = |it: &ForgetSessionsRequest| format!("site {}", it.site_code);
+        let (request, admitted) = self.audited(request, &FORGET_SESSIONS, subject).await?;
         let response = sessions::forget(&self.shared, &request, admitted.deadline).await?;
         Ok(Response::new(response))
     }
@@ -536,11 +525,9 @@ impl Admin for Services {
     async fn issue_vouchers(
         &self,
         request: Request<IssueVouchersRequest>,
-    ) -> Result<Response<IssueVouchersResponse>, Status> {
-        let call = self.admit(&request, &permissions::ISSUE_VOUCHERS).await?;
-        let request = request.into_inner();
-        let subject = format!("{} vouchers", request.count);
-        let _admitted = call.record(&self.shared, &subject).await?;
+    ) -> Reply<IssueVouchersResponse> {
+        let subject = |it: &IssueVouchersRequest| format!("{} vouchers", it.count);
+        let (request, _admitted) = self.audited(request, &ISSUE_VOUCHERS, subject).await?;
         let response = vouchers::issue(&self.shared, &request)?;
         Ok(Response::new(response))
     }
@@ -550,11 +537,9 @@ impl Admin for Services {
     async fn list_citizen_sales(
         &self,
         mut request: Request<ListCitizenSalesRequest>,
-    ) -> Result<Response<Self::ListCitizenSalesStream>, Status> {
+    ) -> Reply<Self::ListCitizenSalesStream> {
         let id = take_id(&mut request.get_mut().citizen);
-        let call = self
-            .admit(&request, &permissions::LIST_CITIZEN_SALES)
-            .await?;
+        let call = self.admit(&request, &LIST_CITIZEN_SALES).await?;
         let person = self
             .shared
             .person(id, &request.get_ref().program, call.admitted.deadline)
@@ -567,9 +552,9 @@ impl Admin for Services {
     async fn correct_sale(
         &self,
         mut request: Request<CorrectSaleRequest>,
-    ) -> Result<Response<CorrectSaleResponse>, Status> {
+    ) -> Reply<CorrectSaleResponse> {
         let id = take_id(&mut request.get_mut().citizen);
-        let call = self.admit(&request, &permissions::CORRECT_SALE).await?;
+        let call = self.admit(&request, &CORRECT_SALE).await?;
         let request = request.into_inner();
         let person = self
             .shared
@@ -590,9 +575,9 @@ impl Admin for Services {
     async fn settle_sale(
         &self,
         mut request: Request<admin::SettleSaleRequest>,
-    ) -> Result<Response<admin::SettleSaleResponse>, Status> {
+    ) -> Reply<admin::SettleSaleResponse> {
         let id = take_id(&mut request.get_mut().citizen);
-        let call = self.admit(&request, &permissions::SETTLE_SALE).await?;
+        let call = self.admit(&request, &SETTLE_SALE).await?;
         let (shared, request) = (&*self.shared, request.into_inner());
         let person = shared
             .person(id, &request.program, call.admitted.deadline)
@@ -612,9 +597,9 @@ impl Admin for Services {
     async fn get_holder(
         &self,
         mut request: Request<admin::GetHolderRequest>,
-    ) -> Result<Response<admin::GetHolderResponse>, Status> {
+    ) -> Reply<admin::GetHolderResponse> {
         let id = take_id(&mut request.get_mut().citizen);
-        let call = self.admit(&request, &permissions::GET_HOLDER).await?;
+        let call = self.admit(&request, &GET_HOLDER).await?;
         let (shared, request) = (&*self.shared, request.into_inner());
         let person = shared
             .person(id, &request.program, call.admitted.deadline)
@@ -628,9 +613,9 @@ impl Admin for Services {
     async fn set_register_row(
         &self,
         mut request: Request<admin::SetRegisterRowRequest>,
-    ) -> Result<Response<admin::SetRegisterRowResponse>, Status> {
+    ) -> Reply<admin::SetRegisterRowResponse> {
         let id = take_id(&mut request.get_mut().citizen);
-        let call = self.admit(&request, &permissions::SET_REGISTER_ROW).await?;
+        let call = self.admit(&request, &SET_REGISTER_ROW).await?;
         let (shared, request) = (&*self.shared, request.into_inner());
         let person = shared
             .person(id, &request.program, call.admitted.deadline)
@@ -650,9 +635,9 @@ impl Admin for Services {
     async fn issue_cards(
         &self,
         mut request: Request<admin::IssueCardsRequest>,
-    ) -> Result<Response<admin::IssueCardsResponse>, Status> {
+    ) -> Reply<admin::IssueCardsResponse> {
         let ids = cards::take_ids(request.get_mut());
-        let call = self.admit(&request, &permissions::ISSUE_CARDS).await?;
+        let call = self.admit(&request, &ISSUE_CARDS).await?;
         let response = cards::issue(&self.shared, &request.get_ref().program, ids, call).await?;
         Ok(Response::new(response))
     }
@@ -660,9 +645,9 @@ impl Admin for Services {
     async fn block_cards(
         &self,
         mut request: Request<admin::BlockCardsRequest>,
-    ) -> Result<Response<admin::BlockCardsResponse>, Status> {
+    ) -> Reply<admin::BlockCardsResponse> {
         let id = take_id(&mut request.get_mut().citizen);
-        let call = self.admit(&request, &permissions::BLOCK_CARDS).await?;
+        let call = self.admit(&request, &BLOCK_CARDS).await?;
         let (shared, request) = (&*self.shared, request.into_inner());
         let person = shared
             .person(id, &request.program, call.admitted.deadline)
@@ -676,20 +661,15 @@ impl Admin for Services {
     async fn set_clock_back(
         &self,
         request: Request<SetClockBackRequest>,
-    ) -> Result<Response<SetClockBackResponse>, Status> {
-        let call = self.admit(&request, &permissions::SET_CLOCK_BACK).await?;
-        let request = request.into_inner();
-        let subject = format!("shard {}: {}", request.shard, request.reason);
-        let admitted = call.record(&self.shared, &subject).await?;
+    ) -> Reply<SetClockBackResponse> {
+        let subject = |it: &SetClockBackRequest| format!("shard {}: {}", it.shard, it.reason);
+        let (request, admitted) = self.audited(request, &SET_CLOCK_BACK, subject).await?;
         let map = self.shared.shard_map(admitted.deadline).await?;
         let response = clock::set_back(&self.shared, &map, request, &admitted).await?;
         Ok(Response::new(response))
     }
 
-    async fn plan_repair(
-        &self,
-        request: Request<PlanRepairRequest>,
-    ) -> Result<Response<PlanRepairResponse>, Status> {
+    async fn plan_repair(&self, request: Request<PlanRepairRequest>) -> Reply<PlanRepairResponse> {
         let admitted = self.admit_reader(&request)?;
         let response = repair::plan(&self.shared, request.get_ref(), admitted.deadline).await?;
         Ok(Response::new(response))
@@ -698,8 +678,8 @@ impl Admin for Services {
     async fn repair_shards(
         &self,
         request: Request<RepairShardsRequest>,
-    ) -> Result<Response<RepairShardsResponse>, Status> {
-        let call = self.admit(&request, &permissions::REPAIR_SHARDS).await?;
+    ) -> Reply<RepairShardsResponse> {
+        let call = self.admit(&request, &REPAIR_SHARDS).await?;
         let response = repair::repair(&self.shared, request.get_ref(), &call.admitted).await?;
         Ok(Response::new(response))
     }
@@ -707,8 +687,8 @@ impl Admin for Services {
     async fn refill_shard(
         &self,
         request: Request<RefillShardRequest>,
-    ) -> Result<Response<RefillShardResponse>, Status> {
-        let call = self.admit(&request, &permissions::REPAIR_SHARDS).await?;
+    ) -> Reply<RefillShardResponse> {
+        let call = self.admit(&request, &REPAIR_SHARDS).await?;
         repair::refill(&self.shared, request.get_ref(), call.admitted.deadline).await?;
         Ok(Response::new(RefillShardResponse {}))
     }
@@ -716,11 +696,9 @@ impl Admin for Services {
     async fn review_large_sale(
         &self,
         mut request: Request<ReviewLargeSaleRequest>,
-    ) -> Result<Response<ReviewLargeSaleResponse>, Status> {
+    ) -> Reply<ReviewLargeSaleResponse> {
         let id = take_id(&mut request.get_mut().citizen);
-        let call = self
-            .admit(&request, &permissions::REVIEW_LARGE_SALE)
-            .await?;
+        let call = self.admit(&request, &REVIEW_LARGE_SALE).await?;
         let request = request.into_inner();
         let person = match (id, &*request.site_code) {
             (id, "") => {
@@ -762,10 +740,8 @@ impl Admin for Services {
     async fn report_over_quota(
         &self,
         request: Request<ReportOverQuotaRequest>,
-    ) -> Result<Response<Self::ReportOverQuotaStream>, Status> {
-        let call = self
-            .admit_report(&request, &permissions::REPORT_OVER_QUOTA)
-            .await?;
+    ) -> Reply<Self::ReportOverQuotaStream> {
+        let call = self.admit_report(&request, &REPORT_OVER_QUOTA).await?;
         let sold = report::read_range(request.get_ref())?;
         let admitted = call.record(&self.shared, "all sites").await?;
         let map = self.shared.shard_map(admitted.deadline).await?;
@@ -778,10 +754,8 @@ impl Admin for Services {
     async fn report_daily(
         &self,
         request: Request<ReportDailyRequest>,
-    ) -> Result<Response<Self::ReportDailyStream>, Status> {
-        let call = self
-            .admit_report(&request, &permissions::REPORT_DAILY)
-            .await?;
+    ) -> Reply<Self::ReportDailyStream> {
+        let call = self.admit_report(&request, &REPORT_DAILY).await?;
         let request = request.into_inner();
         let subject = format!("program {}", request.program);
         let admitted = call.record(&self.shared, &subject).await?;
@@ -796,8 +770,8 @@ impl Admin for Services {
     async fn copy_shards(
         &self,
         request: Request<CopyShardsRequest>,
-    ) -> Result<Response<Self::CopyShardsStream>, Status> {
-        let call = self.admit(&request, &permissions::COPY_SHARDS).await?;
+    ) -> Reply<Self::CopyShardsStream> {
+        let call = self.admit(&request, &COPY_SHARDS).await?;
         let request = request.into_inner();
         if self.shared.is_being_restored() {
             let why = "a backup is being restored into this cluster: complete the restore first";
@@ -811,11 +785,8 @@ impl Admin for Services {
 
     type FollowLogStream = BoxStream<'static, Result<FollowLogResponse, Status>>;
 
-    async fn follow_log(
-        &self,
-        request: Request<FollowLogRequest>,
-    ) -> Result<Response<Self::FollowLogStream>, Status> {
-        let call = self.admit(&request, &permissions::FOLLOW_LOG).await?;
+    async fn follow_log(&self, request: Request<FollowLogRequest>) -> Reply<Self::FollowLogStream> {
+        let call = self.admit(&request, &FOLLOW_LOG).await?;
         let map = self.shared.shard_map(call.admitted.deadline).await?;
         let positions = log::positions(request.get_ref(), &map)?;
         if map.view().founding.map(|id| id.get()) != Some(request.get_ref().founding) {
@@ -831,12 +802,11 @@ impl Admin for Services {
 
     async fn record_backup(
         &self,
-        request: Request<quorate_proto::admin::RecordBackupRequest>,
-    ) -> Result<Response<quorate_proto::admin::RecordBackupResponse>, Status> {
-        let call = self.admit(&request, &permissions::RECORD_BACKUP).await?;
-        let subject = format!("backup {}", request.get_ref().backup);
-        call.record(&self.shared, &subject).await?;
-        Ok(Response::new(quorate_proto::admin::RecordBackupResponse {}))
+        request: Request<admin::RecordBackupRequest>,
+    ) -> Reply<admin::RecordBackupResponse> {
+        let subject = |it: &admin::RecordBackupRequest| format!("backup {}", it.backup);
+        self.audited(request, &RECORD_BACKUP, subject).await?;
+        Ok(Response::new(admin::RecordBackupResponse {}))
     }
 
     type RestoreBackupStream = BoxStream<'static, Result<RestoreBackupResponse, Status>>;
@@ -844,8 +814,8 @@ impl Admin for Services {
     async fn restore_backup(
         &self,
         request: Request<Streaming<RestoreBackupRequest>>,
-    ) -> Result<Response<Self::RestoreBackupStream>, Status> {
-        let call = self.admit(&request, &permissions::RESTORE_BACKUP).await?;
+    ) -> Reply<Self::RestoreBackupStream> {
+        let call = self.admit(&request, &RESTORE_BACKUP).await?;
         let mut steps = request.into_inner();
         let start = backup::start(&mut steps).await?;
         let subject = format!("backup {}", start.backup);
@@ -860,9 +830,9 @@ impl Admin for Services {
     async fn list_audit(
         &self,
         mut request: Request<ListAuditRequest>,
-    ) -> Result<Response<Self::ListAuditStream>, Status> {
+    ) -> Reply<Self::ListAuditStream> {
         let id = take_id(&mut request.get_mut().citizen);
-        let call = self.admit(&request, &permissions::LIST_AUDIT).await?;
+        let call = self.admit(&request, &LIST_AUDIT).await?;
         let person = id.map(|id| self.shared.auth.pseudonyms(id)).transpose()?;
         let about = person
             .iter()
@@ -878,11 +848,10 @@ impl Admin for Services {
     async fn start_operation(
         &self,
         request: Request<StartOperationRequest>,
-    ) -> Result<Response<StartOperationResponse>, Status> {
-        let call = self.admit(&request, &permissions::START_OPERATION).await?;
-        let request = request.into_inner();
-        let subject = operations::subject(&request);
-        let admitted = call.record(&self.shared, &subject).await?;
+    ) -> Reply<StartOperationResponse> {
+        let (request, admitted) = self
+            .audited(request, &START_OPERATION, operations::subject)
+            .await?;
         let response = operations::start(&self.shared, &request, &admitted).await?;
         Ok(Response::new(response))
     }
@@ -890,21 +859,18 @@ impl Admin for Services {
     async fn cancel_operation(
         &self,
         request: Request<CancelOperationRequest>,
-    ) -> Result<Response<CancelOperationResponse>, Status> {
-        let call = self.admit(&request, &permissions::CANCEL_OPERATION).await?;
-        let number = request.get_ref().number;
-        let subject = format!("operation {number}");
-        let admitted = call.record(&self.shared, &subject).await?;
-        let response = operations::cancel(&self.shared, number, &admitted).await?;
+    ) -> Reply<CancelOperationResponse> {
+        let subject = |it: &CancelOperationRequest| format!("operation {}", it.number);
+        let (request, admitted) = self.audited(request, &CANCEL_OPERATION, subject).await?;
+        let response = operations::cancel(&self.shared, request.number, &admitted).await?;
         Ok(Response::new(response))
     }
 
     async fn list_operations(
         &self,
         request: Request<ListOperationsRequest>,
-    ) -> Result<Response<ListOperationsResponse>, Status> {
-        let admitted = self.admit_reader(&request)?;
-        let map = self.shared.shard_map(admitted.deadline).await?;
+    ) -> Reply<ListOperationsResponse> {
+        let (admitted, map) = self.admit_to_map(&request).await?;
         let response = operations::list(&self.shared, &map, admitted.deadline).await;
         Ok(Response::new(response))
     }
@@ -912,7 +878,7 @@ impl Admin for Services {
     async fn get_admission(
         &self,
         request: Request<GetAdmissionRequest>,
-    ) -> Result<Response<GetAdmissionResponse>, Status> {
+    ) -> Reply<GetAdmissionResponse> {
         let _admitted = self.admit_reader(&request)?;
         let counts = self.shared.admission.counts();
         Ok(Response::new(self.shared.activity.completed(counts)))
@@ -921,9 +887,8 @@ impl Admin for Services {
     async fn get_activity(
         &self,
         request: Request<GetActivityRequest>,
-    ) -> Result<Response<GetActivityResponse>, Status> {
-        let admitted = self.admit_reader(&request)?;
-        let map = self.shared.shard_map(admitted.deadline).await?;
+    ) -> Reply<GetActivityResponse> {
+        let (admitted, map) = self.admit_to_map(&request).await?;
         let response = activity::get(&self.shared, &map, request.get_ref(), admitted.deadline);
         Ok(Response::new(response.await?))
     }
@@ -931,21 +896,16 @@ impl Admin for Services {
     async fn list_quiet_tills(
         &self,
         request: Request<ListQuietTillsRequest>,
-    ) -> Result<Response<ListQuietTillsResponse>, Status> {
-        let call = self.admit(&request, &permissions::LIST_QUIET_TILLS).await?;
-        let admitted = call.record(&self.shared, "all sites").await?;
+    ) -> Reply<ListQuietTillsResponse> {
+        let subject = |_: &_| "all sites".to_owned();
+        let (request, admitted) = self.audited(request, &LIST_QUIET_TILLS, subject).await?;
         let map = self.shared.shard_map(admitted.deadline).await?;
-        let response =
-            activity::quiet_tills(&self.shared, &map, request.get_ref(), admitted.deadline);
+        let response = activity::quiet_tills(&self.shared, &map, &request, admitted.deadline);
         Ok(Response::new(response.await))
     }
 
-    async fn get_peppers(
-        &self,
-        request: Request<GetPeppersRequest>,
-    ) -> Result<Response<GetPeppersResponse>, Status> {
-        let admitted = self.admit_reader(&request)?;
-        let map = self.shared.shard_map(admitted.deadline).await?;
+    async fn get_peppers(&self, request: Request<GetPeppersRequest>) -> Reply<GetPeppersResponse> {
+        let (_admitted, map) = self.admit_to_map(&request).await?;
         let peppers = Some(pepper::get(&self.shared, &map));
         Ok(Response::new(GetPeppersResponse { peppers }))
     }
@@ -953,8 +913,8 @@ impl Admin for Services {
     async fn replace_pepper(
         &self,
         request: Request<ReplacePepperRequest>,
-    ) -> Result<Response<ReplacePepperResponse>, Status> {
-        let call = self.admit(&request, &permissions::REPLACE_PEPPER).await?;
+    ) -> Reply<ReplacePepperResponse> {
+        let call = self.admit(&request, &REPLACE_PEPPER).await?;
         let name = pepper::own(&self.shared, "name", &request.get_ref().name)?;
         let admitted = call.record(&self.shared, &format!("pepper {name}")).await?;
         let peppers = Some(pepper::replace(&self.shared, name, &admitted).await?);
@@ -964,20 +924,16 @@ impl Admin for Services {
     async fn retire_pepper(
         &self,
         request: Request<RetirePepperRequest>,
-    ) -> Result<Response<RetirePepperResponse>, Status> {
-        let call = self.admit(&request, &permissions::RETIRE_PEPPER).await?;
-        let subject = pepper::describe_retirement(request.get_ref());
-        let admitted = call.record(&self.shared, &subject).await?;
-        let peppers = Some(pepper::retire(&self.shared, request.get_ref(), &admitted).await?);
+    ) -> Reply<RetirePepperResponse> {
+        let (request, admitted) = self
+            .audited(request, &RETIRE_PEPPER, pepper::describe_retirement)
+            .await?;
+        let peppers = Some(pepper::retire(&self.shared, &request, &admitted).await?);
         Ok(Response::new(RetirePepperResponse { peppers }))
     }
 
-    async fn get_upgrade(
-        &self,
-        request: Request<GetUpgradeRequest>,
-    ) -> Result<Response<GetUpgradeResponse>, Status> {
-        let admitted = self.admit_reader(&request)?;
-        let map = self.shared.shard_map(admitted.deadline).await?;
+    async fn get_upgrade(&self, request: Request<GetUpgradeRequest>) -> Reply<GetUpgradeResponse> {
+        let (_admitted, map) = self.admit_to_map(&request).await?;
         let upgrade = Some(upgrade::get(&map));
         Ok(Response::new(GetUpgradeResponse { upgrade }))
     }
@@ -985,15 +941,16 @@ impl Admin for Services {
     async fn hold_upgrade(
         &self,
         request: Request<HoldUpgradeRequest>,
-    ) -> Result<Response<HoldUpgradeResponse>, Status> {
-        let call = self.admit(&request, &permissions::HOLD_UPGRADE).await?;
-        let held = request.get_ref().held;
-        let subject = match held {
-            true => "the cluster version rises only when an upgrade is finished",
-            false => "the cluster version rises by itself",
+    ) -> Reply<HoldUpgradeResponse> {
+        let subject = |it: &HoldUpgradeRequest| {
+            String::from(if it.held {
+                "the cluster version rises only when an upgrade is finished"
+            } else {
+                "the cluster version rises by itself"
+            })
         };
-        let admitted = call.record(&self.shared, subject).await?;
-        let change = SettingChange::HoldVersion { held };
+        let (request, admitted) = self.audited(request, &HOLD_UPGRADE, subject).await?;
+        let change = SettingChange::HoldVersion { held: request.held };
         let upgrade = Some(upgrade::change(&self.shared, change, &admitted).await?);
         Ok(Response::new(HoldUpgradeResponse { upgrade }))
     }
@@ -1001,11 +958,11 @@ impl Admin for Services {
     async fn found_cluster(
         &self,
         request: Request<FoundClusterRequest>,
-    ) -> Result<Response<FoundClusterResponse>, Status> {
+    ) -> Reply<FoundClusterResponse> {
         let operator = self.shared.auth.operator(&request)?;
         // There may be no audit log yet for a refusal.
-        if !permissions::FOUND_CLUSTER.is_held_by(&operator) {
-            return Err(errors::operator_role(permissions::FOUND_CLUSTER.roles));
+        if !FOUND_CLUSTER.is_held_by(&operator) {
+            return Err(errors::operator_role(FOUND_CLUSTER.roles));
         }
         let admitted = self.admit_operator(&request, operator.name)?;
         Ok(Response::new(
@@ -1016,9 +973,9 @@ impl Admin for Services {
     async fn finish_upgrade(
         &self,
         request: Request<FinishUpgradeRequest>,
-    ) -> Result<Response<FinishUpgradeResponse>, Status> {
-        let call = self.admit(&request, &permissions::FINISH_UPGRADE).await?;
-        let admitted = call.record(&self.shared, "the cluster version").await?;
+    ) -> Reply<FinishUpgradeResponse> {
+        let subject = |_: &_| "the cluster version".to_owned();
+        let (_, admitted) = self.audited(request, &FINISH_UPGRADE, subject).await?;
         let change = SettingChange::FinishUpgrade;
         let upgrade = Some(upgrade::change(&self.shared, change, &admitted).await?);
         Ok(Response::new(FinishUpgradeResponse { upgrade }))

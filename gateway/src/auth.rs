@@ -87,7 +87,7 @@ pub(crate) fn take_id(field: &mut Option<v1::CitizenId>) -> Option<ClearId> {
     })
 }
 
-/// See the module's documentation.
+/// Authenticates callers, and identifies the holders that they ask about.
 pub(crate) struct Auth {
     cluster_id: String,
     keys: watch::Sender<Arc<Keys>>,

@@ -137,7 +137,7 @@ struct State {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Revision(u64);
 
-/// See the module's documentation.
+/// The newest known view of the cluster, and the leader of each shard.
 pub(crate) struct Directory {
     cluster_id: String,
     state: watch::Sender<State>,

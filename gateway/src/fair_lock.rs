@@ -7,7 +7,7 @@ use tokio::sync::{Mutex, MutexGuard};
 /// Groups are spread over so many lines. Those that share one take turns as one.
 const LINES: usize = 1024;
 
-/// See the module's documentation. Tokio's locks are granted in the order in which they were requested.
+/// A lock that is granted round-robin among groups of callers. Tokio's locks are granted in the order in which they were requested.
 pub(crate) struct FairLock<T> {
     /// Only the first caller of a line waits for `value`.
     lines: Vec<Mutex<()>>,

@@ -129,7 +129,7 @@ impl Answers {
     }
 }
 
-/// See the module's documentation.
+/// Rejects revoked devices, suspended sites, and every terminal during a restore.
 pub(crate) struct Lockout {
     directory: Arc<Directory>,
     snapshot: Arc<Snapshot>,

@@ -80,7 +80,7 @@ impl Drop for Link {
     }
 }
 
-/// See the module's documentation.
+/// The gateway's connections, one for each node of the newest view.
 pub(crate) struct Nodes {
     context: Arc<Context>,
     links: RwLock<BTreeMap<NodeId, Link>>,

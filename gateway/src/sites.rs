@@ -79,7 +79,7 @@ pub(crate) struct FeedStatus {
 /// Each site once; `None`: it was removed or closed.
 pub(crate) type Changes = BTreeMap<SiteCode, Option<Arc<Site>>>;
 
-/// See the module's documentation.
+/// An in-memory copy of all sites and their stock.
 pub(crate) struct Snapshot {
     env: Env,
     /// Whether the public API is served. If not, no rows are rendered, no index is built and no changes are collected.

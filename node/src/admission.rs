@@ -13,7 +13,7 @@ use quorate_proto::internal::refusal;
 use crate::limits;
 use crate::metrics::Metrics;
 
-/// See the module's documentation.
+/// Limits how many commands and queries this node serves at once.
 pub(crate) struct Admission {
     limit: Mutex<ConcurrencyLimit>,
     metrics: Arc<Metrics>,

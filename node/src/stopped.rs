@@ -12,7 +12,7 @@ use crate::run::{NodeError, lock_failed};
 use crate::shard::stored_shards;
 use crate::storage::{DirectoryLock, DiskIdentity, RocksEngine, StorageError, format};
 
-/// See the module. While it exists, no node can start on this data.
+/// The data directory of a node that is not running. While it exists, no node can start on this data.
 pub struct StoppedNode {
     dir: PathBuf,
     identity: DiskIdentity,

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use quorate_proto::ids::ClusterVersion;
 use quorate_proto::version::{SupportedVersions, UnsupportedVersion};
 
-/// See the module.
+/// The cluster version that this node knows, and the versions that it supports.
 pub(crate) struct KnownVersion {
     pub(crate) supported: SupportedVersions,
     /// That of the newest cluster view. Before there is one, the first that this node supports.

@@ -31,7 +31,7 @@ impl SupportedVersions {
     /// Checks that a version is supported.
     ///
     /// # Errors
-    /// It is not.
+    /// The version is outside this range.
     pub fn check(self, cluster: ClusterVersion) -> Result<(), UnsupportedVersion> {
         match (self.first..=self.last).contains(&cluster) {
             true => Ok(()),
@@ -56,9 +56,9 @@ impl fmt::Display for SupportedVersions {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("the cluster is at version {cluster}, but this build supports {supported}")]
 pub struct UnsupportedVersion {
-    /// The cluster's.
+    /// The version that the cluster is at.
     pub cluster: ClusterVersion,
-    /// The node's.
+    /// The versions that the node supports.
     pub supported: SupportedVersions,
 }
 

@@ -7,7 +7,7 @@ use thiserror::Error;
 
 use crate::store::StoreError;
 
-/// See the module.
+/// Why a backup cannot be written or read.
 #[derive(Debug, Error)]
 pub enum BackupError {
     /// A file cannot be read or written.

@@ -10,7 +10,7 @@ use std::{
     task::{Poll, Waker},
 };
 
-/// See the module's documentation.
+/// The waiting calls of one terminal, served newest first.
 #[derive(Debug, Default)]
 pub(crate) struct Line(Mutex<Calls>);
 

@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 
 use crate::device_key::derived_request_id;
 
-/// See the module's documentation. Never printed; wiped when dropped.
+/// Derives the request ids of the lines of paper lists. Never printed; wiped when dropped.
 #[derive(Clone)]
 pub struct PaperListKey {
     current: Zeroizing<[u8; 32]>,

@@ -37,7 +37,7 @@ const LONG_WAIT_MIN: Duration = Duration::from_millis(2500);
 /// needed has been dropped.
 const LONG_WAIT_CALL_DELAY: Duration = Duration::from_millis(250);
 
-/// See the module's documentation.
+/// Holds back a terminal's calls until a gateway's retry-after delay has passed.
 #[derive(Debug, Default)]
 pub(crate) struct Turn {
     /// Monotonic time. It stays set until a call after that time is answered.

@@ -70,7 +70,7 @@ struct Admitted {
     permit: Option<Permit>,
 }
 
-/// See the module's documentation.
+/// Middleware that receives a call's message before the call is admitted.
 #[derive(Clone)]
 pub(crate) struct Guard<S> {
     service: S,

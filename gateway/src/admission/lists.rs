@@ -14,7 +14,7 @@ use crate::{auth::Session, limits};
 
 type Device = (SiteCode, DeviceId);
 
-/// See the module's documentation.
+/// Tracks the lists of sites' sales that are being sent.
 #[derive(Default)]
 pub(crate) struct Lists {
     /// By device; never 0.

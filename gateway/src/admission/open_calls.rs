@@ -62,7 +62,7 @@ pub(super) fn network_of(address: Option<SocketAddr>) -> Network {
     Network::of(address.map_or(unknown, |it| it.ip()))
 }
 
-/// See the module's documentation.
+/// Tracks each call from its first byte until the client has read the answer.
 pub(crate) struct OpenCalls {
     state: Mutex<State>,
     env: Env,

@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{GatewayError, RotatingKeys, limits};
 
-/// See the module's documentation.
+/// The replaceable keys that all gateways of a cluster share.
 pub(crate) struct Keys {
     pub(crate) challenger: Challenger,
     pub(crate) tokens: Tokens,

@@ -110,7 +110,7 @@ struct State {
     last_reply: Duration,
 }
 
-/// See the module's documentation.
+/// The queued and in-flight commands for one node.
 pub(crate) struct Pipeline {
     cluster_id: String,
     state: Mutex<State>,

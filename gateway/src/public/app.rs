@@ -19,7 +19,7 @@ use crate::{
     sites::{Scale, Scales, Shown, Snapshot},
 };
 
-/// See the module's documentation.
+/// The state that the handlers of the public API share.
 pub(super) struct App {
     /// The product that is shown if a request names none; `None`: the default program's first one.
     product: Option<ProductId>,

@@ -79,7 +79,7 @@ pub(super) enum Unread {
     Nothing,
 }
 
-/// See the module's documentation.
+/// A buffer of recent changes, as server-sent events.
 #[derive(Debug)]
 pub(super) struct Deltas {
     epoch: u32,

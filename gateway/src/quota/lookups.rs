@@ -42,7 +42,7 @@ impl LookupKind {
     }
 }
 
-/// See the module's documentation.
+/// Each device's budget of look-ups without a sale.
 pub(crate) struct Lookups {
     /// What one look-up takes from a budget.
     price: Duration,

@@ -18,7 +18,7 @@ use crate::limits;
 
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
-/// See the module's documentation.
+/// Each device's daily quota of paper sales.
 pub(crate) struct PaperSales {
     per_day_max: u32,
     counts: Mutex<HashMap<DeviceDay, Count>>,

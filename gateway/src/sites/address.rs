@@ -15,7 +15,7 @@ use quorate_proto::{site::SiteProfile, text};
 use super::spatial::SpatialIndex;
 use crate::sites::region;
 
-/// See the module's documentation.
+/// An index of sites by the parts of their addresses.
 #[derive(Debug, Default)]
 pub(crate) struct AddressIndex {
     /// Word → positions in the list of sites, ascending.

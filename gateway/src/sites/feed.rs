@@ -31,7 +31,7 @@ impl RangeEnd {
     }
 }
 
-/// See the module's documentation.
+/// The state of the site feeds, which decides whether a frame is applied.
 #[derive(Debug, Default)]
 pub(super) struct Feeds {
     shards: BTreeMap<ShardId, ShardFeed>,

@@ -14,7 +14,7 @@ use super::{
     towns::Towns,
 };
 
-/// See the module's documentation.
+/// The locations of districts, quarters and streets, derived from the addresses of sites.
 #[derive(Debug, Default)]
 pub(crate) struct Gazetteer {
     /// Ascending.

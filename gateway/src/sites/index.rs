@@ -14,7 +14,7 @@ use super::{
     spatial::SpatialIndex,
 };
 
-/// See the module's documentation.
+/// An immutable index of all sites by code, place and address.
 #[derive(Debug)]
 pub(crate) struct SiteIndex {
     /// By code. The other indexes refer to sites by their position in this list.

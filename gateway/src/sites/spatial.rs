@@ -12,7 +12,7 @@ pub(super) const EARTH_RADIUS_M: f64 = 6_371_008.8;
 /// A point, and the position of its site in the list of sites.
 type Place = GeomWithData<[f64; 3], u32>;
 
-/// See the module's documentation.
+/// An R-tree of sites, for searches by distance.
 #[derive(Debug)]
 pub(crate) struct SpatialIndex(RTree<Place>);
 

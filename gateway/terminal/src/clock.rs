@@ -2,7 +2,7 @@
 
 use crate::limits::{CLOCK_NOTED_INTERVAL_MS, CLOCK_TOLERANCE_MS};
 
-/// See the module's documentation.
+/// What the answers of gateways have shown about this terminal's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KnownClock {
     /// How far this machine's clock is ahead of the ledger's, milliseconds; 0 if it is right.

@@ -60,7 +60,7 @@ pub struct Recovery {
     pub unknown_records: usize,
 }
 
-/// See the module's documentation.
+/// A terminal's slips, and the file that makes them durable.
 pub struct Journal {
     file: Box<dyn JournalFile>,
     slips: Slips,

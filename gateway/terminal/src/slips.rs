@@ -29,7 +29,7 @@ use crate::{
     undo::{Undo, UndoState},
 };
 
-/// See the module's documentation.
+/// The state that results from all records of a journal.
 #[derive(Debug, Default)]
 pub struct Slips {
     entries: Vec<Entry>,

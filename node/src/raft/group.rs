@@ -128,7 +128,7 @@ impl Pending {
 #[derive(Debug)]
 pub(crate) struct ReadRefused(pub(crate) Option<NodeId>);
 
-/// See the module.
+/// A handle to this node's replica of one Raft group.
 pub(crate) struct Group {
     shard: ShardId,
     replica: ReplicaId,

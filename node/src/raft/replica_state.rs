@@ -19,7 +19,7 @@ use super::snapshot::point_of;
 use super::types::LogId;
 use crate::storage::{Engine, LogQueue, StateView, StorageError, flush};
 
-/// See the module. Shared by the state machine and by readers.
+/// The applied state of one replica, with its log position. Shared by the state machine and by readers.
 pub(crate) struct ReplicaState {
     pub(super) group: ShardId,
     pub(super) engine: Arc<dyn Engine>,

@@ -42,7 +42,7 @@ impl From<&ShardFacts> for OutboxBounds {
     }
 }
 
-/// See the module.
+/// In-memory figures about one replica's outbox and changed sites.
 pub(crate) struct ReplicaStats {
     group: ShardId,
     outbox: watch::Sender<OutboxBounds>,

@@ -29,7 +29,7 @@ use super::types::{
 use crate::limits;
 use crate::storage::{StateView, StorageError};
 
-/// See the module.
+/// Applies the committed entries of one replica.
 pub(crate) struct StateMachine {
     state: Arc<ReplicaState>,
     supported: SupportedVersions,

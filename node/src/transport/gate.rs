@@ -29,7 +29,7 @@ const GATEWAY: &str = "gateway";
 const PUBLIC: &str = "public";
 const NODE: &str = "node";
 
-/// See the module's documentation.
+/// Middleware that checks the role, message size and concurrency of each call.
 #[derive(Clone)]
 pub(super) struct Gate {
     services: Arc<Services>,

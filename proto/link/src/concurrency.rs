@@ -32,7 +32,7 @@ const PLACES_MIN: f64 = 224.0;
 /// The highest limit: each call needs about 4 KiB.
 const PLACES_MAX: f64 = 16_384.0;
 
-/// See the module's documentation.
+/// An adaptive limit on the calls that a process serves at once.
 #[derive(Clone, Debug)]
 pub struct ConcurrencyLimit {
     target: Duration,

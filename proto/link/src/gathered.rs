@@ -13,7 +13,7 @@ use std::{
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// See the module's documentation.
+/// A stream that combines small writes into larger ones.
 #[derive(Debug)]
 pub(crate) struct Gathered<S> {
     stream: S,

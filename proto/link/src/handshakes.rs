@@ -21,7 +21,7 @@ use tokio::sync::Notify;
 
 use crate::{env::Env, limits, shares::Network};
 
-/// See the module's documentation.
+/// Limits the TLS handshakes in progress on one listener.
 pub(crate) struct Handshakes {
     max: usize,
     state: Mutex<State>,

@@ -9,7 +9,7 @@ use quorate_link::{Env, shares::Network};
 
 use crate::{fair_lock::FairLock, limits};
 
-/// See the module's documentation.
+/// Limits the share of processor time that pages and lists take.
 pub(crate) struct TimeShare {
     /// When the last answer would have ended at the permitted pace. Monotonic time.
     due: FairLock<Duration>,

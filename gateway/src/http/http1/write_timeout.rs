@@ -13,7 +13,7 @@ use tokio::{io::AsyncWrite, net::tcp::OwnedWriteHalf};
 
 use crate::limits;
 
-/// See the module's documentation.
+/// The write half of a socket, which fails if the client stops reading.
 pub(super) struct WriteTimeout {
     socket: OwnedWriteHalf,
     env: Env,

@@ -8,7 +8,7 @@ use crate::limits;
 
 /// Seoul's city hall.
 const PLACE_DEFAULT: (f64, f64) = (37.5665, 126.978);
-/// Bounds of the original, degrees: Korea and some sea.
+/// Coordinate range of the 2020 API, in degrees.
 const LATITUDES: (f64, f64) = (33.0, 43.0);
 /// See [`LATITUDES`].
 const LONGITUDES: (f64, f64) = (124.0, 132.0);

@@ -14,7 +14,7 @@ use crate::{
     sites::{Level, SiteIndex, plane::Plane, spelling::is_korean},
 };
 
-/// See the module's documentation. Its fields are what the template `map.html` needs.
+/// The small map above the list of sites. Its fields are what the template `map.html` needs.
 pub(super) struct Map {
     pub(super) sketch: Sketch,
     /// Circles of equal distance, where no streets are known.

@@ -9,7 +9,7 @@ use quorate_proto::{
 
 use crate::{limits, public::offers::Wanted};
 
-/// See the module's documentation.
+/// The query parameters of the page.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Params {
     /// What the visitor has typed.

@@ -16,7 +16,7 @@ pub(super) struct Window<'a> {
     pub(super) is_tile: bool,
 }
 
-/// See the module's documentation. Its fields are what the template `streets.svg` needs.
+/// The streets and labels behind a map. Its fields are what the template `streets.svg` needs.
 #[derive(Debug, Default)]
 pub(super) struct Sketch {
     pub(super) streets: Vec<Street>,

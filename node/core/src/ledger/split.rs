@@ -24,7 +24,7 @@ pub(super) fn split(step: &mut Step<'_, '_>, split: Split) -> Result<Outcome, Un
         let why = format!("shard {new_shard} cannot be split off at {:016x}", at.get());
         return Err(CommandError::new(CommandErrorKind::WrongShard, why).into());
     };
-    // Not a refusal: replicas on nodes without that shard would decide otherwise.
+    // Fail instead of refusing: only some replicas would refuse, so they would diverge.
     if rows::facts(&*step.overlay, new_shard)?.range.is_some() {
         return Err(CoreError::Contradiction(format!("shard {new_shard} exists already")).into());
     }

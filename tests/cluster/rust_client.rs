@@ -3,7 +3,7 @@
 use std::{path::Path, process::Command, time::Duration};
 
 use anyhow::{Context as _, ensure};
-use quorate_client::{Context, DeviceKey, Env, Terminal, v1::AdjustmentReason};
+use quorate_client::{Context, DeviceKey, Env, Order, Terminal, v1::AdjustmentReason};
 use quorate_harness::{citizens, cluster};
 use quorate_terminal::{PointOfSale, Sold};
 use serde_json::Value;
@@ -44,8 +44,10 @@ async fn a_terminal_is_opened_from_a_context_or_enrolled_with_a_code() -> anyhow
 
 async fn sell(terminal: &Terminal, citizen: u64) -> anyhow::Result<bool> {
     let number = citizens::number(citizen);
-    let sale = terminal.sale(&number, 2, TIME_LIMIT).await?;
-    let answer = terminal.record(terminal.new_request_id(), &sale, TIME_LIMIT);
+    terminal.log_in(TIME_LIMIT).await?;
+    let program = terminal.program(TIME_LIMIT).await?;
+    let order = Order::single(terminal.id_for(&number, program), program, "2".parse()?);
+    let answer = terminal.record_order(terminal.new_request_id(), &order, TIME_LIMIT);
     Ok(answer.await?.is_granted())
 }
 

@@ -14,19 +14,21 @@
 //! With the [context file](context) of a demo. Without one, see [`Terminal::builder`].
 //!
 //! ```no_run
-//! use quorate_client::{TIME_LIMIT, Terminal, block_on};
+//! use quorate_client::{Order, TIME_LIMIT, Terminal, block_on};
 //!
 //! fn main() -> Result<(), Box<dyn std::error::Error>> {
 //!     block_on(async {
 //!         let terminal = Terminal::from_context("quorate-demo/context.toml")?;
-//!         let sale = terminal.sale("850504-1991415", 2, TIME_LIMIT).await?;
-//!         let answer = terminal.record(terminal.new_request_id(), &sale, TIME_LIMIT).await?;
+//!         terminal.log_in(TIME_LIMIT).await?;
+//!         let program = terminal.program(TIME_LIMIT).await?;
+//!         let order = Order::single(terminal.id_for("850504-1991415", program), program, "2".parse()?);
+//!         let answer = terminal.record_order(terminal.new_request_id(), &order, TIME_LIMIT).await?;
 //!         Ok(println!("hand over the goods: {}", answer.is_granted()))
 //!     })
 //! }
 //! ```
 //!
-//! After [`WriteError::OutcomeUnknown`], repeat [`Terminal::record`] with the request id in the error.
+//! After [`WriteError::OutcomeUnknown`], repeat [`Terminal::record_order`] with the request id in the error.
 
 #![forbid(unsafe_code)]
 

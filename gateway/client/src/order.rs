@@ -64,6 +64,26 @@ impl Order {
         }
     }
 
+    /// An order of the program's first product. With a whole quantity it is [plain](Order::is_plain), so every program takes it.
+    ///
+    /// ```
+    /// use quorate_client::{NationalId, Order};
+    ///
+    /// let (vehicle, fuel) = (NationalId::new("LK-PLATE", "CAB-1234"), "lk-fuel-2026".parse()?);
+    /// assert!(Order::single(vehicle.clone(), fuel, "12".parse()?).is_plain());
+    /// let exact = Order::single(vehicle, fuel, "12.5".parse()?);
+    /// assert_eq!(exact.lines[0].quantity.to_string(), "12.5");
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    #[must_use]
+    pub fn single(citizen: NationalId, program: ProgramId, quantity: Amount) -> Self {
+        let units = quantity.whole_down();
+        if Amount::whole(units) == quantity {
+            return SaleRequest::new(citizen, program, units).into();
+        }
+        Self::new(citizen, program, vec![SaleLine::new(None, quantity)])
+    }
+
     /// Whether its `sale` says everything, so that any program takes it.
     #[must_use]
     pub const fn is_plain(&self) -> bool {

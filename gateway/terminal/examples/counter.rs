@@ -9,7 +9,7 @@ use std::{env, error::Error, io};
 
 use quorate_terminal::{
     PointOfSale, Resend, Sold,
-    client::{Terminal, block_on},
+    client::{Order, Terminal, block_on},
     limits::ONLINE_PATIENCE,
 };
 
@@ -49,12 +49,11 @@ async fn sell(till: &Till, line: &str) -> Result<Sold, Box<dyn Error>> {
         .rsplit_once(' ')
         .ok_or("a line is `ID QUANTITY`")?;
     let terminal = till.online();
-    let sale = terminal
-        .sale(number, quantity.parse()?, ONLINE_PATIENCE)
-        .await?;
+    let program = terminal.program(ONLINE_PATIENCE).await?;
+    let order = Order::single(terminal.id_for(number, program), program, quantity.parse()?);
     // The online attempts and the slip share this id, so the sale counts once.
     let request_id = terminal.new_request_id();
-    Ok(till.sell(request_id, &sale, ONLINE_PATIENCE).await?)
+    Ok(till.sell_order(request_id, &order, ONLINE_PATIENCE).await?)
 }
 
 async fn upload(till: &Till) {

@@ -19,11 +19,12 @@
 //!
 //! ```no_run
 //! # async fn sell() -> Result<(), Box<dyn std::error::Error>> {
-//! use quorate_terminal::{PointOfSale, Sold, limits::ONLINE_PATIENCE};
+//! use quorate_terminal::{PointOfSale, Sold, client::Order, limits::ONLINE_PATIENCE};
 //!
 //! let till = PointOfSale::from_context("quorate-demo/context.toml")?;
-//! let sale = till.online().sale("850504-1991415", 2, ONLINE_PATIENCE).await?;
-//! match till.sell(till.online().new_request_id(), &sale, ONLINE_PATIENCE).await? {
+//! let program = till.online().program(ONLINE_PATIENCE).await?;
+//! let order = Order::single(till.id_for("850504-1991415", program, "KR-RRN"), program, "2".parse()?);
+//! match till.sell_order(till.online().new_request_id(), &order, ONLINE_PATIENCE).await? {
 //!     Sold::Online(answer) => println!("hand over the goods: {}", answer.is_granted()),
 //!     Sold::OnPaper(receipt) => println!("hand them over; this is slip {}", receipt.sequence),
 //! }

@@ -6,17 +6,13 @@
 mod samples;
 mod tills;
 
-use std::{
-    net::SocketAddr,
-    ops::Range,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{net::SocketAddr, ops::Range, sync::Arc, time::Duration};
 
 use futures_util::{
     StreamExt as _,
     stream::{self, BoxStream},
 };
+use parking_lot::Mutex;
 use quorate_link::Env;
 use quorate_proto::{
     activity::{self, step_start_ms},
@@ -92,7 +88,7 @@ impl Activity {
             };
             self.summary.send_modify(|summary| {
                 summary.not_ready = state.err().map(|why| why.to_string()).unwrap_or_default();
-                self.samples().add(sample, now_ms, summary);
+                self.samples.lock().add(sample, now_ms, summary);
             });
             self.tills.sweep(now);
             let interval_ms = limits::ACTIVITY_INTERVAL_MS;
@@ -131,14 +127,14 @@ impl Activity {
 
     /// The calls at this gateway alone; see [`activity::sum`].
     pub(crate) fn steps(&self, span_ms: Range<i64>, step_ms: u32) -> Vec<CallStep> {
-        activity::sum([&self.samples().history], span_ms, step_ms)
+        activity::sum([&self.samples.lock().history], span_ms, step_ms)
     }
 
     /// Adds this gateway's name and its recent calls.
     pub(crate) fn completed(&self, counts: GetAdmissionResponse) -> GetAdmissionResponse {
         GetAdmissionResponse {
             gateway: self.name.clone(),
-            ..self.samples().with_recent(counts)
+            ..self.samples.lock().with_recent(counts)
         }
     }
 
@@ -150,7 +146,13 @@ impl Activity {
         // The clock may have been set back.
         let first_ms = std::mem::replace(&mut reported.steps_ms, open_ms).min(open_ms);
         let summary = Some(self.summary.borrow().clone());
-        let steps = self.samples().history.since(first_ms).cloned().collect();
+        let steps = self
+            .samples
+            .lock()
+            .history
+            .since(first_ms)
+            .cloned()
+            .collect();
         let mut reports = vec![GatewayReport {
             summary,
             steps,
@@ -168,10 +170,5 @@ impl Activity {
             }));
         }
         reports
-    }
-
-    fn samples(&self) -> MutexGuard<'_, Samples> {
-        // No code panics while it holds the lock.
-        self.samples.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -26,12 +26,9 @@ mod retry_scheduler;
 mod tests;
 mod traces;
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use parking_lot::{Mutex, MutexGuard};
 use quorate_link::{Env, Started, TlsStream};
 use quorate_proto::admin::{GetAdmissionResponse, SiteTypeAdmission};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, oneshot};
@@ -225,9 +222,7 @@ impl Admission {
 
     pub(crate) fn admit_operator(&self, name: &str) -> Result<OperatorPlace, Status> {
         let own = {
-            // No code panics while it holds the lock.
-            let calls = self.calls_by_operator.lock();
-            let mut calls = calls.unwrap_or_else(PoisonError::into_inner);
+            let mut calls = self.calls_by_operator.lock();
             let own = calls.entry(name.to_owned());
             let own =
                 own.or_insert_with(|| Arc::new(Semaphore::new(limits::CALLS_PER_OPERATOR_MAX)));
@@ -311,8 +306,7 @@ impl Admission {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        // No code panics while it holds the lock.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

@@ -5,11 +5,7 @@
 //! which works once; from the page's own origin; and to the address as it was printed, which a foreign name that leads to this
 //! machine (DNS rebinding) is not. The secret is not a cookie, because browsers send those to every port of an address.
 
-use std::{
-    io,
-    net::Ipv4Addr,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{io, net::Ipv4Addr, sync::Arc};
 
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
@@ -19,6 +15,7 @@ use http::{
     header::{AUTHORIZATION, CONTENT_TYPE, HOST, ORIGIN},
 };
 use http_body_util::{BodyExt as _, Limited};
+use parking_lot::Mutex;
 use quorate_link::{Env, proxies::Listener};
 use sha2::{Digest as _, Sha256};
 use tokio::net::TcpListener;
@@ -181,8 +178,7 @@ impl Access {
     /// The secret for the browser that brings the token.
     fn admit(&self, query: Option<&str>) -> Option<&str> {
         let token = query?.strip_prefix("token=")?;
-        // No code panics while it holds the lock.
-        let mut expected = self.token.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut expected = self.token.lock();
         if *expected != Some(digest(token)) {
             return None;
         }

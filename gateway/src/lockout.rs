@@ -14,12 +14,9 @@
 
 mod site_reader;
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use quorate_link::Env;
 use quorate_proto::{
     deferred::DeferredWrite,
@@ -282,7 +279,7 @@ impl Lockout {
             at: asked_at,
         };
         let device = (session.site.code, session.key);
-        self.answers().insert(device, known);
+        self.answers.lock().insert(device, known);
     }
 
     /// A deferred revocation, or else the latest of what the site feed has reported and what the shard has answered.
@@ -296,7 +293,7 @@ impl Lockout {
                 at: self.env.monotonic(),
             });
         }
-        let answered = self.answers().get(&(session.site.code, session.key));
+        let answered = self.answers.lock().get(&(session.site.code, session.key));
         let reported = self.reported(session);
         answered
             .into_iter()
@@ -321,11 +318,6 @@ impl Lockout {
         let map = self.directory.view()?;
         let shard = map.shard_at(site.position())?;
         Some(shard.shard)
-    }
-
-    fn answers(&self) -> MutexGuard<'_, Answers> {
-        // No code panics while it holds the lock.
-        self.answers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -20,11 +20,12 @@ mod sites;
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, OnceLock, PoisonError, RwLock, RwLockReadGuard, Weak},
+    sync::{Arc, OnceLock, Weak},
     time::Duration,
 };
 
 use futures_util::future::join;
+use parking_lot::RwLock;
 use quorate_link::{Env, TaskHandle};
 use quorate_proto::{
     ids::{NodeId, ShardId},
@@ -112,32 +113,35 @@ impl Nodes {
 
     /// The pipeline to a node of the view.
     pub(crate) fn pipeline(&self, node: NodeId) -> Option<Arc<Pipeline>> {
-        Some(self.links().get(&node)?.pipeline.clone())
+        Some(self.links.read().get(&node)?.pipeline.clone())
     }
 
     /// Whether the node accepts commands now.
     pub(crate) fn is_open(&self, node: NodeId) -> bool {
-        self.links()
+        self.links
+            .read()
             .get(&node)
             .is_some_and(|link| link.pipeline.is_open())
     }
 
     /// Drops every link. Commands in progress are lost.
     pub(crate) fn close(&self) {
-        let links =
-            std::mem::take(&mut *self.links.write().unwrap_or_else(PoisonError::into_inner));
+        let links = std::mem::take(&mut *self.links.write());
         drop(links);
     }
 
     /// Whether any node accepts commands now.
     pub(crate) fn any_open(&self) -> bool {
-        self.links().values().any(|link| link.pipeline.is_open())
+        self.links
+            .read()
+            .values()
+            .any(|link| link.pipeline.is_open())
     }
 
     /// Whether a node of another founding answers at the address of any node.
     pub(crate) fn any_foreign(&self) -> bool {
         let is_foreign = |link: &Link| matches!(*link.connected.borrow(), Contact::Foreign);
-        self.links().values().any(is_foreign)
+        self.links.read().values().any(is_foreign)
     }
 
     /// Whether the view has every scheduled change that is in force now (see [`reach`]).
@@ -151,7 +155,7 @@ impl Nodes {
     }
 
     fn contact(&self, node: NodeId) -> Contact {
-        let links = self.links();
+        let links = self.links.read();
         let link = links.get(&node);
         link.map_or(Contact::Lost, |link| link.connected.borrow().clone())
     }
@@ -165,25 +169,20 @@ impl Nodes {
         let Ok(current) = self.connected(node) else {
             return false;
         };
-        let (links, now) = (self.links(), self.context.env.monotonic());
+        let (links, now) = (self.links.read(), self.context.env.monotonic());
         let silence = links.get(&node).and_then(|link| link.silence.as_ref());
         silence.is_some_and(|it| now < it.until && it.connection.ptr_eq(&Arc::downgrade(&current)))
     }
 
     /// Notes on which connection a call has timed out; `None`: the node works again.
     fn set_silent(&self, node: NodeId, connection: Option<&Arc<dyn NodeConnection>>) {
-        let mut links = self.links.write().unwrap_or_else(PoisonError::into_inner);
+        let mut links = self.links.write();
         if let Some(link) = links.get_mut(&node) {
             link.silence = connection.map(|connection| Silence {
                 connection: Arc::downgrade(connection),
                 until: self.context.env.monotonic() + limits::SILENT_NODE_AVOIDED,
             });
         }
-    }
-
-    fn links(&self) -> RwLockReadGuard<'_, BTreeMap<NodeId, Link>> {
-        // No code panics while it holds the lock.
-        self.links.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Keeps the links and [`Reach`] up to date.
@@ -221,14 +220,14 @@ impl Nodes {
             info.is_some_and(|info| info.address == link.address)
         };
         let up_to_date = {
-            let links = self.links();
+            let links = self.links.read();
             links.len() == map.nodes().len()
                 && links.iter().all(|(node, link)| is_current(*node, link))
         };
         if up_to_date {
             return;
         }
-        let mut links = self.links.write().unwrap_or_else(PoisonError::into_inner);
+        let mut links = self.links.write();
         links.retain(|node, link| is_current(*node, link));
         for info in map.nodes() {
             links

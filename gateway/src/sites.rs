@@ -25,7 +25,7 @@ use std::{
     borrow::Cow,
     collections::{BTreeMap, HashMap},
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -33,6 +33,7 @@ use std::{
 
 use bytes::Bytes;
 use jiff::tz::TimeZone;
+use parking_lot::{Mutex, RwLock};
 use quorate_link::Env;
 use quorate_proto::{
     encoding,
@@ -126,24 +127,24 @@ impl Snapshot {
 
     /// Whether the site is suspended, according to the last report. False if there is none.
     pub(crate) fn is_suspended(&self, site: &SiteCode) -> bool {
-        let site = read(&self.sites).get(site).cloned();
+        let site = self.sites.read().get(site).cloned();
         site.is_some_and(|site| site.state().suspended)
     }
 
     /// Whether the key of a device of this site was revoked, according to the last report. False if there is none.
     pub(crate) fn is_revoked(&self, site: &SiteCode, key: KeyId) -> bool {
-        let site = read(&self.sites).get(site).cloned();
+        let site = self.sites.read().get(site).cloned();
         site.is_some_and(|site| site.state().revoked_keys.contains(&key))
     }
 
     /// The site with this code, even if it is closed.
     pub(crate) fn site(&self, code: &SiteCode) -> Option<Arc<Site>> {
-        read(&self.sites).get(code).cloned()
+        self.sites.read().get(code).cloned()
     }
 
     /// The time of the ledger, which in a trial is not real time, Unix milliseconds. Real time until a node has sent its own.
     pub(crate) fn now_ms(&self) -> i64 {
-        let feeds = read(&self.feeds);
+        let feeds = self.feeds.read();
         let newest = feeds.values().max_by_key(|feed| feed.received_at);
         newest.map_or_else(
             || self.env.unix_ms(),
@@ -157,7 +158,7 @@ impl Snapshot {
 
     /// When all sites of the shard were last known, by the monotonic clock; `None`: never, or the shard no longer has this site.
     pub(crate) fn complete_at(&self, shard: ShardId, site: SiteKey) -> Option<Duration> {
-        let feed = *read(&self.feeds).get(&shard)?;
+        let feed = *self.feeds.read().get(&shard)?;
         feed.complete_at.filter(|_| feed.range_end.keeps(site))
     }
 
@@ -165,13 +166,13 @@ impl Snapshot {
     pub(crate) fn apply(&self, frame: &SiteFrame) {
         let shard = ShardId(frame.shard);
         let sites = read_sites(&frame.sites);
-        let mut applied = lock(&self.applied);
+        let mut applied = self.applied.lock();
         if !applied.accept(frame) {
             let (shard, term) = (frame.shard, frame.term);
             tracing::debug!(shard, term, "ignored an outdated frame of the site feed");
             return;
         }
-        let showing = self.is_public.then(|| read(&self.showing).clone());
+        let showing = self.is_public.then(|| self.showing.read().clone());
         for state in sites {
             if applied.add(shard, state.profile.code) {
                 self.put(state, showing.as_deref());
@@ -185,7 +186,9 @@ impl Snapshot {
         let received_at = self.env.monotonic();
         let complete_at = match applied.is_current(shard) {
             true => Some(received_at),
-            false => read(&self.feeds)
+            false => self
+                .feeds
+                .read()
                 .get(&shard)
                 .and_then(|feed| feed.complete_at),
         };
@@ -198,7 +201,7 @@ impl Snapshot {
             sent_at_ms: frame.sent_at_ms,
             outbox_lag_ms: frame.outbox_lag_ms,
         };
-        write(&self.feeds).insert(shard, status);
+        self.feeds.write().insert(shard, status);
     }
 
     fn put(&self, mut state: SiteState, showing: Option<&Showing>) {
@@ -210,7 +213,7 @@ impl Snapshot {
         }
         let code = state.profile.code;
         let closed = state.closed;
-        let known = read(&self.sites).get(&code).cloned();
+        let known = self.sites.read().get(&code).cloned();
         if let Some(site) = known.filter(|site| site.profile == state.profile) {
             let was_closed = site.state().closed;
             if site.update(state, showing) {
@@ -222,20 +225,20 @@ impl Snapshot {
             return;
         }
         let site = Arc::new(Site::new(state, showing));
-        write(&self.sites).insert(code, site.clone());
+        self.sites.write().insert(code, site.clone());
         self.is_outdated.store(true, Ordering::Release);
         self.add_change(code, Some(site).filter(|_| !closed));
     }
 
     fn remove(&self, code: &SiteCode) {
-        write(&self.sites).remove(code);
+        self.sites.write().remove(code);
         self.is_outdated.store(true, Ordering::Release);
         self.add_change(*code, None);
     }
 
     fn add_change(&self, code: SiteCode, site: Option<Arc<Site>>) {
         if self.is_public {
-            lock(&self.changes).insert(code, site);
+            self.changes.lock().insert(code, site);
             self.has_changed.notify_one();
         }
     }
@@ -244,8 +247,8 @@ impl Snapshot {
     /// changed.
     pub(crate) fn show(&self, shown: Shown, scales: Scales) {
         // No frame may be applied in the meantime.
-        let _applied = lock(&self.applied);
-        let known = read(&self.showing).clone();
+        let _applied = self.applied.lock();
+        let known = self.showing.read().clone();
         let has_same_rows = known.shown.product == shown.product
             && known.shown.zone == shown.zone
             && known.scales == scales;
@@ -254,11 +257,11 @@ impl Snapshot {
             scales,
             levels_only: known.levels_only,
         });
-        *write(&self.showing) = showing.clone();
+        *self.showing.write() = showing.clone();
         if has_same_rows {
             return;
         }
-        for (code, site) in read(&self.sites).iter() {
+        for (code, site) in self.sites.read().iter() {
             if site.show(&showing) && !site.state().closed {
                 self.add_change(*code, Some(site.clone()));
             }
@@ -266,17 +269,17 @@ impl Snapshot {
     }
 
     pub(crate) fn shown(&self) -> Shown {
-        read(&self.showing).shown.clone()
+        self.showing.read().shown.clone()
     }
 
     /// All sites, also the closed ones, in no order.
     pub(crate) fn sites(&self) -> Vec<Arc<Site>> {
-        read(&self.sites).values().cloned().collect()
+        self.sites.read().values().cloned().collect()
     }
 
     /// The newest index of all sites.
     pub(crate) fn index(&self) -> Arc<SiteIndex> {
-        read(&self.index).clone()
+        self.index.read().clone()
     }
 
     /// Waits for a change after the last call.
@@ -286,7 +289,7 @@ impl Snapshot {
 
     /// The changes since the last call.
     pub(crate) fn take_changes(&self) -> Changes {
-        std::mem::take(&mut *lock(&self.changes))
+        std::mem::take(&mut *self.changes.lock())
     }
 
     /// Whether the index lacks a change.
@@ -297,17 +300,17 @@ impl Snapshot {
     pub(crate) fn rebuild_index(&self) {
         self.is_outdated.store(false, Ordering::Release);
         // A closed site stays known, so that its terminals cannot sell, but is not shown.
-        let sites = read(&self.sites);
+        let sites = self.sites.read();
         let open = sites.values().filter(|site| !site.state().closed);
         let open = open.cloned().collect();
         drop(sites);
         let next = Arc::new(self.index().next(open));
-        *write(&self.index) = next;
+        *self.index.write() = next;
     }
 
     /// The state of every feed that has sent a frame.
     pub(crate) fn feeds(&self) -> BTreeMap<ShardId, FeedStatus> {
-        read(&self.feeds).clone()
+        self.feeds.read().clone()
     }
 }
 
@@ -319,18 +322,4 @@ pub(crate) fn read_sites(sites: &[Bytes]) -> Vec<SiteState> {
             .ok()
     };
     sites.iter().filter_map(site).collect()
-}
-
-// No code panics while it holds one of these locks.
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-fn read<T>(lock: &RwLock<T>) -> RwLockReadGuard<'_, T> {
-    lock.read().unwrap_or_else(PoisonError::into_inner)
-}
-
-fn write<T>(lock: &RwLock<T>) -> RwLockWriteGuard<'_, T> {
-    lock.write().unwrap_or_else(PoisonError::into_inner)
 }

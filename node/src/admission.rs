@@ -3,9 +3,10 @@
 //! Gateways limit themselves, and know who is entitled to what. This limit protects the node if there are many of them,
 //! or if one does not keep to it.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use quorate_link::env::Env;
 use quorate_link::{ConcurrencyLimit, Started};
 use quorate_proto::internal::refusal;
@@ -63,8 +64,7 @@ impl Admission {
     }
 
     fn limit(&self) -> MutexGuard<'_, ConcurrencyLimit> {
-        // No code panics while it holds the lock.
-        self.limit.lock().unwrap_or_else(PoisonError::into_inner)
+        self.limit.lock()
     }
 }
 

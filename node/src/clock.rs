@@ -9,9 +9,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use quorate_core::limits::REPLICAS;
 use quorate_link::env::Env;
 use quorate_proto::ids::{NodeId, ShardId};
@@ -289,7 +289,7 @@ impl NodeClock {
     }
 
     fn monitor(&self) -> MutexGuard<'_, ClockMonitor> {
-        self.monitor.lock().unwrap_or_else(PoisonError::into_inner)
+        self.monitor.lock()
     }
 }
 

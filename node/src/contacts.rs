@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::NodeCondition;
 use tokio::sync::{Notify, watch};
@@ -44,7 +44,7 @@ impl Contacts {
         view_version: u64,
         now: Duration,
     ) {
-        let mut nodes = lock(&self.nodes);
+        let mut nodes = self.nodes.lock();
         let contact = nodes.entry(node).or_default();
         contact.heard_at = now;
         contact.condition = condition;
@@ -58,25 +58,25 @@ impl Contacts {
 
     /// Notes which run of a node answers at its address; `None` when the connection has ended.
     pub(crate) fn set_dialled_run(&self, node: NodeId, run: Option<u64>) {
-        lock(&self.nodes).entry(node).or_default().dialled_run = run;
+        self.nodes.lock().entry(node).or_default().dialled_run = run;
     }
 
     /// Whether another run than this one answers at the node's address. The sender may then be a copy of the node.
     pub(crate) fn is_other_run(&self, node: NodeId, run: u64) -> bool {
-        let dialled = lock(&self.nodes).get(&node).and_then(|it| it.dialled_run);
+        let dialled = self.nodes.lock().get(&node).and_then(|it| it.dialled_run);
         dialled.is_some_and(|dialled| dialled != run)
     }
 
     /// When each node last answered with a working disk.
     pub(crate) fn responsive_at(&self) -> BTreeMap<NodeId, Duration> {
-        let nodes = lock(&self.nodes);
+        let nodes = self.nodes.lock();
         let times = nodes.iter().map(|(node, it)| (*node, it.responsive_at));
         times.filter_map(|(node, at)| Some((node, at?))).collect()
     }
 
     /// What a node last said about itself; `None` if it says nothing.
     pub(crate) fn condition(&self, node: NodeId) -> Option<NodeCondition> {
-        lock(&self.nodes).get(&node)?.condition
+        self.nodes.lock().get(&node)?.condition
     }
 
     /// Completes when a node may have a newer view. Only one task may wait for it.
@@ -86,7 +86,7 @@ impl Contacts {
 
     /// Of the nodes with a later view than this version, the one that was heard last.
     pub(crate) fn ahead_of(&self, view_version: u64) -> Option<NodeId> {
-        let nodes = lock(&self.nodes);
+        let nodes = self.nodes.lock();
         let is_ahead = |it: &Contact| {
             it.condition
                 .is_some_and(|it| it.view_version > view_version)
@@ -115,7 +115,7 @@ impl Contacts {
 
     /// Notes a node of another founding. Returns all of them if this one is new.
     pub(crate) fn add_foreign(&self, node: NodeId) -> Option<Vec<NodeId>> {
-        let mut foreign = lock(&self.foreign);
+        let mut foreign = self.foreign.lock();
         foreign
             .insert(node)
             .then(|| foreign.iter().copied().collect())
@@ -130,8 +130,4 @@ impl Contacts {
     pub(crate) fn was_dialled(&self) -> bool {
         self.dialled.load(Ordering::Relaxed)
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

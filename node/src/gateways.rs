@@ -4,11 +4,12 @@
 //! what came from gateways that are gone. Gateways that report nothing are known by their streams of the cluster view.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::BoxStream;
+use parking_lot::{Mutex, MutexGuard};
 use prost::Message as _;
 use quorate_link::env::Env;
 use quorate_link::identity::Role;
@@ -145,8 +146,7 @@ impl Gateways {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        // No code panics while it holds the lock.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

@@ -4,9 +4,10 @@
 //! Other nodes learn it with every frame and operators from the status. `shard::handover` keeps such a node from leading.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use quorate_link::env::Env;
 
 use crate::limits;
@@ -83,22 +84,22 @@ impl Health {
 
     /// The condition as of a moment ago.
     pub(crate) fn condition(&self) -> Condition {
-        self.state().condition
+        self.state.lock().condition
     }
 
     /// Free space on the disk, bytes; `None` if it is not known.
     pub(crate) fn free_bytes(&self) -> Option<u64> {
-        self.state().space.map(|space| space.free)
+        self.state.lock().space.map(|space| space.free)
     }
 
     /// The size of the disk, bytes; `None` if it is not known.
     pub(crate) fn capacity_bytes(&self) -> Option<u64> {
-        self.state().space.map(|space| space.capacity)
+        self.state.lock().space.map(|space| space.capacity)
     }
 
     /// One sentence for each fault that an operator has to remedy.
     pub(crate) fn faults(&self) -> Vec<String> {
-        let (state, now) = (self.state(), self.env.monotonic());
+        let (state, now) = (self.state.lock(), self.env.monotonic());
         let faults = [state.hang_fault(now), state.space_fault(now)];
         let faults = faults.into_iter().flatten();
         faults.chain(state.address_fault.clone()).collect()
@@ -107,7 +108,7 @@ impl Health {
     /// Checks the condition now: a disk that hangs may block the task that usually does.
     pub(crate) fn report(&self, log: &LogQueue) -> HealthReport {
         self.check(log.write_in_progress());
-        let state = self.state();
+        let state = self.state.lock();
         HealthReport {
             condition: state.condition,
             space: state.space,
@@ -118,23 +119,23 @@ impl Health {
     /// Counts a gateway as long as the returned stream lives.
     pub(crate) fn add_gateway(&self) -> Arc<GatewayStream> {
         let stream = Arc::default();
-        self.state().gateways.push(Arc::downgrade(&stream));
+        self.state.lock().gateways.push(Arc::downgrade(&stream));
         stream
     }
 
     /// Notes that a snapshot did not fit on the disk.
     pub(crate) fn refused_snapshot(&self) {
-        self.state().snapshot_refused_at = Some(self.env.monotonic());
+        self.state.lock().snapshot_refused_at = Some(self.env.monotonic());
     }
 
     /// Notes that a snapshot has fitted: whatever was refused before may fit now.
     pub(crate) fn accepted_snapshot(&self) {
-        self.state().snapshot_refused_at = None;
+        self.state.lock().snapshot_refused_at = None;
     }
 
     /// Says why other nodes do not reach this one at its address; `None`: they do.
     pub(crate) fn set_address_fault(&self, fault: Option<String>) {
-        self.state().address_fault = fault;
+        self.state.lock().address_fault = fault;
     }
 
     /// Updates the condition and logs its changes, until the node stops.
@@ -150,7 +151,7 @@ impl Health {
             while let Some(engine) = engine.upgrade() {
                 let space = on_own_thread(&self.env, "disk space", async move { engine.space() });
                 let space = space.await.ok().flatten();
-                self.state().space = space;
+                self.state.lock().space = space;
                 self.env.sleep(limits::DISK_SPACE_INTERVAL).await;
             }
         };
@@ -158,7 +159,7 @@ impl Health {
     }
 
     fn check(&self, write: Option<u64>) {
-        let (mut state, now) = (self.state(), self.env.monotonic());
+        let (mut state, now) = (self.state.lock(), self.env.monotonic());
         let before = state.condition;
         state.update(write, now);
         if state.condition.disk_hangs != before.disk_hangs {
@@ -167,10 +168,6 @@ impl Health {
         if state.condition.disk_full != before.disk_full {
             report(state.space_fault(now), "the disk has room again");
         }
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -6,9 +6,10 @@
 use std::{
     collections::BTreeMap,
     future::poll_fn,
-    sync::{Mutex, MutexGuard, PoisonError},
     task::{Poll, Waker},
 };
+
+use parking_lot::{Mutex, MutexGuard};
 
 /// The waiting calls of one terminal, served newest first.
 #[derive(Debug, Default)]
@@ -41,8 +42,7 @@ impl Line {
     }
 
     fn calls(&self) -> MutexGuard<'_, Calls> {
-        // No code panics while it holds the lock.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

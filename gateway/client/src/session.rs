@@ -4,13 +4,11 @@
 //! it; a token that cannot be renewed is used until it ends; it is replaced only by a newer one; the signing key never
 //! leaves this process.
 
-use std::{
-    sync::{Arc, PoisonError, RwLock},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::{FutureExt as _, future::BoxFuture};
+use parking_lot::RwLock;
 use quorate_link::{Env, SealingKey};
 use quorate_proto::{
     admin,
@@ -128,36 +126,31 @@ impl SessionKeeper {
 
     /// The gateways' key for slips, from the last login.
     pub(crate) fn sealing_key(&self) -> Option<SealingKey> {
-        let sealing = self.sealing.read().unwrap_or_else(PoisonError::into_inner);
-        sealing.clone()
+        self.sealing.read().clone()
     }
 
     /// The site's key for paper lists, from the last login.
     pub(crate) fn paper_list_key(&self) -> Option<PaperListKey> {
-        let key = self.paper_lists.read();
-        key.unwrap_or_else(PoisonError::into_inner).clone()
+        self.paper_lists.read().clone()
     }
 
     /// The programs, from the last login.
     pub(crate) fn programs(&self) -> Vec<v1::ProgramSummary> {
-        let programs = self.programs.read();
-        programs.unwrap_or_else(PoisonError::into_inner).clone()
+        self.programs.read().clone()
     }
 
     /// The keys that check cards, from the last login.
     pub(crate) fn card_keys(&self) -> Vec<[u8; 32]> {
-        let keys = self.card_keys.read();
-        keys.unwrap_or_else(PoisonError::into_inner).clone()
+        self.card_keys.read().clone()
     }
 
     pub(crate) fn history(&self) -> KnownHistory {
-        *self.history.read().unwrap_or_else(PoisonError::into_inner)
+        *self.history.read()
     }
 
     /// Whether a session is open, and a gateway was asked for the history a short time ago.
     pub(crate) fn is_history_fresh(&self, env: &Env) -> bool {
-        let due_at = self.history_due_at.read();
-        let due_at = *due_at.unwrap_or_else(PoisonError::into_inner);
+        let due_at = *self.history_due_at.read();
         env.monotonic() < due_at && self.is_fresh(env)
     }
 
@@ -190,7 +183,7 @@ impl SessionKeeper {
 
     /// Makes the next call log in. If that fails, the session is still used.
     fn renew_now(&self) {
-        let mut current = self.current.write().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.current.write();
         if let Some(session) = &mut *current {
             Arc::make_mut(session).renew_at = Duration::ZERO;
         }
@@ -198,9 +191,8 @@ impl SessionKeeper {
 
     /// Forgets the session and its programs, so that the next call logs in.
     pub(crate) fn forget_login(&self) {
-        *self.current.write().unwrap_or_else(PoisonError::into_inner) = None;
-        let programs = self.programs.write();
-        programs.unwrap_or_else(PoisonError::into_inner).clear();
+        *self.current.write() = None;
+        self.programs.write().clear();
     }
 
     /// Whether a session is open and need not be renewed yet.
@@ -262,13 +254,13 @@ impl SessionKeeper {
             (Err(error), _) => return Err(error),
         };
         let session = Arc::new(session);
-        *self.current.write().unwrap_or_else(PoisonError::into_inner) = Some(session.clone());
+        *self.current.write() = Some(session.clone());
         Ok(session)
     }
 
     /// Forgets a session that a gateway refused.
     pub(crate) fn refused(&self, session: &Arc<Session>) {
-        let mut current = self.current.write().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.current.write();
         // A late refusal of an old token must not drop a new one.
         if current
             .as_ref()
@@ -280,7 +272,7 @@ impl SessionKeeper {
 
     /// The current session, if this time of it has not come yet.
     fn used_until(&self, end: fn(&Session) -> Duration, env: &Env) -> Option<Arc<Session>> {
-        let current = self.current.read().unwrap_or_else(PoisonError::into_inner);
+        let current = self.current.read();
         let now = env.monotonic();
         current
             .as_ref()
@@ -323,23 +315,18 @@ impl SessionKeeper {
             .await
             .map_err(Failed::into_session)?;
         if let Some(key) = sealing_key(answer.sealing_key.as_ref()) {
-            let mut sealing = self.sealing.write().unwrap_or_else(PoisonError::into_inner);
-            *sealing = Some(key);
+            *self.sealing.write() = Some(key);
         }
         if let Some(key) = PaperListKey::of_session(&answer) {
-            let paper_lists = self.paper_lists.write();
-            *paper_lists.unwrap_or_else(PoisonError::into_inner) = Some(key);
+            *self.paper_lists.write() = Some(key);
         }
         if let Ok(id) = HistoryId::parse(&answer.history_id) {
-            let history = self.history.write();
-            history.unwrap_or_else(PoisonError::into_inner).id = Some(id);
+            self.history.write().id = Some(id);
         }
         let keys = answer.card_keys.iter();
         let keys = keys.filter_map(|key| <[u8; 32]>::try_from(&key[..]).ok());
-        let card_keys = self.card_keys.write();
-        *card_keys.unwrap_or_else(PoisonError::into_inner) = keys.collect();
-        let programs = self.programs.write();
-        *programs.unwrap_or_else(PoisonError::into_inner) = answer.programs.clone();
+        *self.card_keys.write() = keys.collect();
+        *self.programs.write() = answer.programs.clone();
         accept(answer, connection.env()).map_err(SessionError::Malformed)
     }
 
@@ -351,10 +338,7 @@ impl SessionKeeper {
     ) -> Result<v1::GetChallengeResponse, SessionError> {
         // Also if this fails: a gateway that is in trouble must not be asked after every sale.
         let due_at = connection.env().monotonic() + HISTORY_INTERVAL;
-        *self
-            .history_due_at
-            .write()
-            .unwrap_or_else(PoisonError::into_inner) = due_at;
+        *self.history_due_at.write() = due_at;
         let request = v1::GetChallengeRequest {
             site_code: self.identity.site.to_string(),
             device_id: self.identity.device.to_string(),
@@ -366,7 +350,7 @@ impl SessionKeeper {
             })
             .await
             .map_err(Failed::into_session)?;
-        let mut history = self.history.write().unwrap_or_else(PoisonError::into_inner);
+        let mut history = self.history.write();
         history.gateway_time_ms = answer.expires_at.as_ref().and_then(unix_ms);
         Ok(answer)
     }
@@ -432,7 +416,7 @@ mod tests {
             device: DeviceId::parse("till-1").unwrap(),
             key: DeviceKey::generate(env),
         });
-        *keeper.current.write().unwrap() = Some(Arc::new(Session {
+        *keeper.current.write() = Some(Arc::new(Session {
             bearer: MetadataValue::from_static("Bearer old"),
             renew_at: Duration::ZERO,
             ends_at,

@@ -4,12 +4,13 @@
 
 use std::{
     sync::{
-        Arc, Mutex, PoisonError, RwLock, Weak,
+        Arc, Weak,
         atomic::{AtomicU32, Ordering},
     },
     time::Duration,
 };
 
+use parking_lot::{Mutex, RwLock};
 use quorate_link::{Env, TaskHandle};
 use quorate_proto::{
     status::{ErrorReason, reason_of, retry_after_of},
@@ -108,7 +109,7 @@ impl Turn {
     }
 
     fn until(&self) -> Option<Duration> {
-        *self.until.read().unwrap_or_else(PoisonError::into_inner)
+        *self.until.read()
     }
 
     /// Notes why an attempt failed.
@@ -132,21 +133,20 @@ impl Turn {
                 wait,
             );
             let task = LongWait(env.spawn("wait-for-capacity", task));
-            let long_wait = self.long_wait.lock();
-            *long_wait.unwrap_or_else(PoisonError::into_inner) = Some(task);
+            *self.long_wait.lock() = Some(task);
         }
     }
 
     /// Ends the wait.
     fn call_back(&self, env: &Env) {
-        let mut until = self.until.write().unwrap_or_else(PoisonError::into_inner);
+        let mut until = self.until.write();
         *until = until.map(|until| until.min(env.monotonic()));
         drop(until);
         self.called_back.notify_waiters();
     }
 
     fn sent_back(&self, wait: Duration, env: &Env) {
-        let mut until = self.until.write().unwrap_or_else(PoisonError::into_inner);
+        let mut until = self.until.write();
         *until = (*until).max(Some(env.monotonic() + wait));
     }
 
@@ -162,7 +162,7 @@ impl Turn {
 
     /// Notes that a gateway answered, whatever it said.
     pub(crate) fn answered(&self, env: &Env) {
-        let mut until = self.until.write().unwrap_or_else(PoisonError::into_inner);
+        let mut until = self.until.write();
         until.take_if(|until| *until <= env.monotonic());
         self.unanswered.store(0, Ordering::Relaxed);
     }

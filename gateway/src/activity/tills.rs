@@ -3,13 +3,11 @@
 use std::{
     collections::HashMap,
     hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
-    sync::{
-        PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard,
-        atomic::{AtomicU64, Ordering::Relaxed},
-    },
+    sync::atomic::{AtomicU64, Ordering::Relaxed},
     time::Duration,
 };
 
+use parking_lot::RwLock;
 use quorate_proto::{
     ids::{DeviceId, SiteCode},
     internal::TillContact,
@@ -42,12 +40,12 @@ impl Tills {
         let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(till);
         let part = &self.parts[hash as usize % TILL_TABLE_PARTS];
         let has_room = |tills: &Part| tills.len() < TILLS_MAX / TILL_TABLE_PARTS;
-        let tills = read(part);
+        let tills = part.read();
         if let Some(called_at) = tills.get(&till) {
             called_at.store(now.as_secs(), Relaxed);
         } else if has_room(&tills) {
             drop(tills);
-            let mut tills = write(part);
+            let mut tills = part.write();
             if has_room(&tills) {
                 tills.insert(till, now.as_secs().into());
             }
@@ -58,7 +56,7 @@ impl Tills {
     pub(super) fn contacts(&self, since: Duration, now: Duration) -> Vec<TillContact> {
         let mut contacts = Vec::new();
         for part in &self.parts {
-            for ((site, device), called_at) in read(part).iter() {
+            for ((site, device), called_at) in part.read().iter() {
                 let called_at = called_at.load(Relaxed);
                 if called_at >= since.as_secs() {
                     let quiet_seconds = now.as_secs().saturating_sub(called_at);
@@ -74,27 +72,17 @@ impl Tills {
     }
 
     pub(super) fn count(&self) -> usize {
-        self.parts.iter().map(|part| read(part).len()).sum()
+        self.parts.iter().map(|part| part.read().len()).sum()
     }
 
     /// Forgets the tills whose last call is older than [`TILL_KEPT`], in one part of the table each second.
     pub(super) fn sweep(&self, now: Duration) {
         let part = &self.parts[now.as_secs() as usize % TILL_TABLE_PARTS];
         let oldest = now.saturating_sub(TILL_KEPT).as_secs();
-        if read(part).values().any(|at| at.load(Relaxed) < oldest) {
-            write(part).retain(|_, at| at.load(Relaxed) >= oldest);
+        if part.read().values().any(|at| at.load(Relaxed) < oldest) {
+            part.write().retain(|_, at| at.load(Relaxed) >= oldest);
         }
     }
-}
-
-// No code panics while it holds one of these locks.
-
-fn read(part: &RwLock<Part>) -> RwLockReadGuard<'_, Part> {
-    part.read().unwrap_or_else(PoisonError::into_inner)
-}
-
-fn write(part: &RwLock<Part>) -> RwLockWriteGuard<'_, Part> {
-    part.write().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -3,11 +3,9 @@
 //! Their number is bounded, for all devices together and for each one, so that a device that reads none of its lists keeps no
 //! other from getting its own.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::HashMap, sync::Arc};
 
+use parking_lot::{Mutex, MutexGuard};
 use quorate_proto::ids::{DeviceId, SiteCode};
 
 use crate::{auth::Session, limits};
@@ -43,8 +41,7 @@ impl Lists {
     }
 
     fn counts(&self) -> MutexGuard<'_, HashMap<Device, usize>> {
-        // No code panics while it holds the lock.
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+        self.open.lock()
     }
 }
 

@@ -5,12 +5,9 @@
 //! on which it calls are not read. If it has no session, neither are new ones from its network. Tills usually share the connections of a proxy,
 //! so their calls wait instead.
 
-use std::{
-    collections::HashMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::HashMap, time::Duration};
 
+use parking_lot::{Mutex, MutexGuard};
 use quorate_link::{Env, PeerInfo, shares::Network};
 
 use super::open_calls::{Owner, network_of};
@@ -79,8 +76,7 @@ impl RejectRateLimiter {
     }
 
     fn counts(&self) -> MutexGuard<'_, Counts> {
-        // No code panics while it holds the lock.
-        self.counts.lock().unwrap_or_else(PoisonError::into_inner)
+        self.counts.lock()
     }
 }
 

@@ -3,12 +3,10 @@
 //! The cluster id is an implicit assertion: it binds the token to the cluster without making it longer. A gateway
 //! decrypts a token once and then remembers its session.
 
-use std::{
-    collections::HashMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::HashMap;
 
 use jiff::Timestamp;
+use parking_lot::Mutex;
 use pasetors::{
     Local,
     keys::SymmetricKey,
@@ -120,12 +118,12 @@ impl Tokens {
 
     /// Opens a token.
     pub(crate) fn verify(&self, token: &str, now_ms: i64) -> Result<Session, TokenError> {
-        let known = self.opened().get(token);
+        let known = self.opened.lock().get(token);
         let session = match known {
             Some(session) => session,
             None => {
                 let session = self.open(token).ok_or(TokenError::Invalid)?;
-                self.opened().insert(token.into(), session);
+                self.opened.lock().insert(token.into(), session);
                 session
             }
         };
@@ -133,11 +131,6 @@ impl Tokens {
             return Err(TokenError::Expired);
         }
         Ok(session)
-    }
-
-    fn opened(&self) -> MutexGuard<'_, Opened> {
-        // No code panics while it holds the lock.
-        self.opened.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn open(&self, token: &str) -> Option<Session> {

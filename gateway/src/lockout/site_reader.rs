@@ -4,12 +4,9 @@
 //! may lack the latest changes, so it counts only if it has what the caller looks for: that something is missing is no reason to
 //! refuse anybody for good.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
+use parking_lot::Mutex;
 use quorate_proto::{
     cluster::{ClusterView, ShardInfo},
     ids::{ShardId, SiteCode, SiteKey},
@@ -67,7 +64,7 @@ impl SiteReader {
                 return Some(found);
             }
             let shard = with_shard(shards, site, |_, info| info.shard)?;
-            self.silent().insert(shard, shards.env.monotonic());
+            self.silent.lock().insert(shard, shards.env.monotonic());
         }
         let answered = shards.read_any_replica(site, query, soon().min(deadline));
         Some(Found {
@@ -82,14 +79,9 @@ impl SiteReader {
             shards.env.monotonic().saturating_sub(*at) < limits::ACCESS_QUESTION_PAUSE
         };
         let is_leaderless = |view: &ClusterView, info: &ShardInfo| {
-            view.lacks_majority(info) || self.silent().get(&info.shard).is_some_and(is_recent)
+            view.lacks_majority(info) || self.silent.lock().get(&info.shard).is_some_and(is_recent)
         };
         with_shard(shards, site, is_leaderless).unwrap_or(false)
-    }
-
-    fn silent(&self) -> MutexGuard<'_, BTreeMap<ShardId, Duration>> {
-        // No code panics while it holds the lock.
-        self.silent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -6,12 +6,12 @@
 
 use std::{
     collections::{HashMap, VecDeque},
-    sync::{Mutex, MutexGuard, PoisonError},
     task::{Context, Poll, Waker},
     time::Duration,
 };
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use quorate_proto::{
     ids::{Epoch, ShardId},
     internal::{CommandFrame, ShardCommand, ShardReply, shard_command, shard_reply},
@@ -126,14 +126,14 @@ impl Pipeline {
 
     /// Whether there is a stream that takes commands.
     pub(crate) fn is_open(&self) -> bool {
-        self.lock().open
+        self.state.lock().open
     }
 
     /// Queues a command.
     pub(crate) fn submit(&self, command: Outgoing) -> Result<Waiting, SubmitError> {
         let (caller, answer) = oneshot::channel();
         let (ticket, waker) = {
-            let mut state = self.lock();
+            let mut state = self.state.lock();
             if !state.open {
                 return Err(SubmitError::Closed);
             }
@@ -159,12 +159,12 @@ impl Pipeline {
     pub(crate) fn give_up(&self, mut waiting: Waiting) -> bool {
         // In this order: a frame that is built in between skips the command.
         waiting.answer.close();
-        self.lock().dequeued > waiting.ticket
+        self.state.lock().dequeued > waiting.ticket
     }
 
     /// Begins a new stream, which takes no commands until [`Pipeline::open`].
     pub(crate) fn attach(&self, now: Duration) -> Generation {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         assert!(
             !state.open && state.queue.is_empty() && state.in_flight.is_empty(),
             "a stream begins only after the one before it was closed"
@@ -176,7 +176,7 @@ impl Pipeline {
 
     /// The node accepted the stream: commands are taken.
     pub(crate) fn open(&self, generation: Generation) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if state.generation == generation.0 {
             state.open = true;
         }
@@ -185,7 +185,7 @@ impl Pipeline {
     /// The stream ended: every command on its way is lost.
     pub(crate) fn close(&self) {
         let (queue, in_flight, waker) = {
-            let mut state = self.lock();
+            let mut state = self.state.lock();
             state.open = false;
             // Ends the old stream if it is still polled.
             state.generation += 1;
@@ -219,7 +219,7 @@ impl Pipeline {
         now: Duration,
         cx: &mut Context<'_>,
     ) -> Poll<Option<CommandFrame>> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if state.generation != generation.0 {
             return Poll::Ready(None);
         }
@@ -248,7 +248,7 @@ impl Pipeline {
     pub(crate) fn deliver(&self, generation: Generation, replies: Vec<ShardReply>, now: Duration) {
         let mut answered = Vec::with_capacity(replies.len());
         {
-            let mut state = self.lock();
+            let mut state = self.state.lock();
             if state.generation != generation.0 {
                 return;
             }
@@ -271,7 +271,7 @@ impl Pipeline {
     /// Removes commands whose deadline has long passed. Returns whether the stream is dead: commands are overdue, and
     /// nothing was answered in the meantime.
     pub(crate) fn drop_overdue(&self, now: Duration) -> bool {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let silent = now.saturating_sub(state.last_reply) > limits::OVERDUE_GRACE;
         let is_overdue =
             |_: &u64, in_flight: &mut InFlight| in_flight.deadline + limits::OVERDUE_GRACE < now;
@@ -285,11 +285,6 @@ impl Pipeline {
             state.leave(*shard);
         }
         silent && !overdue.is_empty()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        // No code panics while it holds the lock.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

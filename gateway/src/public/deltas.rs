@@ -9,10 +9,11 @@ use std::{
     collections::VecDeque,
     fmt::{self, Write as _},
     net::IpAddr,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use quorate_link::{Env, Share, Shares};
 use tokio::sync::watch;
 
@@ -117,12 +118,12 @@ impl Deltas {
 
     /// The position after the last event.
     pub(super) fn cursor(&self) -> Cursor {
-        self.at(self.buffer().next)
+        self.at(self.buffer.lock().next)
     }
 
     /// Publishes events: their type, and their data as one line of JSON.
     pub(super) fn publish(&self, events: impl Iterator<Item = (&'static str, String)>) {
-        let mut buffer = self.buffer();
+        let mut buffer = self.buffer.lock();
         let first = buffer.next;
         let (mut text, mut starts) = (String::new(), Vec::new());
         for ((kind, data), number) in events.zip(first..) {
@@ -141,7 +142,7 @@ impl Deltas {
 
     /// Makes every subscriber read the whole list again.
     pub(super) fn reset(&self) {
-        let mut buffer = self.buffer();
+        let mut buffer = self.buffer.lock();
         buffer.batches.clear();
         buffer.bytes = 0;
         // Every existing position is now before the first event that is kept.
@@ -165,7 +166,7 @@ impl Deltas {
 
     /// The events after a position.
     pub(super) fn read(&self, cursor: Cursor) -> Unread {
-        let buffer = self.buffer();
+        let buffer = self.buffer.lock();
         let kept = buffer
             .batches
             .front()
@@ -198,11 +199,6 @@ impl Deltas {
             epoch: self.epoch,
             next,
         }
-    }
-
-    fn buffer(&self) -> MutexGuard<'_, Buffer> {
-        // No code panics while it holds the lock.
-        self.buffer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

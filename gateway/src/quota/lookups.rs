@@ -13,10 +13,10 @@
 
 use std::{
     collections::{HashMap, VecDeque},
-    sync::{Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use quorate_proto::ids::{CitizenKey, DeviceId, SiteCode};
 
 use crate::{auth::Session, limits};
@@ -132,8 +132,7 @@ impl Lookups {
     }
 
     fn budgets(&self) -> MutexGuard<'_, HashMap<Key, Budget>> {
-        // No code panics while it holds the lock.
-        self.budgets.lock().unwrap_or_else(PoisonError::into_inner)
+        self.budgets.lock()
     }
 }
 

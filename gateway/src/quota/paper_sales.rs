@@ -7,11 +7,9 @@
 //!
 //! Each gateway counts for itself.
 
-use std::{
-    collections::HashMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::HashMap;
 
+use parking_lot::{Mutex, MutexGuard};
 use quorate_proto::ids::{DeviceId, SiteCode};
 
 use crate::limits;
@@ -95,8 +93,7 @@ impl PaperSales {
     }
 
     fn counts(&self) -> MutexGuard<'_, HashMap<DeviceDay, Count>> {
-        // No code panics while it holds the lock.
-        self.counts.lock().unwrap_or_else(PoisonError::into_inner)
+        self.counts.lock()
     }
 }
 

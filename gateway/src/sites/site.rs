@@ -3,12 +3,10 @@
 //! A profile never changes in place: a site with another profile is another [`Site`], so that indexes over profiles
 //! stay correct. The rest of the state is behind a lock that is held only to read or replace it.
 
-use std::{
-    hash::{DefaultHasher, Hash as _, Hasher as _},
-    sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
-};
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use jiff::tz::TimeZone;
+use parking_lot::{RwLock, RwLockReadGuard};
 use quorate_proto::{
     ids::{ProductId, ProgramId},
     site::{KeyId, SiteProfile, SiteState},
@@ -136,14 +134,13 @@ impl Site {
     }
 
     pub(crate) fn state(&self) -> RwLockReadGuard<'_, State> {
-        // No code panics while it holds the lock.
-        self.state.read().unwrap_or_else(PoisonError::into_inner)
+        self.state.read()
     }
 
     /// Replaces the state by another with the same profile. Returns whether the public sees a difference.
     pub(super) fn update(&self, new: SiteState, showing: Option<&Showing>) -> bool {
         let products = showing.map_or_else(Vec::new, |it| it.stock(&new.products));
-        let mut state = self.write();
+        let mut state = self.state.write();
         state.revoked_keys = new.revoked_keys;
         state.records = new.products;
         let is_same = state.suspended == new.suspended
@@ -167,7 +164,7 @@ impl Site {
 
     /// Reads the stock and renders the row again. Returns whether the public sees other stock than before.
     pub(super) fn show(&self, showing: &Showing) -> bool {
-        let mut state = self.write();
+        let mut state = self.state.write();
         let products = showing.stock(&state.records);
         let has_changed = products != state.products;
         state.products = products;
@@ -183,9 +180,5 @@ impl Site {
         (state.suspended, &state.notice, state.updated_at_ms).hash(&mut hasher);
 
         state.digest = hasher.finish();
-    }
-
-    fn write(&self) -> RwLockWriteGuard<'_, State> {
-        self.state.write().unwrap_or_else(PoisonError::into_inner)
     }
 }

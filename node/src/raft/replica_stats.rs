@@ -4,9 +4,10 @@
 //! bounded: the times of neighbouring rows are merged, and changed sites are kept as a set.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use quorate_core::ledger::ShardFacts;
 use quorate_core::{Writes, codec, keys};
 use quorate_proto::ids::{ShardId, SiteKey};
@@ -84,7 +85,7 @@ impl SiteSubscription {
 
     /// Returns and clears the collected changes.
     pub(crate) fn take(&self) -> SiteChanges {
-        std::mem::take(&mut *lock(&self.subscriber.changes))
+        std::mem::take(&mut *self.subscriber.changes.lock())
     }
 }
 
@@ -108,7 +109,7 @@ impl ReplicaStats {
 
     /// Age of the oldest unacknowledged row; zero if there is none.
     pub(crate) fn lag(&self, now: Duration) -> Duration {
-        let marks = lock(&self.marks);
+        let marks = self.marks.lock();
         marks
             .front()
             .map_or(Duration::ZERO, |mark| now.saturating_sub(mark.seen))
@@ -117,7 +118,7 @@ impl ReplicaStats {
     /// Starts collecting changed sites.
     pub(crate) fn subscribe_sites(&self) -> SiteSubscription {
         let subscriber = Arc::new(Subscriber::default());
-        lock(&self.subscribers).push(Arc::downgrade(&subscriber));
+        self.subscribers.lock().push(Arc::downgrade(&subscriber));
         SiteSubscription { subscriber }
     }
 
@@ -128,7 +129,7 @@ impl ReplicaStats {
             .and_then(Option::as_ref);
         let facts: Option<ShardFacts> = facts.and_then(|bytes| codec::decode(bytes).ok());
         let mut sites = BTreeSet::new();
-        if !lock(&self.subscribers).is_empty() {
+        if !self.subscribers.lock().is_empty() {
             let (first, end) = keys::shown();
             sites.extend(
                 writes
@@ -155,14 +156,14 @@ impl ReplicaStats {
 
     /// Notes that a snapshot has replaced the state.
     pub(super) fn replaced(&self, outbox: OutboxBounds, now: Duration) {
-        lock(&self.marks).clear();
+        self.marks.lock().clear();
         self.mark(&outbox, now);
         self.outbox.send_replace(outbox);
         self.notify(|changes| changes.replaced = true);
     }
 
     fn mark(&self, outbox: &OutboxBounds, now: Duration) {
-        let mut marks = lock(&self.marks);
+        let mut marks = self.marks.lock();
         while marks
             .front()
             .is_some_and(|mark| mark.newest <= outbox.acknowledged)
@@ -183,11 +184,11 @@ impl ReplicaStats {
     }
 
     fn notify(&self, change: impl Fn(&mut SiteChanges)) {
-        lock(&self.subscribers).retain(|subscriber| {
+        self.subscribers.lock().retain(|subscriber| {
             let Some(subscriber) = subscriber.upgrade() else {
                 return false;
             };
-            change(&mut lock(&subscriber.changes));
+            change(&mut subscriber.changes.lock());
             subscriber.changed.notify_one();
             true
         });
@@ -209,11 +210,6 @@ fn merge_pairs(marks: &mut VecDeque<Mark>) {
         newest: pair[pair.len() - 1].newest,
         seen: pair[0].seen,
     }));
-}
-
-/// Ignores poisoning: each change under these locks is a single step.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]
@@ -265,7 +261,7 @@ mod tests {
         for row in 1..=rows {
             publish(&stats, outbox(row, 0), row);
         }
-        assert!(lock(&stats.marks).len() <= limits::OUTBOX_MARKS_MAX);
+        assert!(stats.marks.lock().len() <= limits::OUTBOX_MARKS_MAX);
         for acknowledged in [1, rows / 2, rows - 1] {
             publish(&stats, outbox(rows, acknowledged), rows);
             let age = rows - (acknowledged + 1);
@@ -293,6 +289,6 @@ mod tests {
         assert!(subscription.take().replaced);
         drop(subscription);
         stats.written(stats.update_for(&writes), Duration::ZERO);
-        assert!(lock(&stats.subscribers).is_empty());
+        assert!(stats.subscribers.lock().is_empty());
     }
 }

@@ -4,10 +4,11 @@
 //! not for the same one after it was deleted; no two replicas claim the same position of the ring.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use futures_util::{StreamExt as _, stream};
+use parking_lot::RwLock;
 use quorate_proto::ids::{NodeId, ReplicaId, ShardId};
 use quorate_proto::ring::RingRange;
 use tokio::sync::{Semaphore, oneshot, watch};
@@ -242,7 +243,7 @@ impl ReplicaSet {
 
     /// Stops a replica, and takes it out of the set. Returns the key ranges of its state.
     async fn retire(&self, group: &Group) -> Result<Vec<KeyRange>, StorageError> {
-        self.write().remove(&group.shard());
+        self.replicas.write().remove(&group.shard());
         self.share_log_caches();
         if group.shard() == ShardId::SYSTEM {
             self.system.replica.send_replace(None);
@@ -284,7 +285,7 @@ impl ReplicaSet {
             group: Arc::clone(&group),
             requests,
         };
-        self.write().insert(shard, replica);
+        self.replicas.write().insert(shard, replica);
         self.openings.send_replace(());
         self.share_log_caches();
         Ok(group)
@@ -297,20 +298,10 @@ impl ReplicaSet {
         }
     }
 
-    fn read(&self) -> RwLockReadGuard<'_, BTreeMap<ShardId, OpenReplica>> {
-        self.replicas.read().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn write(&self) -> RwLockWriteGuard<'_, BTreeMap<ShardId, OpenReplica>> {
-        self.replicas
-            .write()
-            .unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// This node's replica of a shard.
     pub(crate) fn group(&self, shard: ShardId) -> Option<Arc<Group>> {
-        let replicas = self.read();
-        replicas
+        self.replicas
+            .read()
             .get(&shard)
             .map(|replica| Arc::clone(&replica.group))
     }
@@ -320,13 +311,15 @@ impl ReplicaSet {
         if shard == ShardId::SYSTEM {
             return None;
         }
-        let replicas = self.read();
-        replicas.get(&shard).map(|replica| replica.requests.clone())
+        self.replicas
+            .read()
+            .get(&shard)
+            .map(|replica| replica.requests.clone())
     }
 
     /// Every replica of this node, in shard order.
     pub(crate) fn groups(&self) -> Vec<Arc<Group>> {
-        let replicas = self.read();
+        let replicas = self.replicas.read();
         let groups = replicas.values().map(|replica| Arc::clone(&replica.group));
         groups.collect()
     }
@@ -399,7 +392,7 @@ impl ReplicaSet {
         {
             self.system.failure.raise(error);
         }
-        self.write().clear();
+        self.replicas.write().clear();
     }
 }
 

@@ -15,10 +15,11 @@
 //! higher count.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
+use parking_lot::Mutex;
 use quorate_core::{codec, keys};
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::DiskStatement;
@@ -103,7 +104,7 @@ impl RollbackDetector {
         let row = codec::seal(&DiskCommits { commits });
         let mut rows = vec![RowOp::Put(keys::raft::disk_commits(), row)];
         if commits.is_multiple_of(limits::RECEIVED_COUNTS_SAVE_INTERVAL) {
-            let received = self.received();
+            let received = self.received.lock();
             rows.extend(received.iter().map(|(node, count)| {
                 RowOp::Put(keys::raft::heard_of_disk(*node), codec::seal(count))
             }));
@@ -119,7 +120,7 @@ impl RollbackDetector {
     /// The counts to send with a message to node `to`.
     pub(crate) fn statement(&self, to: NodeId) -> DiskStatement {
         DiskStatement {
-            heard: self.received().get(&to).copied(),
+            heard: self.received.lock().get(&to).copied(),
             own: Some(self.publish()),
         }
     }
@@ -136,7 +137,7 @@ impl RollbackDetector {
     /// This disk's count with its MAC.
     fn publish(&self) -> HeardOfDisk {
         let commits = self.commits.load(Ordering::Acquire);
-        let mut published = lock(&self.published);
+        let mut published = self.published.lock();
         if published.commits < commits {
             *published = signed(&self.mac, self.incarnation, commits);
         }
@@ -167,7 +168,7 @@ impl RollbackDetector {
                     stored,
                 });
             }
-            if lock(&self.forgers).insert(from) {
+            if self.forgers.lock().insert(from) {
                 tracing::error!(
                     node = %from,
                     reported = reported.commits,
@@ -178,7 +179,7 @@ impl RollbackDetector {
             }
         }
         if let Some(own) = statement.own {
-            let mut received = self.received();
+            let mut received = self.received.lock();
             let known = received.entry(from).or_insert(own);
             // A delayed message of an earlier connection has a lower count. Another incarnation is another disk.
             if known.incarnation != own.incarnation || known.commits < own.commits {
@@ -187,14 +188,6 @@ impl RollbackDetector {
         }
         Ok(())
     }
-
-    fn received(&self) -> MutexGuard<'_, BTreeMap<NodeId, HeardOfDisk>> {
-        lock(&self.received)
-    }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// A count with its MAC: the first eight bytes of an HMAC-SHA256. Whoever guesses must send every guess to the node,
@@ -291,7 +284,7 @@ mod tests {
             };
             assert_eq!(detector.receive(OTHER, Some(&forged)), Ok(()));
         }
-        assert_eq!(*lock(&detector.forgers), BTreeSet::from([OTHER]));
+        assert_eq!(*detector.forgers.lock(), BTreeSet::from([OTHER]));
     }
 
     #[test]

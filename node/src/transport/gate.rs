@@ -4,13 +4,14 @@
 
 use std::collections::HashMap;
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, ready};
 use http::{Request, Response};
 use http_body_util::BodyExt as _;
+use parking_lot::Mutex;
 use quorate_link::identity::{Role, peer_role};
 use quorate_proto::internal::cluster_server::ClusterServer;
 use quorate_proto::internal::peer_server::PeerServer;
@@ -126,8 +127,7 @@ impl Gate {
 
     fn place_to_watch(&self, role: Role) -> Result<OwnedSemaphorePermit, Status> {
         let max = limits::WATCHES_PER_CERTIFICATE_MAX;
-        // No code panics while it holds the lock.
-        let mut watches = self.watches.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut watches = self.watches.lock();
         let places = watches
             .entry(role)
             .or_insert_with(|| Arc::new(Semaphore::new(max)));

@@ -6,12 +6,13 @@
 use std::collections::BTreeMap;
 use std::error::Error as _;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use futures_util::{FutureExt as _, Stream};
+use parking_lot::Mutex;
 use quorate_link::certs::node_server_name;
 use quorate_link::client::{ChannelOptions, TlsClient, cause_of};
 use quorate_proto::cluster::{SystemCommand, SystemOutcome};
@@ -103,11 +104,7 @@ impl Shared {
     /// The connection for deliveries. Replaced if the node's addresses change.
     async fn dial_delivery(&self, node: NodeId) -> Result<Channel, PeerUnreachable> {
         let addresses = self.addresses.of(node);
-        let connections = || {
-            self.deliveries
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-        };
+        let connections = || self.deliveries.lock();
         if let Some((to, channel)) = connections().get(&node)
             && *to == addresses
         {

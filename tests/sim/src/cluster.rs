@@ -9,9 +9,10 @@ mod strangers;
 mod volumes;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use quorate_check::history::Position;
 use quorate_gateway::seams::Dispatch;
 use quorate_link::{Env, TaskHandle};
@@ -310,8 +311,7 @@ impl Cluster {
 
     /// Whether the cluster is at the version that tells disks and foundings apart, and has its id.
     pub fn has_founding_id(&self) -> bool {
-        let state = self.lock();
-        state
+        self.lock()
             .view
             .as_ref()
             .is_some_and(|view| view.founding.is_some())
@@ -327,8 +327,7 @@ impl Cluster {
 
     /// The shards in the newest view.
     pub fn shards(&self) -> Vec<ShardInfo> {
-        let state = self.lock();
-        state
+        self.lock()
             .view
             .as_ref()
             .map_or_else(Vec::new, |view| view.shards.clone())
@@ -413,7 +412,7 @@ impl Cluster {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     fn event(&self, event: Event) {

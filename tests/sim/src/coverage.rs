@@ -1,7 +1,9 @@
 //! Counts what happened in a run, so that many runs without some event can fail. A fault counts if it had an effect.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use crate::faults::FaultKind;
 use crate::load::LoadKind;
@@ -112,29 +114,25 @@ pub struct Counts {
 impl Coverage {
     /// Counts a fault that had an effect.
     pub fn fault(&self, kind: FaultKind) {
-        *self.lock().faults.entry(kind).or_default() += 1;
+        *self.counts.lock().faults.entry(kind).or_default() += 1;
     }
 
     /// Counts an answered call.
     pub fn load(&self, kind: LoadKind) {
-        *self.lock().loads.entry(kind).or_default() += 1;
+        *self.counts.lock().loads.entry(kind).or_default() += 1;
     }
 
     /// Counts an event.
     pub fn event(&self, event: Event, times: u64) {
         if times > 0 {
-            *self.lock().events.entry(event).or_default() += times;
+            *self.counts.lock().events.entry(event).or_default() += times;
         }
     }
 
     /// The counts so far.
     #[must_use]
     pub fn counts(&self) -> Counts {
-        self.lock().clone()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Counts> {
-        self.counts.lock().unwrap_or_else(PoisonError::into_inner)
+        self.counts.lock().clone()
     }
 }
 

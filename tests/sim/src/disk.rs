@@ -17,9 +17,10 @@ mod damaged;
 mod engine;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use quorate_link::env::Env;
 use quorate_node::seams::{Engine, Family};
 
@@ -103,7 +104,7 @@ impl SimDisk {
     }
 
     fn lock(&self) -> MutexGuard<'_, DiskContent> {
-        self.content.lock().unwrap_or_else(PoisonError::into_inner)
+        self.content.lock()
     }
 
     /// Opens the disk for a process. Every engine opened earlier returns errors from now on.

@@ -3,12 +3,13 @@
 //! Every process has its own clock, with a skew that can change and a constant drift.
 
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use quorate_link::env::{Clock, Random, Spawner, TaskHandle, prepare};
 
 use crate::executor::{Priority, ProcessRun, Shared};
@@ -111,7 +112,7 @@ impl SimRandom {
 
 impl Random for SimRandom {
     fn fill(&self, buffer: &mut [u8]) {
-        let mut prng = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut prng = self.0.lock();
         prng.fill(buffer);
     }
 }

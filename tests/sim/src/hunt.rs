@@ -6,8 +6,8 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use quorate_sim::bug::Bug;
 use quorate_sim::{Outcome, run_with_bug};
 
@@ -92,7 +92,7 @@ fn hunt(name: &'static str, bug: Bug, (first, end): (u64, u64), threads: usize) 
                         continue;
                     }
                     done.store(true, Ordering::Relaxed);
-                    let mut found = found.lock().unwrap_or_else(PoisonError::into_inner);
+                    let mut found = found.lock();
                     // Threads can fail together. Every seed below the lowest of them has passed.
                     if found.as_ref().is_none_or(|known| seed < known.seed) {
                         *found = Some(outcome);
@@ -102,7 +102,7 @@ fn hunt(name: &'static str, bug: Bug, (first, end): (u64, u64), threads: usize) 
         }
     });
     let seconds = began.elapsed().as_secs_f64();
-    let found = found.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let found = found.into_inner();
     let without_bug = found
         .as_ref()
         .map(|outcome| run_with_bug(outcome.seed, None, None));

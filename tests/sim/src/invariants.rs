@@ -19,8 +19,9 @@ mod times;
 pub use purge::LOG_ENTRIES_MAX;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use quorate_node::seams::{ObservedEntry, ObservedReplica, ObservedState};
 use quorate_proto::cluster::ClusterView;
 use quorate_proto::ids::ShardId;
@@ -308,10 +309,7 @@ impl Invariants {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.shared
-            .state
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+        self.shared.state.lock()
     }
 }
 

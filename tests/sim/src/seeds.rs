@@ -4,10 +4,10 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
+use parking_lot::Mutex;
 use quorate_sim::coverage::Counts;
 use quorate_sim::{Outcome, run};
 
@@ -77,7 +77,7 @@ pub(crate) fn many(first: u64, end: u64, threads: usize, summary: Option<&Path>)
                     }
                     let outcome = run(seed, None);
                     bar.inc(1);
-                    let mut sum = sum.lock().unwrap_or_else(PoisonError::into_inner);
+                    let mut sum = sum.lock();
                     if !outcome.passed() {
                         let print = || eprintln!("{outcome}\n  replay with: make sim SEED={seed}");
                         bar.suspend(print);
@@ -101,7 +101,7 @@ pub(crate) fn many(first: u64, end: u64, threads: usize, summary: Option<&Path>)
     });
     let wall = began.elapsed();
     bar.finish_and_clear();
-    let sum = sum.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let sum = sum.into_inner();
     let text = sum.summary(first, end, wall);
     println!("{text}");
     if let Some(path) = summary

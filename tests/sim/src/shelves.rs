@@ -1,8 +1,8 @@
 //! The stock of the simulated sites: goods that were received, and the stock at the end of a run.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use quorate_check::facts::Shelf;
 use quorate_gateway::seams::{Dispatch, DispatchError};
 use quorate_proto::command::GatewayCommand;
@@ -44,7 +44,7 @@ impl Shelves {
             units,
             acknowledged: false,
         };
-        self.lock().push(received);
+        self.received.lock().push(received);
         self.send(cluster, received, choice).await
     }
 
@@ -70,7 +70,7 @@ impl Shelves {
             Ok((Outcome::Stock(StockOutcome::Changed { .. }), _))
         );
         if acknowledged {
-            let mut all = self.lock();
+            let mut all = self.received.lock();
             for known in all.iter_mut() {
                 known.acknowledged |= known.request == received.request;
             }
@@ -80,7 +80,7 @@ impl Shelves {
 
     /// Counts every request as unanswered: a repair may have lost any of them.
     pub fn forget_answers(&self) {
-        for received in self.lock().iter_mut() {
+        for received in self.received.lock().iter_mut() {
             received.acknowledged = false;
         }
     }
@@ -88,8 +88,9 @@ impl Shelves {
     /// Repeats every request without an answer. Returns whether all have been answered.
     pub async fn settle(&self, cluster: &Cluster, choice: u64) -> bool {
         let open: Vec<Received> = {
-            let all = self.lock();
-            all.iter()
+            self.received
+                .lock()
+                .iter()
                 .filter(|one| !one.acknowledged)
                 .copied()
                 .collect()
@@ -104,15 +105,11 @@ impl Shelves {
 
     /// Units that were entered at a site.
     pub fn received(&self, site: u64) -> u64 {
-        let all = self.lock();
+        let all = self.received.lock();
         let here = all
             .iter()
             .filter(|one| one.site == site && one.acknowledged);
         here.map(|one| u64::from(one.units)).sum()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Vec<Received>> {
-        self.received.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,11 +1,8 @@
 //! Checks a slip and records its sale.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use quorate_link::ClearId;
 use quorate_proto::{
     command::{GatewayCommand, RecordSlip},
@@ -270,8 +267,7 @@ impl Recorder {
         has_signed: impl Fn(&[u8; 32]) -> bool,
         deadline: Duration,
     ) -> Result<Arc<DeviceKeys>, CallError> {
-        // No code panics while it holds the lock.
-        let known = || self.keys.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = || self.keys.lock();
         let read_at = self.shared.env().monotonic();
         let is_new =
             |keys: &&Arc<DeviceKeys>| read_at.saturating_sub(keys.read_at) < limits::SLIP_KEYS_KEPT;

@@ -4,11 +4,12 @@
 //! snapshots to other nodes. All snapshots share one rate limit.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::{Stream, stream};
+use parking_lot::Mutex;
 use prost::Message as _;
 use quorate_link::env::Env;
 use quorate_proto::ids::NodeId;
@@ -47,7 +48,8 @@ impl SnapshotThrottle {
     /// Waits until no other snapshot is being sent to the node.
     pub(crate) async fn acquire(&self, node: NodeId) -> SendPermit {
         let semaphore = Arc::clone(
-            lock(&self.permits)
+            self.permits
+                .lock()
                 .entry(node)
                 .or_insert_with(|| Arc::new(Semaphore::new(1))),
         );
@@ -67,7 +69,7 @@ impl SnapshotThrottle {
     /// Reserves the time to send this many bytes, and returns how long to wait before sending them.
     fn reserve(&self, now: Duration, bytes: usize) -> Duration {
         let duration = Duration::from_secs_f64(bytes as f64 / self.bytes_per_second as f64);
-        let mut free_at = lock(&self.free_at);
+        let mut free_at = self.free_at.lock();
         let starts_at = now.max(*free_at);
         *free_at = starts_at + duration;
         starts_at - now
@@ -137,7 +139,7 @@ struct ActiveSnapshotsState {
 impl ActiveSnapshots {
     /// Adds a snapshot until the guard is dropped.
     pub(crate) fn start(self: &Arc<Self>, now: Duration) -> ActiveSnapshotGuard {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         state.count += 1;
         state.last_started = now;
         ActiveSnapshotGuard(Arc::clone(self))
@@ -146,7 +148,7 @@ impl ActiveSnapshots {
     /// Whether the log must not be purged: a snapshot is being sent, and the last one started less than
     /// [`limits::SNAPSHOT_PURGE_HOLD`] ago.
     pub(crate) fn blocks_purge(&self, now: Duration) -> bool {
-        let state = lock(&self.state);
+        let state = self.state.lock();
         state.count > 0 && now.saturating_sub(state.last_started) < limits::SNAPSHOT_PURGE_HOLD
     }
 }
@@ -156,12 +158,8 @@ pub(crate) struct ActiveSnapshotGuard(Arc<ActiveSnapshots>);
 
 impl Drop for ActiveSnapshotGuard {
     fn drop(&mut self) {
-        lock(&self.0.state).count -= 1;
+        self.0.state.lock().count -= 1;
     }
-}
-
-fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
-    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]
@@ -190,11 +188,11 @@ mod tests {
         }
 
         fn monotonic(&self) -> Duration {
-            *self.total.lock().unwrap()
+            *self.total.lock()
         }
 
         fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
-            *self.total.lock().unwrap() += duration;
+            *self.total.lock() += duration;
             if self.to_send.load(Ordering::Relaxed) > 0 {
                 self.to_send.fetch_sub(1, Ordering::Relaxed);
                 self.progress.frames_sent.fetch_add(1, Ordering::Relaxed);

@@ -8,9 +8,10 @@
 //! relays turn to the other replicas without waiting for it a second time.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use quorate_proto::encoding;
 use quorate_proto::ids::{NodeId, ShardId};
 use quorate_proto::internal::{self, DeliverStockRequest};
@@ -45,12 +46,12 @@ impl DeliveryQueues {
 
     /// The node that has applied the last delivery to a shard, unless one to it has failed since.
     pub(super) fn last_leader(&self, shard: ShardId) -> Option<NodeId> {
-        lock(&self.leaders).get(&shard).copied()
+        self.leaders.lock().get(&shard).copied()
     }
 
     /// The queue to a node. The first use starts the task that empties it.
     fn queue(&self, node: NodeId) -> mpsc::Sender<Queued> {
-        let mut queues = lock(&self.queues);
+        let mut queues = self.queues.lock();
         let start = || {
             let (sender, queue) = mpsc::channel(limits::DELIVERIES_QUEUED);
             let run = run_queue(Arc::clone(&self.system), node, queue);
@@ -67,7 +68,7 @@ impl DeliveryQueues {
         // If the queue is full, the outbox relay tries again later.
         let is_queued = self.queue(node).try_send(Queued { delivery, applied });
         let is_applied = is_queued.is_ok() && result.await.unwrap_or(false);
-        let mut leaders = lock(&self.leaders);
+        let mut leaders = self.leaders.lock();
         if is_applied {
             leaders.insert(shard, node);
         } else if leaders.get(&shard) == Some(&node) {
@@ -75,10 +76,6 @@ impl DeliveryQueues {
         }
         is_applied
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Sends the queued deliveries to one node, until this node stops.

@@ -1,10 +1,11 @@
 //! The engine through which one process uses its disk.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use parking_lot::{Mutex, MutexGuard};
 use quorate_core::{ReadError, StateReader, Writes};
 use quorate_link::env::Env;
 use quorate_node::seams::{
@@ -36,7 +37,7 @@ impl SimEngine {
 
     /// The disk, unless it was closed or opened again.
     fn disk(&self, action: &'static str) -> Result<MutexGuard<'_, DiskContent>, StorageError> {
-        let content = self.content.lock().unwrap_or_else(PoisonError::into_inner);
+        let content = self.content.lock();
         content.check(self.generation, action)?;
         Ok(content)
     }

@@ -35,13 +35,13 @@ impl Bench {
         self.env.spawn(
             "work",
             work.map(move |output| {
-                *result.lock().unwrap() = Some(output);
+                *result.lock() = Some(output);
             }),
         );
-        while done.lock().unwrap().is_none() {
+        while done.lock().is_none() {
             assert!(self.executor.step().unwrap(), "the work ends");
         }
-        let output = done.lock().unwrap().take();
+        let output = done.lock().take();
         output.unwrap()
     }
 

@@ -7,11 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use parking_lot::{Mutex, MutexGuard};
 use quorate_link::env::Env;
 
 use super::{ProcessId, ProcessRun};
@@ -116,10 +117,6 @@ impl Inner {
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Shared {
     pub(super) fn new(prng: Prng, start_unix_ms: i64) -> Self {
         Self {
@@ -145,7 +142,7 @@ impl Shared {
     }
 
     fn inner(&self) -> MutexGuard<'_, Inner> {
-        lock(&self.inner)
+        self.inner.lock()
     }
 
     pub(crate) fn now_ns(&self) -> u64 {
@@ -279,7 +276,7 @@ impl Shared {
     /// Takes a ready task: an observer, or the normal task whose index `choose` returns for the number of them.
     pub(super) fn pick(&self, mut choose: impl FnMut(usize) -> usize) -> Option<Picked> {
         self.clock_reads.store(0, Ordering::Relaxed);
-        let woken = std::mem::take(&mut *lock(&self.woken));
+        let woken = std::mem::take(&mut *self.woken.lock());
         let mut inner = self.inner();
         let inner = &mut *inner;
         for id in woken {
@@ -401,7 +398,7 @@ impl Wake for TaskWaker {
         if !self.woken.swap(true, Ordering::Relaxed)
             && let Some(woken_tasks) = self.woken_tasks.upgrade()
         {
-            lock(&woken_tasks).push(self.id);
+            woken_tasks.lock().push(self.id);
         }
     }
 }

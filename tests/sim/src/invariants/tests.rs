@@ -84,7 +84,7 @@ struct FakeDisks(Mutex<BTreeMap<ProcessId, Disk>>);
 
 impl FakeDisks {
     fn with<T>(&self, node: ProcessId, work: impl FnOnce(&mut Disk) -> T) -> T {
-        work(self.0.lock().unwrap().entry(node).or_default())
+        work(self.0.lock().entry(node).or_default())
     }
 }
 

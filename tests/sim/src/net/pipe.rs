@@ -1,11 +1,12 @@
 //! One direction of a stream between two processes: messages arrive in order, each after its delay, then the end.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::{Either, select};
+use parking_lot::Mutex;
 use quorate_link::Env;
 use tokio::sync::Notify;
 
@@ -49,7 +50,7 @@ impl Pipe {
     pub(super) async fn send(&self, message: Bytes, delay: Duration) -> bool {
         loop {
             {
-                let mut state = self.lock();
+                let mut state = self.state.lock();
                 if state.ended || state.abandoned {
                     return false;
                 }
@@ -71,7 +72,7 @@ impl Pipe {
         loop {
             let now = self.clock.monotonic();
             let arrival = {
-                let mut state = self.lock();
+                let mut state = self.state.lock();
                 match state.in_flight.front() {
                     Some((arrival, _)) => {
                         let arrival = (*arrival).max(state.held_until);
@@ -102,7 +103,7 @@ impl Pipe {
     pub(super) async fn closed(&self) {
         loop {
             {
-                let state = self.lock();
+                let state = self.state.lock();
                 if state.ended || state.abandoned {
                     return;
                 }
@@ -113,14 +114,14 @@ impl Pipe {
 
     /// Ends the stream after the messages in flight.
     pub(super) fn end(&self) {
-        self.lock().ended = true;
+        self.state.lock().ended = true;
         self.wake();
     }
 
     /// Breaks the stream: only the first `kept` messages in flight still arrive; none if the direction is cut.
     pub(super) fn cut(&self, kept: usize) {
         {
-            let mut state = self.lock();
+            let mut state = self.state.lock();
             let is_held = state.held_until == Duration::MAX;
             state.ended = true;
             state.in_flight.truncate(if is_held { 0 } else { kept });
@@ -132,7 +133,7 @@ impl Pipe {
     /// Notes that the reader is gone.
     pub(super) fn abandon(&self) {
         {
-            let mut state = self.lock();
+            let mut state = self.state.lock();
             state.abandoned = true;
             state.in_flight.clear();
         }
@@ -141,22 +142,17 @@ impl Pipe {
 
     /// Delays all messages until this time.
     pub(super) fn hold(&self, until: Duration) {
-        self.lock().held_until = until;
+        self.state.lock().held_until = until;
         self.wake();
     }
 
     /// Number of messages in flight.
     pub(super) fn in_flight(&self) -> usize {
-        self.lock().in_flight.len()
+        self.state.lock().in_flight.len()
     }
 
     fn wake(&self) {
         self.changed.notify_one();
         self.room.notify_one();
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        // No code panics while it holds the lock.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -14,6 +14,7 @@ use std::{
 };
 
 use anyhow::{Context as _, bail, ensure};
+use quorate_harness::cluster;
 use quorate_link::Env;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -109,7 +110,12 @@ pub(crate) fn free_port_base(env: &Env) -> anyhow::Result<u16> {
     const BASES: u64 = 26;
     let start = env.random_u64() % BASES;
     for offset in 0..BASES {
-        let base = 12_000 + u16::try_from((start + offset) % BASES)? * 200;
+        let block = u16::try_from((start + offset) % BASES)?;
+        // The ports stay free until the demo has started, so a test beside this one could otherwise choose them too.
+        if !cluster::slot_owns(block) {
+            continue;
+        }
+        let base = 12_000 + block * 200;
         let needed = [
             base,
             base + 50,

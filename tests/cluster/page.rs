@@ -1,9 +1,10 @@
-//! The public page, the console and the till of a demo, in Chromium. The tests themselves are in `tests/web`.
+//! The public page, the console and the till. Each file of tests in `tests/web` is one test here, and shares nothing with
+//! the others, so they can run side by side.
 
-use std::{fs, path::Path};
+use std::{collections::BTreeSet, fs, path::Path, process::Command};
 
 use anyhow::ensure;
-use quorate_harness::{browser_script, cluster, need};
+use quorate_harness::{browser_script, cluster};
 use quorate_link::Env;
 
 use crate::{
@@ -11,54 +12,79 @@ use crate::{
     demo::{Demo, free_port_base},
 };
 
-/// It kills the gateway, so it runs last.
-const OUTAGE: &str = "outage.test.mjs";
+const REPOSITORY: &str = env!("CARGO_MANIFEST_DIR");
 
-/// The files with tests, in the order in which they run.
-fn test_files(directory: &Path) -> anyhow::Result<Vec<String>> {
-    let mut names = Vec::new();
-    for file in fs::read_dir(directory)? {
-        names.push(file?.file_name().to_string_lossy().into_owned());
-    }
-    names.retain(|name| name.ends_with(".test.mjs"));
-    names.sort_by_key(|name| (name == OUTAGE, name.clone()));
-    ensure!(!names.is_empty(), "no tests in {}", directory.display());
-    Ok(names)
+/// Defines a test for each file, and lists the files in `FILES`.
+macro_rules! web_tests {
+    ($($name:ident: $run:ident($file:literal),)*) => {
+        const FILES: &[&str] = &[$($file),*];
+        $(#[tokio::test] async fn $name() -> anyhow::Result<()> {
+            $run(browser_script($file)?).await
+        })*
+    };
+}
+
+web_tests! {
+    kept: run("kept.test.mjs"),
+    machine: run("machine.test.mjs"),
+    ration: run("ration.test.mjs"),
+    desk: run_with_ports("desk.test.mjs"),
+    fuel: run_with_ports("fuel.test.mjs"),
+    public_abroad: run_with_ports("page-abroad.test.mjs"),
+    selling: run_with_ports("selling.test.mjs"),
+    console: run_with_demo("console.test.mjs"),
+    outage: run_with_demo("outage.test.mjs"),
+    public: run_with_demo("page.test.mjs"),
+    till: run_with_demo("till.test.mjs"),
 }
 
 #[test]
-fn the_pages_work_in_a_browser() -> anyhow::Result<()> {
-    let tests = need("browser")?;
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
+fn every_file_is_listed() -> anyhow::Result<()> {
+    let mut found = BTreeSet::new();
+    for file in fs::read_dir(Path::new(REPOSITORY).join("tests/web"))? {
+        found.insert(file?.file_name().to_string_lossy().into_owned());
+    }
+    found.retain(|name| name.ends_with(".test.mjs"));
+    assert_eq!(found, FILES.iter().map(|it| (*it).to_owned()).collect());
+    Ok(())
+}
+
+async fn run(mut script: Command) -> anyhow::Result<()> {
+    script
+        .env("QUORATE", PROGRAM)
+        .env("QUORATE_REPOSITORY", REPOSITORY);
+    let status = tokio::process::Command::from(script).status().await?;
+    ensure!(status.success(), "the tests ended with {status}");
+    Ok(())
+}
+
+/// For a script that starts its own demo.
+async fn run_with_ports(mut script: Command) -> anyhow::Result<()> {
     let env = Env::system();
-    let _turn = runtime.block_on(cluster::take_turn(&env))?;
+    let _turn = cluster::take_turn(&env).await?;
+    script.env("QUORATE_PORT_BASE", free_port_base(&env)?.to_string());
+    run(script).await
+}
+
+/// For a script that expects the default demo. It may kill the gateway.
+async fn run_with_demo(mut script: Command) -> anyhow::Result<()> {
+    let env = Env::system();
+    let _turn = cluster::take_turn(&env).await?;
     let place = tempfile::tempdir()?;
     let directory = place.path().join("demo");
     let port_base = free_port_base(&env)?;
     let demo = Demo::start(&directory, port_base)?;
     let address = |above: u16| format!("http://localhost:{}", port_base + above);
     let gateway = demo.pid_of("gateway-1")?;
-    let mut failed = Vec::new();
-    for file in test_files(&tests)? {
-        let status = browser_script(&file)?
-            .env("QUORATE", PROGRAM)
-            .env("QUORATE_REPOSITORY", env!("CARGO_MANIFEST_DIR"))
-            .env("QUORATE_CONTEXT", directory.join("context.toml"))
-            .env("QUORATE_PORT_BASE", free_port_base(&env)?.to_string())
-            .env("QUORATE_PUBLIC", address(50))
-            .env("QUORATE_TILLS", address(151))
-            .env("QUORATE_GATEWAY_PID", gateway.as_raw_nonzero().to_string())
-            .env(
-                "QUORATE_GATEWAY_CONFIG",
-                directory.join("gateway-1/gateway.toml"),
-            )
-            .status()?;
-        if !status.success() {
-            failed.push(file);
-        }
-    }
-    ensure!(failed.is_empty(), "tests failed in {failed:?}");
+    script
+        .env("QUORATE_CONTEXT", directory.join("context.toml"))
+        .env("QUORATE_PUBLIC", address(50))
+        .env("QUORATE_TILLS", address(151))
+        .env("QUORATE_GATEWAY_PID", gateway.as_raw_nonzero().to_string())
+        .env(
+            "QUORATE_GATEWAY_CONFIG",
+            directory.join("gateway-1/gateway.toml"),
+        );
+    run(script).await?;
     demo.end()
 }

@@ -35,7 +35,7 @@ use files::{CLUSTER_ID, Files, Secrets, Shape};
 pub use mistakes::{ADDRESS_COMPLAINT, CLONE_COMPLAINTS, FOUNDING_COMPLAINT, Mistake};
 pub use observe::shards_by_leader;
 pub use process::Process;
-pub use slot::take_turn;
+pub use slot::{slot_owns, take_turn};
 
 /// The program that every cluster starts with.
 pub const PROGRAM: &str = "ration";

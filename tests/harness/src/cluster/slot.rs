@@ -44,6 +44,12 @@ pub(super) fn free_ports(count: usize, env: &Env) -> anyhow::Result<Vec<u16>> {
     Ok(ports)
 }
 
+/// Whether this process's slot owns the resource with this number. No two slots own the same one.
+#[must_use]
+pub fn slot_owns(number: u16) -> bool {
+    number % SLOTS == slot()
+}
+
 #[expect(clippy::disallowed_methods, reason = "the test runner sets it")]
 fn slot() -> u16 {
     let given = std::env::var("NEXTEST_TEST_GLOBAL_SLOT").unwrap_or_default();

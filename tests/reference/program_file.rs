@@ -18,7 +18,7 @@ pub(super) fn page() -> Page {
     page.heading(2, "Example");
     page.code_block("yaml", EXAMPLE);
     page.text(
-        "[Write a program](../policy/write-a-program.md#lists-of-limits) has an example with `allow`, classes and decimals. Real schemes\n\
+        "This is the [older form](older-forms.md); [write a program](../policy/write-a-program.md#lists-of-limits) has examples with `allow`. Real schemes\n\
          are in [`deploy/programs`](../../deploy/programs).",
     );
     page.heading(2, "Keys");

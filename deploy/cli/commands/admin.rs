@@ -84,12 +84,12 @@ pub(crate) enum AdminCommand {
     /// Household vouchers, for programs that accept them
     #[command(subcommand)]
     Voucher(voucher::VoucherCommand),
-    /// List what a person bought in the last 35 days; for an extended program, also their row, limits and denials
+    /// List what a person bought in the last 35 days; under rules with `allow`, also their row, limits and denials
     History(PersonArgs),
     /// Undo a sale of any site, with reason and case number; it stays on record
     #[command(after_help = EXIT_CODES_HELP)]
     Correct(sales::CorrectArgs),
-    /// Lower a sale of an extended program to what was handed over, once, with reason and case number
+    /// Lower a sale to what was handed over, once, with reason and case number
     #[command(after_help = EXIT_CODES_HELP)]
     Settle(sales::SettleArgs),
     /// Paper sales that await confirmation: with more units than one sale may have, or very late

@@ -30,7 +30,7 @@ pub(crate) struct CitizenArg {
     #[arg(value_name = "REST", hide = true, allow_negative_numbers = true)]
     rest_of_id: Vec<Zeroizing<String>>,
 
-    /// The scheme of the ID [default: the only one of an extended program, or else the context's]
+    /// The scheme of the ID [default: the program's only one; the context's if it has several or is in the older form]
     #[arg(long, value_name = "SCHEME")]
     id_scheme: Option<String>,
 }

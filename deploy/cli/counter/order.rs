@@ -95,7 +95,7 @@ impl OrderArgs {
         program: ProgramId,
         summary: Option<&ProgramSummary>,
     ) -> Result<Order, Failure> {
-        if !self.is_plain() && summary.is_some_and(|it| !it.extended) {
+        if !self.is_plain() && summary.is_some_and(|it| !it.takes_lines()) {
             return Err(Failure::usage(format!(
                 "under program {program}, a quantity is a whole number, 1 or more, without --line, --or-less or --exception"
             )));

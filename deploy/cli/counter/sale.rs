@@ -56,7 +56,7 @@ pub(crate) async fn check(args: SaleArgs, context: &CliContext) -> Result<Exit, 
     let verdict = verdict.map_err(|error| unanswered(error, &order, context))?;
     let (goods, zone) = (goods_of(&order.sale, &terminal), &context.time_zone);
     context.output.print(&goods.with(&verdict), |painter| {
-        match summary.as_ref().filter(|it| it.extended) {
+        match summary.as_ref().filter(|it| it.takes_lines()) {
             Some(program) => Counter {
                 program,
                 zone,
@@ -131,7 +131,7 @@ pub(crate) async fn void(args: VoidArgs, context: &CliContext) -> Result<Exit, F
     let goods = Goods::of_program(program);
     context.output.print(&goods.with(&answer), |painter| {
         let zone = &context.time_zone;
-        match summary.as_ref().filter(|it| it.extended) {
+        match summary.as_ref().filter(|it| it.takes_lines()) {
             Some(program) => Counter {
                 program,
                 zone,

@@ -24,7 +24,7 @@ pub(crate) async fn run(args: SettleArgs, context: &CliContext) -> Result<Exit, 
     let program = goods::program(args.sale.person.program, &terminal, context).await?;
     let typed = args.sale.person.citizen.typed(context)?;
     let summary = goods::summary(program, &terminal, context).await?;
-    let summary = settlement::extended(program, summary)?;
+    let summary = settlement::require_lines(program, summary)?;
     let sale = RecordedSale {
         citizen: typed.under(Some(&summary)),
         program,

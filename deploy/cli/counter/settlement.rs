@@ -56,11 +56,11 @@ impl SettleArgs {
 }
 
 /// `summary` is `None` if there is no such program.
-pub(super) fn extended(
+pub(super) fn require_lines(
     program: ProgramId,
     summary: Option<ProgramSummary>,
 ) -> Result<ProgramSummary, Failure> {
-    summary.filter(|it| it.extended).ok_or_else(|| {
+    summary.filter(|it| it.takes_lines()).ok_or_else(|| {
         Failure::usage(format!(
             "no program {program} is known whose sales can be settled"
         ))

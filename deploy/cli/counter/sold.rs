@@ -23,10 +23,10 @@ pub(super) async fn sold_online(
 ) -> Result<Exit, Failure> {
     let (sale, zone) = (&order.sale, &context.time_zone);
     let goods = goods_of(sale, terminal);
-    let extended = terminal
+    let with_lines = terminal
         .known_program(sale.program)
-        .filter(|it| it.extended);
-    let named = if extended.is_some() {
+        .filter(|it| it.takes_lines());
+    let named = if with_lines.is_some() {
         goods.without_product()
     } else {
         goods
@@ -53,7 +53,7 @@ pub(super) async fn sold_online(
         let advice = format!("run `{void}` with the ID as you typed it, then sell again");
         details.insert(0, ("if mistyped", advice));
     }
-    context.output.print(&value, |painter| match &extended {
+    context.output.print(&value, |painter| match &with_lines {
         Some(program) => Counter {
             program,
             zone,

@@ -73,4 +73,4 @@ mod warning_tests;
 mod shipped_tests;
 
 #[cfg(test)]
-mod extended_tests;
+mod allow_tests;

@@ -17,10 +17,10 @@ pub(super) fn refusal(error: ProgramError, stored: &Program, wanted: &Program) -
     let mut refusal = Remark::of_error(error, &wanted.to_draft());
     let advice = match error {
         ProgramError::FirstProductChanged => format!("; list {} first", stored.first_product()),
-        ProgramError::TimeZoneChanged if stored.is_extended() => {
+        ProgramError::TimeZoneChanged => {
             format!("; keep {}, {ANOTHER_PROGRAM}", stored.time_zone())
         }
-        ProgramError::ProductRemoved { .. } if stored.is_extended() => {
+        ProgramError::ProductRemoved { .. } => {
             "; keep it, and add a rule in which no `amount` covers it".to_owned()
         }
         ProgramError::UnitChanged => match stored.unit() {

@@ -1,7 +1,7 @@
 //! Describes a program as text, to show and to compare it. Pure.
 
 pub mod allow;
-mod extended;
+mod options;
 
 use std::fmt::Display;
 
@@ -55,7 +55,7 @@ pub fn sections(program: &Program) -> Vec<Section> {
             fact("erased", erased),
         ],
     };
-    head.facts.extend(extended::facts(program));
+    head.facts.extend(options::facts(program));
     let rules = program.rules().iter().map(|rule| section(program, rule));
     std::iter::once(head).chain(rules).collect()
 }

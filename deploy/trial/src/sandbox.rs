@@ -62,7 +62,7 @@ pub struct SandboxArgs {
     #[arg(long, value_enum, value_name = "SCENE", value_delimiter = ',')]
     play: Vec<Scene>,
 
-    /// Examine a pump under an extended program: a line is `ID ASKED PUMPED`, and the ledger must hold the pumped litres
+    /// Examine a pump: a line is `ID ASKED PUMPED`, and the ledger must hold the pumped litres
     #[arg(long)]
     pump: bool,
 

@@ -85,7 +85,7 @@ function decidingLimit(program, lines, verdict) {
     const weighted = counted.map((line) => millionths(line.quantity) * millionths(productOf(program, line.product).weight));
     return !countsVisits(standing) && weighted.reduce((sum, one) => sum + one, 0n) > millionths(standing.remaining) * ONE;
   };
-  // The verdict of a program that is not extended has one limit, and no standings.
+  // The verdict of a program that takes no lines has one limit, and no standings.
   const only = { ...verdict, limit: undefined, allowed: `${verdict.limit}`, remaining: `${verdict.remaining}`, tightest: true };
   return standings.find(isExceeded) ?? standings.find((one) => one.tightest) ?? only;
 }

@@ -132,7 +132,7 @@ function Sales({ found, subject, sales }) {
   const { program } = subject;
   /** @param {Purchase} purchase */
   const row = (purchase) => {
-    // Only the sales of an extended program have lines, and only they can be lowered.
+    // Only sales with lines can be lowered.
     const hasLines = purchase.lines.length > 0;
     const lines = hasLines ? purchase.lines : [{ product: purchase.product, quantity: String(purchase.quantity) }];
     const place = `${moment(program, purchase.sold_at)} · ${siteName(found, purchase.site_code) || purchase.region}`;

@@ -1,4 +1,4 @@
-//! `quorate admin history`: what a holder bought at any site. For an extended program also their row of the register, what is
+//! `quorate admin history`: what a holder bought at any site. If the program takes lines, also their row of the register, what is
 //! left, and why sales were denied.
 
 use std::{cmp::Reverse, collections::BTreeSet, time::Duration};
@@ -27,7 +27,7 @@ pub(super) async fn run(args: PersonArgs, context: &CliContext) -> Result<Exit, 
     let purchases = sales_of_holder(&context.operator()?, request, context.time_limit).await?;
     let sales = ListCitizenSalesResponse { purchases };
     let stored = Stored::read(context).await?;
-    let Some(extended) = stored.find(program).filter(|it| it.is_extended()) else {
+    let Some(with_lines) = stored.find(program).filter(|it| it.takes_lines()) else {
         context.output.print_message(&sales, |painter| {
             let purchases = show::purchases_or_none(&sales.purchases, &context.time_zone, painter);
             format!("program {program}\n{purchases}")
@@ -42,7 +42,7 @@ pub(super) async fn run(args: PersonArgs, context: &CliContext) -> Result<Exit, 
     let mut answer = json::value(&sales);
     answer["holder"] = json::value(&holder);
     context.output.print(&answer, |painter| {
-        case_file::holder(extended, &holder, &sales.purchases, painter)
+        case_file::holder(with_lines, &holder, &sales.purchases, painter)
     })?;
     Ok(Exit::Ok)
 }

@@ -41,7 +41,7 @@ pub(crate) struct ReportArgs {
     #[arg(long, value_name = "FORMAT", value_enum)]
     format: Option<RowFormat>,
 
-    /// Add the columns that the reports of extended programs always have
+    /// Add the further columns also for a program in the older form
     #[arg(long)]
     details: bool,
 }

@@ -79,7 +79,7 @@ pub(crate) struct ReviewArgs {
 pub(super) async fn correct(args: CorrectArgs, context: &CliContext) -> Result<Exit, Failure> {
     let sale = args.sale.read(context).await?;
     let stored = Stored::read(context).await?;
-    let extended = stored.find(sale.program).filter(|it| it.is_extended());
+    let with_lines = stored.find(sale.program).filter(|it| it.takes_lines());
     let id = args.request.id(&context.env);
     let request = CorrectSaleRequest {
         request_id: id.to_string(),
@@ -97,20 +97,20 @@ pub(super) async fn correct(args: CorrectArgs, context: &CliContext) -> Result<E
     let answer = answer.result.unwrap_or_default();
     context
         .output
-        .print_message(&answer, |painter| match extended {
+        .print_message(&answer, |painter| match with_lines {
             Some(program) => case_file::undone(program, &answer, painter),
             None => show::void(&answer, Vec::new(), &context.time_zone, painter),
         })?;
     Ok(Exit::granted(answer.voided))
 }
 
-/// Lowers any sale of an extended program, and records the reason.
+/// Lowers any sale that has lines, and records the reason.
 pub(super) async fn settle(args: SettleArgs, context: &CliContext) -> Result<Exit, Failure> {
     let (lines, args) = (args.line, args.correction);
     let sale = args.sale.read(context).await?;
     let stored = Stored::read(context).await?;
     let program = stored.get(sale.program)?;
-    if !program.is_extended() {
+    if !program.takes_lines() {
         let what = format!("sales of program {} cannot be lowered", sale.program);
         return Err(Failure::usage(what).next("undo the sale with `quorate admin correct`"));
     }

@@ -106,7 +106,7 @@ impl Example {
             }
             lines.push(goods);
         }
-        if lines.len() > 1 && !program.is_extended() {
+        if lines.len() > 1 && !program.takes_lines() {
             return Err("this program sells one product at a time".to_owned());
         }
         if lines.len() > LINES_MAX {

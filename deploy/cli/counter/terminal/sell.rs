@@ -50,8 +50,8 @@ pub(super) async fn run(args: SellArgs, context: &CliContext) -> Result<Exit, Fa
     let request_id = args.request.id(&context.env);
     let terminal = open::point_of_sale(context)?;
     let stored = || terminal.journal().lock().slips().summary(program).cloned();
-    let may_be_extended = stored().is_none() && !typed.is_plain(context.env.unix_ms());
-    if may_be_extended
+    let needs_summary = stored().is_none() && !typed.is_plain(context.env.unix_ms());
+    if needs_summary
         && !args.on_paper
         && !terminal.is_offline()
         && let Err(error) = terminal.prepare(program, open::patience(context)).await
@@ -90,7 +90,7 @@ pub(super) async fn run(args: SellArgs, context: &CliContext) -> Result<Exit, Fa
     let goods = Goods::of_sale(&order.sale, terminal.journal().lock().slips().programs());
     let (mut value, mut details) = (goods.added_to(to_json(&receipt, &review)), goods.facts());
     let mut sold = show::units(order.sale.quantity);
-    if let Some(program) = summary.as_ref().filter(|it| it.extended) {
+    if let Some(program) = summary.as_ref().filter(|it| it.takes_lines()) {
         let lines = terminal
             .journal()
             .lock()

@@ -37,7 +37,7 @@ pub(crate) async fn run(args: SettleArgs, context: &CliContext) -> Result<Exit, 
         terminal.prepare(program, patience).await?;
     }
     let summary = terminal.journal().lock().slips().summary(program).cloned();
-    let summary = settlement::extended(program, summary)?;
+    let summary = settlement::require_lines(program, summary)?;
     let citizen = typed.map(|typed| typed.under(Some(&summary)));
     let request_id = args.request.id(&context.env);
     let handed = HandedOver::new(sale, program, citizen, args.lines());

@@ -58,8 +58,8 @@ pub(crate) async fn run(
     value["slip"] = json!(slip.sequence);
     value["waiting"] = json!(state == UndoState::Waiting);
     context.output.print(&value, |painter| {
-        let extended = goods.program.and_then(|program| slips.summary(program));
-        let units = match extended {
+        let with_lines = goods.program.and_then(|program| slips.summary(program));
+        let units = match with_lines {
             Some(program) => counter::goods(program, &entry.slip.lines()),
             None => show::units(slip.quantity),
         };

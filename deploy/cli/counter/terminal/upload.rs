@@ -55,7 +55,7 @@ const UPLOAD_HELP: &str = "\
 A header names the columns: date, time, id, quantity and, if needed, proxy_reason and product (or 날짜, 시각,
 주민등록번호, 수량, 대리사유, 품목), in any order; times are in the context's time zone. Invalid lines are listed
 and do not stop the others. Uploading the same file again counts no sale twice, whichever terminal of the site
-does it. Under an extended program, a quantity may have decimals, and a column exception may name a ground.
+does it. If the program allows it, a quantity may have decimals, and a column exception may name a ground.
 
 A line is held back if it seems to correct one that was uploaded before: this site has another paper sale to the
 same person on the same day or at the same time of another day, or this terminal has uploaded the list with
@@ -85,7 +85,7 @@ pub(crate) struct UploadArgs {
     #[arg(long, value_name = "ID")]
     product: Option<ProductId>,
 
-    /// The scheme of the IDs [default: the only one of an extended program, or else the context's]
+    /// The scheme of the IDs [default: the program's only one; the context's if it has several or is in the older form]
     #[arg(long, value_name = "SCHEME")]
     id_scheme: Option<String>,
 
@@ -194,7 +194,7 @@ fn read(
     let (preferred, card_keys) = (&context.file.value.id_scheme, terminal.card_keys());
     let default = NationalId::for_program("", preferred, Some(program));
     let list = ListContext {
-        extended: program.extended.then_some(Extended {
+        extended: program.takes_lines().then_some(Extended {
             program,
             card_keys: &card_keys,
         }),

@@ -1,4 +1,4 @@
-//! A holder of an extended program and the corrections of their sales, as text for the help desk. Quantities are exact and have
+//! A holder and the corrections of their sales, as text for the help desk. Quantities are exact and have
 //! their units; times are in the program's zone.
 
 use quorate_proto::{

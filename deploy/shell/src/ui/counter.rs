@@ -1,4 +1,4 @@
-//! Answers under an extended program as text for clerks. Quantities are exact and have their units, and a denial names the limit
+//! Answers with lines, as text for clerks. Quantities are exact and have their units, and a denial names the limit
 //! that decided it.
 
 use jiff::tz::TimeZone;

@@ -6,7 +6,7 @@ use quorate_proto::{admin::DailyCounts, program::Program};
 
 /// The names of the further columns of the CSV. `days` may have grounds that the program no longer lists.
 pub fn details(program: &Program, days: &[DailyCounts]) -> Vec<String> {
-    let products = program.product_ids().filter(|_| program.is_extended());
+    let products = program.product_ids().filter(|_| program.takes_lines());
     let products = products.flat_map(|id| [format!("sold_{id}"), format!("returned_{id}")]);
     let listed = program.exceptions().iter().map(|it| it.ground.to_string());
     let counted = days.iter().flat_map(|day| &day.exceptions);

@@ -41,6 +41,7 @@ pub(super) async fn run(args: DailyArgs, context: &CliContext) -> Result<Exit, F
     let (method, time_limit) = (AdminClient::report_daily, context.full_read_time_limit());
     let operator = context.operator()?;
     let stored = Stored::read(context).await?;
+    // Programs in the older form keep their released columns.
     let detailed = stored
         .find(program)
         .filter(|it| args.details || it.is_extended());

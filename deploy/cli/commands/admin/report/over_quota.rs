@@ -48,6 +48,7 @@ pub(super) async fn run(args: OverQuotaArgs, context: &CliContext) -> Result<Exi
     let (program, args) = (args.program, args.report);
     args.check()?;
     let stored = Stored::read(context).await?;
+    // Programs in the older form keep their released columns.
     let is_extended = match program {
         Some(program) => stored.get(program)?.is_extended(),
         None => stored.programs.iter().any(Program::is_extended),

@@ -44,7 +44,7 @@ struct ReadLine {
     sold_at_ms: i64,
     product: String,
     quantity: u32,
-    /// `quantity` exactly, under an extended program.
+    /// `quantity` exactly, if the program takes lines.
     #[serde(skip_serializing_if = "Option::is_none")]
     decimal_quantity: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]

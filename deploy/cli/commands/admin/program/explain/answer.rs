@@ -40,7 +40,7 @@ impl Answer<'_> {
             rule_version: self.rule_version(),
             ..Verdict::default()
         };
-        if program.is_extended() {
+        if program.takes_lines() {
             verdict.detail = explained.detail.map_or(0, i32::from);
         }
         if let Some(balance) = self.balance() {
@@ -68,7 +68,7 @@ impl Answer<'_> {
         ];
         if let Some(balance) = self.balance() {
             facts.extend(self.ration(balance));
-        } else if !self.program.is_extended() {
+        } else if !self.program.takes_lines() {
             let remaining = format!("{} of {}", explained.remaining, explained.limit);
             facts.push(("remaining".to_owned(), remaining));
         }
@@ -116,10 +116,10 @@ impl Answer<'_> {
         rule.map_or_else(String::new, |rule| rule.to_string())
     }
 
-    /// As in real verdicts, only extended programs have one.
+    /// As in real verdicts, only programs that take lines have one.
     fn balance(&self) -> Option<&Balance> {
         let balance = self.explained.balance.as_ref();
-        balance.filter(|_| self.program.is_extended())
+        balance.filter(|_| self.program.takes_lines())
     }
 
     fn lines(&self, balance: &Balance) -> impl Iterator<Item = (ProductId, v1::LineBalance)> {

@@ -237,8 +237,9 @@ impl SituationArgs {
         if self.or_less && lines.len() > 1 {
             return Err(Failure::usage("--or-less is for a sale with one line"));
         }
-        if !program.is_extended() && (self.or_less || lines.len() > 1) {
-            let what = "the program is not extended, so it takes neither baskets nor --or-less";
+        if !program.takes_lines() && (self.or_less || lines.len() > 1) {
+            let what =
+                "the program is in the older form, so it takes neither baskets nor --or-less";
             return Err(Failure::usage(what).next("write a rule with `allow`"));
         }
         lines.iter().map(|line| line.goods(program)).collect()

@@ -161,7 +161,7 @@ fn a_sale_that_no_terminal_could_send_is_an_error() {
             "--bought 2026-01-01T10:00=mild",
             "is written as",
         ),
-        ("tw-mask-2020", "--or-less", "not extended"),
+        ("tw-mask-2020", "--or-less", "older form"),
     ] {
         let error = explain(id, &format!("--at 2026-02-01T10:00 {options}")).unwrap_err();
         assert!(error.contains(words), "{options}: {error}");

@@ -1,4 +1,4 @@
-//! What only extended programs have, besides lists of limits, in words. Pure.
+//! The optional parts of a program, such as classes, cards and names, in words. Pure.
 //!
 //! Invariant: every stored value is in some fact, so that whoever approves a change sees all of it.
 
@@ -10,7 +10,7 @@ use quorate_proto::{
 
 use super::{Fact, allow::with_unit, counted, fact};
 
-/// None for a program that is not extended.
+/// Empty if the program has none of these parts.
 pub(super) fn facts(program: &Program) -> Vec<Fact> {
     let schemes = program.defined_schemes().iter();
     let mut facts: Vec<_> = schemes.map(|it| fact(&it.name, scheme(it))).collect();

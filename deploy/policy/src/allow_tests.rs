@@ -1,4 +1,4 @@
-//! The errors and warnings about extended programs, each with its line.
+//! The errors and warnings about `allow` and the optional keys of a program, each with its line.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use jiff::Timestamp;

@@ -109,7 +109,7 @@ fn each_doubt_is_named_with_its_line() {
         (with("site_types:\n      - \"01\"\n      - \"10\""), 13, "the site type 10"),
         (with("proxy_day: either"), 11, "`proxy_day` has no effect"),
         (with(r#"limits: [{born: "..60", limit: 4}]"#), 11, "read as the year 60"),
-        (with(r#"limits: [{born: "2051..", limit: 4}]"#), 11, "fits nobody"),
+        (with(r#"limits: [{born: "2051..", limit: 4}]"#), 11, "matches only people born after"),
         (with(r#"limits: [{born: "..", limit: 4}]"#), 11, "nobody gets `limit: 2`"),
         (with(r#"limits: [{born: "..1940", limit: 3}, {born: "..1930", limit: 5}]"#), 11, "never applies"),
         (with(r#"limits: [{born: "1990..2002", limit: 3}, {born: "2002..", limit: 5}]"#), 11, "born in 2002 get 3, not 5"),

@@ -59,7 +59,7 @@ fn implausible(born: BirthYears, rule_year: u16) -> Option<String> {
     }
     let is_unborn = born.first.is_some_and(|first| first > rule_year + 1);
     is_unborn
-        .then(|| format!("`born: \"{written}\"` fits nobody who is born before the rule begins"))
+        .then(|| format!("`born: \"{written}\"` matches only people born after the rule starts"))
 }
 
 /// The first entry that fits applies. So an exception may precede a wider range; any other overlap is doubtful.

@@ -56,7 +56,7 @@ pub(super) fn run(
     certificates.dedup();
     if certificates.is_empty() {
         return Err(
-            Failure::usage(format!("no certificate of operator {name} is known")).next(
+            Failure::usage(format!("no certificate found for operator {name}")).next(
                 "`quorate pki list` shows the names; name the file of another one with --cert",
             ),
         );

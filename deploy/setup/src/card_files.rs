@@ -5,27 +5,19 @@
 mod sheet;
 
 use std::{
-    fs::{self, File},
     io::{self, BufWriter, Write as _},
-    os::unix::fs::OpenOptionsExt as _,
-    path::{Path, PathBuf},
+    path::Path,
 };
 
+use quorate_link::durable::Draft;
 use quorate_proto::{admin::IssuedCard, program::Program};
 use quorate_shell::{exit::Failure, files, ui::spreadsheet};
 
 /// The files of one print run. Unless it is finished, it leaves none.
 pub struct CardFiles<'p> {
     program: &'p Program,
-    table: Option<csv::Writer<Draft>>,
-    sheet: Option<Draft>,
-}
-
-/// A file that is being written under another name.
-struct Draft {
-    writer: BufWriter<File>,
-    draft: PathBuf,
-    path: PathBuf,
+    table: Option<csv::Writer<BufWriter<Draft>>>,
+    sheet: Option<BufWriter<Draft>>,
 }
 
 impl<'p> CardFiles<'p> {
@@ -51,11 +43,11 @@ impl<'p> CardFiles<'p> {
         table: Option<&Path>,
         sheet: Option<&Path>,
     ) -> Result<Self, Failure> {
-        let table = table.map(Draft::create).transpose()?;
+        let table = table.map(create).transpose()?;
         let mut files = Self {
             program,
             table: table.map(csv::Writer::from_writer),
-            sheet: sheet.map(Draft::create).transpose()?,
+            sheet: sheet.map(create).transpose()?,
         };
         files.record(["id", "class", "members", "card"])?;
         files.markup(|| Ok(sheet::start(program)))?;
@@ -73,13 +65,11 @@ impl<'p> CardFiles<'p> {
     pub fn finish(mut self) -> Result<(), Failure> {
         self.markup(|| Ok(sheet::END.to_owned()))?;
         if let Some(table) = self.table {
-            let path = table.get_ref().path.clone();
+            let path = table.get_ref().get_ref().target().to_owned();
             let table = table.into_inner();
-            table
-                .map_err(|error| files::cannot_write(&path, error.error()))?
-                .finish()?;
+            commit(table.map_err(|error| files::cannot_write(&path, error.error()))?)?;
         }
-        self.sheet.map_or(Ok(()), Draft::finish)
+        self.sheet.map_or(Ok(()), commit)
     }
 
     fn record(&mut self, cells: [&str; 4]) -> Result<(), Failure> {
@@ -87,7 +77,8 @@ impl<'p> CardFiles<'p> {
             return Ok(());
         };
         let written = table.write_record(cells.map(|it| spreadsheet::field(it).into_owned()));
-        written.map_err(|error| files::cannot_write(&table.get_ref().path, &error.into()))
+        written
+            .map_err(|error| files::cannot_write(table.get_ref().get_ref().target(), &error.into()))
     }
 
     fn markup(&mut self, text: impl FnOnce() -> Result<String, Failure>) -> Result<(), Failure> {
@@ -95,54 +86,28 @@ impl<'p> CardFiles<'p> {
             return Ok(());
         };
         let written = sheet.write_all(text()?.as_bytes());
-        written.map_err(|error| files::cannot_write(&sheet.path, &error))
+        written.map_err(|error| files::cannot_write(sheet.get_ref().target(), &error))
     }
 }
 
-impl Draft {
-    fn create(path: &Path) -> Result<Self, Failure> {
-        let draft = format!("{}.{}.part", files::name_of(path), std::process::id());
-        let draft = path.with_file_name(draft);
-        let mut options = File::options();
-        let file = options
-            .write(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(&draft);
-        Ok(Self {
-            writer: BufWriter::new(file.map_err(|error| files::cannot_write(path, &error))?),
-            draft,
-            path: path.to_owned(),
-        })
-    }
-
-    fn finish(mut self) -> Result<(), Failure> {
-        let synced = self.flush().and_then(|()| self.writer.get_ref().sync_all());
-        let renamed = synced.and_then(|()| files::rename(&self.draft, &self.path));
-        renamed.map_err(|error| files::cannot_write(&self.path, &error))
-    }
+fn create(path: &Path) -> Result<BufWriter<Draft>, Failure> {
+    let temporary = path.with_added_extension(format!("{}.part", std::process::id()));
+    let draft = Draft::create(&temporary, path).map(BufWriter::new);
+    draft.map_err(|error| files::cannot_write(path, &error))
 }
 
-impl io::Write for Draft {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.writer.write(bytes)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.writer.flush()
-    }
-}
-
-impl Drop for Draft {
-    fn drop(&mut self) {
-        let _renamed_already = fs::remove_file(&self.draft);
-    }
+fn commit(writer: BufWriter<Draft>) -> Result<(), Failure> {
+    let path = writer.get_ref().target().to_owned();
+    let draft = writer.into_inner().map_err(io::Error::from);
+    draft
+        .and_then(Draft::commit)
+        .map_err(|error| files::cannot_write(&path, &error))
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-    use std::os::unix::fs::PermissionsExt as _;
+    use std::{fs, os::unix::fs::PermissionsExt as _};
 
     use super::*;
 

@@ -3,11 +3,12 @@
 use std::{
     collections::BTreeMap,
     fs::{self, DirBuilder, File, Permissions, TryLockError},
-    io,
+    io::{self, Write as _},
     os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _, fchown},
     path::{Path, PathBuf},
 };
 
+use quorate_link::durable::{self, Draft};
 use rustix::fs::{Mode, OFlags};
 use zeroize::Zeroizing;
 
@@ -61,7 +62,9 @@ impl Tree {
         let started = DirBuilder::new().mode(0o700).create(&draft);
         started.map_err(|error| cannot_write(root, &error))?;
         // Renaming fails if the directory has got files meanwhile.
-        let written = self.write(&draft).and_then(|()| rename(&draft, root));
+        let written = self
+            .write(&draft)
+            .and_then(|()| durable::rename(&draft, root));
         written.map_err(|error| {
             let _best_effort = fs::remove_dir_all(&draft);
             cannot_write(root, &error)
@@ -113,14 +116,13 @@ pub fn replace(path: &Path, content: &[u8]) -> Result<(), Failure> {
 
 /// Writes a file whole. Without `access`, it is private.
 pub fn replace_as(path: &Path, content: &[u8], access: Option<Access>) -> Result<(), Failure> {
-    let draft = draft_of(path);
-    let written = keys::write_secret(&draft, content)
-        .and_then(|()| access.map_or(Ok(()), |access| access.apply(&draft)))
-        .and_then(|()| rename(&draft, path));
-    written.map_err(|error| {
-        let _best_effort = fs::remove_file(&draft);
-        cannot_write(path, &error)
-    })
+    let temporary = draft_of(path);
+    let written = Draft::create(&temporary, path).and_then(|mut draft| {
+        draft.write_all(content)?;
+        access.map_or(Ok(()), |access| access.apply(&temporary))?;
+        draft.commit()
+    });
+    written.map_err(|error| cannot_write(path, &error))
 }
 
 /// Creates a private directory and its parents, unless they exist.
@@ -169,12 +171,6 @@ pub fn cannot_read(path: &Path, error: &io::Error) -> Failure {
 /// The failure for a file that cannot be written.
 pub fn cannot_write(path: &Path, error: &io::Error) -> Failure {
     Failure::usage(format!("cannot write {}: {error}", path.display()))
-}
-
-/// Renames a file or directory, and makes that durable.
-pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
-    fs::rename(from, to)?;
-    File::open(parent_of(to))?.sync_all()
 }
 
 /// A hidden path beside `path`.

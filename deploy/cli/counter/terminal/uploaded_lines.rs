@@ -15,6 +15,7 @@ use std::{
 
 use quorate_client::PaperSale;
 use quorate_core::limits::RETENTION_MS;
+use quorate_link::durable;
 use quorate_shell::{context::CliContext, exit::Failure};
 use serde::{Deserialize, Serialize};
 
@@ -96,11 +97,9 @@ pub(super) fn merge(path: &Path) {
     lines.retain(|line| known.insert(line.request_id.clone()));
     let newest_ms = lines.iter().map(|line| line.sold_at_ms).max().unwrap_or(0);
     lines.retain(|line| line.sold_at_ms > newest_ms.saturating_sub(RETENTION_MS));
-    let replaced = path.with_extension("new");
     let written = serde_json::to_vec(&lines)
         .map_err(io::Error::from)
-        .and_then(|bytes| fs::write(&replaced, bytes))
-        .and_then(|()| fs::rename(&replaced, path));
+        .and_then(|bytes| durable::replace(path, &bytes));
     match written {
         // If it stays, its lines are merged again.
         Ok(()) => drop(fs::remove_file(appended_path(path))),

@@ -161,7 +161,8 @@ fn home_of_operator(name: &str, dir: &ClusterDir, trust: &Trust) -> Result<PathB
         .next("`quorate pki renew` extends it; for other roles, revoke it first"));
     }
     let aside = home.with_file_name(format!("{name}.revoked-{}", present.serial()));
-    files::rename(&home, &aside).map_err(|error| files::cannot_write(&aside, &error))?;
+    quorate_link::durable::rename(&home, &aside)
+        .map_err(|error| files::cannot_write(&aside, &error))?;
     Ok(home)
 }
 

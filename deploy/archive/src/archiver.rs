@@ -12,12 +12,13 @@ mod status;
 use std::{
     net::SocketAddr,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use quorate_backup::{Archive, BackupError, Collector, LogStart};
 use quorate_link::{Env, monitoring::Server};
 use quorate_proto::ids::FoundingId;
@@ -207,8 +208,7 @@ impl Archiver {
 
 impl Inbox {
     fn received(&self) -> MutexGuard<'_, Received> {
-        // No code panics while it holds the lock.
-        self.received.lock().unwrap_or_else(PoisonError::into_inner)
+        self.received.lock()
     }
 }
 

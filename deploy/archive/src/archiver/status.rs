@@ -1,10 +1,8 @@
 //! What the archive has, for the schedule of base backups and for the metrics.
 
-use std::{
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use quorate_backup::{LogStart, Segment};
 use quorate_link::{
     Env,
@@ -65,7 +63,7 @@ impl Status {
 
     /// Starts with what the archive has of a cluster.
     pub(super) fn resume(&self, founding: FoundingId, base: Option<Base>, last: Option<&Segment>) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let ledger_ms = last.and_then(Segment::newest_ms);
         let behind_ms = ledger_ms.map_or(0, |ms| self.env.unix_ms().saturating_sub(ms));
         let uptime = self.env.monotonic().saturating_sub(state.started);
@@ -86,7 +84,7 @@ impl Status {
 
     /// Notes a stored segment, and up to when it completes every shard.
     pub(super) fn note_segment(&self, segment: &Segment, complete_at: Option<Duration>) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if state.base.is_some() && segment.last_gap != state.last_gap {
             state.gaps += 1;
         }
@@ -101,28 +99,28 @@ impl Status {
     }
 
     pub(super) fn note_base(&self, base: Base) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.base = Some(base);
         state.advance();
     }
 
     /// The first segment of the newest base, and the number after the last stored one.
     pub(super) fn needed_segments(&self) -> Option<(LogStart, u64)> {
-        let state = self.state();
+        let state = self.state.lock();
         let (next, segment) = (state.next?, state.base?.first_segment);
         Some((LogStart { segment, ..next }, next.segment))
     }
 
     /// Notes that the log of the newest base is no longer whole.
     pub(super) fn discard_base(&self) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.base = None;
         state.gaps += 1;
     }
 
     /// `None`: its files cannot be used.
     pub(super) fn note_certificate(&self, certificate: Option<CertificateState>) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         match (certificate, &mut state.certificate) {
             (None, Some(last)) => last.refused = Some("the files cannot be used".to_owned()),
             (certificate, last) => *last = certificate,
@@ -130,22 +128,19 @@ impl Status {
     }
 
     pub(super) fn count_store_error(&self) {
-        self.state().store_errors += 1;
+        self.state.lock().store_errors += 1;
     }
 
     /// Whether there is a log to store before the process ends.
     pub(super) fn is_following(&self) -> bool {
-        self.state().next.is_some()
+        self.state.lock().next.is_some()
     }
 
     /// Where the log of a base backup begins that is started now; `None`: none is due, or its log could not be archived.
     pub(super) fn due_base(&self, interval_ms: i64) -> Option<LogStart> {
-        self.state().due_base(interval_ms, self.env.monotonic())
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        // No code panics while it holds the lock.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state
+            .lock()
+            .due_base(interval_ms, self.env.monotonic())
     }
 }
 
@@ -223,11 +218,11 @@ impl State {
 
 impl Monitored for Status {
     fn metrics(&self) -> Page {
-        self.state().metrics(self.env.monotonic())
+        self.state.lock().metrics(self.env.monotonic())
     }
 
     fn readiness(&self) -> Result<(), String> {
-        let ready = self.state().readiness(self.env.monotonic());
+        let ready = self.state.lock().readiness(self.env.monotonic());
         ready.map_err(str::to_owned)
     }
 }

@@ -4,10 +4,11 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use quorate_client::public::{PublicAnswer, PublicError, PublicReader};
 use quorate_files::level::Level;
 use quorate_link::{Env, TaskHandle};
@@ -129,11 +130,7 @@ impl Watch {
 
     /// The levels so far, by time.
     pub(super) fn sightings(&self) -> Vec<Sighting> {
-        self.seen
-            .sightings
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
+        self.seen.sightings.lock().clone()
     }
 }
 
@@ -175,10 +172,7 @@ impl Seen {
             return;
         }
         let at = self.env.monotonic().saturating_sub(self.began);
-        let mut sightings = self
-            .sightings
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut sightings = self.sightings.lock();
         let mut of_site = sightings.iter().rev();
         let last = of_site.find(|seen| seen.via == via && seen.site == site);
         if last.is_none_or(|last| last.level != level) {
@@ -239,7 +233,7 @@ mod tests {
             seen.note(Via::Masks, "1", level);
             seen.note(Via::Deltas, "2", level);
         }
-        let sightings = seen.sightings.lock().unwrap();
+        let sightings = seen.sightings.lock();
         let levels: Vec<_> = sightings.iter().map(|seen| seen.level).collect();
         assert_eq!(levels, [Level::Plenty, Level::Few]);
     }

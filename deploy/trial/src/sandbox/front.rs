@@ -6,10 +6,11 @@ mod relay;
 
 use std::{
     net::{Ipv4Addr, SocketAddr},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 use futures_util::TryStreamExt as _;
+use parking_lot::{Mutex, MutexGuard};
 use quorate_link::{
     ChannelOptions, ClientAuth, Env, PeerInfo, SealingSecret, TaskHandle, TlsClient, TlsServer,
     certs::GATEWAY_SERVER_NAME,
@@ -83,16 +84,16 @@ impl Front {
     }
 
     pub(super) fn faults(&self) -> MutexGuard<'_, Faults> {
-        lock(&self.0.faults)
+        self.0.faults.lock()
     }
 
     pub(super) fn transcript(&self) -> MutexGuard<'_, Transcript> {
-        lock(&self.0.transcript)
+        self.0.transcript.lock()
     }
 
     /// Breaks the connections to one address, and refuses new ones.
     pub(super) fn close(&self, gateway: usize) {
-        lock(&self.0.listeners)[gateway] = None;
+        self.0.listeners.lock()[gateway] = None;
     }
 
     pub(super) fn close_all(&self) {
@@ -100,15 +101,15 @@ impl Front {
     }
 
     pub(super) fn is_closed(&self) -> bool {
-        lock(&self.0.listeners).iter().all(Option::is_none)
+        self.0.listeners.lock().iter().all(Option::is_none)
     }
 
     /// Opens the addresses that are closed.
     pub(super) async fn open_all(&self) -> Result<(), Failure> {
         for gateway in 0..GATEWAYS {
-            if lock(&self.0.listeners)[gateway].is_none() {
+            if self.0.listeners.lock()[gateway].is_none() {
                 let socket = self.bind(self.0.addresses[gateway]).await?;
-                lock(&self.0.listeners)[gateway] = Some(self.serve(gateway, socket));
+                self.0.listeners.lock()[gateway] = Some(self.serve(gateway, socket));
             }
         }
         Ok(())
@@ -130,7 +131,7 @@ impl Front {
         let connections = Arc::<Mutex<Vec<PeerInfo>>>::default();
         let accepted = connections.clone();
         let incoming = self.0.tls.clone().incoming(socket);
-        let incoming = incoming.inspect_ok(move |it| lock(&accepted).push(it.connect_info()));
+        let incoming = incoming.inspect_ok(move |it| accepted.lock().push(it.connect_info()));
         let relay = Relay {
             front: self.clone(),
             gateway,
@@ -150,13 +151,9 @@ impl Front {
 impl Drop for Listener {
     fn drop(&mut self) {
         self.server.abort();
-        lock(&self.connections)
+        self.connections
+            .lock()
             .iter()
             .for_each(PeerInfo::disconnect);
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // No code panics while it holds a lock.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -70,6 +70,10 @@ if [ ${#missing[@]} -gt 0 ]; then
     fi
     export DEBIAN_FRONTEND=noninteractive
     "${as_root[@]}" apt-get update -qq </dev/null
+    # The browser tests are faster with it, but not every distribution has it.
+    if [[ " ${missing[*]} " == *" chromium "* ]] && apt-cache show chromium-headless-shell &>/dev/null; then
+      missing+=(chromium-headless-shell)
+    fi
     "${as_root[@]}" apt-get install -y -qq --no-install-recommends "${missing[@]}" </dev/null
   fi
 fi

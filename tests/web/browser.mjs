@@ -20,10 +20,11 @@ function isExecutable(path) {
   }
 }
 
+const inPath = (name) => process.env.PATH.split(delimiter).map((it) => join(it, name)).find(isExecutable);
+
 /** The browser's program. */
 export function executable() {
-  const folders = process.env.PATH.split(delimiter);
-  const found = process.env.CHROMIUM ?? folders.map((it) => join(it, "chromium")).find(isExecutable);
+  const found = process.env.CHROMIUM ?? inPath("chromium");
   if (!found) throw new Error("chromium is not in PATH: install it, or name it in CHROMIUM");
   return found;
 }
@@ -31,7 +32,11 @@ export function executable() {
 /** No connections to anywhere else. */
 export const quietFlags = ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"];
 
-export const launch = () => chromium.launch({ executablePath: executable(), args: quietFlags });
+/** Prefers Chromium's headless shell, which has the same engine and opens a page with much less processor time. */
+export function launch() {
+  const executablePath = process.env.CHROMIUM ?? inPath("chromium-headless-shell") ?? executable();
+  return chromium.launch({ executablePath, args: quietFlags });
+}
 
 /** What a command prints. */
 export const quorate = (...options) =>
@@ -69,6 +74,6 @@ const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.mi
 /** What keeps people from using a page, by the rules of WCAG 2.2 AA. Runs beside the page's own policy. */
 export const barriers = (page) =>
   page.evaluate(
-    `${axe}; axe.run(document, { runOnly: ["wcag2a", "wcag2aa", "wcag21aa", "wcag22aa"] })
+    `${axe}; axe.run(document, { runOnly: ["wcag2a", "wcag2aa", "wcag21aa", "wcag22aa"], resultTypes: ["violations"] })
        .then(({ violations }) => violations.map((it) => it.id + ": " + it.nodes.map((node) => node.target)))`,
   );

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { request } from "node:http";
 import { after, before, test } from "node:test";
-import { barriers, launch, quorate, startConsole, wordsOf } from "./browser.mjs";
+import { barriers, launch, quorate, startConsole, until, wordsOf } from "./browser.mjs";
 import { editOverview, showLargeCluster } from "./console.mjs";
 
 let browser;
@@ -63,11 +63,13 @@ test("only the page itself may call", async () => {
 });
 
 test("it shows every node, shard, program and rule", async () => {
-  const { nodes, shards, programs } = quorate("admin", "status");
+  const { nodes, programs } = quorate("admin", "status");
   const page = await open({ storageState });
   await page.locator(".shards tbody tr").first().waitFor();
   assert.equal(await page.locator(".shards tbody tr").count(), nodes.length);
-  assert.equal(await page.locator(".shards td.leads").count(), shards.filter((shard) => shard.leader_node).length);
+  // On a busy machine, a status lacks the leaders of a node that answers late.
+  const leaders = () => quorate("admin", "status").shards.filter((shard) => shard.leader_node).length;
+  await until(async () => (await page.locator(".shards td.leads").count()) === leaders(), "it shows other leaders");
   await page.getByRole("rowheader", { name: programs[0].program }).waitFor();
   await page.locator("summary", { hasText: "rule" }).first().click();
   await page.locator("details[open] dt", { hasText: "largest sale" }).waitFor();

@@ -194,6 +194,16 @@ fn replay<'h>(
     } else {
         search::along_real_time(operations)
     };
+    if check == Check::Linearizable {
+        // After an outage, too many calls overlap to try every order. That of the log is tried first, and must also fit real time.
+        let guided: Vec<_> = operations.iter().map(Operation::in_log_order).collect();
+        if matches!(
+            search::search(terms, &guided, &spans),
+            search::Outcome::Found
+        ) {
+            return None;
+        }
+    }
     match search::search(terms, operations, &spans) {
         search::Outcome::Found => None,
         search::Outcome::Inconclusive(why) => {

@@ -225,6 +225,30 @@ impl<'h> Operation<'h> {
         }
     }
 
+    /// The same operation, which a search may only take in the order of the log, if its place there is known.
+    pub(super) fn in_log_order(&self) -> Self {
+        let stamp = self.timing.place.map(|at| {
+            // A read comes after every command of its entry.
+            let ordinal = if self.timing.is_read {
+                u16::MAX
+            } else {
+                at.ordinal as u16
+            };
+            Stamp {
+                at_ms: (at.index << u16::BITS | u64::from(ordinal)).cast_signed(),
+                sale: false,
+                undid: false,
+            }
+        });
+        Self {
+            timing: Timing {
+                stamp,
+                ..self.timing
+            },
+            ..*self
+        }
+    }
+
     /// The model's decision.
     pub(super) fn execute(&self, terms: &Terms<'_>, account: &mut Account) -> Decision {
         let (_, record) = self.record;

@@ -157,7 +157,7 @@ impl Holders {
     #[must_use]
     pub fn sale(&self, holder: u64, units: u32) -> Sale {
         let program = self.program.id();
-        if !self.program.is_extended() {
+        if !self.program.takes_lines() {
             let goods = Goods {
                 steps: units,
                 ..self.rations[0].most[0]

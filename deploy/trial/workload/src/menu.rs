@@ -72,7 +72,7 @@ impl Menu {
     #[must_use]
     pub fn of(holders: &Holders, sites: u64, hot_holders: u64, now_ms: i64) -> Option<Self> {
         let program = holders.program();
-        let rule = program.rule_at(now_ms).filter(|_| program.is_extended())?;
+        let rule = program.rule_at(now_ms).filter(|_| program.takes_lines())?;
         // For each product that anybody gets: the ration of the middle class, and the steps of the largest sale.
         let sizes = program.product_ids().filter_map(|product| {
             let all = holders.rations.iter().flat_map(|ration| &ration.most);

@@ -26,7 +26,7 @@ use crate::holders::local_date;
 /// A history without calls, in the format that has everything that the program's answers say.
 pub(crate) fn empty_history(program: &Program) -> AnyHistory {
     let time_zone = program.time_zone().to_owned();
-    if !program.is_extended() {
+    if !program.takes_lines() {
         let rules = Rules {
             time_zone: Some(time_zone),
             rules: active(program).map(single_limit).collect(),

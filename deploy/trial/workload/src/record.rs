@@ -75,7 +75,7 @@ impl Holders {
         holder: u64,
         answer: &Result<v1::ListSalesResponse, ReadError>,
     ) -> AnyRecord {
-        if self.program().is_extended() {
+        if self.program().takes_lines() {
             by.with_lines(holder, Call::List, answers::listed(answer))
         } else {
             by.plain(holder, plain::Call::List, plain::answers::listed(answer))

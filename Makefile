@@ -12,7 +12,9 @@ QUORATE := $(CARGO_TARGET_DIR)/release/quorate
 LAST_CLONE := $(CARGO_TARGET_DIR)/last-clone
 DEMO_DIR ?= quorate-demo
 # The commit of the last release.
-RELEASED := 990f90e0
+RELEASED := 3403c516
+# The releases that can run beside this build, newest first: the directory of their gates, and their commit.
+RELEASES := c:$(RELEASED) b:990f90e0
 
 RESULTS := docs/internals/results
 SCREENSHOTS := $(CURDIR)/docs/screenshots
@@ -64,17 +66,24 @@ crates: ## package the crates for terminals into dist, or into PACKAGE_DIR, and 
 			$(addprefix --package quorate-,proto link client terminal) \
 		&& cp "$$build"/package/*.crate $(or $(PACKAGE_DIR),dist)
 
-.PHONY: test-upgrade fixture
-test-upgrade: deps ## upgrade clusters of the last release under load, and return to it; OLD=PATH names its program
+.PHONY: test-upgrade test-released-clients fixture
+test-upgrade: deps $(if $(OLD),,test-released-clients) ## upgrade clusters of the releases under load, and return to them; OLD=PATH names one binary
 	@cargo build --release --locked --workspace --bin quorate --bin quorate-upgrade
-	@old=$(or $(OLD),$$(tests/released/build.sh $(RELEASED))) && exec $(CARGO_TARGET_DIR)/release/quorate-upgrade \
-		--old "$$old" --new $(QUORATE) $(UPGRADE_FLAGS)
+	@for release in $(or $(OLD),$(RELEASES)); do echo "== from $$release" \
+		&& old=$(or $(OLD),$$(tests/released/build.sh $${release#*:})) \
+		&& $(CARGO_TARGET_DIR)/release/quorate-upgrade --old "$$old" --new $(QUORATE) $(UPGRADE_FLAGS) || exit; done
 
-fixture: deps ## record what a release stores and answers: make fixture COMMIT=990f90e0 FIXTURE=b
-	$(if $(and $(COMMIT),$(FIXTURE)),,$(error name the release and its fixture: COMMIT=990f90e0 FIXTURE=b))
+test-released-clients: deps ## run the binaries of the releases as clients of today's cluster, through the tours of the gates
+	@for release in $(RELEASES); do echo "== the client $$release" && client=$$(tests/released/build.sh $${release#*:}) \
+		&& GATES_CLIENT=$$client GATES_RELEASE=$${release%:*} cargo test --release --locked --workspace --test gates \
+			-- commands_keep listeners_keep || exit; done
+
+fixture: deps ## record what a release stores and answers: make fixture COMMIT=3403c516 FIXTURE=g
+	$(if $(and $(COMMIT),$(FIXTURE)),,$(error name the release and its fixture: COMMIT=3403c516 FIXTURE=g))
 	@cargo build --release --locked --workspace --bin quorate-record
-	@program=$$(tests/released/build.sh $(COMMIT)) && exec $(CARGO_TARGET_DIR)/release/quorate-record \
-		--program "$$program" tests/released/$(FIXTURE)
+	@program=$$(tests/released/build.sh $(COMMIT)) && sources=$$(mktemp -d) && trap 'rm -rf "$$sources"' EXIT \
+		&& git archive $(COMMIT) gateway/python proto/quorate | tar -xf - -C "$$sources" \
+		&& $(CARGO_TARGET_DIR)/release/quorate-record --program "$$program" --sources "$$sources" tests/released/$(FIXTURE)
 
 # With PROGRAM=path, these targets use that program and build none.
 .PHONY: package image test-deploy test-package test-container test-helm test-install
@@ -115,8 +124,8 @@ test-proxies: $(if $(PROGRAM),,build) ## run deploy/proxies with Debian's HAProx
 planted-breaks: deps ## show that each gate of the releases fails on deliberate breaks
 	@tests/released/gates/plant.sh
 
-record-release: deps ## record what this build offers to other programs, for the gates: make record-release RELEASE=c
-	@facts=$(CARGO_TARGET_DIR)/facts release=tests/released/gates/releases/$(or $(RELEASE),$(error name it with RELEASE=c)) \
+record-release: deps ## record what this build offers to other programs, for the gates: make record-release RELEASE=d
+	@facts=$(CARGO_TARGET_DIR)/facts release=tests/released/gates/releases/$(or $(RELEASE),$(error name it with RELEASE=d)) \
 		&& { test ! -e $$release || { echo "$$release is recorded already" >&2; false; }; } \
 		&& rm -rf $$facts && mkdir -p $$facts \
 		&& GATES_RECORD_INTO=$$facts cargo test --release --locked --workspace --test gates && mv $$facts $$release

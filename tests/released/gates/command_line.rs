@@ -20,8 +20,10 @@ quorate --timeout | takes 5m
 quorate admin device enrol
 quorate admin program explain --id-scheme | takes TW-NID
 quorate admin program explain --id-scheme | takes VOUCHER
+quorate archiver --parent
 quorate console --parent
 quorate gateway --parent
+quorate man
 quorate node --parent
 ";
 

@@ -11,12 +11,14 @@ use serde_json::{Map, Value, json};
 use crate::{facts::Facts, program};
 
 /// Each file, and a command that reads it.
-const FILES: [(&str, &str); 6] = [
+const FILES: [(&str, &str); 8] = [
+    ("archiver.toml", "archiver --config archiver.toml"),
     ("cluster.toml", "node --config reads-cluster.toml"),
     ("context.toml", "admin status --context context.toml"),
     // If the file is accepted, the command stops because `--gateways` differs from it.
     ("demo/demo.toml", "demo --dir demo --gateways 49"),
     ("gateway.toml", "gateway --config gateway.toml"),
+    ("inventory.toml", "init inventory.toml"),
     ("node.toml", "node --config node.toml"),
     ("program.yaml", "admin program validate program.yaml"),
 ];
@@ -26,7 +28,7 @@ const UNKNOWN: &str = "qqqqqqqqqqqq";
 
 /// The first of these that a key accepts becomes a fact: it shows the key's type, and the least number.
 const SAMPLES: &str =
-    r#"["text", "127.0.0.1:1", "2020-03-09T00:00:00Z", true, 0, 1, {"key": "text"}]"#;
+    r#"["text", "127.0.0.1:1", "2020-03-09T00:00:00Z", true, 0, 1, {"key": "text"}, "127.0.0.1"]"#;
 
 /// For a number, so does the first of these.
 const LARGE_NUMBERS: &str = "[9223372036854775807, 4294967295, 65535, 255]";

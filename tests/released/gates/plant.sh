@@ -23,7 +23,7 @@ cd "$copy"
 # Replaces a text wherever the product has it, so that a break does not depend on the file that it is in.
 replace() {
   local old=$1 new=$2 files file text
-  mapfile -t files < <(grep -rlF --include='*.rs' --include='*.proto' -e "$old" proto node gateway deploy)
+  mapfile -t files < <(grep -rlF --include='*.rs' --include='*.proto' --include='*.py' -e "$old" proto node gateway deploy)
   if [ "${#files[@]}" -eq 0 ]; then
     echo "the product no longer has this text; update breaks.txt: $old" >&2
     exit 1

@@ -2,7 +2,7 @@
 
 use std::{
     env,
-    path::Path,
+    path::{Path, PathBuf},
     process::{Command, Stdio},
 };
 
@@ -29,8 +29,18 @@ impl Ended {
 
 /// The program in a directory, with an empty environment.
 pub(crate) fn command<'a>(directory: &Path, words: impl IntoIterator<Item = &'a str>) -> Command {
-    let program = env::var_os(OTHER_PROGRAM).filter(|path| !path.is_empty());
-    let mut command = Command::new(program.unwrap_or(env!("CARGO_BIN_EXE_quorate").into()));
+    command_of(None, directory, words)
+}
+
+/// The same with another binary, if one is given.
+pub(crate) fn command_of<'a>(
+    binary: Option<PathBuf>,
+    directory: &Path,
+    words: impl IntoIterator<Item = &'a str>,
+) -> Command {
+    let other = env::var_os(OTHER_PROGRAM).filter(|path| !path.is_empty());
+    let binary = binary.or(other.map(PathBuf::from));
+    let mut command = Command::new(binary.unwrap_or(env!("CARGO_BIN_EXE_quorate").into()));
     command.args(words).current_dir(directory);
     command.env_clear().stdin(Stdio::null());
     command

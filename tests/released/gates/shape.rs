@@ -5,7 +5,7 @@
 use prost_reflect::{DeserializeOptions, DynamicMessage, SerializeOptions};
 use serde_json::Value;
 
-use crate::{facts::Facts, protos::DESCRIPTORS};
+use crate::{facts::Facts, protos::DESCRIPTORS, releases};
 
 /// What is known about a document beyond its text.
 #[derive(Default)]
@@ -93,7 +93,27 @@ fn as_message(value: &Value, name: &str) -> Option<DynamicMessage> {
         .use_proto_field_name(true)
         .skip_default_fields(false);
     let printed = message.serialize_with_options(serde_json::value::Serializer, &released);
-    includes(value, &printed.ok()?).then_some(message)
+    let mut printed = printed.ok()?;
+    // The binary of a release cannot print the fields that were added after it.
+    if releases::only().is_some() {
+        keep_fields_of(value, &mut printed);
+    }
+    includes(value, &printed).then_some(message)
+}
+
+fn keep_fields_of(model: &Value, value: &mut Value) {
+    match value {
+        Value::Object(fields) => fields.retain(|key, field| {
+            keep_fields_of(&model[key], field);
+            model.get(key).is_some()
+        }),
+        Value::Array(items) => {
+            for (index, item) in items.iter_mut().enumerate() {
+                keep_fields_of(&model[index], item);
+            }
+        }
+        _ => {}
+    }
 }
 
 /// Whether `whole` equals `part`, except for further fields.

@@ -4,17 +4,19 @@
 //! says why. A server that does not start, or an `until` that is never met, ends it with an error.
 
 mod actions;
+mod client;
 mod script;
 
-use std::{collections::BTreeSet, fs, process::Command, thread, time::Instant};
+use std::{collections::BTreeSet, fs, path::PathBuf, process::Command, thread, time::Instant};
 
 use anyhow::{Context as _, Result, ensure};
+use client::ReleasedClient;
 use script::Step;
 use serde_json::Value;
 
 use crate::{
     cluster::{self, Cluster, PATIENCE, POLL_INTERVAL},
-    command_line,
+    columns, command_line,
     facts::Facts,
     http::{self, Response},
     metrics, openapi,
@@ -22,6 +24,9 @@ use crate::{
     releases,
     shape::{self, Hints},
 };
+
+/// The script that runs every command.
+pub(crate) const COMMANDS: &str = "commands.tour";
 
 /// Headers that clients and caches act on.
 const HEADERS: [&str; 4] = [
@@ -41,6 +46,7 @@ const CHARACTERS_SHOWN: usize = 300;
 pub(crate) struct Seen {
     pub(crate) json: Facts,
     pub(crate) exit_codes: Facts,
+    pub(crate) columns: Facts,
     pub(crate) http: Facts,
     pub(crate) metrics: Facts,
     /// Commands in today's help that have printed no result.
@@ -49,7 +55,11 @@ pub(crate) struct Seen {
 
 /// Runs a script in `tour/`.
 pub(crate) fn run(script: &str) -> Result<Seen> {
-    let steps = script::parse(&fs::read_to_string(crate::own_file("tour").join(script))?)?;
+    let mut steps = script::parse(&fs::read_to_string(crate::own_file("tour").join(script))?)?;
+    let client = ReleasedClient::chosen()?;
+    if let Some(client) = client.as_ref().filter(|_| script == COMMANDS) {
+        steps.retain(|step| client.knows(step));
+    }
     let directory = tempfile::tempdir()?;
     let (_reserved, first_port) = cluster::reserve_ports()?;
     let leaves = command_line::leaves()?;
@@ -61,6 +71,7 @@ pub(crate) fn run(script: &str) -> Result<Seen> {
     let mut tour = Tour {
         cluster: Cluster::lay_out(directory.path(), "gates", first_port)?,
         second_cluster: None,
+        client,
         first_port,
         headers: Vec::new(),
         commands: released.map(str::to_owned).chain(leaves.clone()).collect(),
@@ -79,6 +90,7 @@ pub(crate) fn run(script: &str) -> Result<Seen> {
 struct Tour {
     cluster: Cluster,
     second_cluster: Option<Cluster>,
+    client: Option<ReleasedClient>,
     first_port: u16,
     /// Sent with every request from now on.
     headers: Vec<String>,
@@ -93,20 +105,48 @@ impl Tour {
         let (kind, rest) = text.split_once(' ').context("a step has several words")?;
         match kind {
             "$" => {
-                let run = || program::run(command(&self.cluster, rest));
+                let run = || program::run(self.command(step, "json", rest));
                 let ended = repeat(run, |ended| is_done(step, &printed(ended)))?;
                 self.note_ended(step, rest, &ended);
                 ensure_done(step, &printed(&ended))?;
             }
+            "%" => self.note_columns(step, rest)?,
             "&" => {
                 let (name, arguments) = rest.split_once(' ').context("a name and a command")?;
                 self.cluster
-                    .start(name, command(&self.cluster, arguments))?;
+                    .start(name, self.command(step, "json", arguments))?;
                 let line = first_line(&mut self.cluster, name)?;
                 self.note_result(step, arguments, &line);
             }
             "!" => self.act(step, rest)?,
             method => self.request(step, method, rest)?,
+        }
+        Ok(())
+    }
+
+    fn command(&self, step: &Step, output: &str, arguments: &str) -> Command {
+        let binary = self
+            .client
+            .as_ref()
+            .and_then(|it| it.binary_for(step, arguments));
+        command(binary, &self.cluster, output, arguments)
+    }
+
+    /// Runs a command without `-o json`.
+    fn note_columns(&mut self, step: &Step, text: &str) -> Result<()> {
+        let (arguments, file) = text.split_once(" > ").unzip();
+        let mut command = self.command(step, "table", arguments.unwrap_or(text));
+        let file = file.map(|name| self.cluster.directory.join(name));
+        if let Some(file) = &file {
+            command.stdout(fs::File::create(file)?);
+        }
+        let ended = program::run(command)?;
+        let output = file.map_or(Ok(ended.stdout), fs::read_to_string)?;
+        show(&format!("{:?} {output}{}", ended.code, ended.stderr));
+        if text.contains("--format csv") {
+            columns::add_csv(&mut self.seen.columns, &step.line, &output);
+        } else {
+            columns::add_tables(&mut self.seen.columns, &step.line, &output);
         }
         Ok(())
     }
@@ -193,6 +233,9 @@ impl Tour {
             facts.add(line, format!("{verb} {text}"));
         }
         add_values(facts, step, document);
+        if media_type == "text/csv" {
+            columns::add_csv(&mut self.seen.columns, line, &response.body);
+        }
 
         // Requests that differ only in their parameters share the facts of their answers.
         let route = step.text().split('?').next().unwrap_or_default();
@@ -226,10 +269,15 @@ impl Tour {
 }
 
 /// A command in the directory of a cluster. Its arguments may name another context, or a shorter time limit.
-fn command(cluster: &Cluster, arguments: &str) -> Command {
-    let common = ["--output=json", "--timeout=60s", "--context=context.toml"];
+fn command(binary: Option<PathBuf>, cluster: &Cluster, output: &str, arguments: &str) -> Command {
+    let common = [
+        "--output",
+        output,
+        "--timeout=60s",
+        "--context=context.toml",
+    ];
     let words = common.into_iter().chain(arguments.split(' '));
-    program::command(&cluster.directory, words)
+    program::command_of(binary, &cluster.directory, words)
 }
 
 /// `null` if it is not one JSON document.

@@ -7,6 +7,8 @@
 // The programs never change, whatever later compilers and releases advise.
 #[allow(warnings, clippy::all, reason = "frozen")]
 mod release_b;
+#[allow(warnings, clippy::all, reason = "frozen")]
+mod release_c;
 
 use quorate_harness::{
     citizens,
@@ -15,7 +17,7 @@ use quorate_harness::{
 };
 
 #[test]
-fn a_program_for_release_b_sells() {
+fn programs_for_the_releases_sell() {
     let options = ClusterOptions {
         shards: 1,
         limit: 2,
@@ -29,6 +31,15 @@ fn a_program_for_release_b_sells() {
             program: cluster::PROGRAM.to_owned(),
             people: [1, 2, 3].map(citizens::number),
         })
-        .await
+        .await?;
+
+        let program = concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/tests/released/gates/files/pump.yaml"
+        );
+        cluster
+            .cli()
+            .run(0, &["admin", "program", "apply", program, "--now"])?;
+        release_c::run(&cluster.context()).await
     });
 }

@@ -18,6 +18,7 @@ use serde_json::Value;
 use super::{Step, Tour, command, first_line, printed};
 use crate::{
     cluster::{Cluster, PATIENCE, STARTS_AT},
+    columns,
     program::{self, Ended},
 };
 
@@ -47,13 +48,17 @@ impl Tour {
                 let code = self.cluster.stop(name)?;
                 self.note_exit(step, code);
             }
+            ["read", "the", "columns", "of", file] => {
+                let text = fs::read_to_string(self.cluster.directory.join(file))?;
+                columns::add_csv(&mut self.seen.columns, &step.line, &text);
+            }
             ["send", ref header @ ..] => self.headers.push(header.join(" ")),
             ["freeze", "the", "nodes"] => self.signal_nodes(Signal::STOP)?,
             ["thaw", "the", "nodes"] => self.signal_nodes(Signal::CONT)?,
             ["write", count, "sites", "to", file] => self.write_sites(count.parse()?, file)?,
             ["lay", "out", "files", "of", "2891c27"] => self.lay_out_first_release()?,
             ["replay", "with", "a", "surplus"] => {
-                let ended = self.replay()?;
+                let ended = self.replay(step)?;
                 self.note_ended(step, "replay", &ended);
             }
             _ => bail!("there is no such action"),
@@ -94,10 +99,10 @@ impl Tour {
 
     /// Replays a delivery while the site's own terminal stops and resumes sales, which the record does not have. Only then
     /// does the report have a surplus. A busy machine needs a later delivery.
-    fn replay(&self) -> Result<Ended> {
+    fn replay(&self, step: &Step) -> Result<Ended> {
         let mut lead = Duration::from_secs(8);
         loop {
-            let ended = self.replay_delivery_in(lead)?;
+            let ended = self.replay_delivery_in(step, lead)?;
             lead *= 2;
             if !printed(&ended).is_null() || lead > PATIENCE {
                 return Ok(ended);
@@ -105,7 +110,7 @@ impl Tour {
         }
     }
 
-    fn replay_delivery_in(&self, lead: Duration) -> Result<Ended> {
+    fn replay_delivery_in(&self, step: &Step, lead: Duration) -> Result<Ended> {
         let started_ms: i64 = self.cluster.variables["started-ms"].parse()?;
         let passed = Duration::from_millis((Env::system().unix_ms() - started_ms).try_into()?);
         let due = STARTS_AT.parse::<Timestamp>()? + passed + lead;
@@ -115,7 +120,7 @@ impl Tour {
         let record = format!("{head}\n11000001,{},,,,\n", due.strftime("%F,,%T"));
         self.cluster.write("record.csv", &record)?;
 
-        let run = |arguments| program::run(command(&self.cluster, arguments));
+        let run = |arguments| program::run(self.command(step, "json", arguments));
         let has_ended = AtomicBool::new(false);
         thread::scope(|scope| {
             scope.spawn(|| {
@@ -140,7 +145,7 @@ fn found(cluster: &mut Cluster) -> Result<Vec<(String, Value)>> {
     let gateway = ("gateway", "gateway --config gateway.toml".to_owned());
     let processes = [&nodes[..], &[gateway]].concat();
     for (name, arguments) in &processes {
-        cluster.start(name, command(cluster, arguments))?;
+        cluster.start(name, command(None, cluster, "json", arguments))?;
     }
     let lines = processes.into_iter();
     lines

@@ -3,6 +3,7 @@
 //! | step | |
 //! |---|---|
 //! | `$ ARGUMENTS` | runs `quorate` with `-o json`; a second run of the same arguments needs a `# remark` |
+//! | `% ARGUMENTS`, `% ARGUMENTS > FILE` | runs it without `-o json`, for the columns of its tables or its CSV |
 //! | `& NAME ARGUMENTS` | starts it in the background; the result is its first line |
 //! | `GET LISTENER /path`, `POST LISTENER /path BODY` | sends a request; any method works |
 //! | `! ACTION` | see `actions.rs` |

@@ -24,10 +24,20 @@ pub(crate) const STOLEN: &str = "stolen";
 /// Has the only session that a post office may have.
 pub(crate) const POST: &str = "post";
 pub(crate) const SECOND_POST: &str = "second-post";
+/// At the pharmacy.
+pub(crate) const PYTHON: &str = quorate_released::python::TERMINAL;
 /// At a suspended site.
 pub(crate) const MART: &str = "mart";
 
 pub(crate) const BACKUPS: &str = "$DIR/backups --key $DIR/secrets/backup-key";
+pub(crate) const ARCHIVE: &str = "$DIR/archive --key $DIR/secrets/backup-key";
+
+/// The customer and the car of `src/point_of_sale.py`.
+pub(crate) const PYTHON_CUSTOMER: &str = "8505041300001";
+pub(crate) const PYTHON_PLATE: &str = "ZZB0001";
+
+/// The cars of `tests/web/released/scene.mjs`.
+pub(crate) const TILL_PLATES: [&str; 2] = ["ZZB0002", "ZZB0003"];
 
 /// Uploads more sales to [`Person::Frequent`] than a citizen's record holds.
 pub(crate) const UPLOAD_LIST: &str = "terminal upload $DIR/terminals/list.csv --program water";

@@ -1,5 +1,5 @@
-//! What happens to a cluster until its files become a fixture. Only the released program acts, through its commands and its
-//! till.
+//! What happens to a cluster until its files become a fixture. Only the released program acts, through its commands, its
+//! till and its Python package.
 
 use std::{
     fs,
@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use jiff::Timestamp;
-use quorate_harness::shelves::drained;
+use quorate_harness::{cluster::Process, shelves::drained};
 use quorate_proto::admin::GetStatusResponse;
 use quorate_released::{
     archive, browser,
@@ -28,7 +28,11 @@ const DISKS: [&str; 3] = ["node-1/data", "node-2/data", "node-3/data"];
 const LISTED_SALES: u32 = 131;
 
 /// Writes the archives of a fixture.
-pub(crate) async fn write(program: &Path, fixture: &Path) -> anyhow::Result<Issued> {
+pub(crate) async fn write(
+    program: &Path,
+    sources: &Path,
+    fixture: &Path,
+) -> anyhow::Result<Issued> {
     let setup = Setup {
         cluster_id: CLUSTER_ID.to_owned(),
         shards: SHARDS,
@@ -43,6 +47,7 @@ pub(crate) async fn write(program: &Path, fixture: &Path) -> anyhow::Result<Issu
         fixture: fixture.to_owned(),
         peppers: vec![key(0x11)],
     };
+    sources.clone_into(&mut history.scene.sources);
     let played = history.play().await;
     history.scene.kept_on_failure(played)
 }
@@ -64,12 +69,15 @@ impl History {
         self.across_peppers().await?;
         self.reshape().await?;
         self.sell_online().await?;
+        let archiver = self.start_archiver().await?;
         let [used_voucher, unused_voucher] = self.issue_vouchers().await?;
         self.sell_on_paper().await?;
-        browser::run(&self.scene, "released/record.mjs")?;
         self.at_third_version().await?;
         let [blocked_card, card] = self.at_fifth_version().await?;
+        self.run(PYTHON, OK, "fill").await?;
+        browser::run(&self.scene, "released/record.mjs")?;
         self.administer().await?;
+        self.stop_archiver(archiver).await?;
         self.leave_slips_waiting().await?;
         self.back_up_and_stop().await?;
 
@@ -111,6 +119,7 @@ impl History {
             (PHARMACY, PHARMACY_SITE),
             (STOLEN, PHARMACY_SITE),
             (VOUCHER_DESK, PHARMACY_SITE),
+            (PYTHON, PHARMACY_SITE),
             (POST, POST_SITE),
             (SECOND_POST, POST_SITE),
             (MART, MART_SITE),
@@ -238,6 +247,43 @@ impl History {
         .await
     }
 
+    /// What has happened so far is in the base of the archive, and what follows only in its log.
+    async fn start_archiver(&self) -> anyhow::Result<Process> {
+        let (mut archiver, _) = self
+            .scene
+            .cluster
+            .archiver("archive", "secrets/backup-key")?;
+        for (name, value) in self.scene.clock.variables() {
+            archiver.environment(&name, &value);
+        }
+        archiver.start(&[])?;
+        self.await_archive().await?;
+        Ok(archiver)
+    }
+
+    async fn stop_archiver(&self, mut archiver: Process) -> anyhow::Result<()> {
+        drained(&self.scene.cluster).await?;
+        self.await_archive().await?;
+        archiver.stop(&self.scene.cluster.env).await?;
+        self.pack("archive", &["archive"])
+    }
+
+    /// Waits until the archive has everything up to now.
+    async fn await_archive(&self) -> anyhow::Result<()> {
+        let Scene { cluster, clock, .. } = &self.scene;
+        let now = Timestamp::from_millisecond(cluster.env.unix_ms() + clock.offset_ms())?;
+        let dry_run = format!("restore {ARCHIVE} --dry-run");
+        let is_covered = async |_: &GetStatusResponse| {
+            let found = self.run(OPERATOR, OK, &dry_run).await.unwrap_or_default();
+            let until = found["complete_until"].as_str().unwrap_or_default();
+            until.parse().is_ok_and(|until: Timestamp| until > now)
+        };
+        cluster
+            .await_status("the archive is complete", is_covered)
+            .await
+            .map(|_| ())
+    }
+
     /// Returns a used and an unused one.
     async fn issue_vouchers(&self) -> anyhow::Result<[String; 2]> {
         let issued = self
@@ -289,7 +335,15 @@ impl History {
 
     /// An extended program. Returns a blocked card, and the one that replaces it.
     async fn at_fifth_version(&self) -> anyhow::Result<[String; 2]> {
-        let rows = Vehicle::ALL.map(|it| format!("{},car,1,2020-12-31,van\n", it.plate()));
+        let plates = Vehicle::ALL.map(Vehicle::plate);
+        let plates = plates
+            .iter()
+            .map(String::as_str)
+            .chain(TILL_PLATES)
+            .chain([PYTHON_PLATE]);
+        let rows: Vec<_> = plates
+            .map(|it| format!("{it},car,1,2020-12-31,van\n"))
+            .collect();
         let register = format!("id,class,members,until,then\n{}", rows.concat());
         fs::write(self.path("terminals/vehicles.csv"), register)?;
         self.operate("admin program apply $DIR/fuel.yaml --now")
@@ -301,6 +355,7 @@ impl History {
             // The tests of the till sell masks, which are no longer the first program by id.
             (OPERATOR, OK, format!("admin program default {PROGRAM}")),
             (POST, OK, stock("receive 600.5 --program fuel", 9)),
+            (PHARMACY, OK, stock("receive 300 --program fuel", 10)),
             (POST, OK, Settled.buys("--qty 40 --or-less", 1)),
             (POST, OK, Settled.settles("12.345")),
             (POST, DENIED, Settled.buys("--qty 3", 3)),

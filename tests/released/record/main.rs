@@ -27,6 +27,9 @@ struct Options {
     /// The released program, as `tests/released/build.sh` prints it
     #[arg(long)]
     program: PathBuf,
+    /// The sources of the release, for its Python package
+    #[arg(long, value_name = "DIR")]
+    sources: PathBuf,
     /// The new fixture; must not exist, because a fixture is never changed
     #[arg(value_name = "DIR")]
     fixture: PathBuf,
@@ -34,21 +37,25 @@ struct Options {
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
-    let Options { program, fixture } = Options::parse();
+    let Options {
+        program,
+        sources,
+        fixture,
+    } = Options::parse();
     let program = fs::canonicalize(&program).with_context(|| program.display().to_string())?;
     fs::create_dir(&fixture).with_context(|| format!("cannot create {}", fixture.display()))?;
 
     println!("writing the data");
-    let issued = history::write(&program, &fixture).await?;
+    let issued = history::write(&program, &sources, &fixture).await?;
     for case in Case::ALL {
         println!("recording {}", case.file());
-        let mut scene = open(case, &program, &fixture).await?;
+        let mut scene = open(case, &program, &sources, &fixture).await?;
         let recorded = record(case, &scene, &issued).await;
         let path = fixture.join(case.file());
         scene.kept_on_failure(recorded)?.save(&path)?;
         drop(scene);
 
-        let mut scene = open(case, &program, &fixture).await?;
+        let mut scene = open(case, &program, &sources, &fixture).await?;
         let checked = Transcript::load(&path)?.check(&scene).await;
         let advice = "the release differs from itself: see UNSTABLE_FIELDS in src/compare.rs";
         scene.kept_on_failure(checked.context(advice))?;
@@ -56,10 +63,11 @@ async fn main() -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn open(case: Case, program: &Path, fixture: &Path) -> anyhow::Result<Scene> {
+async fn open(case: Case, program: &Path, sources: &Path, fixture: &Path) -> anyhow::Result<Scene> {
     let mut scene = Scene::open(program, fixture, case.setup()).await?;
+    sources.clone_into(&mut scene.sources);
     if case == Case::Till {
-        let ran = browser::run(&scene, browser::STORAGE_TEST);
+        let ran = browser::run(&scene, browser::PUMP_TEST);
         scene.kept_on_failure(ran)?;
     }
     Ok(scene)

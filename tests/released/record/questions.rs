@@ -21,6 +21,10 @@ pub(crate) enum Case {
     Restored,
     /// The disks after a clean stop, once a browser has used the storage of the till.
     Till,
+    /// The disks after a clean stop, and the journal of the Python package.
+    Python,
+    /// A new cluster, filled from the base and the log of the archive.
+    Replayed,
 }
 
 /// A command, and what its answer shows.
@@ -32,7 +36,14 @@ pub(crate) struct Question {
 }
 
 impl Case {
-    pub(crate) const ALL: [Self; 4] = [Self::Stopped, Self::Crashed, Self::Restored, Self::Till];
+    pub(crate) const ALL: [Self; 6] = [
+        Self::Till,
+        Self::Python,
+        Self::Replayed,
+        Self::Stopped,
+        Self::Crashed,
+        Self::Restored,
+    ];
 
     /// Of its transcript.
     pub(crate) fn file(self) -> String {
@@ -41,9 +52,10 @@ impl Case {
 
     pub(crate) fn setup(self) -> Setup {
         let (cluster_id, shards, archives): (_, _, &[&str]) = match self {
-            Self::Stopped => (CLUSTER_ID, SHARDS, &["terminals", "stopped"]),
+            Self::Stopped | Self::Python => (CLUSTER_ID, SHARDS, &["terminals", "stopped"]),
             Self::Crashed => (CLUSTER_ID, SHARDS, &["terminals", "crashed"]),
             Self::Restored => ("restored", 5, &["terminals", "backup"]),
+            Self::Replayed => ("replayed", 1, &["terminals", "archive"]),
             Self::Till => (CLUSTER_ID, SHARDS, &["terminals", "stopped", "till"]),
         };
         Setup {
@@ -51,7 +63,7 @@ impl Case {
             shards,
             program: PROGRAM.to_owned(),
             archives: archives.iter().map(|it| format!("{it}.tar.gz")).collect(),
-            is_new: self == Self::Restored,
+            is_new: cluster_id != CLUSTER_ID,
             opens_at: at("10:30"),
         }
     }
@@ -59,23 +71,23 @@ impl Case {
     pub(crate) fn questions(self, issued: &Issued) -> Vec<Question> {
         let mut list = List::default();
         match self {
-            Self::Stopped => list.cluster(),
+            Self::Stopped => {
+                list.cluster();
+                list.contents(issued);
+            }
             Self::Crashed => {
                 list.cluster();
                 list.last_sales();
+                list.contents(issued);
             }
-            Self::Restored => list.restore(),
-            Self::Till => {
-                list.till();
-                return list.questions;
+            Self::Restored => {
+                list.restore();
+                list.contents(issued);
             }
+            Self::Till => list.till(),
+            Self::Python => list.python(),
+            Self::Replayed => list.replay(issued),
         }
-        list.settings();
-        list.ledger();
-        list.repeats(issued);
-        list.decisions(issued);
-        list.slips();
-        list.fuel(issued);
         list.sums("everything adds up afterwards");
         list.questions
     }
@@ -128,6 +140,28 @@ impl List {
         self.shows = "the audit log is whole";
         self.ask(OPERATOR, OK, "admin audit verify");
         self.ask(OPERATOR, OK, "admin audit list");
+    }
+
+    fn replay(&mut self, issued: &Issued) {
+        self.shows = "the log of the archive is replayed on its base";
+        self.ask(
+            OPERATOR,
+            OK,
+            format!("restore {ARCHIVE} --config $DIR/{OPERATOR}.toml"),
+        );
+        self.ask(OPERATOR, OK, "admin audit verify");
+        self.settings();
+        self.ledger();
+        self.fuel(issued);
+    }
+
+    fn contents(&mut self, issued: &Issued) {
+        self.settings();
+        self.ledger();
+        self.repeats(issued);
+        self.decisions(issued);
+        self.slips();
+        self.fuel(issued);
     }
 
     fn settings(&mut self) {
@@ -252,7 +286,26 @@ impl List {
         for number in TILL_CUSTOMERS {
             self.ask(PHARMACY, OK, format!("history 8505041{}", 200_000 + number));
         }
-        self.sums("everything adds up afterwards");
+        // The other car also buys during the test, under a random request id.
+        let [granted, _] = TILL_PLATES;
+        self.ask(PHARMACY, OK, format!("history {granted} --program fuel"));
+    }
+
+    fn python(&mut self) {
+        self.shows = "the journal of the Python package goes on, and all that waits is recorded";
+        for command in ["list", "go-on-offline", "hand-in"] {
+            self.ask(PYTHON, OK, command);
+        }
+        self.ask(
+            PHARMACY,
+            OK,
+            format!("history {PYTHON_CUSTOMER} --program water"),
+        );
+        self.ask(
+            PHARMACY,
+            OK,
+            format!("history {PYTHON_PLATE} --program fuel"),
+        );
     }
 
     fn sums(&mut self, shows: &'static str) {

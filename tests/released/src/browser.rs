@@ -11,6 +11,9 @@ pub const TERMINAL: &str = "pharmacy";
 /// Has a till in a browser use the storage of a fixture.
 pub const STORAGE_TEST: &str = "released/till.test.mjs";
 
+/// The same for a fixture whose till has an open grant.
+pub const PUMP_TEST: &str = "released/pump.test.mjs";
+
 /// Runs a script, named relative to `tests/web`.
 ///
 /// # Errors

@@ -4,6 +4,7 @@
 //! * [`browser`]: runs a script of `tests/web` on a scene.
 //! * [`certificate`]: an operator without roles.
 //! * [`clock`]: the date that the processes see.
+//! * [`python`]: a terminal with the Python package.
 //! * [`scene`]: a cluster and its terminals on those files, with new certificates and ports.
 //! * [`transcript`]: questions, and what the release has answered; [`compare`]: when two answers are the same.
 //!
@@ -16,5 +17,6 @@ pub mod browser;
 pub mod certificate;
 pub mod clock;
 pub mod compare;
+pub mod python;
 pub mod scene;
 pub mod transcript;

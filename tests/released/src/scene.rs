@@ -24,7 +24,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use toml::Table;
 
-use crate::{archive, clock::WallClock};
+use crate::{archive, clock::WallClock, python};
 
 /// Calls with the operator's certificate, and is no terminal.
 pub const OPERATOR: &str = "operator";
@@ -63,6 +63,8 @@ pub struct Scene {
     pub clock: WallClock,
     /// What it was made from.
     pub setup: Setup,
+    /// The tree that has the Python package; at first, this repository.
+    pub sources: PathBuf,
 }
 
 impl Scene {
@@ -100,6 +102,7 @@ impl Scene {
             cluster,
             clock,
             setup,
+            sources: concat!(env!("CARGO_MANIFEST_DIR"), "/../..").into(),
         };
         for process in scene.processes() {
             for (name, value) in &variables {
@@ -166,7 +169,11 @@ impl Scene {
             let words = command.split(' ').map(|word| word.replace(DIRECTORY, root));
             let words: Vec<String> = words.collect();
             let words: Vec<&str> = words.iter().map(String::as_str).collect();
-            let output = self.cli(by)?.output(&words)?;
+            let output = if by == python::TERMINAL {
+                python::run(self, command)?
+            } else {
+                self.cli(by)?.output(&words)?
+            };
             let has_result = !output.stdout.is_empty();
             let printed = if has_result {
                 output.stdout

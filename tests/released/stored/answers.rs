@@ -115,6 +115,39 @@ async fn f_backup_in_a_new_cluster() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+async fn g_disks_after_a_clean_stop() -> anyhow::Result<()> {
+    check("g", "stopped.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn g_disks_after_a_crash() -> anyhow::Result<()> {
+    check("g", "crashed.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn g_backup_in_a_new_cluster() -> anyhow::Result<()> {
+    check("g", "restored.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn g_archive_in_a_new_cluster() -> anyhow::Result<()> {
+    check("g", "replayed.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn g_journal_of_the_python_package() -> anyhow::Result<()> {
+    check("g", "python.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn g_till_in_a_browser() -> anyhow::Result<()> {
+    check("g", "till.jsonl", |scene| {
+        browser::run(scene, browser::PUMP_TEST)
+    })
+    .await
+}
+
+#[tokio::test]
 async fn lost_slips_are_noticed() -> anyhow::Result<()> {
     let (mut transcript, scene) = open("b", "stopped.jsonl").await?;
     let exchanges = &mut transcript.exchanges;

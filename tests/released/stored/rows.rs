@@ -60,8 +60,14 @@ fn has_every_kind(disk: &Disk) -> anyhow::Result<()> {
 }
 
 #[test]
-fn b_has_acknowledged_sales_only_in_its_logs() -> anyhow::Result<()> {
-    let transcript = Transcript::load(&fixture("b").join("crashed.jsonl"))?;
+fn the_releases_have_acknowledged_sales_only_in_their_logs() -> anyhow::Result<()> {
+    ["b", "g"]
+        .into_iter()
+        .try_for_each(has_sales_only_in_its_logs)
+}
+
+fn has_sales_only_in_its_logs(release: &str) -> anyhow::Result<()> {
+    let transcript = Transcript::load(&fixture(release).join("crashed.jsonl"))?;
     let repeats = transcript.exchanges.iter().filter(|exchange| {
         exchange.shows == "what was only in the logs is there" && exchange.answer["code"] == 0
     });
@@ -69,7 +75,7 @@ fn b_has_acknowledged_sales_only_in_its_logs() -> anyhow::Result<()> {
     let ids: Vec<RequestId> = ids.map(|(_, id)| id.parse()).collect::<Result<_, _>>()?;
     ensure!(ids.len() == 4, "two sales, a void and a delivery: {ids:?}");
 
-    let disks = disks("b", "crashed.tar.gz")?;
+    let disks = disks(release, "crashed.tar.gz")?;
     for id in ids {
         let has_id = |rows: &[Row]| rows.iter().any(|(_, value)| contains(value, id.as_bytes()));
         let logged = disks.iter().filter(|disk| has_id(&disk.log)).count();
@@ -82,9 +88,15 @@ fn b_has_acknowledged_sales_only_in_its_logs() -> anyhow::Result<()> {
 
 /// Otherwise the answers would depend on which node wins the first election.
 #[test]
-fn b_crashed_with_every_log_entry_on_a_majority() -> anyhow::Result<()> {
+fn the_releases_crashed_with_every_log_entry_on_a_majority() -> anyhow::Result<()> {
+    ["b", "g"]
+        .into_iter()
+        .try_for_each(has_every_entry_on_a_majority)
+}
+
+fn has_every_entry_on_a_majority(release: &str) -> anyhow::Result<()> {
     let mut last_entries = BTreeMap::<ShardId, [u64; 3]>::new();
-    for (node, disk) in disks("b", "crashed.tar.gz")?.iter().enumerate() {
+    for (node, disk) in disks(release, "crashed.tar.gz")?.iter().enumerate() {
         for (key, _) in &disk.log {
             if let Some((shard, LogKind::Entry(index))) = raft::parse(key) {
                 last_entries.entry(shard).or_default()[node] = index;

@@ -4,7 +4,20 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { launch, quorate } from "../browser.mjs";
 import { enrol, sell, show, submit, tills, undo } from "../till.mjs";
-import { customers, openPage, reconnect, shown, slipsFile, startLine, tillFile, unansweredDelivery } from "./scene.mjs";
+import {
+  authorise,
+  choose,
+  customers,
+  handOver,
+  openPage,
+  plates,
+  reconnect,
+  shown,
+  slipsFile,
+  startLine,
+  tillFile,
+  unansweredDelivery,
+} from "./scene.mjs";
 import { keepKeys, readStorage } from "./storage.mjs";
 
 const site = "11000001";
@@ -47,7 +60,14 @@ async function recordStorage() {
   await sell(page, customers.settled, "paper");
   await reconnect(page, line);
 
+  await choose(page, "Petrol");
+  await authorise(page, plates.granted, "good");
+  await page.locator(".settle [type=button]").click();
   line.isUp = false;
+  await authorise(page, plates.onSlip, "paper");
+  await handOver(page, "3.25");
+
+  await choose(page, "성인용");
   quorate("sell", customers.servedElsewhere, "--qty", "2");
   await sell(page, customers.servedElsewhere, "paper");
   await sell(page, customers.waiting, "paper");

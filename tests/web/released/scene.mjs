@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { createServer, request as forward } from "node:http";
 import { join } from "node:path";
-import { submit, tills } from "../till.mjs";
+import { show, submit, tills } from "../till.mjs";
 
 const { QUORATE_SCENE, QUORATE_CLOCK_OFFSET_MS } = process.env;
 
@@ -26,6 +26,9 @@ export const customers = {
   inFile: [customer(7), customer(8)],
   new: customer(9),
 };
+
+/** Cars in the register of the program `fuel`. */
+export const plates = { granted: "ZZB0002", onSlip: "ZZB0003" };
 
 /** Units of a delivery that the till could not send. */
 export const unansweredDelivery = 30;
@@ -77,6 +80,25 @@ export async function reconnect(page, line) {
 /** Enters goods, and waits until the call has ended. */
 export async function receive(page, units) {
   await Promise.all([page.waitForResponse("**/ReceiveStock"), submit(page, "F6", String(units))]);
+}
+
+/** Puts the product with this name on sale. */
+export async function choose(page, name) {
+  const value = await page.locator(".goods option", { hasText: name }).first().getAttribute("value");
+  await page.locator(".goods select").selectOption(value);
+}
+
+/** Grants as much as fits; `answer` is "good", or "paper" without a connection. */
+export async function authorise(page, plate, answer) {
+  await show(page, plate);
+  await page.locator(`.answer.${answer} .sell`).click();
+  await page.locator(".settle").waitFor();
+}
+
+export async function handOver(page, litres) {
+  await page.locator(".settle input").fill(litres);
+  await page.locator(".settle .confirms").click();
+  await page.locator(".settle").waitFor({ state: "detached" });
 }
 
 /** What a till without a connection shows of its storage, without the words around it. */

@@ -2,49 +2,14 @@
 // fixture, and then compares the ledger with that of the release.
 
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { after, test } from "node:test";
-import { launch, quorate, until } from "../browser.mjs";
-import { sell, show, tills } from "../till.mjs";
-import { customers, openPage, receive, reconnect, shown, slipsFile, startLine, tillFile, unansweredDelivery } from "./scene.mjs";
-import { writeStorage } from "./storage.mjs";
+import { launch, quorate } from "../browser.mjs";
+import { sell, show } from "../till.mjs";
+import { openReleased, released, upgrade } from "./opened.mjs";
+import { customers, receive, reconnect, shown, slipsFile, unansweredDelivery } from "./scene.mjs";
 
-const released = JSON.parse(readFileSync(tillFile, "utf8"));
 const browser = await launch();
 after(() => browser.close());
-
-/** The till as the release has left it: with its storage, its page, and no connection. */
-async function openReleased() {
-  const [line, page] = await Promise.all([startLine(), openPage(browser)]);
-  // The browser installs a worker only if it differs, and today's may be the same as the release's.
-  const worker = released.files["/worker.js"];
-  const base64 = btoa(`${atob(worker.base64)}// Released.\n`);
-  Object.assign(line, { isUp: false, files: { ...released.files, "/worker.js": { ...worker, base64 } } });
-  await page.goto(`${line.address}/empty`);
-  await page.evaluate(writeStorage, released.storage);
-  await page.goto(line.address);
-  await page.waitForFunction(() => navigator.serviceWorker.controller);
-  assert.deepEqual(await shown(page), released.shown);
-  return { line, page };
-}
-
-async function upgrade(page, line) {
-  line.files = null;
-  const devTools = await page.context().newCDPSession(page);
-  await devTools.send("ServiceWorker.enable");
-  const registration = await page.evaluateHandle(() => navigator.serviceWorker.ready);
-  const old = await registration.evaluateHandle(({ active }) => active);
-  await registration.evaluate((it) => it.update().then(() => {}));
-  const isReplaced = async () => {
-    // Chromium may let the old worker run for five more minutes.
-    if (await registration.evaluate(({ waiting }) => waiting !== null)) await devTools.send("ServiceWorker.stopAllWorkers");
-    return registration.evaluate(({ active }, old) => active !== old && active.state === "activated", old);
-  };
-  await until(isReplaced, "the worker of the release was not replaced", 500);
-  await page.reload();
-  const today = await (await fetch(`${tills}/app.js`)).text();
-  assert.equal(await page.evaluate(async () => (await fetch("/app.js")).text()), today);
-}
 
 async function isDenied(page, number) {
   // A busy machine may answer too late, and then the till offers a slip.
@@ -59,7 +24,7 @@ async function isDenied(page, number) {
 }
 
 test("today's page goes on with the storage of the release", { timeout: 400_000 }, async () => {
-  const { line, page } = await openReleased();
+  const { line, page } = await openReleased(browser);
   await upgrade(page, line);
   assert.deepEqual(await shown(page), released.shown);
 
@@ -83,7 +48,7 @@ test("today's page goes on with the storage of the release", { timeout: 400_000 
 });
 
 test("the page of the release sends the same again, and nothing counts twice", { timeout: 400_000 }, async () => {
-  const { line, page } = await openReleased();
+  const { line, page } = await openReleased(browser);
   await reconnect(page, line);
   await isDenied(page, customers.waiting);
   // It says that the delivery was recorded before.

@@ -135,6 +135,7 @@ pub fn read<'a>(source: impl Into<Source<'a>>) -> Result<SitesFile, TableError> 
     let mut sites = Vec::new();
     let mut lines_by_code = HashMap::new();
     let mut regions = Spellings::default();
+    let mut has_replaced = false;
     let findings = table::read(source.into(), &LAYOUT, |row| {
         let (code, site) = site(row)?;
         match lines_by_code.entry(code) {
@@ -145,6 +146,7 @@ pub fn read<'a>(source: impl Into<Source<'a>>) -> Result<SitesFile, TableError> 
             }
         };
         regions.add(row, &site.region);
+        has_replaced = has_replaced || note_replaced_province(row, &site);
         sites.push(site);
         Ok(())
     })?;
@@ -221,6 +223,20 @@ fn region(row: &mut Row<'_>, address: &str) -> Result<String, Fault> {
     } else {
         written
     })
+}
+
+/// Points out a region that contradicts its address, and returns whether it does: the file may mean something else by `region`.
+fn note_replaced_province(row: &mut Row<'_>, site: &Site) -> bool {
+    let (region, province) = (&site.region, region_of(&site.address));
+    let is_replaced = !province.is_empty() && province != region;
+    if is_replaced {
+        let advice = "if reports should not group by this column, rename it";
+        row.note(
+            REGION,
+            format_args!("`{region}` replaces the province `{province}`: {advice}"),
+        );
+    }
+    is_replaced
 }
 
 /// The spellings of the regions of a file, by the form in which the search compares them.
@@ -330,6 +346,19 @@ mod tests {
             ["Lima Metropolitana", "서울특별시", "부산광역시", ""]
         );
         assert!(file.bad_rows[0].fault.starts_with("`region`"), "{file:?}");
+    }
+
+    #[test]
+    fn a_region_that_contradicts_the_address_is_pointed_out_once() {
+        let file = parse_text(
+            "addr,code,latitude,longitude,name,type,region\n\
+             서울 중구,1,,,a,01,서울\n서울 중구,2,,,a,01,North\n부산 중구,3,,,a,01,South\n",
+        );
+        assert_eq!(file.notes.len(), 1, "{file:?}");
+        assert!(
+            file.notes[0].starts_with("line 3, region: `North` replaces the province `서울특별시`")
+        );
+        assert_eq!(file.sites[2].region, "South");
     }
 
     #[test]

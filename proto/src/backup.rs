@@ -106,9 +106,16 @@ pub struct ClusterSettings {
     /// See [`ClusterView::deferred`].
     #[cbor(n(4), with = "added_list", has_nil)]
     pub deferred: Vec<Deferred>,
-    /// See [`ClusterView::chosen_default`].
+    /// See [`ClusterView::chosen_default`]. Without it, the first of `programs` becomes the default.
     #[n(5)]
     pub chosen_default: Option<ProgramId>,
+}
+
+impl ClusterSettings {
+    /// Moves a program to the front of [`Self::programs`], and keeps the order of the others.
+    pub fn put_first(&mut self, program: ProgramId) {
+        self.programs.sort_by_key(|it| it.id() != program);
+    }
 }
 
 impl From<&ClusterView> for ClusterSettings {

@@ -219,6 +219,7 @@ const LAYERS: &[Layer] = &[
     Layer {
         name: "quorate-released",
         may_use: &[
+            "quorate-core",
             "quorate-proto",
             "quorate-link",
             "quorate-client",

@@ -219,6 +219,10 @@ async fn fill(
     }
     sender.settle().await?;
     settings.programs = rest.programs;
+    // In a backup that 0.2.0 has made, only the order says which program is the default.
+    if let Some(first) = recovery.settings().programs.first() {
+        settings.put_first(first.id());
+    }
     let newer = rest.peppers.filter(|it| it.is_newer_than(settings.peppers));
     settings.peppers = newer.or(settings.peppers);
     sender

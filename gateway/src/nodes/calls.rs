@@ -125,10 +125,12 @@ impl Nodes {
         node: NodeId,
         shard: ShardId,
         log_index: u64,
+        standalone: bool,
     ) -> Result<BoxStream<'static, Result<SnapshotFrame, NodeCallError>>, NodeCallError> {
         let request = CopyShardRequest {
             shard: shard.get(),
             log_index,
+            standalone,
         };
         let connection = self.replica(node, shard)?;
         let copied = connection.copy_shard(request);

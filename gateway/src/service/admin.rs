@@ -779,7 +779,7 @@ impl Admin for Services {
         }
         let subject = format!("{} shards, for a backup", request.shards.len());
         let admitted = call.record(&self.shared, &subject).await?;
-        let rows = backup::copy(self.shared.clone(), request, admitted);
+        let rows = backup::copy(self.shared.clone(), request, admitted).await?;
         Ok(Response::new(Box::pin(rows)))
     }
 

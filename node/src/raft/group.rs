@@ -333,8 +333,15 @@ impl Group {
     pub(crate) fn copy_rows(
         &self,
         log_index: u64,
+        standalone: bool,
     ) -> Result<BoxStream<'static, SnapshotFrame>, StorageError> {
-        copy_rows(&self.state, log_index, &self.throttle, &self.env)
+        copy_rows(
+            &self.state,
+            log_index,
+            standalone,
+            &self.throttle,
+            &self.env,
+        )
     }
 
     /// Installs a received snapshot. Returns this replica's vote, for the sender.

@@ -137,8 +137,15 @@ impl Cluster for Services {
         &self,
         request: Request<CopyShardRequest>,
     ) -> Result<Response<Self::CopyShardStream>, Status> {
-        let CopyShardRequest { shard, log_index } = request.into_inner();
-        let copied = self.node.copy_shard(ShardId::new(shard), log_index).await;
+        let CopyShardRequest {
+            shard,
+            log_index,
+            standalone,
+        } = request.into_inner();
+        let copied = self
+            .node
+            .copy_shard(ShardId::new(shard), log_index, standalone)
+            .await;
         let rows = copied.map_err(|refused| Status::failed_precondition(refused.to_string()))?;
         Ok(Response::new(rows.map(Ok).boxed()))
     }

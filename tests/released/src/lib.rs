@@ -4,6 +4,7 @@
 //! * [`browser`]: runs a script of `tests/web` on a scene.
 //! * [`certificate`]: an operator without roles.
 //! * [`clock`]: the date that the processes see.
+//! * [`copies`]: a cluster whose backups need fields that 0.2.0 lacks.
 //! * [`python`]: a terminal with the Python package.
 //! * [`scene`]: a cluster and its terminals on those files, with new certificates and ports.
 //! * [`transcript`]: questions, and what the release has answered; [`compare`]: when two answers are the same.
@@ -17,6 +18,7 @@ pub mod browser;
 pub mod certificate;
 pub mod clock;
 pub mod compare;
+pub mod copies;
 pub mod python;
 pub mod scene;
 pub mod transcript;

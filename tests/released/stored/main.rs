@@ -1,6 +1,7 @@
 //! Today's build opens what releases have stored, and answers as they did. `tests/released/README.md` describes the fixtures.
 
 mod answers;
+mod copies;
 mod migrated;
 mod rows;
 

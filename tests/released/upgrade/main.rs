@@ -4,6 +4,7 @@
 
 mod clerks;
 mod scenarios;
+mod timer;
 mod trial;
 
 use std::{fs, path::PathBuf};
@@ -11,6 +12,7 @@ use std::{fs, path::PathBuf};
 use anyhow::{Context as _, ensure};
 use clap::{Parser, ValueEnum};
 use quorate_harness::scheme::{self, FUEL};
+use quorate_proto::program::Program;
 
 use trial::{Builds, Trial};
 
@@ -38,6 +40,8 @@ enum Scenario {
     Rolling,
     /// Replace disks and add a node while the builds are mixed
     Refills,
+    /// Back up a new cluster with the old binary, and restore it
+    Timer,
 }
 
 #[tokio::main]
@@ -61,26 +65,32 @@ async fn main() -> anyhow::Result<()> {
     let chosen = scenario.as_ref().map(std::slice::from_ref);
     for scenario in chosen.unwrap_or(Scenario::value_variants()) {
         println!("== {scenario:?}");
-        let trial = Trial::start(&builds, program.as_ref()).await?;
-        let also_with_fuel = program.is_none() && trial.takes_every_program()?;
-        play(*scenario, trial).await?;
-        if also_with_fuel {
-            println!("== {scenario:?}, under {FUEL}");
-            play(
-                *scenario,
-                Trial::start(&builds, Some(&scheme::read(FUEL)?)).await?,
-            )
-            .await?;
+        match scenario {
+            Scenario::Rolling => under_load(&builds, program.as_ref(), scenarios::rolling).await?,
+            Scenario::Refills => under_load(&builds, program.as_ref(), scenarios::refills).await?,
+            Scenario::Timer => timer::run(&builds).await?,
         }
     }
     println!("passed");
     Ok(())
 }
 
-async fn play(scenario: Scenario, mut trial: Trial) -> anyhow::Result<()> {
-    let played = match scenario {
-        Scenario::Rolling => scenarios::rolling(&mut trial).await,
-        Scenario::Refills => scenarios::refills(&mut trial).await,
+/// Plays a scenario. If no program is chosen, plays it again with fuel where the release takes that program.
+async fn under_load(
+    builds: &Builds,
+    program: Option<&Program>,
+    scenario: impl AsyncFn(&mut Trial) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let play = async |mut trial: Trial| {
+        let played = scenario(&mut trial).await;
+        trial.finish(played).await
     };
-    trial.finish(played).await
+    let trial = Trial::start(builds, program).await?;
+    let also_with_fuel = program.is_none() && trial.takes_every_program()?;
+    play(trial).await?;
+    if also_with_fuel {
+        println!("== again, under {FUEL}");
+        play(Trial::start(builds, Some(&scheme::read(FUEL)?)).await?).await?;
+    }
+    Ok(())
 }

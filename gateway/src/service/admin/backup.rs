@@ -3,7 +3,7 @@
 //! Each shard is copied at one log entry, from a replica that has everything that was committed when its turn came.
 //! Followers go first, because leaders have more to do.
 
-use std::{future::ready, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, future::ready, sync::Arc, time::Duration};
 
 use futures_util::{
     Stream, StreamExt as _, TryStreamExt as _,
@@ -21,6 +21,7 @@ use quorate_proto::{
     ids::{NodeId, ShardId},
     internal::SnapshotFrame,
     query::Query,
+    shard_map::ShardMap,
 };
 use tonic::{Status, Streaming};
 
@@ -30,35 +31,56 @@ use crate::{admission, dispatch::Answered, errors, limits, nodes::NodeCallError,
 type Copied = BoxStream<'static, Result<CopyShardsResponse, Status>>;
 
 /// The rows of these shards, one shard after the other, and then the settings of the cluster.
-pub(super) fn copy(
+pub(super) async fn copy(
     shared: Arc<Shared>,
     request: CopyShardsRequest,
     admitted: Admitted,
-) -> impl Stream<Item = Result<CopyShardsResponse, Status>> + Send + 'static {
+) -> Result<impl Stream<Item = Result<CopyShardsResponse, Status>> + Send + 'static, Status> {
+    let map = shared.shard_map(step_deadline(&shared)).await?;
+    let standalone = is_standalone(&request, &map);
     let last = {
         let shared = shared.clone();
         async move {
             // The call counts among those of operators until its end.
             let _admitted = admitted;
-            settings(&shared).await
+            settings(&shared, standalone).await
         }
     };
-    stream::iter(request.shards)
-        .then(move |shard| copy_shard(shared.clone(), ShardId(shard)))
+    Ok(stream::iter(request.shards)
+        .then(move |shard| copy_shard(shared.clone(), ShardId(shard), standalone))
         .try_flatten()
-        .chain(stream::once(last))
+        .chain(stream::once(last)))
 }
 
-async fn settings(shared: &Shared) -> Result<CopyShardsResponse, Status> {
+/// Whether the copy is a whole backup on which no log will be replayed.
+///
+/// Release 0.2.0 asks for all shards in one call, and refuses every field that it does not know, so such a copy avoids later fields
+/// where a restore loses nothing by it. Later releases divide the shards among one call for each node, and must go on doing so:
+/// their archivers replay the log on a copy, and need it exactly as it is stored.
+fn is_standalone(request: &CopyShardsRequest, map: &ShardMap) -> bool {
+    let all: BTreeSet<u32> = map.shards().iter().map(|it| it.shard.get()).collect();
+    let asked: BTreeSet<u32> = request.shards.iter().copied().collect();
+    let can_be_divided = all.len() > 1 && map.nodes().len() > 1;
+    can_be_divided && asked == all
+}
+
+async fn settings(shared: &Shared, standalone: bool) -> Result<CopyShardsResponse, Status> {
     let map = shared.shard_map(step_deadline(shared)).await?;
-    let settings = ClusterSettings::from(map.view());
+    let mut settings = ClusterSettings::from(map.view());
+    if standalone && let Some(default) = settings.chosen_default.take() {
+        settings.put_first(default);
+    }
     Ok(CopyShardsResponse {
         settings: encoding::encode(&settings).into(),
         ..CopyShardsResponse::default()
     })
 }
 
-async fn copy_shard(shared: Arc<Shared>, shard: ShardId) -> Result<Copied, Status> {
+async fn copy_shard(
+    shared: Arc<Shared>,
+    shard: ShardId,
+    standalone: bool,
+) -> Result<Copied, Status> {
     let deadline = step_deadline(&shared);
     let now: Answered<()> = shared.read(shard, Query::LogPosition, deadline).await?;
     let map = shared.shard_map(deadline).await?;
@@ -70,7 +92,11 @@ async fn copy_shard(shared: Arc<Shared>, shard: ShardId) -> Result<Copied, Statu
     let mut why = "it has no replica".to_owned();
     for node in nodes {
         let log_index = now.position.log_index;
-        let opened = shared.shards.nodes.copy_shard(node, shard, log_index).await;
+        let opened = shared
+            .shards
+            .nodes
+            .copy_shard(node, shard, log_index, standalone)
+            .await;
         match opened {
             Ok(frames) => return Ok(responses(shared, shard, frames)),
             Err(error) => why = format!("node {node}: {error}"),

@@ -128,7 +128,7 @@ pub(crate) async fn replace_pepper(cluster: &Cluster) -> anyhow::Result<()> {
     let file = cluster.path("secrets/pepper");
     fs::write(
         &file,
-        format!("{}\n{}", fs::read_to_string(&file)?, "c".repeat(64)),
+        format!("{}{}", fs::read_to_string(&file)?, "c".repeat(64)),
     )?;
     cluster.gateways[0].reload()?;
     let new_pepper = || {

@@ -111,9 +111,11 @@ fn a_support_bundle_has_no_id_or_secret_and_needs_no_running_cluster() {
         let path = |name: &str| cluster.path(name).display().to_string();
         let (id, pepper) = (
             citizens::number(1),
-            fs::read_to_string(path("secrets/pepper"))?,
+            fs::read_to_string(path("secrets/pepper"))?
+                .trim()
+                .to_owned(),
         );
-        let key = fs::read_to_string(path("gateway-1/key.pem"))?;
+        let key = fs::read_to_string(path("gateway-1/gateway.key"))?;
         let log = format!("{}{id}\n{pepper}\n{key}", cluster.gateways[0].log());
         let [log_file, node, gateway, first, second] = [
             "mixed.log",

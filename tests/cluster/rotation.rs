@@ -54,7 +54,7 @@ async fn reload_all(cluster: &Cluster) -> anyhow::Result<()> {
 
 fn write_keys(cluster: &Cluster, name: &str, keys: [&str; 2]) -> anyhow::Result<()> {
     let file = cluster.path(&format!("secrets/{name}"));
-    Ok(fs::write(file, keys.join("\n"))?)
+    Ok(fs::write(file, keys.map(str::trim).join("\n"))?)
 }
 
 #[test]

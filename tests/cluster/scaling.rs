@@ -56,7 +56,7 @@ fn write_token(
     node: u64,
     more: &[&str],
 ) -> anyhow::Result<String> {
-    let [file, key, token] = ["cluster.toml", "ca.key", &format!("{node}.token")]
+    let [file, key, token] = ["cluster.toml", "ca/ca.key", &format!("{node}.token")]
         .map(|name| cluster.path(name).display().to_string());
     let arguments = [
         "admin",

@@ -110,10 +110,10 @@ fn config_of(cluster: &Cluster, node: u64) -> anyhow::Result<NodeConfig> {
     });
     let directory = format!("node-{node}");
     let own = read(&format!("{directory}/node.toml"))?;
-    let pem = |name: &str| fs::read(cluster.path(&format!("{directory}/{name}.pem")));
+    let pem = |name: &str| fs::read(cluster.path(&format!("{directory}/node.{name}")));
     let tls = TlsMaterial {
-        ca_pem: fs::read(cluster.path("ca.pem"))?,
-        cert_pem: pem("cert")?,
+        ca_pem: fs::read(cluster.path("ca/ca.pem"))?,
+        cert_pem: pem("pem")?,
         key_pem: pem("key")?.into(),
     };
     Ok(NodeConfig {

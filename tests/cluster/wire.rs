@@ -78,7 +78,7 @@ pub(crate) async fn channel(cluster: &Cluster) -> anyhow::Result<Channel> {
 
 /// A connection without a session to this gateway, counted from 0.
 pub(crate) async fn channel_to(cluster: &Cluster, gateway: usize) -> anyhow::Result<Channel> {
-    let ca = std::fs::read(cluster.path("ca.pem"))?;
+    let ca = std::fs::read(cluster.path("ca/ca.pem"))?;
     let tls = TlsClient::anonymous(&ca, &cluster.env)?;
     let address = &cluster.gateway_addresses()[gateway];
     Ok(tls

@@ -184,6 +184,7 @@ const LAYERS: &[Layer] = &[
     Layer {
         name: "quorate-harness",
         may_use: &[
+            "quorate-setup",
             "quorate-proto",
             "quorate-link",
             "quorate-client",

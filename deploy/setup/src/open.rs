@@ -3,15 +3,10 @@
 //! Invariants: a directory founds one cluster, and notes that before the cluster can sell (`docs/internals/adr/0023`); an
 //! interrupted run can be repeated; after a complete one, nothing is changed again.
 
-use std::{fs, io, path::Path, time::Duration};
+use std::{fs, io, path::Path};
 
 use clap::Args;
-use quorate_client::{AdminClient, StockClient};
 use quorate_link::Env;
-use quorate_proto::{
-    admin::{FoundClusterRequest, GetStatusRequest, GetStatusResponse, PutProgramRequest},
-    v1::GetStockRequest,
-};
 use quorate_shell::{
     context::{CliContext, CommonOptions},
     exit::{Exit, Failure},
@@ -23,8 +18,11 @@ use quorate_shell::{
 };
 use serde_json::json;
 
-use crate::cluster_dir::{
-    CONTEXT_FILE, ClusterDir, DirArg, PROGRAM_FILE, SITES_FILES, TERMINAL, shell_word,
+use crate::{
+    cluster_dir::{
+        CONTEXT_FILE, ClusterDir, DirArg, PROGRAM_FILE, SITES_FILES, TERMINAL, shell_word,
+    },
+    founding::Founder,
 };
 
 /// Exists once the cluster is founded.
@@ -32,8 +30,6 @@ const FOUNDED_FILE: &str = "founded";
 const FOUNDED: &str = "This directory has founded its cluster. `quorate open` never founds another one while this file exists.\n";
 /// Follows [`FOUNDED`] after a complete run.
 const OPENED: &str = "The cluster was opened.\n";
-
-const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
 /// The arguments of `quorate open`.
 #[derive(Args, Debug)]
@@ -67,10 +63,8 @@ pub async fn run(
     };
     let terminal = dir.path(TERMINAL).join(CONTEXT_FILE);
     let terminal = terminal.exists().then(|| context(&terminal)).transpose()?;
-    let steps = Steps {
-        operator: context(&dir.path(CONTEXT_FILE))?,
-        wait: args.wait,
-    };
+    let operator = context(&dir.path(CONTEXT_FILE))?;
+    let founder = Founder::of_context(&operator, args.wait)?;
 
     let marker = dir.path(FOUNDED_FILE);
     let noted = match fs::read_to_string(&marker) {
@@ -79,10 +73,15 @@ pub async fn run(
         Err(error) => return Err(files::cannot_read(&marker, &error)),
     };
     if noted.is_none() {
-        steps.found().await?;
+        step("founding the cluster", founder.found(), output).await?;
         files::replace(&marker, FOUNDED.as_bytes())?;
     }
-    let status = steps.await_leaders().await.map_err(|failure| match noted {
+    let leaders = step(
+        "waiting for the leaders of the shards",
+        founder.await_leaders(),
+        output,
+    );
+    let status = leaders.await.map_err(|failure| match noted {
         Some(_) if failure.exit == Exit::Unavailable => failure.next(format!(
             "{} shows that the cluster was founded, so it is not founded again: start its nodes with their disks, or see docs/operating/recovery.md",
             marker.display()
@@ -92,19 +91,7 @@ pub async fn run(
     let was_open = noted.is_some_and(|text| text.contains(OPENED));
     let has_program = dir.path(PROGRAM_FILE).exists();
     if !was_open {
-        if has_program {
-            steps.apply_program(&dir.path(PROGRAM_FILE)).await?;
-        }
-        for path in SITES_FILES
-            .map(|name| dir.path(name))
-            .iter()
-            .filter(|it| it.exists())
-        {
-            steps.import_sites(path).await?;
-        }
-        if let Some(terminal) = &terminal {
-            steps.enrol(terminal).await?;
-        }
+        fill(&dir, terminal.as_ref(), &founder, output).await?;
         files::replace(&marker, [FOUNDED, OPENED].concat().as_bytes())?;
     }
 
@@ -113,7 +100,7 @@ pub async fn run(
     let result = json!({
         "cluster_id": id,
         "was_open": was_open,
-        "operator_context": steps.operator.file.path.display().to_string(),
+        "operator_context": operator.file.path.display().to_string(),
         "terminal_context": terminal.map(|path| path.display().to_string()),
     });
     output.print(&result, |painter| {
@@ -127,7 +114,7 @@ pub async fn run(
         let mut text = painter.paint(Style::Good, &headline);
         text += &format!(
             "\n\n  quorate --context {} admin status",
-            shell_word(&steps.operator.file.path)
+            shell_word(&operator.file.path)
         );
         if let Some(path) = terminal {
             text += &format!("\n  quorate --context {} sell", shell_word(path));
@@ -137,132 +124,49 @@ pub async fn run(
     Ok(Exit::Ok)
 }
 
-/// The steps of an opening. Each can be repeated.
-struct Steps {
-    operator: CliContext,
-    wait: Duration,
-}
-
-impl Steps {
-    async fn found(&self) -> Result<(), Failure> {
-        self.until_done("founding the cluster", async || {
-            let method = AdminClient::found_cluster;
-            let answer = self.operator.change(FoundClusterRequest {}, method).await?;
-            if answer.founded {
-                return Ok(());
-            }
-            let failed = answer.failed_seeds.iter();
-            let mut failed: Vec<_> = failed
-                .map(|(seed, why)| format!("node {seed}: {why}"))
-                .collect();
-            failed.sort();
-            let what = if failed.is_empty() {
-                "the gateway reaches its seeds, but they have founded no cluster".to_owned()
-            } else {
-                format!("the gateway could not ask {}", failed.join("; "))
-            };
-            Err(not_yet(what))
-        })
-        .await
+/// Gives the cluster the program, the sites and the terminal, as far as the directory has them.
+async fn fill(
+    dir: &ClusterDir,
+    terminal: Option<&CliContext>,
+    founder: &Founder,
+    output: Output,
+) -> Result<(), Failure> {
+    let existing = |name| Some(dir.path(name)).filter(|path| path.exists());
+    if let Some(path) = existing(PROGRAM_FILE) {
+        let program = quorate_policy::load(&path)?;
+        let name = format!("applying program {}", program.id());
+        step(&name, founder.apply_program(&(&program).into()), output).await?;
     }
-
-    async fn await_leaders(&self) -> Result<GetStatusResponse, Failure> {
-        self.until_done("waiting for the leaders of the shards", async || {
-            let status = self.status().await?;
-            if status.shards.is_empty() || status.shards.iter().any(|it| it.leader().is_none()) {
-                return Err(not_yet("some shards have no leader"));
-            }
-            Ok(status)
-        })
-        .await
+    for path in SITES_FILES.into_iter().filter_map(existing) {
+        let sites = sites_file::read_whole(&path)?.sites;
+        let name = format!("importing {}", path.display());
+        step(&name, founder.import_sites(&sites), output).await?;
     }
-
-    /// A program that the cluster has already stays as it is.
-    async fn apply_program(&self, path: &Path) -> Result<(), Failure> {
-        let program = quorate_policy::load(path)?;
-        let id = program.id().to_string();
-        self.until_done(&format!("applying program {id}"), async || {
-            let status = self.status().await?;
-            match status.programs.iter().find(|it| it.program == id) {
-                Some(known) if known.shards_current == known.shards_total => return Ok(()),
-                Some(_) => {}
-                None => {
-                    let request = PutProgramRequest {
-                        program: Some((&program).into()),
-                        ..PutProgramRequest::default()
-                    };
-                    self.operator
-                        .change(request, AdminClient::put_program)
-                        .await?;
-                }
-            }
-            Err(not_yet(format!("some shards lack program {id}")))
-        })
-        .await
-    }
-
-    async fn import_sites(&self, path: &Path) -> Result<(), Failure> {
-        let sites = sites_file::read_whole(path)?.sites;
-        let (operator, time_limit) = (self.operator.operator()?, self.operator.time_limit);
-        self.until_done(&format!("importing {}", path.display()), async || {
-            operator.import_sites(&sites, time_limit, |_| {}).await?;
-            Ok(())
-        })
-        .await
-    }
-
-    /// Ends when the terminal is served.
-    async fn enrol(&self, context: &CliContext) -> Result<(), Failure> {
+    if let Some(context) = terminal {
         let terminal = context.terminal()?;
-        let step = format!(
+        let name = format!(
             "enrolling {} at site {}",
             terminal.device(),
             terminal.site()
         );
-        self.until_done(&step, async || {
-            let enrollment = terminal.identity().enrollment();
-            self.operator
-                .change(enrollment, AdminClient::enroll_device)
-                .await?;
-            let method = StockClient::get_stock;
-            terminal
-                .read(GetStockRequest {}, method, context.time_limit)
-                .await?;
-            Ok(())
-        })
-        .await
+        let served = async {
+            founder.enrol(terminal.identity()).await?;
+            founder.await_service(&terminal).await
+        };
+        step(&name, served, output).await?;
     }
-
-    async fn status(&self) -> Result<GetStatusResponse, Failure> {
-        let method = AdminClient::get_status;
-        self.operator.admin(GetStatusRequest {}, method).await
-    }
-
-    /// Repeats an attempt while the cluster is unavailable or its outcome unknown.
-    async fn until_done<T>(
-        &self,
-        step: &str,
-        attempt: impl AsyncFn() -> Result<T, Failure>,
-    ) -> Result<T, Failure> {
-        let CliContext { env, output, .. } = &self.operator;
-        output.print_progress(step);
-        let give_up = env.monotonic() + self.wait;
-        loop {
-            let failure = match attempt().await {
-                Ok(done) => return Ok(done),
-                Err(failure) => failure,
-            };
-            let may_pass = matches!(failure.exit, Exit::Unavailable | Exit::Unknown);
-            if !may_pass || env.monotonic() >= give_up {
-                let what = format!("{step}: {}", failure.what);
-                return Err(Failure { what, ..failure });
-            }
-            env.sleep(POLL_INTERVAL).await;
-        }
-    }
+    Ok(())
 }
 
-fn not_yet(what: impl Into<String>) -> Failure {
-    Failure::new(Exit::Unavailable, what)
-        .next("see the logs of the nodes and `quorate doctor` on their machines, then run this command again")
+/// Announces a step, and names it if it fails.
+async fn step<T>(
+    name: &str,
+    work: impl Future<Output = Result<T, Failure>>,
+    output: Output,
+) -> Result<T, Failure> {
+    output.print_progress(name);
+    work.await.map_err(|failure| Failure {
+        what: format!("{name}: {}", failure.what),
+        ..failure
+    })
 }

@@ -196,6 +196,8 @@ fn advice(reason: Option<ErrorReason>) -> Option<&'static str> {
     }
 }
 
+impl std::error::Error for Failure {}
+
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.next {

@@ -71,6 +71,16 @@ impl Tree {
         })
     }
 
+    /// Writes the files into a directory that may have others, and replaces those of the same names. Each is written whole.
+    pub fn write_into(&self, root: &Path) -> Result<(), Failure> {
+        for (relative, content) in self.iter() {
+            let path = root.join(relative);
+            create_dir(parent_of(&path))?;
+            replace(&path, content)?;
+        }
+        Ok(())
+    }
+
     fn write(&self, root: &Path) -> io::Result<()> {
         for (relative, content) in self.iter() {
             let path = root.join(relative);

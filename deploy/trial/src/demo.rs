@@ -86,8 +86,7 @@ async fn live(
     output: Output,
     env: &Env,
 ) -> Result<(), Failure> {
-    children.start_nodes(checklist).await?;
-    children.start_gateways(checklist).await?;
+    children.start_servers(checklist).await?;
     let cluster = populate::populate(layout, OpeningStock::AtSomeSites, checklist, env).await?;
     note_time(layout, checklist, env);
     let console = children.start_console().await?;

@@ -138,8 +138,7 @@ async fn examine(
     let wish = args.wish();
     front.transcript().wish = wish;
     let counter = Counter::new(args.command, context, layout.path("terminal.log"), env)?;
-    children.start_nodes(checklist).await?;
-    children.start_gateways(checklist).await?;
+    children.start_servers(checklist).await?;
     populate::populate(layout, OpeningStock::AtSomeSites, checklist, env).await?;
     let file = layout.context_file();
     let cluster = CliContext::from_file(&file, limits::CALL_TIME_MAX, output, env.clone())?;

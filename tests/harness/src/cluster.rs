@@ -19,19 +19,21 @@ use std::{
 use anyhow::bail;
 use jiff::Timestamp;
 use quorate_client::{
-    AdminClient, Connection, ConnectionOptions, DeviceKey, Operator, Terminal, TerminalIdentity,
-    public::PublicReader,
+    Connection, ConnectionOptions, Operator, Terminal, TerminalIdentity, public::PublicReader,
 };
-use quorate_link::{Env, Role, SealingKey, TlsClient, TlsMaterial, certs::CertificateAuthority};
+use quorate_link::{
+    Env, Role, SealingKey, SealingSecret, TlsClient, TlsMaterial, certs::CertificateAuthority,
+};
 use quorate_proto::{
     admin,
     ids::{DeviceId, ProgramId, SiteCode},
 };
+use quorate_setup::{config::cluster::ClusterFile, founding::Founder, local_files};
 use tempfile::TempDir;
 
 use crate::cli::Cli;
 pub use files::ClockOptions;
-use files::{CLUSTER_ID, Files, Secrets, Shape};
+use files::{CLUSTER_ID, Files, Keys};
 pub use mistakes::{ADDRESS_COMPLAINT, CLONE_COMPLAINTS, FOUNDING_COMPLAINT, Mistake};
 pub use observe::shards_by_leader;
 pub use process::Process;
@@ -79,6 +81,8 @@ pub struct ClusterOptions {
     pub serves_tills: bool,
     /// Whether nodes and gateways serve metrics and probes.
     pub serves_metrics: bool,
+    /// Whether the gateways have keys for cards. Releases before 0.3.0 refuse that setting.
+    pub signs_cards: bool,
     /// Data shards.
     pub shards: u32,
     /// Units a week that [`PROGRAM`] allows.
@@ -116,6 +120,7 @@ impl ClusterOptions {
             gateways: 1,
             serves_tills: false,
             serves_metrics: false,
+            signs_cards: false,
             shards: 8,
             limit: 100,
             step_pause_ms: Some(0),
@@ -143,6 +148,12 @@ impl ClusterOptions {
     #[must_use]
     pub fn gateways(self, gateways: u16) -> Self {
         Self { gateways, ..self }
+    }
+
+    /// Nodes that join later are spread over the zones as the founders are.
+    fn zone_of(&self, id: u16) -> u16 {
+        let of_zones = |zones: u16| (id - 1) % self.nodes * zones / self.nodes + 1;
+        self.zones.map_or(id, of_zones)
     }
 }
 
@@ -178,7 +189,7 @@ impl Cluster {
     /// The files cannot be written.
     pub async fn lay_out(options: ClusterOptions) -> anyhow::Result<Self> {
         let env = Env::system();
-        let secrets = Secrets::new(&env);
+        let keys = Keys::new(&options, &env);
         let lock = take_turn(&env).await?;
         let directory = match &options.directory {
             Some(parent) => {
@@ -192,8 +203,7 @@ impl Cluster {
                 .tempdir()?,
         };
         let root = directory.path().to_owned();
-        let cluster_id = options.cluster_id.clone();
-        let mut cluster = Self::write(options, &root, &cluster_id, secrets, env, lock)?;
+        let mut cluster = Self::write(options, &root, keys, env, lock)?;
         cluster.directory = Some(directory);
         Ok(cluster)
     }
@@ -202,33 +212,18 @@ impl Cluster {
     fn write(
         options: ClusterOptions,
         root: &Path,
-        cluster_id: &str,
-        secrets: Secrets,
+        keys: Keys,
         env: Env,
         lock: File,
     ) -> anyhow::Result<Self> {
-        let shape = Shape {
-            founders: options.nodes,
-            nodes: options.nodes + options.joining,
-            zones: options.zones,
-            gateways: options.gateways,
-            serves_tills: options.serves_tills,
-            serves_metrics: options.serves_metrics,
-            shards: options.shards,
-            step_pause_ms: options.step_pause_ms,
-            replace_silent_nodes_minutes: options.replace_silent_nodes_minutes,
-            log_keep_seconds: options.log_keep_seconds,
-            snapshot_mib_per_second: options.snapshot_mib_per_second,
-            clock: options.clock,
-            behind_links: options.behind_links,
-        };
-        let files = Files::write(root, cluster_id, secrets, &shape, &env)?;
-        files.write_context(PROGRAM, SITES[0], DEVICE)?;
+        let files = Files::write(root, keys, &options, &env)?;
         let process = |kind: &str, number: u16| {
             Self::process(&options, &files, kind, &format!("{kind}-{number}"))
         };
         Ok(Self {
-            nodes: (1..=shape.nodes).map(|id| process("node", id)).collect(),
+            nodes: (1..=options.nodes + options.joining)
+                .map(|id| process("node", id))
+                .collect(),
             gateways: (1..=options.gateways)
                 .map(|number| process("gateway", number))
                 .collect(),
@@ -275,13 +270,27 @@ impl Cluster {
     }
 
     async fn found_empty(&mut self) -> anyhow::Result<()> {
+        // Releases before 0.3.0 have no `quorate open`, and their nodes found a cluster by themselves.
+        let has_open = self.cli().output(&["open", "--help"])?.status.success();
         for node in self.nodes.iter_mut().take(self.options.nodes.into()) {
-            node.start(&["--bootstrap"])?;
+            node.start(if has_open { &[] } else { &["--bootstrap"] })?;
         }
         for gateway in &mut self.gateways {
             gateway.start(&[])?;
         }
+        if has_open {
+            self.founder()?.found().await?;
+        }
         self.await_whole().await.map(|_| ())
+    }
+
+    fn founder(&self) -> anyhow::Result<Founder> {
+        Ok(Founder {
+            operator: self.operator()?,
+            time_limit: CALL_TIME_MAX,
+            wait: self.options.settles_in,
+            env: self.env.clone(),
+        })
     }
 
     /// An archiver that is not started yet, and the address of its metrics. `place` and `key` are below the cluster's directory.
@@ -320,7 +329,7 @@ impl Cluster {
             shards,
             ..self.options.clone()
         };
-        let cluster_id = format!("{}-{shards}", self.files.cluster_id);
+        let cluster_id = format!("{}-{shards}", self.options.cluster_id);
         let mut successor = self.write_below(&cluster_id, options)?;
         successor.found_empty().await?;
         Ok(successor)
@@ -338,11 +347,14 @@ impl Cluster {
 
     fn write_below(&self, cluster_id: &str, options: ClusterOptions) -> anyhow::Result<Self> {
         let (root, lock) = (self.path(cluster_id), self.turn.try_clone()?);
+        let options = ClusterOptions {
+            cluster_id: cluster_id.to_owned(),
+            ..options
+        };
         Self::write(
             options,
             &root,
-            cluster_id,
-            self.files.secrets,
+            self.files.keys.clone(),
             self.env.clone(),
             lock,
         )
@@ -357,7 +369,6 @@ impl Cluster {
 
     /// Adds the program, the sites and the devices.
     async fn populate(&self) -> anyhow::Result<()> {
-        let operator = self.operator()?;
         let week = admin::rule_version::Window::CalendarWeek(admin::CalendarWeek {});
         let program = admin::Program {
             id: program_id().to_string(),
@@ -373,31 +384,13 @@ impl Cluster {
             id_schemes: vec!["KR-RRN".to_owned()],
             ..admin::Program::default()
         };
-        let put = admin::PutProgramRequest {
-            program: Some(program),
-            ..admin::PutProgramRequest::default()
-        };
-        operator
-            .call(put, AdminClient::put_program, CALL_TIME_MAX)
-            .await?;
-        let sites = SITES.map(site);
-        operator.import_sites(&sites, CALL_TIME_MAX, |_| {}).await?;
+        let founder = self.founder()?;
+        founder.apply_program(&program).await?;
+        founder.import_sites(&SITES.map(site)).await?;
         for site in SITES {
-            let device = self.identity_at(site).enrollment();
-            operator
-                .call(device, AdminClient::enroll_device, CALL_TIME_MAX)
-                .await?;
+            founder.enrol(&self.identity_at(site)).await?;
         }
-        let in_force = async |status: &admin::GetStatusResponse| {
-            let ours = status
-                .programs
-                .iter()
-                .find(|program| program.program == PROGRAM);
-            ours.is_some_and(|program| program.shards_current == program.shards_total)
-        };
-        self.await_status("the program is in force", in_force)
-            .await
-            .map(|_| ())
+        Ok(())
     }
 
     /// A path in the cluster's directory.
@@ -439,37 +432,38 @@ impl Cluster {
     /// The zone of a node. Both count from 1.
     #[must_use]
     pub fn zone_of(&self, id: u16) -> u16 {
-        self.files.zone_of(id)
+        self.options.zone_of(id)
     }
 
     /// `host:port` of a node, from 1.
     #[must_use]
     pub fn node_address(&self, id: u16) -> String {
-        self.files.node_address(id)
+        self.files.node(id).advertise.clone()
     }
 
     /// `host:port` at which a node, from 1, listens: the same, unless it is behind proxies.
     #[must_use]
     pub fn node_listens_at(&self, id: u16) -> String {
-        self.files.node_listens_at(id)
+        self.files.node(id).listen.to_string()
     }
 
     /// `host:port` of every gateway.
     #[must_use]
     pub fn gateway_addresses(&self) -> Vec<String> {
-        self.files.gateway_addresses()
+        self.files.config.context().gateways
     }
 
     /// `host:port` at which a gateway, from 1, serves the public.
     #[must_use]
     pub fn public_address(&self, number: u16) -> String {
-        self.files.public_address(number)
+        self.files.config.context().public[usize::from(number) - 1].clone()
     }
 
     /// `host:port` at which a gateway, from 1, serves tills; `None` without [`ClusterOptions::serves_tills`].
     #[must_use]
     pub fn tills_address(&self, number: u16) -> Option<String> {
-        self.files.tills_address(number)
+        let tills = self.files.gateway(number).tills.as_ref()?;
+        Some(tills.listen.to_string())
     }
 
     /// `host:port` of the metrics and probes of each node; none without [`ClusterOptions::serves_metrics`].
@@ -514,7 +508,10 @@ impl Cluster {
     /// `cluster.toml` with another number of shards.
     #[must_use]
     pub fn cluster_toml(&self, shards: u32) -> String {
-        self.files.cluster_toml(shards)
+        local_files::text(&ClusterFile {
+            shards,
+            ..self.files.config.cluster.clone()
+        })
     }
 
     /// A new connection without a client certificate, preferring the gateway at `first` (from 0).
@@ -553,7 +550,8 @@ impl Cluster {
     /// The key to which slips are sealed.
     #[must_use]
     pub fn sealing_key(&self) -> SealingKey {
-        self.files.sealing_key.clone()
+        let secret = SealingSecret::from_bytes(self.files.keys.gateways.sealing_key());
+        secret.public().clone()
     }
 
     /// The identity of terminal `number`.
@@ -566,7 +564,7 @@ impl Cluster {
         TerminalIdentity {
             site: SiteCode::parse(site).expect("the constant is a code"),
             device: DeviceId::parse(DEVICE).expect("the constant is an id"),
-            key: DeviceKey::from_seed(&self.files.device_key.seed()),
+            key: self.files.keys.device.clone(),
         }
     }
 

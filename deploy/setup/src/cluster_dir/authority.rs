@@ -17,6 +17,7 @@ use quorate_shell::{
 };
 
 use super::{CONTEXT_FILE, ClusterDir};
+use crate::config::tls::TlsFiles;
 
 /// The trusted authorities and their revocation lists, in a bundle or beside a context.
 pub(crate) const TRUST_COPY: &str = "ca.pem";
@@ -65,6 +66,16 @@ pub(crate) const fn stem_of(role: &Role) -> &'static str {
     }
 }
 
+/// The names of a role's TLS files in its bundle.
+pub(crate) fn tls_files(role: &Role) -> TlsFiles {
+    let stem = stem_of(role);
+    TlsFiles {
+        ca: TRUST_COPY.into(),
+        cert: format!("{stem}.pem").into(),
+        key: format!("{stem}.key").into(),
+    }
+}
+
 /// Issues a certificate into `files`, with its key and the authorities. Returns it for the record.
 pub(crate) fn issue(
     authority: &CertificateAuthority,
@@ -73,10 +84,10 @@ pub(crate) fn issue(
     files: &mut Tree,
 ) -> Result<Certificate, Failure> {
     let issued = authority.issue_valid(role, &[], validity)?;
-    let stem = stem_of(role);
-    files.add(TRUST_COPY, authority.cert_pem());
-    files.add(format!("{stem}.pem"), &issued.cert_pem);
-    files.add(format!("{stem}.key"), &issued.key_pem);
+    let names = tls_files(role);
+    files.add(names.ca, authority.cert_pem());
+    files.add(names.cert, &issued.cert_pem);
+    files.add(names.key, &issued.key_pem);
     Ok(parse_new(&issued.cert_pem))
 }
 

@@ -64,10 +64,12 @@ impl Secret {
 }
 
 /// All files of keys.
-pub(crate) struct Secrets(Vec<(Secret, Vec<Key>)>);
+#[derive(Clone)]
+pub struct Secrets(Vec<(Secret, Vec<Key>)>);
 
 impl Secrets {
-    pub(crate) fn generate(env: &Env) -> Self {
+    /// One new key for each file.
+    pub fn generate(env: &Env) -> Self {
         let all = Secret::value_variants().iter();
         Self(all.map(|it| (*it, vec![random_key(env)])).collect())
     }
@@ -92,15 +94,27 @@ impl Secrets {
         tree
     }
 
-    /// The contents of [`SEALING_PUBLIC_FILE`].
-    pub(crate) fn sealing_public(&self) -> String {
+    /// As the secrets of releases before 0.3.0.
+    #[must_use]
+    pub fn without_card_keys(mut self) -> Self {
+        self.0.retain(|(secret, _)| *secret != Secret::CardKeys);
+        self
+    }
+
+    /// The secret half of the key to which terminals seal IDs.
+    pub fn sealing_key(&self) -> &Key {
         let sealing = self.0.iter().find(|(it, _)| *it == Secret::SealingKeys);
-        sealing_public(&sealing.expect("only card keys may be absent").1[0])
+        &sealing.expect("only card keys may be absent").1[0]
+    }
+
+    /// The contents of a terminal's `sealing.pub`.
+    pub fn sealing_public(&self) -> String {
+        sealing_public(self.sealing_key())
     }
 }
 
 /// A new key from the environment's source of randomness.
-pub fn random_key(env: &Env) -> Key {
+pub(crate) fn random_key(env: &Env) -> Key {
     let mut key = Zeroizing::new([0; 32]);
     env.random.fill(key.as_mut_slice());
     key
@@ -112,7 +126,7 @@ pub(crate) fn sealing_public(key: &Key) -> String {
 }
 
 /// One line for each key.
-pub(crate) fn text_of(keys: &[Key]) -> Zeroizing<String> {
+pub fn text_of(keys: &[Key]) -> Zeroizing<String> {
     // It never grows, so that no copy is left behind.
     let mut text = Zeroizing::new(String::with_capacity(65 * keys.len()));
     for key in keys {

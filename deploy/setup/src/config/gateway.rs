@@ -162,7 +162,7 @@ pub struct SecretFiles {
     pub older_sealing_keys: Vec<PathBuf>,
 }
 
-const fn twelve_hours() -> u64 {
+pub(crate) const fn twelve_hours() -> u64 {
     12 * 3600
 }
 

@@ -10,13 +10,12 @@ use quorate_link::{
 };
 use quorate_proto::ids::NodeId;
 use quorate_shell::{exit::Failure, files::Tree};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::archiver;
 use crate::{
     cluster_dir::{
-        CLUSTER_FILE,
-        authority::{self, TRUST_COPY},
+        CLUSTER_FILE, authority,
         bundle::{LABEL_FILE, Label},
         card_keys,
         secrets::{Secret, Secrets},
@@ -137,7 +136,7 @@ impl<'a> Entry<'a> {
                 "zone": own.zone,
                 "metrics_listen": listen(ports.node_metrics, NODE_METRICS_PORT),
                 "data_dir": self.keys.data_dir.as_ref().unwrap_or(&file.data_dir),
-                "tls": tls(&Role::Node(NodeId::new(own.node_id))),
+                "tls": authority::tls_files(&Role::Node(NodeId::new(own.node_id))),
             });
             let is_initial = |node: &NodeEntry| initial.iter().any(|it| it.node_id == node.node_id);
             if !is_initial(own) {
@@ -156,7 +155,7 @@ impl<'a> Entry<'a> {
                 "listen": listen(ports.gateway, GATEWAY_PORT),
                 "metrics_listen": listen(ports.gateway_metrics, GATEWAY_METRICS_PORT),
                 "seeds": seeds,
-                "tls": tls(&Role::Gateway(self.name.clone())),
+                "tls": authority::tls_files(&Role::Gateway(self.name.clone())),
                 "secrets": {
                     "pepper": Secret::Pepper.file(),
                     "token_keys": Secret::TokenKeys.file(),
@@ -174,7 +173,7 @@ impl<'a> Entry<'a> {
                 "role": "public",
                 "metrics_listen": listen(ports.public_metrics, PUBLIC_METRICS_PORT),
                 "seeds": seeds,
-                "tls": tls(&Role::PublicGateway(self.name.clone())),
+                "tls": authority::tls_files(&Role::PublicGateway(self.name.clone())),
                 "public": { "listen": SocketAddr::new(bind, ports.public.unwrap_or(PUBLIC_PORT)) },
             });
             inventory.derive(&base, |settings| &settings.public_gateway)
@@ -199,11 +198,6 @@ impl<'a> Entry<'a> {
     fn ssh(&self) -> &str {
         self.keys.ssh.as_ref().unwrap_or(&self.host)
     }
-}
-
-fn tls(role: &Role) -> Value {
-    let stem = authority::stem_of(role);
-    json!({ "ca": TRUST_COPY, "cert": format!("{stem}.pem"), "key": format!("{stem}.key") })
 }
 
 impl Machine {

@@ -11,7 +11,10 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{FutureExt as _, future::select_all};
+use futures_util::{
+    FutureExt as _,
+    future::{select_all, try_join},
+};
 use quorate_link::Env;
 use quorate_shell::{exit::Failure, process, threads::ThreadArgs};
 use rustix::process::Signal;
@@ -25,6 +28,7 @@ use super::{
     checklist::Checklist,
     directory::cannot_write,
     layout::{Layout, ProcessId},
+    populate,
 };
 
 /// A child that is not ready in this time has failed.
@@ -110,22 +114,19 @@ impl Children {
         })
     }
 
-    /// Starts all nodes at once: the founders wait for each other.
-    pub(crate) async fn start_nodes(&mut self, checklist: &Checklist) -> Result<(), Failure> {
-        for node in self.layout.nodes() {
-            self.start(node)?;
-        }
-        for node in self.layout.nodes() {
-            self.await_ready(node, checklist).await?;
-        }
-        Ok(())
-    }
-
-    pub(crate) async fn start_gateways(&mut self, checklist: &Checklist) -> Result<(), Failure> {
-        for gateway in self.layout.gateways() {
-            self.start(gateway)?;
-            self.await_ready(gateway, checklist).await?;
-        }
+    /// Starts all nodes and gateways, and founds the cluster if it is new.
+    pub(crate) async fn start_servers(&mut self, checklist: &Checklist) -> Result<(), Failure> {
+        let (layout, env) = (self.layout.clone(), self.env.clone());
+        let servers = || layout.nodes().chain(layout.gateways());
+        servers().try_for_each(|who| self.start(who))?;
+        let ready = async {
+            for who in servers() {
+                self.await_ready(who, checklist).await?;
+            }
+            Ok(())
+        };
+        // No server is ready before the founding, and one that fails to start must end the wait for it.
+        try_join(ready, populate::found_once(&layout, checklist, &env)).await?;
         Ok(())
     }
 
@@ -236,9 +237,6 @@ impl Children {
             .args(["--threads", &self.threads.to_string()]);
         if matches!(who, ProcessId::Node(_)) {
             command.arg("--low-priority");
-            if !self.layout.founded_marker(who).exists() {
-                command.arg("--bootstrap");
-            }
         }
         command
             .args(["--parent", &std::process::id().to_string()])

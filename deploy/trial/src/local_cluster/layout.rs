@@ -167,10 +167,6 @@ impl Layout {
         self.root.join(relative)
     }
 
-    pub(crate) fn cluster_file(&self) -> PathBuf {
-        self.path("cluster.toml")
-    }
-
     pub(crate) fn context_file(&self) -> PathBuf {
         self.path("context.toml")
     }

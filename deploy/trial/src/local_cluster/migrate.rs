@@ -18,6 +18,7 @@ use quorate_setup::{
         self,
         gateway::{GatewayFile, PublicFile},
     },
+    local_files,
     migration::{self, Authority},
 };
 use quorate_shell::{exit::Failure, ui::output::thousands};
@@ -75,7 +76,7 @@ fn replaced_paths(layout: &Layout) -> impl Iterator<Item = PathBuf> {
 }
 
 fn data_dir(node: ProcessId) -> PathBuf {
-    Path::new(&node.name()).join(prepare::DATA_DIR)
+    Path::new(&node.name()).join(local_files::DATA_DIR)
 }
 
 async fn write_new_files(
@@ -106,7 +107,10 @@ async fn write_new_files(
     for gateway in layout.gateways() {
         let old = config::load::<GatewayFile>(&layout.config_file(gateway))?.value;
         let path = with_parent(dir.join(gateway.config_file()))?;
-        prepare::write_gateway(&path, &gateway_file(layout, gateway, old))?;
+        prepare::write(
+            &path,
+            &local_files::text(&gateway_file(layout, gateway, old)),
+        )?;
     }
     prepare::write_landmarks(dir)?;
     let sales: u64 = disks.iter().map(|disk| disk.counts.sales).sum();
@@ -120,7 +124,7 @@ async fn write_new_files(
 
 /// The old settings, and those of a new demo for what the old release did not have, such as the till.
 fn gateway_file(layout: &Layout, gateway: ProcessId, old: GatewayFile) -> GatewayFile {
-    let new = prepare::gateway_file(layout, gateway, old.tls);
+    let new = prepare::gateway_file(layout, gateway);
     let public = old.public.zip(new.public).map(|(old, new)| PublicFile {
         listen: old.listen,
         product: old.product,
@@ -132,6 +136,7 @@ fn gateway_file(layout: &Layout, gateway: ProcessId, old: GatewayFile) -> Gatewa
         listen: old.listen,
         seeds: old.seeds,
         session_lifetime_seconds: old.session_lifetime_seconds,
+        tls: old.tls,
         secrets: old.secrets,
         public,
         ..new

@@ -2,28 +2,23 @@
 //!
 //! Invariant: idempotent, because it runs at every start.
 
-use std::{fs, time::Duration};
+use std::time::Duration;
 
-use quorate_client::{
-    AdminClient, AdminError, Operator, ReadError, SessionError, StockClient, Terminal,
-    TerminalIdentity,
-};
+use quorate_client::{ReadError, SessionError, StockClient, Terminal, TerminalIdentity};
 use quorate_link::Env;
 use quorate_proto::{
-    admin::{
-        GetStatusRequest, GetStatusResponse, Health, ProgramStatus, PutProgramRequest, ShardStatus,
-    },
+    admin::{GetStatusResponse, Health, ProgramStatus, ShardStatus},
     ids::SiteCode,
     program::Program,
     status::ErrorReason,
     v1::{GetStockRequest, ReceiveStockRequest, SetHeldRequest, SetNoticeRequest},
 };
-use quorate_shell::{context::CliContext, exit::Failure, sites_file};
+use quorate_setup::founding::Founder;
+use quorate_shell::{context::CliContext, exit::Failure, files, sites_file};
 use quorate_workload::{Holder, examples};
 
 use super::{
     checklist::Checklist,
-    directory::cannot_write,
     example, invented,
     layout::{Layout, ProcessId},
     register,
@@ -32,11 +27,8 @@ use super::{
 /// For one call.
 pub(super) const CALL_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// How long to wait for the leaders.
-const LEADERS_TIME_MAX: Duration = Duration::from_secs(90);
-
-/// How often the status is polled.
-const POLL_INTERVAL: Duration = Duration::from_millis(300);
+/// How long each step waits for the cluster.
+const STEP_TIME_MAX: Duration = Duration::from_secs(90);
 
 /// The first stock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,6 +54,24 @@ pub(crate) struct Invented {
     pub(crate) now_ms: i64,
 }
 
+/// Founds the cluster as `quorate open` does, unless the directory has founded it before.
+pub(super) async fn found_once(
+    layout: &Layout,
+    checklist: &Checklist,
+    env: &Env,
+) -> Result<(), Failure> {
+    let markers = || layout.nodes().map(|node| layout.founded_marker(node));
+    if !markers().any(|marker| marker.exists()) {
+        let context = context(layout, checklist, env)?;
+        Founder::of_context(&context, STEP_TIME_MAX)?
+            .found()
+            .await?;
+    }
+    // From now on, a node with an empty disk joins as a replacement.
+    let note = b"This cluster is founded; its nodes never found another.\n";
+    markers().try_for_each(|marker| files::replace(&marker, note))
+}
+
 pub(crate) async fn populate(
     layout: &Layout,
     stock: OpeningStock,
@@ -71,16 +81,13 @@ pub(crate) async fn populate(
     let other = layout.shape.other_program.as_ref();
     let other = other.map(|_| layout.program());
     let other = other.transpose()?;
-    let file = layout.context_file();
-    let context = CliContext::from_file(&file, CALL_TIME_MAX, checklist.output, env.clone())?;
-    let operator = context.operator()?;
-    let status = await_leaders(&operator, checklist, env).await?;
-    mark_founded(layout)?;
-    put_program(layout, &operator, &status, checklist, env).await?;
+    let context = context(layout, checklist, env)?;
+    let founder = Founder::of_context(&context, STEP_TIME_MAX)?;
+    let status = await_health(&founder, checklist).await?;
+    put_program(layout, &founder, &status, checklist).await?;
     let step = checklist.begin("sites");
     let sites = sites_file::read(&layout.sites_file())?.sites;
-    let imported = operator.import_sites(&sites, CALL_TIME_MAX, |_| {}).await;
-    imported?;
+    founder.import_sites(&sites).await?;
     step.done(&match other {
         Some(_) => format!("{} invented sites", sites.len()),
         None => format!("{} sites, of all three kinds", sites.len()),
@@ -103,16 +110,12 @@ pub(crate) async fn populate(
     });
     let mut usable = Vec::new();
     for (index, identity) in identities.enumerate() {
-        let method = AdminClient::enroll_device;
-        let enrolled = operator.change(identity.enrollment(), method, CALL_TIME_MAX);
-        match enrolled.await {
-            Ok(_) => usable.push((identity, index)),
-            Err(AdminError::Rejected(rejection))
-                if rejection.reason == Some(ErrorReason::DeviceKeyConflict) =>
-            {
+        match founder.enrol(&identity).await {
+            Ok(()) => usable.push((identity, index)),
+            Err(failure) if failure.reason == Some(ErrorReason::DeviceKeyConflict) => {
                 tracing::warn!(site = %identity.site, "the demo's terminal was revoked or replaced here");
             }
-            Err(error) => return Err(error.into()),
+            Err(failure) => return Err(failure),
         }
     }
     step.done(&format!(
@@ -122,7 +125,7 @@ pub(crate) async fn populate(
     ));
     if stock == OpeningStock::None {
         return Ok(Populated {
-            status: status_of(&operator).await?,
+            status: founder.status().await?,
             invented: None,
         });
     }
@@ -188,8 +191,15 @@ pub(crate) async fn populate(
     if let Some(program) = other {
         let now_ms = layout.shape.time_ms(env.unix_ms());
         let holders = examples::holders(&program, now_ms);
-        let cards =
-            register::fill(layout, &program, &holders, &operator, checklist, now_ms).await?;
+        let cards = register::fill(
+            layout,
+            &program,
+            &holders,
+            &founder.operator,
+            checklist,
+            now_ms,
+        )
+        .await?;
         invented = Some(Invented {
             program,
             holders,
@@ -197,7 +207,7 @@ pub(crate) async fn populate(
             now_ms,
         });
     }
-    let status = status_of(&operator).await?;
+    let status = founder.status().await?;
     Ok(Populated { status, invented })
 }
 
@@ -216,40 +226,23 @@ async fn awaits_goods(terminal: &Terminal) -> Result<bool, ReadError> {
     }
 }
 
-async fn status_of(operator: &Operator) -> Result<GetStatusResponse, AdminError> {
-    let method = AdminClient::get_status;
-    operator
-        .call(GetStatusRequest {}, method, CALL_TIME_MAX)
-        .await
-}
-
 /// Waits until every shard has a leader and the cluster is healthy.
-async fn await_leaders(
-    operator: &Operator,
+async fn await_health(
+    founder: &Founder,
     checklist: &Checklist,
-    env: &Env,
 ) -> Result<GetStatusResponse, Failure> {
     let step = checklist.begin("shards elect their leaders");
-    let give_up = env.monotonic() + LEADERS_TIME_MAX;
-    loop {
-        let problem = match status_of(operator).await {
-            Ok(status) if is_healthy(&status) => {
-                let shards = status.shards.iter().filter(|shard| shard.shard != 0);
-                step.done(&format!("{} shards have leaders", shards.count()));
-                return Ok(status);
-            }
-            Ok(status) => describe(&status),
-            Err(error) => error.to_string(),
-        };
-        if env.monotonic() > give_up {
-            let seconds = LEADERS_TIME_MAX.as_secs();
-            return Err(Failure::unexpected(format!(
-                "the cluster was not healthy after {seconds} s: {problem}"
-            ))
-            .next("see the logs of the nodes"));
-        }
-        env.sleep(POLL_INTERVAL).await;
-    }
+    let status = founder.await_status(|status| (!is_healthy(status)).then(|| describe(status)));
+    let status = status.await.map_err(|failure| {
+        Failure::unexpected(format!(
+            "the cluster did not become healthy: {}",
+            failure.what
+        ))
+        .next("see the logs of the nodes")
+    })?;
+    let shards = status.shards.iter().filter(|shard| shard.shard != 0);
+    step.done(&format!("{} shards have leaders", shards.count()));
+    Ok(status)
 }
 
 fn is_healthy(status: &GetStatusResponse) -> bool {
@@ -276,25 +269,11 @@ fn describe(status: &GetStatusResponse) -> String {
     }
 }
 
-/// From now on, a node with an empty disk joins as a replacement.
-fn mark_founded(layout: &Layout) -> Result<(), Failure> {
-    for node in layout.nodes() {
-        let path = layout.founded_marker(node);
-        fs::write(
-            &path,
-            "This cluster is founded; its nodes never found another.\n",
-        )
-        .map_err(|error| cannot_write(&path, &error))?;
-    }
-    Ok(())
-}
-
 async fn put_program(
     layout: &Layout,
-    operator: &Operator,
+    founder: &Founder,
     status: &GetStatusResponse,
     checklist: &Checklist,
-    env: &Env,
 ) -> Result<(), Failure> {
     let step = checklist.begin("program");
     let name = layout.shape.program_id();
@@ -307,31 +286,14 @@ async fn put_program(
         return Ok(());
     }
     let program = quorate_policy::load(&layout.program_file())?;
-    let request = PutProgramRequest {
-        program: Some((&program).into()),
-        ..PutProgramRequest::default()
-    };
-    operator
-        .change(request, AdminClient::put_program, CALL_TIME_MAX)
-        .await?;
-    // Until a shard has the program, it does not know it.
-    let everywhere = |program: &ProgramStatus| program.shards_current == program.shards_total;
-    let give_up = env.monotonic() + LEADERS_TIME_MAX;
-    while !status_of(operator)
-        .await?
-        .programs
-        .iter()
-        .find(is_it)
-        .is_some_and(everywhere)
-    {
-        if env.monotonic() > give_up {
-            let problem = format!("some shards have not received program {name}");
-            return Err(Failure::unexpected(problem).next("see the logs of the nodes"));
-        }
-        env.sleep(POLL_INTERVAL).await;
-    }
+    founder.apply_program(&(&program).into()).await?;
     let rules = program.rules().len();
     let plural = if rules == 1 { "" } else { "s" };
     step.done(&format!("program {}: {rules} rule{plural}", program.id()));
     Ok(())
+}
+
+fn context(layout: &Layout, checklist: &Checklist, env: &Env) -> Result<CliContext, Failure> {
+    let file = layout.context_file();
+    CliContext::from_file(&file, CALL_TIME_MAX, checklist.output, env.clone())
 }

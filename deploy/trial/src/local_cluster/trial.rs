@@ -82,8 +82,7 @@ impl Trial {
 
     async fn found(&mut self, env: &Env) -> Result<(), Failure> {
         prepare::prepare(&self.layout, true, None, &self.checklist, env)?;
-        self.children.start_nodes(&self.checklist).await?;
-        self.children.start_gateways(&self.checklist).await?;
+        self.children.start_servers(&self.checklist).await?;
         populate::populate(&self.layout, OpeningStock::None, &self.checklist, env).await?;
         Ok(())
     }

@@ -1,10 +1,14 @@
 //! Mistakes that operators make with a node: a wrong disk, a wrong address, a copy that runs beside the original.
 
-use std::{fs, process::Command};
+use std::{fs, path::Path, process::Command};
 
 use anyhow::ensure;
+use quorate_setup::{
+    config::node::NodeFile,
+    local_files::{self, DATA_DIR, loopback},
+};
 
-use super::{Cluster, Process, files::DATA_DIRECTORY};
+use super::{Cluster, Process};
 
 /// Below the directory of a node: the data that it had in the rehearsal, and a mount point without its volume.
 const REHEARSAL_DIRECTORY: &str = "rehearsal";
@@ -35,23 +39,23 @@ impl Cluster {
     /// The files cannot be written, or there was no rehearsal.
     pub fn configure(&self, id: u16, mistake: Option<Mistake>) -> anyhow::Result<()> {
         let directory = self.path(&format!("node-{id}"));
-        let mut settings = self.files.node_settings(id);
+        let mut settings = self.files.node(id).clone();
         match mistake {
             None => {}
             Some(Mistake::RehearsalDisk) => {
                 ensure!(self.options.rehearsed, "the cluster had no rehearsal");
-                settings.data_directory = REHEARSAL_DIRECTORY;
+                settings.data_dir = REHEARSAL_DIRECTORY.into();
             }
             Some(Mistake::MissingVolume) => {
                 let unmounted = directory.join(UNMOUNTED_DIRECTORY);
                 if unmounted.exists() {
                     fs::remove_dir_all(unmounted)?;
                 }
-                settings.data_directory = UNMOUNTED_DIRECTORY;
+                settings.data_dir = UNMOUNTED_DIRECTORY.into();
             }
             Some(Mistake::WrongAddress) => settings.advertise = self.files.spare_address(),
         }
-        self.files.write_node(&directory, &settings)
+        write_node(&directory, &settings)
     }
 
     /// Ends a [`Mistake::MissingVolume`] of a stopped node: what it has written without its volume replaces the data there.
@@ -60,7 +64,7 @@ impl Cluster {
     /// The files cannot be copied.
     pub fn move_to_volume(&self, id: u16) -> anyhow::Result<()> {
         let directory = self.path(&format!("node-{id}"));
-        let volume = directory.join(DATA_DIRECTORY);
+        let volume = directory.join(DATA_DIR);
         for entry in fs::read_dir(&volume)? {
             let path = entry?.path();
             if path.is_dir() {
@@ -90,14 +94,14 @@ impl Cluster {
             fs::remove_dir_all(&copy)?;
         }
         fs::create_dir(&copy)?;
-        let files = [DATA_DIRECTORY, "cert.pem", "key.pem"].map(|name| original.join(name));
+        let files = [DATA_DIR, "node.pem", "node.key"].map(|name| original.join(name));
         let copied = Command::new("cp").arg("-a").args(files).arg(&copy).status();
         ensure!(copied?.success(), "cannot copy {}", original.display());
-        let mut settings = self.files.node_settings(id);
-        settings.listen = self.files.spare_address();
+        let mut settings = self.files.node(id).clone();
+        settings.listen = loopback(self.files.spare_port);
         settings.advertise = self.files.spare_address();
         settings.metrics_listen = None;
-        self.files.write_node(&copy, &settings)?;
+        write_node(&copy, &settings)?;
         let clone = Self::process(&self.options, &self.files, "node", NAME);
         clone.clear_log()?;
         Ok(clone)
@@ -114,4 +118,9 @@ impl Cluster {
         self.kill_all();
         founders.try_for_each(|id| self.configure(id, None))
     }
+}
+
+fn write_node(directory: &Path, settings: &NodeFile) -> anyhow::Result<()> {
+    let text = local_files::text(settings);
+    Ok(fs::write(directory.join("node.toml"), text)?)
 }

@@ -2,10 +2,15 @@
 //!
 //! nextest gives each running test another slot. Everything else uses the first, so measurements do not distort each other.
 
-use std::{fs::File, net::TcpListener};
+use std::{
+    fs::File,
+    iter,
+    net::{SocketAddr, TcpListener},
+};
 
-use anyhow::ensure;
+use anyhow::Context as _;
 use quorate_link::Env;
+use quorate_setup::local_files::loopback;
 
 use super::POLL_INTERVAL;
 
@@ -32,16 +37,26 @@ pub async fn take_turn(env: &Env) -> anyhow::Result<File> {
 }
 
 /// Free ports in the slot of this process.
-pub(super) fn free_ports(count: usize, env: &Env) -> anyhow::Result<Vec<u16>> {
-    let first = FIRST_PORT + slot() * SLOT_PORTS;
-    let start = u16::try_from(env.random_u64() % u64::from(SLOT_PORTS))?;
-    let ports: Vec<_> = (0..SLOT_PORTS)
-        .map(|offset| first + (start + offset) % SLOT_PORTS)
-        .filter(|&port| TcpListener::bind(("127.0.0.1", port)).is_ok())
-        .take(count)
-        .collect();
-    ensure!(ports.len() == count, "not enough free ports on loopback");
-    Ok(ports)
+pub(super) struct FreePorts(Vec<u16>);
+
+impl FreePorts {
+    pub(super) fn new(env: &Env) -> anyhow::Result<Self> {
+        let first = FIRST_PORT + slot() * SLOT_PORTS;
+        let start = u16::try_from(env.random_u64() % u64::from(SLOT_PORTS))?;
+        let ports = (0..SLOT_PORTS).map(|offset| first + (start + offset) % SLOT_PORTS);
+        Ok(Self(ports.collect()))
+    }
+
+    pub(super) fn take(&mut self) -> anyhow::Result<u16> {
+        iter::from_fn(|| self.0.pop())
+            .find(|&port| TcpListener::bind(loopback(port)).is_ok())
+            .context("not enough free ports on loopback")
+    }
+
+    /// The address for an optional listener.
+    pub(super) fn address_if(&mut self, listens: bool) -> anyhow::Result<Option<SocketAddr>> {
+        listens.then(|| self.take().map(loopback)).transpose()
+    }
 }
 
 /// Whether this process's slot owns the resource with this number. No two slots own the same one.

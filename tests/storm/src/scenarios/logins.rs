@@ -194,7 +194,7 @@ fn terminals(
     devices: &[TerminalIdentity],
     count: usize,
 ) -> anyhow::Result<Terminals> {
-    let authority = fs::read(stage.cluster.path("ca.pem"))?;
+    let authority = fs::read(stage.cluster.path("ca/ca.pem"))?;
     let tls = TlsClient::anonymous(&authority, &stage.env)?;
     let gateways = stage.cluster.gateway_addresses();
     let connection = |number: usize| {

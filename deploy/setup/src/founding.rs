@@ -1,0 +1,184 @@
+//! The steps from running processes with empty disks to a cluster that sells. `quorate open`, local clusters and tests all take them.
+//!
+//! Invariant: every step is idempotent, and is repeated while the cluster is unavailable.
+
+use std::time::Duration;
+
+use quorate_client::{AdminClient, Operator, StockClient, Terminal, TerminalIdentity};
+use quorate_link::Env;
+use quorate_proto::{
+    admin::{self, FoundClusterRequest, GetStatusRequest, GetStatusResponse, PutProgramRequest},
+    v1::GetStockRequest,
+};
+use quorate_shell::{
+    context::CliContext,
+    exit::{Exit, Failure},
+};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// An operator who founds a cluster.
+pub struct Founder {
+    /// Needs the roles of a cluster's first operator.
+    pub operator: Operator,
+    /// For one call.
+    pub time_limit: Duration,
+    /// How long each step is repeated.
+    pub wait: Duration,
+    /// The clock for those times.
+    pub env: Env,
+}
+
+impl Founder {
+    /// The operator of a context.
+    pub fn of_context(context: &CliContext, wait: Duration) -> Result<Self, Failure> {
+        Ok(Self {
+            operator: context.operator()?,
+            time_limit: context.time_limit,
+            wait,
+            env: context.env.clone(),
+        })
+    }
+
+    /// Lets the initial nodes found the cluster. The caller must note the success before it applies a program, and never call
+    /// this again: nodes that have lost their disks would found a second cluster (`docs/internals/adr/0023`).
+    pub async fn found(&self) -> Result<(), Failure> {
+        self.until_done(|| async {
+            let method = AdminClient::found_cluster;
+            let answer = self
+                .operator
+                .change(FoundClusterRequest {}, method, self.time_limit)
+                .await?;
+            if answer.founded {
+                return Ok(());
+            }
+            let failed = answer.failed_seeds.iter();
+            let mut failed: Vec<_> = failed
+                .map(|(seed, why)| format!("node {seed}: {why}"))
+                .collect();
+            failed.sort();
+            let what = if failed.is_empty() {
+                "the gateway reaches its seeds, but they have founded no cluster".to_owned()
+            } else {
+                format!("the gateway could not ask {}", failed.join("; "))
+            };
+            Err(not_yet(what))
+        })
+        .await
+    }
+
+    /// Waits until every shard has a leader.
+    pub async fn await_leaders(&self) -> Result<GetStatusResponse, Failure> {
+        self.await_status(|status| {
+            let shards = &status.shards;
+            let are_led = !shards.is_empty() && shards.iter().all(|it| it.leader().is_some());
+            (!are_led).then(|| "some shards have no leader".to_owned())
+        })
+        .await
+    }
+
+    /// Waits for a status in which `problem` finds none.
+    pub async fn await_status(
+        &self,
+        problem: impl Fn(&GetStatusResponse) -> Option<String>,
+    ) -> Result<GetStatusResponse, Failure> {
+        self.until_done(|| async {
+            let status = self.status().await?;
+            problem(&status).map_or(Ok(status), |what| Err(not_yet(what)))
+        })
+        .await
+    }
+
+    /// Ends when every shard has the program. One that the cluster has already stays as it is.
+    pub async fn apply_program(&self, program: &admin::Program) -> Result<(), Failure> {
+        self.until_done(|| async {
+            let status = self.status().await?;
+            match status.programs.iter().find(|it| it.program == program.id) {
+                Some(known) if known.shards_current == known.shards_total => return Ok(()),
+                Some(_) => {}
+                None => {
+                    let request = PutProgramRequest {
+                        program: Some(program.clone()),
+                        ..PutProgramRequest::default()
+                    };
+                    self.operator
+                        .change(request, AdminClient::put_program, self.time_limit)
+                        .await?;
+                }
+            }
+            Err(not_yet(format!("some shards lack program {}", program.id)))
+        })
+        .await
+    }
+
+    /// Adds the sites, or updates them.
+    pub async fn import_sites(&self, sites: &[admin::Site]) -> Result<(), Failure> {
+        self.until_done(|| async {
+            self.operator
+                .import_sites(sites, self.time_limit, |_| {})
+                .await?;
+            Ok(())
+        })
+        .await
+    }
+
+    /// Enrols a device at its site.
+    pub async fn enrol(&self, identity: &TerminalIdentity) -> Result<(), Failure> {
+        self.until_done(|| async {
+            self.operator
+                .change(
+                    identity.enrollment(),
+                    AdminClient::enroll_device,
+                    self.time_limit,
+                )
+                .await?;
+            Ok(())
+        })
+        .await
+    }
+
+    /// Waits until a gateway serves an enrolled terminal.
+    pub(crate) async fn await_service(&self, terminal: &Terminal) -> Result<(), Failure> {
+        self.until_done(|| async {
+            terminal
+                .read(GetStockRequest {}, StockClient::get_stock, self.time_limit)
+                .await?;
+            Ok(())
+        })
+        .await
+    }
+
+    /// The cluster's status, from one call.
+    pub async fn status(&self) -> Result<GetStatusResponse, Failure> {
+        let status = self.operator.call(
+            GetStatusRequest {},
+            AdminClient::get_status,
+            self.time_limit,
+        );
+        Ok(status.await?)
+    }
+
+    /// Repeats an attempt while the cluster is unavailable or its outcome unknown.
+    async fn until_done<T, Attempt>(&self, attempt: impl Fn() -> Attempt) -> Result<T, Failure>
+    where
+        Attempt: Future<Output = Result<T, Failure>>,
+    {
+        let give_up = self.env.monotonic() + self.wait;
+        loop {
+            let failure = match attempt().await {
+                Ok(done) => return Ok(done),
+                Err(failure) => failure,
+            };
+            let may_pass = matches!(failure.exit, Exit::Unavailable | Exit::Unknown);
+            if !may_pass || self.env.monotonic() >= give_up {
+                return Err(failure);
+            }
+            self.env.sleep(POLL_INTERVAL).await;
+        }
+    }
+}
+
+fn not_yet(what: impl Into<String>) -> Failure {
+    Failure::new(Exit::Unavailable, what)
+        .next("see the logs of the nodes and `quorate doctor` on their machines, then run this command again")
+}

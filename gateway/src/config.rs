@@ -13,7 +13,8 @@ use quorate_link::{
 use zeroize::Zeroizing;
 
 pub use proxies::ProxiesConfig;
-pub use public_api::{Landmark, MapTiles, PublicConfig};
+pub use public_api::{MapTiles, PublicConfig};
+pub use quorate_places::Landmark;
 
 use crate::{GatewayError, limits};
 

@@ -41,8 +41,13 @@ const LAYERS: &[Layer] = &[
         never: &["clap", "rand"],
     },
     Layer {
+        name: "quorate-places",
+        may_use: &["quorate-proto"],
+        never: &["openraft", "rocksdb", "tonic", "tokio"],
+    },
+    Layer {
         name: "quorate-gateway",
-        may_use: &["quorate-proto", "quorate-link"],
+        may_use: &["quorate-proto", "quorate-link", "quorate-places"],
         never: &["openraft", "rocksdb", "clap", "rand"],
     },
     Layer {
@@ -57,7 +62,7 @@ const LAYERS: &[Layer] = &[
     },
     Layer {
         name: "quorate-files",
-        may_use: &["quorate-proto", "quorate-client", "quorate-gateway"],
+        may_use: &["quorate-proto", "quorate-client", "quorate-places"],
         never: &["openraft", "rocksdb", "clap", "tonic", "tokio"],
     },
     Layer {

@@ -1,6 +1,6 @@
 //! A file of places that visitors of the public page search for: `name,latitude,longitude`.
 
-use quorate_gateway::Landmark;
+use quorate_places::Landmark;
 use quorate_proto::text;
 
 use crate::{

@@ -5,7 +5,7 @@
 
 use std::collections::{HashMap, hash_map::Entry};
 
-use quorate_gateway::{region_of, search_form};
+use quorate_places::{region::region_of, spelling};
 use quorate_proto::{
     admin::Site,
     ids::{SiteCode, SiteType},
@@ -246,7 +246,7 @@ struct Spellings(HashMap<String, Vec<String>>);
 impl Spellings {
     /// Points out each new spelling of a known region, because reports would list it as another one.
     fn add(&mut self, row: &mut Row<'_>, region: &str) {
-        let known = self.0.entry(search_form(region)).or_default();
+        let known = self.0.entry(spelling::joined(region)).or_default();
         if known.iter().any(|it| it == region) {
             return;
         }

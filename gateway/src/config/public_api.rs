@@ -2,7 +2,8 @@
 
 use std::net::SocketAddr;
 
-use quorate_proto::{ids::ProductId, site::Coordinates};
+use quorate_places::Landmark;
+use quorate_proto::ids::ProductId;
 
 use crate::limits;
 
@@ -36,15 +37,6 @@ impl PublicConfig {
             levels_only: false,
         }
     }
-}
-
-/// A place that is no site: a station, a school, a market.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Landmark {
-    /// As visitors call it.
-    pub name: String,
-    /// Where it is.
-    pub coordinates: Coordinates,
 }
 
 /// The tiles of the large map.

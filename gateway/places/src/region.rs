@@ -33,7 +33,7 @@ pub fn region_of(address: &str) -> &'static str {
 }
 
 /// The region with which a word starts, and the rest of the word, if a space is missing: 전북김제시.
-pub(crate) fn split(word: &str) -> Option<(&'static str, &str)> {
+pub fn split(word: &str) -> Option<(&'static str, &str)> {
     if let Some(official) = official(word) {
         return Some((official, ""));
     }
@@ -58,7 +58,7 @@ fn is_district_after(official: &str, name: &str, rest: &str) -> bool {
 }
 
 /// Each name of each region, after the official one.
-pub(super) fn names() -> impl Iterator<Item = (&'static str, &'static str)> {
+pub fn names() -> impl Iterator<Item = (&'static str, &'static str)> {
     REGIONS.iter().flat_map(|(official, short)| {
         let all = std::iter::once(official).chain(short.iter());
         all.map(move |name| (*official, *name))
@@ -66,28 +66,28 @@ pub(super) fn names() -> impl Iterator<Item = (&'static str, &'static str)> {
 }
 
 /// The official name of the region that has this name.
-pub(super) fn official(name: &str) -> Option<&'static str> {
+pub fn official(name: &str) -> Option<&'static str> {
     names().find_map(|(official, it)| (it == name).then_some(official))
 }
 
 /// The official names of all regions.
-pub(crate) fn all() -> impl Iterator<Item = &'static str> {
+pub fn all() -> impl Iterator<Item = &'static str> {
     REGIONS.iter().map(|(official, _)| *official)
 }
 
 /// The usual short name of a region, such as 서울; any other word stays.
-pub(crate) fn short(word: &str) -> &str {
+pub fn short(word: &str) -> &str {
     let region = REGIONS.iter().find(|(official, _)| *official == word);
     region.map_or(word, |(_, short)| short[0])
 }
 
 /// Whether a word is a region's official name.
-pub(crate) fn is_official(word: &str) -> bool {
+pub fn is_official(word: &str) -> bool {
     REGIONS.iter().any(|(official, _)| *official == word)
 }
 
 /// Whether a region has no districts.
-pub(crate) fn is_undivided(region: &str) -> bool {
+pub fn is_undivided(region: &str) -> bool {
     region == "세종특별자치시"
 }
 

@@ -27,7 +27,7 @@ const FINALS_BEFORE_VOWEL: [&str; 28] = [
 ];
 
 /// The text with each Korean word in Latin letters. Everything else stays.
-pub(crate) fn romanize(text: &str) -> String {
+pub fn romanize(text: &str) -> String {
     let words: Vec<String> = text.split(' ').map(word).collect();
     words.join(" ")
 }
@@ -53,7 +53,7 @@ fn word(word: &str) -> String {
 }
 
 /// A syllable as positions in the tables above; `None`: the character is not Korean.
-pub(super) fn syllable(character: char) -> Option<[usize; 3]> {
+pub fn syllable(character: char) -> Option<[usize; 3]> {
     let number = (character as usize).checked_sub('가' as usize)?;
     let parts = [number / 588, number % 588 / 28, number % 28];
     (number < 11_172).then_some(parts)

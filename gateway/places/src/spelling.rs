@@ -3,7 +3,7 @@
 use quorate_proto::text;
 use unicode_normalization::char::{decompose_canonical, is_combining_mark};
 
-use super::romanize::{romanize, syllable};
+use crate::romanize::{romanize, syllable};
 
 /// The keys of the standard Korean keyboard for the parts of a syllable, without Shift.
 const INITIAL_KEYS: [&str; 19] = [
@@ -24,7 +24,7 @@ const INITIALS: [char; 19] = [
 ];
 
 /// The words of a text, in lower case and without accents. A hyphen stays only in a number: Jung-gu is one word.
-pub(crate) fn words(text: &str) -> Vec<String> {
+pub fn words(text: &str) -> Vec<String> {
     let mut plain = String::with_capacity(text.len());
     for letter in text::composed(text).chars().map(text::narrow) {
         match letter {
@@ -71,7 +71,7 @@ fn is_accent(mark: char) -> bool {
 }
 
 /// Whether a text has a Korean syllable.
-pub(crate) fn is_korean(text: &str) -> bool {
+pub fn is_korean(text: &str) -> bool {
     text.chars().any(|letter| syllable(letter).is_some())
 }
 
@@ -82,7 +82,7 @@ pub fn joined(text: &str) -> String {
 }
 
 /// The official Latin spelling of a name, in lower case and without spaces and hyphens.
-pub(crate) fn latin(name: &str) -> String {
+pub fn latin(name: &str) -> String {
     let mut latin = romanize(name);
     latin.retain(|letter| letter.is_ascii_alphanumeric());
     latin.make_ascii_lowercase();
@@ -90,7 +90,7 @@ pub(crate) fn latin(name: &str) -> String {
 }
 
 /// A Latin spelling without the differences between systems of romanization: Busan and Pusan, Incheon and Inchon.
-pub(crate) fn loose(latin: &str) -> String {
+pub fn loose(latin: &str) -> String {
     let mut loose = String::with_capacity(latin.len());
     let mut letters = latin.chars().peekable();
     while let Some(letter) = letters.next() {
@@ -121,7 +121,7 @@ pub(crate) fn loose(latin: &str) -> String {
 
 /// The keys that type a Korean word. A typing error changes one of them, and they are what arrives if the keyboard is set
 /// to English.
-pub(super) fn keys(word: &str) -> String {
+pub fn keys(word: &str) -> String {
     let mut keys = String::new();
     for letter in word.chars() {
         if let Some([initial, vowel, last]) = syllable(letter) {
@@ -136,7 +136,7 @@ pub(super) fn keys(word: &str) -> String {
 }
 
 /// Whether `typed` is the first consonant of each syllable of a name, as Koreans abbreviate it.
-pub(super) fn abbreviates(typed: &str, name: &str) -> bool {
+pub fn abbreviates(typed: &str, name: &str) -> bool {
     let initial = |letter| syllable(letter).map_or(letter, |[initial, ..]| INITIALS[initial]);
     name.chars().map(initial).eq(typed.chars())
 }

@@ -273,7 +273,7 @@ impl Cluster for Services {
             clock: Some(clock_report(self.node.system.clock.state())),
             certificate: Some(certificate_report(
                 &self.certificates.state(),
-                self.node.env.unix_ms(),
+                self.node.env.wall_time().machine_ms,
             )),
             release: env!("CARGO_PKG_VERSION").to_owned(),
             faults: health.faults(),

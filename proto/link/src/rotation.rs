@@ -137,7 +137,7 @@ impl Certificates {
         let mut changes = changes.chain(stream::pending());
         let mut newest = None;
         loop {
-            for warning in self.state().warnings(self.env.unix_ms()) {
+            for warning in self.state().warnings(self.env.wall_time().machine_ms) {
                 tracing::warn!("{warning}");
             }
             let change = self
@@ -177,7 +177,7 @@ impl Certificates {
     fn use_material(&self, material: &TlsMaterial) -> Result<CertificateState, TlsError> {
         check_role(material, &self.role, &self.cluster_id)?;
         let authorities = TlsMaterial::roots(&material.ca_pem)?;
-        let now = unix_time(self.env.unix_ms());
+        let now = unix_time(self.env.wall_time().machine_ms);
         verify(material, authorities, now)?;
         verify_as_server(material, &self.role, now)?;
         let state = CertificateState::of(material)?;

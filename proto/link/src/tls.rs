@@ -147,7 +147,7 @@ pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-/// Adapts a [`Clock`] to rustls.
+/// Adapts a [`Clock`] to rustls. Certificates are issued by the machine's time, so a trial's clock does not apply to them.
 pub(crate) struct CertificateTime(pub(crate) Arc<dyn Clock>);
 
 impl fmt::Debug for CertificateTime {
@@ -158,7 +158,7 @@ impl fmt::Debug for CertificateTime {
 
 impl TimeProvider for CertificateTime {
     fn current_time(&self) -> Option<UnixTime> {
-        let unix_ms = u64::try_from(self.0.unix_ms()).ok()?;
+        let unix_ms = u64::try_from(self.0.wall_time().machine_ms).ok()?;
         Some(UnixTime::since_unix_epoch(Duration::from_millis(unix_ms)))
     }
 }

@@ -6,7 +6,7 @@ use clap::Args;
 use jiff::Timestamp;
 use quorate_client::context::ClockEntry;
 use quorate_link::{CLOCK_SPEED_MAX, SetClock};
-use quorate_proto::program::Program;
+use quorate_proto::{limits::TIME_MS_MAX, program::Program};
 use quorate_shell::{config_file, exit::Failure, ui::time};
 use serde::{Deserialize, Serialize};
 
@@ -51,7 +51,7 @@ pub(crate) struct ShapeArgs {
     pub(super) program: Option<Choice>,
 
     /// The time at which its clock starts, such as 2020-03-09T10:00+09:00 [default: real time]
-    #[arg(long, value_name = "TIME", value_parser = time::parse_instant)]
+    #[arg(long, value_name = "TIME", value_parser = parse_clock)]
     pub(super) clock: Option<Timestamp>,
 
     /// The speed of that clock, relative to real time [default: 1]
@@ -241,11 +241,32 @@ impl Layout {
     }
 }
 
+/// An instant at which the ledger can record sales.
+fn parse_clock(text: &str) -> Result<Timestamp, String> {
+    let start = time::parse_instant(text)?;
+    if !(0..TIME_MS_MAX).contains(&start.as_millisecond()) {
+        return Err("the ledger keeps the years 1970 to 8999".to_owned());
+    }
+    Ok(start)
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::HashSet;
 
     use super::*;
+
+    #[test]
+    fn a_clock_outside_the_ledgers_years_is_refused() {
+        for (text, is_valid) in [
+            ("1969-12-31T23:59Z", false),
+            ("1970-01-01T00:00Z", true),
+            ("8999-12-31T23:59Z", true),
+            ("9001-01-01T00:00Z", false),
+        ] {
+            assert_eq!(parse_clock(text).is_ok(), is_valid, "{text}");
+        }
+    }
 
     #[test]
     fn no_two_processes_share_a_port() {

@@ -228,6 +228,20 @@ fn a_certificate_is_used_once_it_is_valid() {
     }
 }
 
+#[tokio::test]
+async fn the_clock_of_a_trial_does_not_apply_to_certificates() {
+    let (material, real) = (material(&authority(), &NODE), Env::system());
+    for starts_at_ms in [0, quorate_proto::limits::TIME_MS_MAX] {
+        let env = real.on_set_clock(crate::SetClock {
+            starts_at_ms,
+            started_real_ms: real.unix_ms(),
+            speed: 1,
+        });
+        let node = Certificates::new(&material, NODE, "demo", ClientAuth::Required, &env).unwrap();
+        assert!(connects(&node, &node).await, "{starts_at_ms}");
+    }
+}
+
 #[test]
 fn a_process_can_start_with_an_expired_certificate() {
     let authority = authority();

@@ -1,7 +1,7 @@
 # Quorate. `make` without a target lists the targets.
 #
-# All clones of a user share one target directory, and everything is built with one profile, so that RocksDB is compiled
-# only once.
+# All clones of a user share one target directory, and everything that links RocksDB is built with one profile, so that
+# nothing is compiled twice.
 
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
@@ -51,11 +51,18 @@ libraries: ## bundle the browser libraries of the till and the console again, af
 	@cp $(CARGO_TARGET_DIR)/libraries/vendor/{libraries,qr}.js gateway/web/vendor/
 	@sha256sum gateway/web/vendor/{libraries,qr}.js
 
-test: deps ## run everything that CI runs: formatting, linters, all tests
-	@.ci/test
+.PHONY: quick sweeps
+quick: own-target ## test the ledger and the program files, without C++ or a browser; TEST=name runs some
+	@cargo test --locked --quiet --tests $(TEST)
 
-lint: ## lint and type-check scripts, and check the licences of crates; FIX=1 also formats
-	@.ci/lint $(if $(FIX),--fix)
+test: deps ## run all tests but the sweeps; TEST=name runs those whose names contain it
+	@.ci/test $(TEST)
+
+sweeps: deps ## run the long searches: many seeds, and planted bugs
+	@.ci/test --sweeps
+
+lint: $(if $(FIX),,deps) ## check formatting, clippy, scripts and licences; FIX=1 formats instead
+	@.ci/lint-all $(if $(FIX),--fix)
 
 # In a directory that it has used before, Cargo builds a crate against the earlier packages of the same version.
 .PHONY: crates
@@ -189,11 +196,15 @@ chaos-clean: ## remove the mounts and files of chaos runs that were killed
 build: deps ## build the program `quorate`
 	@cargo build --release --locked --workspace --bin quorate
 
-# Also removes what another clone has built. Cargo compares only file times, and would consider it up to date.
 deps: ## install missing build dependencies and compile RocksDB
 	@deploy/install-build-deps.sh
 	@deploy/build-rocksdb.sh
-	@grep -qsxF '$(CURDIR)' $(LAST_CLONE) || { cargo clean --quiet --locked --release --workspace \
+	@$(MAKE) --no-print-directory own-target
+
+.PHONY: own-target
+# Removes what another clone has built. Cargo compares only file times, and would consider it up to date.
+own-target:
+	@grep -qsxF '$(CURDIR)' $(LAST_CLONE) || { cargo clean --quiet --locked --release --workspace && cargo clean --quiet --locked --workspace \
 		&& mkdir -p $(CARGO_TARGET_DIR) && echo '$(CURDIR)' > $(LAST_CLONE); }
 
 clean-demo: ## delete the data of the demo

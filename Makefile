@@ -141,24 +141,24 @@ fuzz: deps ## fuzz every decoder with coverage guidance, FUZZ_TIME seconds each 
 	@tests/fuzz/run.sh
 
 bench: build ## run the benchmarks; writes docs/internals/results/
-	@cargo bench --locked --profile release --bench cluster -- $(BENCH_FLAGS)
-	@cargo bench --locked --profile release --bench lockout
-	@cargo bench --locked --profile release --bench population
-	@cargo bench --locked --profile release --bench recovery -- sizes
-	@cargo bench --locked --profile release --bench recovery -- archiver
-	@cargo bench --locked --profile release --bench register
-	@cargo bench --locked --profile release --bench replicas
-	@cargo bench --locked --profile release --bench scaling
-	@cargo bench --locked --profile release --bench terminals
+	@cargo bench --locked --profile release --workspace --bench cluster -- $(BENCH_FLAGS)
+	@cargo bench --locked --profile release --workspace --bench lockout
+	@cargo bench --locked --profile release --workspace --bench population
+	@cargo bench --locked --profile release --workspace --bench recovery -- sizes
+	@cargo bench --locked --profile release --workspace --bench recovery -- archiver
+	@cargo bench --locked --profile release --workspace --bench register
+	@cargo bench --locked --profile release --workspace --bench replicas
+	@cargo bench --locked --profile release --workspace --bench scaling
+	@cargo bench --locked --profile release --workspace --bench terminals
 	@cargo bench --locked --profile release --package quorate-gateway --bench public
 	@deploy/install-build-deps.sh --browser
 	@web=$$(.ci/need browser) && QUORATE=$(QUORATE) node $$web/bench.mjs $(RESULTS) && tests/bench/stamp.sh $(RESULTS)/pages.md
 
 bench-recovery: build ## measure restore, verify and backup; RECOVERY_FLAGS=archiver measures what the archiver costs
-	@cargo bench --locked --profile release --bench recovery -- $(or $(RECOVERY_FLAGS),sizes)
+	@cargo bench --locked --profile release --workspace --bench recovery -- $(or $(RECOVERY_FLAGS),sizes)
 
 bench-register: build ## import a register beside sales; REGISTER_FLAGS='--rows 20000000' chooses its size
-	@cargo bench --locked --profile release --bench register -- $(REGISTER_FLAGS)
+	@cargo bench --locked --profile release --workspace --bench register -- $(REGISTER_FLAGS)
 
 bench-peers: deps ## compare with PostgreSQL, Redis and etcd; PEERS_FLAGS='--rounds 1 --seconds 3' is quick
 	@cargo build --quiet --locked --release --manifest-path tests/peers/Cargo.toml --target-dir $(CARGO_TARGET_DIR)/peers

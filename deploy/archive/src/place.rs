@@ -73,7 +73,7 @@ pub async fn verify(
     let bar = progress::counter("rows read", backup.manifest.rows(), output);
     let verified = archive.verify(backup, |rows| bar.inc(rows)).await;
     bar.finish_and_clear();
-    Ok(verified.map_err(failure)?)
+    verified.map_err(failure)
 }
 
 /// The exit code and the advice for an error of the archive.

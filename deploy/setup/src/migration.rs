@@ -35,7 +35,7 @@ pub async fn disks(pairs: &[DiskPair], output: Output) -> Result<Vec<MigratedDis
     });
     let migrated = migrated.await;
     bar.finish_and_clear();
-    Ok(migrated.map_err(failure)?)
+    migrated.map_err(failure)
 }
 
 /// Writes a new file `to` with a certificate that gives these roles to the operator of the certificate `from`.

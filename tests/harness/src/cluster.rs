@@ -81,8 +81,6 @@ pub struct ClusterOptions {
     pub serves_tills: bool,
     /// Whether nodes and gateways serve metrics and probes.
     pub serves_metrics: bool,
-    /// Whether the gateways have keys for cards. Releases before 0.3.0 refuse that setting.
-    pub signs_cards: bool,
     /// Data shards.
     pub shards: u32,
     /// Units a week that [`PROGRAM`] allows.
@@ -120,7 +118,6 @@ impl ClusterOptions {
             gateways: 1,
             serves_tills: false,
             serves_metrics: false,
-            signs_cards: false,
             shards: 8,
             limit: 100,
             step_pause_ms: Some(0),
@@ -189,7 +186,7 @@ impl Cluster {
     /// The files cannot be written.
     pub async fn lay_out(options: ClusterOptions) -> anyhow::Result<Self> {
         let env = Env::system();
-        let keys = Keys::new(&options, &env);
+        let keys = Keys::new(&env);
         let lock = take_turn(&env).await?;
         let directory = match &options.directory {
             Some(parent) => {

@@ -49,13 +49,10 @@ pub(super) struct Keys {
 }
 
 impl Keys {
-    pub(super) fn new(options: &ClusterOptions, env: &Env) -> Self {
-        let mut gateways = Secrets::generate(env);
-        if !options.signs_cards {
-            gateways = gateways.without_card_keys();
-        }
+    /// Releases before 0.3.0 refuse card keys, so only a test that needs them adds them.
+    pub(super) fn new(env: &Env) -> Self {
         Self {
-            gateways,
+            gateways: Secrets::generate(env).without_card_keys(),
             device: DeviceKey::generate(env),
         }
     }
@@ -221,7 +218,7 @@ fn gateway(
             behind_tls_proxy: false,
         }),
         secrets: usual.secrets.map(|secrets| SecretFiles {
-            card_keys: secrets.card_keys.filter(|_| options.signs_cards),
+            card_keys: None,
             ..secrets
         }),
         ..usual

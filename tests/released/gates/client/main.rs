@@ -24,6 +24,13 @@ fn programs_for_the_releases_sell() {
         ..ClusterOptions::new(env!("CARGO_BIN_EXE_quorate"))
     };
     with_cluster(options, async |cluster| {
+        for (file, expected) in [
+            ("ca/ca.pem", "ca.pem"),
+            ("operator/operator.pem", "operator/cert.pem"),
+            ("operator/operator.key", "operator/key.pem"),
+        ] {
+            std::fs::copy(cluster.path(file), cluster.path(expected))?;
+        }
         release_b::run(release_b::Setup {
             directory: cluster.path(""),
             gateways: cluster.gateway_addresses(),

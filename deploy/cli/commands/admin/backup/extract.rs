@@ -154,7 +154,7 @@ async fn copy(
             }
             Err(end) => {
                 warn(node, replica.shard, end.map_err(unreadable(node))?);
-                return Ok(writer.finish(rows_total).await.map_err(place::failure)?);
+                return writer.finish(rows_total).await.map_err(place::failure);
             }
         }
     }

@@ -159,11 +159,7 @@ async fn ended_by_damage(cluster: &mut Cluster) -> anyhow::Result<ExitStatus> {
 
 /// The damaged node logs the file and the offset, stops, and is replaced; the others run on.
 async fn damaged_node(cluster: &mut Cluster, extension: &str, seed: u64) -> anyhow::Result<()> {
-    let options = WorkloadOptions {
-        first_citizen: seed << 32,
-        ..WorkloadOptions::new(seed)
-    };
-    let workload = Workload::start(cluster, options)?;
+    let workload = Workload::start(cluster, WorkloadOptions::new(seed))?;
     workload.await_grants(SALES, SALES_TIME_MAX).await?;
     let data = cluster.path("node-2/data");
     // State reaches its files with the next flush.

@@ -160,7 +160,7 @@ mod tests {
             ("https://localhost:4317", None, "traces.ca is missing"),
             ("http://localhost:4317", Some("ca.pem"), "is not https"),
             ("https://localhost:4317", Some("gone.pem"), "gone.pem"),
-            ("https://localhost:4317", Some("LICENSE"), "no usable"),
+            ("https://localhost:4317", Some("Cargo.toml"), "no usable"),
         ] {
             let error = read(endpoint, ca).expect_err(endpoint);
             assert!(

@@ -22,6 +22,9 @@ use crate::{
 /// The shipped program with cards, a register, decimals and a rotation.
 pub const FUEL: &str = "lk-fuel-2026";
 
+/// Relative to the directory of a cluster.
+const CARD_KEYS_FILE: &str = "secrets/card-keys";
+
 /// For one call, on a busy machine.
 const CALL_TIME_MAX: Duration = Duration::from_secs(60);
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
@@ -214,20 +217,31 @@ impl Scheme {
 /// # Errors
 /// A file cannot be written, or a gateway does not start.
 pub async fn give_card_keys(cluster: &mut Cluster) -> anyhow::Result<()> {
-    let keys = cluster.path("secrets/card-keys");
+    let keys = cluster.path(CARD_KEYS_FILE);
     if !keys.exists() {
         key_file::write_key(&keys, &[7; 32])?;
     }
     for index in 0..cluster.gateways.len() {
-        let path = cluster.path(&format!("gateway-{}/gateway.toml", index + 1));
-        let settings = fs::read_to_string(&path)?;
-        if !settings.contains("card_keys") {
-            let with_keys = "[secrets]\ncard_keys = \"../secrets/card-keys\"\n";
-            fs::write(&path, settings.replace("[secrets]\n", with_keys))?;
+        if name_card_keys(cluster, index)? {
             cluster.gateways[index].kill();
             cluster.gateways[index].start(&[])?;
             cluster.await_gateway(index).await?;
         }
     }
     cluster.await_whole().await.map(drop)
+}
+
+/// Names the cluster's card keys, if it has any, in the configuration of the gateway with this index. Returns whether that has changed.
+///
+/// # Errors
+/// The configuration cannot be read or written.
+pub fn name_card_keys(cluster: &Cluster, index: usize) -> anyhow::Result<bool> {
+    let path = cluster.path(&format!("gateway-{}/gateway.toml", index + 1));
+    let settings = fs::read_to_string(&path)?;
+    let is_missing = cluster.path(CARD_KEYS_FILE).exists() && !settings.contains("card_keys");
+    if is_missing {
+        let with_keys = format!("[secrets]\ncard_keys = \"../{CARD_KEYS_FILE}\"\n");
+        fs::write(&path, settings.replace("[secrets]\n", &with_keys))?;
+    }
+    Ok(is_missing)
 }

@@ -19,6 +19,7 @@ use jiff::Timestamp;
 use quorate_harness::{
     cli::Cli,
     cluster::{Cluster, ClusterOptions, Process},
+    scheme::name_card_keys,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -126,7 +127,7 @@ impl Scene {
     /// # Errors
     /// One cannot be started.
     pub fn spawn(&mut self) -> anyhow::Result<()> {
-        self.name_card_keys()?;
+        name_card_keys(&self.cluster, 0)?;
         let once = self.setup.is_new.then_some("--bootstrap");
         for node in &mut self.cluster.nodes {
             node.start(once.as_slice())?;
@@ -215,17 +216,6 @@ impl Scene {
     /// That of `result`.
     pub fn kept_on_failure<T>(&mut self, result: anyhow::Result<T>) -> anyhow::Result<T> {
         result.with_context(|| format!("files and logs: {}", self.cluster.keep().display()))
-    }
-
-    /// Only if the fixture has them: earlier releases refuse the setting.
-    fn name_card_keys(&self) -> anyhow::Result<()> {
-        let file = self.cluster.path("gateway-1/gateway.toml");
-        let text = fs::read_to_string(&file)?;
-        if self.cluster.path("secrets/card-keys").exists() && !text.contains("card_keys") {
-            let named = "[secrets]\ncard_keys = \"../secrets/card-keys\"";
-            fs::write(file, text.replace("[secrets]", named))?;
-        }
-        Ok(())
     }
 
     fn cli(&self, by: &str) -> anyhow::Result<Cli> {

@@ -8,3 +8,4 @@ pub(crate) mod gateway;
 pub(crate) mod manual;
 pub(crate) mod migrate;
 pub(crate) mod node;
+pub(crate) mod version;

@@ -32,7 +32,7 @@ use quorate_trial::{demo, load, replay, sandbox};
 
 use crate::{
     cli::{Cli, Command},
-    commands::{admin, archiver, console, doctor, gateway, manual, migrate, node},
+    commands::{admin, archiver, console, doctor, gateway, manual, migrate, node, version},
     counter::{sale, settle, stock, terminal},
 };
 
@@ -110,7 +110,7 @@ async fn run(cli: Cli, output: Output, env: Env) -> Result<Exit, Failure> {
         Command::Replay(args) => replay::run(args, &common, output, env.clone()).await,
         Command::Sandbox(args) => sandbox::run(args, output, env).await,
         Command::Completions(args) => manual::completions(args, Cli::command(), output),
-        Command::Version => manual::version(&Cli::command(), output),
+        Command::Version => version::run(&Cli::command(), output),
         Command::Man(args) => manual::man(&args, Cli::command()),
     }
 }

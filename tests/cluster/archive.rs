@@ -13,6 +13,7 @@ use quorate_check::{
     history::{Call, Reply},
 };
 use quorate_harness::{
+    cli::Cli,
     cluster::{Cluster, ClusterOptions, Process},
     http::{get, metric},
     shelves::Shelves,
@@ -159,6 +160,8 @@ fn a_destroyed_cluster_is_restored_to_an_instant_between_two_splits_and_to_its_e
         workload.await_grants(SALES, TIME_MAX).await?;
         let mut archiver = Archiver::start(cluster).await?;
         let cli = cluster.cli();
+        let servers = [&cluster.nodes[0], &cluster.gateways[0], &archiver.process];
+        each_logs_its_build(servers, &cli)?;
         let operate = async |arguments: &str| {
             let arguments = format!("admin {arguments} --watch");
             cli.run(0, &arguments.split(' ').collect::<Vec<_>>())?;
@@ -293,4 +296,16 @@ fn the_log_goes_on_without_a_gap_after_an_outage_of_the_store_or_the_gateway() {
             .await
             .map(drop)
     });
+}
+
+fn each_logs_its_build(servers: [&Process; 3], cli: &Cli) -> anyhow::Result<()> {
+    let build = cli.run(0, &["version"])?;
+    let mut line = format!("build version={}", build["version"]);
+    if build["commit"].is_string() {
+        line += &format!(" commit={}", build["commit"]);
+    }
+    for log in servers.map(Process::log) {
+        ensure!(log.contains(&line), "{line} is missing: {log}");
+    }
+    Ok(())
 }

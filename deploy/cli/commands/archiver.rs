@@ -16,6 +16,8 @@ use quorate_shell::{
     ui::output::Output,
 };
 
+use super::version;
+
 #[derive(Args, Debug)]
 pub(crate) struct ArchiverArgs {
     /// The archiver's configuration
@@ -47,5 +49,6 @@ pub(crate) async fn run(
         keep_ms: file.value.keep_ms(),
         metrics_listen: file.value.metrics_listen,
     };
+    version::log();
     archiver::run(archive, settings, context, shutdown).await
 }

@@ -26,6 +26,7 @@ use quorate_shell::{
 use serde_json::json;
 use tokio::sync::oneshot;
 
+use super::version;
 use crate::traces::{self, Service};
 
 #[derive(Args, Debug)]
@@ -54,6 +55,7 @@ pub(crate) async fn run(args: GatewayArgs, output: Output, env: Env) -> Result<E
     process::avoid_huge_pages();
     let file = Arc::new(config::load::<GatewayFile>(&args.config)?);
     let mut config = file.to_config(args.role)?;
+    version::log();
     tracing::info!(
         memory_mib = resources::memory_bytes().map(|bytes| bytes >> 20),
         threads = resources::worker_threads(),

@@ -1,4 +1,4 @@
-//! `quorate completions`, `man` and `version`: what the program says about itself.
+//! `quorate completions` and `man`: what the program says about itself.
 
 use std::{fs, path::PathBuf};
 
@@ -9,12 +9,6 @@ use quorate_shell::{
     ui::output::Output,
 };
 use serde_json::json;
-
-/// The commit of this build, if it is known. Unit tests go without it, so that a commit does not rebuild them.
-#[cfg(not(test))]
-const COMMIT: Option<&str> = quorate_commit::commit!();
-#[cfg(test)]
-const COMMIT: Option<&str> = None;
 
 #[derive(Args, Clone, Copy, Debug)]
 pub(crate) struct CompletionsArgs {
@@ -49,15 +43,5 @@ pub(crate) fn man(args: &ManArgs, program: Command) -> Result<Exit, Failure> {
         .map_err(|error| {
             Failure::usage(format!("cannot write to {}: {error}", directory.display()))
         })?;
-    Ok(Exit::Ok)
-}
-
-pub(crate) fn version(program: &Command, output: Output) -> Result<Exit, Failure> {
-    let value = json!({ "version": program.get_version(), "commit": COMMIT });
-    // Scripts read the version as the second word of the only line.
-    output.print(&value, |_| match COMMIT {
-        Some(commit) => format!("{} ({commit})", program.render_version().trim_end()),
-        None => program.render_version(),
-    })?;
     Ok(Exit::Ok)
 }

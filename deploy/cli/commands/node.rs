@@ -18,6 +18,7 @@ use quorate_shell::{
 use serde_json::json;
 use tokio::sync::oneshot;
 
+use super::version;
 use crate::traces::{self, Service};
 
 #[derive(Args, Debug)]
@@ -75,6 +76,7 @@ pub(crate) async fn run(args: NodeArgs, output: Output, env: Env) -> Result<Exit
             return Ok(());
         };
         // A start that fails prints only its error.
+        version::log();
         log_resources(&caches);
         // Not earlier: the node has to open its own statistics first.
         process::hide_memory(args.parent)?;

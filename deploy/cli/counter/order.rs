@@ -7,7 +7,7 @@ use quorate_proto::{
     quantity::Amount,
     v1::ProgramSummary,
 };
-use quorate_shell::exit::Failure;
+use quorate_shell::{exit::Failure, quantity::Quantity};
 
 #[derive(Args, Debug)]
 pub(crate) struct OrderArgs {
@@ -30,42 +30,6 @@ pub(crate) struct OrderArgs {
     /// One of the program's grounds for an exception; it is recorded and reported
     #[arg(long, value_name = "GROUND")]
     exception: Option<GroundId>,
-}
-
-/// A quantity of a product. The cluster checks the limits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Quantity {
-    /// Every program and every gateway takes these.
-    Whole(u32),
-    Decimal(Amount),
-}
-
-impl Quantity {
-    pub(crate) fn parse(text: &str) -> Result<Self, &'static str> {
-        if let Ok(units) = text.parse() {
-            return Ok(Self::Whole(units));
-        }
-        text.parse::<Amount>().map(Self::from).map_err(|_| {
-            "a quantity is a whole number, 1 or more, or has a point before its decimals, such as 12.5"
-        })
-    }
-
-    pub(crate) const fn amount(self) -> Amount {
-        match self {
-            Self::Whole(units) => Amount::whole(units),
-            Self::Decimal(amount) => amount,
-        }
-    }
-}
-
-impl From<Amount> for Quantity {
-    fn from(amount: Amount) -> Self {
-        if amount == Amount::whole(amount.whole_down()) {
-            Self::Whole(amount.whole_down())
-        } else {
-            Self::Decimal(amount)
-        }
-    }
 }
 
 /// Reads `PRODUCT=N`.
@@ -120,15 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quantities_and_lines_are_read_exactly() {
-        assert_eq!(Quantity::parse("2.0"), Ok(Quantity::Whole(2)));
-        assert_eq!(
-            Quantity::parse("12.345").ok(),
-            "12.345".parse().ok().map(Quantity::Decimal)
-        );
-        for wrong in ["", "-1", "1,5", "1e3", ".5", "NaN"] {
-            assert!(Quantity::parse(wrong).is_err(), "{wrong}");
-        }
+    fn lines_are_read_exactly() {
         let line = parse_line("rice=2.5").map(SaleLine::to_message);
         assert!(line.is_ok_and(|it| it.product == "rice" && it.quantity == "2.5"));
         for wrong in ["rice", "=2", "rice=", "rice=2,5", "Rice!=2"] {

@@ -5,6 +5,7 @@ use quorate_client::{Order, ReadError, RecordedSale, SessionError};
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
+    quantity::with_largest_sale,
     ui::{counter::Counter, show},
 };
 use serde_json::json;
@@ -52,8 +53,13 @@ pub(crate) async fn check(args: SaleArgs, context: &CliContext) -> Result<Exit, 
     };
     let order = typed.under(summary.as_ref())?;
     login.map_err(|error| unanswered(ReadError::Session(error), &order, context))?;
-    let verdict = terminal.check_order(&order, context.time_limit).await;
-    let verdict = verdict.map_err(|error| unanswered(error, &order, context))?;
+    let verdict = match terminal.check_order(&order, context.time_limit).await {
+        Ok(verdict) => verdict,
+        Err(error) => {
+            let failure = unanswered(error, &order, context);
+            return Err(with_largest_sale(failure, program, &terminal, context.time_limit).await);
+        }
+    };
     let (goods, zone) = (goods_of(&order.sale, &terminal), &context.time_zone);
     context.output.print(&goods.with(&verdict), |painter| {
         match summary.as_ref().filter(|it| it.takes_lines()) {
@@ -93,8 +99,11 @@ pub(crate) async fn sell(args: SellArgs, context: &CliContext) -> Result<Exit, F
     let summary = goods::summary(program, &terminal, context).await?;
     let order = typed.to_sell(summary.as_ref(), context)?;
     let request_id = args.request.id(&context.env);
-    let answer = terminal.record_order(request_id, &order, context.time_limit);
-    let answer = answer.await?;
+    let limit = context.time_limit;
+    let answer = match terminal.record_order(request_id, &order, limit).await {
+        Ok(answer) => answer,
+        Err(error) => return Err(with_largest_sale(error.into(), program, &terminal, limit).await),
+    };
     let ticket = args.ticket.of(request_id, &order);
     sold_online(&answer, &order, ticket, json!({}), &terminal, context).await
 }

@@ -3,9 +3,9 @@
 use clap::Args;
 use quorate_client::{Order, StockClient, Terminal};
 use quorate_proto::{ids::RequestId, quantity::Amount, v1::ChangeHeldRequest};
-use quorate_shell::context::CliContext;
+use quorate_shell::{context::CliContext, quantity::Quantity};
 
-use crate::counter::{goods::Goods, order::Quantity};
+use crate::counter::goods::Goods;
 
 #[derive(Args, Clone, Copy, Debug)]
 pub(crate) struct TicketArg {

@@ -12,6 +12,8 @@ use jiff::{
 use crate::table::plain;
 
 const DATE: &str = "a date is written as 2020-03-11";
+/// The error for a date such as 30 February.
+pub const NO_SUCH_DAY: &str = "the calendar has no such day";
 const TIME: &str = "a time is written as 09:05 or 09:05:30";
 const UNCLEAR: &str = "it is unclear which is the month and which is the day: write 2020-03-11";
 const OTHER_WEEKDAY: &str = "the date does not fall on that day of the week";
@@ -180,7 +182,7 @@ fn calendar_date(text: &str, today: Option<Date>) -> Result<Date, &'static str> 
 
 fn of_parts(year: i16, month: i16, day: i16) -> Result<Date, &'static str> {
     let small = |number: i16| i8::try_from(number).map_err(|_| DATE);
-    Date::new(year, small(month)?, small(day)?).map_err(|_| DATE)
+    Date::new(year, small(month)?, small(day)?).map_err(|_| NO_SUCH_DAY)
 }
 
 /// Reads `09:05`, `9:05`, `9:05:30`, `9:05 AM`, `오후 3:05`, `10시 30분`, `오후 3시 반`.

@@ -5,6 +5,8 @@ use jiff::civil::{Date, Time};
 
 use crate::{dates, table::encoding_of};
 
+pub use crate::dates::NO_SUCH_DAY;
+
 /// The text of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Text {
@@ -31,9 +33,11 @@ pub fn text(bytes: &[u8]) -> Result<Text, usize> {
 }
 
 /// Reads `2020-03-11`, `2020. 3. 11.`, `2020년 3월 11일` and other forms that can mean only one day.
-#[must_use]
-pub fn date(text: &str) -> Option<Date> {
-    dates::date(text).ok()
+///
+/// # Errors
+/// What is wrong with the text, such as [`NO_SUCH_DAY`].
+pub fn date(text: &str) -> Result<Date, &'static str> {
+    dates::date(text)
 }
 
 /// Reads `15:05`, `3:05 PM`, `오후 3:05` and similar forms.

@@ -6,6 +6,7 @@ use quorate_proto::{
     limits::{DAY_MS, ENDED_RULE_KEPT_MS},
     program::{CardUse, Program, ProgramError, RuleState},
 };
+use quorate_shell::ui::output::counted;
 
 use crate::{allow::in_entry, remark::Remark, text::listed};
 
@@ -33,9 +34,12 @@ pub(super) fn refusal(error: ProgramError, stored: &Program, wanted: &Program) -
             if was.decimals != is.decimals && listed.is_none_or(|it| it.decimals.is_none()) {
                 "decimals".clone_into(&mut refusal.key);
             }
-            let (unit, decimals) = (was.unit.unwrap_or("pieces"), was.decimals.get());
+            let (unit, decimals) = (
+                was.unit.unwrap_or("pieces"),
+                counted(was.decimals.get(), "decimal"),
+            );
             format!(
-                ", and keep this one in {unit}, with {decimals} decimals and the weight {}",
+                ", and keep this one in {unit}, with {decimals} and the weight {}",
                 was.weight
             )
         }

@@ -97,14 +97,6 @@ pub fn removal(id: &str) -> String {
     format!("- program {id}, and everything that was recorded under it")
 }
 
-/// "1 rule", "2 rules".
-pub fn counted<N: Display + PartialEq + From<u8>>(count: N, noun: &str) -> String {
-    format!(
-        "{count} {noun}{}",
-        if count == N::from(1) { "" } else { "s" }
-    )
-}
-
 /// "a", "a or b", "a, b or c".
 pub fn listed(items: &[impl Display], conjunction: &str) -> String {
     let mut items: Vec<_> = items.iter().map(ToString::to_string).collect();

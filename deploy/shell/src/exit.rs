@@ -11,6 +11,8 @@ use quorate_link::certs::CertificateError;
 use quorate_proto::{ids::RequestId, status::ErrorReason};
 use serde_json::json;
 
+use crate::ui::output::counted;
+
 /// Exit codes. Scripts depend on the numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
@@ -271,13 +273,10 @@ impl From<AdminError> for Failure {
 
 impl From<ImportError> for Failure {
     fn from(error: ImportError) -> Self {
-        let sites_done = error.sites_done;
+        let sites = counted(error.sites_done, "site");
         let refused = matches!(error.source, AdminError::Rejected(_));
         let cause = Self::from(error.source);
-        let what = format!(
-            "the import stopped after {sites_done} sites: {}",
-            cause.what
-        );
+        let what = format!("the import stopped after {sites}: {}", cause.what);
         let failure = Self { what, ..cause };
         match refused {
             true => failure,

@@ -12,6 +12,7 @@ pub mod keys;
 mod log_filter;
 pub mod log_format;
 pub mod process;
+pub mod quantity;
 pub mod sites_file;
 pub mod streams;
 pub mod threads;

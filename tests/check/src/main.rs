@@ -105,7 +105,7 @@ fn check(args: &Args) -> Result<ExitCode, HistoryError> {
     let history = history?;
     let (report, checked) = timed(|| history.check_on(threads));
     match args.output {
-        Format::Table => print_table(&report, read, checked),
+        Format::Table => print_table(&report, &history, read, checked),
         Format::Json => {
             let report = json!({
                 "passed": report.passed(),
@@ -124,7 +124,12 @@ fn check(args: &Args) -> Result<ExitCode, HistoryError> {
     })
 }
 
-fn print_table(report: &Report, read: Duration, checked: Duration) {
+fn print_table(report: &Report, history: &AnyHistory, read: Duration, checked: Duration) {
+    // A product with decimals is counted in its smallest quantity.
+    let units = match history {
+        AnyHistory::Plain(_) => "units",
+        AnyHistory::Extended(_) => "smallest steps",
+    };
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
     let rows: [(&str, String); 11] = [
@@ -134,17 +139,17 @@ fn print_table(report: &Report, read: Duration, checked: Duration) {
         ("shards", report.shards.to_string()),
         (
             "sales granted",
-            format!("{} ({} units)", report.grants, report.units_granted),
+            format!("{} ({} {units})", report.grants, report.units_granted),
         ),
         ("sales denied", report.denials.to_string()),
         (
             "undone",
-            format!("{} ({} units)", report.voids, report.units_voided),
+            format!("{} ({} {units})", report.voids, report.units_voided),
         ),
         (
             "slips",
             format!(
-                "{} ({} units), {} over quota",
+                "{} ({} {units}), {} over quota",
                 report.slips, report.units_on_slips, report.slips_over_quota
             ),
         ),

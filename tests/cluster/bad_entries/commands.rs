@@ -69,7 +69,7 @@ pub(crate) fn wrong_arguments(cluster: &Cluster) -> anyhow::Result<()> {
             split("admin report daily --program soap"),
             "no such program",
         ),
-        (split("admin report daily --from 2020-02-30"), "2020-03-11"),
+        (split("admin report daily --from 2020-02-30"), "no such day"),
         (
             split("admin report daily --from 2020-03-12 --to 2020-03-11"),
             "exchange",

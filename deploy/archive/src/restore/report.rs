@@ -5,7 +5,7 @@ use quorate_backup::Recovery;
 use quorate_proto::admin::{Health, VerifyResponse};
 use quorate_shell::{
     exit::Failure,
-    ui::output::{Output, Style, facts, thousands},
+    ui::output::{Output, Style, counted_as, facts, thousands},
 };
 use serde_json::{Value, json};
 
@@ -86,7 +86,7 @@ fn described(recovery: &Recovery) -> Value {
 }
 
 fn chosen(recovery: &Recovery) -> [(&'static str, String); 4] {
-    let entries = |entries| format!("{} entries", thousands(entries));
+    let entries = |entries| counted_as(entries, "entry", "entries");
     [
         ("cluster", recovery.base().manifest.cluster_id.clone()),
         ("backup", recovery.base().name.clone()),

@@ -11,7 +11,7 @@ use quorate_proto::{
 use quorate_shell::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
-    ui::{output::Style, time},
+    ui::{output::Style, output::counted_as, time},
 };
 use serde_json::json;
 
@@ -104,12 +104,16 @@ async fn verify(known: Option<Known>, context: &CliContext) -> Result<Exit, Fail
     let result = json!({ "entries": number, "erased": erased, "last": last, "fault": fault });
     let erased = match erased {
         0 => String::new(),
-        count => format!("; {count} no longer name their person"),
+        count => format!(
+            "; {} person",
+            counted_as(count, "no longer names its", "no longer name their")
+        ),
     };
+    let entries = counted_as(number, "entry", "entries");
     context.output.print(&result, |painter| match &fault {
         None => format!(
             "{}\nnote the last entry outside the cluster, and pass it to the next check:\n--known {last}",
-            painter.paint(Style::Good, &format!("{number} entries, none changed or removed{erased}"))
+            painter.paint(Style::Good, &format!("{entries}, none changed or removed{erased}"))
         ),
         Some(fault) => painter.paint(Style::Bad, fault),
     })?;

@@ -14,8 +14,7 @@ use clap::{Args, Subcommand};
 use quorate_policy::{
     ProgramInFile, Warning, change,
     stored::{self, Stored},
-    text::{self, counted},
-    yaml,
+    text, yaml,
 };
 use quorate_proto::{
     admin,
@@ -28,7 +27,7 @@ use quorate_shell::{
     ui::{
         json,
         moment::Moment,
-        output::{self, Output, Style},
+        output::{self, Output, Style, counted},
     },
 };
 use serde_json::json;

@@ -8,7 +8,7 @@ use quorate_proto::admin::{
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
-    ui::output::table,
+    ui::output::{counted_as, table},
 };
 
 #[derive(Clone, Copy, Debug, Subcommand)]
@@ -58,14 +58,15 @@ fn describe(upgrade: &Upgrade) -> String {
     } = upgrade;
     let latest = nodes.iter().map(|node| node.last).max().unwrap_or(*current);
     let outdated = nodes.iter().filter(|node| node.last < latest).count();
+    let nodes_do = counted_as(outdated, "node does", "nodes do");
     let next = match (latest > *current, outdated, held) {
         (false, _, false) => "no upgrade is under way".to_owned(),
         (false, _, true) => "held; no node supports a later one".to_owned(),
         (true, 0, _) => format!("every node supports version {latest}: finish the upgrade"),
-        (true, _, true) => format!("held; {outdated} nodes do not support version {latest} yet"),
-        (true, _, false) => format!(
-            "it rises by itself to version {latest}, which {outdated} nodes do not support yet"
-        ),
+        (true, _, true) => format!("held; {nodes_do} not support version {latest} yet"),
+        (true, _, false) => {
+            format!("it rises by itself to version {latest}, which {nodes_do} not support yet")
+        }
     };
     let rows = nodes
         .iter()

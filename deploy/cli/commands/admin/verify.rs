@@ -10,7 +10,7 @@ use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
-        output::{Painter, Style, enum_word, facts, table, thousands},
+        output::{Painter, Style, counted, counted_as, enum_word, facts, table, thousands},
         show,
     },
 };
@@ -112,7 +112,11 @@ fn render(verification: &VerifyResponse, painter: Painter) -> String {
         "shard", "health", "at entry", "replicas", "digest", "grants", "citizens", "",
     ];
     let shards = table(head, &[0, 2, 5, 6], rows);
-    let mut text = format!("{headline}\n{}", totals(verification));
+    let mut text = format!(
+        "{headline}\n{}\n{}",
+        totals(verification),
+        painter.paint(Style::Faint, show::UNITS_NOTE)
+    );
     text.push_str(&format!("\n\n{shards}"));
     if let Some(stock) = &verification.stock
         && !stock.differences.is_empty()
@@ -144,8 +148,12 @@ fn differences(stock: &StockVerification) -> String {
 fn stock_text(stock: &StockVerification) -> String {
     match stock.health() {
         Health::Ok => format!(
-            "{} sites and products agree with the records",
-            thousands(stock.compared)
+            "{} with the records",
+            counted_as(
+                stock.compared,
+                "site and product agrees",
+                "sites and products agree"
+            )
         ),
         health => {
             let health = enum_word(health.as_str_name(), "HEALTH_");
@@ -179,18 +187,18 @@ fn totals(verification: &VerifyResponse) -> String {
         (
             "slips",
             format!(
-                "{} ({} units), {} beyond the ration",
+                "{} ({}), {} beyond the ration",
                 thousands(totals.slips),
-                thousands(totals.units_on_slips),
+                counted(totals.units_on_slips, "unit"),
                 thousands(totals.slips_over_quota)
             ),
         ),
         (
             "undone",
             format!(
-                "{} ({} units)",
+                "{} ({})",
                 thousands(totals.voids),
-                thousands(totals.units_voided)
+                counted(totals.units_voided, "unit")
             ),
         ),
         ("denials", denials),
@@ -203,7 +211,7 @@ fn totals(verification: &VerifyResponse) -> String {
 }
 
 fn register_text(register: &RegisterTotals) -> String {
-    let text = format!("{}: {} rows", register.program, thousands(register.rows));
+    let text = format!("{}: {}", register.program, counted(register.rows, "row"));
     if register.previous_rows == 0 {
         return text;
     }
@@ -264,5 +272,14 @@ mod tests {
         for word in ["P-1", "mask", "-7", "245"] {
             assert!(shown.contains(word), "{word} is missing:\n{shown}");
         }
+    }
+
+    #[test]
+    fn the_sum_of_units_is_explained() {
+        let text = render(&VerifyResponse::default(), Painter::default());
+        assert!(
+            text.contains("\n  units ") && text.contains("2.5 kg count as 25"),
+            "{text}"
+        );
     }
 }

@@ -9,7 +9,7 @@ use quorate_proto::{
 };
 use quorate_shell::ui::{
     json,
-    output::{Painter, Style, facts, table},
+    output::{Painter, Style, counted_as, facts, table},
     show::sale_kind,
     time,
 };
@@ -124,8 +124,7 @@ pub(super) fn product_to_json(
 fn waiting(product: &str, on_hand: Exact, waiting: Waiting, painter: Painter) -> String {
     let slips = match waiting.slips {
         0 => return String::new(),
-        1 => "1 slip waits".to_owned(),
-        slips => format!("{slips} slips wait"),
+        slips => counted_as(slips, "slip waits", "slips wait"),
     };
     let line = format!(
         "{product}: {slips} on this terminal and will change the stock by {:+}, so the shelf should have {}",

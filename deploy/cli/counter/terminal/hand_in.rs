@@ -16,7 +16,7 @@ use quorate_shell::{
     exit::{Exit, Failure},
     ui::{
         json,
-        output::{Painter, table},
+        output::{Painter, counted, table},
         progress,
     },
 };
@@ -52,7 +52,7 @@ struct Pumps {
 impl Pumps {
     fn after(&self, mut text: String) -> String {
         if self.held > 0 {
-            let (held, minutes) = (slip_text::count(self.held), PUMPING_MS / 60_000);
+            let (held, minutes) = (counted(self.held, "slip"), PUMPING_MS / 60_000);
             text = format!(
                 "{}\n\n{held} with --or-less kept for `quorate settle`, for up to {minutes} minutes",
                 text.trim_end()
@@ -110,7 +110,7 @@ pub(super) async fn run(args: HandInArgs, context: &CliContext) -> Result<Exit, 
     }
     if let Some(error) = report.stopped_by {
         let failure = Failure::from(error);
-        let waiting = slip_text::count(report.waiting);
+        let waiting = counted(report.waiting, "slip");
         let what = format!("{waiting} not handed in yet: {}", failure.what);
         let first = failure
             .next

@@ -7,7 +7,7 @@ use quorate_shell::{
     context::CliContext,
     exit::Exit,
     ui::{
-        output::{Painter, Style, table},
+        output::{Painter, Style, counted, table},
         time,
     },
 };
@@ -148,7 +148,7 @@ impl Resent {
     fn summary(&self) -> String {
         format!(
             "{} checked again with the cluster: {} confirmed, {} recovered, {} refused, {} waiting",
-            slip_text::count(self.confirmed + self.slips.len()),
+            counted(self.confirmed + self.slips.len(), "slip"),
             self.confirmed,
             self.count(State::Recovered),
             self.count(State::Refused),

@@ -7,16 +7,17 @@ use quorate_proto::{status::ErrorReason, time::timestamp};
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
+    quantity::with_largest_sale,
     ui::{
         counter, json,
-        output::{Painter, Style, facts},
+        output::{Painter, Style, counted, facts},
         show, time,
     },
 };
 use quorate_terminal::{PaperReceipt, Review, SellError, Sold};
 use serde_json::{Value, json};
 
-use super::{open, resend, slip_text};
+use super::{open, resend};
 use crate::counter::{
     args::{NewRequest, SaleArgs},
     goods::{self, Goods},
@@ -71,10 +72,15 @@ pub(super) async fn run(args: SellArgs, context: &CliContext) -> Result<Exit, Fa
                 .map_err(failure)?,
         )
     } else {
-        terminal
-            .sell_order(request_id, &order, open::patience(context))
-            .await
-            .map_err(failure)?
+        let limit = open::patience(context);
+        match terminal.sell_order(request_id, &order, limit).await {
+            Ok(sold) => sold,
+            Err(error) => {
+                return Err(
+                    with_largest_sale(failure(error), program, terminal.online(), limit).await,
+                );
+            }
+        }
     };
     let receipt = match sold {
         Sold::OnPaper(receipt) => receipt,
@@ -185,7 +191,7 @@ fn in_words(
         ("why", receipt.cause.clone()),
         (
             "waiting",
-            format!("{} to be uploaded", slip_text::count(receipt.waiting)),
+            format!("{} to be uploaded", counted(receipt.waiting, "slip")),
         ),
         (
             "to undo it",

@@ -135,14 +135,6 @@ pub(super) fn number(sequence: u64) -> String {
     }
 }
 
-/// A number of slips, with the noun.
-pub(super) fn count(count: usize) -> String {
-    match count {
-        1 => "1 slip".to_owned(),
-        count => format!("{count} slips"),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -6,7 +6,7 @@ use quorate_shell::{
     exit::{Exit, Failure},
     ui::{
         json,
-        output::{Painter, Style, table},
+        output::{Painter, Style, counted, table},
         show, time,
     },
 };
@@ -88,7 +88,7 @@ fn in_words(slips: &Slips, lines: &Slips, zone: &TimeZone, painter: Painter) -> 
     match slips.waiting() + lines.waiting() {
         0 => text,
         waiting => {
-            let line = format!("{} to be handed in", slip_text::count(waiting));
+            let line = format!("{} to be handed in", counted(waiting, "slip"));
             format!("{text}\n\n{}", painter.paint(Style::Warning, &line))
         }
     }

@@ -49,7 +49,7 @@ impl Conflicts {
     pub(super) fn note(&self) -> Option<String> {
         let more = match self.count - self.listed.len() {
             0 => String::new(),
-            more => format!(", and {more} more pairs"),
+            more => format!(", and {more} more"),
         };
         (self.count > 0).then(|| {
             let lines = self.listed.join(", ");

@@ -41,7 +41,8 @@ impl Findings {
     #[must_use]
     pub fn notes(&self) -> Vec<String> {
         let more = self.note_count - self.notes.len();
-        let more = (more > 0).then(|| format!("and {more} more notes"));
+        let noun = if more == 1 { "note" } else { "notes" };
+        let more = (more > 0).then(|| format!("and {more} more {noun}"));
         let rest = self.gave_up_at.map(|line| {
             format!("the lines after {line} are not read, because none before them is valid")
         });

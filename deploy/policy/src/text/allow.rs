@@ -5,8 +5,9 @@ use quorate_proto::{
     program::{Allowance, Limit, Period, Program, Rule},
     quantity::Amount,
 };
+use quorate_shell::ui::output::counted;
 
-use super::{counted, listed};
+use super::listed;
 
 /// What `show`, `diff` and `explain` call the entry with this index.
 pub fn label(index: usize) -> String {

@@ -7,8 +7,9 @@ use quorate_proto::{
     program::{CardUse, Names, Product, Program, StockLevels},
     quantity::{Amount, Decimals},
 };
+use quorate_shell::ui::output::{counted, counted_as};
 
-use super::{Fact, allow::with_unit, counted, fact};
+use super::{Fact, allow::with_unit, fact};
 
 /// Empty if the program has none of these parts.
 pub(super) fn facts(program: &Program) -> Vec<Fact> {
@@ -93,8 +94,7 @@ fn shape(shape: &Shape) -> String {
         let what = match (kind, most) {
             ('9', _) => counted(most, "digit"),
             ('A', _) => counted(most, "letter"),
-            (_, 1) => "1 letter or digit".to_owned(),
-            _ => format!("{most} letters or digits"),
+            _ => counted_as(most, "letter or digit", "letters or digits"),
         };
         if least == most {
             what

@@ -6,8 +6,9 @@ use jiff::{
     fmt::temporal::Pieces,
     tz::{AmbiguousOffset, TimeZone, TimeZoneDatabase},
 };
+use quorate_files::written::NO_SUCH_DAY;
 
-use super::time::{parse_date, parse_time_of_day};
+use super::time::{begins_with_no_such_day, parse_date, parse_time_of_day};
 
 const HOW: &str =
     "a day and time is written as 2020-03-09T10:00, or with an offset as 2020-03-09T10:00+09:00";
@@ -25,6 +26,9 @@ impl Moment {
     pub fn parse(text: &str) -> Result<Self, &'static str> {
         let text = text.trim();
         let Ok(pieces) = Pieces::parse(text) else {
+            if begins_with_no_such_day(text) {
+                return Err(NO_SUCH_DAY);
+            }
             return in_other_forms(text).map(Self::from).ok_or(HOW);
         };
         let zone = match pieces.to_numeric_offset() {
@@ -108,12 +112,12 @@ mod tests {
         for text in [
             "",
             "15:05",
-            "2020-02-30T10:00",
             "3/9/2020 15:05",
             "2020/3/9 15:05+00:00",
             "2020-03-09T15:05[Asia/Nowhere]",
         ] {
             assert_eq!(Moment::parse(text), Err(HOW), "{text}");
         }
+        assert_eq!(Moment::parse("2020-02-30T10:00"), Err(NO_SUCH_DAY));
     }
 }

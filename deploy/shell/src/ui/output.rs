@@ -182,6 +182,18 @@ pub fn thousands(number: u64) -> String {
     HumanCount(number).to_string()
 }
 
+/// A count with a noun whose plural ends in "s": "1 row", "1,200 rows".
+pub fn counted(count: impl TryInto<u64>, noun: &str) -> String {
+    counted_as(count, noun, &format!("{noun}s"))
+}
+
+/// A count with the words that follow 1, or any other number: "1 row is", "2 rows are".
+pub fn counted_as(count: impl TryInto<u64>, one: &str, many: &str) -> String {
+    let count = count.try_into().unwrap_or_default();
+    let words = if count == 1 { one } else { many };
+    format!("{} {words}", thousands(count))
+}
+
 /// A size with its unit: 1.5 GiB.
 pub fn bytes(number: u64) -> String {
     const UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
@@ -217,6 +229,13 @@ mod tests {
         assert_eq!(bytes(512), "512 B");
         assert_eq!(bytes(1536), "1.5 KiB");
         assert_eq!(bytes(u64::MAX), "16777216.0 TiB");
+    }
+
+    #[test]
+    fn only_one_is_singular() {
+        let rows = [0, 1, 1_200].map(|count| counted(count, "row"));
+        assert_eq!(rows, ["0 rows", "1 row", "1,200 rows"]);
+        assert_eq!(counted_as(1, "row was", "rows were"), "1 row was");
     }
 
     #[test]

@@ -11,9 +11,13 @@ use quorate_proto::{
 };
 
 use crate::ui::{
-    output::{Painter, Style, enum_word, facts, table, thousands},
+    output::{Painter, Style, counted, enum_word, facts, table, thousands},
     time,
 };
+
+/// Explains the ledger's total of units. It is one sum for all programs and products, so it cannot be shown in litres or kilograms.
+pub const UNITS_NOTE: &str =
+    "units are the smallest steps of all products together: with one decimal, 2.5 kg count as 25";
 
 /// Labelled lines that come first among the details of an answer, such as its program.
 pub type Facts = Vec<(&'static str, String)>;
@@ -146,10 +150,11 @@ fn with_details(
         let next = time::day_and_time(verdict.next_eligible_time, zone);
         details.push(("next sale", next));
     }
-    let left = format!("{} of {}", verdict.remaining, verdict.limit);
-    details.push(("left now", left));
-    let window = days(verdict.window_start, verdict.window_end, zone);
-    details.extend(window.map(|days| ("counted", days)));
+    // Without a window there is no ration, as in a closed program.
+    if let Some(days) = days(verdict.window_start, verdict.window_end, zone) {
+        let left = format!("{} of {}", verdict.remaining, verdict.limit);
+        details.extend([("left now", left), ("counted", days)]);
+    }
     ending_with_decision(headline, details, verdict, zone, painter)
 }
 
@@ -177,7 +182,9 @@ pub(super) fn ending_with_decision(
     zone: &TimeZone,
     painter: Painter,
 ) -> String {
-    details.push(("rule", verdict.rule_version.clone()));
+    if !verdict.rule_version.is_empty() {
+        details.push(("rule", verdict.rule_version.clone()));
+    }
     details.push(("decided", time::short(verdict.decided_at, zone)));
     details.push(("position", position(verdict.position)));
     let notes = warnings(&verdict.warnings, painter);
@@ -334,10 +341,7 @@ pub(super) fn position(position: Option<LogPosition>) -> String {
 
 /// A number of units, with the noun.
 pub fn units(quantity: u32) -> String {
-    match quantity {
-        1 => "1 unit".to_owned(),
-        _ => format!("{quantity} units"),
-    }
+    counted(quantity, "unit")
 }
 
 #[cfg(test)]
@@ -388,6 +392,25 @@ note: the ID's check digit does not match: read the card again
   decided    Wed 11 Mar 2020 09:00:00
   position   shard 3, term 1, entry 42, answer 0";
         assert_eq!(check(&denied, 1, Vec::new(), &seoul(), painter), expected);
+    }
+
+    #[test]
+    fn a_closed_program_shows_no_ration_and_no_empty_rule() {
+        let closed = Verdict {
+            decision: Decision::Denied.into(),
+            reason: DenialReason::ProgramClosed.into(),
+            ..Verdict::default()
+        };
+        let text = check(&closed, 1, Vec::new(), &seoul(), Painter::default());
+        let labels = text
+            .lines()
+            .skip(1)
+            .filter_map(|it| it.split_whitespace().next());
+        assert_eq!(
+            labels.collect::<Vec<_>>(),
+            ["decided", "position"],
+            "{text}"
+        );
     }
 
     #[test]

@@ -5,14 +5,18 @@ use std::time::Duration;
 use jiff::{
     SpanRelativeTo, Timestamp,
     civil::{Date, Time},
+    fmt::temporal::Pieces,
     tz::TimeZone,
 };
 use prost_types::Timestamp as Instant;
-use quorate_files::written;
+use quorate_files::written::{self, NO_SUCH_DAY};
 use quorate_proto::{text::narrow, time::instant};
 
 /// A span of time given on the command line.
 pub type Span = Duration;
+
+/// The error for an instant that is too early or too late.
+pub const LEDGER_YEARS: &str = "the ledger keeps the years 1970 to 8999";
 
 /// Korean units of time, and those that the library reads.
 const KOREAN_UNITS: [(&str, &str); 4] = [("시간", "h"), ("분", "m"), ("초", "s"), ("일", "d")];
@@ -40,14 +44,28 @@ pub fn parse_span(text: &str) -> Result<Span, String> {
 
 /// Parses "2020-03-09T10:00+09:00".
 pub fn parse_instant(text: &str) -> Result<Timestamp, String> {
-    plain(text)
-        .parse()
-        .map_err(|_| "an instant is written with its offset, as 2020-03-09T10:00+09:00".to_owned())
+    let text = plain(text);
+    text.parse().map_err(|_| {
+        let why = match Pieces::parse(&text).map(|pieces| pieces.offset().is_some()) {
+            Ok(true) => LEDGER_YEARS,
+            Ok(false) => "an instant is written with its offset, as 2020-03-09T10:00+09:00",
+            Err(_) if begins_with_no_such_day(&text) => NO_SUCH_DAY,
+            Err(_) => "an instant is a day, a time from 00:00 to 23:59, and an offset, as in 2020-03-09T10:00+09:00",
+        };
+        why.to_owned()
+    })
+}
+
+/// Whether the text is, or begins with, a date such as 30 February.
+pub(super) fn begins_with_no_such_day(text: &str) -> bool {
+    let ends = text.match_indices([' ', 'T']).map(|(at, _)| at);
+    ends.chain([text.len()])
+        .any(|end| parse_date(&text[..end]) == Err(NO_SUCH_DAY))
 }
 
 /// Parses "2020-03-11", and the other forms that tables may have.
 pub fn parse_date(text: &str) -> Result<Date, &'static str> {
-    written::date(&plain(text)).ok_or("a date is written as 2020-03-11")
+    written::date(&plain(text))
 }
 
 /// Parses "15:05", and the other forms that tables may have.
@@ -115,8 +133,21 @@ mod tests {
     fn instants_have_an_offset() {
         let instant = parse_instant("2020-03-09T10:00+09:00").unwrap();
         assert_eq!(instant.to_string(), "2020-03-09T01:00:00Z");
-        for text in ["2020-03-09T10:00", "tomorrow", ""] {
-            assert!(parse_instant(text).is_err(), "{text:?}");
+    }
+
+    #[test]
+    fn the_fault_of_an_instant_is_named() {
+        for (text, cause) in [
+            ("2020-03-09T10:00", "with its offset"),
+            ("2026-02-30T10:00+09:00", "no such day"),
+            ("2026-13-01 10:00Z", "no such day"),
+            ("2026-02-28T25:00+09:00", "00:00 to 23:59"),
+            ("9999-12-31T23:59Z", "1970 to 8999"),
+            ("tomorrow", "a day, a time"),
+            ("", "a day, a time"),
+        ] {
+            let error = parse_instant(text).unwrap_err();
+            assert!(error.contains(cause), "{text:?}: {error}");
         }
     }
 
@@ -131,9 +162,10 @@ mod tests {
         ] {
             assert_eq!(parse_date(text), Ok(Date::constant(2020, 3, 11)), "{text}");
         }
-        for wrong in ["11.3.2020", "2020-03-11T10:00", "today", "2020-02-30"] {
+        for wrong in ["11.3.2020", "2020-03-11T10:00", "today"] {
             assert!(parse_date(wrong).is_err(), "{wrong}");
         }
+        assert_eq!(parse_date("2020-02-30"), Err(NO_SUCH_DAY));
     }
 
     #[test]

@@ -14,7 +14,12 @@ use quorate_proto::{
     v1::{GetStockRequest, ReceiveStockRequest, SetHeldRequest, SetNoticeRequest},
 };
 use quorate_setup::founding::Founder;
-use quorate_shell::{context::CliContext, exit::Failure, files, sites_file};
+use quorate_shell::{
+    context::CliContext,
+    exit::Failure,
+    files, sites_file,
+    ui::output::{counted, counted_as},
+};
 use quorate_workload::{Holder, examples};
 
 use super::{
@@ -241,7 +246,11 @@ async fn await_health(
         .next("see the logs of the nodes")
     })?;
     let shards = status.shards.iter().filter(|shard| shard.shard != 0);
-    step.done(&format!("{} shards have leaders", shards.count()));
+    step.done(&counted_as(
+        shards.count(),
+        "shard has a leader",
+        "shards have leaders",
+    ));
     Ok(status)
 }
 
@@ -287,9 +296,8 @@ async fn put_program(
     }
     let program = quorate_policy::load(&layout.program_file())?;
     founder.apply_program(&(&program).into()).await?;
-    let rules = program.rules().len();
-    let plural = if rules == 1 { "" } else { "s" };
-    step.done(&format!("program {}: {rules} rule{plural}", program.id()));
+    let rules = counted(program.rules().len(), "rule");
+    step.done(&format!("program {}: {rules}", program.id()));
     Ok(())
 }
 

@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use quorate_client::{AdminClient, Operator};
 use quorate_proto::{
     admin::{ImportRegisterRequest, IssueCardsRequest},
+    limits::DAY_MS,
     program::Program,
     register::Entitlement,
 };
@@ -24,8 +25,6 @@ use super::{
 pub(crate) const HOLDERS_FILE: &str = "holders.csv";
 pub(crate) const CARDS_FILE: &str = "cards.csv";
 pub(crate) const SHEET_FILE: &str = "cards.html";
-
-const DAY_MS: i64 = 24 * 3600 * 1000;
 
 /// Returns the text of each holder's valid card; none if the program has no cards.
 pub(crate) async fn fill(

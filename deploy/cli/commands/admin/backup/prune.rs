@@ -4,15 +4,14 @@ use clap::Args;
 use quorate_archive::place::{self, ArchiveArgs};
 use quorate_backup::{BackupError, Pruned};
 use quorate_link::Env;
+use quorate_proto::limits::DAY_MS;
 use quorate_shell::{
     exit::{Exit, Failure},
-    ui::output::{Output, Painter, Style, facts, thousands},
+    ui::output::{Output, Painter, Style, counted, facts, thousands},
 };
 use serde_json::json;
 
 use super::{shown, utc};
-
-const DAY_MS: i64 = 86_400_000;
 
 const VERSIONS_REMAIN: &str = "the bucket keeps deleted objects as older versions, which may be locked: their personal data \
     exists until a lifecycle rule removes them (docs/operating/object-stores.md)";
@@ -59,8 +58,7 @@ fn text(pruned: &Pruned, dry_run: bool, painter: Painter) -> String {
     let verb = if dry_run { "would delete" } else { "deleted" };
     let headline = match pruned.backups.len() {
         0 => "no backup has expired".to_owned(),
-        1 => format!("{verb} 1 backup"),
-        count => format!("{verb} {count} backups"),
+        count => format!("{verb} {}", counted(count, "backup")),
     };
     let mut lines = vec![painter.paint(Style::Good, &headline)];
     lines.extend(pruned.backups.iter().map(|name| format!("  {name}")));

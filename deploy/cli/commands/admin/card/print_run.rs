@@ -12,7 +12,7 @@ use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
-        output::{Painter, Style, thousands},
+        output::{Painter, Style, counted_as, thousands},
         progress,
     },
 };
@@ -177,9 +177,8 @@ impl Tally {
         let mut lines = vec![if self.issued == 0 {
             painter.paint(Style::Bad, "no card was issued: the table has no valid ID")
         } else {
-            let plural = if self.issued == 1 { " is" } else { "s are" };
-            let (count, files) = (thousands(self.issued), files.join(" and "));
-            painter.paint(Style::Good, &format!("{count} card{plural} in {files}"))
+            let cards = counted_as(self.issued, "card is", "cards are");
+            painter.paint(Style::Good, &format!("{cards} in {}", files.join(" and ")))
         }];
         if self.without_class > 0 {
             let count = thousands(self.without_class);

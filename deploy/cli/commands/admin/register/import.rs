@@ -19,7 +19,7 @@ use quorate_shell::{
     exit::{Exit, Failure},
     process,
     ui::{
-        output::{Painter, Style, facts, table, thousands},
+        output::{Painter, Style, counted, counted_as, facts, table, thousands},
         progress, time,
     },
 };
@@ -255,8 +255,8 @@ impl Report {
             return cause;
         }
         let what = format!(
-            "the import stopped after {} rows: {}",
-            thousands(self.valid),
+            "the import stopped after {}: {}",
+            counted(self.valid, "row"),
             cause.what
         );
         let (dated, line) = (&self.dated, self.next_line);
@@ -266,10 +266,11 @@ impl Report {
     }
 
     fn render(&self, painter: Painter) -> String {
-        let (rows, program) = (thousands(self.valid), &self.program);
+        let program = &self.program;
         let mut about = vec![("dated", self.dated.clone())];
         let headline = if self.dry_run {
-            format!("dry run: {rows} rows are valid for {program}; nothing was changed")
+            let rows = counted_as(self.valid, "row is", "rows are");
+            format!("dry run: {rows} valid for {program}; nothing was changed")
         } else {
             about.extend([
                 ("added", thousands(self.added)),
@@ -277,7 +278,8 @@ impl Report {
                 ("unchanged", thousands(self.unchanged)),
                 ("outdated", thousands(self.outdated)),
             ]);
-            format!("{rows} rows were imported into the register of {program}")
+            let rows = counted_as(self.valid, "row was", "rows were");
+            format!("{rows} imported into the register of {program}")
         };
         about.push(("left out", thousands(self.left_out_count)));
         let mut text = format!(

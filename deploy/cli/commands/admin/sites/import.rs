@@ -12,7 +12,7 @@ use quorate_shell::{
     sites_file,
     ui::{
         json,
-        output::{Painter, Style, facts, table, thousands},
+        output::{Painter, Style, counted, counted_as, facts, table, thousands},
         progress,
     },
 };
@@ -108,11 +108,12 @@ fn render(
     let [added, replaced, unchanged] =
         [answer.added, answer.replaced, answer.unchanged].map(u64::from);
     let bad_rows = &file.bad_rows;
-    let count = thousands(added + replaced + unchanged);
+    let count = added + replaced + unchanged;
     let headline = if is_dry_run {
-        format!("dry run: {count} sites would be in place; nothing was changed")
+        let sites = counted(count, "site");
+        format!("dry run: {sites} would be in place; nothing was changed")
     } else {
-        format!("{count} sites are in place")
+        format!("{} in place", counted_as(count, "site is", "sites are"))
     };
     let mut text = painter.paint(Style::Good, &headline);
     text.push('\n');

@@ -1,10 +1,7 @@
 //! An explanation as a verdict of the contract, and as text. Both show the ration before the sale. Pure.
 
 use quorate_core::ledger::{Explanation, Situation};
-use quorate_policy::text::{
-    allow::{self, with_unit},
-    counted,
-};
+use quorate_policy::text::allow::{self, with_unit};
 use quorate_proto::{
     ids::ProductId,
     program::Program,
@@ -13,7 +10,7 @@ use quorate_proto::{
     v1::{self, Decision, Verdict},
 };
 use quorate_shell::ui::{
-    output::{self, Painter, Style},
+    output::{self, Painter, Style, counted},
     time,
 };
 

@@ -18,10 +18,9 @@ use quorate_proto::{
 };
 use quorate_shell::{
     exit::Failure,
+    quantity::Quantity,
     ui::{moment::Moment, time},
 };
-
-use crate::counter::order::Quantity;
 
 #[derive(Args, Debug)]
 pub(super) struct SituationArgs {

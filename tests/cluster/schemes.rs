@@ -5,6 +5,7 @@ use std::{fs, time::Duration};
 use anyhow::{Context as _, ensure};
 use quorate_check::{AnyHistory, Report, extended::history::Outcome};
 use quorate_harness::{
+    citizens,
     cli::Cli,
     cluster::{Cluster, ClusterOptions},
     judge::{judge, judge_file},
@@ -15,7 +16,7 @@ use quorate_harness::{
 };
 use quorate_policy::shipped;
 use quorate_workload::Holders;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::PROGRAM;
 
@@ -28,6 +29,10 @@ const UNUSUAL: [&str; 2] = [
     "id: milk\ntime_zone: UTC\nid_schemes: [KR-RRN]\ncards: optional\n\
      rules: [{id: a, from: 2024-01-01T00:00, limit: 3, limits: [{born: '1980..', limit: 5}], largest_sale: 5, window: calendar-week}]",
 ];
+
+/// A ration below one unit.
+const OIL: &str = "id: oil\ntime_zone: UTC\nid_schemes: [TW-NID]\nunit: L\ndecimals: 2\n\
+    rules: [{id: a, from: 2024-01-01T00:00, largest_sale: 4, allow: [{amount: 0.5, per: week}]}]";
 
 #[test]
 fn every_program_sells_and_its_histories_pass() {
@@ -47,6 +52,8 @@ fn every_program_sells_and_its_histories_pass() {
             played.await.context(name)?;
         }
         a_real_row_stays(cluster)?;
+        invalid_requests_are_explained(cluster)?;
+        quantities_are_exact(cluster).await?;
         outside_a_trial(cluster)
     });
 }
@@ -118,6 +125,58 @@ fn a_real_row_stays(cluster: &Cluster) -> anyhow::Result<()> {
         (checked.grants, checked.denials, checked.known_before) == (19, 1, 1),
         "{played}"
     );
+    Ok(())
+}
+
+fn invalid_requests_are_explained(cluster: &Cluster) -> anyhow::Result<()> {
+    let cli = cluster.cli();
+    for (options, cause) in [
+        (
+            "--program=lk-fuel-2026 --qty=500",
+            "one sale may have at most",
+        ),
+        ("--program=nope", "choose one with --program"),
+    ] {
+        let line = format!("load --count=5 {options}");
+        let played = cli.run(2, &line.split(' ').collect::<Vec<_>>())?;
+        let why = played["nothing_granted"].as_str().unwrap_or_default();
+        ensure!(why.contains(cause), "{played}");
+    }
+    let id = citizens::number(1);
+    for command in ["check", "sell", "terminal sell"] {
+        let line = format!("{command} {id} --program=mask --qty=11");
+        let error = cli.error(2, &line.split(' ').collect::<Vec<_>>())?;
+        ensure!(error.contains("one sale may have at most 10\""), "{error}");
+    }
+    let error = cli.error(2, &["load", "--program=mask", "--qty=0.5"])?;
+    ensure!(error.contains("--qty must be a whole number"), "{error}");
+    Ok(())
+}
+
+async fn quantities_are_exact(cluster: &mut Cluster) -> anyhow::Result<()> {
+    let path = cluster.path("oil.yaml");
+    fs::write(&path, OIL)?;
+    Scheme::install(cluster, Some(&scheme::read(&path.to_string_lossy())?)).await?;
+    for (first, quantity, sold, units, below) in [(0, "1", "2.5", 3, 5), (10, "0.25", "1.25", 2, 0)]
+    {
+        let options =
+            format!("--program=oil --count=5 --first-citizen={first} --qty={quantity} --verify");
+        let (played, _) = load(cluster, &options)?;
+        ensure!(
+            played["goods"] == json!([{"product": "oil", "quantity": sold, "unit": "L"}])
+                && played["sales"]["units"] == units
+                && played["below_qty"] == below
+                && played["verify"]["agrees"] == true
+                && played["history"].is_string(),
+            "{played}"
+        );
+    }
+    let (played, _) = load(
+        cluster,
+        "--program=oil --count=5 --first-citizen=20 --qty=3",
+    )?;
+    let why = played["nothing_granted"].as_str().unwrap_or_default();
+    ensure!(why.ends_with("more than 0.5 left; lower --qty"), "{played}");
     Ok(())
 }
 

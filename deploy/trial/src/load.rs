@@ -10,6 +10,7 @@ mod customers;
 mod history;
 mod in_doubt;
 mod morning;
+mod nothing_granted;
 mod pace;
 mod plan;
 mod player;
@@ -97,7 +98,8 @@ pub async fn run(args: LoadArgs, context: &CliContext) -> Result<Exit, Failure> 
             Totals::between(&before, &after),
         )
     });
-    let report = Report::new(&args, seed, &played, &testbed.customers, comparison);
+    let why = nothing_granted::why(&played, &testbed).await;
+    let report = Report::new(&args, seed, &played, &testbed.customers, comparison, why);
     context
         .output
         .print(&report, |painter| report.render(painter))?;
@@ -125,7 +127,7 @@ fn plan(
     match args.profile {
         Profile::Steady => {
             let checks = args.checks.unwrap_or(0.0);
-            let steady = Steady::new(seed, sites, customers.count, args.qty, checks);
+            let steady = Steady::new(seed, sites, customers.count, args.qty.amount(), checks);
             Ok((Box::new(steady), None, args.count.map(NonZeroU64::get)))
         }
         Profile::Morning => {

@@ -4,7 +4,10 @@ use std::{num::NonZeroU64, path::PathBuf};
 
 use clap::{Args, ValueEnum};
 use quorate_proto::ids::ProgramId;
-use quorate_shell::ui::time::{self, Span};
+use quorate_shell::{
+    quantity::Quantity,
+    ui::time::{self, Span},
+};
 use quorate_workload::people::PERSONS_MAX;
 
 /// The duration of a steady load without `--duration`.
@@ -56,9 +59,10 @@ pub struct LoadArgs {
     #[arg(long, value_name = "SHARE", value_parser = parse_share)]
     pub(super) checks: Option<f64>,
 
-    /// Units of a sale or check; a morning chooses its own
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    pub(super) qty: u32,
+    /// Units of a sale or check, with decimals if the products have any. Up to 1, a smaller ration is bought whole. A morning
+    /// chooses its own
+    #[arg(long, value_name = "N", default_value = "1", value_parser = Quantity::parse)]
+    pub(super) qty: Quantity,
 
     /// Size of the population; only as many as the load can reach are put into the register
     #[arg(long, value_name = "N", default_value_t = 1_000_000, value_parser = clap::value_parser!(u64).range(1..=PERSONS_MAX))]
@@ -84,7 +88,7 @@ pub struct LoadArgs {
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=64))]
     pub threads: u16,
 
-    /// Write every call and its answer to this file, as JSON lines, and list every person at the end
+    /// Write every call and its answer to this file, as JSON lines for `quorate-check`, and list every person at the end
     #[arg(long, value_name = "FILE")]
     pub(super) history: Option<PathBuf>,
 

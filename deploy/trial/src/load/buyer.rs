@@ -2,12 +2,11 @@
 
 use std::{sync::OnceLock, time::Duration};
 
-use quorate_client::{
-    Outage, ReadError, Rejection, SessionError, Terminal, WriteError, new_request_id,
-};
+use quorate_client::{Outage, ReadError, SessionError, Terminal, WriteError, new_request_id};
 use quorate_proto::{ids::RequestId, status::ErrorReason, v1::RecordResponse};
+use quorate_workload::Sale;
 
-use super::{in_doubt::InDoubt, plan::Order, results::Results};
+use super::{in_doubt::InDoubt, plan::Order, results::Results, tally::Tally};
 
 /// One order at one terminal.
 pub(super) struct Buyer<'a> {
@@ -35,9 +34,12 @@ impl Buyer<'_> {
                 sale.checked(by, &answer)
             });
         }
-        results.count(|tally| match &answer {
+        self.count(&sale, |tally| match &answer {
             Ok(verdict) => tally.checked(verdict, sale.goods, results.latency(start, end)),
-            Err(error) => tally.failed(read_cause(error)),
+            Err(ReadError::Rejected(rejection)) => tally.rejected(rejection),
+            Err(ReadError::Session(error)) => tally.failed(session_cause(error)),
+            Err(ReadError::Unavailable(outage)) => tally.failed(unavailable(outage)),
+            Err(ReadError::Malformed(_)) => tally.failed("MALFORMED_ANSWER"),
         });
         if let Err(ReadError::Unavailable(outage)) = &answer {
             self.note(outage);
@@ -61,13 +63,15 @@ impl Buyer<'_> {
                 sale.recorded(by, request_id, &answer)
             });
         }
-        results.count(|tally| match &answer {
+        self.count(&sale, |tally| match &answer {
             Ok(answer) => {
                 let latency = results.latency(start, end);
                 tally.sold(answer, self.site, sale.goods, latency);
             }
             Err(WriteError::OutcomeUnknown { .. }) => tally.unknown += 1,
-            Err(error) => tally.failed(write_cause(error)),
+            Err(WriteError::Rejected(rejection)) => tally.rejected(rejection),
+            Err(WriteError::Session(error)) => tally.failed(session_cause(error)),
+            Err(WriteError::Unavailable(outage)) => tally.failed(unavailable(outage)),
         });
         match answer {
             Ok(answer) => Some((request_id, answer)),
@@ -86,6 +90,13 @@ impl Buyer<'_> {
             }
             Err(_) => None,
         }
+    }
+
+    fn count(&self, sale: &Sale, answer: impl FnOnce(&mut Tally)) {
+        self.results.count(|tally| {
+            tally.lowered += u64::from(sale.is_lowered);
+            answer(tally);
+        });
     }
 
     fn note(&self, outage: &Outage) {
@@ -123,33 +134,11 @@ impl Buyer<'_> {
     }
 }
 
-fn read_cause(error: &ReadError) -> &'static str {
-    match error {
-        ReadError::Rejected(rejection) => rejected(rejection),
-        ReadError::Session(error) => session_cause(error),
-        ReadError::Unavailable(outage) => unavailable(outage),
-        ReadError::Malformed(_) => "MALFORMED_ANSWER",
-    }
-}
-
-fn write_cause(error: &WriteError) -> &'static str {
-    match error {
-        WriteError::Rejected(rejection) => rejected(rejection),
-        WriteError::Session(error) => session_cause(error),
-        WriteError::Unavailable(outage) => unavailable(outage),
-        WriteError::OutcomeUnknown { .. } => ErrorReason::OutcomeUnknown.name(),
-    }
-}
-
 fn session_cause(error: &SessionError) -> &'static str {
     match error {
         SessionError::Rejected(_) => "LOGIN_REFUSED",
         SessionError::Unavailable(_) | SessionError::Malformed(_) => "LOGIN_NOT_ANSWERED",
     }
-}
-
-fn rejected(rejection: &Rejection) -> &'static str {
-    rejection.reason.map_or("REFUSED", ErrorReason::name)
 }
 
 /// Without a reason, no gateway answered.

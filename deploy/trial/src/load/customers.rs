@@ -11,7 +11,12 @@ use quorate_proto::{
     limits::RULE_LIMIT_MAX,
     program::{Program, ProgramDraft, sample},
 };
-use quorate_shell::{context::CliContext, exit::Failure, ui::progress};
+use quorate_shell::{
+    context::CliContext,
+    exit::Failure,
+    quantity::Quantity,
+    ui::{output::counted, progress},
+};
 use quorate_workload::{EnrolError, Holders};
 
 use super::{
@@ -66,6 +71,9 @@ impl Customers {
                 )),
             ),
         };
+        if args.profile == Profile::Steady {
+            ensure_they_take(args.qty, &holders, stand_ins.as_deref())?;
+        }
         let ids = holders.count();
         if args.first_citizen >= ids {
             return Err(
@@ -97,9 +105,10 @@ impl Customers {
         if !self.holders.need_enrolment() {
             return Ok(());
         }
-        context
-            .output
-            .print_progress(&format!("enrolling {} invented holders", self.count));
+        context.output.print_progress(&format!(
+            "enrolling {}",
+            counted(self.count, "invented holder")
+        ));
         let (operator, time_limit) = (context.operator()?, context.full_read_time_limit());
         let bar = progress::counter("holders", self.count, context.output);
         let enrolled = self
@@ -110,6 +119,32 @@ impl Customers {
         self.registered_before = enrolled.map_err(not_enrolled)?;
         Ok(())
     }
+}
+
+/// Refuses a quantity with more decimals than one of the holders' products has.
+fn ensure_they_take(
+    quantity: Quantity,
+    holders: &Holders,
+    stand_ins: Option<&str>,
+) -> Result<(), Failure> {
+    let Quantity::Decimal(amount) = quantity else {
+        return Ok(());
+    };
+    if let Some(why) = stand_ins {
+        return Err(Failure::usage(format!(
+            "--qty must be a whole number. {why}"
+        )));
+    }
+    holders.products().try_for_each(|product| {
+        let steps = holders
+            .program()
+            .measure(Some(product))
+            .decimals
+            .steps(amount);
+        steps
+            .map(drop)
+            .map_err(|error| Failure::usage(format!("for product {product}, --qty {error}")))
+    })
 }
 
 /// The failure of a command whose invented holders were not enrolled.

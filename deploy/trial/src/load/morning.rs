@@ -8,6 +8,7 @@ use std::{
     collections::{BTreeSet, BinaryHeap},
 };
 
+use quorate_proto::quantity::Amount;
 use quorate_workload::prng::Prng;
 
 use super::plan::{Act, Order, Plan, Visit};
@@ -149,7 +150,7 @@ impl Morning {
         };
         Order {
             person,
-            quantity: quantity.min(self.quantity_max),
+            quantity: Amount::whole(quantity.min(self.quantity_max)),
             act,
         }
     }

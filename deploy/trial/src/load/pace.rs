@@ -106,13 +106,15 @@ impl Schedule {
 
 #[cfg(test)]
 mod tests {
+    use quorate_proto::quantity::Amount;
+
     use super::*;
     use crate::load::plan::Steady;
 
     const SECOND: Duration = Duration::from_secs(1);
 
     fn feed(schedule: Schedule) -> Feed {
-        Feed::new(Box::new(Steady::new(1, 1, 10, 1, 0.0)), schedule)
+        Feed::new(Box::new(Steady::new(1, 1, 10, Amount::ONE, 0.0)), schedule)
     }
 
     #[test]

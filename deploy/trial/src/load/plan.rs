@@ -1,5 +1,6 @@
 //! The requests of a load. They depend on the seed only, not on the answers or the number of clients.
 
+use quorate_proto::quantity::Amount;
 use quorate_workload::prng::Prng;
 
 /// One customer at a site, with one order or, for a family, several.
@@ -15,7 +16,7 @@ pub(crate) struct Visit {
 pub(crate) struct Order {
     /// Index into the population.
     pub(crate) person: u64,
-    pub(crate) quantity: u32,
+    pub(crate) quantity: Amount,
     pub(crate) act: Act,
 }
 
@@ -49,7 +50,7 @@ pub(crate) struct Steady {
     prng: Prng,
     sites: u64,
     persons: u64,
-    quantity: u32,
+    quantity: Amount,
     check_share: f64,
     next_person: u64,
 }
@@ -59,7 +60,7 @@ impl Steady {
         seed: u64,
         sites: usize,
         persons: u64,
-        quantity: u32,
+        quantity: Amount,
         check_share: f64,
     ) -> Self {
         Self {
@@ -98,7 +99,7 @@ mod tests {
 
     #[test]
     fn a_steady_load_cycles_through_the_people() {
-        let mut plan = Steady::new(1, 4, 3, 2, 0.0);
+        let mut plan = Steady::new(1, 4, 3, Amount::ONE, 0.0);
         let persons: Vec<_> = (0..7)
             .filter_map(|_| plan.next_visit())
             .map(|visit| visit.orders[0].person)
@@ -108,7 +109,7 @@ mod tests {
 
     #[test]
     fn checks_take_their_share() {
-        let mut plan = Steady::new(1, 4, 1_000, 1, 0.25);
+        let mut plan = Steady::new(1, 4, 1_000, Amount::ONE, 0.25);
         let checks = (0..10_000)
             .filter_map(|_| plan.next_visit())
             .filter(|visit| visit.orders[0].act == Act::Check)

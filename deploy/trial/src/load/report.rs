@@ -3,10 +3,14 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use quorate_check::saturation::is_saturated;
-use quorate_proto::{status::ErrorReason, v1::DenialReason};
+use quorate_proto::status::ErrorReason;
 use quorate_shell::{
     exit::Exit,
-    ui::output::{Painter, Style, facts, table, thousands},
+    ui::{
+        counter::with_unit,
+        output::{Painter, Style, counted, facts, table, thousands},
+        show::UNITS_NOTE,
+    },
 };
 use serde::Serialize;
 
@@ -52,14 +56,33 @@ pub(super) struct Report {
     verify: Option<Comparison>,
     /// All answers.
     answered: u64,
-    /// Why every answer was a denial; `None`: something was granted, or nothing was answered.
+    /// Why no request was granted; `None`: one was, or may have been.
     nothing_granted: Option<String>,
+    /// What the granted sales contain.
+    goods: Vec<Sold>,
+    /// Whether `goods` says more than the units of the sales do.
+    #[serde(skip)]
+    takes_lines: bool,
+    /// Requests for less than `--qty`.
+    below_qty: u64,
+    /// The file with the history; `None`: not requested.
+    history: Option<String>,
+}
+
+/// The exact quantity of one product.
+#[derive(Serialize)]
+struct Sold {
+    product: String,
+    quantity: String,
+    /// Empty: pieces.
+    unit: String,
 }
 
 /// Calls of one kind that were answered.
 #[derive(Serialize)]
 struct Calls {
     granted: u64,
+    /// Of all products together, rounded up to a whole number.
     units: u64,
     denied: BTreeMap<&'static str, u64>,
     /// Answers inside the measured time; the next two fields are about these.
@@ -91,7 +114,7 @@ impl Calls {
         let measured = answers.measured();
         Self {
             granted: answers.granted,
-            units: answers.units,
+            units: answers.units(),
             denied: answers
                 .denied
                 .iter()
@@ -115,6 +138,7 @@ impl Report {
         played: &Played,
         customers: &Customers,
         verify: Option<Comparison>,
+        nothing_granted: Option<String>,
     ) -> Self {
         let tally = &played.tally;
         let cores = ratio(played.processor.as_secs_f64(), played.wall.as_secs_f64());
@@ -122,6 +146,8 @@ impl Report {
         // A closed loop is never late: it sends less instead.
         let saturated =
             late.is_some_and(|late| is_saturated(cores / f64::from(args.threads), late));
+        // A morning ignores `--qty`, and under a closed program there is no ration to compare it with.
+        let shows_lowered = args.profile == Profile::Steady && nothing_granted.is_none();
         Self {
             profile: match args.profile {
                 Profile::Steady => "steady",
@@ -152,7 +178,11 @@ impl Report {
             not_answered: tally.not_answered.clone(),
             verify,
             answered: tally.answered(),
-            nothing_granted: nothing_granted(tally, customers.stand_ins.as_deref()),
+            nothing_granted,
+            goods: goods(tally, customers),
+            takes_lines: customers.holders.program().takes_lines(),
+            below_qty: if shows_lowered { tally.lowered } else { 0 },
+            history: args.history.as_ref().map(|it| it.display().to_string()),
         }
     }
 
@@ -175,15 +205,16 @@ impl Report {
 
     pub(super) fn render(&self, painter: Painter) -> String {
         let mode = match (self.clients, self.rate) {
-            (Some(clients), _) => format!("{} clients", thousands(clients.into())),
+            (Some(clients), _) => counted(clients, "client"),
+            (None, Some(1.0)) => "1 arrival a second".to_owned(),
             (None, Some(rate)) => format!("{rate} arrivals a second"),
             (None, None) => String::new(),
         };
         let headline = format!(
-            "{} requests answered, {:.1} s measured: {mode}, {} connections, seed {}",
-            thousands(self.answered),
+            "{} answered, {:.1} s measured: {mode}, {}, seed {}",
+            counted(self.answered, "request"),
             self.elapsed_seconds,
-            self.connections,
+            counted(self.connections, "connection"),
             self.seed
         );
         let sales = if self.sales.granted > 0 {
@@ -239,9 +270,10 @@ impl Report {
                 false => "a lower --rate",
             };
             let warning = format!(
-                "SATURATED: this generator used {:.2} of {} threads, and started 1 % of the visits more than {late} late. \
+                "SATURATED: this generator used {:.2} of {}, and started 1 % of the visits more than {late} late. \
                  It cannot measure latencies: use {advice}",
-                self.generator_cores, self.threads
+                self.generator_cores,
+                counted(self.threads, "thread")
             );
             text.push_str("\n\n");
             text.push_str(&painter.paint(Style::Bad, &warning));
@@ -254,14 +286,23 @@ impl Report {
     }
 
     fn facts(&self) -> Vec<(&'static str, String)> {
-        let mut facts = vec![(
-            "granted",
-            format!(
-                "{} sales, {} units",
-                thousands(self.sales.granted),
-                thousands(self.sales.units)
-            ),
-        )];
+        let mut granted = vec![counted(self.sales.granted, "sale")];
+        if self.takes_lines {
+            let goods = self.goods.iter();
+            granted.extend(
+                goods.map(|it| format!("{} {}", with_unit(&it.quantity, &it.unit), it.product)),
+            );
+        } else {
+            granted.push(counted(self.sales.units, "unit"));
+        }
+        let mut facts = vec![("granted", granted.join(", "))];
+        if self.below_qty > 0 {
+            let requests = counted(self.below_qty, "request");
+            facts.push((
+                "below --qty",
+                format!("{requests}, because one person's ration is smaller"),
+            ));
+        }
         facts.push(("denied", reasons(&self.sales.denied)));
         if self.checks.answered() > 0 {
             let yes = thousands(self.checks.granted);
@@ -269,20 +310,16 @@ impl Report {
             facts.push(("checked", format!("{yes} yes, {no} no")));
         }
         if self.resent.count > 0 {
-            let count = thousands(self.resent.count);
-            let unequal = thousands(self.resent.unequal);
-            facts.push((
-                "sent again",
-                format!("{count} requests, {unequal} answers not the same"),
-            ));
+            let count = counted(self.resent.count, "request");
+            let unequal = counted(self.resent.unequal, "answer");
+            facts.push(("sent again", format!("{count}, {unequal} not the same")));
         }
         facts.push(("retries", thousands(self.retries)));
         if !self.not_answered.is_empty() {
             facts.push(("not answered", reasons(&self.not_answered)));
         }
         if self.left_out > 0 {
-            let left_out = thousands(self.left_out);
-            facts.push(("never started", format!("{left_out} arrivals")));
+            facts.push(("never started", counted(self.left_out, "arrival")));
         }
         if self.unknown.count > 0 {
             facts.push((
@@ -296,22 +333,18 @@ impl Report {
             ));
         }
         facts.push(("generator", format!("{:.2} cores", self.generator_cores)));
+        if let Some(file) = &self.history {
+            facts.push(("history", format!("written to {file}, for `quorate-check`")));
+        }
         facts
     }
 
     fn verdict(&self, painter: Painter) -> Option<String> {
         let verify = self.verify.as_ref()?;
-        // The cluster counts a product with decimals in its smallest steps.
-        let units = if verify.own.units == self.sales.units {
-            "units"
-        } else {
-            "steps"
-        };
         if verify.agrees {
             let text = format!(
-                "SAME: the cluster counts {} grants, {} {units}, and the same denials",
-                thousands(verify.cluster.grants),
-                thousands(verify.cluster.units)
+                "SAME: the cluster counts {}, the same quantity, and the same denials",
+                counted(verify.cluster.grants, "grant")
             );
             return Some(painter.paint(Style::Good, &text));
         }
@@ -324,37 +357,36 @@ impl Report {
             ]
         });
         let text = "DIFFERENT: the cluster does not count what was answered here";
+        let note = if self.takes_lines {
+            format!("\n{UNITS_NOTE}")
+        } else {
+            String::new()
+        };
         Some(format!(
-            "{}\n{}",
+            "{}\n{}{note}",
             painter.paint(Style::Bad, text),
-            table(["counted", "grants", units, "denials"], &[1, 2], rows)
+            table(["counted", "grants", "units", "denials"], &[1, 2], rows)
         ))
     }
 }
 
-/// Explains the most frequent denial, if no sale was granted. A load without sales is judged by its checks.
-fn nothing_granted(tally: &Tally, stand_ins: Option<&str>) -> Option<String> {
-    let answers = [&tally.sales, &tally.checks]
-        .into_iter()
-        .find(|it| it.granted > 0 || !it.denied.is_empty());
-    let answers = answers.filter(|it| it.granted == 0)?;
-    let (reason, _) = answers.denied.iter().max_by_key(|(_, count)| **count)?;
-    let why = match reason {
-        DenialReason::OverLimit | DenialReason::AlreadyVisited => {
-            "the holders have no ration left for this quantity; try another --seed or a lower --qty"
-        }
-        DenialReason::NotYourDay => "it is not the day of these holders; try more of them",
-        DenialReason::ProgramClosed => {
-            "the program sells nothing now; see `quorate admin program show`"
-        }
-        DenialReason::SiteTypeNotAllowed => {
-            "sites of this type may not sell; name others with --sites"
-        }
-        DenialReason::SiteSuspended => "the site is suspended",
-        DenialReason::IdSchemeNotAccepted => "the program does not accept the IDs of these holders",
-        other => other.short_name(),
-    };
-    Some(stand_ins.map_or_else(|| why.to_owned(), |more| format!("{why}. {more}")))
+/// What was sold of each product. Empty if the load does not know the program.
+fn goods(tally: &Tally, customers: &Customers) -> Vec<Sold> {
+    let program = customers.holders.program();
+    let products = program
+        .product_ids()
+        .filter(|_| customers.stand_ins.is_none());
+    let sold = products.filter_map(|product| {
+        let shelves = tally.sold_at.iter().filter(|((_, it), _)| *it == product);
+        let steps: u64 = shelves.map(|(_, steps)| steps).sum();
+        let measure = program.measure(Some(product));
+        (steps > 0).then(|| Sold {
+            product: product.to_string(),
+            quantity: measure.decimals.text(steps),
+            unit: measure.unit.unwrap_or_default().to_owned(),
+        })
+    });
+    sold.collect()
 }
 
 fn reasons<K: std::fmt::Display>(counts: &BTreeMap<K, u64>) -> String {
@@ -427,6 +459,10 @@ mod tests {
             verify: None,
             answered: 10,
             nothing_granted: None,
+            goods: Vec::new(),
+            takes_lines: false,
+            below_qty: 0,
+            history: None,
         }
     }
 
@@ -451,15 +487,13 @@ mod tests {
 
     #[test]
     fn a_load_without_a_grant_says_why_and_has_no_rate_of_sales() {
-        let mut tally = Tally::new();
-        tally.sales.denied.insert(DenialReason::ProgramClosed, 10);
         let denied = Report {
             sales: Calls {
                 granted: 0,
                 measured: 10,
                 ..report().sales
             },
-            nothing_granted: nothing_granted(&tally, None),
+            nothing_granted: Some("the program sells nothing now".to_owned()),
             ..report()
         };
         let text = denied.render(Painter::default());
@@ -472,8 +506,36 @@ mod tests {
             "{text}"
         );
         assert_eq!(denied.exit(), Exit::Ok);
-        tally.sales.granted = 1;
-        assert_eq!(nothing_granted(&tally, None), None);
+    }
+
+    #[test]
+    fn quantities_are_in_the_units_of_their_products() {
+        let counts = Totals {
+            grants: 10,
+            units: 500,
+            ..Totals::default()
+        };
+        let fuel = Report {
+            goods: vec![Sold {
+                product: "petrol".to_owned(),
+                quantity: "5".to_owned(),
+                unit: "L".to_owned(),
+            }],
+            takes_lines: true,
+            below_qty: 10,
+            history: Some("load.jsonl".to_owned()),
+            verify: Some(Comparison::new(counts.clone(), counts)),
+            ..report()
+        };
+        let text = fuel.render(Painter::default());
+        for part in [
+            "10 sales, 5 L petrol\n",
+            "below --qty  10 requests",
+            "written to load.jsonl",
+        ] {
+            assert!(text.contains(part), "{text}");
+        }
+        assert!(!text.contains("500") && !text.contains("units"), "{text}");
     }
 
     #[test]

@@ -6,8 +6,11 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use hdrhistogram::Histogram;
+use quorate_client::Rejection;
 use quorate_proto::{
     ids::ProductId,
+    quantity::Amount,
+    status::ErrorReason,
     v1::{DenialReason, RecordResponse, Verdict},
 };
 use quorate_workload::Goods;
@@ -22,11 +25,13 @@ const LATENCY_DIGITS: u8 = 3;
 /// The answers to one kind of call.
 pub(crate) struct Answers {
     pub(crate) granted: u64,
-    /// Units granted.
-    pub(crate) units: u64,
+    /// The granted quantities of all products, in millionths of a unit.
+    millionths: u128,
     /// The same in the smallest steps of their products, as the cluster counts them.
     pub(crate) steps: u64,
     pub(crate) denied: BTreeMap<DenialReason, u64>,
+    /// The most that any holder had left who was denied for the quantity.
+    pub(crate) left_max: Amount,
     /// Microseconds, of answers inside the measured time.
     latency: Histogram<u64>,
 }
@@ -35,9 +40,10 @@ impl Answers {
     fn new() -> Self {
         Self {
             granted: 0,
-            units: 0,
+            millionths: 0,
             steps: 0,
             denied: BTreeMap::new(),
+            left_max: Amount::ZERO,
             latency: histogram(),
         }
     }
@@ -45,16 +51,32 @@ impl Answers {
     fn count(&mut self, verdict: &Verdict, goods: Goods) {
         if verdict.is_granted() {
             self.granted += 1;
-            self.units += u64::from(goods.amount().whole_up());
+            self.millionths += u128::from(goods.amount().millionths());
             self.steps += u64::from(goods.steps);
         } else {
             *self.denied.entry(verdict.reason()).or_default() += 1;
         }
+        if verdict.reason() == DenialReason::OverLimit {
+            let exact = verdict
+                .lines
+                .first()
+                .and_then(|it| it.remaining.parse().ok());
+            self.left_max = self
+                .left_max
+                .max(exact.unwrap_or(Amount::whole(verdict.remaining)));
+        }
+    }
+
+    /// Whole units granted, of all products together, rounded up.
+    pub(crate) fn units(&self) -> u64 {
+        let units = self.millionths.div_ceil(Amount::ONE.millionths().into());
+        u64::try_from(units).unwrap_or(u64::MAX)
     }
 
     fn merge(&mut self, other: &Self) {
         self.granted += other.granted;
-        self.units += other.units;
+        self.millionths += other.millionths;
+        self.left_max = self.left_max.max(other.left_max);
         self.steps += other.steps;
         for (reason, count) in &other.denied {
             *self.denied.entry(*reason).or_default() += count;
@@ -106,6 +128,10 @@ pub(crate) struct Tally {
     pub(crate) resent_unequal: u64,
     /// Calls without an answer, by cause; nothing was done.
     pub(crate) not_answered: BTreeMap<String, u64>,
+    /// The first of those calls that a gateway refused.
+    pub(crate) rejection: Option<Rejection>,
+    /// Requests for less than was planned, because the holder's ration is smaller.
+    pub(crate) lowered: u64,
     /// Sales with an unknown outcome at first.
     pub(crate) unknown: u64,
     /// Of those, sales that were answered when they were repeated.
@@ -123,6 +149,8 @@ impl Tally {
             resent: 0,
             resent_unequal: 0,
             not_answered: BTreeMap::new(),
+            rejection: None,
+            lowered: 0,
             unknown: 0,
             resolved: 0,
             lateness: histogram(),
@@ -167,6 +195,12 @@ impl Tally {
         *self.not_answered.entry(cause.to_owned()).or_default() += 1;
     }
 
+    /// A call that a gateway has refused.
+    pub(crate) fn rejected(&mut self, rejection: &Rejection) {
+        self.failed(rejection.reason.map_or("REFUSED", ErrorReason::name));
+        self.rejection.get_or_insert_with(|| rejection.clone());
+    }
+
     pub(crate) fn merge(&mut self, other: &Self) {
         self.sales.merge(&other.sales);
         self.checks.merge(&other.checks);
@@ -178,6 +212,8 @@ impl Tally {
         for (cause, count) in &other.not_answered {
             *self.not_answered.entry(cause.clone()).or_default() += count;
         }
+        self.rejection = self.rejection.take().or_else(|| other.rejection.clone());
+        self.lowered += other.lowered;
         self.unknown += other.unknown;
         self.resolved += other.resolved;
         self.lateness
@@ -257,13 +293,24 @@ pub(super) mod tests {
         two.started(ms(3));
         one.merge(&two);
         assert_eq!(one.lateness_p99().map(|late| late.as_millis()), Some(3));
-        assert_eq!((one.sales.granted, one.sales.units), (1, 2));
+        assert_eq!((one.sales.granted, one.sales.units()), (1, 2));
         assert_eq!(one.sold_at, BTreeMap::from([((7, masks(2).product), 2)]));
         assert_eq!(one.sales.denied[&DenialReason::OverLimit], 2);
         assert_eq!(one.not_answered["OVERLOADED"], 2);
         assert_eq!(one.answered(), 4);
         // Answers outside the measured time are counted and not measured.
         assert_eq!(one.sales.measured(), 2);
+    }
+
+    #[test]
+    fn units_are_rounded_once() {
+        let half = Goods {
+            decimals: Decimals::new(2).expect("two are allowed"),
+            ..masks(50)
+        };
+        let mut tally = Tally::new();
+        (0..5).for_each(|_| tally.sold(&recorded(granted()), 0, half, None));
+        assert_eq!((tally.sales.units(), tally.sales.steps), (3, 250));
     }
 
     #[test]

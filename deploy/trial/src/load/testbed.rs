@@ -150,7 +150,7 @@ impl Testbed {
     }
 
     pub(super) fn sale(&self, order: Order) -> Sale {
-        self.customers.holders.sale(order.person, order.quantity)
+        self.customers.holders.sale_of(order.person, order.quantity)
     }
 
     /// Revokes the devices that were enrolled for this load, if the number of terminals at some sites is limited. They would keep their

@@ -10,8 +10,9 @@ use std::{
 use jiff::{Timestamp, civil::Date};
 use quorate_client::{NationalId, Order, RequestId, SaleLine, SaleRequest, v1::RecordRequest};
 use quorate_proto::{
-    ids::ClassId,
+    ids::{ClassId, ProductId},
     program::{Digits, Program, RotationDigit},
+    quantity::{Amount, Counted},
     register::Entitlement,
     sale::Claims,
 };
@@ -52,6 +53,8 @@ pub struct Sale {
     pub holder: u64,
     /// The only line.
     pub goods: Goods,
+    /// Whether it is less than the caller wanted, because the ration is smaller.
+    pub is_lowered: bool,
     /// The request, for [`Terminal::record_order`](quorate_client::Terminal::record_order).
     pub order: Order,
     /// The serial of the card that is shown.
@@ -152,12 +155,20 @@ impl Holders {
         NationalId::new(self.ids.scheme(), self.number(holder))
     }
 
-    /// A sale of a product to which the holder is entitled, with their card if they have one. If the ration is smaller than a
-    /// unit, the whole ration counts as one.
+    /// [`Holders::sale_of`] whole units.
     #[must_use]
     pub fn sale(&self, holder: u64, units: u32) -> Sale {
+        self.sale_of(holder, Amount::whole(units))
+    }
+
+    /// A sale of a product to which the holder is entitled, with their card if they have one. A quantity of up to one unit is lowered
+    /// to the ration, so that the smallest sale of a workload is granted under every program. Decimals that the product
+    /// [does not have](Holders::products) are dropped.
+    #[must_use]
+    pub fn sale_of(&self, holder: u64, quantity: Amount) -> Sale {
         let program = self.program.id();
         if !self.program.takes_lines() {
+            let units = quantity.whole_down();
             let goods = Goods {
                 steps: units,
                 ..self.rations[0].most[0]
@@ -166,26 +177,33 @@ impl Holders {
             return Sale {
                 holder,
                 goods,
+                is_lowered: false,
                 order,
                 card: None,
             };
         }
         let number = self.number(holder);
         let (.., most) = self.draw(&number);
-        let unit = most.steps.min(most.decimals.steps_per_unit());
-        let goods = Goods {
-            steps: unit.saturating_mul(units),
-            ..most
-        };
+        let wanted = Counted::from(quantity).steps_down(most.decimals.amount(1).into());
+        let is_lowered = quantity <= Amount::ONE && wanted > most.steps;
+        let steps = if is_lowered { most.steps } else { wanted };
+        let goods = Goods { steps, ..most };
         let (card, shown) = self.card(holder, None).unzip();
         let shown = shown.unwrap_or_else(|| NationalId::new(self.ids.scheme(), number));
         let line = SaleLine::new(Some(goods.product), goods.amount());
         Sale {
             holder,
             goods,
+            is_lowered,
             order: Order::new(shown, program, vec![line]),
             card,
         }
+    }
+
+    /// The products that their sales can have, some of them more than once.
+    pub fn products(&self) -> impl Iterator<Item = ProductId> {
+        let all = self.rations.iter().flat_map(|ration| &ration.most);
+        all.map(|it| it.product)
     }
 
     /// The most units for which [`Holders::sale`] is within every holder's ration.

@@ -2,11 +2,14 @@
 
 use jiff::civil::Date;
 use quorate_check::extended::Decimal;
-use quorate_proto::{ids::ClassId, limits::LINES_MAX, program::CardUse, quantity::Amount};
+use quorate_proto::{
+    ids::ClassId,
+    limits::{DAY_MS, LINES_MAX},
+    program::CardUse,
+    quantity::Amount,
+};
 
 use crate::{Holders, holders::local_date, model::decimal, rations::fitting};
-
-pub(crate) const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
 /// In an outage, all clients would otherwise turn to the last few sales, and leave more unknown outcomes than the checker can search.
 const FOLLOW_UPS_MAX: u32 = 12;

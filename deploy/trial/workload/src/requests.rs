@@ -12,10 +12,10 @@ use quorate_check::extended::{
     answers::ID_TAKEN,
     history::{Call, Line, Order, Outcome, Record, Reply, Row},
 };
-use quorate_proto::{ids::RequestId, program::CardUse};
+use quorate_proto::{ids::RequestId, limits::DAY_MS, program::CardUse};
 
 use crate::{
-    menu::{Cards, DAY_MS, Menu},
+    menu::{Cards, Menu},
     prng::Prng,
 };
 

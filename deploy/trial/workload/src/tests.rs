@@ -4,7 +4,10 @@
 
 use std::{collections::BTreeSet, path::Path};
 
-use quorate_proto::program::{Digits, Program};
+use quorate_proto::{
+    limits::DAY_MS,
+    program::{Digits, Program},
+};
 
 use crate::{Holders, ids::Ids, people::Population};
 
@@ -82,7 +85,7 @@ fn two_seeds_give_an_id_the_same_row() {
 fn holders_of_the_day_have_its_digits_and_every_class() {
     let program = named("lk-fuel-2026");
     for (days, parity) in [(0, 1), (1, 0)] {
-        let holders = Holders::of_the_day(program.clone(), 1, NOW_MS + days * crate::menu::DAY_MS);
+        let holders = Holders::of_the_day(program.clone(), 1, NOW_MS + days * DAY_MS);
         let all: Vec<_> = (0..200).map(|index| holders.get(index)).collect();
         assert!(
             all.iter()
@@ -101,7 +104,10 @@ fn masks_are_sold_to_the_people_of_the_seed() {
 }
 
 #[test]
-fn a_ration_below_one_unit_is_bought_whole() {
+fn only_a_quantity_of_up_to_one_unit_is_lowered_to_the_ration() {
     let holders = Holders::new(with_schemes("[TW-NID]"), 1, NOW_MS);
-    assert_eq!(holders.sale(0, 1).goods.amount().to_string(), "0.5");
+    for (asked, sold) in [("0.2", "0.2"), ("0.7", "0.5"), ("1", "0.5"), ("2.5", "2.5")] {
+        let sale = holders.sale_of(0, asked.parse().unwrap());
+        assert_eq!(sale.goods.amount().to_string(), sold, "{asked}");
+    }
 }

@@ -1,5 +1,5 @@
-//! The sales that the demo suggests under a program with invented holders. The ledger's own judge chooses them, so that each has the
-//! outcome that its comment promises to a holder who has bought nothing yet.
+//! The sales that the demo suggests. Except under the default program, the ledger's own judge chooses them, so that each has
+//! the outcome that its comment promises to a holder who has bought nothing yet.
 
 use std::num::NonZeroU32;
 
@@ -9,21 +9,26 @@ use quorate_link::Env;
 use quorate_proto::{
     id_scheme::IdScheme, ids::ProductId, program::Program, register::RegisterRow, sale::Goods,
 };
-use quorate_workload::Holder;
+use quorate_workload::{Holder, Holders, people::example_person};
 
 use super::tour::{Step, quoted};
 use crate::local_cluster::{
+    example::ProgramName,
     invented::sites,
     layout::Layout,
     populate::Invented,
+    programs::open_rule,
     register::{HOLDERS_FILE, SHEET_FILE},
 };
+
+/// Korean people among whom buyers are sought. Under a rotation it is the day of a fifth of them.
+const CANDIDATES: u64 = 100;
 
 /// The steps before the one with the till.
 pub(super) struct Selling {
     pub(super) steps: Vec<Step>,
-    /// Whom to sell to at the till.
-    pub(super) at_the_till: String,
+    /// Whom to sell to at the till; `None`: nobody is known who may buy.
+    pub(super) at_the_till: Option<String>,
     /// A sale to another holder.
     pub(super) another: Option<String>,
 }
@@ -38,21 +43,32 @@ struct Buyer<'i> {
     remaining: u32,
 }
 
+/// Under a program for the Korean example sites, which has no list of holders.
+pub(super) fn of_example(layout: &Layout, env: &Env) -> Selling {
+    let (name, now_ms) = (layout.shape.program, layout.shape.time_ms(env.unix_ms()));
+    let program = name.program();
+    if name == ProgramName::Mask && open_rule(&program, now_ms).is_some() {
+        return two_masks(env);
+    }
+    let people = Holders::new(program.clone(), env.random_u64(), now_ms);
+    let invented = Invented {
+        program,
+        holders: (0..CANDIDATES).map(|index| people.get(index)).collect(),
+        cards: Vec::new(),
+        now_ms,
+    };
+    of(&invented, layout, env)
+}
+
 pub(super) fn of(invented: &Invented, layout: &Layout, env: &Env) -> Selling {
     let program = &invented.program;
     let buyers = (0..invented.holders.len()).filter_map(|index| Buyer::new(invented, index));
     let buyers: Vec<_> = buyers.collect();
-    let at_the_till = if invented.cards.is_empty() {
-        format!("sell to an ID of {}", quoted(&layout.path(HOLDERS_FILE)))
-    } else {
-        format!(
-            "scan a card of {}, or paste its text",
-            quoted(&layout.path(SHEET_FILE))
-        )
-    };
     let Some(first) = buyers.first() else {
-        let (about, command) = if invented.holders.is_empty() && program.accepts(IdScheme::Voucher)
-        {
+        let takes_vouchers = invented.holders.is_empty()
+            && program.accepts(IdScheme::Voucher)
+            && open_rule(program, invented.now_ms).is_some();
+        let (about, command) = if takes_vouchers {
             (
                 "a voucher to sell to",
                 "quorate admin voucher issue --count 1".to_owned(),
@@ -65,9 +81,19 @@ pub(super) fn of(invented: &Invented, layout: &Layout, env: &Env) -> Selling {
         };
         return Selling {
             steps: vec![Step::new(about, vec![command])],
-            at_the_till: "sell to a holder".to_owned(),
+            at_the_till: takes_vouchers.then(|| "sell to the voucher".to_owned()),
             another: None,
         };
+    };
+    let at_the_till = if layout.shape.other_program.is_none() {
+        format!("sell to {}", buyers.last().unwrap_or(first).holder.id)
+    } else if invented.cards.is_empty() {
+        format!("sell to an ID of {}", quoted(&layout.path(HOLDERS_FILE)))
+    } else {
+        format!(
+            "scan a card of {}, or paste its text",
+            quoted(&layout.path(SHEET_FILE))
+        )
     };
     let another = buyers.get(1).map(|buyer| {
         let who = buyer.card.unwrap_or(&buyer.holder.id);
@@ -75,8 +101,34 @@ pub(super) fn of(invented: &Invented, layout: &Layout, env: &Env) -> Selling {
     });
     Selling {
         steps: first.tour(invented, env),
-        at_the_till,
+        at_the_till: Some(at_the_till),
         another,
+    }
+}
+
+/// The sales of the default program, in which everybody may buy two masks on any day.
+fn two_masks(env: &Env) -> Selling {
+    let [one, at_the_till, another] = std::array::from_fn(|_| example_person(env));
+    let request_id = new_request_id(env);
+    let sell = format!("quorate sell {one} --qty 2 --request-id {request_id}");
+    let steps = vec![
+        Step::new(
+            "may this person (an invented one) buy two?",
+            vec![format!("quorate check {one} --qty 2")],
+        ),
+        Step::new(
+            "sell them; the same request again gets the same answer and is recorded once",
+            vec![sell.clone(), sell],
+        ),
+        Step::new(
+            "a third is denied, with the date of the next",
+            vec![format!("quorate sell {one} --qty 1")],
+        ),
+    ];
+    Selling {
+        steps,
+        at_the_till: Some(format!("sell to {at_the_till}")),
+        another: Some(format!("quorate sell {another} --qty 2")),
     }
 }
 
@@ -188,4 +240,57 @@ fn judge(
         bought: Vec::from_iter((bought > 0).then_some((at_ms, Some(product), bought))),
     };
     ledger::explain(program, &situation).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use std::path::Path;
+
+    use quorate_client::context::ClockEntry;
+
+    use super::*;
+    use crate::local_cluster::layout::Shape;
+
+    fn suggested(program: ProgramName, clock: &str) -> Selling {
+        let env = Env::system();
+        let shape = Shape {
+            program,
+            clock: Some(ClockEntry {
+                starts_at: clock.parse().unwrap(),
+                started_real_ms: env.unix_ms(),
+                speed: 1,
+            }),
+            ..Shape::default()
+        };
+        of_example(&Layout::new(Path::new("demo"), shape), &env)
+    }
+
+    #[test]
+    fn a_closed_program_suggests_its_rules_and_no_sale() {
+        for (name, clock) in [
+            (ProgramName::Mask, "2019-01-01T00:00Z"),
+            (ProgramName::KrMask2020, "2021-01-01T00:00Z"),
+        ] {
+            let selling = suggested(name, clock);
+            let commands: Vec<_> = selling
+                .steps
+                .into_iter()
+                .flat_map(|it| it.commands)
+                .collect();
+            assert_eq!(
+                commands,
+                [format!("quorate admin program show {}", name.id())]
+            );
+            assert_eq!((selling.at_the_till, selling.another), (None, None));
+        }
+    }
+
+    #[test]
+    fn under_a_rotation_it_is_the_day_of_the_suggested_buyer() {
+        // On Mondays, the year of birth ends in 1 or 6.
+        let selling = suggested(ProgramName::KrMask2020, "2020-03-09T10:00+09:00");
+        let id = selling.steps[0].commands[0].strip_prefix("quorate check ");
+        assert!(matches!(&id.unwrap()[1..2], "1" | "6"), "{id:?}");
+    }
 }

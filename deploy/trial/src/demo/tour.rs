@@ -2,14 +2,12 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use quorate_client::new_request_id;
 use quorate_link::Env;
 use quorate_shell::{
     context_file::DEMO_CONTEXT,
     exit::Failure,
     ui::output::{self, Painter, Style},
 };
-use quorate_workload::people::example_person;
 use serde::Serialize;
 
 use super::selling::{self, Selling};
@@ -47,7 +45,7 @@ struct Pages {
 
 pub(super) struct Step {
     about: String,
-    commands: Vec<String>,
+    pub(super) commands: Vec<String>,
 }
 
 impl Step {
@@ -155,32 +153,6 @@ pub(super) fn quoted(path: &Path) -> String {
     }
 }
 
-/// The sales of the Korean example.
-fn selling_masks(env: &Env) -> Selling {
-    let [one, at_the_till, another] = std::array::from_fn(|_| example_person(env));
-    let request_id = new_request_id(env);
-    let sell = format!("quorate sell {one} --qty 2 --request-id {request_id}");
-    let steps = vec![
-        Step::new(
-            "may this person (an invented one) buy two?",
-            vec![format!("quorate check {one} --qty 2")],
-        ),
-        Step::new(
-            "sell them; the same request again gets the same answer and is recorded once",
-            vec![sell.clone(), sell],
-        ),
-        Step::new(
-            "a third is denied, with the date of the next",
-            vec![format!("quorate sell {one} --qty 1")],
-        ),
-    ];
-    Selling {
-        steps,
-        at_the_till: format!("sell to {at_the_till}"),
-        another: Some(format!("quorate sell {another} --qty 2")),
-    }
-}
-
 fn steps(layout: &Layout, children: &Children, cluster: &Populated, env: &Env) -> Vec<Step> {
     let Selling {
         mut steps,
@@ -188,9 +160,10 @@ fn steps(layout: &Layout, children: &Children, cluster: &Populated, env: &Env) -
         another,
     } = match &cluster.invented {
         Some(invented) => selling::of(invented, layout, env),
-        None => selling_masks(env),
+        None => selling::of_example(layout, env),
     };
     let (step, status) = (Step::new, &cluster.status);
+    let till = "a code that turns a browser into a till";
     steps.extend([
         step(
             "receive goods, and look at what the public sees",
@@ -204,7 +177,7 @@ fn steps(layout: &Layout, children: &Children, cluster: &Populated, env: &Env) -
             ],
         ),
         step(
-            &format!("a code that turns a browser into a till; there, {at_the_till}"),
+            &at_the_till.map_or_else(|| till.to_owned(), |what| format!("{till}; there, {what}")),
             vec!["quorate admin device code --site 11000003".to_owned()],
         ),
     ]);
@@ -217,8 +190,14 @@ fn steps(layout: &Layout, children: &Children, cluster: &Populated, env: &Env) -
         let config = layout.config_file(who);
         steps.push(step(
             &format!(
-                "kill {}, which leads {leaders} shards, and sell on",
-                who.name()
+                "kill {}, which leads {}{}",
+                who.name(),
+                output::counted(leaders, "shard"),
+                if another.is_some() {
+                    ", and sell on"
+                } else {
+                    ""
+                }
             ),
             [format!("kill -9 {pid}")]
                 .into_iter()

@@ -13,6 +13,7 @@ use quorate_setup::config;
 use quorate_shell::{exit::Failure, ui::output::bytes};
 
 use super::{
+    example::ProgramName,
     layout::{Shape, ShapeArgs},
     programs::{self, Choice},
 };
@@ -57,8 +58,8 @@ pub(crate) fn take(root: &Path, fresh: bool) -> Result<File, Failure> {
     Ok(lock)
 }
 
-/// The shape of the directory's cluster, and whether it is new. `other` is the program of [`ShapeArgs::other_program`]; if it sells
-/// nothing now, a new cluster's clock starts at a time when it does.
+/// The shape of the directory's cluster, and whether it is new. `other` is the program of [`ShapeArgs::other_program`]. If the chosen
+/// program sells nothing now, a new cluster's clock starts at a time when it does.
 ///
 /// # Errors
 /// The directory has a cluster of another shape than the arguments ask for.
@@ -75,7 +76,11 @@ pub(crate) fn shape(
     let other_id = other.map(|program| program.id().to_string());
     let Some(shape) = stored_shape(root)? else {
         let usual = Shape::default();
-        let starts_at = args.clock.or_else(|| programs::time_to_try(other?, now_ms));
+        let chosen = example.map(ProgramName::program);
+        let chosen = other.or(chosen.as_ref());
+        let starts_at = args
+            .clock
+            .or_else(|| programs::time_to_try(chosen?, now_ms));
         let shape = Shape {
             nodes: args.nodes.unwrap_or(usual.nodes),
             shards: args.shards.unwrap_or(usual.shards),
@@ -266,6 +271,26 @@ mod tests {
                 .to_string()
                 .contains("was made with --clock nothing")
         );
+    }
+
+    #[test]
+    fn the_clock_moves_only_for_an_example_that_has_ended() {
+        let now: Timestamp = "2026-01-01T00:00Z".parse().unwrap();
+        for (name, expected) in [
+            (ProgramName::Mask, None),
+            (
+                ProgramName::KrMask2020,
+                "2020-06-18T10:00+09:00".parse().ok(),
+            ),
+        ] {
+            let root = tempfile::tempdir().unwrap();
+            let args = ShapeArgs {
+                program: Some(Choice::Example(name)),
+                ..ShapeArgs::default()
+            };
+            let (shape, _) = shape(root.path(), &args, None, now.as_millisecond()).unwrap();
+            assert_eq!(shape.clock.map(|it| it.starts_at), expected, "{name:?}");
+        }
     }
 
     #[test]

@@ -1,7 +1,10 @@
 //! The example data of a local cluster: programs, invented sites, and their stock.
 
+use std::path::Path;
+
 use clap::ValueEnum;
 use quorate_policy::shipped;
+use quorate_proto::program::Program;
 use serde::{Deserialize, Serialize};
 
 /// The site of the demo's terminal: the first of [`SITES`].
@@ -83,7 +86,7 @@ pub(crate) enum ProgramName {
     #[serde(rename = "mask")]
     #[value(name = "mask")]
     Mask,
-    /// The rules of South Korea from March to July 2020; for a clock set to those days
+    /// The rules of South Korea from March to July 2020
     #[serde(rename = "kr-mask-2020")]
     #[value(name = "kr-mask-2020")]
     KrMask2020,
@@ -95,6 +98,11 @@ impl ProgramName {
             Self::Mask => shipped::EXAMPLE_ID,
             Self::KrMask2020 => "kr-mask-2020",
         }
+    }
+
+    pub(crate) fn program(self) -> Program {
+        let parsed = quorate_policy::parse(Path::new(self.id()), self.text());
+        parsed.expect("shipped programs are valid")
     }
 
     /// The program as `quorate admin program apply` takes it.

@@ -50,7 +50,8 @@ pub(crate) struct ShapeArgs {
     #[arg(long, value_name = "PROGRAM", value_parser = ChoiceParser)]
     pub(super) program: Option<Choice>,
 
-    /// The time at which its clock starts, such as 2020-03-09T10:00+09:00 [default: real time]
+    /// The time at which its clock starts, such as 2020-03-09T10:00+09:00. Without it, a program that sells nothing now gets a day
+    /// on which it does [default: real time]
     #[arg(long, value_name = "TIME", value_parser = parse_clock)]
     pub(super) clock: Option<Timestamp>,
 
@@ -245,7 +246,7 @@ impl Layout {
 fn parse_clock(text: &str) -> Result<Timestamp, String> {
     let start = time::parse_instant(text)?;
     if !(0..TIME_MS_MAX).contains(&start.as_millisecond()) {
-        return Err("the ledger keeps the years 1970 to 8999".to_owned());
+        return Err(time::LEDGER_YEARS.to_owned());
     }
     Ok(start)
 }
@@ -263,8 +264,10 @@ mod tests {
             ("1970-01-01T00:00Z", true),
             ("8999-12-31T23:59Z", true),
             ("9001-01-01T00:00Z", false),
+            ("9999-12-31T23:59Z", false),
         ] {
-            assert_eq!(parse_clock(text).is_ok(), is_valid, "{text}");
+            let expected = (!is_valid).then_some(time::LEDGER_YEARS);
+            assert_eq!(parse_clock(text).err().as_deref(), expected, "{text}");
         }
     }
 

@@ -1,20 +1,20 @@
 id: mask
 time_zone: Asia/Seoul
 id_schemes: [KR-RRN]
+classes: [child]
 products:
   - {id: adult, name: Mask for adults}
   - {id: child, name: Mask for children}
 holidays: ["2020-05-05"]
 rules:
-  # Three a week, five for children, at pharmacies and post offices. One weekday each; weekends and holidays are open.
+  # Three a week in one visit, five for children, at pharmacies and post offices. One weekday each; weekends and holidays are open.
   - id: "2020-04-27"
     from: 2020-04-27T00:00
-    limit: 3
-    limits:
-      - {born: "2002..", limit: 5}
     largest_sale: 5
-    window: calendar-week
-    visit: single
+    allow:
+      - {for: [other], amount: 3, per: week}
+      - {for: [child], amount: 5, per: week}
+      - {sales: 1, per: week}
     rotation:
       digit: birth-year
       holidays_open: true
@@ -27,9 +27,8 @@ rules:
   # Only counted: what would ten in 14 days have decided?
   - id: ten-in-14-days
     from: 2020-05-11T00:00
-    limit: 10
     largest_sale: 10
-    window: {rolling_days: 14}
+    allow: [{amount: 10, per: {days: 14}}]
     proxies: []
     state: shadow
 

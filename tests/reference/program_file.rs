@@ -18,10 +18,11 @@ pub(super) fn page() -> Page {
     page.heading(2, "Example");
     page.code_block("yaml", EXAMPLE);
     page.text(
-        "This is the [older form](older-forms.md); [write a program](../policy/write-a-program.md#lists-of-limits) has examples with `allow`. Real schemes\n\
+        "[Write a program](../policy/write-a-program.md#lists-of-limits) has examples with units, weights and cards. Real schemes\n\
          are in [`deploy/programs`](../../deploy/programs).",
     );
     page.heading(2, "Keys");
+    page.text("Keys that are marked **Older form** keep working, but `allow` [takes their place](older-forms.md#rules).");
     let scope = keys::scope("deploy/policy/src", "schema", &["proto/src/limits.rs"]);
     keys::describe(&mut page, &scope, "ProgramFile", |path, _| path.to_owned());
     page

@@ -171,18 +171,18 @@ pub(crate) struct RuleEntry {
     /// The limits, 1 to `ALLOW_MAX`. All that apply to a sale must hold, and what no `amount` covers is denied. It takes the place of
     /// `limit`, `limits`, `window` and `visit`. Required unless the rule has `limit` or is closed.
     pub(crate) allow: Option<Vec<AllowEntry>>,
-    /// Units that a person may take in one window, 1 to `RULE_LIMIT_MAX`. Required unless the rule has `allow` or is closed.
+    /// **Older form.** Units that a person may take in one window, 1 to `RULE_LIMIT_MAX`. Required unless the rule has `allow` or is closed.
     pub(crate) limit: Option<u32>,
-    /// Other limits by year of birth, at most `BIRTH_YEAR_LIMITS_MAX`. The first that fits applies. A person whose ID
+    /// **Older form.** Other limits by year of birth, at most `BIRTH_YEAR_LIMITS_MAX`. The first that fits applies. A person whose ID
     /// has no year of birth gets `limit`.
     #[serde(default)]
     pub(crate) limits: Vec<LimitEntry>,
     /// Largest quantity of one sale, in whole units of the program: the sum of its products times their weights. An online request for more is an error, and a slip with more waits for an
     /// operator's confirmation. Required unless the rule is closed.
     pub(crate) largest_sale: Option<u32>,
-    /// The time over which a person's sales add up. Required with `limit`.
+    /// **Older form.** The time over which a person's sales add up. Required with `limit`.
     pub(crate) window: Option<WindowEntry>,
-    /// How often a person may buy in one window.
+    /// **Older form.** How often a person may buy in one window.
     #[serde(default)]
     pub(crate) visit: Visit,
     /// Who may buy on which day. A person whose ID lacks the digit may buy on any day. Default: everybody, on every

@@ -144,11 +144,11 @@ fn invalid_requests_are_explained(cluster: &Cluster) -> anyhow::Result<()> {
     }
     let id = citizens::number(1);
     for command in ["check", "sell", "terminal sell"] {
-        let line = format!("{command} {id} --program=mask --qty=11");
+        let line = format!("{command} {id} --program=kr-mask-2020 --qty=11");
         let error = cli.error(2, &line.split(' ').collect::<Vec<_>>())?;
         ensure!(error.contains("one sale may have at most 10\""), "{error}");
     }
-    let error = cli.error(2, &["load", "--program=mask", "--qty=0.5"])?;
+    let error = cli.error(2, &["load", "--program=kr-mask-2020", "--qty=0.5"])?;
     ensure!(error.contains("--qty must be a whole number"), "{error}");
     Ok(())
 }

@@ -196,6 +196,8 @@ mod tests {
                 more_remaining: Vec::new(),
             }],
             details: None,
+            day: None,
+            flags: None,
         }
     }
 

@@ -253,6 +253,7 @@ fn rejected(error: CommandError, request_id: Option<RequestId>) -> Status {
             "site",
             "the site has as many devices or products as it may have",
         ),
+        CommandErrorKind::SetAside => invalid("citizen_id", error.detail),
         CommandErrorKind::NotRestored => invalid("shard", error.detail),
         // The dispatcher tries again instead.
         CommandErrorKind::WrongShard

@@ -102,6 +102,10 @@ pub struct ClusterView {
     /// See [`Self::repairs`]. `None` until the first one.
     #[n(23)]
     pub last_repair: Option<u64>,
+    /// Set if a pepper was retired before its sales were due for erasure: when it was replaced, Unix milliseconds. Holders who
+    /// did not return in between have lost the sales from before.
+    #[n(24)]
+    pub sales_abandoned_before_ms: Option<i64>,
 }
 
 /// A replica on a disk that its node has started without. If the disk returns, the replica has its place again.
@@ -205,6 +209,17 @@ impl ClusterView {
                     })
         };
         !info.has_majority(|node| !is_lost(node))
+    }
+
+    /// From when on the previous pepper can be retired without a loss of sales, Unix milliseconds; `None`: there is none.
+    #[must_use]
+    pub fn pepper_needed_until_ms(&self) -> Option<i64> {
+        let previous = self.peppers?.previous?;
+        Some(if self.cluster_version >= ClusterVersion::SIXTH {
+            previous.kept_until_ms(&self.programs)
+        } else {
+            previous.counts_until_ms(&self.programs)
+        })
     }
 
     /// The number of repairs so far. Each may have lost acknowledged writes.

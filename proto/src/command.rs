@@ -23,8 +23,9 @@ use crate::{
     repair::{Refill, Reopen},
     ring::RingRange,
     sale::{Claims, Correction, SaleRequest, VoidBy},
+    set_aside::RecordName,
     site::{RevocationOrder, SiteProfile},
-    stock::{DeliveredRow, StockAdjustment, StockChange, StockChangeKind},
+    stock::{AcceptStock, DeliveredRow, StockAdjustment, StockChange, StockChangeKind},
 };
 
 pub use from_gateway::GatewayCommand;
@@ -213,6 +214,12 @@ pub enum CommandBody {
     /// Blocks a holder's cards.
     #[n(35)]
     BlockCards(#[n(0)] BlockCards),
+    /// Accepts a difference between a site's stock and the holders' records.
+    #[n(36)]
+    AcceptStock(#[n(0)] AcceptStock),
+    /// Rebuilds a record that was set aside from the sales that it has. Any other record stays as it is.
+    #[n(37)]
+    RebuildRecord(#[n(0)] RecordName),
 }
 
 /// Gives the upper part of a shard's range to a new shard with replicas on the same nodes.
@@ -339,6 +346,10 @@ pub struct ReviewLargeSale {
     /// What the person's ID says; what remains may depend on it.
     #[n(5)]
     pub claims: Claims,
+    /// The slip as the previous pepper has it: the answer to a [`Query::KeptSlip`](crate::query::Query::KeptSlip). Its copy
+    /// under the current pepper expires, while the original waits until it is decided.
+    #[n(6)]
+    pub original: Option<StoredRow>,
 }
 
 /// Copies a part of what a person has under the previous pepper. Ignored unless it is the next part.
@@ -463,6 +474,10 @@ pub struct DeliverStock {
     /// Ascending.
     #[n(2)]
     pub rows: Vec<DeliveredRow>,
+    /// The number of repairs in the cluster, as the source knows it. A sale that a site has counted under a lower number was
+    /// lost and is recorded again. `None`: there was none, or the cluster version is below 6.
+    #[n(3)]
+    pub repairs: Option<u64>,
 }
 
 impl Batch {

@@ -98,6 +98,12 @@ pub struct DayCounts {
     /// Sites at which a sale left less of a product than its level `few`.
     #[n(12)]
     pub sold_out_sites: Option<u64>,
+    /// Of `over_quota_sales`, those that a settlement or a void has brought back within the ration.
+    #[n(13)]
+    pub over_quota_cleared: Option<u64>,
+    /// Slips that would have been denied for another reason than their quantity. Not counted before cluster version 6.
+    #[n(14)]
+    pub irregular_sales: Option<u64>,
 }
 
 impl DayCounts {
@@ -116,6 +122,9 @@ impl DayCounts {
             }
         }
         self.over_quota_sales += u64::from(sale.over_by > 0);
+        if sale.flags.is_some() && sale.irregularity.is_some() {
+            *self.irregular_sales.get_or_insert(0) += 1;
+        }
         if let Some(ground) = sale.exception() {
             *self
                 .exceptions
@@ -131,10 +140,27 @@ impl DayCounts {
 
     /// Counts that a sale was settled.
     pub fn add_settlement(&mut self, sale: &Sale, program: &Program) {
-        self.over_quota_sales += u64::from(sale.over_by == 0 && sale.over_by_as_settled() > 0);
+        let is_raised = sale.settlement().is_some_and(|it| it.over_by > 0);
+        self.over_quota_sales += u64::from(sale.over_by == 0 && is_raised);
         self.add_lines(sale, program, |line| {
             SoldUnits::of_settlement(line.granted, line.kept)
         });
+    }
+
+    /// Counts that the excess of a sale has changed.
+    pub fn add_change_of_excess(&mut self, over_by_before: u32, over_by: u32) {
+        match (over_by_before, over_by) {
+            (0, 1..) => self.over_quota_sales += 1,
+            (1.., 0) => *self.over_quota_cleared.get_or_insert(0) += 1,
+            _ => {}
+        }
+    }
+
+    /// The slips and exceptions that are beyond the ration now.
+    #[must_use]
+    pub fn still_over_quota(&self) -> u64 {
+        let cleared = self.over_quota_cleared.unwrap_or(0);
+        self.over_quota_sales.saturating_sub(cleared)
     }
 
     /// Counts that a sale was undone.
@@ -167,8 +193,15 @@ impl DayCounts {
         self.voided_units += more.voided_units;
         self.denials.add(&more.denials);
         self.id_mismatches += more.id_mismatches;
-        if let Some(checks) = more.denied_checks {
-            *self.denied_checks.get_or_insert(0) += checks;
+        for (count, added) in [
+            (&mut self.denied_checks, more.denied_checks),
+            (&mut self.sold_out_sites, more.sold_out_sites),
+            (&mut self.over_quota_cleared, more.over_quota_cleared),
+            (&mut self.irregular_sales, more.irregular_sales),
+        ] {
+            if let Some(added) = added {
+                *count.get_or_insert(0) += added;
+            }
         }
         for (product, units) in more.products.iter().flatten() {
             self.products
@@ -183,9 +216,6 @@ impl DayCounts {
                 .get_or_insert_default()
                 .entry(*ground)
                 .or_default() += sales;
-        }
-        if let Some(sites) = more.sold_out_sites {
-            *self.sold_out_sites.get_or_insert(0) += sites;
         }
     }
 }
@@ -326,7 +356,7 @@ pub struct ShardTotals {
     /// Units of them.
     #[n(9)]
     pub units_retired: u64,
-    /// Outbox rows of settlements, and of the lines after the first of sales and voids; `None`: there were none.
+    /// Outbox rows of settlements and changed flags, and of the lines after the first of sales and voids; `None`: there were none.
     #[n(10)]
     pub further_rows: Option<u64>,
 }
@@ -356,7 +386,7 @@ impl ShardTotals {
         self.add_rows(sale.more().len() as u64);
     }
 
-    /// Counts that a sale was settled.
+    /// Counts that a sale was settled, or that its flags have changed.
     pub fn add_settlement(&mut self, sale: &Sale) {
         self.add_rows(sale.more().len() as u64 + 1);
     }

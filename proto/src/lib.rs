@@ -5,7 +5,7 @@
 //! - Vocabulary, each defined once with its encoding: [`sale`], [`site`], [`stock`], [`program`], [`command`],
 //!   [`outcome`], [`query`], [`counts`], [`cluster`], [`operation`], [`deferred`]; [`encoding`] says how it is stored and
 //!   sent.
-//! - [`quantity`], exact decimals; the [`register`] of holders, and their [`card`]s.
+//! - [`quantity`], exact decimals; the [`register`] of holders, and their [`card`]s; records that are [`set_aside`].
 //! - [`id_scheme`], the schemes of national IDs, and [`national_id`], how their numbers are read; [`text`], the check of
 //!   what people write; [`audit`], the log of what operators did; [`backup`]; [`version`], the
 //!   cluster versions that a build supports; [`activity`], the calls that gateways count.
@@ -43,6 +43,7 @@ pub mod register;
 pub mod repair;
 pub mod ring;
 pub mod sale;
+pub mod set_aside;
 pub mod shard_map;
 pub mod site;
 pub mod slip;

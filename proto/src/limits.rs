@@ -9,6 +9,11 @@ pub const RETRY_AFTER_DEFAULT: std::time::Duration = std::time::Duration::from_m
 /// One day, milliseconds.
 pub const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
+/// How long a sale, denial or void is remembered after it was recorded, milliseconds. A repeated request gets its first
+/// answer again for this long. 35 days are five calendar weeks: longer than any `window`, and longer than a terminal may
+/// stay offline.
+pub const RETENTION_MS: i64 = 35 * DAY_MS;
+
 /// Latest time that is accepted anywhere, Unix milliseconds: the year 9000, well inside the calendar's range, so
 /// that the end of a window is always inside too.
 pub const TIME_MS_MAX: i64 = 221_845_392_000_000;
@@ -17,6 +22,9 @@ pub const TIME_MS_MAX: i64 = 221_845_392_000_000;
 
 /// Longest region name, bytes. It is stored with every sale.
 pub const REGION_BYTES_MAX: usize = 64;
+
+/// Suspensions of a site that are remembered, so that its slips are judged by the time of their sale. Few sites ever have two.
+pub const SUSPENSIONS_KEPT_MAX: usize = 8;
 
 /// Longest name or postal address of a site, bytes: several times the longest of the 2020 list.
 pub const SITE_TEXT_BYTES_MAX: usize = 512;
@@ -89,11 +97,11 @@ pub const COPIED_ROWS_MAX: usize = 64;
 /// the change within seconds; a terminal that reads a paper list has logged in shortly before.
 pub const PEPPER_CHANGE_MS: i64 = DAY_MS;
 
-/// How long a pepper is needed after it was replaced, milliseconds: [`PEPPER_CHANGE_MS`], the retention time, and a day for
-/// differences of clocks.
+/// How soon after it was replaced a pepper can be retired if its sales are abandoned, milliseconds: [`PEPPER_CHANGE_MS`], the
+/// retention time, and a day for differences of clocks.
 pub const PEPPER_KEPT_MS: i64 = 37 * DAY_MS;
 
-/// How long a pepper is needed beyond a window that outlasts the retention time, milliseconds: the same two days.
+/// How long a pepper is needed beyond the time for which its sales are kept, milliseconds: the same two days.
 pub const PEPPER_AFTER_WINDOW_MS: i64 = 2 * DAY_MS;
 
 // Erasure.
@@ -114,7 +122,7 @@ pub const AUDIT_PEOPLE_KEPT_MS: i64 = 180 * DAY_MS;
 
 /// How long an operator's acceptance of a device's slips also covers those that are too old, milliseconds: as long as it covers
 /// any others.
-pub const LATE_SLIPS_ACCEPTED_MS: i64 = 35 * DAY_MS;
+pub const LATE_SLIPS_ACCEPTED_MS: i64 = RETENTION_MS;
 
 // Programs.
 

@@ -7,7 +7,8 @@ use crate::{
     ids::{DeviceId, ProductId},
     register::{ImportOutcome, RowOutcome},
     sale::{
-        DenialDetail, DenialReason, LineBalance, SettleRefusal, SlipRejection, Verdict, VoidRefusal,
+        DenialDetail, DenialReason, LineBalance, SettleRefusal, Settlement, SlipRejection, Verdict,
+        VoidRefusal,
     },
     site::Revocation,
     stock::StockRecord,
@@ -75,6 +76,9 @@ pub struct RecordOutcome {
     /// When the sale was undone, if it was granted and undone before this repeat, Unix milliseconds. No goods may leave.
     #[n(2)]
     pub undone_at_ms: Option<i64>,
+    /// Set if it was granted and settled before this repeat. No further goods may leave.
+    #[n(3)]
+    pub settlement: Option<Box<Settlement>>,
 }
 
 /// The result of a slip.
@@ -327,6 +331,9 @@ pub enum CommandErrorKind {
     /// The program has no exception with this ground.
     #[n(10)]
     UnknownException,
+    /// The holder's record contradicts itself, and waits for an operator to rebuild it.
+    #[n(11)]
+    SetAside,
 }
 
 impl CommandError {

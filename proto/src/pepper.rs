@@ -74,13 +74,21 @@ impl PreviousPepper {
         self.replaced_at_ms.saturating_add(limits::PEPPER_CHANGE_MS)
     }
 
-    /// From this time on it can be retired, Unix milliseconds.
+    /// From this time on it can be retired if its sales are abandoned, Unix milliseconds.
     #[must_use]
     pub const fn needed_until_ms(self) -> i64 {
         self.replaced_at_ms.saturating_add(limits::PEPPER_KEPT_MS)
     }
 
-    /// The same, or when no window of these programs can contain a sale under it any more, if that is later.
+    /// When these programs have erased everything under it, Unix milliseconds.
+    #[must_use]
+    pub fn kept_until_ms(self, programs: &[Program]) -> i64 {
+        let kept = programs.iter().map(|program| program.horizons().pepper_ms);
+        let kept_ms = kept.fold(limits::PEPPER_KEPT_MS, i64::max);
+        self.replaced_at_ms.saturating_add(kept_ms)
+    }
+
+    /// What cluster version 5 waits for instead: no window of these programs can contain a sale under it any more.
     #[must_use]
     pub fn counts_until_ms(self, programs: &[Program]) -> i64 {
         let listing = programs.iter().filter(|program| program.lists_limits());

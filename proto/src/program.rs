@@ -7,6 +7,7 @@ mod checks;
 pub mod contract;
 mod erasure;
 mod error;
+mod horizons;
 mod limit;
 mod options;
 mod product;
@@ -29,6 +30,7 @@ use crate::{
 };
 
 pub use error::{LimitError, ProgramError, RuleError};
+pub use horizons::Horizons;
 pub use limit::{Allowance, Limit, Period};
 pub use options::{CardUse, Exception, Names};
 pub use product::{Measure, Product, StockLevels};

@@ -7,12 +7,13 @@ use crate::{
     backup::StoredRow,
     command::RecordSlip,
     counts::{DayCounts, DayKey, ShadowRow},
-    encoding::field,
-    ids::{CitizenKey, DeviceId, ProgramId, SiteCode},
+    encoding::{added_list, field},
+    ids::{CitizenKey, DeviceId, ProgramId, RequestId, SiteCode},
     log::{EntryId, LogRun},
     outcome::{CommandError, variants},
     register::HolderAnswer,
-    sale::{Claims, Sale, SaleRequest, Verdict},
+    sale::{Claims, Sale, SaleRequest, Verdict, Window},
+    set_aside::{RecordName, SetAsideRecord},
     site::{Device, SiteProfile, SiteState},
     stock::ListedSale,
 };
@@ -162,6 +163,31 @@ pub enum Query {
         #[n(2)]
         claims: Claims,
     },
+    /// Lines of sales that are beyond the ration or irregular, at all sites of this shard. From cluster version 6 on.
+    /// → [`Answer::OverQuota`]
+    #[n(16)]
+    Irregular {
+        /// When.
+        #[n(0)]
+        sold: TimeRange,
+        /// Which part.
+        #[n(1)]
+        page: PageRequest,
+    },
+    /// Which records are set aside? From cluster version 6 on. → [`Answer::SetAside`]
+    #[n(17)]
+    SetAside(#[n(0)] PageRequest),
+    /// Does this slip await confirmation under the previous pepper? From cluster version 6 on. → [`Answer::FrozenRecord`], with
+    /// its row or with none
+    #[n(18)]
+    KeptSlip {
+        /// The holder's record under the previous pepper.
+        #[n(0)]
+        record: RecordName,
+        /// The slip.
+        #[n(1)]
+        request_id: RequestId,
+    },
 }
 
 /// A span of time, Unix milliseconds.
@@ -251,6 +277,9 @@ pub enum Answer {
     /// The row, the limits and the denials of a holder.
     #[n(16)]
     Holder(#[n(0)] HolderAnswer),
+    /// By key.
+    #[n(17)]
+    SetAside(#[n(0)] Page<SetAsideRecord>),
 }
 
 /// A site and one of its devices.
@@ -271,6 +300,9 @@ pub struct DeviceAnswer {
     /// See [`Device::slips_until_ms`].
     #[n(4)]
     pub slips_until_ms: Option<i64>,
+    /// See [`SiteRecord::suspensions`](crate::site::SiteRecord::suspensions).
+    #[cbor(n(5), with = "added_list", has_nil)]
+    pub suspensions: Vec<Window>,
 }
 
 /// The devices of a site.
@@ -308,6 +340,7 @@ variants!(Answer {
     FrozenRecord(Page<StoredRow>),
     Log(Option<LogRun>),
     Holder(HolderAnswer),
+    SetAside(Page<SetAsideRecord>),
 });
 
 impl TryFrom<Answer> for () {

@@ -1,6 +1,7 @@
 //! Sales: the request, the decision, and the record.
 
 pub mod contract;
+mod flags;
 mod terms;
 
 use std::num::NonZeroU32;
@@ -14,8 +15,10 @@ use crate::{
     ids::{CitizenKey, GroundId, ProductId, ProgramId, RequestId, RuleId, SiteCode, SiteType},
     limits,
     site::Region,
+    time::LocalDay,
 };
 
+pub use flags::{Excess, Flags};
 pub use terms::{
     Balance, DenialDetail, LineBalance, SaleDetails, SettleRefusal, Settlement, SoldLine, Standing,
     Terms, VerdictDetails,
@@ -178,7 +181,7 @@ pub struct Sale {
     /// Where.
     #[n(2)]
     pub site: SaleSite,
-    /// When it was made, Unix milliseconds: decides the window it counts in. An online sale is decided then.
+    /// When it was made, Unix milliseconds. An online sale is decided then.
     #[n(3)]
     pub sold_at_ms: i64,
     /// Its place in the order of the record, Unix milliseconds. Online: `sold_at_ms`, or a little later where several
@@ -224,6 +227,12 @@ pub struct Sale {
     /// Set if the program took lines.
     #[n(17)]
     pub details: Option<Box<SaleDetails>>,
+    /// The day on which it counts, by the time zone rules of the moment it was recorded. `None` before cluster version 6.
+    #[n(18)]
+    pub day: Option<LocalDay>,
+    /// Set if it has ever exceeded the ration, or is irregular. `None` before cluster version 6.
+    #[n(19)]
+    pub flags: Option<Box<Flags>>,
 }
 
 /// What had happened to a sale when it was copied. Sums over all records count this with the original only.

@@ -5,9 +5,10 @@ use std::fmt;
 use minicbor::{Decode, Encode};
 
 use crate::{
-    encoding::field,
+    encoding::{added_list, field},
     ids::{DeviceId, ProductId, RingPosition, SiteCode, SiteType, text::Inline},
     limits,
+    sale::Window,
     stock::StockRecord,
 };
 
@@ -97,6 +98,10 @@ pub struct SiteRecord {
     /// Whether it is closed for good: suspended, and no longer shown to the public.
     #[n(5)]
     pub closed: bool,
+    /// When it was suspended, oldest first: the last [`limits::SUSPENSIONS_KEPT_MAX`] that began or ended under cluster
+    /// version 6 or later. One that lasts ends at `i64::MAX`.
+    #[cbor(n(6), with = "added_list", has_nil)]
+    pub suspensions: Vec<Window>,
 }
 
 impl SiteRecord {
@@ -110,6 +115,7 @@ impl SiteRecord {
             notice: String::new(),
             updated_at_ms: 0,
             closed: false,
+            suspensions: Vec::new(),
         }
     }
 

@@ -6,10 +6,10 @@ use crate::{
     closed_enum::closed_enum,
     counts::SoldUnits,
     encoding::field,
-    ids::{DeviceId, ProductId, ProgramId, RequestId, SiteCode},
+    ids::{DeviceId, ProductId, ProgramId, RequestId, SiteCode, SiteKey},
     limits,
     program::Program,
-    sale::{Sale, SaleKind},
+    sale::{DenialDetail, DenialReason, Sale, SaleKind},
 };
 
 /// One product at one site, in its [steps](crate::quantity). On hand is a sum and never stored.
@@ -45,6 +45,56 @@ pub struct StockRecord {
     /// The last local day on which a sale left less than the level `few`, as yyyymmdd.
     #[n(9)]
     pub sold_out_date: Option<u32>,
+    /// The difference from the holders' records that an operator has accepted.
+    #[n(10)]
+    pub accepted: Option<StockOffset>,
+}
+
+/// What a site has counted, less what the holders' records have. A repair that loses sales leaves such a difference.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[non_exhaustive]
+pub struct StockOffset {
+    /// Of [`StockRecord::sold`].
+    #[n(0)]
+    pub sold: i64,
+    /// Of [`StockRecord::voided`].
+    #[n(1)]
+    pub voided: i64,
+}
+
+impl StockOffset {
+    /// See the fields.
+    #[must_use]
+    pub const fn new(sold: i64, voided: i64) -> Self {
+        Self { sold, voided }
+    }
+}
+
+/// Accepts the difference between a site's stock and the holders' records. The stock stays as it is. Idempotent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[non_exhaustive]
+pub struct AcceptStock {
+    /// The site.
+    #[n(0)]
+    pub site: SiteKey,
+    /// The product.
+    #[n(1)]
+    pub product: ProductId,
+    /// The whole difference, including any that was accepted before.
+    #[n(2)]
+    pub offset: StockOffset,
+}
+
+impl AcceptStock {
+    /// See the fields.
+    #[must_use]
+    pub const fn new(site: SiteKey, product: ProductId, offset: StockOffset) -> Self {
+        Self {
+            site,
+            product,
+            offset,
+        }
+    }
 }
 
 impl StockRecord {
@@ -165,6 +215,9 @@ pub enum OutboxKind {
     /// Fewer units have left than were granted, or, by a slip, more.
     #[n(2)]
     Settled,
+    /// The excess of the sale over the ration has changed. No units move.
+    #[n(3)]
+    Flagged,
 }
 
 /// What a sale, a settlement or a void reports to the shard of its site, for each line.
@@ -207,6 +260,7 @@ impl OutboxRow {
                 voided: quantity.into(),
             },
             OutboxKind::Settled => SoldUnits::of_settlement(granted.unwrap_or(quantity), quantity),
+            OutboxKind::Flagged => SoldUnits::default(),
         }
     }
 }
@@ -237,7 +291,7 @@ pub struct SiteSale {
     /// How it was made.
     #[n(3)]
     pub kind: SaleKind,
-    /// Units beyond the ration. Only the first line has them.
+    /// Units of this line beyond the ration. Without `flag`, the first line has the excess of the whole sale.
     #[n(4)]
     pub over_by: u32,
     /// When it was undone, Unix milliseconds.
@@ -249,25 +303,66 @@ pub struct SiteSale {
     /// Set once the sale is settled: the units before.
     #[n(7)]
     pub granted: Option<u32>,
+    /// Set if the sale has [flags](crate::sale::Flags).
+    #[n(8)]
+    pub flag: Option<LineFlag>,
+}
+
+/// What reports say of a line of a sale with flags, beside its excess.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[non_exhaustive]
+pub struct LineFlag {
+    /// See [`Flags::changes`](crate::sale::Flags::changes).
+    #[n(0)]
+    pub changes: u32,
+    /// When the sale was recorded, Unix milliseconds. It is reported for the program's period from then on.
+    #[n(1)]
+    pub recorded_at_ms: i64,
+    /// See [`Sale::irregularity`].
+    #[n(2)]
+    pub irregularity: Option<DenialReason>,
+    /// Says more than `irregularity`.
+    #[n(3)]
+    pub detail: Option<DenialDetail>,
 }
 
 impl SiteSale {
     /// Each line of a sale as its site lists it, before any void is noted.
     pub fn lines_of<'s>(sale: &'s Sale, program: &'s Program) -> impl Iterator<Item = Self> + 's {
+        let flag = sale.flags.as_ref().map(|flags| LineFlag {
+            changes: flags.changes,
+            recorded_at_ms: sale.recorded_at_ms,
+            irregularity: sale.irregularity,
+            detail: sale.details.as_ref().and_then(|it| it.irregularity_detail),
+        });
+        let over_by = |index: u8| match &sale.flags {
+            Some(flags) => flags.excess.lines.get(usize::from(index)).copied(),
+            None => (index == 0).then(|| sale.over_by_as_settled()),
+        };
         sale.lines().zip(0..).map(move |(line, index)| Self {
             program: program.id(),
             product: line.product.unwrap_or_else(|| program.first_product()),
             quantity: line.kept,
             kind: sale.kind,
-            over_by: if index == 0 {
-                sale.over_by_as_settled()
-            } else {
-                0
-            },
+            over_by: over_by(index).unwrap_or(0),
             voided_at_ms: None,
             line: (index > 0).then_some(index),
             granted: sale.settlement().map(|_| line.granted),
+            flag,
         })
+    }
+
+    /// Why this line would have been denied online; `None`: nothing is wrong with it.
+    #[must_use]
+    pub fn fault(&self) -> Option<(DenialReason, Option<DenialDetail>)> {
+        let over = (self.over_by > 0).then_some((DenialReason::OverLimit, None));
+        match self.flag.and_then(|it| Some((it.irregularity?, it.detail))) {
+            // Only the lines without a ration are at fault, and each of them is wholly beyond it.
+            Some((_, Some(DenialDetail::NotEntitled))) if self.over_by < self.quantity.max(1) => {
+                over
+            }
+            irregular => irregular.or(over),
+        }
     }
 }
 

@@ -1,8 +1,59 @@
 //! Instants are Unix milliseconds inside the cluster and `google.protobuf.Timestamp` in the contract. Local dates are the
-//! number yyyymmdd inside the cluster.
+//! number yyyymmdd in keys and programs, and a [`LocalDay`] where they are counted.
 
-use jiff::civil::Date;
+use jiff::{SignedDuration, civil::Date};
+use minicbor::{Decode, Decoder, Encode, decode};
 use prost_types::Timestamp;
+
+/// A date in a program's time zone, as the number of days since 1 January 1970.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode)]
+#[cbor(transparent)]
+pub struct LocalDay(#[n(0)] i32);
+
+impl LocalDay {
+    const EPOCH: Date = Date::constant(1970, 1, 1);
+
+    /// The numbers of 1 January of the year 0 and of 31 December 9999.
+    const NUMBERS: std::ops::RangeInclusive<i32> = -719_528..=2_932_896;
+
+    /// The day with this number; `None`: it is outside the calendar.
+    #[must_use]
+    pub fn new(number: i32) -> Option<Self> {
+        Self::NUMBERS.contains(&number).then_some(Self(number))
+    }
+
+    /// Days since 1 January 1970.
+    #[must_use]
+    pub const fn number(self) -> i32 {
+        self.0
+    }
+
+    /// The day so many days later, or the first or last day of the calendar.
+    #[must_use]
+    pub fn plus(self, days: i32) -> Self {
+        let number = self.0.saturating_add(days);
+        Self(number.clamp(*Self::NUMBERS.start(), *Self::NUMBERS.end()))
+    }
+
+    /// Its year, month and day.
+    #[must_use]
+    pub fn date(self) -> Date {
+        Self::EPOCH.saturating_add(SignedDuration::from_hours(24 * i64::from(self.0)))
+    }
+}
+
+impl From<Date> for LocalDay {
+    fn from(date: Date) -> Self {
+        // No date is more than 12,000 years away.
+        Self(0).plus((date.duration_since(Self::EPOCH).as_hours() / 24) as i32)
+    }
+}
+
+impl<'b, C> Decode<'b, C> for LocalDay {
+    fn decode(d: &mut Decoder<'b>, _: &mut C) -> Result<Self, decode::Error> {
+        Self::new(d.i32()?).ok_or_else(|| decode::Error::message("a day is outside the calendar"))
+    }
+}
 
 /// The instant as a message.
 #[must_use]

@@ -97,6 +97,7 @@ impl Ration for Services {
             verdict,
             repeated,
             undone_at_ms,
+            ..
         } = recorded.answer;
         if !repeated {
             let denial = verdict.denied.map_or(0, i32::from);

@@ -109,6 +109,7 @@ fn device_answer(key: Option<[u8; 32]>, suspended: bool, revoked: Vec<Device>) -
         suspended,
         revoked,
         slips_until_ms: None,
+        suspensions: Vec::new(),
     }))
 }
 

@@ -220,6 +220,7 @@ fn audits(sold: u64) -> [Option<StockAudit>; 2] {
             voided_at_ms: None,
             granted: None,
             line: None,
+            flag: None,
         },
     };
     let citizens = StockAudit {

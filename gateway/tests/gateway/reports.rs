@@ -120,6 +120,8 @@ fn corrected_sale() -> Sale {
             more_remaining: Vec::new(),
         }],
         details: None,
+        day: None,
+        flags: None,
     }
 }
 
@@ -310,6 +312,7 @@ fn paper_sale(shard: u32, number: u8) -> (Option<SiteProfile>, ListedSale) {
             voided_at_ms: None,
             granted: None,
             line: None,
+            flag: None,
         },
         awaits_confirmation: false,
     };

@@ -245,6 +245,7 @@ fn sale(number: u8, kind: SaleKind) -> ListedSale {
             voided_at_ms: None,
             granted: None,
             line: None,
+            flag: None,
         },
         awaits_confirmation: false,
     }

@@ -20,8 +20,9 @@ use quorate_proto::{
     ids::{PepperEpoch, ProgramId, ShardId, SiteCode, SiteKey},
     program::Program,
     sale::Sale,
+    set_aside::SetAsideRecord,
     site::SiteRecord,
-    stock::{DeliveredRow, OutboxRow, SiteSale, StockRecord},
+    stock::{DeliveredRow, OutboxKind, OutboxRow, SiteSale, StockRecord},
 };
 use sha2::{Digest as _, Sha256};
 
@@ -30,8 +31,8 @@ use crate::{
     error::CoreError,
     keys::{self, StateKind},
     ledger::{
-        self, CitizenRecord, KnownProgram, RevokedKey, ShardFacts, SiteSessions, StockJournal,
-        UnconfirmedSlip, Watermark,
+        self, CitizenRecord, CountedLine, KnownProgram, RevokedKey, ShardFacts, SiteSessions,
+        StockJournal, UnconfirmedSlip, UnsoldRequest, Watermark,
     },
     state::{ReadError, StateReader},
 };
@@ -233,12 +234,15 @@ impl Summarizer {
                 audit.watermarks.push((source, watermark.seq));
             }
             Some(StateKind::Outbox) => {
-                audit.rows.push(DeliveredRow {
-                    seq: self
-                        .facts
-                        .delivered_seq(keys::outbox_sequence(key).ok_or_else(malformed)?),
-                    row: codec::decode(value)?,
-                });
+                let seq = keys::outbox_sequence(key).ok_or_else(malformed)?;
+                let (seq, row) = (
+                    self.facts.delivered_seq(seq),
+                    codec::decode::<OutboxRow>(value)?,
+                );
+                // Gateways of earlier releases cannot decode such a row, and it moves no units.
+                if row.kind != OutboxKind::Flagged {
+                    audit.rows.push(DeliveredRow { seq, row });
+                }
             }
             Some(StateKind::Site) => {
                 let site = keys::site_of(key).ok_or_else(malformed)?;
@@ -273,7 +277,8 @@ impl Summarizer {
                 ledger::add_stock_moved(&mut self.audit.sold, sale, &known.program);
             }
         }
-        for index in 0..record.sales.len() {
+        // The order of a record that is set aside means nothing.
+        for index in (0..record.sales.len()).filter(|_| record.set_aside_ms.is_none()) {
             if ledger::exceeded_its_rule(record, index, known)? {
                 self.records.records_over_limit += 1;
                 break;
@@ -323,7 +328,7 @@ pub(crate) fn check(kind: Option<StateKind>, value: &[u8]) -> Result<(), DecodeE
         // Raft's own records.
         Some(StateKind::Applied | StateKind::LastSplit) => Ok(()),
         Some(StateKind::Facts) => decode::<ShardFacts>(value),
-        Some(StateKind::Program) => decode::<Program>(value),
+        Some(StateKind::Program | StateKind::EarlierProgram) => decode::<Program>(value),
         Some(StateKind::ClusterView) => decode::<ClusterView>(value),
         Some(StateKind::Watermark) => decode::<Watermark>(value),
         Some(StateKind::DayCounts) => decode::<DayCounts>(value),
@@ -340,6 +345,9 @@ pub(crate) fn check(kind: Option<StateKind>, value: &[u8]) -> Result<(), DecodeE
         Some(StateKind::Outbox) => decode::<OutboxRow>(value),
         Some(StateKind::UnconfirmedSlip) => decode::<UnconfirmedSlip>(value),
         Some(StateKind::AuditEntry) => decode::<AuditEntry>(value),
+        Some(StateKind::UnsoldRequest) => decode::<UnsoldRequest>(value),
+        Some(StateKind::CountedLine) => decode::<CountedLine>(value),
+        Some(StateKind::SetAside) => decode::<SetAsideRecord>(value),
         None => Err(DecodeError::invalid("key", "does not belong here")),
     }
 }

@@ -16,6 +16,7 @@ use quorate_proto::{
     ids::ClusterVersion,
     program::Program,
     sale::Sale,
+    set_aside::SetAsideRecord,
     site::SiteRecord,
     stock::{OutboxRow, SiteSale, StockRecord},
 };
@@ -62,6 +63,7 @@ stored! {
     OutboxRow = "outbox row";
     Program = "program";
     Sale = "older sale";
+    SetAsideRecord = "note of a record that is set aside";
     ShadowCounts = "shadow counts";
     SiteRecord = "site record";
     SiteSale = "sale of a site";
@@ -78,6 +80,15 @@ impl Stored for Batch {
     }
 }
 
+/// For [`Stored::check`]: an error about `what` unless the invariant holds.
+pub(crate) fn check(holds: bool, what: &'static str, why: &str) -> Result<(), DecodeError> {
+    if holds {
+        Ok(())
+    } else {
+        Err(DecodeError::invalid(what, why))
+    }
+}
+
 /// Encodes a value of the ledger.
 #[must_use]
 pub fn encode(value: &impl Stored) -> Vec<u8> {
@@ -91,17 +102,20 @@ pub fn encode(value: &impl Stored) -> Vec<u8> {
 /// # Errors
 /// The bytes are damaged, of another version, or break an invariant of the value.
 pub fn decode<T: Stored>(bytes: &[u8]) -> Result<T, DecodeError> {
-    let value: T = encoding::decode(T::NAME, check_envelope(T::NAME, bytes)?)?;
+    let value: T = decode_unchecked(bytes)?;
     value.check()?;
     Ok(value)
 }
 
-/// As [`decode`], but faster, because it does not look for unknown fields. Only for a value from which nothing is
+/// As [`decode`], but also accepts a value that breaks its invariants.
+pub(crate) fn decode_unchecked<T: Stored>(bytes: &[u8]) -> Result<T, DecodeError> {
+    encoding::decode(T::NAME, check_envelope(T::NAME, bytes)?)
+}
+
+/// As [`decode_unchecked`], but faster, because it does not look for unknown fields. Only for a value from which nothing is
 /// written: replicas cannot come to differ by it.
 pub(crate) fn decode_for_query<T: Stored>(bytes: &[u8]) -> Result<T, DecodeError> {
-    let value: T = encoding::decode_lenient(T::NAME, check_envelope(T::NAME, bytes)?)?;
-    value.check()?;
-    Ok(value)
+    encoding::decode_lenient(T::NAME, check_envelope(T::NAME, bytes)?)
 }
 
 /// The cluster version of a stored cluster view, which may have fields that this build does not know.

@@ -1,5 +1,5 @@
-//! Errors of the core. While an entry is applied, each one stops the replica. Denials and refusals are answers, not
-//! errors.
+//! Errors of the core. While an entry is applied, each one stops the replica, except for a bad record from cluster version 6 on.
+//! Denials and refusals are answers, not errors.
 
 use thiserror::Error;
 
@@ -35,6 +35,14 @@ pub enum CoreError {
     /// Stored values contradict each other.
     #[error("the state contradicts itself: {0}")]
     Contradiction(String),
+    /// The rows of one holder contradict each other.
+    #[error("the {} {why}", keys::describe(key))]
+    BadRecord {
+        /// Key of the record.
+        key: Vec<u8>,
+        /// The contradiction, as the end of a sentence about the record.
+        why: &'static str,
+    },
 }
 
 impl From<ReadError> for CoreError {
@@ -67,9 +75,11 @@ impl CoreError {
                 // The value is as it was written.
                 DecodeError::Version { .. } | DecodeError::Invalid { .. } => false,
             },
-            Self::Command(_) | Self::Version(_) | Self::Time { .. } | Self::Contradiction(_) => {
-                false
-            }
+            Self::Command(_)
+            | Self::Version(_)
+            | Self::Time { .. }
+            | Self::Contradiction(_)
+            | Self::BadRecord { .. } => false,
         }
     }
 }

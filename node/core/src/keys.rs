@@ -6,21 +6,26 @@
 //!        kind 0x01 applied point, 0x02 shard facts, 0x03 program ‖ id, 0x04 cluster view,
 //!        0x05 day counts ‖ program ‖ 0x00 ‖ yyyymmdd (4) ‖ site type (1) ‖ region,
 //!        0x06 shadow counts ‖ program ‖ 0x00 ‖ rule, 0x07 retired units ‖ site code ‖ 0x00 ‖ product,
-//!        0x08 watermark ‖ source group (4), 0x09 log id of the last split
+//!        0x08 watermark ‖ source group (4), 0x09 log id of the last split,
+//!        0x0a earlier version of a program ‖ id ‖ 0x00 ‖ replaced at (8)
 //! 0x01 ‖ ring position (8) ‖ kind (1) ‖ rest of key (8) ‖ epoch of the pepper (2) ‖ …
 //!                                                         data, by position and not by group: a split copies no data
 //!        kind 0x01 citizen record ‖ program id,
-//!        0x02 sale that the citizen record has no room for ‖ program id ‖ 0x00 ‖ request id (16)
+//!        0x02 sale that the citizen record has no room for ‖ program id ‖ 0x00 ‖ request id (16),
+//!        0x03 denial and early voids that it has no room for ‖ program id ‖ 0x00 ‖ request id (16)
 //! 0x02 ‖ group (4) ‖ sequence (8)                          outbox rows
 //! 0x03 ‖ kind (1) ‖ ring position (8) ‖ rest of key (8) ‖ … sites, by position too
 //!        kind 0x01 site record, 0x02 stock ‖ product, 0x03 stock journal,
 //!        0x04 sale ‖ sold at (8) ‖ request id (16) ‖ line (1; not for the first),
-//!        0x05 sale beyond the ration ‖ sold at (8) ‖ request id (16), 0x06 sessions
+//!        0x05 flagged sale ‖ sold at (8) ‖ request id (16) ‖ line (1; not for the first), 0x06 sessions,
+//!        0x08 what was counted of a sale ‖ request id (16) ‖ line (1)
 //! 0x03 ‖ 0x07 ‖ public key (32)                            revoked keys of devices, by their first 8 bytes
 //! 0x04 ‖ ring position (8) ‖ 0x01 ‖ rest of key (8) ‖ epoch of the pepper (2) ‖ program id ‖ 0x00 ‖ request id (16)
 //!                                                         slips that await an operator's confirmation
 //! 0x05 ‖ ring position (8) ‖ kind (1) ‖ …                 the audit log
 //!        kind 0x01 last entry, 0x02 entry ‖ number (8)
+//! 0x06 ‖ ring position (8) ‖ 0x01 ‖ rest of key (8) ‖ epoch of the pepper (2) ‖ program id
+//!                                                         notes of records that are set aside
 //! ```
 //! The keys of the log family are in [`raft`].
 
@@ -36,6 +41,7 @@ use quorate_proto::{
         SiteCode, SiteKey, SiteType,
     },
     ring::RingRange,
+    set_aside::RecordName,
     site::Region,
 };
 
@@ -45,6 +51,7 @@ const OUTBOX: u8 = 0x02;
 const SITES: u8 = 0x03;
 const UNCONFIRMED: u8 = 0x04;
 const AUDIT: u8 = 0x05;
+const SET_ASIDE: u8 = 0x06;
 
 const FACT_APPLIED: u8 = 0x01;
 const FACT_SHARD: u8 = 0x02;
@@ -55,12 +62,14 @@ const FACT_SHADOW_COUNTS: u8 = 0x06;
 const FACT_RETIRED: u8 = 0x07;
 const FACT_WATERMARK: u8 = 0x08;
 const FACT_LAST_SPLIT: u8 = 0x09;
+const FACT_EARLIER_PROGRAM: u8 = 0x0a;
 
 /// Separates two texts in a key; neither contains it.
 const SEPARATOR: u8 = 0x00;
 
 const DATA_CITIZEN: u8 = 0x01;
 const DATA_OLDER_SALE: u8 = 0x02;
+const DATA_UNSOLD_REQUEST: u8 = 0x03;
 
 const SITE_RECORD: u8 = 0x01;
 const SITE_STOCK: u8 = 0x02;
@@ -68,14 +77,14 @@ const SITE_JOURNAL: u8 = 0x03;
 const SITE_SALE: u8 = 0x04;
 const SITE_OVER_QUOTA: u8 = 0x05;
 const SITE_SESSIONS: u8 = 0x06;
-
 const SITE_REVOKED_KEY: u8 = 0x07;
+const SITE_COUNTED: u8 = 0x08;
 
 const AUDIT_LAST: u8 = 0x01;
 const AUDIT_ENTRY: u8 = 0x02;
 
 /// Kinds of site keys.
-const SITE_KINDS: RangeInclusive<u8> = SITE_RECORD..=SITE_REVOKED_KEY;
+const SITE_KINDS: RangeInclusive<u8> = SITE_RECORD..=SITE_COUNTED;
 
 /// Bytes of the key of a revoked public key: family, kind and public key.
 const REVOKED_KEY: usize = 2 + 32;
@@ -102,6 +111,8 @@ const SITE_PREFIX: usize = 2 + 16;
 const SITE_SALE_KEY: usize = SITE_PREFIX + 8 + 16;
 /// The same for a line after the first.
 const SITE_LINE_KEY: usize = SITE_SALE_KEY + 1;
+/// Bytes of the key of what a site has counted of a line: prefix, request id, line.
+const SITE_COUNTED_KEY: usize = SITE_PREFIX + 16 + 1;
 
 /// The last log entry that is applied to the state of this group.
 #[must_use]
@@ -140,6 +151,23 @@ pub fn program(shard: ShardId, program: &ProgramId) -> Vec<u8> {
 #[must_use]
 pub fn programs(shard: ShardId) -> (Vec<u8>, Vec<u8>) {
     prefix_range(fact(shard, FACT_PROGRAM, &[]))
+}
+
+/// The version of a program that this shard replaced at this instant, Unix milliseconds.
+#[must_use]
+pub fn earlier_program(shard: ShardId, program: &ProgramId, replaced_ms: i64) -> Vec<u8> {
+    let time = u64::try_from(replaced_ms).unwrap_or(0).to_be_bytes();
+    fact(
+        shard,
+        FACT_EARLIER_PROGRAM,
+        &two_texts(program.as_bytes(), &time),
+    )
+}
+
+/// Range of the earlier versions of all programs of a shard.
+#[must_use]
+pub fn earlier_programs(shard: ShardId) -> (Vec<u8>, Vec<u8>) {
+    prefix_range(fact(shard, FACT_EARLIER_PROGRAM, &[]))
 }
 
 /// The cluster view, a fact of the system shard.
@@ -254,22 +282,62 @@ pub fn older_sales(record_key: &[u8]) -> (Vec<u8>, Vec<u8>) {
     prefix_range(prefix)
 }
 
-/// The request id of a key that [`older_sale`] made.
+/// The denial and the early voids of one request that the citizen record at `record_key` has no room for.
 #[must_use]
-pub fn request_of_older_sale(key: &[u8]) -> Option<RequestId> {
-    if StateKind::of(key) != Some(StateKind::OlderSale) {
-        return None;
-    }
-    RequestId::from_bytes(*key.last_chunk()?).ok()
+pub fn unsold_request(record_key: &[u8], request: RequestId) -> Vec<u8> {
+    let mut key = unsold_requests(record_key).0;
+    key.extend_from_slice(request.as_bytes());
+    key
 }
 
-/// The key of the citizen record, from a key that [`older_sale`] made.
-pub(crate) fn record_of_older_sale(key: &[u8]) -> Option<Vec<u8>> {
-    (StateKind::of(key)? == StateKind::OlderSale).then(|| {
+/// The `[first, end)` range of those rows.
+#[must_use]
+pub fn unsold_requests(record_key: &[u8]) -> (Vec<u8>, Vec<u8>) {
+    let mut prefix = two_texts(record_key, b"");
+    prefix[DATA_KIND_AT] = DATA_UNSOLD_REQUEST;
+    prefix_range(prefix)
+}
+
+/// The request id of a key that [`older_sale`] or [`unsold_request`] made.
+#[must_use]
+pub fn request_of_own_row(key: &[u8]) -> Option<RequestId> {
+    RequestId::from_bytes(*key.last_chunk().filter(|_| is_own_row(key))?).ok()
+}
+
+/// The key of the citizen record, from a key that [`older_sale`] or [`unsold_request`] made.
+pub(crate) fn record_of_own_row(key: &[u8]) -> Option<Vec<u8>> {
+    is_own_row(key).then(|| {
         let mut record_key = key[..key.len() - OLDER_SALE_SUFFIX].to_vec();
         record_key[DATA_KIND_AT] = DATA_CITIZEN;
         record_key
     })
+}
+
+fn is_own_row(key: &[u8]) -> bool {
+    matches!(
+        StateKind::of(key),
+        Some(StateKind::OlderSale | StateKind::UnsoldRequest)
+    )
+}
+
+/// The note that the citizen record at `record_key` is set aside.
+#[must_use]
+pub fn set_aside(record_key: &[u8]) -> Vec<u8> {
+    [&[SET_ASIDE], &record_key[1..]].concat()
+}
+
+/// The `[first, end)` range of those notes on this part of the ring.
+#[must_use]
+pub fn set_aside_in(range: RingRange) -> (Vec<u8>, Vec<u8>) {
+    position_range(&[SET_ASIDE], range)
+}
+
+/// The holder and the program of a key that [`citizen`] made.
+pub(crate) fn name_of_record(key: &[u8]) -> Option<RecordName> {
+    let program = program_of_citizen_key(key)?;
+    let hash = [&key[1..DATA_KIND_AT], &key[DATA_KIND_AT + 1..DATA_EPOCH_AT]].concat();
+    let citizen = CitizenKey::new(hash.try_into().ok()?).in_epoch(epoch_of_citizen_key(key)?);
+    Some(RecordName::new(citizen, program))
 }
 
 /// One slip of the citizen with this record that awaits confirmation.
@@ -420,10 +488,25 @@ pub fn site_sales(site: &SiteKey, from_ms: i64, to_ms: i64) -> (Vec<u8>, Vec<u8>
     )
 }
 
-/// One paper sale beyond the ration, in its site's list of those.
+/// One line of a sale that is beyond the ration or irregular, in its site's list of those; `None`: the first.
 #[must_use]
-pub fn over_quota(site: &SiteKey, sold_at_ms: i64, request: RequestId) -> Vec<u8> {
-    sale_key(SITE_OVER_QUOTA, site, sold_at_ms, request)
+pub fn over_quota(
+    site: &SiteKey,
+    sold_at_ms: i64,
+    request: RequestId,
+    line: Option<u8>,
+) -> Vec<u8> {
+    let mut key = sale_key(SITE_OVER_QUOTA, site, sold_at_ms, request);
+    key.extend(line);
+    key
+}
+
+/// What a site has counted of one line of a sale; `None`: the first.
+#[must_use]
+pub fn counted_line(site: &SiteKey, request: RequestId, line: Option<u8>) -> Vec<u8> {
+    let mut key = site_key(SITE_COUNTED, site, request.as_bytes());
+    key.push(line.unwrap_or(0));
+    key
 }
 
 /// The `[first, end)` range of a site's paper sales beyond the ration made before `to_ms`.
@@ -448,13 +531,14 @@ pub fn stocks_in(range: RingRange) -> (Vec<u8>, Vec<u8>) {
 }
 
 /// The `[first, end)` ranges of the rows on this part of the ring that are erased by age, in key order: citizens, the changes
-/// and the lists of sales of sites, unconfirmed slips.
-pub(crate) fn erased_by_age(range: RingRange) -> [(Vec<u8>, Vec<u8>); 5] {
+/// and the lists of sales of sites, what they have counted, unconfirmed slips.
+pub(crate) fn erased_by_age(range: RingRange) -> [(Vec<u8>, Vec<u8>); 6] {
     [
         data_range(range),
         position_range(&[SITES, SITE_JOURNAL], range),
         position_range(&[SITES, SITE_SALE], range),
         over_quota_in(range),
+        position_range(&[SITES, SITE_COUNTED], range),
         unconfirmed_in(range),
     ]
 }
@@ -504,7 +588,7 @@ pub fn sale_of(key: &[u8]) -> Option<(i64, RequestId)> {
 }
 
 /// The `[first, end)` key ranges that a shard owns, in key order: facts, data, outbox, sites, unconfirmed slips,
-/// audit log.
+/// audit log, notes of records that are set aside.
 #[must_use]
 pub fn ranges(shard: ShardId, range: Option<RingRange>) -> Vec<(Vec<u8>, Vec<u8>)> {
     let mut ranges = vec![prefix_range(group_key(FACTS, shard, &[]))];
@@ -514,6 +598,7 @@ pub fn ranges(shard: ShardId, range: Option<RingRange>) -> Vec<(Vec<u8>, Vec<u8>
         ranges.extend(SITE_KINDS.map(|kind| position_range(&[SITES, kind], range)));
         ranges.push(unconfirmed_in(range));
         ranges.push(position_range(&[AUDIT], range));
+        ranges.push(set_aside_in(range));
     }
     ranges
 }
@@ -528,7 +613,7 @@ pub fn data_range(range: RingRange) -> (Vec<u8>, Vec<u8>) {
 #[must_use]
 pub fn position_of(key: &[u8]) -> Option<RingPosition> {
     let at = match *key.first()? {
-        DATA | UNCONFIRMED | AUDIT => 1,
+        DATA | UNCONFIRMED | AUDIT | SET_ASIDE => 1,
         SITES => 2,
         _ => return None,
     };
@@ -585,7 +670,7 @@ pub enum StateKind {
     StockJournal,
     /// A sale in its site's list.
     SiteSale,
-    /// A paper sale beyond the ration in its site's list.
+    /// A line of a sale that is beyond the ration or irregular, in its site's list.
     OverQuotaSale,
     /// Terminals that are logged in at a site.
     Sessions,
@@ -597,6 +682,14 @@ pub enum StateKind {
     UnconfirmedSlip,
     /// An entry of the audit log, or a copy of the last one.
     AuditEntry,
+    /// A version of a program that was replaced.
+    EarlierProgram,
+    /// The denial and the early voids of a request that a citizen record has no room for.
+    UnsoldRequest,
+    /// What a site has counted of one line of a sale.
+    CountedLine,
+    /// The note that a citizen record is set aside.
+    SetAside,
 }
 
 impl StateKind {
@@ -614,13 +707,14 @@ impl StateKind {
                 FACT_DAY_COUNTS => Some(Self::DayCounts),
                 FACT_SHADOW_COUNTS => Some(Self::ShadowCounts),
                 FACT_RETIRED => Some(Self::Retired),
+                FACT_EARLIER_PROGRAM => Some(Self::EarlierProgram),
                 _ => None,
             },
             (DATA, DATA_PROGRAM_AT..) => match key[DATA_KIND_AT] {
                 DATA_CITIZEN => Some(Self::Citizen),
-                DATA_OLDER_SALE if key.len() >= DATA_PROGRAM_AT + OLDER_SALE_SUFFIX => {
-                    Some(Self::OlderSale)
-                }
+                _ if key.len() < DATA_PROGRAM_AT + OLDER_SALE_SUFFIX => None,
+                DATA_OLDER_SALE => Some(Self::OlderSale),
+                DATA_UNSOLD_REQUEST => Some(Self::UnsoldRequest),
                 _ => None,
             },
             (OUTBOX, 13) => Some(Self::Outbox),
@@ -629,23 +723,25 @@ impl StateKind {
                 (SITE_STOCK, 19..) => Some(Self::Stock),
                 (SITE_JOURNAL, SITE_PREFIX) => Some(Self::StockJournal),
                 (SITE_SALE, SITE_SALE_KEY | SITE_LINE_KEY) => Some(Self::SiteSale),
-                (SITE_OVER_QUOTA, SITE_SALE_KEY) => Some(Self::OverQuotaSale),
+                (SITE_OVER_QUOTA, SITE_SALE_KEY | SITE_LINE_KEY) => Some(Self::OverQuotaSale),
+                (SITE_COUNTED, SITE_COUNTED_KEY) => Some(Self::CountedLine),
                 (SITE_SESSIONS, SITE_PREFIX) => Some(Self::Sessions),
                 (SITE_REVOKED_KEY, REVOKED_KEY) => Some(Self::RevokedKey),
                 _ => None,
             },
             (UNCONFIRMED, 37..) => Some(Self::UnconfirmedSlip),
             (AUDIT, 10 | 18) => Some(Self::AuditEntry),
+            (SET_ASIDE, DATA_PROGRAM_AT..) => Some(Self::SetAside),
             _ => None,
         }
     }
 }
 
-/// The program of the key of a citizen record or of an older sale.
+/// The program of the key of a citizen record, or of a row for which it has no room.
 pub(crate) fn program_of_citizen_key(key: &[u8]) -> Option<ProgramId> {
     let end = match StateKind::of(key)? {
         StateKind::Citizen => key.len(),
-        StateKind::OlderSale => key.len() - OLDER_SALE_SUFFIX,
+        StateKind::OlderSale | StateKind::UnsoldRequest => key.len() - OLDER_SALE_SUFFIX,
         _ => return None,
     };
     let text = std::str::from_utf8(&key[DATA_PROGRAM_AT..end]).ok()?;
@@ -695,7 +791,7 @@ pub fn describe(key: &[u8]) -> String {
         Some(StateKind::StockJournal) => {
             format!("list of stock changes at {:02x}{:02x}…", key[2], key[3])
         }
-        Some(StateKind::SiteSale | StateKind::OverQuotaSale) => {
+        Some(StateKind::SiteSale | StateKind::OverQuotaSale | StateKind::CountedLine) => {
             format!("sale of the site at {:02x}{:02x}…", key[2], key[3])
         }
         Some(StateKind::Sessions) => {
@@ -707,6 +803,11 @@ pub fn describe(key: &[u8]) -> String {
             format!("unconfirmed slip at {:02x}{:02x}…", key[1], key[2])
         }
         Some(StateKind::AuditEntry) => "entry of the audit log".to_owned(),
+        Some(StateKind::EarlierProgram) => format!("earlier program of shard {}", group()),
+        Some(StateKind::UnsoldRequest) => format!("older request at {:02x}{:02x}…", key[1], key[2]),
+        Some(StateKind::SetAside) => {
+            format!("note of the record at {:02x}{:02x}…", key[1], key[2])
+        }
         None => format!("row of an unknown kind, {} bytes of key", key.len()),
     }
 }

@@ -4,7 +4,17 @@
 //! sale at the same instant always agree.
 //!
 //! Invariants: a granted sale never makes the sales of its window exceed the rule in force; repeating a request id
-//! inside the retention time repeats the answer; a sale or void, its outbox row and the totals are written together.
+//! inside the retention time repeats the answer; a sale or void, its outbox row and the totals are written together; no
+//! decision depends on where a sale is stored, or on whether it is erased.
+//!
+//! | about | modules |
+//! |---|---|
+//! | a holder's record | `record` and `usage` (what is stored), `account` (at an instant), `outside` (what it has no room for), `rebuild` |
+//! | decisions | `judge`, `ration`, `eligible`, `flags`, `earlier` (what held before) |
+//! | commands about a holder | `sale`, `slip`, `unconfirmed`, `settle`, `void`, `register` |
+//! | sites | `site`, `stock`, `deliver`, `counted`, `listing` |
+//! | housekeeping | `sweep`, `pepper`, `split`, `restore`, `repair`, `set_aside` |
+//! | entries of cluster versions 1 to 5 | `fifth` |
 
 mod account;
 mod answer;
@@ -13,19 +23,27 @@ mod batch;
 mod calendar;
 mod check_counter;
 mod clock;
+mod counted;
 mod decide;
 mod deliver;
 mod devices;
+mod earlier;
 mod eligible;
 mod erasure;
 mod errors;
 mod explain;
+mod facts;
+mod fifth;
+mod flags;
 mod history;
 mod import;
 mod judge;
-mod older;
+mod kept_slip;
+mod listing;
+mod outside;
 mod pepper;
 mod ration;
+mod rebuild;
 mod record;
 mod register;
 mod repair;
@@ -34,6 +52,7 @@ mod restore;
 mod rows;
 mod sale;
 mod sessions;
+mod set_aside;
 mod settle;
 mod site;
 mod sites;
@@ -44,27 +63,34 @@ mod step;
 mod stock;
 mod sweep;
 mod tallies;
-mod totals;
 mod unconfirmed;
+mod usage;
 mod void;
 
 pub use answer::Answerer;
-pub use batch::apply_batch;
+pub use batch::{apply_batch, apply_batch_unanswered};
 pub use check_counter::CheckCounter;
+pub use counted::CountedLine;
 pub use deliver::outbox_rows;
+pub use earlier::EarlierRows;
 pub use erasure::Erasure;
 pub use explain::{Explanation, Situation, explain};
+pub use facts::{ClockCorrection, RestoredBackup, ShardFacts, Watermark};
 pub use import::citizen_rows;
+pub use kept_slip::UnconfirmedSlip;
+pub use outside::{Outside, UnsoldRequest};
 pub use record::{
-    CitizenRecord, ClockCorrection, CountedSession, DayUnits, Denial, DenialDetails, EarlyVoid,
-    OlderSales, RestoredBackup, RevokedKey, ShardFacts, SiteSessions, StockJournal,
-    UnconfirmedSlip, Watermark,
+    CitizenRecord, CountedSession, DayUnits, Denial, DenialDetails, EarlyVoid, OlderSales,
+    RevokedKey, SiteSessions, StockJournal,
 };
 pub use repair::{RefillPlan, RepairFacts};
 pub use rows::{facts, program_versions, programs};
+pub use set_aside::records_set_aside;
 pub use sites::{site_keys, site_state};
 pub use split::estimated_bytes;
+pub use usage::Usage;
 
 pub(crate) use account::add_stock_moved;
 pub(crate) use history::exceeded_its_rule;
+pub(crate) use listing::keys_of_line;
 pub(crate) use rows::{KnownProgram, damaged, load};

@@ -4,11 +4,6 @@ pub use quorate_proto::limits::*;
 
 // Time and retention.
 
-/// How long a sale, denial or void is remembered after it was recorded, milliseconds. A repeated request gets its first
-/// answer again for this long. 35 days are five calendar weeks: longer than any `window`, and longer than a terminal may
-/// stay offline.
-pub const RETENTION_MS: i64 = 35 * DAY_MS;
-
 /// How long expired entries stay in a record, milliseconds, unless its program says otherwise. If a wrong clock makes
 /// everything look expired, the records still have what they need once the clock is set back.
 pub const DELETION_MS: i64 = 2 * RETENTION_MS;
@@ -52,24 +47,35 @@ pub const DAY_COUNTS_KEPT_DAYS: i64 = 400;
 // A citizen's record.
 
 /// Denials kept in one record; then the oldest is dropped, and a repeat of its request is decided again. A person is
-/// rarely denied this often in five weeks, and the record is read and written with every sale.
+/// rarely denied this often in five weeks, and a faulty terminal can cause any number.
 pub const DENIALS_KEPT_MAX: usize = 64;
 
-/// Voids that arrived before their sale, kept in one record; then the oldest is dropped. A sale is delayed by seconds at most.
+/// Before cluster version 6: voids that arrived before their sale, kept in one record; then the oldest is dropped. Later
+/// versions keep all of them.
 pub const EARLY_VOIDS_KEPT_MAX: usize = 8;
 
 /// A shard's leader remembers at least this many of the last people whom it has turned away, so that each counts once a day at a
 /// site. Repeats come within minutes; it takes up to half a megabyte.
 pub const DENIED_VISITS_REMEMBERED: usize = 8192;
 
-/// Sales that one citizen record holds, voided ones included; the oldest beyond that get rows of their own. The record
-/// is read and written with every sale and stays below about 20 KiB, whatever a client sells, voids or uploads. A person
-/// rarely buys more often in five weeks. Answers that list the sales of a window list those in the record only.
+/// The last sales of a holder, voided ones included, that an answer can list. A person rarely buys more often in a month. The
+/// request ids of voids and settlements are recognised among as many sales.
 pub const SALES_KEPT_MAX: usize = 128;
 
-/// Older sales of a citizen that are checked for having expired with each write of the record. Each write adds at most
-/// one, so expired rows are deleted several times faster than new ones appear.
+/// About how large the sales and denials in a record may become, bytes; then they get rows of their own. The record is read and
+/// written with every sale. It has room for a weekly purchase during the default period of erasure.
+pub const RECORD_ENTRIES_BYTES_MAX: usize = 4096;
+
+/// Before cluster version 6: older sales of a citizen that are checked for having expired with each write of the record. Each
+/// write adds at most one, so expired rows are deleted several times faster than new ones appear.
 pub const OLDER_SALES_CHECKED_MAX: usize = 8;
+
+/// A holder's last sales beyond the ration that are judged again after a settlement or a void. It bounds the work of one command.
+pub const FLAGS_FOLLOWED_MAX: usize = 16;
+
+/// Changes of a holder's class, and blocks of their cards, that are remembered for slips; then the oldest is dropped. More than
+/// one a day during the retention time.
+pub const EARLIER_ROWS_KEPT_MAX: usize = 64;
 
 /// Sales to one person that one site may undo on one day; an operator may undo more. A clerk corrects a mistake once or
 /// twice, and a client that sells and voids in a loop fills the person's record.
@@ -84,7 +90,7 @@ pub const VOID_ATTEMPTS_KEPT_MAX: usize = 8;
 /// Programs in one cluster view, which is always sent whole.
 pub const PROGRAMS_MAX: usize = 256;
 
-/// Programs that can be removed in the life of a cluster. About 100 bytes of each stay in the cluster view.
+/// Programs that can be removed in the life of a cluster. About 100 bytes of each, and the ids of its products, stay in the cluster view.
 pub const REMOVED_PROGRAMS_MAX: usize = 1024;
 
 /// Changes that await approval at the same time, for the same reason: one operator can propose any number of programs.
@@ -156,6 +162,10 @@ pub const STOCK_CHANGES_KEPT_MAX: usize = 1024;
 
 /// How long a sale stays in its site's list, milliseconds: today and yesterday, even if both days have 25 hours.
 pub const SITE_SALES_KEPT_MS: i64 = 2 * DAY_MS + 2 * 60 * 60 * 1000;
+
+/// How long a site remembers that it has counted an online sale, milliseconds, unless a shard is repaired meanwhile. It covers a
+/// repair after a weekend. Slips, and all sales from before a repair, are remembered for the retention time.
+pub const COUNTED_ONLINE_KEPT_MS: i64 = 3 * DAY_MS;
 
 /// Sales dropped from a site's list at once, at most once an hour: several times what a busy site sells in an hour.
 pub const LISTED_DROPPED_MAX: usize = 1024;

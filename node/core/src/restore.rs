@@ -4,11 +4,11 @@
 //! added up and go to the first shard: nobody reads them shard by shard.
 //!
 //! The copies may be from different moments, so what a sale changes at its site is not taken over. It is counted again
-//! from the citizens' records: units sold and voided, and the site's list of sales. No sale is therefore lost or counted
+//! from the citizens' records: units sold and voided, with any accepted difference, and the site's lists of sales. No sale is therefore lost or counted
 //! twice because the copy of one shard is older than that of the other (`docs/internals/adr/0013`). Outboxes and
 //! watermarks start empty, because nothing is left to be delivered.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_proto::{
     backup::StoredRow,
@@ -27,8 +27,7 @@ use crate::{
     codec::{self, Stored},
     error::CoreError,
     keys::{self, StateKind},
-    ledger::{self, CitizenRecord, RevokedKey, ShardFacts},
-    limits,
+    ledger::{self, CitizenRecord, RevokedKey, ShardFacts, UnconfirmedSlip},
 };
 
 /// A row and the new shard that it goes to.
@@ -44,8 +43,10 @@ pub struct Redistribution {
     programs: BTreeMap<ProgramId, Program>,
     /// The newest that any copy has.
     peppers: Option<Peppers>,
-    /// Rows of the sites' lists for sales that were settled or undone under a later pepper. They replace those of the originals.
-    changed_later: Vec<(Vec<u8>, SiteSale)>,
+    /// Rows of the sites' lists for sales that were changed under a later pepper. They replace those of the originals.
+    changed_later: BTreeMap<Vec<u8>, SiteSale>,
+    /// The earlier versions of programs that every new shard has got.
+    earlier_programs: BTreeSet<(ProgramId, u64)>,
     /// The clock of the old shard that is being read, Unix milliseconds.
     clock_ms: i64,
     sold: BTreeMap<(SiteCode, ProductId), SoldUnits>,
@@ -96,7 +97,8 @@ impl Redistribution {
             totals: ShardTotals::default(),
             programs: BTreeMap::new(),
             peppers: None,
-            changed_later: Vec::new(),
+            changed_later: BTreeMap::new(),
+            earlier_programs: BTreeSet::new(),
             clock_ms: 0,
             sold: BTreeMap::new(),
             stock: BTreeMap::new(),
@@ -143,13 +145,27 @@ impl Redistribution {
             }
             Some(StateKind::Stock) => {
                 if let (Some(site), Some(product)) = (keys::site_of(key), keys::product_of(key)) {
-                    let stock = StockRecord {
-                        sold: 0,
-                        voided: 0,
-                        ..decode(key, value)?
-                    };
-                    self.stock.insert((site, product), stock);
+                    self.stock.insert((site, product), decode(key, value)?);
                 }
+            }
+            Some(StateKind::EarlierProgram) => {
+                let program: Program = decode(key, value)?;
+                if self
+                    .earlier_programs
+                    .insert((program.id(), program.version()))
+                {
+                    placed.extend(self.shards.iter().filter_map(|new| {
+                        let (key, value) = (keys::fact_of(new.shard, key)?, value.to_vec());
+                        Some((new.shard, StoredRow { key, value }))
+                    }));
+                }
+            }
+            Some(StateKind::UnconfirmedSlip) => {
+                let kept: UnconfirmedSlip = decode(key, value)?;
+                if let Some(sale) = &kept.booked {
+                    self.list(&sale.clone().into_copy(), &kept.slip.sale.program, placed)?;
+                }
+                self.place(key.to_vec(), value.to_vec(), placed)?;
             }
             Some(StateKind::DayCounts) => {
                 let counts = self.days.entry(self.first_fact(key)).or_default();
@@ -170,13 +186,15 @@ impl Redistribution {
             Some(
                 StateKind::StockJournal
                 | StateKind::RevokedKey
-                | StateKind::UnconfirmedSlip
+                | StateKind::UnsoldRequest
+                | StateKind::SetAside
                 | StateKind::AuditEntry,
             ) => self.place(key.to_vec(), value.to_vec(), placed)?,
             // Derived from other rows, or about the old cluster: its terminals log in again.
             Some(
                 StateKind::SiteSale
                 | StateKind::OverQuotaSale
+                | StateKind::CountedLine
                 | StateKind::Outbox
                 | StateKind::Watermark
                 | StateKind::Sessions
@@ -211,16 +229,20 @@ impl Redistribution {
         for (key, listed) in std::mem::take(&mut self.changed_later) {
             self.place(key, codec::encode(&listed), &mut rows)?;
         }
+        let mut sold = BTreeMap::new();
         for ((code, product), units) in std::mem::take(&mut self.sold) {
-            let stock = self.stock.entry((SiteKey::of(&code), product));
-            let stock = stock.or_insert_with(|| StockRecord {
+            let place = (SiteKey::of(&code), product);
+            self.stock.entry(place).or_insert_with(|| StockRecord {
                 updated_at_ms: self.clock_ms,
                 ..StockRecord::default()
             });
-            stock.sold = units.sold;
-            stock.voided = units.voided;
+            sold.insert(place, units);
         }
-        for ((site, product), stock) in std::mem::take(&mut self.stock) {
+        for ((site, product), mut stock) in std::mem::take(&mut self.stock) {
+            let units = sold.remove(&(site, product)).unwrap_or_default();
+            let accepted = stock.accepted.unwrap_or_default();
+            stock.sold = units.sold.saturating_add_signed(accepted.sold);
+            stock.voided = units.voided.saturating_add_signed(accepted.voided);
             let (key, value) = (keys::stock(&site, &product), codec::encode(&stock));
             self.place(key, value, &mut rows)?;
         }
@@ -262,8 +284,7 @@ impl Redistribution {
         placed: &mut Vec<PlacedRow>,
     ) -> Result<(), CoreError> {
         let program = checkpoint::program_of(&self.programs, key)?;
-        let erase_after_ms = program.erase_after_ms();
-        let lines: Vec<_> = SiteSale::lines_of(sale, program).collect();
+        let id = program.id();
         ledger::add_stock_moved(&mut self.sold, sale, program);
         let citizen = self.owner(keys::position_of(key), key)?;
         if sale.was_sold_here() {
@@ -275,24 +296,35 @@ impl Redistribution {
         if sale.was_voided_here() {
             citizen.totals.add_void(sale);
         }
-        let clock_ms = self.clock_ms;
-        let is_kept = |kept_ms: i64| sale.sold_at_ms > clock_ms.saturating_sub(kept_ms);
-        let site = SiteKey::of(&sale.site.code);
-        let (at_ms, id) = (sale.sold_at_ms, sale.request_id);
-        for mut listed in lines {
-            listed.voided_at_ms = sale.voided_at_ms();
-            let is_over_quota = listed.over_by > 0 && is_kept(erase_after_ms);
-            let lists = [
-                is_kept(limits::SITE_SALES_KEPT_MS)
-                    .then(|| keys::site_line(&site, at_ms, id, listed.line)),
-                is_over_quota.then(|| keys::over_quota(&site, at_ms, id)),
-            ];
-            for key in lists.into_iter().flatten() {
-                if sale.was_sold_here() {
-                    self.place(key, codec::encode(&listed), placed)?;
-                } else if sale.was_voided_here() || sale.was_settled_here() {
-                    self.changed_later.push((key, listed));
-                }
+        self.list(sale, &id, placed)
+    }
+
+    /// Lists a sale at its site. A copy is listed only if it has changed, and then replaces its original.
+    fn list(
+        &mut self,
+        sale: &Sale,
+        program: &ProgramId,
+        placed: &mut Vec<PlacedRow>,
+    ) -> Result<(), CoreError> {
+        let Some(program) = self.programs.get(program) else {
+            return Ok(());
+        };
+        let has_changed = sale.was_voided_here() || sale.was_settled_here() || sale.flags.is_some();
+        let mut rows = Vec::new();
+        for mut line in SiteSale::lines_of(sale, program) {
+            line.voided_at_ms = sale.voided_at_ms();
+            let keys = ledger::keys_of_line(sale, &line, program, self.clock_ms);
+            rows.extend(keys.map(|key| (key, line)));
+        }
+        for (key, line) in rows {
+            if sale.was_sold_here() {
+                self.place(key, codec::encode(&line), placed)?;
+            } else if has_changed {
+                // A sale has two copies until the rows of a retired pepper are deleted.
+                let changes =
+                    |it: &SiteSale| (it.voided_at_ms, it.granted, it.flag.map(|it| it.changes));
+                let other = self.changed_later.entry(key).or_insert(line);
+                *other = std::cmp::max_by_key(*other, line, changes);
             }
         }
         Ok(())

@@ -87,6 +87,15 @@ impl<'v> Overlay<'v> {
         self.writes.insert(key, None);
     }
 
+    /// Adds the writes of another overlay.
+    pub fn extend(&mut self, writes: Writes) {
+        if self.writes.is_empty() {
+            self.writes = writes;
+        } else {
+            self.writes.extend(writes);
+        }
+    }
+
     /// Everything written since [`Overlay::new`].
     #[must_use]
     pub fn into_writes(self) -> Writes {

@@ -23,7 +23,7 @@ use crate::{
 /// The cluster versions that this build supports.
 pub const SUPPORTED: SupportedVersions = SupportedVersions {
     first: ClusterVersion::FIRST,
-    last: ClusterVersion::FIFTH,
+    last: ClusterVersion::SIXTH,
 };
 
 /// What a log entry contains.
@@ -37,6 +37,7 @@ pub trait Logged: Stored {
 impl Logged for Batch {
     fn since(&self) -> ClusterVersion {
         let versions = self.commands.iter().map(|command| match &command.body {
+            body if is_of_sixth(body) => ClusterVersion::SIXTH,
             body if is_of_fifth(body) => ClusterVersion::FIFTH,
             CommandBody::CountChecks(_) => ClusterVersion::THIRD,
             CommandBody::Reopen(_) | CommandBody::Refill(_) | CommandBody::RewindOutbox { .. } => {
@@ -54,6 +55,21 @@ impl Logged for Batch {
             _ => ClusterVersion::FIRST,
         });
         versions.max().unwrap_or(ClusterVersion::FIRST)
+    }
+}
+
+fn is_of_sixth(command: &CommandBody) -> bool {
+    match command {
+        CommandBody::AcceptStock(_) | CommandBody::RebuildRecord(_) => true,
+        CommandBody::ReviewLargeSale(review) | CommandBody::ReviewListedSlip(review) => {
+            review.original.is_some()
+        }
+        CommandBody::DeliverStock(delivery) => {
+            let mut rows = delivery.rows.iter();
+            delivery.repairs.is_some()
+                || rows.any(|it| it.row.kind == OutboxKind::Flagged || it.row.sale.flag.is_some())
+        }
+        _ => false,
     }
 }
 

@@ -79,8 +79,14 @@ impl StateMachine {
                     Applied::Nothing
                 }
                 EntryPayload::Normal(proposal) => {
-                    let decided = decide(self.state.group, &mut overlay, self.supported, &proposal)
-                        .map_err(|e| self.not_applied(entry.log_id.index, &e))?;
+                    let decided = decide(
+                        self.state.group,
+                        &mut overlay,
+                        self.supported,
+                        &proposal,
+                        responder.is_some(),
+                    )
+                    .map_err(|e| self.not_applied(entry.log_id.index, &e))?;
                     is_checkpoint = decided.is_checkpoint;
                     for new_shard in decided.new_shards {
                         let (shard, members) = (self.state.group, point.membership.membership());
@@ -121,16 +127,17 @@ impl StateMachine {
 }
 
 /// Applies a proposal to the overlay, if its version is supported. A violated assertion is an error, too: it would end
-/// the process at every start. After an error, the overlay must be discarded.
+/// the process at every start. After an error, the overlay must be discarded. Unless it `is_answered`, its outcomes are incomplete.
 pub(super) fn decide(
     group: ShardId,
     overlay: &mut Overlay<'_>,
     supported: SupportedVersions,
     proposal: &Proposal,
+    is_answered: bool,
 ) -> Result<Decided, CoreError> {
     let decided = catch_unwind(AssertUnwindSafe(|| {
         supported.check(proposal.version)?;
-        apply(group, overlay, proposal)
+        apply(group, overlay, proposal, is_answered)
     }));
     decided.unwrap_or_else(|panic| {
         let message = panic.downcast_ref::<String>().map(String::as_str);
@@ -144,6 +151,7 @@ fn apply(
     group: ShardId,
     overlay: &mut Overlay<'_>,
     proposal: &Proposal,
+    is_answered: bool,
 ) -> Result<Decided, CoreError> {
     if group == ShardId::SYSTEM {
         let command = codec::decode(&proposal.body)?;
@@ -155,7 +163,11 @@ fn apply(
         });
     }
     let batch: Batch = codec::decode(&proposal.body)?;
-    let outcomes = ledger::apply_batch(overlay, group, proposal.version, &batch)?;
+    let outcomes = if is_answered {
+        ledger::apply_batch(overlay, group, proposal.version, &batch)?
+    } else {
+        ledger::apply_batch_unanswered(overlay, group, proposal.version, &batch)?
+    };
     let decided = batch.commands.iter().zip(&outcomes);
     let new_shards = decided.filter_map(|(command, outcome)| match (&command.body, outcome) {
         (CommandBody::Split(split), Outcome::Done) => Some(split.new_shard),

@@ -89,7 +89,7 @@ fn replay<'v>(view: &'v StateView<'_>, group: ShardId) -> Result<Replayed<'v>, S
         }
         if let EntryPayload::Normal(proposal) = &entry.payload {
             let mut decided = Overlay::new(&overlay);
-            let result = decide(group, &mut decided, SUPPORTED, proposal)
+            let result = decide(group, &mut decided, SUPPORTED, proposal, false)
                 .map_err(|error| StorageError::new(ACTION, format!("entry {next}: {error}")))?;
             for new_shard in result.new_shards {
                 split::write_start(

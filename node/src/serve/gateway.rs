@@ -179,6 +179,7 @@ mod tests {
                 source: ShardId::new(1),
                 through: 0,
                 rows: Vec::new(),
+                repairs: None,
             }),
             CommandBody::AcknowledgeOutbox { seq: 1 },
         ];

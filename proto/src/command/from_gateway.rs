@@ -12,8 +12,9 @@ use crate::{
     ids::SiteCode,
     register::{BlockCards, ImportRegisterRows, SetRegisterRow},
     repair::Refill,
+    set_aside::RecordName,
     site::SiteProfile,
-    stock::StockChange,
+    stock::{AcceptStock, StockChange},
 };
 
 /// A command from a gateway. It cannot move ranges, programs or outbox rows between shards: only nodes do. Variants and
@@ -127,6 +128,12 @@ pub enum GatewayCommand {
     /// See [`CommandBody::BlockCards`].
     #[n(35)]
     BlockCards(#[n(0)] BlockCards),
+    /// See [`CommandBody::AcceptStock`].
+    #[n(36)]
+    AcceptStock(#[n(0)] AcceptStock),
+    /// See [`CommandBody::RebuildRecord`].
+    #[n(37)]
+    RebuildRecord(#[n(0)] RecordName),
 }
 
 impl From<GatewayCommand> for CommandBody {
@@ -168,6 +175,8 @@ impl From<GatewayCommand> for CommandBody {
             GatewayCommand::SetRegisterRow(row) => Self::SetRegisterRow(row),
             GatewayCommand::ImportRegisterRows(rows) => Self::ImportRegisterRows(rows),
             GatewayCommand::BlockCards(cards) => Self::BlockCards(cards),
+            GatewayCommand::AcceptStock(stock) => Self::AcceptStock(stock),
+            GatewayCommand::RebuildRecord(record) => Self::RebuildRecord(record),
         }
     }
 }

@@ -96,6 +96,10 @@ impl ClusterVersion {
 
     /// Adds extended programs: lists of limits, decimals, the register, cards, baskets and settlements.
     pub const FIFTH: Self = Self(5);
+
+    /// Fixes the day of each sale, and counts all sales in one form. Slips are judged by what held when they were sold, sites
+    /// recognise sales by their ids, and a record that contradicts itself is set aside.
+    pub const SIXTH: Self = Self(6);
 }
 
 impl PepperEpoch {

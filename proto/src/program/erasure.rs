@@ -37,7 +37,24 @@ impl Program {
     /// was away, and in a backup whose shards were copied at different times.
     #[must_use]
     pub fn removed(&self, at_ms: i64) -> Self {
-        let product = Product::new(self.first_product(), "");
+        self.remains(at_ms, vec![Product::new(self.first_product(), "")])
+    }
+
+    /// The same with the unit and the decimals of every product. Sites keep their stock in these.
+    #[must_use]
+    pub fn removed_with_products(&self, at_ms: i64) -> Self {
+        let products = self.product_ids().map(|id| {
+            let listed = self.products().iter().find(|it| it.id == id);
+            Product {
+                unit: listed.and_then(|it| it.unit.clone()),
+                decimals: listed.and_then(|it| it.decimals),
+                ..Product::new(id, "")
+            }
+        });
+        self.remains(at_ms, products.collect())
+    }
+
+    fn remains(&self, at_ms: i64, products: Vec<Product>) -> Self {
         let closed = Rule {
             closed: true,
             proxies: Vec::new(),
@@ -48,7 +65,7 @@ impl Program {
         let rest = Self::new(ProgramDraft {
             version: self.version() + 1,
             time_zone: "UTC".to_owned(),
-            products: vec![product],
+            products,
             holidays: Vec::new(),
             rules: vec![closed],
             zone_rules: None,

@@ -134,7 +134,7 @@ impl Sale {
             kind: v1::SaleKind::from(self.kind).into(),
             product: product.map_or_else(String::new, |id| id.to_string()),
             rule_version: self.rule.map_or_else(String::new, |rule| rule.to_string()),
-            over_by: self.over_by,
+            over_by: self.over_by_as_settled(),
             irregularity: self.irregularity.map_or(0, i32::from),
             proxy_ground: self
                 .proxy_ground

@@ -121,7 +121,7 @@ pub struct Settlement {
     /// Unix milliseconds.
     #[n(4)]
     pub decided_at_ms: i64,
-    /// Units of a slip above what was left.
+    /// Before cluster version 6: units of a slip above what was left.
     #[n(5)]
     pub over_by: u32,
     /// It was made before the sale was copied from an earlier pepper, and is counted with the original.
@@ -254,9 +254,12 @@ impl Sale {
         self.details.as_ref()?.exception
     }
 
-    /// Units of the first line beyond the ration, also if a slip has raised the sale.
+    /// Units of the first line beyond the ration, after the settlements and voids so far.
     #[must_use]
     pub fn over_by_as_settled(&self) -> u32 {
+        if let Some(flags) = &self.flags {
+            return flags.excess.over_by;
+        }
         let by_slip = self.settlement().map_or(0, |it| it.over_by);
         self.over_by.max(by_slip)
     }

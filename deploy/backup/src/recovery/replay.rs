@@ -95,7 +95,8 @@ impl Replayed {
 /// Returns the shards that the entry has split off.
 fn apply(rows: &mut Rows, shard: ShardId, entry: &Committed) -> Result<Vec<ShardId>, CoreError> {
     let mut overlay = Overlay::new(&*rows);
-    let outcomes = ledger::apply_batch(&mut overlay, shard, entry.version, &entry.batch)?;
+    let outcomes =
+        ledger::apply_batch_unanswered(&mut overlay, shard, entry.version, &entry.batch)?;
     rows.write(overlay.into_writes());
     let decided = entry.batch.commands.iter().zip(outcomes);
     let new_shards = decided.filter_map(|(command, outcome)| match (&command.body, outcome) {

@@ -119,6 +119,7 @@ pub(super) async fn review(
             confirmed: request.confirmed,
             by: by.clone(),
             claims: person.claims,
+            original: None,
         })
     };
     let reviewed = shared
@@ -183,6 +184,7 @@ pub(super) async fn review_at_site(
         confirmed: request.confirmed,
         by,
         claims: sale.claims,
+        original: None,
     });
     let reviewed = shared.write(sale.citizen, command, Some(request_id), admitted.deadline);
     let response = UploadSlipsResponse {

@@ -330,6 +330,7 @@ impl Recorder {
                 | CommandErrorKind::NotCopied
                 | CommandErrorKind::UnknownSlip
                 | CommandErrorKind::UnknownException
+                | CommandErrorKind::SetAside
                 | CommandErrorKind::NotRestored => None,
             },
         };

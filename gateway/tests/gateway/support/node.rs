@@ -177,6 +177,7 @@ fn outcome_of(command: &CommandBody) -> Outcome {
                 verdict: granted(remaining),
                 repeated: false,
                 undone_at_ms: None,
+                settlement: None,
             })
         }
         CommandBody::RecordSlip(_)
@@ -233,6 +234,7 @@ fn answer_to(query: &Query) -> Answer {
                 suspended: false,
                 revoked: Vec::new(),
                 slips_until_ms: None,
+                suspensions: Vec::new(),
             })
         }
         Query::Daily { .. } => Answer::Daily(last_page(Vec::new())),
@@ -245,7 +247,11 @@ fn answer_to(query: &Query) -> Answer {
         Query::Devices { .. } => Answer::Devices(DevicesAnswer { devices: None }),
         Query::SiteSales { .. } => Answer::SiteSales(last_page(Vec::new())),
         Query::AwaitedSlips(_) => Answer::AwaitedSlips(last_page(Vec::new())),
-        Query::OverQuota { .. } => Answer::OverQuota(last_page(Vec::new())),
+        Query::OverQuota { .. } | Query::Irregular { .. } => {
+            Answer::OverQuota(last_page(Vec::new()))
+        }
+        Query::SetAside(_) => Answer::SetAside(last_page(Vec::new())),
+        Query::KeptSlip { .. } => Answer::FrozenRecord(last_page(Vec::new())),
         Query::Audit { .. } => Answer::Audit(Vec::new()),
         Query::LogPosition => Answer::LogPosition,
         Query::Holder { .. } => Answer::Holder(quorate_proto::register::HolderAnswer {
@@ -298,6 +304,7 @@ pub(crate) fn stock() -> StockRecord {
         last_received_ms: Some(1_583_883_600_000),
         last_sold_ms: Some(1_583_887_200_000),
         sold_out_date: None,
+        accepted: None,
     }
 }
 

@@ -75,7 +75,10 @@ fn rows_of_a_site_belong_to_the_range_that_holds_its_position() {
                 (stock(&site, &product), StateKind::Stock),
                 (journal(&site), StateKind::StockJournal),
                 (site_sale(&site, 5, request), StateKind::SiteSale),
-                (over_quota(&site, 5, request), StateKind::OverQuotaSale),
+                (
+                    over_quota(&site, 5, request, None),
+                    StateKind::OverQuotaSale,
+                ),
                 (sessions(&site), StateKind::Sessions),
             ];
             let mut public_key = [7; 32];
@@ -108,7 +111,10 @@ fn keys_of_site_sales_sort_by_time() {
     let keys = [0, 1, 255, 256, i64::MAX].map(|at| site_sale(&site, at, request));
     assert!(keys.is_sorted());
     assert_eq!(sale_of(&keys[3]), Some((256, request)));
-    assert_eq!(sale_of(&over_quota(&site, 3, request)), Some((3, request)));
+    assert_eq!(
+        sale_of(&over_quota(&site, 3, request, None)),
+        Some((3, request))
+    );
     assert_eq!(sale_of(&site_at(&site)), None);
     let range = site_sales(&site, 1, 256);
     let within = |key: &Vec<u8>| inside(&range, key);
@@ -119,11 +125,11 @@ fn keys_of_site_sales_sort_by_time() {
     assert!(!inside(&range, &site_sale(&next, 5, request)));
     assert!(inside(
         &over_quotas(&site, 6),
-        &over_quota(&site, 5, request)
+        &over_quota(&site, 5, request, None)
     ));
     assert!(!inside(
         &over_quotas(&site, 5),
-        &over_quota(&site, 5, request)
+        &over_quota(&site, 5, request, None)
     ));
 
     let product = ProductId::parse("kf-mask").unwrap();
@@ -140,7 +146,7 @@ fn keys_of_site_sales_sort_by_time() {
         (sites_in(RingRange::FULL), site_at(&edge)),
         (
             over_quota_in(RingRange::FULL),
-            over_quota(&edge, 1, request),
+            over_quota(&edge, 1, request, None),
         ),
     ] {
         assert!(inside(&kind, &key));

@@ -1,41 +1,46 @@
 //! One citizen's record at an instant: which entries are inside the retention time, which count, and the stamp of the
 //! next entry (see [`super::history`]).
 
-use std::collections::BTreeMap;
+use std::{borrow::Cow, collections::BTreeMap};
 
 use quorate_proto::{
     counts::SoldUnits,
     ids::{ProductId, RequestId, SiteCode},
     program::Program,
-    sale::{Claims, Sale, SoldLine, VoidBy},
+    sale::{Claims, Sale, VoidBy},
+    time::LocalDay,
 };
 
 use super::{
     calendar::Calendar,
-    ration::{self, Holder, Line},
+    errors::{Undecided, is_set_aside},
+    facts::ShardFacts,
+    fifth,
+    outside::{self, Taken},
+    ration::{self, Holder},
+    rebuild,
     record::{CitizenRecord, Denial, EarlyVoid},
-    rows::KnownProgram,
-    totals,
+    rows::{self, KnownProgram},
+    usage::Usage,
 };
-use crate::{error::CoreError, limits};
+use crate::{error::CoreError, limits, state::StateReader};
 
 /// A citizen's record, and which of it is inside the retention time.
 #[derive(Debug)]
 pub(super) struct Account {
+    pub(super) key: Vec<u8>,
+    /// From cluster version 6 on, it has its `usage` once the account is open.
     pub(super) record: CitizenRecord,
-    /// Sales and denials before these are expired, whether or not they are still stored: the retention time has passed
-    /// since they were recorded and since their date. The latter matters for a slip from a clock that was ahead:
-    /// until then it would not be refused as too old.
-    live_sales_from: usize,
-    live_denials_from: usize,
     now_ms: i64,
     /// Entries of this instant or earlier are expired.
     expired_ms: i64,
     /// Entries of this instant or earlier are erased; not after `expired_ms`. `None` before the fourth cluster version, which
     /// goes by `now_ms` and [`limits::DELETION_MS`].
     pub(super) erased_ms: Option<i64>,
-    /// Sales in `record` that still have a row of their own; see [`super::older`].
-    pub(super) taken_back: Vec<RequestId>,
+    /// Entries in `record` that still have a row of their own.
+    pub(super) taken: Taken,
+    /// Sales that have left `record`, and have yet to be counted as retired.
+    pub(super) dropped: Vec<Sale>,
 }
 
 /// What a request id was used for.
@@ -82,32 +87,99 @@ pub(crate) fn add_stock_moved(
     }
 }
 
+/// The product and the steps of each line of a sale that count towards the ration.
+pub(super) fn counted_lines(sale: &Sale) -> impl Iterator<Item = (Option<ProductId>, u64)> {
+    let lines = sale.lines().filter(|_| sale.void().is_none());
+    lines.map(|line| (line.product, line.kept.into()))
+}
+
 impl Account {
     /// Looks at a record at the shard's time.
-    pub(super) fn new(record: CitizenRecord, now_ms: i64) -> Self {
-        let expired_ms = now_ms.saturating_sub(limits::RETENTION_MS);
+    pub(super) fn new(key: Vec<u8>, record: CitizenRecord, now_ms: i64) -> Self {
         Self {
-            live_sales_from: first_kept(&record.sales, expired_ms),
-            live_denials_from: record
-                .denials
-                .partition_point(|denial| denial.decided_at_ms <= expired_ms),
+            key,
             record,
             now_ms,
-            expired_ms,
+            expired_ms: now_ms.saturating_sub(limits::RETENTION_MS),
             erased_ms: None,
-            taken_back: Vec::new(),
+            taken: Taken::default(),
+            dropped: Vec::new(),
         }
     }
 
-    /// Adds a sale that was recorded before all others.
-    pub(super) fn insert_oldest(&mut self, sale: Sale) {
+    /// Prepares it for decisions: it gets the form of the shard's version, and the entries of these requests even if they have
+    /// rows of their own. Refuses a record that is set aside.
+    pub(super) fn open(
+        &mut self,
+        state: &dyn StateReader,
+        facts: &ShardFacts,
+        known: &KnownProgram,
+        requests: &[RequestId],
+    ) -> Result<(), Undecided> {
+        if self.record.set_aside_ms.is_some() {
+            return Err(is_set_aside().into());
+        }
+        if facts.is_sixth() && self.record.usage.is_none() {
+            rebuild::convert(state, self, known)?;
+        }
+        for id in requests {
+            fifth::older::take_back(state, self, *id, known)?;
+            outside::take_back(state, self, *id)?;
+        }
+        Ok(())
+    }
+
+    /// Whether it is decided by cluster version 6 or a later one.
+    pub(super) const fn is_sixth(&self) -> bool {
+        self.record.usage.is_some()
+    }
+
+    /// The day on which a sale of this instant counts from now on; `None` before cluster version 6.
+    pub(super) fn day_of(
+        &self,
+        sold_at_ms: i64,
+        known: &KnownProgram,
+    ) -> Result<Option<LocalDay>, CoreError> {
+        let day = self.is_sixth().then(|| known.calendar.day(sold_at_ms));
+        Ok(day.transpose()?.map(|day| day.number))
+    }
+
+    /// Adds the sale that is being recorded, and counts it.
+    pub(super) fn add_sale(&mut self, sale: Sale) {
+        if let Some((usage, day)) = self.record.usage.as_mut().zip(sale.day) {
+            usage.add(day, counted_lines(&sale));
+            // A row is named by its request id. An expired sale with the same id is erased early, and still counts.
+            let same_id = |other: &mut Sale| other.request_id == sale.request_id;
+            self.dropped
+                .extend(self.record.sales.extract_if(.., same_id));
+        }
+        self.record.sales.reserve_exact(1);
+        self.record.sales.push(sale);
+    }
+
+    /// Settles or undoes the sale at this index, and counts it as it is then.
+    pub(super) fn change_sale(
+        &mut self,
+        index: usize,
+        change: impl FnOnce(&mut Sale),
+    ) -> Result<(), CoreError> {
+        let sale = &mut self.record.sales[index];
+        let Some(usage) = &mut self.record.usage else {
+            change(sale);
+            return Ok(());
+        };
+        let day = uncount(usage, sale, &self.key)?;
+        change(sale);
+        usage.add(day, counted_lines(sale));
+        Ok(())
+    }
+
+    /// Adds a sale that was recorded before most others, and is counted already. Returns its index.
+    pub(super) fn insert_oldest(&mut self, sale: Sale) -> usize {
         let sales = &mut self.record.sales;
         let index = sales.partition_point(|other| other.recorded_at_ms < sale.recorded_at_ms);
         sales.insert(index, sale);
-        let first_live = sales
-            .iter()
-            .position(|sale| kept_from_ms(sale) > self.expired_ms);
-        self.live_sales_from = first_live.unwrap_or(sales.len());
+        index
     }
 
     /// Whether an instant is inside the retention time.
@@ -121,7 +193,7 @@ impl Account {
     }
 
     /// Entries of this instant or earlier expired long ago; see [`limits::DELETION_MS`].
-    fn deleted_ms(&self) -> i64 {
+    pub(super) fn deleted_ms(&self) -> i64 {
         let by_clock_ms = self.now_ms.saturating_sub(limits::DELETION_MS);
         self.erased_ms.unwrap_or(by_clock_ms)
     }
@@ -133,38 +205,49 @@ impl Account {
     }
 
     /// Whether the record itself has an entry that expired long ago.
-    pub(super) fn has_deletable(&self, known: &KnownProgram) -> bool {
+    pub(super) fn has_deletable(&self, known: &KnownProgram) -> Result<bool, CoreError> {
         let record = &self.record;
         let denied = record.denials.iter().map(|it| it.decided_at_ms);
         let voids = record.early_voids.iter().flatten();
         let mut times = denied.chain(voids.map(|it| it.decided_at_ms));
-        times.any(|at_ms| at_ms <= self.deleted_ms())
+        let first_day = record.usage.as_ref().and_then(|it| it.days().next());
+        let kept_day = self.first_kept_day(known)?;
+        Ok(times.any(|at_ms| at_ms <= self.deleted_ms())
             || record.sales.iter().any(|sale| self.is_deletable(sale))
             || record
                 .totals
                 .iter()
-                .any(|day| !self.can_count(day.last_ms, known))
+                .any(|day| !fifth::can_count(self, day.last_ms, known))
+            || first_day.is_some_and(|day| day < kept_day))
     }
 
-    /// The last sale with this request id, also if it has expired.
-    pub(super) fn stored_sale(&self, id: RequestId) -> Option<&Sale> {
-        self.record.sales.iter().rfind(|sale| sale.request_id == id)
+    /// The sums of earlier days are erased. It goes by the time by which the shard erases, so a wrong clock loses nothing.
+    fn first_kept_day(&self, known: &KnownProgram) -> Result<LocalDay, CoreError> {
+        let horizons = known.program.horizons();
+        let erased_ms = self.deleted_ms() + horizons.sales_ms - horizons.sums_ms;
+        Ok(known.calendar.day(erased_ms.max(0))?.number)
     }
 
-    /// Sales inside the retention time, oldest first, undone ones included.
-    pub(super) fn live_sales(&self) -> &[Sale] {
-        &self.record.sales[self.live_sales_from..]
+    /// The index of the last sale with this request id, also if it has expired.
+    pub(super) fn stored_sale(&self, id: RequestId) -> Option<usize> {
+        self.record
+            .sales
+            .iter()
+            .rposition(|sale| sale.request_id == id)
     }
 
-    fn live_denials(&self) -> &[Denial] {
-        &self.record.denials[self.live_denials_from..]
+    /// Sales before this index are expired: the retention time has passed since they were recorded and since their date. The
+    /// latter matters for a slip from a clock that was ahead: until then it would not be refused as too old.
+    pub(super) fn live_sales_from(&self) -> usize {
+        first_kept(&self.record.sales, self.expired_ms)
     }
 
     /// What this request id was used for inside the retention time. An attempt to undo a sale expires by its own time,
     /// which may be later than that of the sale.
     pub(super) fn known(&self, id: RequestId) -> Option<Known> {
+        let live_from = self.live_sales_from();
         for (index, sale) in self.record.sales.iter().enumerate() {
-            if sale.request_id == id && index >= self.live_sales_from {
+            if sale.request_id == id && index >= live_from {
                 return Some(Known::Sale { index });
             }
             let mut attempts = sale.void_attempts.iter();
@@ -184,12 +267,9 @@ impl Account {
                 return Some(Known::Settlement { sale: index });
             }
         }
-        self.live_denials()
-            .iter()
-            .position(|denial| denial.request_id == id)
-            .map(|at| Known::Denial {
-                index: self.live_denials_from + at,
-            })
+        let mut denials = self.record.denials.iter();
+        let index = denials.position(|it| it.request_id == id && self.is_recent(it.decided_at_ms));
+        index.map(|index| Known::Denial { index })
     }
 
     /// The instant at which a sale is decided: now, or a little later, so that every void and settlement before it has an
@@ -197,13 +277,27 @@ impl Account {
     pub(super) fn decision_ms(&self) -> i64 {
         let sold = self.last_sale_ms().max(self.last_denial_ms());
         let sold = sold.unwrap_or(i64::MIN);
-        let sales = self.record.sales.iter();
-        let changed = sales.map(|it| {
-            it.voided_at_ms()
-                .max(it.settlement().map(|it| it.decided_at_ms))
-        });
-        let after_voids = changed.flatten().max().map_or(i64::MIN, |last| last + 1);
+        let outside = self.record.outside.as_ref().and_then(|it| it.changed_ms);
+        let changed = self.record.sales.iter().filter_map(last_change_ms).max();
+        let after_voids = changed.max(outside).map_or(i64::MIN, |last| last + 1);
         self.now_ms.max(sold).max(after_voids)
+    }
+
+    /// The same, but not before the last day on which anything counts. An update of the time zone rules can take the date back, and
+    /// a window that ends today would then miss that day.
+    pub(super) fn judged_ms(&self, known: &KnownProgram) -> Result<i64, CoreError> {
+        let at_ms = self.decision_ms();
+        match self
+            .record
+            .usage
+            .as_ref()
+            .and_then(|it| it.days().next_back())
+        {
+            Some(last) if last > known.calendar.day(at_ms)?.number => {
+                known.calendar.days_after(last.date(), 0, at_ms)
+            }
+            _ => Ok(at_ms),
+        }
     }
 
     /// The stamp of a sale decided at `decided_ms`: later than every denial.
@@ -224,7 +318,6 @@ impl Account {
         self.record.denials.push(denial);
         if self.record.denials.len() > limits::DENIALS_KEPT_MAX {
             self.record.denials.remove(0);
-            self.live_denials_from = self.live_denials_from.saturating_sub(1);
         }
     }
 
@@ -236,88 +329,40 @@ impl Account {
         })
     }
 
-    /// Adds a void that has arrived before its sale; the oldest goes when there are too many.
+    /// Adds a void that has arrived before its sale. Before cluster version 6, the oldest goes when there are too many.
     pub(super) fn add_early_void(&mut self, void: EarlyVoid) {
+        let is_bounded = !self.is_sixth();
         let voids = self.record.early_voids.get_or_insert_default();
         voids.push(void);
-        if voids.len() > limits::EARLY_VOIDS_KEPT_MAX {
+        if is_bounded && voids.len() > limits::EARLY_VOIDS_KEPT_MAX {
             voids.remove(0);
         }
     }
 
-    /// Removes a denial: the sale was made anyway.
-    pub(super) fn remove_denial(&mut self, index: usize) {
-        self.record.denials.remove(index);
-        if index < self.live_denials_from {
-            self.live_denials_from -= 1;
-        }
-    }
-
     fn last_sale_ms(&self) -> Option<i64> {
-        self.record.sales.last().map(|sale| sale.recorded_at_ms)
+        let outside = self.record.outside.as_ref().and_then(|it| it.sold_ms);
+        outside.max(self.record.sales.last().map(|sale| sale.recorded_at_ms))
     }
 
     fn last_denial_ms(&self) -> Option<i64> {
-        self.record
-            .denials
-            .last()
-            .map(|denial| denial.decided_at_ms)
+        let outside = self.record.outside.as_ref().and_then(|it| it.denied_ms);
+        outside.max(self.record.denials.last().map(|it| it.decided_at_ms))
     }
 
-    /// The holder with the sales that count towards a window: those that were not undone. Only lists of limits can have windows
-    /// that outlast the retention time, so only for them do expired sales count too.
-    pub(super) fn holder(&self, known: &KnownProgram, claims: Claims) -> Holder {
-        self.holder_without(known, claims, None)
-    }
-
-    /// The same without the live sale of this request.
-    pub(super) fn holder_without(
+    /// The holder as they are now.
+    pub(super) fn holder(
         &self,
         known: &KnownProgram,
         claims: Claims,
-        left_out: Option<RequestId>,
-    ) -> Holder {
-        let (record, counts_expired) = (&self.record, known.program.lists_limits());
-        let mut holder = Holder {
+    ) -> Result<Holder<'_>, CoreError> {
+        Ok(Holder {
             claims,
-            row: record.row.as_deref().copied().unwrap_or_default(),
-            bought: Vec::new(),
-        };
-        for (index, sale) in record.sales.iter().enumerate() {
-            let counts = if index < self.live_sales_from {
-                counts_expired
-            } else {
-                Some(sale.request_id) != left_out
-            };
-            if counts && sale.void().is_none() {
-                let line = |it: SoldLine| Line::new(&known.program, it.product, it.kept.into());
-                holder.add(sale.sold_at_ms, sale.lines().map(line));
-            }
-        }
-        let older = record.older.iter().flat_map(|older| &older.days);
-        let days = older.chain(&record.totals);
-        let days = days.filter(|day| counts_expired || self.is_recent(day.last_ms));
-        holder
-            .bought
-            .extend(days.map(|day| totals::bought(day, known)));
-        holder
-    }
-
-    /// Keeps the units of a sale that is being dropped, if a window can still contain it.
-    pub(super) fn fold(&mut self, sale: &Sale, known: &KnownProgram) -> Result<(), CoreError> {
-        if self.can_count(sale.sold_at_ms, known) {
-            totals::add(&mut self.record.totals, sale, None, known)?;
-        }
-        Ok(())
-    }
-
-    /// Whether a sale of this instant can be in one window with a sale or a slip that is still to come. It goes by the time
-    /// by which the shard erases, so a wrong clock loses nothing.
-    fn can_count(&self, sold_at_ms: i64, known: &KnownProgram) -> bool {
-        let program = &known.program;
-        let trusted_ms = self.deleted_ms().saturating_add(program.erase_after_ms());
-        let window_ms = (i64::from(program.window_days_max()) + 1) * limits::DAY_MS;
-        program.lists_limits() && sold_at_ms > trusted_ms - limits::RETENTION_MS - window_ms
+            row: self.record.row.as_deref().copied().unwrap_or_default(),
+            usage: match &self.record.usage {
+                Some(usage) => Cow::Borrowed(usage),
+                None => Cow::Owned(fifth::usage(self, known, None)?),
+            },
+        })
     }
 
     /// Sales that this site has undone on the local day of the instant.
@@ -343,7 +388,7 @@ impl Account {
         product: Option<ProductId>,
         at_ms: i64,
     ) -> Result<u32, CoreError> {
-        let holder = self.holder(known, claims);
+        let holder = self.holder(known, claims)?;
         Ok(ration::remaining(known, &holder, std::iter::once(product), at_ms)?[0])
     }
 
@@ -356,53 +401,58 @@ impl Account {
         at_ms: i64,
     ) -> Result<Vec<u32>, CoreError> {
         let products = sale.lines().map(|line| line.product);
-        ration::remaining(known, &self.holder(known, claims), products, at_ms)
+        ration::remaining(known, &self.holder(known, claims)?, products, at_ms)
     }
 
-    /// Drops entries that expired long ago before the record is written; see [`limits::DELETION_MS`]. An old sale stays
-    /// while an attempt to undo it is not as old, and, before the fourth cluster version, while it is in one window with such
-    /// an entry, whose repeated answer lists it. From then on, the period of the program allows for its windows.
-    pub(super) fn retire(&mut self, known: &KnownProgram) -> Result<Retired, CoreError> {
+    /// Drops entries and sums that expired long ago, before the record is written. An old sale stays while an attempt to undo it
+    /// is not as old.
+    pub(super) fn retire(&mut self, known: &KnownProgram) -> Result<(), CoreError> {
         let deleted_ms = self.deleted_ms();
         self.record.early_voids.take_if(|voids| {
             voids.retain(|void| void.decided_at_ms > deleted_ms);
             voids.is_empty()
         });
         let mut totals = std::mem::take(&mut self.record.totals);
-        totals.retain(|day| self.can_count(day.last_ms, known));
+        totals.retain(|day| fifth::can_count(self, day.last_ms, known));
         self.record.totals = totals;
+        let kept_day = self.first_kept_day(known)?;
+        if let Some(usage) = &mut self.record.usage {
+            usage.erase_before(kept_day);
+        }
         let denials = &mut self.record.denials;
-        let old_denials = denials.partition_point(|denial| denial.decided_at_ms <= deleted_ms);
-        denials.drain(..old_denials);
-        self.live_denials_from -= old_denials;
+        denials.drain(..denials.partition_point(|denial| denial.decided_at_ms <= deleted_ms));
         let young_from = first_kept(&self.record.sales, deleted_ms);
         if young_from == 0 {
-            return Ok(Retired::default());
+            return Ok(());
         }
         let kept = self.record.sales[young_from..].iter();
         let kept = kept.map(|sale| sale.sold_at_ms);
         let kept = kept.chain(self.record.denials.iter().map(|d| d.decided_at_ms));
         let keep_from = match kept.min() {
-            Some(oldest) if self.erased_ms.is_none() => longest_window_start(known, oldest)?,
+            Some(oldest) if self.erased_ms.is_none() => fifth::longest_window_start(known, oldest)?,
             _ => i64::MAX,
         };
-
         let is_dropped = |sale: &mut Sale| {
             sale.sold_at_ms < keep_from && sale.changes_ms().all(|at_ms| at_ms <= deleted_ms)
         };
-        let dropped: Vec<Sale> = self
-            .record
-            .sales
-            .extract_if(..young_from, is_dropped)
-            .collect();
-        self.live_sales_from -= dropped.len();
-        let mut retired = Retired::default();
-        for sale in &dropped {
-            self.fold(sale, known)?;
-            retired.add(sale, known);
-        }
-        Ok(retired)
+        self.dropped
+            .extend(self.record.sales.extract_if(..young_from, is_dropped));
+        Ok(())
     }
+}
+
+/// Takes a sale of the record at `key` out of what counts, and returns its day.
+pub(super) fn uncount(usage: &mut Usage, sale: &Sale, key: &[u8]) -> Result<LocalDay, CoreError> {
+    let day = sale
+        .day
+        .filter(|day| usage.subtract(*day, counted_lines(sale)).is_ok());
+    day.ok_or_else(|| rows::bad_record(key, "has a sale that is missing in the sum of its day"))
+}
+
+/// When a sale was settled or undone, whichever is later. Unix milliseconds.
+pub(super) fn last_change_ms(sale: &Sale) -> Option<i64> {
+    let settled_ms = sale.settlement().map(|it| it.decided_at_ms);
+    sale.voided_at_ms().max(settled_ms)
 }
 
 /// Index of the first sale whose retention time began after this instant. All later ones count as kept too.
@@ -414,20 +464,4 @@ fn first_kept(sales: &[Sale], after_ms: i64) -> usize {
 /// Start of a sale's retention time, Unix milliseconds.
 fn kept_from_ms(sale: &Sale) -> i64 {
     sale.recorded_at_ms.max(sale.dated_ms())
-}
-
-/// Start of the longest window, by any rule of the program, that holds the instant.
-fn longest_window_start(known: &KnownProgram, at_ms: i64) -> Result<i64, CoreError> {
-    let mut start_ms = at_ms;
-    for rule in known.program.rules() {
-        // Closed rules count too.
-        if rule
-            .window
-            .first_day(known.calendar.day(at_ms)?.date)
-            .is_some()
-        {
-            start_ms = start_ms.min(known.calendar.window(rule.window.into(), at_ms)?.start_ms);
-        }
-    }
-    Ok(start_ms)
 }

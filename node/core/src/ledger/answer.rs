@@ -18,12 +18,13 @@ use super::{
     account::Account,
     check_counter::CheckCounter,
     decide::{self, Decision},
-    errors::{Undecided, answered, check_owner, check_site, unknown_program},
-    history, pepper,
-    record::{RevokedKey, ShardFacts},
+    errors::{Undecided, answered, check_owner, check_site, is_set_aside, unknown_program},
+    facts::ShardFacts,
+    history, outside, pepper,
+    record::RevokedKey,
     register, reports,
     rows::{self, KnownProgram},
-    sites,
+    set_aside, sites,
 };
 use crate::{codec, error::CoreError, keys, state::StateReader};
 
@@ -79,7 +80,13 @@ impl<'v> Answerer<'v> {
     /// The state cannot be read, is damaged, or the time is beyond the calendar.
     pub fn answer(&mut self, query: &Query, now_ms: i64) -> Result<Answer, CoreError> {
         let now_ms = now_ms.max(self.facts.clock_ms);
-        answered(self.try_answer(query, now_ms), Answer::Error)
+        match answered(self.try_answer(query, now_ms), Answer::Error) {
+            // The next command or sweep that reads the record sets it aside.
+            Err(CoreError::BadRecord { .. }) if self.facts.is_sixth() => {
+                Ok(Answer::Error(is_set_aside()))
+            }
+            answer => answer,
+        }
     }
 
     fn try_answer(&mut self, query: &Query, now_ms: i64) -> Result<Answer, Undecided> {
@@ -87,20 +94,23 @@ impl<'v> Answerer<'v> {
         let (state, shard) = (self.state, self.shard);
         Ok(match query {
             Query::Check(sale) => {
-                let (account, known) = self.open(&sale.citizen, &sale.program, now_ms)?;
+                let (mut account, known) = self.account(&sale.citizen, &sale.program, now_ms)?;
+                account.open(state, &self.facts, &known, &[])?;
                 let sale = &decide::recorded(&known.program, sale)?;
                 let decided = decide::decide(&account, &known, sale)?;
                 if let Some(checks) = &mut self.checks {
                     checks.count(sale, &known, &decided)?;
                 }
-                Answer::Check(verdict(account, &decided, &known)?)
+                Answer::Check(verdict(state, &account, &decided, &known)?)
             }
             Query::Holder {
                 citizen,
                 program,
                 claims,
             } => {
-                let (account, known) = self.open(citizen, program, now_ms)?;
+                let (mut account, known) = self.account(citizen, program, now_ms)?;
+                account.open(state, &self.facts, &known, &[])?;
+                outside::take_denials(state, &mut account)?;
                 Answer::Holder(register::holder(&account, &known, *claims)?)
             }
             Query::Sales {
@@ -108,12 +118,11 @@ impl<'v> Answerer<'v> {
                 program,
                 after,
             } => {
-                let (account, _) = self.open(citizen, program, now_ms)?;
-                let key = keys::citizen(citizen, program);
+                let (account, _) = self.account(citizen, program, now_ms)?;
                 // The pepper may have been replaced since the previous page.
                 let after = &keys::with_citizen(after.clone(), citizen);
                 let at = (self.facts.version, now_ms);
-                Answer::Sales(reports::citizen_sales(state, &key, &account, at, after)?)
+                Answer::Sales(reports::citizen_sales(state, account, at, after)?)
             }
             Query::Device {
                 site_code,
@@ -128,6 +137,10 @@ impl<'v> Answerer<'v> {
                     suspended: site.as_ref().is_some_and(|site| site.suspended),
                     revoked: revoked.cloned().collect(),
                     slips_until_ms: device.and_then(|device| device.slips_until_ms),
+                    suspensions: site
+                        .as_ref()
+                        .map(|it| it.suspensions.clone())
+                        .unwrap_or_default(),
                     site: site.map(|site| site.profile),
                 })
             }
@@ -175,6 +188,16 @@ impl<'v> Answerer<'v> {
             Query::OverQuota { sold, page } => {
                 Answer::OverQuota(reports::over_quota(state, &self.facts, *sold, page)?)
             }
+            Query::Irregular { sold, page } => {
+                Answer::OverQuota(reports::irregular(state, &self.facts, *sold, page)?)
+            }
+            Query::SetAside(page) => Answer::SetAside(set_aside::list(state, &self.facts, page)?),
+            Query::KeptSlip { record, request_id } => Answer::FrozenRecord(pepper::frozen_slip(
+                state,
+                &self.facts,
+                record,
+                *request_id,
+            )?),
             Query::AwaitedSlips(page) => {
                 Answer::AwaitedSlips(reports::awaited_slips(state, &self.facts, page)?)
             }
@@ -190,7 +213,7 @@ impl<'v> Answerer<'v> {
     }
 
     /// The citizen's record and the program, if this shard has both.
-    fn open(
+    fn account(
         &mut self,
         citizen: &CitizenKey,
         id: &ProgramId,
@@ -207,15 +230,18 @@ impl<'v> Answerer<'v> {
         let known = known.clone().ok_or_else(|| unknown_program(id))?;
         let key = keys::citizen(citizen, id);
         let stored = self.state.get(&key).map_err(CoreError::from)?;
-        let record = stored.as_deref().map(codec::decode_for_query).transpose();
-        let record = record.map_err(|fault| rows::damaged(&key, fault))?;
-        Ok((Account::new(record.unwrap_or_default(), now_ms), known))
+        let record = stored
+            .as_deref()
+            .map_or(Ok(Default::default()), codec::decode_for_query);
+        let record = rows::checked_record(&key, record)?;
+        Ok((Account::new(key, record, now_ms), known))
     }
 }
 
 /// The answer to a check: nothing is deducted.
 fn verdict(
-    account: Account,
+    state: &dyn StateReader,
+    account: &Account,
     decision: &Decision<'_>,
     known: &KnownProgram,
 ) -> Result<Verdict, CoreError> {
@@ -229,7 +255,7 @@ fn verdict(
         rule: decision.judged.rule.map(|rule| rule.id),
         window,
         next_eligible_ms: decision.next_eligible_ms,
-        sales: history::sales_now(account.record, listed),
+        sales: history::sales_now(state, account, listed)?,
         details: known
             .program
             .is_extended()

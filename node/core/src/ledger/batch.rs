@@ -11,11 +11,11 @@ use quorate_proto::{
 };
 
 use super::{
-    audit, clock, deliver, devices,
+    audit, clock, deliver, devices, earlier,
     errors::{Undecided, answered},
     pepper, register, repair, restore,
     rows::{self, KnownProgram},
-    sale, sessions, settle, site, slip, split,
+    sale, sessions, set_aside, settle, site, slip, split,
     step::Step,
     stock, sweep, unconfirmed, void,
 };
@@ -32,7 +32,50 @@ pub fn apply_batch(
     version: ClusterVersion,
     batch: &Batch,
 ) -> Result<Vec<Outcome>, CoreError> {
-    let mut step = Step::new(overlay, shard, version, batch.time_ms)?;
+    apply_entry(overlay, shard, version, batch, true)
+}
+
+/// As [`apply_batch`] and with the same writes, for a replica that answers nobody. Its verdicts list no sales, which saves reading them.
+///
+/// # Errors
+/// See [`apply_batch`].
+pub fn apply_batch_unanswered(
+    overlay: &mut Overlay<'_>,
+    shard: ShardId,
+    version: ClusterVersion,
+    batch: &Batch,
+) -> Result<Vec<Outcome>, CoreError> {
+    apply_entry(overlay, shard, version, batch, false)
+}
+
+fn apply_entry(
+    overlay: &mut Overlay<'_>,
+    shard: ShardId,
+    version: ClusterVersion,
+    batch: &Batch,
+    is_answered: bool,
+) -> Result<Vec<Outcome>, CoreError> {
+    // Each further attempt has set one more record aside, so the loop ends.
+    loop {
+        let mut attempt = Overlay::new(&*overlay);
+        let mut step = Step::new(&mut attempt, shard, version, batch.time_ms)?;
+        step.is_answered = is_answered;
+        let (is_sixth, now_ms) = (step.facts.is_sixth(), step.now_ms);
+        match apply_all(step, batch) {
+            Ok(outcomes) => {
+                let writes = attempt.into_writes();
+                overlay.extend(writes);
+                return Ok(outcomes);
+            }
+            Err(CoreError::BadRecord { key, why }) if is_sixth => {
+                set_aside::set_aside(overlay, key, why, now_ms)?;
+            }
+            Err(error) => return Err(error),
+        }
+    }
+}
+
+fn apply_all(mut step: Step<'_, '_>, batch: &Batch) -> Result<Vec<Outcome>, CoreError> {
     let mut outcomes = Vec::with_capacity(batch.commands.len());
     for command in &batch.commands {
         outcomes.push(answered(apply(&mut step, command), Outcome::Error)?);
@@ -94,6 +137,8 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
         CommandBody::SetRegisterRow(command) => register::set(step, command),
         CommandBody::ImportRegisterRows(command) => register::import(step, command),
         CommandBody::BlockCards(command) => register::block_cards(step, command),
+        CommandBody::AcceptStock(command) => stock::accept(step, command),
+        CommandBody::RebuildRecord(name) => set_aside::rebuild(step, name),
     }
 }
 
@@ -102,11 +147,16 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
 fn put_program(step: &mut Step<'_, '_>, program: &Program) -> Result<Outcome, Undecided> {
     let id = program.id();
     let may_drop_rules = step.facts.version >= ClusterVersion::SECOND;
-    let replaces = |stored: Rc<KnownProgram>| {
+    let replaces = |stored: &KnownProgram| {
         let stored = &stored.program;
         program.supersedes(stored) && (may_drop_rules || stored.check_successor(program).is_ok())
     };
-    if step.program_or_removed(&id)?.is_none_or(replaces) {
+    let stored = step.program_or_removed(&id)?;
+    if stored.as_deref().is_none_or(replaces) {
+        let earlier = stored.filter(|it| it.program.version() < program.version());
+        if let Some(earlier) = earlier.filter(|_| step.facts.is_sixth()) {
+            earlier::note_program(step, &earlier.program)?;
+        }
         rows::store(step.overlay, keys::program(step.shard, &id), program);
         let known = KnownProgram::new(program.clone());
         step.programs.insert(id, Rc::new(known));

@@ -9,14 +9,17 @@ use jiff::{Timestamp, ToSpan as _, civil::Date, tz::TimeZone};
 use quorate_proto::{
     program::{Period, Rule},
     sale::Window,
+    time::LocalDay,
 };
 
+use super::usage::Days;
 use crate::error::CoreError;
 
 /// One local day.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Day {
     pub(crate) date: Date,
+    pub(crate) number: LocalDay,
     pub(crate) span: Window,
     /// Monday 00:00 to Sunday 24:00.
     week: Window,
@@ -43,16 +46,29 @@ impl Calendar {
 
     /// The window of this period in which a sale at the instant is decided.
     pub(crate) fn window(&self, period: Period, at_ms: i64) -> Result<Window, CoreError> {
+        Ok(self.window_and_days(period, at_ms)?.0)
+    }
+
+    /// The same with its days.
+    pub(super) fn window_and_days(
+        &self,
+        period: Period,
+        at_ms: i64,
+    ) -> Result<(Window, Days), CoreError> {
         let today = self.day(at_ms)?;
         if period == Period::WEEK {
-            return Ok(today.week);
+            let since_monday = today.date.weekday().to_monday_zero_offset();
+            let monday = today.number.plus(-i32::from(since_monday));
+            return Ok((today.week, monday..=monday.plus(6)));
         }
         let days = period.days_around(today.date);
         let (first, last) = days.ok_or(CoreError::Time { time_ms: at_ms })?;
-        Ok(Window {
-            start_ms: self.day_of(first, at_ms)?.span.start_ms,
-            end_ms: self.day_of(last, at_ms)?.span.end_ms,
-        })
+        let (first, last) = (self.day_of(first, at_ms)?, self.day_of(last, at_ms)?);
+        let window = Window {
+            start_ms: first.span.start_ms,
+            end_ms: last.span.end_ms,
+        };
+        Ok((window, first.number..=last.number))
     }
 
     /// The window of a rule without a list of limits; `None`: the rule allows no sales at the instant.
@@ -99,6 +115,7 @@ impl Calendar {
         let monday = add_days(date, -since_monday, at_ms)?;
         let day = Day {
             date,
+            number: date.into(),
             span: self.days_from(date, 1, at_ms)?,
             week: self.days_from(monday, 7, at_ms)?,
         };

@@ -49,7 +49,8 @@ impl CheckCounter {
         if reason == DenialReason::OverLimit && decision.judged.remaining() > 0 {
             return Ok(());
         }
-        let day = tallies::day_key(known, decision.decided_at_ms, &sale.site)?;
+        let date = known.calendar.day(decision.decided_at_ms)?.date;
+        let day = tallies::day_key(date, &sale.site);
         let place = encoding::encode(&(sale.program, sale.site.code, day.date));
         if !self.is_new((sale.citizen.position(), crc32c::crc32c(&place))) {
             return Ok(());

@@ -8,7 +8,7 @@ use quorate_proto::{
     outcome::{ClockOutcome, Outcome},
 };
 
-use super::{record::ClockCorrection, step::Step};
+use super::{facts::ClockCorrection, step::Step};
 use crate::limits;
 
 /// Sets the clock to the time of this log entry if that is earlier, and records why.

@@ -24,7 +24,7 @@ use super::{
 #[derive(Clone, Debug)]
 pub(super) struct Decision<'p> {
     pub(super) asked: Asked,
-    pub(super) holder: Holder,
+    pub(super) holder: Holder<'p>,
     pub(super) result: Result<&'p Rule, DenialReason>,
     /// By the rule in force.
     pub(super) judged: Judgement<'p>,
@@ -46,7 +46,7 @@ pub(super) struct Content<'s> {
 
 /// Decides without recording. Refuses a quantity that no sale may have, and a ground that the program does not list.
 pub(super) fn decide<'p>(
-    account: &Account,
+    account: &'p Account,
     known: &'p KnownProgram,
     sale: &SaleRequest,
 ) -> Result<Decision<'p>, Undecided> {
@@ -57,10 +57,10 @@ pub(super) fn decide<'p>(
         let why = "the program has no such exception";
         return Err(CommandError::new(CommandErrorKind::UnknownException, why).into());
     }
-    let at_ms = account.decision_ms();
+    let at_ms = account.judged_ms(known)?;
     let (asked, holder) = (
         Asked::new(&known.program, sale),
-        account.holder(known, sale.claims),
+        account.holder(known, sale.claims)?,
     );
     let judged = judge::judge(known, &asked, &holder, at_ms)?;
     if judged.denied == Some(DenialReason::QuantityTooLarge) {

@@ -6,7 +6,7 @@
 //! Invariants: a row is applied if and only if its sequence number is above the watermark of its source, which is
 //! raised in the same batch. The rows of a delivery that are above the watermark are all rows for this shard up to its
 //! end. A delivery that is repeated, overtaken or overlaps another therefore counts nothing twice and loses nothing.
-//! Stock is kept for sites that were never imported, too.
+//! [`super::counted`] recognises sales that are recorded again after a repair. Stock is kept for sites that were never imported, too.
 
 use std::collections::{BTreeMap, btree_map::Entry};
 
@@ -15,21 +15,17 @@ use quorate_proto::{
     encoding::DecodeError,
     ids::{ProductId, ShardId, SiteKey},
     outcome::Outcome,
-    stock::{DeliveredRow, OutboxKind, OutboxRow, SiteSale, StockRecord},
+    stock::{DeliveredRow, OutboxKind, StockRecord},
 };
 
 use super::{
+    counted::{self, Effect},
     errors::{Undecided, check_site},
-    record::Watermark,
-    rows, sold_out,
+    facts::Watermark,
+    listing, rows, sold_out,
     step::Step,
 };
-use crate::{
-    codec,
-    error::CoreError,
-    keys, limits,
-    state::{Overlay, StateReader},
-};
+use crate::{codec, error::CoreError, keys, limits, state::StateReader};
 
 /// Applies the rows above the watermark. A single site that is not this shard's refuses the whole delivery.
 pub(super) fn deliver(
@@ -43,9 +39,17 @@ pub(super) fn deliver(
     let mut stocks: BTreeMap<(SiteKey, ProductId), StockRecord> = BTreeMap::new();
     let rows = delivery.rows.iter().zip(sites);
     for (DeliveredRow { seq, row }, site) in rows.filter(|(it, _)| it.seq > watermark) {
-        if *seq > limits::REPAIR_STEP && is_listed(&*step.overlay, &site, row)? {
+        if row.kind == OutboxKind::Flagged {
+            listing::list(step, &site, row)?;
             continue;
         }
+        let effect = if step.facts.is_sixth() {
+            counted::count(step, &site, row, delivery.repairs.unwrap_or(0))?
+        } else if *seq > limits::REPAIR_STEP && listing::is_listed(&*step.overlay, &site, row)? {
+            continue;
+        } else {
+            Effect::of(row)
+        };
         let product = row.sale.product;
         let stock = match stocks.entry((site, product)) {
             Entry::Occupied(known) => known.into_mut(),
@@ -54,21 +58,24 @@ pub(super) fn deliver(
                     rows::load(&*step.overlay, &keys::stock(&site, &product))?;
                 let known = known.unwrap_or_default();
                 if hour(known.updated_at_ms) < hour(step.now_ms) {
-                    drop_old_sales(step, &site)?;
+                    listing::drop_old_sales(step, &site)?;
                 }
                 entry.insert(known)
             }
         };
-        let (before, units) = (stock.available(), row.units());
-        stock.sold += units.sold;
-        stock.voided += units.voided;
+        let before = stock.available();
+        stock.sold = (stock.sold + effect.added.sold).saturating_sub(effect.removed.sold);
+        stock.voided = (stock.voided + effect.added.voided).saturating_sub(effect.removed.voided);
         if row.kind == OutboxKind::Sold {
             // Paper sales arrive late.
             stock.last_sold_ms = stock.last_sold_ms.max(Some(row.sold_at_ms));
         }
         sold_out::note(step, &site, row, stock, before)?;
         stock.updated_at_ms = step.now_ms;
-        list(step, &site, row)?;
+        if let Some(sold_at_ms) = effect.replaces_ms {
+            listing::unlist(step.overlay, &site, row, sold_at_ms);
+        }
+        listing::list(step, &site, row)?;
     }
     for ((site, product), stock) in &stocks {
         rows::store(step.overlay, keys::stock(site, product), stock);
@@ -79,71 +86,6 @@ pub(super) fn deliver(
         rows::store(step.overlay, key, &Watermark { seq });
     }
     Ok(Outcome::Done)
-}
-
-/// Whether the site has counted a row of a repaired shard before, under another number: the repair did not know that the row was
-/// committed, or it was lost and a terminal has sent the sale again.
-fn is_listed(state: &dyn StateReader, site: &SiteKey, row: &OutboxRow) -> Result<bool, CoreError> {
-    let key = keys::site_line(site, row.sold_at_ms, row.request_id, row.sale.line);
-    let listed: Option<SiteSale> = rows::load(state, &key)?;
-    Ok(listed.is_some_and(|sale| match row.kind {
-        OutboxKind::Sold => sale.voided_at_ms.is_none(),
-        OutboxKind::Voided => sale.voided_at_ms.is_some(),
-        OutboxKind::Settled => sale.granted.is_some(),
-    }))
-}
-
-/// Adds a sale to the lists of its site, or marks it there as settled or undone.
-fn list(step: &mut Step<'_, '_>, site: &SiteKey, row: &OutboxRow) -> Result<(), CoreError> {
-    let kept = |kept_ms: i64| row.sold_at_ms > step.now_ms.saturating_sub(kept_ms);
-    let key = keys::site_line(site, row.sold_at_ms, row.request_id, row.sale.line);
-    list_at(step.overlay, key, row, kept(limits::SITE_SALES_KEPT_MS))?;
-    if row.sale.over_by > 0 {
-        let key = keys::over_quota(site, row.sold_at_ms, row.request_id);
-        list_at(step.overlay, key, row, kept(limits::DELETION_MS))?;
-    }
-    Ok(())
-}
-
-fn list_at(
-    overlay: &mut Overlay<'_>,
-    key: Vec<u8>,
-    row: &OutboxRow,
-    kept: bool,
-) -> Result<(), CoreError> {
-    // After a split, a void is in another outbox than its sale, and may arrive first.
-    let listed: Option<SiteSale> = rows::load(&*overlay, &key)?;
-    if let Some(mut sale) = listed.or(kept.then_some(row.sale)) {
-        match row.kind {
-            OutboxKind::Sold => {}
-            OutboxKind::Voided => sale.voided_at_ms = Some(row.at_ms),
-            OutboxKind::Settled => {
-                sale = SiteSale {
-                    voided_at_ms: sale.voided_at_ms,
-                    ..row.sale
-                };
-            }
-        }
-        rows::store(overlay, key, &sale);
-    }
-    Ok(())
-}
-
-/// Drops sales that were listed long enough, a bounded number at a time.
-fn drop_old_sales(step: &mut Step<'_, '_>, site: &SiteKey) -> Result<(), CoreError> {
-    let before = |kept_ms: i64| step.now_ms.saturating_sub(kept_ms);
-    let mut ranges = vec![keys::site_sales(
-        site,
-        0,
-        before(limits::SITE_SALES_KEPT_MS),
-    )];
-    if !step.facts.sweeps() {
-        ranges.push(keys::over_quotas(site, before(limits::DELETION_MS)));
-    }
-    for range in ranges {
-        rows::delete(step.overlay, &range, limits::LISTED_DROPPED_MAX)?;
-    }
-    Ok(())
 }
 
 fn hour(time_ms: i64) -> i64 {

@@ -8,7 +8,7 @@ use quorate_proto::{
 
 use super::{
     judge::{self, Asked, Judgement},
-    ration::{Holder, Ration},
+    ration::{self, Holder, Ration},
     rows::KnownProgram,
 };
 use crate::{error::CoreError, limits};
@@ -27,7 +27,7 @@ enum Want {
 pub(super) fn after_denial(
     known: &KnownProgram,
     asked: &Asked,
-    holder: &Holder,
+    holder: &Holder<'_>,
     judged: &Judgement<'_>,
     at_ms: i64,
 ) -> Result<Option<i64>, CoreError> {
@@ -53,7 +53,7 @@ pub(super) fn after_denial(
 pub(super) fn after_grant(
     known: &KnownProgram,
     asked: &Asked,
-    holder: &Holder,
+    holder: &Holder<'_>,
     at_ms: i64,
 ) -> Result<Option<i64>, CoreError> {
     first(known, &asked.smallest(), holder, Want::AsMuch, at_ms)
@@ -64,7 +64,7 @@ pub(super) fn after_grant(
 fn first(
     known: &KnownProgram,
     asked: &Asked,
-    holder: &Holder,
+    holder: &Holder<'_>,
     want: Want,
     from_ms: i64,
 ) -> Result<Option<i64>, CoreError> {
@@ -104,7 +104,7 @@ fn first(
 fn cut(
     known: &KnownProgram,
     asked: &Asked,
-    holder: &Holder,
+    holder: &Holder<'_>,
     at_ms: i64,
 ) -> Result<Asked, CoreError> {
     let mut asked = asked.clone();
@@ -122,7 +122,7 @@ fn cut(
 /// The next instant at which the same rule could decide otherwise for the same class.
 fn change_of_clause(
     known: &KnownProgram,
-    holder: &Holder,
+    holder: &Holder<'_>,
     judged: &Judgement<'_>,
     at_ms: i64,
 ) -> Result<Option<i64>, CoreError> {
@@ -141,33 +141,49 @@ fn change_of_clause(
     }
 }
 
-/// The first instant at which every exceeded limit has dropped a sale; `None`: one of them has none to drop.
+/// The first instant at which every exceeded limit can have room for the sale; `None`: one of them never has.
 fn relief(
     known: &KnownProgram,
-    holder: &Holder,
+    holder: &Holder<'_>,
     ration: &Ration<'_>,
     judged: &Judgement<'_>,
 ) -> Result<Option<i64>, CoreError> {
     let mut relief_ms = None;
     for (limit, share, _) in ration.exceeded(&judged.lines) {
-        let times = holder.counting(limit, share.window).map(|it| it.sold_at_ms);
-        let Some(oldest_ms) = times.min() else {
+        let needed = ration::needed(limit, &judged.lines);
+        if needed > share.allowed {
             return Ok(None);
-        };
-        let dropped_ms = match limit.per {
+        }
+        let room_ms = match limit.per {
             Period::Rolling(days) => {
-                let date = known.calendar.day(oldest_ms)?.date;
-                known.calendar.days_after(date, days.into(), oldest_ms)?
+                let (first, today) = (*share.days.start(), *share.days.end());
+                let is_full = |days_later: i32| {
+                    let days = first.plus(days_later)..=today;
+                    let used = ration::used(limit, &known.program, &holder.usage, &days);
+                    share.allowed.minus(used) < needed
+                };
+                // The window only loses sales as the days pass, and has none after all of its days.
+                let (mut full, mut with_room) = (0, i32::from(days));
+                while full + 1 < with_room {
+                    let middle = full.midpoint(with_room);
+                    if is_full(middle) {
+                        full = middle;
+                    } else {
+                        with_room = middle;
+                    }
+                }
+                let calendar = &known.calendar;
+                calendar.days_after(today.date(), with_room.into(), share.window.end_ms)?
             }
             Period::Days { .. } | Period::Months { .. } => share.window.end_ms,
         };
-        relief_ms = relief_ms.max(Some(dropped_ms));
+        relief_ms = relief_ms.max(Some(room_ms));
     }
     Ok(relief_ms)
 }
 
 /// When the holder's class ends, if that is after this instant and inside the calendar.
-fn change_of_class(known: &KnownProgram, holder: &Holder, at_ms: i64) -> Option<i64> {
+fn change_of_class(known: &KnownProgram, holder: &Holder<'_>, at_ms: i64) -> Option<i64> {
     let until = holder.row.entitlement.until?;
     let end_ms = known.calendar.days_after(until, 1, at_ms).ok()?;
     (end_ms > at_ms).then_some(end_ms)

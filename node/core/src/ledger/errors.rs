@@ -5,7 +5,7 @@ use quorate_proto::{
     outcome::{CommandError, CommandErrorKind},
 };
 
-use super::record::ShardFacts;
+use super::facts::ShardFacts;
 use crate::error::CoreError;
 
 /// Why a command or query was not decided.
@@ -72,4 +72,10 @@ pub(super) fn unknown_program(program: &ProgramId) -> CommandError {
         CommandErrorKind::UnknownProgram,
         format!("there is no program \"{program}\""),
     )
+}
+
+/// A holder whose record contradicts itself.
+pub(super) fn is_set_aside() -> CommandError {
+    let why = "this holder's record is damaged and was set aside: an operator must run `quorate admin record rebuild`";
+    CommandError::new(CommandErrorKind::SetAside, why)
 }

@@ -105,10 +105,11 @@ pub fn explain(program: &Program, situation: &Situation) -> Result<Explanation, 
     let mut holder = Holder {
         claims: situation.claims,
         row: situation.row,
-        bought: Vec::new(),
+        ..Holder::default()
     };
     for &(sold_at_ms, product, steps) in &situation.bought {
-        holder.add(sold_at_ms, [Line::new(program, product, steps.into())]);
+        let day = known.calendar.day(sold_at_ms)?.number;
+        holder.add(day, [Line::new(program, product, steps.into())]);
     }
     let at_ms = situation.at_ms;
     let judged = judge::judge(&known, &asked, &holder, at_ms)?;
@@ -192,7 +193,7 @@ fn limit(program: &Program, rule: &Rule, ration: &Ration<'_>, judged: &Judgement
     if let Some(line) = lines.iter().find(|line| !ration.covers(line.product)) {
         return format!(
             "allow: no amount for the class {} covers {}",
-            ration.class, line.product
+            ration.entitled.class, line.product
         );
     }
     let exceeded = ration.exceeded(lines).map(|(_, share, _)| share).next();

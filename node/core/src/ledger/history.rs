@@ -13,39 +13,78 @@ use quorate_proto::{
 };
 
 use super::{
+    account::Account,
+    outside,
     ration::{self, Line},
     record::CitizenRecord,
     rows::KnownProgram,
 };
-use crate::{error::CoreError, limits};
+use crate::{error::CoreError, limits, state::StateReader};
+
+/// How far an update of the time zone rules can move the start of a day, milliseconds: twice the step of summer time.
+const ZONE_SHIFT_MS: i64 = 2 * 60 * 60 * 1000;
 
 /// The point in a record's history from which the sales of a window are listed.
 #[derive(Clone, Copy, Debug)]
-enum Viewpoint {
-    /// Right after the sale at this index.
-    Sale(usize),
+enum Viewpoint<'s> {
+    /// Right after this sale.
+    Sale(&'s Sale),
     /// At the denial with this stamp.
     Denial(i64),
+    /// After all entries.
+    Now,
 }
 
-impl Viewpoint {
+impl Viewpoint<'_> {
+    const fn stamp_ms(self) -> i64 {
+        match self {
+            Self::Sale(sale) => sale.recorded_at_ms,
+            Self::Denial(at_ms) => at_ms,
+            Self::Now => i64::MAX,
+        }
+    }
+
     /// Whether a void or a settlement with this stamp had happened by then.
-    fn has_seen(self, record: &CitizenRecord, changed_ms: i64) -> bool {
-        changed_ms
-            < match self {
-                Self::Sale(index) => record.sales[index].recorded_at_ms,
-                Self::Denial(at_ms) => at_ms,
+    const fn has_seen(self, changed_ms: i64) -> bool {
+        changed_ms < self.stamp_ms()
+    }
+
+    /// Of sales in the order of the record, those that had been made and not undone by then, as they were then.
+    fn seen(self, mut sales: Vec<Sale>) -> Vec<Sale> {
+        if let Self::Sale(last) = self
+            && let Some(index) = sales
+                .iter()
+                .rposition(|it| it.request_id == last.request_id)
+        {
+            sales.truncate(index + 1);
+        }
+        sales.retain(|sale| {
+            let was_undone = sale
+                .voided_at_ms()
+                .is_some_and(|at_ms| self.has_seen(at_ms));
+            sale.recorded_at_ms <= self.stamp_ms() && !was_undone
+        });
+        for sale in &mut sales {
+            sale.flags
+                .take_if(|it| it.changed_ms.is_some_and(|at_ms| !self.has_seen(at_ms)));
+            if let Some(details) = &mut sale.details {
+                details
+                    .settlement
+                    .take_if(|it| !self.has_seen(it.decided_at_ms));
             }
+        }
+        sales
     }
 }
 
-/// The answer to the sale at this index: the same at any later time.
+/// The answer to the sale at this index: the same at any later time. Without a `state`, it lists no sales.
 pub(super) fn grant_verdict(
-    record: &CitizenRecord,
+    state: Option<&dyn StateReader>,
+    account: &Account,
     index: usize,
     known: &KnownProgram,
 ) -> Result<Verdict, CoreError> {
-    let sale = &record.sales[index];
+    let sale = &account.record.sales[index];
     let details = sale.details.as_ref().map(|details| VerdictDetails {
         detail: None,
         balance: details.balance.clone(),
@@ -61,18 +100,19 @@ pub(super) fn grant_verdict(
         window,
         rule: sale.rule,
         decided_at_ms: sale.sold_at_ms,
-        sales: sales_in(record, listed, Viewpoint::Sale(index)),
+        sales: sales_in(state.zip(listed), account, Viewpoint::Sale(sale))?,
         details: details.map(Box::new),
     })
 }
 
-/// The answer to the denial at this index: the same at any later time.
+/// The same for the denial at this index.
 pub(super) fn denial_verdict(
-    record: &CitizenRecord,
+    state: Option<&dyn StateReader>,
+    account: &Account,
     index: usize,
     known: &KnownProgram,
 ) -> Result<Verdict, CoreError> {
-    let denial = &record.denials[index];
+    let denial = &account.record.denials[index];
     let details = denial.details.as_ref().map(|it| it.verdict.clone());
     let window = window_of(details.as_ref(), denial.rule, known, denial.decided_at_ms)?;
     let listed = listed_part(window, known, denial.decided_at_ms)?;
@@ -84,7 +124,11 @@ pub(super) fn denial_verdict(
         window,
         rule: denial.rule,
         decided_at_ms: denial.decided_at_ms,
-        sales: sales_in(record, listed, Viewpoint::Denial(denial.decided_at_ms)),
+        sales: sales_in(
+            state.zip(listed),
+            account,
+            Viewpoint::Denial(denial.decided_at_ms),
+        )?,
         details: details.map(Box::new),
     })
 }
@@ -112,13 +156,13 @@ pub(super) fn listed_part(
     }))
 }
 
-/// Sales of the window that are not undone, newest first. Takes the record, so that a check copies no sale.
-pub(super) fn sales_now(record: CitizenRecord, window: Option<Window>) -> Vec<Sale> {
-    let is_inside = |sale: &Sale| window.is_some_and(|window| window.contains(sale.sold_at_ms));
-    let mut sales = record.sales;
-    sales.retain(|sale| is_inside(sale) && sale.voided_at_ms().is_none());
-    sales.reverse();
-    for_verdict(sales)
+/// Sales of the window that are not undone, newest first.
+pub(super) fn sales_now(
+    state: &dyn StateReader,
+    account: &Account,
+    window: Option<Window>,
+) -> Result<Vec<Sale>, CoreError> {
+    sales_in(Some(state).zip(window), account, Viewpoint::Now)
 }
 
 /// Whether the online sale at this index was granted beyond a limit. Dropped sales are missing from the sums, so a correct sale is
@@ -138,19 +182,24 @@ pub(crate) fn exceeded_its_rule(
     let Some(rule) = rule.filter(|rule| !is_reused(rule) && !is_exempt) else {
         return Ok(false);
     };
-    let then = |window| sales_in(record, Some(window), Viewpoint::Sale(index));
+    // The days of the sales may have been fixed by other rules of the time zone, so those near the start are left out.
+    let then = |window: Window| {
+        let counts = |it: &&Sale| {
+            window.contains(it.sold_at_ms) && it.sold_at_ms >= window.start_ms + ZONE_SHIFT_MS
+        };
+        let sales = record.sales[..=index].iter().filter(counts);
+        Viewpoint::Sale(sale).seen(sales.cloned().collect())
+    };
     let Some(balance) = sale.details.as_ref().and_then(|it| it.balance.as_ref()) else {
         let window = known.calendar.window_of(rule, sale.sold_at_ms)?;
-        let counted = window
-            .iter()
-            .flat_map(|it| counted(record, *it, Viewpoint::Sale(index)));
-        return Ok(counted.map(Sale::units).sum::<u64>() > u64::from(sale.limit));
+        let window = window.filter(|it| sale.sold_at_ms < it.end_ms - ZONE_SHIFT_MS);
+        let counted = window.map(then).unwrap_or_default();
+        return Ok(counted.iter().map(Sale::units).sum::<u64>() > u64::from(sale.limit));
     };
     let lines = |sale: &Sale| -> Vec<Line> {
-        let lines = sale.lines().filter(|line| line.kept > 0);
+        let mut lines = Line::kept(sale, &known.program);
+        lines.retain(|line| line.steps > 0);
         lines
-            .map(|it| Line::new(&known.program, it.product, it.kept.into()))
-            .collect()
     };
     let limits = rule.limits(None);
     Ok(balance.standings.iter().any(|standing| {
@@ -170,29 +219,23 @@ pub(crate) fn exceeded_its_rule(
     }))
 }
 
-/// Sales of the window that had been made and not undone at the viewpoint, as they were then, newest first.
-fn sales_in(record: &CitizenRecord, window: Option<Window>, viewpoint: Viewpoint) -> Vec<Sale> {
-    let Some(window) = window else {
-        return Vec::new();
+/// Sales of a window as a verdict at the viewpoint lists them, newest first.
+fn sales_in(
+    listed: Option<(&dyn StateReader, Window)>,
+    account: &Account,
+    viewpoint: Viewpoint<'_>,
+) -> Result<Vec<Sale>, CoreError> {
+    let Some((state, window)) = listed else {
+        return Ok(Vec::new());
     };
-    let counted = || counted(record, window, viewpoint);
-    // Sales are large, and `collect` would allocate room for at least four.
-    let mut sales = Vec::with_capacity(counted().count());
-    counted().for_each(|sale| sales.push(sale.clone()));
-    for details in sales.iter_mut().filter_map(|sale| sale.details.as_mut()) {
-        details
-            .settlement
-            .take_if(|it| !viewpoint.has_seen(record, it.decided_at_ms));
-    }
-    for_verdict(sales)
-}
-
-/// Sales that count, the last recorded first, as a verdict lists them.
-fn for_verdict(mut sales: Vec<Sale>) -> Vec<Sale> {
+    let mut sales = viewpoint.seen(outside::sales_in(state, account, window)?);
+    // What is removed here can change before the verdict is repeated.
     for sale in &mut sales {
-        // None of the attempts to undo it had succeeded.
+        if let Some(flags) = sale.flags.take() {
+            sale.over_by = flags.excess.over_by;
+        }
         sale.void_attempts.clear();
-        sale.copied = None;
+        (sale.copied, sale.day) = (None, None);
         if let Some(details) = &mut sale.details {
             details.balance = None;
             details
@@ -201,8 +244,9 @@ fn for_verdict(mut sales: Vec<Sale>) -> Vec<Sale> {
                 .for_each(|it| it.copied = false);
         }
     }
+    sales.reverse();
     newest_first(&mut sales);
-    sales
+    Ok(sales)
 }
 
 /// The window of an answer. Under an extended program it is stored; otherwise it follows from the rule. `None`: the program was
@@ -226,24 +270,4 @@ fn window_of(
         (None, Some(rule)) => known.calendar.window_of(rule, at_ms),
         (None, None) => Ok(None),
     }
-}
-
-/// Sales of the window that had been made and not undone at the viewpoint, the last recorded first.
-fn counted(
-    record: &CitizenRecord,
-    window: Window,
-    viewpoint: Viewpoint,
-) -> impl Iterator<Item = &Sale> {
-    let sales = record.sales.iter().enumerate().rev();
-    let sales = sales.filter(move |(index, sale)| {
-        let was_made = match viewpoint {
-            Viewpoint::Sale(at) => *index <= at,
-            Viewpoint::Denial(at_ms) => sale.recorded_at_ms <= at_ms,
-        };
-        let was_undone = sale
-            .voided_at_ms()
-            .is_some_and(|at_ms| viewpoint.has_seen(record, at_ms));
-        window.contains(sale.sold_at_ms) && was_made && !was_undone
-    });
-    sales.map(|(_, sale)| sale)
 }

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use quorate_proto::{ids::RequestId, program::Program};
 
 use super::{
-    KnownProgram, older,
+    KnownProgram,
+    fifth::older,
     record::{CitizenRecord, OlderSales},
 };
 use crate::{codec, error::CoreError, limits, state::Overlay};

@@ -106,7 +106,7 @@ impl Judgement<'_> {
 pub(super) fn judge<'p>(
     known: &'p KnownProgram,
     asked: &Asked,
-    holder: &Holder,
+    holder: &Holder<'_>,
     at_ms: i64,
 ) -> Result<Judgement<'p>, CoreError> {
     judge_by(known.program.rule_at(at_ms), known, asked, holder, at_ms)
@@ -117,7 +117,7 @@ pub(super) fn judge_by<'p>(
     rule: Option<&'p Rule>,
     known: &KnownProgram,
     asked: &Asked,
-    holder: &Holder,
+    holder: &Holder<'_>,
     at_ms: i64,
 ) -> Result<Judgement<'p>, CoreError> {
     let mut lines = asked.lines.clone();
@@ -194,7 +194,7 @@ pub(super) fn is_too_large(lines: &[Line], largest: Counted) -> bool {
 }
 
 /// A card must not be blocked, and a typed ID must not be able to bypass a block.
-pub(super) fn has_valid_card(program: &Program, asked: &Asked, holder: &Holder) -> bool {
+pub(super) fn has_valid_card(program: &Program, asked: &Asked, holder: &Holder<'_>) -> bool {
     match asked.card_serial {
         Some(serial) => program.cards().is_some() && serial >= holder.row.card_serial,
         None => program.cards() != Some(CardUse::Required),

@@ -7,18 +7,22 @@
 use quorate_proto::{
     backup::StoredRow,
     command::CopyRecord,
-    ids::{CitizenKey, ClusterVersion, PepperEpoch, ProgramId, ShardId},
+    ids::{CitizenKey, ClusterVersion, PepperEpoch, ProgramId, RequestId, ShardId},
     outcome::{CommandError, CommandErrorKind, CopyOutcome, Outcome},
     pepper::Peppers,
     query::Page,
     sale::Sale,
+    set_aside::RecordName,
 };
 
 use super::{
     account::Retired,
-    errors::{Undecided, check_owner, unknown_program},
-    older,
-    record::{CitizenRecord, Denial, ShardFacts, UnconfirmedSlip},
+    errors::{Undecided, check_owner, is_set_aside, unknown_program},
+    facts::ShardFacts,
+    fifth::older,
+    kept_slip::UnconfirmedSlip,
+    outside::UnsoldRequest,
+    record::{CitizenRecord, Denial},
     reports::{continue_after, next_page},
     rows::{self, KnownProgram, Row},
     step::Step,
@@ -43,7 +47,7 @@ pub(super) fn check_person(
     if frozen_epoch(facts).is_none() {
         return Ok(());
     }
-    let record: Option<CitizenRecord> = rows::load(state, &keys::citizen(citizen, program))?;
+    let record = rows::load_any_record(state, &keys::citizen(citizen, program))?;
     let is_copied = record.is_some_and(|record| record.copying_after.is_none());
     // The caller refuses an unknown program in its own way.
     if is_copied || rows::load_program(state, shard, program)?.is_none() {
@@ -63,10 +67,14 @@ pub(super) fn frozen(
 ) -> Result<Page<StoredRow>, Undecided> {
     check_key(facts, citizen, frozen_epoch(facts))?;
     let key = keys::citizen(citizen, program);
+    if rows::load_record(state, &key)?.set_aside_ms.is_some() {
+        return Err(is_set_aside().into());
+    }
     let record = (key.clone(), [&key[..], &[0]].concat());
     let ranges = [
         record,
         keys::older_sales(&key),
+        keys::unsold_requests(&key),
         keys::unconfirmed_slips(&key),
     ];
     // The copy stores where the next page starts, and must not keep the old key.
@@ -80,6 +88,35 @@ pub(super) fn frozen(
         rows: rows.collect(),
         next,
     })
+}
+
+/// The row of a slip under the previous pepper, if there is one.
+pub(super) fn frozen_slip(
+    state: &dyn StateReader,
+    facts: &ShardFacts,
+    record: &RecordName,
+    id: RequestId,
+) -> Result<Page<StoredRow>, Undecided> {
+    check_key(facts, &record.citizen, frozen_epoch(facts))?;
+    let key = keys::unconfirmed_slip(&keys::citizen(&record.citizen, &record.program), id);
+    let value = state.get(&key).map_err(CoreError::from)?;
+    Ok(Page {
+        rows: Vec::from_iter(value.map(|value| StoredRow { key, value })),
+        next: Vec::new(),
+    })
+}
+
+/// A slip under the previous pepper as the current one keeps it. `None` if the row cannot be used; see [`Part::read`].
+pub(super) fn copied_slip(row: &StoredRow, citizen: &CitizenKey) -> Option<UnconfirmedSlip> {
+    let mut stored: UnconfirmedSlip = codec::decode(&row.value).ok()?;
+    stored.slip.sale.citizen = *citizen;
+    stored.unlisted = true;
+    stored.booked = None;
+    is_time(stored.slip.sold_at_ms).then_some(stored)
+}
+
+fn is_time(at_ms: i64) -> bool {
+    (0..=limits::TIME_MS_MAX).contains(&at_ms)
 }
 
 /// Adds a page to the person's record under the current pepper, if it is the next one. The record agrees with its older
@@ -98,7 +135,7 @@ pub(super) fn copy(step: &mut Step<'_, '_>, command: &CopyRecord) -> Result<Outc
     let known = step.program(program)?;
     let known = known.ok_or_else(|| unknown_program(program))?;
     let key = keys::citizen(citizen, program);
-    let mut record = match rows::load::<CitizenRecord>(&*step.overlay, &key)? {
+    let mut record = match rows::load_any_record(&*step.overlay, &key)? {
         Some(record) if record.copying_after.as_deref() == Some(after) => record,
         Some(record) => return Ok(progress(record)),
         None if after.is_empty() => CitizenRecord::default(),
@@ -107,7 +144,7 @@ pub(super) fn copy(step: &mut Step<'_, '_>, command: &CopyRecord) -> Result<Outc
     let parts = page
         .rows
         .iter()
-        .map(|row| Part::read(row, &known, step.facts.version));
+        .map(|row| Part::read(row, citizen, &known, step.facts.version));
     let parts: Option<Vec<Part>> = parts.collect();
     for part in parts.ok_or_else(unusable_page)? {
         match part {
@@ -118,14 +155,28 @@ pub(super) fn copy(step: &mut Step<'_, '_>, command: &CopyRecord) -> Result<Outc
                 record.copied_serial = frozen.row.as_ref().map(|row| row.card_serial);
                 record.row = frozen.row;
                 record.totals = frozen.totals;
+                record.usage = frozen.usage;
+                record.was_cut = frozen.was_cut;
+                record.earlier = frozen.earlier;
+                record.outside = frozen.outside.map(|it| Box::new(it.without_rows()));
+            }
+            Part::OlderSale(sale) if record.usage.is_some() => {
+                record.outside.get_or_insert_default().sale_rows += 1;
+                rows::store(
+                    step.overlay,
+                    keys::older_sale(&key, sale.request_id),
+                    &sale.into_copy(),
+                );
             }
             Part::OlderSale(sale) => {
                 let older = record.older.get_or_insert_default();
                 older::store(step.overlay, &key, older, &sale.into_copy(), &known)?;
             }
-            Part::Slip(mut stored) => {
-                stored.slip.sale.citizen = *citizen;
-                stored.unlisted = true;
+            Part::UnsoldRequest(id, request) => {
+                record.outside.get_or_insert_default().request_rows += 1;
+                rows::store(step.overlay, keys::unsold_request(&key, id), &*request);
+            }
+            Part::Slip(stored) => {
                 let row = keys::unconfirmed_slip(&key, stored.slip.request_id);
                 rows::store(step.overlay, row, &*stored);
             }
@@ -184,7 +235,15 @@ pub(super) fn delete(step: &mut Step<'_, '_>, rows: Vec<Row>) -> Result<(), Core
         {
             let sales = match StateKind::of(&key) {
                 Some(StateKind::OlderSale) => codec::decode(&value).map(|sale| vec![sale]),
-                _ => codec::decode(&value).map(|record: CitizenRecord| record.sales),
+                Some(StateKind::Citizen) => {
+                    codec::decode_unchecked(&value).map(|record: CitizenRecord| {
+                        if record.set_aside_ms.is_some() {
+                            step.overlay.delete(keys::set_aside(&key));
+                        }
+                        record.sales
+                    })
+                }
+                _ => Ok(Vec::new()),
             };
             for sale in sales.map_err(|fault| rows::damaged(&key, fault))? {
                 retired.add(&sale, &known);
@@ -197,16 +256,21 @@ pub(super) fn delete(step: &mut Step<'_, '_>, rows: Vec<Row>) -> Result<(), Core
 
 /// A row of a frozen record.
 enum Part {
-    Record(CitizenRecord),
+    Record(Box<CitizenRecord>),
     OlderSale(Box<Sale>),
+    UnsoldRequest(RequestId, Box<UnsoldRequest>),
     Slip(Box<UnconfirmedSlip>),
 }
 
 impl Part {
     /// `None` for a row that would later stop this shard: it has passed through a gateway. Builds of the first cluster version
     /// stop at a rule that has not arrived here yet; later, a row may name one that was dropped.
-    fn read(row: &StoredRow, known: &KnownProgram, version: ClusterVersion) -> Option<Self> {
-        let is_time = |at_ms| (0..=limits::TIME_MS_MAX).contains(&at_ms);
+    fn read(
+        row: &StoredRow,
+        citizen: &CitizenKey,
+        known: &KnownProgram,
+        version: ClusterVersion,
+    ) -> Option<Self> {
         let is_rule = |id| version >= ClusterVersion::SECOND || known.program.rule(id).is_some();
         let is_denial = |it: &Denial| is_time(it.decided_at_ms) && it.rule.is_none_or(is_rule);
         let is_sale = |sale: &Sale| {
@@ -221,16 +285,19 @@ impl Part {
                 let is_valid = record.sales.iter().all(is_sale)
                     && record.denials.iter().all(is_denial)
                     && record.totals.iter().all(|day| is_time(day.last_ms));
-                is_valid.then_some(Self::Record(record))
+                is_valid.then(|| Self::Record(Box::new(record)))
             }
             StateKind::OlderSale => {
                 let sale = codec::decode(&row.value).ok().filter(is_sale)?;
                 Some(Self::OlderSale(Box::new(sale)))
             }
-            StateKind::UnconfirmedSlip => {
-                let stored: UnconfirmedSlip = codec::decode(&row.value).ok()?;
-                is_time(stored.slip.sold_at_ms).then(|| Self::Slip(Box::new(stored)))
+            StateKind::UnsoldRequest => {
+                let request: UnsoldRequest = codec::decode(&row.value).ok()?;
+                let id = keys::request_of_own_row(&row.key)
+                    .filter(|_| request.times_ms().all(is_time))?;
+                Some(Self::UnsoldRequest(id, Box::new(request)))
             }
+            StateKind::UnconfirmedSlip => Some(Self::Slip(Box::new(copied_slip(row, citizen)?))),
             _ => None,
         }
     }

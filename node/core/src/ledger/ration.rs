@@ -2,34 +2,30 @@
 
 use std::borrow::Cow;
 
+use jiff::civil::Date;
 use quorate_proto::{
     ids::{ClassId, ProductId},
     program::{Limit, Program, Rule},
     quantity::{Amount, Counted},
     register::RegisterRow,
-    sale::{Balance, Claims, Standing, Window},
+    sale::{Balance, Claims, Sale, Standing, Window},
+    time::LocalDay,
 };
 
-use super::rows::KnownProgram;
+use super::{
+    rows::KnownProgram,
+    usage::{Days, Usage},
+};
 use crate::error::CoreError;
 
 /// What a decision needs to know of a holder.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Holder {
+pub(super) struct Holder<'u> {
     pub(super) claims: Claims,
     /// The default if they are not in the register.
     pub(super) row: RegisterRow,
-    /// In any order, under whatever rule and class.
-    pub(super) bought: Vec<Bought>,
-}
-
-/// A line of an earlier sale that counts, or a sum of such lines of one day.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Bought {
-    pub(super) sold_at_ms: i64,
-    pub(super) line: Line,
-    /// Only one line of each sale counts as its visit.
-    pub(super) visits: u64,
+    /// Under whatever rule and class.
+    pub(super) usage: Cow<'u, Usage>,
 }
 
 /// A quantity of a product, as limits count it.
@@ -41,21 +37,29 @@ pub(super) struct Line {
     pub(super) step: Counted,
 }
 
-/// The limits of one rule that apply to a holder, and what is left of each.
+/// The limits of one rule that apply to a holder on one day.
+#[derive(Clone, Debug)]
+pub(super) struct Entitled<'p> {
+    /// All of the rule's.
+    limits: Cow<'p, [Limit]>,
+    pub(super) class: ClassId,
+    pub(super) members: u16,
+}
+
+/// Those limits, and what is left of each.
 #[derive(Clone, Debug)]
 pub(super) struct Ration<'p> {
-    limits: Cow<'p, [Limit]>,
+    pub(super) entitled: Entitled<'p>,
     shares: Vec<Share>,
-    pub(super) class: ClassId,
-    members: u16,
 }
 
 /// A holder's share of one limit. A visit counts as one unit.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Share {
     /// Among the limits of the rule.
     pub(super) index: usize,
     pub(super) window: Window,
+    pub(super) days: Days,
     pub(super) allowed: Counted,
     pub(super) left: Counted,
 }
@@ -70,32 +74,47 @@ impl Line {
         }
     }
 
+    /// The lines of a sale, as they count.
+    pub(super) fn kept(sale: &Sale, program: &Program) -> Vec<Self> {
+        let lines = sale.lines();
+        lines
+            .map(|it| Self::new(program, it.product, it.kept.into()))
+            .collect()
+    }
+
     pub(super) const fn counted(self) -> Counted {
         self.step.times(self.steps)
     }
 }
 
-impl Holder {
-    /// Adds the lines of one sale. Without any units it is no visit.
-    pub(super) fn add(&mut self, sold_at_ms: i64, lines: impl IntoIterator<Item = Line>) {
-        let lines = lines.into_iter().filter(|line| line.steps > 0).enumerate();
-        self.bought.extend(lines.map(|(index, line)| Bought {
-            sold_at_ms,
-            line,
-            visits: u64::from(index == 0),
-        }));
+impl Holder<'_> {
+    /// Adds the lines of one sale.
+    pub(super) fn add(&mut self, day: LocalDay, lines: impl IntoIterator<Item = Line>) {
+        let lines = lines.into_iter().map(|it| (Some(it.product), it.steps));
+        self.usage.to_mut().add(day, lines);
+    }
+}
+
+impl<'p> Entitled<'p> {
+    /// `None`: there is no rule, or it allows no sales on this day.
+    pub(super) fn on(
+        rule: Option<&'p Rule>,
+        row: &RegisterRow,
+        claims: Claims,
+        date: Date,
+    ) -> Option<Self> {
+        let rule = rule.filter(|rule| rule.is_open_on(date))?;
+        Some(Self {
+            limits: rule.limits(claims.birth_year),
+            class: row.entitlement.class_on(date),
+            members: row.entitlement.members,
+        })
     }
 
-    /// The earlier sales that count towards a limit in a window.
-    pub(super) fn counting<'h>(
-        &'h self,
-        limit: &'h Limit,
-        window: Window,
-    ) -> impl Iterator<Item = &'h Bought> {
-        self.bought.iter().filter(move |it| {
-            window.contains(it.sold_at_ms)
-                && (limit.counts_visits() || limit.covers(it.line.product))
-        })
+    /// Each with its index in the rule.
+    pub(super) fn limits(&self) -> impl Iterator<Item = (usize, &Limit)> {
+        let all = self.limits.iter().enumerate();
+        all.filter(|(_, limit)| limit.is_for(self.class))
     }
 }
 
@@ -104,48 +123,35 @@ impl<'p> Ration<'p> {
     pub(super) fn at(
         rule: Option<&'p Rule>,
         known: &KnownProgram,
-        holder: &Holder,
+        holder: &Holder<'_>,
         at_ms: i64,
     ) -> Result<Option<Self>, CoreError> {
-        let Some(rule) = rule.filter(|rule| !rule.closed) else {
-            return Ok(None);
-        };
-        let date = known.calendar.day(at_ms)?.date;
-        if !rule.is_open_on(date) {
+        if rule.is_none_or(|rule| rule.closed) {
             return Ok(None);
         }
-        let entitlement = &holder.row.entitlement;
-        let (class, members) = (entitlement.class_on(date), entitlement.members);
-        let limits = rule.limits(holder.claims.birth_year);
+        let date = known.calendar.day(at_ms)?.date;
+        let Some(entitled) = Entitled::on(rule, &holder.row, holder.claims, date) else {
+            return Ok(None);
+        };
         let mut shares = Vec::new();
-        for (index, limit) in limits.iter().enumerate().filter(|(_, it)| it.is_for(class)) {
-            let window = known.calendar.window(limit.per, at_ms)?;
-            let used = holder.counting(limit, window).map(|it| {
-                if limit.counts_visits() {
-                    visits(it.visits)
-                } else {
-                    it.line.counted()
-                }
-            });
-            let allowed = Counted::from(limit.allowed(members));
+        for (index, limit) in entitled.limits() {
+            let (window, days) = known.calendar.window_and_days(limit.per, at_ms)?;
+            let allowed = Counted::from(limit.allowed(entitled.members));
             shares.push(Share {
                 index,
                 window,
                 allowed,
-                left: allowed.minus(used.sum()),
+                left: allowed.minus(used(limit, &known.program, &holder.usage, &days)),
+                days,
             });
         }
-        Ok(Some(Self {
-            limits,
-            shares,
-            class,
-            members,
-        }))
+        Ok(Some(Self { entitled, shares }))
     }
 
     /// Each limit with the holder's share of it.
     pub(super) fn shares(&self) -> impl Iterator<Item = (&Limit, &Share)> + Clone {
-        self.shares.iter().map(|it| (&self.limits[it.index], it))
+        let limits = &self.entitled.limits;
+        self.shares.iter().map(|it| (&limits[it.index], it))
     }
 
     /// Whether any amount covers the product.
@@ -198,13 +204,7 @@ impl<'p> Ration<'p> {
         lines: &'r [Line],
     ) -> impl Iterator<Item = (&'r Limit, &'r Share, Counted)> {
         self.shares().filter_map(|(limit, share)| {
-            let excess = if !limit.counts_visits() {
-                counted_by(limit, lines).minus(share.left)
-            } else if share.left == Counted::ZERO {
-                lines.iter().map(|line| line.counted()).sum()
-            } else {
-                Counted::ZERO
-            };
+            let excess = excess_over(limit, share.left, lines);
             (excess > Counted::ZERO).then_some((limit, share, excess))
         })
     }
@@ -212,13 +212,8 @@ impl<'p> Ration<'p> {
     /// Deducts a sale that is made now.
     pub(super) fn take(&mut self, lines: &[Line]) {
         for share in &mut self.shares {
-            let limit = &self.limits[share.index];
-            let used = if limit.counts_visits() {
-                visits(1)
-            } else {
-                counted_by(limit, lines)
-            };
-            share.left = share.left.minus(used);
+            let limit = &self.entitled.limits[share.index];
+            share.left = share.left.minus(needed(limit, lines));
         }
     }
 
@@ -229,8 +224,8 @@ impl<'p> Ration<'p> {
             remaining: lines.iter().map(|line| self.remaining(*line)).collect(),
             standings: self.standings(),
             tightest: tightest.map(|share| share.standing().limit),
-            class: self.class,
-            members: self.members,
+            class: self.entitled.class,
+            members: self.entitled.members,
         }
     }
 
@@ -261,7 +256,7 @@ impl Share {
 /// For each line, the steps of its product that the rule in force leaves; 0 while the program is closed.
 pub(super) fn remaining(
     known: &KnownProgram,
-    holder: &Holder,
+    holder: &Holder<'_>,
     products: impl Iterator<Item = Option<ProductId>>,
     at_ms: i64,
 ) -> Result<Vec<u32>, CoreError> {
@@ -272,33 +267,38 @@ pub(super) fn remaining(
         .collect())
 }
 
-/// Steps of its first line by which a sale exceeds the ration, in its own windows or in those of later sales which contain it
-/// too. `holder` does not include it. Outside every window there is no ration to exceed.
-pub(super) fn over_by(
-    known: &KnownProgram,
-    holder: &Holder,
-    lines: &[Line],
-    sold_at_ms: i64,
-) -> Result<u32, CoreError> {
-    let times = holder.bought.iter().map(|it| it.sold_at_ms);
-    let mut instants: Vec<i64> = times.filter(|at_ms| *at_ms > sold_at_ms).collect();
-    instants.push(sold_at_ms);
-    instants.sort_unstable();
-    let (mut excess, mut same_until_ms) = (Counted::ZERO, i64::MIN);
-    for at_ms in instants {
-        // All sales of one day under one rule have the same windows.
-        if at_ms < same_until_ms {
-            continue;
-        }
-        let change_ms = known.program.next_change_ms(at_ms).unwrap_or(i64::MAX);
-        same_until_ms = change_ms.min(known.calendar.day(at_ms)?.span.end_ms);
-        if let Some(ration) = Ration::at(known.program.rule_at(at_ms), known, holder, at_ms)? {
-            let exceeded = ration.exceeded(lines);
-            let inside = exceeded.filter(|(_, share, _)| share.window.contains(sold_at_ms));
-            excess = inside.map(|(_, _, by)| by).fold(excess, Ord::max);
-        }
+/// What the sales of these days count towards a limit.
+pub(super) fn used(limit: &Limit, program: &Program, usage: &Usage, days: &Days) -> Counted {
+    if limit.counts_visits() {
+        return visits(usage.visits().sum(days));
     }
-    Ok(lines.first().map_or(0, |first| excess.steps_up(first.step)))
+    let first = program.first_product();
+    let covered = usage
+        .products()
+        .filter(|(product, _)| limit.covers(product.unwrap_or(first)));
+    covered
+        .map(|(product, series)| Line::new(program, product, series.sum(days)).counted())
+        .sum()
+}
+
+/// What a sale of these lines takes from a limit.
+pub(super) fn needed(limit: &Limit, lines: &[Line]) -> Counted {
+    if limit.counts_visits() {
+        visits(1)
+    } else {
+        counted_by(limit, lines)
+    }
+}
+
+/// By how much a sale of these lines exceeds what is left of a limit. Without a visit, all of the sale is excess.
+pub(super) fn excess_over(limit: &Limit, left: Counted, lines: &[Line]) -> Counted {
+    if !limit.counts_visits() {
+        counted_by(limit, lines).minus(left)
+    } else if left == Counted::ZERO {
+        lines.iter().map(|line| line.counted()).sum()
+    } else {
+        Counted::ZERO
+    }
 }
 
 /// What the lines count towards an amount.

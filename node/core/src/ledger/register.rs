@@ -3,18 +3,21 @@
 //! Invariants: a row is replaced only by one of the same or a later date, so an import can be repeated and an operator's correction
 //! survives it; no import lowers the serial of a card. The gateway has checked the classes.
 
+use jiff::civil::Date;
 use quorate_proto::{
-    ids::{CitizenKey, ProgramId},
+    ids::{CitizenKey, ClassId, ProgramId},
     outcome::Outcome,
+    program::{Allowance, Program},
     register::{
         BlockCards, DeniedSale, Entitlement, HolderAnswer, ImportOutcome, ImportRegisterRows,
         RegisterRow, RowChange, RowOutcome, SetRegisterRow,
     },
-    sale::{Claims, Verdict},
+    sale::Claims,
 };
 
 use super::{
     account::Account,
+    earlier,
     errors::{Undecided, unknown_program},
     history,
     ration::Ration,
@@ -27,17 +30,24 @@ use crate::{error::CoreError, keys};
 /// Sets one row.
 pub(super) fn set(step: &mut Step<'_, '_>, command: &SetRegisterRow) -> Result<Outcome, Undecided> {
     let now_ms = step.now_ms;
-    let outcome = change(step, &command.citizen, &command.program, |row| {
-        // A correction is later than any file so far, whatever that was dated.
-        let corrected_ms = row
-            .dated_ms
-            .map_or(now_ms, |it| now_ms.max(it.saturating_add(1)));
-        replace(
-            row,
-            command.entitlement,
-            command.dated_ms.unwrap_or(corrected_ms),
-        )
-    })?;
+    let is_correction = command.dated_ms.is_none();
+    let outcome = change(
+        step,
+        &command.citizen,
+        &command.program,
+        is_correction,
+        |row| {
+            // A correction is later than any file so far, whatever that was dated.
+            let corrected_ms = row
+                .dated_ms
+                .map_or(now_ms, |it| now_ms.max(it.saturating_add(1)));
+            replace(
+                row,
+                command.entitlement,
+                command.dated_ms.unwrap_or(corrected_ms),
+            )
+        },
+    )?;
     Ok(Outcome::RegisterRow(outcome))
 }
 
@@ -52,7 +62,7 @@ pub(super) fn import(
     let mut changes = Vec::with_capacity(command.rows.len());
     for (citizen, entitlement) in &command.rows {
         let replace = |row: &mut RegisterRow| replace(row, *entitlement, command.dated_ms);
-        changes.push(match change(step, citizen, program, replace) {
+        changes.push(match change(step, citizen, program, false, replace) {
             Ok(outcome) => Some(outcome.change),
             Err(Undecided::Refused(_)) => None,
             Err(failed) => return Err(failed),
@@ -66,7 +76,7 @@ pub(super) fn block_cards(
     step: &mut Step<'_, '_>,
     command: &BlockCards,
 ) -> Result<Outcome, Undecided> {
-    let outcome = change(step, &command.citizen, &command.program, |row| {
+    let outcome = change(step, &command.citizen, &command.program, false, |row| {
         if command.below_serial <= row.card_serial {
             return RowChange::Unchanged;
         }
@@ -82,8 +92,11 @@ pub(super) fn holder(
     known: &KnownProgram,
     claims: Claims,
 ) -> Result<HolderAnswer, CoreError> {
-    let (record, now_ms) = (&account.record, account.decision_ms());
-    let (holder, rule) = (account.holder(known, claims), known.program.rule_at(now_ms));
+    let (record, now_ms) = (&account.record, account.judged_ms(known)?);
+    let (holder, rule) = (
+        account.holder(known, claims)?,
+        known.program.rule_at(now_ms),
+    );
     let ration = Ration::at(rule, known, &holder, now_ms)?;
     let mut denials = Vec::new();
     for (index, denial) in record.denials.iter().enumerate().rev() {
@@ -96,10 +109,7 @@ pub(super) fn holder(
                     .chain(more)
                     .copied()
                     .collect(),
-                verdict: Verdict {
-                    sales: Vec::new(),
-                    ..history::denial_verdict(record, index, known)?
-                },
+                verdict: history::denial_verdict(None, account, index, known)?,
             });
         }
     }
@@ -116,8 +126,10 @@ pub(super) fn holder(
     })
 }
 
-/// Erases a row that has meant the same as no row for the program's period. Only a block of cards stays, because the cards would be
-/// valid again. Returns whether the record has changed.
+/// Erases a row that has meant the same as no row for the program's period. Returns whether the record has changed.
+///
+/// Two things stay: a block of cards, because the cards would be valid again, and the date of a row that was cut, because an
+/// older file would bring the holder back.
 pub(super) fn erase_lapsed(
     step: &Step<'_, '_>,
     record: &mut CitizenRecord,
@@ -126,49 +138,85 @@ pub(super) fn erase_lapsed(
     let Some(row) = record.row.as_deref().copied() else {
         return Ok(false);
     };
-    let erased_ms = step.erased_through_ms(known);
-    // The rows under both peppers are counted to show that all were copied.
+    let (erased_ms, is_sixth) = (step.erased_through_ms(known), step.facts.is_sixth());
+    // The rows under both peppers are counted to show that all were copied, so an empty one must stay meanwhile.
     let is_counted = step.facts.peppers.is_some_and(|it| it.previous.is_some());
-    if is_counted || erased_ms < 0 || row.dated_ms.is_none_or(|it| it > erased_ms) {
+    let is_old = row.dated_ms.map_or(is_sixth, |it| it <= erased_ms);
+    if erased_ms < 0 || !is_old || (is_counted && !is_sixth) {
         return Ok(false);
     }
-    let (entitlement, none) = (row.entitlement, Entitlement::default());
-    if entitlement.members != none.members || entitlement.then.is_some_and(|it| it != none.class) {
+    let entitlement = row.entitlement;
+    let has_ended = match last_day(&entitlement) {
+        Date::MIN => true,
+        Date::MAX => false,
+        last => last < known.calendar.day(erased_ms)?.date,
+    };
+    let members_count = !is_sixth || counts_members_of_others(&known.program);
+    if !has_ended || (entitlement.members > 1 && members_count) {
         return Ok(false);
     }
-    if entitlement.class != none.class
-        && (entitlement.until.is_none()
-            || entitlement.class_on(known.calendar.day(erased_ms)?.date) != none.class)
-    {
-        return Ok(false);
-    }
-    let block = RegisterRow {
+    let was_cut = is_sixth && record.was_cut.unwrap_or(entitlement.until.is_none());
+    let rest = RegisterRow {
+        dated_ms: row.dated_ms.filter(|_| was_cut),
         card_serial: row.card_serial,
         ..RegisterRow::default()
     };
-    record.row = (block.card_serial > 0).then(|| Box::new(block));
-    record.copied_serial = None;
-    Ok(true)
+    let rest = (is_counted || rest != RegisterRow::default()).then_some(rest);
+    record.row = rest.map(Box::new);
+    record.copied_serial.take_if(|_| !is_counted);
+    record.was_cut.take_if(|_| !was_cut);
+    Ok(rest != Some(row))
+}
+
+/// The last day on which a holder has a class other than [`ClassId::other`]; [`Date::MIN`] and [`Date::MAX`] for never and for ever.
+fn last_day(entitlement: &Entitlement) -> Date {
+    let other = ClassId::other();
+    match entitlement.until {
+        _ if entitlement.class_on(Date::MAX) != other
+            || entitlement.then.is_some_and(|it| it != other) =>
+        {
+            Date::MAX
+        }
+        Some(until) if entitlement.class != other => until,
+        _ => Date::MIN,
+    }
+}
+
+/// Whether the size of a household matters also without a class.
+fn counts_members_of_others(program: &Program) -> bool {
+    let mut limits = program.rules().iter().flat_map(|rule| &rule.allow);
+    limits.any(|it| {
+        it.is_for(ClassId::other()) && matches!(it.allowance, Allowance::AmountPerMember(_))
+    })
 }
 
 fn change(
     step: &mut Step<'_, '_>,
     citizen: &CitizenKey,
     program: &ProgramId,
+    is_correction: bool,
     change: impl FnOnce(&mut RegisterRow) -> RowChange,
 ) -> Result<RowOutcome, Undecided> {
     step.check_person(citizen, program)?;
     step.program(program)?
         .ok_or_else(|| unknown_program(program))?;
     let key = keys::citizen(citizen, program);
-    let mut record: CitizenRecord = rows::load(&*step.overlay, &key)?.unwrap_or_default();
+    let mut record = rows::load_record(&*step.overlay, &key)?;
     let before = record.row.as_deref().copied().unwrap_or_default();
     let mut row = before;
     let change = change(&mut row);
-    if row != before {
-        record.row = Some(Box::new(row));
-        rows::store(step.overlay, key, &record);
+    if row == before {
+        return Ok(RowOutcome { change, row });
     }
+    if step.facts.is_sixth() {
+        earlier::note_row(&mut record, &before, &row, step.now_ms);
+        let is_cut = is_correction || last_day(&row.entitlement) < last_day(&before.entitlement);
+        if is_cut || change == RowChange::Added {
+            record.was_cut = Some(is_cut);
+        }
+    }
+    record.row = Some(Box::new(row));
+    rows::store(step.overlay, key, &record);
     Ok(RowOutcome { change, row })
 }
 

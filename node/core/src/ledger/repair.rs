@@ -13,7 +13,7 @@ use quorate_proto::{
     ring::RingRange,
 };
 
-use super::{errors::Undecided, record::ShardFacts, step::Step};
+use super::{errors::Undecided, facts::ShardFacts, step::Step};
 use crate::{
     checkpoint, codec,
     error::CoreError,
@@ -46,6 +46,12 @@ impl ShardFacts {
     #[must_use]
     pub fn rewound_for(&self) -> u64 {
         self.repairs.as_ref().map_or(0, |it| it.rewound_for)
+    }
+
+    /// See [`DeliverStock::repairs`](quorate_proto::command::DeliverStock::repairs).
+    #[must_use]
+    pub fn repairs_of_deliveries(&self) -> Option<u64> {
+        Some(self.rewound_for()).filter(|repairs| *repairs > 0 && self.is_sixth())
     }
 
     /// The number by which other shards know a row of the outbox. Their watermarks count in these numbers.
@@ -200,8 +206,12 @@ impl RefillPlan {
             Some(position) => self.range.contains(position).then(|| key.to_vec()),
             None if is_about_replica(kind) => None,
             None if self.archived == self.shard => Some(key.to_vec()),
-            None => keys::fact_of(self.shard, key)
-                .filter(|_| matches!(kind, Some(StateKind::Program | StateKind::Watermark))),
+            None => keys::fact_of(self.shard, key).filter(|_| {
+                matches!(
+                    kind,
+                    Some(StateKind::Program | StateKind::EarlierProgram | StateKind::Watermark)
+                )
+            }),
         };
         let value = value.to_vec();
         key.map(|key| StoredRow { key, value })

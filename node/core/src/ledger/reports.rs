@@ -13,11 +13,16 @@ use quorate_proto::{
 
 use super::{
     account::Account,
+    facts::ShardFacts,
     history,
-    record::{ShardFacts, UnconfirmedSlip},
+    kept_slip::UnconfirmedSlip,
+    outside,
     rows::{self, Row},
 };
 use crate::{codec, error::CoreError, keys, limits, state::StateReader};
+
+/// Each line with its site, if that was imported.
+type FlaggedPage = Page<(Option<SiteProfile>, ListedSale)>;
 
 /// Sales and denials by day, between two local dates as yyyymmdd, both inclusive.
 pub(super) fn daily(
@@ -51,12 +56,11 @@ pub(super) fn shadows(
     })
 }
 
-/// What the person with the record at `key` bought: the sales in the record, then the older ones, then slips that are not
-/// confirmed. Nearly everybody has a single page.
+/// What a person bought: their last sales, then the older ones, then slips that are not confirmed. Nearly everybody has a single
+/// page.
 pub(super) fn citizen_sales(
     state: &dyn StateReader,
-    key: &[u8],
-    account: &Account,
+    mut account: Account,
     (version, now_ms): (ClusterVersion, i64),
     after: &[u8],
 ) -> Result<Page<Sale>, CoreError> {
@@ -64,14 +68,22 @@ pub(super) fn citizen_sales(
         after: after.to_vec(),
         rows_max: limits::LISTED_SCANNED_MAX as u32,
     };
-    let (mut rows, mut next) = (Vec::new(), Vec::new());
+    outside::take_sales(state, &mut account, usize::MAX, |_| true)?;
+    let (key, mut rows, mut next) = (&account.key, Vec::new(), Vec::new());
     if after.is_empty() {
-        rows.extend(account.live_sales().iter().rev().cloned());
+        let live = &account.record.sales[account.live_sales_from()..];
+        rows.extend(live.iter().rev().cloned());
     }
-    if account.record.older.is_some() {
+    if account.record.has_older_sales() {
         let decode = |_: &[u8], value: &[u8]| codec::decode::<Sale>(value);
         let older = read_page(state, keys::older_sales(key), &page, decode)?;
-        rows.extend(older.rows.into_iter().filter(|sale| account.is_live(sale)));
+        let is_further = |sale: &Sale| !account.taken.sales.contains_key(&sale.request_id);
+        rows.extend(
+            older
+                .rows
+                .into_iter()
+                .filter(|it| account.is_live(it) && is_further(it)),
+        );
         next = older.next;
     }
     if next.is_empty() {
@@ -99,27 +111,40 @@ pub(super) fn site_sales(
     read_page(state, range, page, listed)
 }
 
-/// Paper sales beyond the ration, site by site, and then those that await confirmation. Sales of other times are skipped, at most
-/// [`limits::LISTED_SCANNED_MAX`] rows for one query, so a page may be empty and not the last.
+/// Sales beyond the ration, site by site, and then slips that await confirmation.
 pub(super) fn over_quota(
     state: &dyn StateReader,
     facts: &ShardFacts,
     sold: TimeRange,
     page: &PageRequest,
-) -> Result<Page<(Option<SiteProfile>, ListedSale)>, CoreError> {
-    let Some(range) = facts.range else {
-        return Ok(Page {
-            rows: Vec::new(),
-            next: Vec::new(),
-        });
-    };
-    let unconfirmed = keys::unconfirmed_in(range);
+) -> Result<FlaggedPage, CoreError> {
+    let unconfirmed = facts.range.map(keys::unconfirmed_in).unwrap_or_default();
     if page.after >= unconfirmed.0 {
         return unconfirmed_slips(state, facts, unconfirmed, sold, page);
     }
+    let mut found = irregular(state, facts, sold, page)?;
+    found.rows.retain(|(_, listed)| listed.sale.over_by > 0);
+    if found.next.is_empty()
+        && !rows::page(state, &unconfirmed.0, &unconfirmed.1, 1)?
+            .0
+            .is_empty()
+    {
+        found.next = unconfirmed.0;
+    }
+    Ok(found)
+}
+
+/// Lines of sales that are beyond the ration or irregular, site by site. Sales of other times are skipped, at most
+/// [`limits::LISTED_SCANNED_MAX`] rows for one query, so a page may be empty and not the last.
+pub(super) fn irregular(
+    state: &dyn StateReader,
+    facts: &ShardFacts,
+    sold: TimeRange,
+    page: &PageRequest,
+) -> Result<FlaggedPage, CoreError> {
     let rows_max = page.rows_max as usize;
-    let (first, end) = keys::over_quota_in(range);
-    let first = continue_after(first, &page.after);
+    let (first, end) = facts.range.map(keys::over_quota_in).unwrap_or_default();
+    let first = continue_after(first, &page.after).min(end.clone());
     let (mut rows, more) = rows::page(state, &first, &end, limits::LISTED_SCANNED_MAX)?;
     let mut next = next_page(&rows, more);
     let sold = sold.from_ms..sold.to_ms;
@@ -137,6 +162,9 @@ pub(super) fn over_quota(
             rows::damaged(&key, DecodeError::invalid("key", "does not name a site"))
         })?;
         let sale = listed(&key, &value).map_err(|fault| rows::damaged(&key, fault))?;
+        if sale.sale.fault().is_none() {
+            continue;
+        }
         // The sales of one site are next to each other.
         let profile = match last_site.take() {
             Some((last, profile)) if last == site => profile,
@@ -147,13 +175,6 @@ pub(super) fn over_quota(
         };
         last_site = Some((site, profile.clone()));
         sales.push((profile, sale));
-    }
-    if next.is_empty()
-        && !rows::page(state, &unconfirmed.0, &unconfirmed.1, 1)?
-            .0
-            .is_empty()
-    {
-        next = unconfirmed.0;
     }
     Ok(Page { rows: sales, next })
 }
@@ -166,7 +187,7 @@ fn unconfirmed_slips(
     range: (Vec<u8>, Vec<u8>),
     sold: TimeRange,
     page: &PageRequest,
-) -> Result<Page<(Option<SiteProfile>, ListedSale)>, CoreError> {
+) -> Result<FlaggedPage, CoreError> {
     let slips = read_page(state, range, page, |_, value| {
         codec::decode::<UnconfirmedSlip>(value)
     })?;
@@ -201,6 +222,7 @@ fn unconfirmed_slips(
                     voided_at_ms: None,
                     line: None,
                     granted: None,
+                    flag: None,
                 },
                 awaits_confirmation: true,
             },
@@ -229,7 +251,7 @@ pub(super) fn awaited_slips(
 }
 
 /// One page of a range.
-fn read_page<T>(
+pub(super) fn read_page<T>(
     state: &dyn StateReader,
     (first, end): (Vec<u8>, Vec<u8>),
     page: &PageRequest,

@@ -14,7 +14,7 @@ use quorate_proto::{
 use super::{
     audit,
     errors::Undecided,
-    record::{RestoredBackup, ShardFacts},
+    facts::{RestoredBackup, ShardFacts},
     rows,
     step::Step,
 };
@@ -107,12 +107,17 @@ fn put(step: &mut Step<'_, '_>, rows: &[StoredRow]) {
 fn check_row(step: &Step<'_, '_>, row: &StoredRow) -> Result<(), CommandError> {
     let kind = StateKind::of(&row.key);
     let belongs_here = match kind {
-        Some(StateKind::DayCounts | StateKind::ShadowCounts | StateKind::Retired) => {
-            keys::shard_of_fact(&row.key) == Some(step.shard)
-        }
+        Some(
+            StateKind::DayCounts
+            | StateKind::ShadowCounts
+            | StateKind::Retired
+            | StateKind::EarlierProgram,
+        ) => keys::shard_of_fact(&row.key) == Some(step.shard),
         Some(
             StateKind::Citizen
             | StateKind::OlderSale
+            | StateKind::UnsoldRequest
+            | StateKind::SetAside
             | StateKind::Site
             | StateKind::Stock
             | StateKind::StockJournal

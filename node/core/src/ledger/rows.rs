@@ -7,13 +7,15 @@ use quorate_proto::{
     encoding::DecodeError,
     ids::{ProductId, ProgramId, ShardId, SiteKey},
     program::Program,
+    sale::Sale,
     stock::StockRecord,
     time::{date_number, date_of_number},
 };
 
 use super::{
     calendar::Calendar,
-    record::{ShardFacts, Watermark},
+    facts::{ShardFacts, Watermark},
+    record::CitizenRecord,
 };
 use crate::{
     codec::{self, Stored},
@@ -30,6 +32,55 @@ pub(crate) fn load<T: Stored>(state: &dyn StateReader, key: &[u8]) -> Result<Opt
     codec::decode(&bytes)
         .map(Some)
         .map_err(|fault| damaged(key, fault))
+}
+
+/// The record at a key; an empty one if there is none.
+///
+/// # Errors
+/// Also if it contradicts itself, unless it is set aside already.
+pub(super) fn load_record(state: &dyn StateReader, key: &[u8]) -> Result<CitizenRecord, CoreError> {
+    match state.get(key)? {
+        Some(bytes) => checked_record(key, codec::decode_unchecked(&bytes)),
+        None => Ok(CitizenRecord::default()),
+    }
+}
+
+/// The same for a record that the caller has decoded.
+pub(super) fn checked_record(
+    key: &[u8],
+    decoded: Result<CitizenRecord, DecodeError>,
+) -> Result<CitizenRecord, CoreError> {
+    let record = decoded.map_err(|fault| damaged(key, fault))?;
+    match record
+        .contradiction()
+        .filter(|_| record.set_aside_ms.is_none())
+    {
+        Some(why) => Err(bad_record(key, why)),
+        None => Ok(record),
+    }
+}
+
+/// The record at a key, whatever invariants it breaks.
+pub(super) fn load_any_record(
+    state: &dyn StateReader,
+    key: &[u8],
+) -> Result<Option<CitizenRecord>, CoreError> {
+    let decoded = state.get(key)?.as_deref().map(codec::decode_unchecked);
+    decoded.transpose().map_err(|fault| damaged(key, fault))
+}
+
+/// Every sale that the record at this key has no room for, by request id.
+pub(super) fn older_sales(state: &dyn StateReader, key: &[u8]) -> Result<Vec<Sale>, CoreError> {
+    read(state, &keys::older_sales(key), usize::MAX, |_, value| {
+        codec::decode(value)
+    })
+}
+
+pub(super) fn bad_record(key: &[u8], why: &'static str) -> CoreError {
+    CoreError::BadRecord {
+        key: key.to_vec(),
+        why,
+    }
 }
 
 /// Sets the value at a key.

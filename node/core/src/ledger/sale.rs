@@ -1,18 +1,22 @@
 //! Records sales.
 
+use std::rc::Rc;
+
 use quorate_proto::{
     command::RecordSale,
     outcome::{Outcome, RecordOutcome},
     program::Rule,
-    sale::{DenialReason, Goods, Sale, SaleDetails, SaleKind, SaleRequest, Verdict},
+    sale::{DenialReason, Goods, Sale, SaleDetails, SaleKind, SaleRequest},
 };
 
 use super::{
     account::{Account, Known},
     decide::{self, Content, Decision},
+    earlier::Then,
     eligible,
     errors::{Undecided, conflict, unknown_program},
-    history, ration,
+    flags::Measure,
+    history,
     record::{Denial, DenialDetails},
     rows::KnownProgram,
     step::Step,
@@ -31,13 +35,9 @@ pub(super) fn record(step: &mut Step<'_, '_>, command: &RecordSale) -> Result<Ou
     };
     let sale = &command.sale;
     let key = keys::citizen(&sale.citizen, &sale.program);
-    let mut account = step.account(&key, &known, &[*request_id])?;
+    let mut account = step.account(key, &known, &[*request_id])?;
     if let Some(earlier) = account.known(*request_id) {
-        return Ok(Outcome::Record(RecordOutcome {
-            verdict: repeat(&account, sale, &known, earlier)?,
-            repeated: true,
-            undone_at_ms: undone_at_ms(&account, earlier),
-        }));
+        return repeat(step, &account, sale, &known, earlier);
     }
     if account.was_voided_early(*request_id, sale.site.code) {
         return Err(conflict("a sale that was undone before it arrived").into());
@@ -49,10 +49,9 @@ pub(super) fn record(step: &mut Step<'_, '_>, command: &RecordSale) -> Result<Ou
             let granted = granted(command, decision, rule, &account, &known)?;
             step.note_sale(&granted, &known)?;
             step.note_id(sale, &known, granted.sold_at_ms)?;
-            account.record.sales.reserve_exact(1);
-            account.record.sales.push(granted);
+            account.add_sale(granted);
             let newest = account.record.sales.len() - 1;
-            history::grant_verdict(&account.record, newest, &known)?
+            history::grant_verdict(step.listed_from(), &account, newest, &known)?
         }
         Err(reason) => {
             step.facts.totals.denials.add_one(reason);
@@ -60,16 +59,18 @@ pub(super) fn record(step: &mut Step<'_, '_>, command: &RecordSale) -> Result<Ou
                 .tallies
                 .day(&known, decision.decided_at_ms, &sale.site)?;
             day.denials.add_one(reason);
-            account.add_denial(denied(command, &decision, reason));
+            let denial = denied(command, &decision, reason);
+            account.add_denial(denial);
             let newest = account.record.denials.len() - 1;
-            history::denial_verdict(&account.record, newest, &known)?
+            history::denial_verdict(step.listed_from(), &account, newest, &known)?
         }
     };
-    step.store_account(key, account, &known)?;
+    step.store_account(account, &known)?;
     Ok(Outcome::Record(RecordOutcome {
         verdict,
         repeated: false,
         undone_at_ms: None,
+        settlement: None,
     }))
 }
 
@@ -79,7 +80,7 @@ fn granted(
     mut decision: Decision<'_>,
     rule: &Rule,
     account: &Account,
-    known: &KnownProgram,
+    known: &Rc<KnownProgram>,
 ) -> Result<Sale, CoreError> {
     let at_ms = decision.decided_at_ms;
     let Decision {
@@ -88,18 +89,16 @@ fn granted(
         judged,
         ..
     } = &mut decision;
-    let over_by = if asked.lifts_limits {
-        ration::over_by(known, holder, &judged.lines, at_ms)?
-    } else {
-        0
-    };
     if let Some(ration) = &mut judged.ration {
         ration.take(&judged.lines);
     }
     let (limit, remaining) = (judged.limit(), judged.remaining());
     let mut next_eligible_ms = None;
     if remaining == 0 {
-        holder.add(at_ms, judged.lines.iter().copied());
+        holder.add(
+            known.calendar.day(at_ms)?.number,
+            judged.lines.iter().copied(),
+        );
         next_eligible_ms = eligible::after_grant(known, asked, holder, at_ms)?;
     }
     let details = sale.terms.as_ref().map(|terms| SaleDetails {
@@ -109,7 +108,7 @@ fn granted(
         exception: terms.exception,
         ..SaleDetails::default()
     });
-    Ok(Sale {
+    let mut granted = Sale {
         request_id: *request_id,
         goods: Goods {
             quantity: decision.granted().unwrap_or(sale.goods.quantity),
@@ -124,14 +123,24 @@ fn granted(
         rule: Some(rule.id),
         next_eligible_ms,
         proxy_ground: sale.proxy.map(|proxy| proxy.ground),
-        over_by,
+        over_by: 0,
         irregularity: None,
         confirmation: None,
         postdated_ms: None,
         void_attempts: Vec::new(),
         copied: None,
         details: details.map(Box::new),
-    })
+        day: account.day_of(at_ms, known)?,
+        flags: None,
+    };
+    if decision.asked.lifts_limits {
+        let then = Then {
+            known: known.clone(),
+            row: decision.holder.row,
+        };
+        Measure::new(account, known, sale.claims, at_ms).mark(&mut granted, &then)?;
+    }
+    Ok(granted)
 }
 
 fn denied(
@@ -158,31 +167,31 @@ fn denied(
     }
 }
 
-/// When the sale was undone, if the request is repeated after that.
-fn undone_at_ms(account: &Account, earlier: Known) -> Option<i64> {
-    match earlier {
-        Known::Sale { index } => account.record.sales[index].voided_at_ms(),
-        Known::Denial { .. } | Known::Void { .. } | Known::Settlement { .. } => None,
-    }
-}
-
-/// The first answer, if the request has the same content as then.
+/// The first answer, if the request has the same content as then, and what has happened to its sale since.
 fn repeat(
+    step: &Step<'_, '_>,
     account: &Account,
     sale: &SaleRequest,
     known: &KnownProgram,
     earlier: Known,
-) -> Result<Verdict, Undecided> {
-    let (record, content) = (&account.record, Content::from(sale));
-    match earlier {
+) -> Result<Outcome, Undecided> {
+    let (record, content, state) = (&account.record, Content::from(sale), step.listed_from());
+    let (verdict, sold) = match earlier {
         Known::Sale { index } if Content::from(&record.sales[index]) == content => {
-            Ok(history::grant_verdict(record, index, known)?)
+            let verdict = history::grant_verdict(state, account, index, known)?;
+            (verdict, Some(&record.sales[index]))
         }
         Known::Denial { index } if Content::from(&record.denials[index]) == content => {
-            Ok(history::denial_verdict(record, index, known)?)
+            (history::denial_verdict(state, account, index, known)?, None)
         }
-        Known::Sale { .. } | Known::Denial { .. } => Err(conflict("another sale").into()),
-        Known::Void { .. } => Err(conflict("a void").into()),
-        Known::Settlement { .. } => Err(conflict("a settlement").into()),
-    }
+        Known::Sale { .. } | Known::Denial { .. } => return Err(conflict("another sale").into()),
+        Known::Void { .. } => return Err(conflict("a void").into()),
+        Known::Settlement { .. } => return Err(conflict("a settlement").into()),
+    };
+    Ok(Outcome::Record(RecordOutcome {
+        verdict,
+        repeated: true,
+        undone_at_ms: sold.and_then(Sale::voided_at_ms),
+        settlement: sold.and_then(Sale::settlement).cloned().map(Box::new),
+    }))
 }

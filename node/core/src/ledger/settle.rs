@@ -2,6 +2,8 @@
 //!
 //! A sale that is never settled counts in full. No timer gives anything back, because it would refund fuel that was pumped.
 
+use std::rc::Rc;
+
 use quorate_proto::{
     command::{RecordSlip, SettleSale},
     ids::RequestId,
@@ -11,8 +13,9 @@ use quorate_proto::{
 
 use super::{
     account::{Account, Known},
+    earlier::Then,
     errors::{Undecided, conflict, unknown_program},
-    ration::{self, Line},
+    fifth, flags,
     rows::KnownProgram,
     step::Step,
 };
@@ -25,7 +28,7 @@ pub(super) fn settle(step: &mut Step<'_, '_>, command: &SettleSale) -> Result<Ou
     let known = known.ok_or_else(|| unknown_program(&command.program))?;
     let key = keys::citizen(&command.citizen, &command.program);
     let requests = [command.request_id, command.sale_request_id];
-    let mut account = step.account(&key, &known, &requests)?;
+    let mut account = step.account(key, &known, &requests)?;
     if let Some(earlier) = account.known(command.request_id) {
         return repeat(&account, command, &known, earlier);
     }
@@ -55,7 +58,8 @@ pub(super) fn settle(step: &mut Step<'_, '_>, command: &SettleSale) -> Result<Ou
         &known,
     )?;
     let lines = lines(&account.record.sales[index], &remaining, &known);
-    step.store_account(key, account, &known)?;
+    flags::follow(step, &mut account, &known, command.claims, at_ms)?;
+    step.store_account(account, &known)?;
     Ok(answer(None, lines, at_ms, false))
 }
 
@@ -76,34 +80,37 @@ pub(super) fn is_settled_as(sale: &Sale, slip: &RecordSlip) -> bool {
 /// Settles the sale at this index by a slip that [`is_open_for`] it. The sale has happened, so it may be larger than the grant.
 pub(super) fn by_slip(
     step: &mut Step<'_, '_>,
-    key: Vec<u8>,
     mut account: Account,
     index: usize,
-    slip: &RecordSlip,
-    known: &KnownProgram,
+    (slip, then): (&RecordSlip, &Then),
+    known: &Rc<KnownProgram>,
 ) -> Result<Outcome, CoreError> {
-    let (sale, goods, claims) = (
-        &account.record.sales[index],
+    let (goods, claims, at_ms) = (
         slip.sale.goods,
         slip.sale.claims,
-    );
-    let over_by = if goods.quantity > sale.goods.quantity {
-        let others = account.holder_without(known, claims, Some(slip.request_id));
-        let line = Line::new(&known.program, goods.product, goods.quantity.get().into());
-        ration::over_by(known, &others, &[line], sale.sold_at_ms)?
-    } else {
-        0
-    };
-    let (by, at_ms) = (
-        VoidBy::Site(slip.sale.site.code),
         account.void_decision_ms(),
     );
-    let settlement = Settlement {
-        over_by,
-        ..settlement(slip.request_id, by, vec![goods.quantity.get()], at_ms)
-    };
+    let is_raised = goods.quantity > account.record.sales[index].goods.quantity;
+    let by = VoidBy::Site(slip.sale.site.code);
+    let mut settlement = settlement(slip.request_id, by, vec![goods.quantity.get()], at_ms);
+    if is_raised && !account.is_sixth() {
+        settlement.over_by = fifth::over_by_of_raise(&account, index, slip, known)?;
+    }
+    let mut over_by = settlement.over_by;
     let remaining = apply(step, &mut account, index, settlement, claims, known)?;
-    step.store_account(key, account, known)?;
+    if is_raised {
+        over_by = over_by.max(flags::raise(
+            step,
+            &mut account,
+            index,
+            (claims, then),
+            known,
+            at_ms,
+        )?);
+    } else {
+        flags::follow(step, &mut account, known, claims, at_ms)?;
+    }
+    step.store_account(account, known)?;
     Ok(Outcome::Slip(SlipOutcome {
         result: if over_by > 0 {
             SlipResult::OverQuotaRecorded
@@ -164,7 +171,7 @@ fn in_order(sale: &Sale, command: &SettleSale, known: &KnownProgram) -> Option<V
     (quantities.len() == command.lines.len()).then_some(quantities)
 }
 
-const fn settlement(
+pub(super) const fn settlement(
     request_id: RequestId,
     by: VoidBy,
     quantities: Vec<u32>,
@@ -191,10 +198,9 @@ fn apply(
     known: &KnownProgram,
 ) -> Result<Vec<u32>, CoreError> {
     let at_ms = settlement.decided_at_ms;
-    account.record.sales[index]
-        .details
-        .get_or_insert_default()
-        .settlement = Some(settlement);
+    account.change_sale(index, |sale| {
+        sale.details.get_or_insert_default().settlement = Some(settlement);
+    })?;
     // Only now is what the settlement gives back part of what remains.
     let remaining =
         account.remaining_of_lines(known, claims, &account.record.sales[index], at_ms)?;
@@ -203,6 +209,9 @@ fn apply(
         settlement.remaining.clone_from(&remaining);
     }
     step.note_settlement(sale, known, at_ms)?;
+    if step.facts.is_sixth() {
+        flags::deduct_settlement(step, sale, known, at_ms)?;
+    }
     Ok(remaining)
 }
 

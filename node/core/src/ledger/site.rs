@@ -6,6 +6,7 @@ use quorate_proto::{
     outcome::{
         CommandError, CommandErrorKind, Outcome, PutDeviceOutcome, PutSitesOutcome, StockOutcome,
     },
+    sale::Window,
     site::{Device, SiteProfile, SiteRecord},
 };
 
@@ -121,6 +122,9 @@ pub(super) fn suspend(
     };
     let repeated = (site.suspended, site.closed) == (suspended, closed);
     if !repeated {
+        if step.facts.is_sixth() && site.suspended != suspended {
+            note_suspension(&mut site, step.now_ms);
+        }
         site.suspended = suspended;
         site.closed = closed;
         site.updated_at_ms = step.now_ms;
@@ -130,4 +134,26 @@ pub(super) fn suspend(
         stock: None,
         repeated,
     }))
+}
+
+/// Notes that a suspension begins or ends now.
+fn note_suspension(site: &mut SiteRecord, now_ms: i64) {
+    let suspensions = &mut site.suspensions;
+    let (start_ms, end_ms) = if site.suspended {
+        // One from before cluster version 6 has lasted at least since the last change of the record.
+        (
+            suspensions
+                .pop()
+                .map_or(site.updated_at_ms, |it| it.start_ms),
+            now_ms,
+        )
+    } else {
+        (now_ms, i64::MAX)
+    };
+    suspensions.push(Window { start_ms, end_ms });
+    suspensions.drain(
+        ..suspensions
+            .len()
+            .saturating_sub(limits::SUSPENSIONS_KEPT_MAX),
+    );
 }

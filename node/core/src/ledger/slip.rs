@@ -1,6 +1,6 @@
 //! Records sales that were made on paper.
 //!
-//! The sale has happened, so the rule in force at that time only decides what is flagged. Invariants: a slip is
+//! The sale has happened, so what held at that time only decides what is flagged. Invariants: a slip is
 //! recorded once inside the retention time, in whatever order slips arrive; it counts against every later sale of its
 //! window. The gateway has checked that the slip is authentic. A slip with more units than one sale may have counts only
 //! once it is confirmed (see [`unconfirmed`]).
@@ -15,9 +15,11 @@ use quorate_proto::{
 use super::{
     account::{Account, Known},
     decide::{self, Content},
+    earlier::Then,
     errors::Undecided,
+    flags::Measure,
     judge::{self, Asked},
-    ration,
+    ration::Holder,
     rows::KnownProgram,
     settle,
     step::Step,
@@ -45,7 +47,7 @@ pub(super) fn record(
     };
     let claims = command.sale.claims;
     let key = keys::citizen(&command.sale.citizen, &command.sale.program);
-    let mut account = step.account(&key, &known, &[command.request_id])?;
+    let mut account = step.account(key, &known, &[command.request_id])?;
     let mut slip = command.clone();
     slip.sale = match decide::recorded(&known.program, &command.sale) {
         Ok(sale) => sale,
@@ -58,12 +60,26 @@ pub(super) fn record(
         }
     };
     let remaining = account.remaining(&known, claims, slip.sale.goods.product, step.now_ms)?;
-    match account.known(command.request_id) {
+    let is_late = command.sold_at_ms <= step.now_ms.saturating_sub(limits::RETENTION_MS);
+    let grant = open_grant(&account, &slip).filter(|_| late == Late::Accepted || !is_late);
+    match account.known(command.request_id).or(grant) {
         Some(Known::Sale { index }) if settle::is_open_for(&account.record.sales[index], &slip) => {
-            if unconfirmed::needs_review(step, &key, &known, &slip)? {
-                return Ok(unconfirmed::keep(step, &key, &known, slip, remaining)?);
+            if unconfirmed::needs_review(step, &account, &known, &slip)? {
+                return Ok(unconfirmed::keep(step, &account, &known, slip, remaining)?);
             }
-            return Ok(settle::by_slip(step, key, account, index, &slip, &known)?);
+            let then = Then::at(
+                step,
+                &known,
+                &account.record,
+                account.record.sales[index].sold_at_ms,
+            )?;
+            return Ok(settle::by_slip(
+                step,
+                account,
+                index,
+                (&slip, &then),
+                &known,
+            )?);
         }
         Some(Known::Sale { index }) => {
             return Ok(repeat(&account.record.sales[index], &slip, remaining));
@@ -76,15 +92,15 @@ pub(super) fn record(
             return Ok(repeat(&account.record.sales[sale], &slip, remaining));
         }
         // Denied online and sold all the same: the sale replaces the denial.
-        Some(Known::Denial { index }) => account.remove_denial(index),
+        Some(Known::Denial { index }) => drop(account.record.denials.remove(index)),
         None => {}
     }
-    if command.sold_at_ms <= step.now_ms.saturating_sub(limits::RETENTION_MS) {
+    if is_late {
         if late == Late::Rejected {
             return Ok(rejected(SlipRejection::TooOld, remaining));
         }
-        if let Some(sale) = account.stored_sale(command.request_id) {
-            return Ok(repeat(sale, &slip, remaining));
+        if let Some(index) = account.stored_sale(command.request_id) {
+            return Ok(repeat(&account.record.sales[index], &slip, remaining));
         }
     }
     if command.sold_at_ms > step.now_ms.saturating_add(limits::SLIP_AHEAD_MS_MAX) {
@@ -95,11 +111,27 @@ pub(super) fn record(
         return Ok(rejected(SlipRejection::ClockBehind, remaining));
     }
     let may_be_erased = late == Late::Accepted && slip.sold_at_ms <= complete_after_ms(step);
-    if may_be_erased || unconfirmed::needs_review(step, &key, &known, &slip)? {
-        return Ok(unconfirmed::keep(step, &key, &known, slip, remaining)?);
+    if may_be_erased || unconfirmed::needs_review(step, &account, &known, &slip)? {
+        return Ok(unconfirmed::keep(step, &account, &known, slip, remaining)?);
     }
-    let sale = recorded(&slip, step.now_ms, &account, &known)?;
-    Ok(add(step, key, account, &known, &command.sale, sale)?)
+    let then = Then::at(
+        step,
+        &known,
+        &account.record,
+        slip.counts_at_ms(step.now_ms),
+    )?;
+    let sale = recorded(step, (&slip, &then), step.now_ms, &account, &known)?;
+    Ok(add(step, account, &known, &command.sale, sale)?)
+}
+
+/// From cluster version 6 on, a grant waits for the slip of its own day also after it has expired.
+fn open_grant(account: &Account, slip: &RecordSlip) -> Option<Known> {
+    let index = account
+        .stored_sale(slip.request_id)
+        .filter(|_| account.is_sixth())?;
+    let sale = &account.record.sales[index];
+    let is_of_its_day = slip.sold_at_ms <= sale.sold_at_ms + limits::SETTLE_MS_MAX;
+    (is_of_its_day && settle::is_open_for(sale, slip)).then_some(Known::Sale { index })
 }
 
 /// Every sale that was made after this instant is found by its request id, whatever periods its program has had. Unix milliseconds.
@@ -120,7 +152,6 @@ fn complete_after_ms(step: &Step<'_, '_>) -> i64 {
 /// Adds a slip to the record, and answers.
 pub(super) fn add(
     step: &mut Step<'_, '_>,
-    key: Vec<u8>,
     mut account: Account,
     known: &KnownProgram,
     request: &SaleRequest,
@@ -129,9 +160,9 @@ pub(super) fn add(
     let recorded = duplicate(&sale, 0);
     step.note_sale(&sale, known)?;
     step.note_id(request, known, sale.sold_at_ms)?;
-    account.record.sales.push(sale);
+    account.add_sale(sale);
     let remaining = account.remaining(known, request.claims, request.goods.product, step.now_ms)?;
-    step.store_account(key, account, known)?;
+    step.store_account(account, known)?;
     Ok(Outcome::Slip(SlipOutcome {
         result: if recorded.over_by > 0 {
             SlipResult::OverQuotaRecorded
@@ -143,9 +174,10 @@ pub(super) fn add(
     }))
 }
 
-/// The slip as a sale, judged by the rule in force when it was sold.
+/// The slip as a sale, judged by what held when it was sold.
 pub(super) fn recorded(
-    command: &RecordSlip,
+    step: &Step<'_, '_>,
+    (command, then): (&RecordSlip, &Then),
     uploaded_at_ms: i64,
     account: &Account,
     known: &KnownProgram,
@@ -156,9 +188,11 @@ pub(super) fn recorded(
         or_less: false,
         ..Asked::new(&known.program, &command.sale)
     };
-    let holder = account.holder(known, command.sale.claims);
-    let judged = judge::judge(known, &asked, &holder, sold_at_ms)?;
-    let over_by = ration::over_by(known, &holder, &asked.lines, sold_at_ms)?;
+    let holder = Holder {
+        row: then.row,
+        ..account.holder(known, command.sale.claims)?
+    };
+    let judged = judge::judge(&then.known, &asked, &holder, sold_at_ms)?;
     let is_about_quantity = |reason: &DenialReason| {
         judged.detail.is_none()
             && matches!(
@@ -172,7 +206,7 @@ pub(super) fn recorded(
         irregularity_detail: judged.detail,
         ..SaleDetails::default()
     });
-    Ok(Sale {
+    let mut sale = Sale {
         request_id: command.request_id,
         goods,
         site: command.sale.site,
@@ -184,14 +218,18 @@ pub(super) fn recorded(
         rule: judged.rule.map(|rule| rule.id),
         next_eligible_ms: None,
         proxy_ground: command.sale.proxy.map(|proxy| proxy.ground),
-        over_by,
+        over_by: 0,
         irregularity: judged.denied.filter(|reason| !is_about_quantity(reason)),
         confirmation: None,
         void_attempts: Vec::new(),
         postdated_ms: (command.sold_at_ms > sold_at_ms).then_some(command.sold_at_ms),
         copied: None,
         details: details.map(Box::new),
-    })
+        day: account.day_of(sold_at_ms, known)?,
+        flags: None,
+    };
+    Measure::new(account, known, command.sale.claims, step.now_ms).mark(&mut sale, then)?;
+    Ok(sale)
 }
 
 /// A slip whose request id is recorded already, on paper or online: a duplicate, or a conflict if its content differs.

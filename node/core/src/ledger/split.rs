@@ -13,7 +13,7 @@ use quorate_proto::{
     ring::RingRange,
 };
 
-use super::{errors::Undecided, record::ShardFacts, rows, step::Step};
+use super::{errors::Undecided, facts::ShardFacts, rows, step::Step};
 use crate::{error::CoreError, keys, limits, state::StateReader};
 
 /// Gives the upper part of the range to a new shard. A repeated command is refused: its position is no longer in the range.
@@ -28,9 +28,10 @@ pub(super) fn split(step: &mut Step<'_, '_>, split: Split) -> Result<Outcome, Un
     if rows::facts(&*step.overlay, new_shard)?.range.is_some() {
         return Err(CoreError::Contradiction(format!("shard {new_shard} exists already")).into());
     }
-    for (first, end) in [keys::programs(step.shard), keys::watermarks(step.shard)] {
+    let copied = [keys::programs, keys::earlier_programs, keys::watermarks];
+    for (first, end) in copied.map(|range_of| range_of(step.shard)) {
         for (key, value) in rows::page(&*step.overlay, &first, &end, usize::MAX)?.0 {
-            let key = keys::fact_of(new_shard, &key).expect("both ranges hold only facts");
+            let key = keys::fact_of(new_shard, &key).expect("these ranges hold only facts");
             step.overlay.put(key, value);
         }
     }

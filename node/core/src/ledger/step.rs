@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, rc::Rc};
 
 use quorate_proto::{
-    counts::SoldUnits,
+    counts::{DayCounts, SoldUnits},
     ids::{CitizenKey, ClusterVersion, ProgramId, RequestId, ShardId},
     sale::{Sale, SaleRequest},
     stock::{OutboxKind, OutboxRow, SiteSale},
@@ -12,12 +12,18 @@ use quorate_proto::{
 use super::{
     account::{Account, Retired},
     errors::Undecided,
-    older, pepper,
-    record::{CitizenRecord, ShardFacts},
+    facts::ShardFacts,
+    fifth::{self, older},
+    outside, pepper,
+    record::CitizenRecord,
     rows::{self, KnownProgram},
     tallies::Tallies,
 };
-use crate::{error::CoreError, keys, state::Overlay};
+use crate::{
+    error::CoreError,
+    keys,
+    state::{Overlay, StateReader},
+};
 
 /// A batch that is being applied: the state with the writes so far, and what is read once per batch.
 pub(super) struct Step<'s, 'v> {
@@ -29,6 +35,8 @@ pub(super) struct Step<'s, 'v> {
     pub(super) proposed_at_ms: i64,
     pub(super) tallies: Tallies,
     pub(super) programs: BTreeMap<ProgramId, Rc<KnownProgram>>,
+    /// Whether anybody waits for the outcomes. If not, verdicts list no sales.
+    pub(super) is_answered: bool,
 }
 
 impl<'s, 'v> Step<'s, 'v> {
@@ -50,6 +58,7 @@ impl<'s, 'v> Step<'s, 'v> {
             facts,
             tallies: Tallies::default(),
             programs: BTreeMap::new(),
+            is_answered: true,
         })
     }
 
@@ -92,26 +101,34 @@ impl<'s, 'v> Step<'s, 'v> {
         pepper::check_person(&*self.overlay, self.shard, &self.facts, citizen, program)
     }
 
-    /// A citizen's record, with the sales of these requests even if they have rows of their own.
+    /// A citizen's record, with the entries of these requests even if they have rows of their own.
     pub(super) fn account(
         &self,
-        key: &[u8],
+        key: Vec<u8>,
         known: &KnownProgram,
         requests: &[RequestId],
-    ) -> Result<Account, CoreError> {
-        let record = rows::load(&*self.overlay, key)?;
-        let mut account = self.account_of(record.unwrap_or_default(), known);
-        for id in requests {
-            older::take_back(&*self.overlay, key, &mut account, *id, known)?;
-        }
+    ) -> Result<Account, Undecided> {
+        let record = rows::load_record(&*self.overlay, &key)?;
+        let mut account = self.account_of(key, record, known);
+        account.open(&*self.overlay, &self.facts, known, requests)?;
         Ok(account)
     }
 
-    /// A citizen's record as of this batch.
-    pub(super) fn account_of(&self, record: CitizenRecord, known: &KnownProgram) -> Account {
-        let mut account = Account::new(record, self.now_ms);
+    /// A citizen's record as of this batch. It is not open yet.
+    pub(super) fn account_of(
+        &self,
+        key: Vec<u8>,
+        record: CitizenRecord,
+        known: &KnownProgram,
+    ) -> Account {
+        let mut account = Account::new(key, record, self.now_ms);
         account.erased_ms = self.facts.sweeps().then(|| self.erased_through_ms(known));
         account
+    }
+
+    /// Where verdicts find the sales that they list; `None`: they list none.
+    pub(super) fn listed_from(&self) -> Option<&dyn StateReader> {
+        self.is_answered.then_some(&*self.overlay)
     }
 
     /// The time by which the shard erases, Unix milliseconds; see [`super::erasure`].
@@ -122,32 +139,48 @@ impl<'s, 'v> Step<'s, 'v> {
 
     /// What a program has recorded at this instant or earlier is erased, Unix milliseconds.
     pub(super) fn erased_through_ms(&self, known: &KnownProgram) -> i64 {
-        self.trusted_ms() - known.program.erase_after_ms()
+        self.trusted_ms() - known.program.horizons().sales_ms
     }
 
-    /// Writes a record back, without entries that expired long ago.
+    /// Writes a record back, without entries that expired long ago, and without those that it has no room for.
     pub(super) fn store_account(
         &mut self,
-        key: Vec<u8>,
-        account: Account,
+        mut account: Account,
         known: &KnownProgram,
     ) -> Result<(), CoreError> {
-        let record = self.trimmed(&key, account, known)?;
-        rows::store(self.overlay, key, &record);
+        self.trim(&mut account, known, outside::is_full)?;
+        rows::store(self.overlay, account.key, &account.record);
         Ok(())
     }
 
-    /// The record without entries that expired long ago, and without those that it has no room for. The caller must write it.
-    pub(super) fn trimmed(
+    /// Drops what expired long ago from a record, and gives its entries rows of their own if it is full. The caller must write it.
+    pub(super) fn trim(
         &mut self,
-        key: &[u8],
-        mut account: Account,
+        account: &mut Account,
         known: &KnownProgram,
-    ) -> Result<CitizenRecord, CoreError> {
-        let mut retired = account.retire(known)?;
-        older::make_room(self.overlay, key, &mut account, known, &mut retired)?;
-        self.note_retired(&retired)?;
-        Ok(account.record)
+        is_full: fn(&CitizenRecord) -> bool,
+    ) -> Result<(), CoreError> {
+        account.retire(known)?;
+        let (mut retired, dropped) = (Retired::default(), std::mem::take(&mut account.dropped));
+        dropped.iter().for_each(|sale| retired.add(sale, known));
+        if account.is_sixth() {
+            outside::write_back(self.overlay, account, is_full(&account.record))?;
+            let record = &mut account.record;
+            let has_sales = !record.sales.is_empty() || record.has_older_sales();
+            record.usage.take_if(|usage| usage.is_empty() && !has_sales);
+        } else {
+            dropped
+                .iter()
+                .try_for_each(|sale| fifth::fold(account, sale, known))?;
+            older::make_room(
+                self.overlay,
+                &account.key.clone(),
+                account,
+                known,
+                &mut retired,
+            )?;
+        }
+        self.note_retired(&retired)
     }
 
     /// Counts sales that were dropped from the records.
@@ -166,8 +199,7 @@ impl<'s, 'v> Step<'s, 'v> {
     /// Counts a sale that is being recorded, and reports it to the shard of its site.
     pub(super) fn note_sale(&mut self, sale: &Sale, known: &KnownProgram) -> Result<(), CoreError> {
         self.facts.totals.add_sale(sale);
-        let day = self.tallies.day(known, sale.sold_at_ms, &sale.site)?;
-        day.add_sale(sale, &known.program);
+        self.counts_of(sale, known)?.add_sale(sale, &known.program);
         self.append_outbox(OutboxKind::Sold, sale, known, sale.sold_at_ms);
         Ok(())
     }
@@ -194,8 +226,7 @@ impl<'s, 'v> Step<'s, 'v> {
         at_ms: i64,
     ) -> Result<(), CoreError> {
         self.facts.totals.add_void(sale);
-        let day = self.tallies.day(known, sale.sold_at_ms, &sale.site)?;
-        day.add_void(sale, &known.program);
+        self.counts_of(sale, known)?.add_void(sale, &known.program);
         self.append_outbox(OutboxKind::Voided, sale, known, at_ms);
         Ok(())
     }
@@ -208,10 +239,37 @@ impl<'s, 'v> Step<'s, 'v> {
         at_ms: i64,
     ) -> Result<(), CoreError> {
         self.facts.totals.add_settlement(sale);
-        let day = self.tallies.day(known, sale.sold_at_ms, &sale.site)?;
-        day.add_settlement(sale, &known.program);
+        self.counts_of(sale, known)?
+            .add_settlement(sale, &known.program);
         self.append_outbox(OutboxKind::Settled, sale, known, at_ms);
         Ok(())
+    }
+
+    /// Counts that the excess of a sale has changed, and reports it to the shard of its site.
+    pub(super) fn note_flags(
+        &mut self,
+        sale: &Sale,
+        over_by_before: u32,
+        known: &KnownProgram,
+        at_ms: i64,
+    ) -> Result<(), CoreError> {
+        self.facts.totals.add_settlement(sale);
+        let counts = self.counts_of(sale, known)?;
+        counts.add_change_of_excess(over_by_before, sale.over_by_as_settled());
+        self.append_outbox(OutboxKind::Flagged, sale, known, at_ms);
+        Ok(())
+    }
+
+    /// The counts of the day of a sale.
+    fn counts_of(
+        &mut self,
+        sale: &Sale,
+        known: &KnownProgram,
+    ) -> Result<&mut DayCounts, CoreError> {
+        match sale.day {
+            Some(day) => Ok(self.tallies.on(known, day.date(), &sale.site)),
+            None => self.tallies.day(known, sale.sold_at_ms, &sale.site),
+        }
     }
 
     /// One row for each line.

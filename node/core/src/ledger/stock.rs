@@ -7,11 +7,11 @@ use quorate_proto::{
     ids::SiteCode,
     outcome::{CommandError, CommandErrorKind, Outcome, StockOutcome},
     site::SiteRecord,
-    stock::{StockChange, StockChangeKind, StockRecord},
+    stock::{AcceptStock, StockChange, StockChangeKind, StockOffset, StockRecord},
 };
 
 use super::{
-    errors::{Undecided, check_site, conflict},
+    errors::{Undecided, check_owner, check_site, conflict},
     record::StockJournal,
     rows,
     step::Step,
@@ -76,6 +76,17 @@ pub(super) fn change(
         rows::store(step.overlay, journal_row, &journal);
     }
     Ok(Outcome::Stock(StockOutcome::Changed { stock, repeated }))
+}
+
+/// Notes a difference from the holders' records as accepted. A verification then leaves it out.
+pub(super) fn accept(step: &mut Step<'_, '_>, command: &AcceptStock) -> Result<Outcome, Undecided> {
+    check_owner(&step.facts, command.site.position())?;
+    let accepted = Some(command.offset).filter(|it| *it != StockOffset::default());
+    let row = keys::stock(&command.site, &command.product);
+    rows::update(step.overlay, row, |stock: &mut StockRecord| {
+        stock.accepted = accepted
+    })?;
+    Ok(Outcome::Done)
 }
 
 fn apply(

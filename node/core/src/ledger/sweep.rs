@@ -4,7 +4,7 @@
 //! every erased sale are retired in the same batch, so the stock still adds up; a slip that awaits confirmation stays.
 
 use quorate_proto::{
-    ids::{PepperEpoch, ProgramId},
+    ids::{PepperEpoch, ProgramId, RequestId},
     outcome::Outcome,
     query::Page,
     sale::Sale,
@@ -14,19 +14,26 @@ use quorate_proto::{
 use super::{
     account::Account,
     audit,
+    counted::CountedLine,
+    earlier,
     errors::Undecided,
+    kept_slip::UnconfirmedSlip,
+    listing,
+    outside::UnsoldRequest,
     pepper,
-    record::{CitizenRecord, StockJournal, UnconfirmedSlip},
+    record::{CitizenRecord, StockJournal},
     register,
     rows::{self, KnownProgram},
     settle,
     step::Step,
+    unconfirmed,
 };
 use crate::{
     codec::{self, Stored},
     error::CoreError,
     keys::{self, StateKind},
     limits,
+    state::StateReader as _,
 };
 
 /// Advances the trusted time, and takes the next step of the sweep if one is under way.
@@ -40,11 +47,19 @@ pub(super) fn sweep(step: &mut Step<'_, '_>, elapsed_ms: i64) -> Result<Outcome,
     if after.is_empty() && audit::erase_people(step)? {
         return Ok(Outcome::Done);
     }
+    if after.is_empty() && step.facts.is_sixth() {
+        for (id, known) in rows::load_programs(&*step.overlay, step.shard)? {
+            earlier::erase_programs(step, &id, step.erased_through_ms(&known))?;
+        }
+    }
     let ranges = keys::erased_by_age(range);
     let Page { rows, next } = pepper::page(&*step.overlay, ranges, &after, limits::SWEEP_ROWS_MAX)?;
     for (key, value) in rows {
         match StateKind::of(&key) {
-            Some(StateKind::Citizen | StateKind::OlderSale) => sweep_citizen(step, key, value)?,
+            Some(StateKind::Citizen | StateKind::OlderSale | StateKind::UnsoldRequest) => {
+                sweep_citizen(step, key, value)?;
+            }
+            Some(StateKind::CountedLine) => sweep_counted(step, key, &value)?,
             Some(StateKind::UnconfirmedSlip) => sweep_slip(step, key, &value)?,
             Some(StateKind::StockJournal) => sweep_journal(step, key, &value)?,
             _ => sweep_listed(step, key, &value)?,
@@ -64,13 +79,14 @@ pub(super) fn remove_program(step: &mut Step<'_, '_>, id: &ProgramId) -> Result<
     for range in counts {
         rows::delete(step.overlay, &range, usize::MAX)?;
     }
+    earlier::erase_programs(step, id, i64::MAX)?;
     let erasure = step.facts.erasure.get_or_insert_default();
     erasure.begin_sweep(step.proposed_at_ms);
     Ok(())
 }
 
-/// A citizen record, or one of its older sales.
-fn sweep_citizen(step: &mut Step<'_, '_>, key: Vec<u8>, value: Vec<u8>) -> Result<(), CoreError> {
+/// A citizen record, or a row for which it has no room.
+fn sweep_citizen(step: &mut Step<'_, '_>, key: Vec<u8>, value: Vec<u8>) -> Result<(), Undecided> {
     let Some(program) = keys::program_of_citizen_key(&key) else {
         return Ok(());
     };
@@ -79,34 +95,95 @@ fn sweep_citizen(step: &mut Step<'_, '_>, key: Vec<u8>, value: Vec<u8>) -> Resul
         return Ok(());
     };
     if known.program.is_removed() {
-        return pepper::delete(step, vec![(key, value)]);
+        return Ok(pepper::delete(step, vec![(key, value)])?);
     }
-    if let Some(record_key) = keys::record_of_older_sale(&key) {
-        let sale: Sale = decode(&key, &value)?;
-        let empty = step.account_of(CitizenRecord::default(), &known);
-        if !empty.is_deletable(&sale) {
-            return Ok(());
-        }
-        let account = step.account(&record_key, &known, &[sale.request_id])?;
-        return store(step, record_key, account, &known);
+    if let Some((record_key, id)) =
+        keys::record_of_own_row(&key).zip(keys::request_of_own_row(&key))
+    {
+        return sweep_own_row(step, (&key, &value), record_key, id, &known);
     }
-    let mut record = decode(&key, &value)?;
-    let has_lost_row = register::erase_lapsed(step, &mut record, &known)?;
-    let account = step.account_of(record, &known);
-    if has_lost_row || account.has_deletable(&known) || account.record.is_empty() {
-        store(step, key, account, &known)?;
+    let record = rows::checked_record(&key, codec::decode_unchecked(&value))?;
+    let is_of_fifth = record.usage.is_none()
+        && !(record.sales.is_empty() && record.older.is_none() && record.totals.is_empty());
+    let Some(mut account) = open(step, key, record, &known, &[])? else {
+        return Ok(());
+    };
+    let erased_ms = step.erased_through_ms(&known);
+    let is_due = register::erase_lapsed(step, &mut account.record, &known)?
+        | earlier::erase_rows(&mut account.record, erased_ms);
+    let is_converted = is_of_fifth && account.is_sixth();
+    if is_due || is_converted || account.has_deletable(&known)? || account.record.is_empty() {
+        store(step, account, &known)?;
     }
     Ok(())
+}
+
+fn sweep_own_row(
+    step: &mut Step<'_, '_>,
+    (key, value): (&[u8], &[u8]),
+    record_key: Vec<u8>,
+    id: RequestId,
+    known: &KnownProgram,
+) -> Result<(), Undecided> {
+    let is_sale = StateKind::of(key) == Some(StateKind::OlderSale);
+    let empty = step.account_of(Vec::new(), CitizenRecord::default(), known);
+    let is_due = if is_sale {
+        empty.is_deletable(&decode::<Sale>(key, value)?)
+    } else {
+        let request: UnsoldRequest = decode(key, value)?;
+        request.times_ms().any(|at_ms| at_ms <= empty.deleted_ms())
+    };
+    // From cluster version 6 on, an earlier row of this step may have had it erased.
+    if !is_due
+        || (step.facts.is_sixth() && step.overlay.get(key).map_err(CoreError::from)?.is_none())
+    {
+        return Ok(());
+    }
+    let record = rows::load_record(&*step.overlay, &record_key)?;
+    let Some(account) = open(step, record_key, record, known, &[id])? else {
+        return Ok(());
+    };
+    let is_taken = if is_sale {
+        account.taken.sales.contains_key(&id)
+    } else {
+        account.taken.requests.contains(&id)
+    };
+    if account.is_sixth() && !is_taken {
+        return Err(rows::bad_record(&account.key, "has more rows than it counts").into());
+    }
+    Ok(store(step, account, known)?)
+}
+
+/// `None` for a record that sweeps pass over: it is set aside, is being copied, or is being deleted with its pepper.
+fn open(
+    step: &Step<'_, '_>,
+    key: Vec<u8>,
+    record: CitizenRecord,
+    known: &KnownProgram,
+    requests: &[RequestId],
+) -> Result<Option<Account>, Undecided> {
+    let epoch = keys::epoch_of_citizen_key(&key);
+    let is_changing = step.facts.peppers.is_some_and(|peppers| {
+        let is_copied = peppers.previous.is_some() && epoch == Some(peppers.epoch);
+        (is_copied && record.copying_after.is_some()) || epoch < Some(peppers.oldest_epoch())
+    });
+    if step.facts.is_sixth() && (is_changing || record.set_aside_ms.is_some()) {
+        return Ok(None);
+    }
+    let mut account = step.account_of(key, record, known);
+    account.open(&*step.overlay, &step.facts, known, requests)?;
+    Ok(Some(account))
 }
 
 /// Writes a record without what is due, or deletes it if nothing is left.
 fn store(
     step: &mut Step<'_, '_>,
-    key: Vec<u8>,
-    account: Account,
+    mut account: Account,
     known: &KnownProgram,
 ) -> Result<(), CoreError> {
-    let record = step.trimmed(&key, account, known)?;
+    // No entry gets a row of its own here. A frozen record may be half copied, and the copy would get that entry twice.
+    step.trim(&mut account, known, |_| false)?;
+    let Account { key, record, .. } = account;
     if record.is_empty() && !marks_a_copy(step, keys::epoch_of_citizen_key(&key), known) {
         step.overlay.delete(key);
     } else {
@@ -115,37 +192,57 @@ fn store(
     Ok(())
 }
 
-/// Whether an empty record under this pepper still has to show that the one under the previous pepper was copied. With a
-/// list of limits, that one may still count a sale that was undone in the copy.
+/// Whether an empty record under this pepper still has to show that the one under the previous pepper was copied. That one
+/// may still count a sale that was undone in the copy.
 fn marks_a_copy(step: &Step<'_, '_>, epoch: Option<PepperEpoch>, known: &KnownProgram) -> bool {
     let current = step.facts.peppers.filter(|it| Some(it.epoch) == epoch);
     let previous = current.and_then(|peppers| peppers.previous);
     let expired_ms = step.trusted_ms() - limits::PEPPER_KEPT_MS;
-    previous.is_some_and(|it| known.program.lists_limits() || it.replaced_at_ms > expired_ms)
+    let counts_long = step.facts.is_sixth() || known.program.lists_limits();
+    previous.is_some_and(|it| counts_long || it.replaced_at_ms > expired_ms)
 }
 
-fn sweep_slip(step: &mut Step<'_, '_>, key: Vec<u8>, value: &[u8]) -> Result<(), CoreError> {
-    let stored: UnconfirmedSlip = decode(&key, value)?;
-    let sale = &stored.slip.sale;
+fn sweep_slip(step: &mut Step<'_, '_>, key: Vec<u8>, value: &[u8]) -> Result<(), Undecided> {
+    let mut stored: UnconfirmedSlip = decode(&key, value)?;
+    let (sale, id) = (&stored.slip.sale, stored.slip.request_id);
     let Some(known) = step.program_or_removed(&sale.program)? else {
         return Ok(());
     };
     let is_due = if known.program.is_removed() {
         true
     } else if stored.is_awaited() {
+        let record_key = keys::citizen(&sale.citizen, &sale.program);
+        let record = rows::load_record(&*step.overlay, &record_key)?;
+        let Some(account) = open(step, record_key, record, &known, &[id])? else {
+            return Ok(());
+        };
+        let sold = if account.is_sixth() {
+            unconfirmed::sale_of(&account, &stored)
+        } else {
+            account.stored_sale(id)
+        };
+        let sold = sold.map(|index| &account.record.sales[index]);
+        let is_open = |sale: &&Sale| {
+            (account.is_sixth() || account.is_live(sale)) && settle::is_open_for(sale, &stored.slip)
+        };
+        let grant = sold.filter(is_open);
+        if let Some(grant) = grant.filter(|_| account.is_sixth() && stored.grant.is_none()) {
+            stored.grant = Some(grant.clone().into());
+            rows::store(step.overlay, key.clone(), &stored);
+        }
         // It was sold online after all. Once that sale is erased, nothing would keep a confirmation from counting it twice.
-        let (record_key, id) = (
-            keys::citizen(&sale.citizen, &sale.program),
-            stored.slip.request_id,
-        );
-        let account = step.account(&record_key, &known, &[id])?;
-        account
-            .stored_sale(id)
-            .is_some_and(|sale| !(account.is_live(sale) && settle::is_open_for(sale, &stored.slip)))
+        sold.is_some() && grant.is_none()
     } else {
         stored.last_changed_ms() <= step.erased_through_ms(&known)
     };
     if is_due {
+        step.overlay.delete(key);
+    }
+    Ok(())
+}
+
+fn sweep_counted(step: &mut Step<'_, '_>, key: Vec<u8>, value: &[u8]) -> Result<(), CoreError> {
+    if decode::<CountedLine>(&key, value)?.is_due(step.trusted_ms(), step.facts.rewound_for()) {
         step.overlay.delete(key);
     }
     Ok(())
@@ -170,11 +267,10 @@ fn sweep_listed(step: &mut Step<'_, '_>, key: Vec<u8>, value: &[u8]) -> Result<(
     let Some(known) = step.program_or_removed(&listed.program)? else {
         return Ok(());
     };
-    let erased_ms = match StateKind::of(&key) {
-        Some(StateKind::SiteSale) => step.trusted_ms() - limits::SITE_SALES_KEPT_MS,
-        _ => step.erased_through_ms(&known),
-    };
-    let is_old = keys::sale_of(&key).is_some_and(|(sold_at_ms, _)| sold_at_ms <= erased_ms);
+    let is_old = keys::sale_of(&key).is_some_and(|(sold_at_ms, _)| match StateKind::of(&key) {
+        Some(StateKind::SiteSale) => sold_at_ms <= step.trusted_ms() - limits::SITE_SALES_KEPT_MS,
+        _ => listing::flagged_from_ms(&listed, sold_at_ms) <= step.erased_through_ms(&known),
+    });
     if is_old || known.program.is_removed() {
         step.overlay.delete(key);
     }

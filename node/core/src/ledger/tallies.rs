@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use jiff::civil::Date;
 use quorate_proto::{
     counts::{DayCounts, DayKey, DeniedChecks, ShadowCounts},
     ids::{ProgramId, RuleId, ShardId},
@@ -31,8 +32,18 @@ impl Tallies {
         at_ms: i64,
         site: &SaleSite,
     ) -> Result<&mut DayCounts, CoreError> {
-        let key = day_key(known, at_ms, site)?;
-        Ok(self.days.entry((known.program.id(), key)).or_default())
+        Ok(self.on(known, known.calendar.day(at_ms)?.date, site))
+    }
+
+    /// The same of a date.
+    pub(super) fn on(
+        &mut self,
+        known: &KnownProgram,
+        date: Date,
+        site: &SaleSite,
+    ) -> &mut DayCounts {
+        let key = (known.program.id(), day_key(date, site));
+        self.days.entry(key).or_default()
     }
 
     /// Counts what each shadow rule would have decided instead of the rule in force.
@@ -72,17 +83,13 @@ impl Tallies {
     }
 }
 
-/// The day that holds the instant, at sites of the same type and region.
-pub(super) fn day_key(
-    known: &KnownProgram,
-    at_ms: i64,
-    site: &SaleSite,
-) -> Result<DayKey, CoreError> {
-    Ok(DayKey {
-        date: date_number(known.calendar.day(at_ms)?.date),
+/// A date, at sites of the same type and region.
+pub(super) fn day_key(date: Date, site: &SaleSite) -> DayKey {
+    DayKey {
+        date: date_number(date),
         site_type: site.site_type,
         region: site.region,
-    })
+    }
 }
 
 /// Adds to `counts` what each shadow rule would have decided instead of the rule in force.

@@ -7,45 +7,51 @@
 //!
 //! From the fourth cluster version on, a slip waits for as long as it takes, and a late one that may be a duplicate waits too.
 
+use std::rc::Rc;
+
 use quorate_proto::{
+    backup::StoredRow,
     command::{RecordSlip, ReviewLargeSale, UnlistSlip},
     outcome::{CommandError, CommandErrorKind, Outcome, SlipResult},
-    sale::{Confirmation, DenialReason, SlipRejection, VoidAttempt, VoidBy},
+    sale::{Confirmation, DenialReason, Excess, Sale, SlipRejection, VoidAttempt, VoidBy},
 };
 
 use super::{
-    account::{Account, Known, Retired},
+    account::{self, Account, Known, Retired},
     decide::Content,
+    earlier::Then,
     errors::{Undecided, check_owner, conflict, unknown_program},
     judge::{self, Asked},
+    kept_slip::UnconfirmedSlip,
     pepper,
-    record::UnconfirmedSlip,
     rows::{self, KnownProgram},
     settle, slip,
     step::Step,
+    usage::Usage,
 };
 use crate::{codec, error::CoreError, keys, limits};
 
 /// Whether an operator must confirm the slip. Uploading it again, perhaps under another rule, does not change that.
 pub(super) fn needs_review(
     step: &Step<'_, '_>,
-    key: &[u8],
-    known: &KnownProgram,
+    account: &Account,
+    known: &Rc<KnownProgram>,
     slip: &RecordSlip,
 ) -> Result<bool, CoreError> {
-    let row = keys::unconfirmed_slip(key, slip.request_id);
-    Ok(is_too_large(known, slip, step.now_ms)
+    let row = keys::unconfirmed_slip(&account.key, slip.request_id);
+    let then = Then::at(step, known, &account.record, slip.counts_at_ms(step.now_ms))?;
+    Ok(is_too_large(&then.known, known, slip, step.now_ms)
         || load(step, &row)?.is_some_and(|kept| content(&kept.slip) == content(slip)))
 }
 
-/// Whether the slip has more units than the rule in force allowed in one sale. If none was, the largest sale of any
-/// rule of the program decides.
-fn is_too_large(known: &KnownProgram, slip: &RecordSlip, now_ms: i64) -> bool {
-    let in_force = known.program.rule_at(slip.counts_at_ms(now_ms));
+/// Whether the slip has more units than the rule in force allowed in one sale, by the program as it was `then`. If none was, the
+/// largest sale of any of its rules decides.
+fn is_too_large(then: &KnownProgram, known: &KnownProgram, slip: &RecordSlip, now_ms: i64) -> bool {
+    let in_force = then.program.rule_at(slip.counts_at_ms(now_ms));
     let most = match in_force.filter(|rule| !rule.closed) {
         Some(rule) => Some(judge::largest_sale(rule)),
         None => {
-            let rules = known.program.rules().iter();
+            let rules = then.program.rules().iter();
             rules.map(judge::largest_sale).max()
         }
     };
@@ -57,14 +63,16 @@ fn is_too_large(known: &KnownProgram, slip: &RecordSlip, now_ms: i64) -> bool {
 /// Keeps a slip until it is confirmed, or repeats the answer to the same slip.
 pub(super) fn keep(
     step: &mut Step<'_, '_>,
-    key: &[u8],
-    known: &KnownProgram,
+    account: &Account,
+    known: &Rc<KnownProgram>,
     slip: RecordSlip,
     remaining: u32,
 ) -> Result<Outcome, CoreError> {
+    let key = &account.key;
     let row = keys::unconfirmed_slip(key, slip.request_id);
     let stored = load(step, &row)?;
-    let is_only_late = step.facts.sweeps() && !is_too_large(known, &slip, step.now_ms);
+    let then = Then::at(step, known, &account.record, slip.counts_at_ms(step.now_ms))?;
+    let is_only_late = step.facts.sweeps() && !is_too_large(&then.known, known, &slip, step.now_ms);
     let result = match stored {
         Some(stored) if content(&stored.slip) != content(&slip) => {
             SlipResult::Rejected(SlipRejection::RequestIdConflict)
@@ -78,19 +86,35 @@ pub(super) fn keep(
                 delete_old(step, key)?;
             }
             let named = slip.sale.goods.product;
-            let uploaded = UnconfirmedSlip {
+            let mut uploaded = UnconfirmedSlip {
                 slip,
                 product: named.unwrap_or_else(|| known.program.first_product()),
                 uploaded_at_ms: step.now_ms,
                 rejected: None,
                 unlisted: false,
+                row_then: account.is_sixth().then_some(then.row),
+                grant: None,
+                booked: None,
             };
+            if account.is_sixth() {
+                uploaded.grant = sale_of(account, &uploaded)
+                    .map(|index| account.record.sales[index].clone().into());
+            }
             rows::store(step.overlay, row, &uploaded);
             SlipResult::AwaitsConfirmation
         }
     };
     let irregularity = (!is_only_late).then_some(DenialReason::QuantityTooLarge);
     Ok(slip::unrecorded(result, remaining, irregularity))
+}
+
+/// The index of the sale that has the request id of a kept slip, unless that id had expired when the slip was written.
+pub(super) fn sale_of(account: &Account, kept: &UnconfirmedSlip) -> Option<usize> {
+    let index = account.stored_sale(kept.slip.request_id)?;
+    let sale = &account.record.sales[index];
+    let is_its_own = sale.recorded_at_ms > kept.uploaded_at_ms - limits::RETENTION_MS
+        || kept.sold_at_ms() <= sale.sold_at_ms + limits::SETTLE_MS_MAX;
+    is_its_own.then_some(index)
 }
 
 /// Records a slip that an operator confirms, or remembers that it was rejected. A slip that was rejected can still be
@@ -117,8 +141,8 @@ pub(super) fn review_listed(
     }
 }
 
-/// Decides a slip under an earlier pepper, whose person cannot be found without the ID. Once it counts towards no ration and
-/// its copies have expired, it is booked against the stock alone.
+/// Decides a slip under an earlier pepper, whose person cannot be found without the ID. Once no window of a new sale can contain
+/// it and its copies have expired, it is booked against the stock alone.
 fn decide_without_record(
     step: &mut Step<'_, '_>,
     command: &ReviewLargeSale,
@@ -149,14 +173,55 @@ fn decide_without_record(
         rows::store(step.overlay, row, &stored);
         return Ok(rejected);
     }
+    let can_be_found = step
+        .facts
+        .peppers
+        .is_some_and(|it| it.oldest_epoch() <= command.citizen.epoch());
+    let counts_until_ms = stored.sold_at_ms() + known.program.horizons().window_ms;
+    if step.facts.is_sixth() && can_be_found && step.now_ms < counts_until_ms {
+        let why = "the pepper was replaced after this paper sale, which still counts towards a ration: it needs the person's ID";
+        return Err(CommandError::new(CommandErrorKind::UnknownSlip, why).into());
+    }
     stored.unlisted = true;
-    rows::store(step.overlay, row, &stored);
-    let sale = stored.into_sale();
-    step.note_sale(&sale, &known)?;
+    let sale = book(step, &stored, &known)?;
     let mut retired = Retired::default();
     retired.add(&sale, &known);
     step.note_retired(&retired)?;
+    stored.booked = sale.flags.is_some().then(|| sale.into());
+    rows::store(step.overlay, row, &stored);
     Ok(answer(SlipResult::Accepted, 0))
+}
+
+/// Reports a slip to its site without recording it. Returns it as a sale.
+fn book(
+    step: &mut Step<'_, '_>,
+    kept: &UnconfirmedSlip,
+    known: &Rc<KnownProgram>,
+) -> Result<Sale, CoreError> {
+    let RecordSlip {
+        request_id,
+        sale: request,
+        ..
+    } = &kept.slip;
+    if let Some(grant) = &kept.grant {
+        let (by, quantity) = (
+            VoidBy::Site(request.site.code),
+            request.goods.quantity.get(),
+        );
+        let mut sale = grant.clone().into_copy();
+        let settlement = settle::settlement(*request_id, by, vec![quantity], step.now_ms);
+        sale.details.get_or_insert_default().settlement = Some(settlement);
+        step.note_settlement(&sale, known, step.now_ms)?;
+        return Ok(sale);
+    }
+    let mut sale = kept.clone().into_sale();
+    let then = Then::at(step, known, &Default::default(), sale.sold_at_ms)?;
+    if step.facts.is_sixth() && is_too_large(&then.known, known, &kept.slip, kept.uploaded_at_ms) {
+        sale.recorded_at_ms = step.now_ms;
+        sale.flags = Some(Box::new(Excess::default().into()));
+    }
+    step.note_sale(&sale, known)?;
+    Ok(sale)
 }
 
 fn rejection(step: &Step<'_, '_>, command: &ReviewLargeSale, remaining: u32) -> VoidAttempt {
@@ -175,9 +240,15 @@ fn decide(step: &mut Step<'_, '_>, command: &ReviewLargeSale) -> Result<Outcome,
     let known = step.program(&command.program)?;
     let known = known.ok_or_else(|| unknown_program(&command.program))?;
     let key = keys::citizen(&command.citizen, &command.program);
-    let mut account = step.account(&key, &known, &[command.request_id])?;
     let row = keys::unconfirmed_slip(&key, command.request_id);
-    let Some(mut stored) = load(step, &row)? else {
+    let mut account = step.account(key, &known, &[command.request_id])?;
+    let original = || {
+        command
+            .original
+            .as_ref()
+            .and_then(|row| copy_of(row, command))
+    };
+    let Some(mut stored) = load(step, &row)?.or_else(original) else {
         return repeat(&account, command, &known, step.now_ms);
     };
     let claims = stored.slip.sale.claims;
@@ -191,17 +262,31 @@ fn decide(step: &mut Step<'_, '_>, command: &ReviewLargeSale) -> Result<Outcome,
         let rejected = SlipResult::Rejected(SlipRejection::NotConfirmed);
         return Ok(answer(rejected, remaining));
     }
-    match account.known(command.request_id) {
-        Some(Known::Sale { index })
-            if settle::is_open_for(&account.record.sales[index], &stored.slip) =>
-        {
+    let sold = if account.is_sixth() {
+        sale_of(&account, &stored).or_else(|| put_back_grant(&mut account, &stored))
+    } else {
+        account.stored_sale(command.request_id)
+    };
+    let is_open = |index: &usize| settle::is_open_for(&account.record.sales[*index], &stored.slip);
+    let grant = sold.filter(|index| account.is_sixth() && is_open(index));
+    match grant
+        .map(|index| Known::Sale { index })
+        .or(account.known(command.request_id))
+    {
+        Some(Known::Sale { index }) if is_open(&index) => {
             step.overlay.delete(row);
+            let then = held(
+                step,
+                &known,
+                &account,
+                &stored,
+                account.record.sales[index].sold_at_ms,
+            )?;
             return Ok(settle::by_slip(
                 step,
-                key,
                 account,
                 index,
-                &stored.slip,
+                (&stored.slip, &then),
                 &known,
             )?);
         }
@@ -212,24 +297,61 @@ fn decide(step: &mut Step<'_, '_>, command: &ReviewLargeSale) -> Result<Outcome,
         }
         Some(Known::Void { .. }) => return Err(conflict("a void").into()),
         Some(Known::Settlement { .. }) => return Err(conflict("a settlement").into()),
-        Some(Known::Denial { index }) => account.remove_denial(index),
-        None if step.facts.sweeps() && account.stored_sale(command.request_id).is_some() => {
+        Some(Known::Denial { index }) => drop(account.record.denials.remove(index)),
+        None if step.facts.sweeps() && sold.is_some() => {
             step.overlay.delete(row);
             return Ok(answer(SlipResult::Duplicate, 0));
         }
         None => {}
     }
-    let mut sale = slip::recorded(&stored.slip, stored.uploaded_at_ms, &account, &known)?;
+    let then = held(step, &known, &account, &stored, stored.sold_at_ms())?;
+    let mut sale = slip::recorded(
+        step,
+        (&stored.slip, &then),
+        stored.uploaded_at_ms,
+        &account,
+        &known,
+    )?;
     sale.confirmation = Some(Confirmation::Given(command.by.clone()));
     step.overlay.delete(row);
-    Ok(slip::add(
-        step,
-        key,
-        account,
-        &known,
-        &stored.slip.sale,
-        sale,
-    )?)
+    Ok(slip::add(step, account, &known, &stored.slip.sale, sale)?)
+}
+
+/// The slip of a row under the previous pepper, if it is the one that the command names and still awaits a decision.
+fn copy_of(original: &StoredRow, command: &ReviewLargeSale) -> Option<UnconfirmedSlip> {
+    let kept = pepper::copied_slip(original, &command.citizen)?;
+    let is_named =
+        (kept.slip.request_id, kept.slip.sale.program) == (command.request_id, command.program);
+    let was_awaited =
+        codec::decode(&original.value).is_ok_and(|it: UnconfirmedSlip| it.is_awaited());
+    (is_named && was_awaited).then_some(kept)
+}
+
+/// Puts the grant of a slip back into the record if it was erased meanwhile, and returns its index. It is a copy, because its
+/// units are retired already.
+fn put_back_grant(account: &mut Account, kept: &UnconfirmedSlip) -> Option<usize> {
+    let is_erased = account.stored_sale(kept.slip.request_id).is_none();
+    let grant = kept.grant.clone().filter(|_| is_erased)?.into_copy();
+    let mut least = Usage::default();
+    least.add(grant.day?, account::counted_lines(&grant));
+    account.record.usage.as_mut()?.raise_to(&least);
+    Some(account.insert_oldest(grant))
+}
+
+/// What held at the instant of a kept slip. The record is sure to know the holder's row only during the retention time.
+fn held(
+    step: &Step<'_, '_>,
+    known: &Rc<KnownProgram>,
+    account: &Account,
+    kept: &UnconfirmedSlip,
+    at_ms: i64,
+) -> Result<Then, CoreError> {
+    let then = Then::at(step, known, &account.record, at_ms)?;
+    let row = kept.row_then.filter(|_| !account.is_recent(at_ms));
+    Ok(Then {
+        row: row.unwrap_or(then.row),
+        ..then
+    })
 }
 
 /// Takes a slip out of the report. It is not deleted, because a backup may lack its copy.

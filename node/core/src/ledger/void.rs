@@ -11,6 +11,7 @@ use super::{
     account::{Account, Known},
     calendar::Calendar,
     errors::{Undecided, conflict, unknown_program},
+    flags, outside,
     record::EarlyVoid,
     rows::KnownProgram,
     settle,
@@ -20,7 +21,7 @@ use crate::{error::CoreError, keys, limits};
 
 /// Undoes a sale, or refuses to, or repeats the answer to the same request.
 ///
-/// The attempt is kept with the sale. If a site names an unknown sale, that sale may still be on its way, so its id is kept
+/// The attempt is kept with the sale. If a site names an unknown or denied sale, a repeat of it may still be on its way, so its id is kept
 /// instead. Deciding such an attempt again is safe: it undoes a slip that has arrived meanwhile.
 pub(super) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcome, Undecided> {
     step.check_person(&command.citizen, &command.program)?;
@@ -28,16 +29,26 @@ pub(super) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcom
     let known = known.ok_or_else(|| unknown_program(&command.program))?;
     let key = keys::citizen(&command.citizen, &command.program);
     let requests = [command.request_id, command.sale_request_id];
-    let mut account = step.account(&key, &known, &requests)?;
+    let mut account = step.account(key, &known, &requests)?;
     if let Some(earlier) = account.known(command.request_id) {
         return repeat(&account, command, &known, earlier);
     }
     let at_ms = account.void_decision_ms();
     let sale_request_id = command.sale_request_id;
+    if let (true, VoidBy::Site(_)) = (account.is_sixth(), &command.by) {
+        // The limit of a site's voids counts those of today, wherever their sales are.
+        let today = known.calendar.day(at_ms)?.span;
+        outside::take_sales(&*step.overlay, &mut account, usize::MAX, |sale| {
+            sale.voided_at_ms.is_some_and(|it| today.contains(it))
+        })?;
+    }
     let named = account.known(sale_request_id);
     let Some(Known::Sale { index }) = named else {
         let remaining = account.remaining(&known, command.claims, None, at_ms)?;
-        if let (None, VoidBy::Site(site_code)) = (named, &command.by)
+        // A denial can be dropped, and its request would then be decided again.
+        let is_denied = account.is_sixth() && matches!(named, Some(Known::Denial { .. }));
+        if let VoidBy::Site(site_code) = &command.by
+            && (named.is_none() || is_denied)
             && step.facts.version >= ClusterVersion::THIRD
             && !account.was_voided_early(sale_request_id, *site_code)
         {
@@ -46,7 +57,7 @@ pub(super) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcom
                 site_code: *site_code,
                 decided_at_ms: at_ms,
             });
-            step.store_account(key, account, &known)?;
+            step.store_account(account, &known)?;
         }
         return Ok(Outcome::Void(VoidOutcome {
             refused: Some(VoidRefusal::SaleNotFound),
@@ -60,17 +71,18 @@ pub(super) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcom
 
     let sale = &account.record.sales[index];
     let refused = refusal(&account, sale, &command.by, &known.calendar, at_ms)?;
-    let attempts = &mut account.record.sales[index].void_attempts;
-    make_room(attempts);
-    attempts.push(VoidAttempt {
-        request_id: command.request_id,
-        by: command.by.clone(),
-        refused,
-        remaining: 0,
-        decided_at_ms: at_ms,
-        more_remaining: Vec::new(),
-    });
-    let newest = attempts.len() - 1;
+    account.change_sale(index, |sale| {
+        make_room(&mut sale.void_attempts);
+        sale.void_attempts.push(VoidAttempt {
+            request_id: command.request_id,
+            by: command.by.clone(),
+            refused,
+            remaining: 0,
+            decided_at_ms: at_ms,
+            more_remaining: Vec::new(),
+        });
+    })?;
+    let newest = account.record.sales[index].void_attempts.len() - 1;
     // Only now is what the void gives back part of what remains.
     let sale = &account.record.sales[index];
     let mut remaining = account.remaining_of_lines(&known, command.claims, sale, at_ms)?;
@@ -80,8 +92,9 @@ pub(super) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcom
     let outcome = outcome(sale, newest, &known, false);
     if refused.is_none() {
         step.note_void(sale, &known, at_ms)?;
+        flags::follow(step, &mut account, &known, command.claims, at_ms)?;
     }
-    step.store_account(key, account, &known)?;
+    step.store_account(account, &known)?;
     Ok(outcome)
 }
 

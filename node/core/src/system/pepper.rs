@@ -1,11 +1,11 @@
 //! Which peppers the gateways must have.
 //!
-//! Invariants: there are at most two; the previous one stays until the sales under it have expired, and a gateway has
+//! Invariants: there are at most two; the previous one stays until the sales under it are erased or abandoned, and a gateway has
 //! counted the rows of registers that were not copied; repeating a command changes nothing.
 
 use quorate_proto::{
     cluster::ClusterView,
-    ids::PepperEpoch,
+    ids::{ClusterVersion, PepperEpoch},
     pepper::{PepperName, Peppers, PreviousPepper},
 };
 
@@ -54,35 +54,41 @@ pub(super) fn retire(view: ClusterView, now_ms: i64) -> Decided {
             program.id()
         ));
     }
-    give_up(view, previous.name, previous.needed_until_ms(), now_ms)
+    retire_counted(view, previous.name, false, now_ms)
 }
 
 /// Gives up the previous pepper, if it is the one whose rows a gateway has counted.
 pub(super) fn retire_counted(
-    view: ClusterView,
+    mut view: ClusterView,
     counted: PepperName,
     abandon_sales: bool,
     now_ms: i64,
 ) -> Decided {
     let previous = view.peppers.and_then(|it| it.previous);
-    let Some(previous) = previous.filter(|it| it.name == counted) else {
+    let previous = previous.filter(|it| it.name == counted);
+    let Some((previous, needed_ms)) = previous.zip(view.pepper_needed_until_ms()) else {
         return Ok(None);
     };
+    let (earliest_ms, is_sixth) = (
+        previous.needed_until_ms(),
+        view.cluster_version >= ClusterVersion::SIXTH,
+    );
     let until_ms = if abandon_sales {
-        previous.needed_until_ms()
+        earliest_ms
     } else {
-        previous.counts_until_ms(&view.programs)
+        needed_ms
     };
-    give_up(view, counted, until_ms, now_ms)
-}
-
-fn give_up(mut view: ClusterView, name: PepperName, until_ms: i64, now_ms: i64) -> Decided {
-    let left_ms = until_ms.saturating_sub(now_ms);
-    if left_ms > 0 {
-        let days = (left_ms - 1) / DAY_MS + 1;
-        return Err(format!(
-            "sales under pepper {name} still count: it can be retired in {days} days"
-        ));
+    if now_ms < until_ms {
+        let days = (until_ms - now_ms - 1) / DAY_MS + 1;
+        let mut why =
+            format!("sales under pepper {counted} still count: it can be retired in {days} days");
+        if is_sixth && now_ms >= earliest_ms {
+            why += ", or now with --abandon-sales, which erases the sales of holders who have not returned since it was replaced";
+        }
+        return Err(why);
+    }
+    if is_sixth && now_ms < needed_ms {
+        view.sales_abandoned_before_ms = Some(previous.replaced_at_ms);
     }
     if let Some(peppers) = &mut view.peppers {
         peppers.previous = None;

@@ -3,7 +3,7 @@
 use jiff::{Timestamp, civil::Date};
 use quorate_proto::{
     cluster::ClusterView,
-    ids::{ClusterVersion, ProgramId},
+    ids::{ClusterVersion, ProductId, ProgramId},
     program::{Program, Rule, RuleState, ZoneRules},
 };
 
@@ -57,7 +57,11 @@ pub(super) fn put(
         ));
     }
 
-    check_shared_products(&view, &program)?;
+    check_shared_products(view.programs.iter(), &program, |_| true)?;
+    if proposed.is_some() && view.cluster_version >= ClusterVersion::SIXTH {
+        let is_new = |product| known.is_none_or(|at| !view.programs[at].has_product(product));
+        check_shared_products(view.removed_programs.iter(), &program, is_new)?;
+    }
     let newer = program.with_version(version + 1);
     match known {
         Some(at) => {
@@ -93,11 +97,17 @@ pub(super) fn put(
     Ok(Some(view))
 }
 
-/// A site has one stock of a product, in its steps, whichever program sells it.
-fn check_shared_products(view: &ClusterView, program: &Program) -> Result<(), String> {
-    for other in view.programs.iter().filter(|it| it.id() != program.id()) {
+/// A site has one stock of a product, in its steps, whichever program sells it. The stock outlasts its programs.
+fn check_shared_products<'p>(
+    others: impl Iterator<Item = &'p Program>,
+    program: &Program,
+    is_checked: impl Fn(ProductId) -> bool,
+) -> Result<(), String> {
+    for other in others.filter(|it| it.id() != program.id()) {
         let decimals = |of: &Program, product| of.measure(Some(product)).decimals;
-        let mut shared = program.product_ids().filter(|it| other.has_product(*it));
+        let mut shared = program
+            .product_ids()
+            .filter(|it| other.has_product(*it) && is_checked(*it));
         if let Some(product) = shared.find(|it| decimals(program, *it) != decimals(other, *it)) {
             return Err(format!(
                 "product {product} has {} decimals in program {}, and sites keep one stock of it: use the same decimals, or \
@@ -154,7 +164,12 @@ pub(super) fn remove(mut view: ClusterView, id: ProgramId, at_ms: i64) -> Decide
         return Err(format!("a cluster can remove at most {most} programs"));
     }
     view.chosen_default.take_if(|chosen| *chosen == id);
-    view.removed_programs.push(program.removed(at_ms));
+    view.removed_programs
+        .push(if view.cluster_version >= ClusterVersion::SIXTH {
+            program.removed_with_products(at_ms)
+        } else {
+            program.removed(at_ms)
+        });
     Ok(Some(view))
 }
 

@@ -281,8 +281,8 @@ fn older_sales_belong_to_the_shard_and_the_program_of_their_record() {
     let record = keys::citizen(&citizen(7), &mask());
     let key = keys::older_sale(&record, request(1));
     assert_eq!(StateKind::of(&key), Some(StateKind::OlderSale));
-    assert_eq!(keys::request_of_older_sale(&key), Some(request(1)));
-    assert_eq!(keys::request_of_older_sale(&record), None);
+    assert_eq!(keys::request_of_own_row(&key), Some(request(1)));
+    assert_eq!(keys::request_of_own_row(&record), None);
     let (first, end) = keys::older_sales(&record);
     assert!(first < key && key < end);
     let longer = keys::citizen(&citizen(7), &"mask2".parse().unwrap());

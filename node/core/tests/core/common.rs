@@ -201,6 +201,7 @@ pub(crate) fn slip_review(slip_id: u64, who: u64, confirmed: bool) -> ReviewLarg
         confirmed,
         by: correction(),
         claims: CLAIMS,
+        original: None,
     }
 }
 
@@ -319,8 +320,9 @@ impl Shard {
             verdict,
             repeated,
             undone_at_ms,
+            settlement,
         } = recorded(outcome);
-        assert!(!repeated && undone_at_ms.is_none());
+        assert!(!repeated && undone_at_ms.is_none() && settlement.is_none());
         verdict
     }
 

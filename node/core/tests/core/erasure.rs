@@ -76,6 +76,7 @@ impl Shard {
             source: SHARD,
             through: seq,
             rows: ledger::outbox_rows(&self.rows, SHARD, 0, usize::MAX).unwrap(),
+            repairs: None,
         }));
         for _ in 0..2 {
             self.apply(CommandBody::AcknowledgeOutbox { seq });

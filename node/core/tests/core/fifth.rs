@@ -62,6 +62,7 @@ impl Story {
             source: SHARD,
             through: shard.facts().outbox_rows,
             rows,
+            repairs: None,
         });
         outcomes.push(shard.apply(delivery.clone()));
         commands.push(delivery);

@@ -100,7 +100,7 @@ fn keys_are_unchanged() {
         ("site-sale", keys::site_sale(&site, NINE_MS, request(1))),
         (
             "over-quota-sale",
-            keys::over_quota(&site, NINE_MS, request(1)),
+            keys::over_quota(&site, NINE_MS, request(1), None),
         ),
         ("site-sessions", keys::sessions(&site)),
         ("revoked-key", keys::revoked_key(&[6; 32])),

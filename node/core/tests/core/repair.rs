@@ -30,6 +30,7 @@ fn deliver(source: &Shard, target: &mut Shard) -> u64 {
         source: SHARD,
         through: rows.last().unwrap().seq,
         rows,
+        repairs: None,
     };
     assert_eq!(
         target.apply(CommandBody::DeliverStock(delivery)),

@@ -27,6 +27,7 @@ fn a_repeat_gets_the_first_answer_again() {
             verdict: first,
             repeated: true,
             undone_at_ms,
+            settlement: None,
         };
         assert_eq!(repeat, expected);
     }

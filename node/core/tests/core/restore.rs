@@ -229,6 +229,7 @@ fn a_restored_shard_sells_and_delivers_from_the_first_row_on() {
         source: common::SHARD,
         through: 1,
         rows,
+        repairs: None,
     }));
     assert_eq!(stock(&shard), 3);
     assert_eq!(shard.summary().contradictions(), [""; 0]);

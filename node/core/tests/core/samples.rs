@@ -224,6 +224,7 @@ pub(crate) fn outcomes() -> Vec<Outcome> {
             verdict: verdict(),
             repeated: true,
             undone_at_ms: Some(NINE_MS + 3),
+            settlement: None,
         }),
         Outcome::Slip(SlipOutcome {
             result: SlipResult::OverQuotaRecorded,
@@ -428,6 +429,7 @@ pub(crate) fn answers() -> Vec<Answer> {
             suspended: true,
             revoked: vec![revoked_device()],
             slips_until_ms: Some(NINE_MS),
+            suspensions: Vec::new(),
         }),
         Answer::Devices(DevicesAnswer {
             devices: Some(vec![revoked_device()]),
@@ -492,6 +494,8 @@ pub(crate) fn citizen_record() -> CitizenRecord {
             attempt(4, None, NINE_MS + 3),
         ],
         details: None,
+        day: None,
+        flags: None,
     };
     let slip = Sale {
         request_id: request(2),
@@ -545,6 +549,11 @@ pub(crate) fn citizen_record() -> CitizenRecord {
         row: None,
         copied_serial: None,
         totals: Vec::new(),
+        earlier: None,
+        outside: None,
+        set_aside_ms: None,
+        usage: None,
+        was_cut: None,
     }
 }
 
@@ -562,6 +571,9 @@ pub(crate) fn unconfirmed_slip() -> UnconfirmedSlip {
         unlisted: true,
         uploaded_at_ms: NINE_MS + 1,
         rejected: citizen_record().sales[1].void_attempts.pop(),
+        booked: None,
+        grant: None,
+        row_then: None,
     }
 }
 
@@ -610,6 +622,7 @@ pub(crate) fn site_record() -> SiteRecord {
         notice: "from 2 pm".to_owned(),
         updated_at_ms: NINE_MS,
         closed: true,
+        suspensions: Vec::new(),
     }
 }
 
@@ -625,6 +638,7 @@ pub(crate) fn stock_record() -> StockRecord {
         last_received_ms: Some(NINE_MS),
         last_sold_ms: Some(NINE_MS + 1),
         sold_out_date: None,
+        accepted: None,
     }
 }
 
@@ -667,6 +681,7 @@ pub(crate) fn site_sale() -> SiteSale {
         voided_at_ms: Some(NINE_MS),
         granted: None,
         line: None,
+        flag: None,
     }
 }
 
@@ -689,6 +704,7 @@ fn delivery() -> DeliverStock {
             seq: 258,
             row: outbox_row(OutboxKind::Voided),
         }],
+        repairs: None,
     }
 }
 
@@ -726,6 +742,8 @@ pub(crate) fn day_counts() -> DayCounts {
         exceptions: None,
         products: None,
         sold_out_sites: None,
+        irregular_sales: None,
+        over_quota_cleared: None,
     }
 }
 

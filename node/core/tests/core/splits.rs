@@ -35,6 +35,7 @@ fn delivery(rows: &Rows, source: ShardId) -> CommandBody {
         source,
         through,
         rows,
+        repairs: None,
     })
 }
 

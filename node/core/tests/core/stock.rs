@@ -89,6 +89,7 @@ fn row(seq: u64, at_site: u64, quantity: u32, kind: OutboxKind, sold_at_ms: i64)
                 voided_at_ms: None,
                 granted: None,
                 line: None,
+                flag: None,
             },
         },
     }
@@ -99,6 +100,7 @@ fn delivery(through: u64, rows: Vec<DeliveredRow>) -> CommandBody {
         source: SOURCE,
         through,
         rows,
+        repairs: None,
     })
 }
 
@@ -172,6 +174,7 @@ fn on_hand_is_the_sum_of_all_changes() {
             last_sold_ms: Some(NINE_MS),
             updated_at_ms: NINE_MS,
             sold_out_date: None,
+            accepted: None,
         }
     );
     assert_eq!(after.unwrap().on_hand(), 240);
@@ -327,6 +330,7 @@ fn a_repeated_or_overlapping_delivery_applies_each_row_once() {
         source: ShardId(8),
         through: 1,
         rows: vec![row(1, 1, 1, OutboxKind::Sold, NINE_MS)],
+        repairs: None,
     });
     shard.apply(other);
     assert_eq!(first_stock(&shard, 1).sold, 13);

@@ -292,6 +292,7 @@ impl World {
             source: ShardId(source),
             through,
             rows: selected,
+            repairs: None,
         };
         self.in_flight.push((target, delivery));
     }

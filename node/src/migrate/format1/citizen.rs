@@ -18,6 +18,11 @@ pub(super) fn record(old: stored::CitizenRecord) -> Result<CitizenRecord, Decode
         row: None,
         copied_serial: None,
         totals: Vec::new(),
+        earlier: None,
+        outside: None,
+        set_aside_ms: None,
+        usage: None,
+        was_cut: None,
     })
 }
 
@@ -47,6 +52,8 @@ fn sale(old: stored::Sale) -> Result<Sale, DecodeError> {
         postdated_ms: None,
         copied: None,
         details: None,
+        day: None,
+        flags: None,
     })
 }
 

@@ -58,6 +58,8 @@ pub(super) fn day_counts(old: stored::DayCounts) -> Result<DayCounts, DecodeErro
         exceptions: None,
         products: None,
         sold_out_sites: None,
+        irregular_sales: None,
+        over_quota_cleared: None,
     })
 }
 

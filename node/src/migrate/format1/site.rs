@@ -19,6 +19,7 @@ pub(super) fn record(old: stored::SiteRecord) -> Result<SiteRecord, DecodeError>
         notice: old.notice,
         updated_at_ms: old.updated_at_ms,
         closed: false,
+        suspensions: Vec::new(),
     })
 }
 
@@ -58,6 +59,7 @@ pub(super) fn stock(old: stored::StockRecord) -> StockRecord {
         // It was not stored. The next sale sets it.
         last_sold_ms: None,
         sold_out_date: None,
+        accepted: None,
     }
 }
 
@@ -108,6 +110,7 @@ pub(super) fn sale(old: stored::SiteSale) -> Result<SiteSale, DecodeError> {
         voided_at_ms: old.voided_at_ms,
         granted: None,
         line: None,
+        flag: None,
     })
 }
 

@@ -355,7 +355,7 @@ impl OutboxRelay {
         let view = self.replicas.system.views.borrow().clone();
         let info = view.as_ref().and_then(|view| view.shard(target));
         let applied = match info.zip(epoch) {
-            Some((info, epoch)) => self.deliver_to(info, epoch, next).await,
+            Some((info, epoch)) => self.deliver_to(info, epoch, next, facts).await,
             None => false,
         };
         Event::Delivered {
@@ -365,7 +365,13 @@ impl OutboxRelay {
         }
     }
 
-    async fn deliver_to(&self, info: &ShardInfo, epoch: Epoch, next: NextDelivery) -> bool {
+    async fn deliver_to(
+        &self,
+        info: &ShardInfo,
+        epoch: Epoch,
+        next: NextDelivery,
+        facts: &ShardFacts,
+    ) -> bool {
         let Some(node) = self.leader_of(info, next.failures) else {
             return false;
         };
@@ -376,6 +382,7 @@ impl OutboxRelay {
                 source: self.group.shard(),
                 through: next.through,
                 rows: next.rows,
+                repairs: facts.repairs_of_deliveries(),
             },
         };
         if node == self.replicas.system.this {

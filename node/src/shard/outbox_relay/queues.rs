@@ -248,6 +248,7 @@ mod tests {
                     voided_at_ms: None,
                     granted: None,
                     line: None,
+                    flag: None,
                 },
             },
         }

@@ -5,12 +5,10 @@ use quorate_proto::{
     sale::Sale,
 };
 
-use super::{
-    ration::{Bought, Line},
-    record::DayUnits,
-    rows::KnownProgram,
+use crate::{
+    error::CoreError,
+    ledger::{record::DayUnits, rows::KnownProgram, usage::Usage},
 };
-use crate::error::CoreError;
 
 /// Counts a sale, unless it was undone. `rule` keeps it apart from sales of the same day under other rules.
 pub(super) fn add(
@@ -42,20 +40,21 @@ pub(super) fn add(
     Ok(())
 }
 
-/// Stops counting a sale that was added with its own rule.
+/// Stops counting a sale that was added with its own rule. Returns false if the sum of its day does not have it, as after an update
+/// of the time zone rules. The sums must then be discarded.
 pub(super) fn subtract(
     days: &mut Vec<DayUnits>,
     sale: &Sale,
     known: &KnownProgram,
-) -> Result<(), CoreError> {
+) -> Result<bool, CoreError> {
     for (product, units, is_further) in counted_lines(sale) {
-        let index = position(days, sale, sale.rule, product, known)?.ok_or_else(|| {
-            let id = sale.request_id;
-            CoreError::Contradiction(format!(
-                "the older sale {id} is missing in the sum of its day"
-            ))
-        })?;
+        let Some(index) = position(days, sale, sale.rule, product, known)? else {
+            return Ok(false);
+        };
         let day = &mut days[index];
+        if day.units < units || (is_further && day.further_lines == Some(0)) {
+            return Ok(false);
+        }
         day.sales -= 1;
         day.units -= units;
         day.further_lines = day.further_lines.map(|lines| lines - u64::from(is_further));
@@ -65,16 +64,19 @@ pub(super) fn subtract(
             days.remove(index);
         }
     }
-    Ok(())
+    Ok(true)
 }
 
-/// A sum as limits count it.
-pub(super) fn bought(day: &DayUnits, known: &KnownProgram) -> Bought {
-    Bought {
-        sold_at_ms: day.last_ms,
-        line: Line::new(&known.program, day.product, day.units),
-        visits: day.sales.saturating_sub(day.further_lines.unwrap_or(0)),
-    }
+/// Adds a sum to what counts.
+pub(in crate::ledger) fn count(
+    usage: &mut Usage,
+    sum: &DayUnits,
+    known: &KnownProgram,
+) -> Result<(), CoreError> {
+    let visits = sum.sales.saturating_sub(sum.further_lines.unwrap_or(0));
+    let day = known.calendar.day(sum.last_ms)?.number;
+    usage.add_sum(day, sum.product, sum.units, visits);
+    Ok(())
 }
 
 /// The product and the units of each line that counts, and whether another line is the sale's visit. Sums from before a program

@@ -1,32 +1,31 @@
 //! Sales that a citizen record has no room for.
 //!
 //! A record holds the last [`limits::SALES_KEPT_MAX`] sales. An older one gets a row of its own, named by its request
-//! id, and the record keeps its units, summed up by day: decisions are the same wherever a sale is stored. A request
-//! that names such a sale first takes it back into the record, so that repeats and voids do not depend on it either.
+//! id, and the record keeps its units, summed up by day. A request that names such a sale first takes it back into the record.
 //!
 //! Invariants: a request id has at most one row, because it is taken back before it is used again; a sale is in the
 //! record or in a row, never in both; the sums by day are those of the rows, without sales that were undone.
 
 use quorate_proto::{ids::RequestId, sale::Sale};
 
-use super::{
-    account::{Account, Retired},
-    record::OlderSales,
-    rows::{self, KnownProgram},
-    totals,
-};
+use super::{fold, totals};
 use crate::{
     codec,
     error::CoreError,
-    keys, limits,
+    keys,
+    ledger::{
+        account::{Account, Retired},
+        record::OlderSales,
+        rows::{self, KnownProgram},
+    },
+    limits,
     state::{Overlay, StateReader},
 };
 
 /// Takes the sale of this request back into the record, if it has a row of its own. The row is deleted when the record
 /// is written.
-pub(super) fn take_back(
+pub(in crate::ledger) fn take_back(
     state: &dyn StateReader,
-    key: &[u8],
     account: &mut Account,
     id: RequestId,
     known: &KnownProgram,
@@ -34,21 +33,41 @@ pub(super) fn take_back(
     let Some(older) = &mut account.record.older else {
         return Ok(());
     };
-    if account.taken_back.contains(&id) {
+    if account.taken.sales.contains_key(&id) {
         return Ok(());
     }
-    let sale: Option<Sale> = rows::load(state, &keys::older_sale(key, id))?;
+    let sale: Option<Sale> = rows::load(state, &keys::older_sale(&account.key, id))?;
     if let Some(sale) = sale {
-        totals::subtract(&mut older.days, &sale, known)?;
-        account.taken_back.push(id);
+        account.taken.sales.insert(id, sale.recorded_at_ms);
+        if !totals::subtract(&mut older.days, &sale, known)? {
+            let is_taken = |id| account.taken.sales.contains_key(&id);
+            recount(state, &account.key, older, is_taken, known)?;
+        }
         account.insert_oldest(sale);
+    }
+    Ok(())
+}
+
+/// Sums up the rows again, except for those that are taken back. Release 0.3.0 closes the replica instead, so no replica has ever
+/// applied such an entry in another way.
+fn recount(
+    state: &dyn StateReader,
+    key: &[u8],
+    older: &mut OlderSales,
+    is_taken: impl Fn(RequestId) -> bool,
+    known: &KnownProgram,
+) -> Result<(), CoreError> {
+    older.days.clear();
+    let sales = rows::older_sales(state, key)?;
+    for sale in sales.iter().filter(|sale| !is_taken(sale.request_id)) {
+        totals::add(&mut older.days, sale, sale.rule, known)?;
     }
     Ok(())
 }
 
 /// Moves the oldest sales out of a record that holds too many, and deletes some rows that expired long ago. Called before
 /// the record is written.
-pub(super) fn make_room(
+pub(in crate::ledger) fn make_room(
     overlay: &mut Overlay<'_>,
     key: &[u8],
     account: &mut Account,
@@ -61,7 +80,7 @@ pub(super) fn make_room(
         return Ok(());
     }
     let mut older = account.record.older.take().unwrap_or_default();
-    for id in account.taken_back.drain(..) {
+    for id in std::mem::take(&mut account.taken.sales).into_keys() {
         overlay.delete(keys::older_sale(key, id));
         older.rows -= 1;
     }
@@ -70,7 +89,7 @@ pub(super) fn make_room(
         // After its retention time a request id may name another sale.
         let mut kept = account.record.sales.iter();
         if account.is_deletable(&sale) || kept.any(|kept| kept.request_id == sale.request_id) {
-            account.fold(&sale, known)?;
+            fold(account, &sale, known)?;
             retired.add(&sale, known);
             continue;
         }
@@ -82,7 +101,7 @@ pub(super) fn make_room(
 }
 
 /// Gives a sale a row of its own.
-pub(super) fn store(
+pub(in crate::ledger) fn store(
     overlay: &mut Overlay<'_>,
     key: &[u8],
     older: &mut OlderSales,
@@ -111,15 +130,17 @@ fn delete_old(
     }
     let (rows, more) = rows::page(&*overlay, &first, &end, limits::OLDER_SALES_CHECKED_MAX)?;
     let last = rows.last().filter(|_| more);
-    older.checked = last.and_then(|(row, _)| keys::request_of_older_sale(row));
+    older.checked = last.and_then(|(row, _)| keys::request_of_own_row(row));
     for (row, value) in rows {
         let sale: Sale = codec::decode(&value).map_err(|fault| rows::damaged(&row, fault))?;
         if account.is_deletable(&sale) {
-            totals::subtract(&mut older.days, &sale, known)?;
-            account.fold(&sale, known)?;
+            overlay.delete(row);
+            if !totals::subtract(&mut older.days, &sale, known)? {
+                recount(&*overlay, key, older, |_| false, known)?;
+            }
+            fold(account, &sale, known)?;
             retired.add(&sale, known);
             older.rows -= 1;
-            overlay.delete(row);
         }
     }
     Ok(())

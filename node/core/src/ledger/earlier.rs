@@ -1,0 +1,153 @@
+//! What held at an earlier instant: the version of the program, and the holder's row of the register. A slip is judged by these.
+//!
+//! A version of a program holds until the shard has the next one, and a card until it is blocked. A row holds from its date on,
+//! also if its file is imported later. Both histories begin with cluster version 6, and are kept for the program's period.
+
+use std::rc::Rc;
+
+use minicbor::{Decode, Encode};
+use quorate_proto::{
+    encoding::added_list,
+    ids::ProgramId,
+    program::Program,
+    register::{Entitlement, RegisterRow},
+};
+
+use super::{
+    calendar::Calendar,
+    record::CitizenRecord,
+    rows::{self, KnownProgram},
+    step::Step,
+};
+use crate::{codec, error::CoreError, keys, limits, state::StateReader as _};
+
+/// What a holder's row was before its last changes. Each value has the instant until which it held, Unix milliseconds, ascending.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct EarlierRows {
+    /// `None`: the default.
+    #[n(0)]
+    entitlements: Vec<(i64, Option<Entitlement>)>,
+    #[cbor(n(1), with = "added_list", has_nil)]
+    card_serials: Vec<(i64, u32)>,
+}
+
+/// What held when a sale was made.
+pub(super) struct Then {
+    /// With today's rules of the time zone.
+    pub(super) known: Rc<KnownProgram>,
+    pub(super) row: RegisterRow,
+}
+
+impl Then {
+    /// At an instant in the past, Unix milliseconds.
+    pub(super) fn at(
+        step: &Step<'_, '_>,
+        known: &Rc<KnownProgram>,
+        record: &CitizenRecord,
+        at_ms: i64,
+    ) -> Result<Self, CoreError> {
+        let replaced_at = |ms| keys::earlier_program(step.shard, &known.program.id(), ms);
+        let later = (replaced_at(at_ms.saturating_add(1)), replaced_at(i64::MAX));
+        let program = rows::read(&*step.overlay, &later, 1, |_, value| codec::decode(value))?.pop();
+        let earlier = program.map(|program| KnownProgram {
+            program,
+            calendar: Calendar::new(known.program.zone().clone()),
+        });
+        Ok(Self {
+            known: earlier.map_or_else(|| known.clone(), Rc::new),
+            row: row_at(record, at_ms),
+        })
+    }
+}
+
+/// The holder's row at an instant, Unix milliseconds.
+pub(super) fn row_at(record: &CitizenRecord, at_ms: i64) -> RegisterRow {
+    let mut row = record.row.as_deref().copied().unwrap_or_default();
+    if let Some(earlier) = &record.earlier {
+        if let Some(entitlement) = held_at(&earlier.entitlements, at_ms) {
+            row.entitlement = entitlement.unwrap_or_default();
+        }
+        row.card_serial = held_at(&earlier.card_serials, at_ms).unwrap_or(row.card_serial);
+    }
+    row
+}
+
+/// Notes that a row is being changed.
+pub(super) fn note_row(
+    record: &mut CitizenRecord,
+    before: &RegisterRow,
+    row: &RegisterRow,
+    now_ms: i64,
+) {
+    if row.entitlement != before.entitlement {
+        let from_ms = row.dated_ms.map_or(now_ms, |dated_ms| dated_ms.min(now_ms));
+        let held = Some(before.entitlement).filter(|it| *it != Entitlement::default());
+        push(
+            &mut record.earlier.get_or_insert_default().entitlements,
+            from_ms,
+            held,
+        );
+    }
+    if row.card_serial != before.card_serial {
+        let serials = &mut record.earlier.get_or_insert_default().card_serials;
+        push(serials, now_ms, before.card_serial);
+    }
+}
+
+/// Erases what held only until this instant or earlier. Returns whether the record has changed.
+pub(super) fn erase_rows(record: &mut CitizenRecord, erased_ms: i64) -> bool {
+    let Some(earlier) = &mut record.earlier else {
+        return false;
+    };
+    let count = |it: &EarlierRows| it.entitlements.len() + it.card_serials.len();
+    let before = count(earlier);
+    earlier
+        .entitlements
+        .retain(|(until_ms, _)| *until_ms > erased_ms);
+    earlier
+        .card_serials
+        .retain(|(until_ms, _)| *until_ms > erased_ms);
+    let left = count(earlier);
+    record.earlier.take_if(|_| left == 0);
+    left < before
+}
+
+/// Keeps a version of a program that is being replaced.
+pub(super) fn note_program(step: &mut Step<'_, '_>, replaced: &Program) -> Result<(), CoreError> {
+    let key = keys::earlier_program(step.shard, &replaced.id(), step.now_ms);
+    // A version that came and went within one millisecond has never held.
+    if step.overlay.get(&key)?.is_none() {
+        rows::store(step.overlay, key, replaced);
+    }
+    Ok(())
+}
+
+/// Erases the versions of a program that were replaced before this instant, Unix milliseconds.
+pub(super) fn erase_programs(
+    step: &mut Step<'_, '_>,
+    id: &ProgramId,
+    before_ms: i64,
+) -> Result<(), CoreError> {
+    let replaced_at = |ms| keys::earlier_program(step.shard, id, ms);
+    rows::delete(
+        step.overlay,
+        &(replaced_at(0), replaced_at(before_ms)),
+        usize::MAX,
+    )
+}
+
+fn held_at<T: Copy>(history: &[(i64, T)], at_ms: i64) -> Option<T> {
+    let held = history.iter().find(|(until_ms, _)| at_ms < *until_ms);
+    held.map(|(_, value)| *value)
+}
+
+fn push<T>(history: &mut Vec<(i64, T)>, until_ms: i64, value: T) {
+    // A value that is replaced as of its own date has never held.
+    if history
+        .last()
+        .is_none_or(|(last_ms, _)| *last_ms < until_ms)
+    {
+        history.push((until_ms, value));
+        history.drain(..history.len().saturating_sub(limits::EARLIER_ROWS_KEPT_MAX));
+    }
+}

@@ -1,0 +1,148 @@
+//! The two lists of a site: what it has sold in the last two days, and its sales that are beyond the ration or irregular.
+//!
+//! After a split or a new pepper, the rows of one sale are in several outboxes. They give the same lists in any order.
+
+use quorate_proto::{
+    ids::SiteKey,
+    program::Program,
+    sale::Sale,
+    stock::{OutboxKind, OutboxRow, SiteSale},
+};
+
+use super::{rows, step::Step};
+use crate::{
+    error::CoreError,
+    keys, limits,
+    state::{Overlay, StateReader},
+};
+
+/// Adds a sale to the lists of its site, or brings it up to date there.
+pub(super) fn list(
+    step: &mut Step<'_, '_>,
+    site: &SiteKey,
+    row: &OutboxRow,
+) -> Result<(), CoreError> {
+    let (sold_at_ms, now_ms) = (row.sold_at_ms, step.now_ms);
+    let key = keys::site_line(site, sold_at_ms, row.request_id, row.sale.line);
+    let is_recent = sold_at_ms > now_ms.saturating_sub(limits::SITE_SALES_KEPT_MS);
+    list_at(step.overlay, key, row, is_recent)?;
+    if row.sale.over_by > 0 || row.sale.flag.is_some() {
+        let known = step
+            .program(&row.sale.program)?
+            .filter(|_| step.facts.is_sixth());
+        let kept_ms = known.map_or(limits::DELETION_MS, |it| it.program.horizons().sales_ms);
+        let is_recent = flagged_from_ms(&row.sale, sold_at_ms) > now_ms.saturating_sub(kept_ms);
+        let key = keys::over_quota(site, sold_at_ms, row.request_id, row.sale.line);
+        list_at(step.overlay, key, row, is_recent)?;
+    }
+    Ok(())
+}
+
+/// Removes what the lists have of this row's line under another time.
+pub(super) fn unlist(overlay: &mut Overlay<'_>, site: &SiteKey, row: &OutboxRow, sold_at_ms: i64) {
+    overlay.delete(keys::site_line(
+        site,
+        sold_at_ms,
+        row.request_id,
+        row.sale.line,
+    ));
+    overlay.delete(keys::over_quota(
+        site,
+        sold_at_ms,
+        row.request_id,
+        row.sale.line,
+    ));
+}
+
+/// The keys under which a line is listed at this instant, Unix milliseconds.
+pub(crate) fn keys_of_line(
+    sale: &Sale,
+    line: &SiteSale,
+    program: &Program,
+    now_ms: i64,
+) -> impl Iterator<Item = Vec<u8>> + use<> {
+    let (site, at_ms, id) = (
+        SiteKey::of(&sale.site.code),
+        sale.sold_at_ms,
+        sale.request_id,
+    );
+    let is_recent = at_ms > now_ms.saturating_sub(limits::SITE_SALES_KEPT_MS);
+    let is_flagged = (line.over_by > 0 || line.flag.is_some())
+        && flagged_from_ms(line, at_ms) > now_ms.saturating_sub(program.horizons().sales_ms);
+    let recent = is_recent.then(|| keys::site_line(&site, at_ms, id, line.line));
+    recent
+        .into_iter()
+        .chain(is_flagged.then(|| keys::over_quota(&site, at_ms, id, line.line)))
+}
+
+/// When the program's period begins for a flagged line, Unix milliseconds.
+pub(super) fn flagged_from_ms(line: &SiteSale, sold_at_ms: i64) -> i64 {
+    line.flag.map_or(sold_at_ms, |flag| flag.recorded_at_ms)
+}
+
+/// How cluster versions 4 and 5 guess whether a site has counted a row of a repaired shard before.
+pub(super) fn is_listed(
+    state: &dyn StateReader,
+    site: &SiteKey,
+    row: &OutboxRow,
+) -> Result<bool, CoreError> {
+    let key = keys::site_line(site, row.sold_at_ms, row.request_id, row.sale.line);
+    let listed: Option<SiteSale> = rows::load(state, &key)?;
+    Ok(listed.is_some_and(|sale| match row.kind {
+        OutboxKind::Sold => sale.voided_at_ms.is_none(),
+        OutboxKind::Voided => sale.voided_at_ms.is_some(),
+        OutboxKind::Settled | OutboxKind::Flagged => sale.granted.is_some(),
+    }))
+}
+
+/// Drops sales that were listed long enough, a bounded number at a time.
+pub(super) fn drop_old_sales(step: &mut Step<'_, '_>, site: &SiteKey) -> Result<(), CoreError> {
+    let before = |kept_ms: i64| step.now_ms.saturating_sub(kept_ms);
+    let mut ranges = vec![keys::site_sales(
+        site,
+        0,
+        before(limits::SITE_SALES_KEPT_MS),
+    )];
+    if !step.facts.sweeps() {
+        ranges.push(keys::over_quotas(site, before(limits::DELETION_MS)));
+    }
+    for range in ranges {
+        rows::delete(step.overlay, &range, limits::LISTED_DROPPED_MAX)?;
+    }
+    Ok(())
+}
+
+fn list_at(
+    overlay: &mut Overlay<'_>,
+    key: Vec<u8>,
+    row: &OutboxRow,
+    is_recent: bool,
+) -> Result<(), CoreError> {
+    let listed: Option<SiteSale> = rows::load(&*overlay, &key)?;
+    if let Some(listed) = listed.or(is_recent.then_some(row.sale)) {
+        rows::store(overlay, key, &updated(listed, row));
+    }
+    Ok(())
+}
+
+fn updated(listed: SiteSale, row: &OutboxRow) -> SiteSale {
+    let mut line = match row.kind {
+        OutboxKind::Sold | OutboxKind::Flagged => listed,
+        OutboxKind::Voided => SiteSale {
+            voided_at_ms: Some(row.at_ms),
+            ..listed
+        },
+        OutboxKind::Settled => SiteSale {
+            voided_at_ms: listed.voided_at_ms,
+            ..row.sale
+        },
+    };
+    // Of equal numbers the later row wins: it restates a sale that a repair has lost.
+    let flagged = [listed, row.sale]
+        .into_iter()
+        .filter(|it| it.flag.is_some());
+    if let Some(newest) = flagged.max_by_key(|it| it.flag.map(|flag| flag.changes)) {
+        (line.over_by, line.flag) = (newest.over_by, newest.flag);
+    }
+    line
+}

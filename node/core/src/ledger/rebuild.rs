@@ -1,0 +1,88 @@
+//! Derives what a record counts from its sales: once, when cluster version 6 first meets it, and when an operator rebuilds it.
+//!
+//! Both read all rows of the holder.
+
+use std::collections::BTreeSet;
+
+use super::{
+    account::{self, Account},
+    fifth::totals,
+    outside::{self, Outside},
+    rows::{self, KnownProgram},
+    usage::Usage,
+};
+use crate::{error::CoreError, keys, state::StateReader};
+
+/// Gives a record of an earlier cluster version its usage. Each sale gets its day by today's rules of the time zone. The sums of
+/// its older sales are not used: they may have other days, and lack the products.
+pub(super) fn convert(
+    state: &dyn StateReader,
+    account: &mut Account,
+    known: &KnownProgram,
+) -> Result<(), CoreError> {
+    if account.record.older.take().is_some() {
+        take_all_sales(state, account)?;
+    }
+    account.record.usage = Some(count(account, known)?);
+    Ok(())
+}
+
+/// Restores the invariants of any record. No sum falls, because it may contain erased sales: a rebuild never gives a second ration.
+pub(super) fn rebuild(
+    state: &dyn StateReader,
+    account: &mut Account,
+    known: &KnownProgram,
+) -> Result<(), CoreError> {
+    let range = keys::unsold_requests(&account.key);
+    let requests = rows::read(state, &range, usize::MAX, |key, _| {
+        Ok(keys::request_of_own_row(key))
+    })?;
+    let record = &mut account.record;
+    record.denials.sort_by_key(|denial| denial.decided_at_ms);
+    record.older = None;
+    let mut outside = Box::<Outside>::default();
+    outside.request_rows = requests.len() as u64;
+    record.outside = Some(outside);
+    for id in requests.into_iter().flatten() {
+        outside::take_request(state, account, id)?;
+    }
+    take_all_sales(state, account)?;
+    let counted = count(account, known)?;
+    account
+        .record
+        .usage
+        .get_or_insert_default()
+        .raise_to(&counted);
+    Ok(())
+}
+
+fn take_all_sales(state: &dyn StateReader, account: &mut Account) -> Result<(), CoreError> {
+    let mut sales = rows::older_sales(state, &account.key)?;
+    account.record.outside.get_or_insert_default().sale_rows = sales.len() as u64;
+    let stamps = sales.iter().map(|it| (it.request_id, it.recorded_at_ms));
+    account.taken.sales.extend(stamps);
+    sales.append(&mut account.record.sales);
+    sales.sort_by_key(|sale| sale.recorded_at_ms);
+    account.record.sales = sales;
+    Ok(())
+}
+
+/// What the sales of the record and its totals count. Of sales with the same request id, all but the last are dropped.
+fn count(account: &mut Account, known: &KnownProgram) -> Result<Usage, CoreError> {
+    let (mut usage, record) = (Usage::default(), &mut account.record);
+    for sum in std::mem::take(&mut record.totals) {
+        totals::count(&mut usage, &sum, known)?;
+    }
+    for sale in &mut record.sales {
+        let day = known.calendar.day(sale.sold_at_ms)?.number;
+        let day = *sale.day.get_or_insert(day);
+        usage.add(day, account::counted_lines(sale));
+    }
+    let mut ids = BTreeSet::new();
+    record.sales.reverse();
+    account
+        .dropped
+        .extend(record.sales.extract_if(.., |it| !ids.insert(it.request_id)));
+    record.sales.reverse();
+    Ok(usage)
+}

@@ -1,0 +1,49 @@
+//! What makes a sale appear in reports: by how much it exceeds the ration, now that settlements and voids are known.
+
+use minicbor::{Decode, Encode};
+
+/// By how much a sale exceeds the ration.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[non_exhaustive]
+pub struct Excess {
+    /// The largest excess over any limit, in steps of the first line, rounded up.
+    #[n(0)]
+    pub over_by: u32,
+    /// For each line, the steps of its own product that are beyond the ration.
+    #[n(1)]
+    pub lines: Vec<u32>,
+}
+
+/// The excess of a sale that is reported.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[non_exhaustive]
+pub struct Flags {
+    /// As it is now.
+    #[n(0)]
+    pub excess: Excess,
+    /// How often it has changed since the sale was recorded. The reports of a site keep the state with the highest number.
+    #[n(1)]
+    pub changes: u32,
+    /// When it changed last, Unix milliseconds.
+    #[n(2)]
+    pub changed_ms: Option<i64>,
+}
+
+impl Excess {
+    /// See the fields.
+    #[must_use]
+    pub const fn new(over_by: u32, lines: Vec<u32>) -> Self {
+        Self { over_by, lines }
+    }
+}
+
+impl From<Excess> for Flags {
+    /// Those of a sale that is being recorded.
+    fn from(excess: Excess) -> Self {
+        Self {
+            excess,
+            changes: 0,
+            changed_ms: None,
+        }
+    }
+}

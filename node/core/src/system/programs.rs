@@ -62,7 +62,10 @@ pub(super) fn put(
         let is_new = |product| known.is_none_or(|at| !view.programs[at].has_product(product));
         check_shared_products(view.removed_programs.iter(), &program, is_new)?;
     }
-    let newer = program.with_version(version + 1);
+    // The earlier versions that a backup has are told apart by their numbers.
+    let is_restored = proposed.is_none() && view.cluster_version >= ClusterVersion::SIXTH;
+    let number = (version + 1).max(if is_restored { program.version() } else { 0 });
+    let newer = program.with_version(number);
     match known {
         Some(at) => {
             let mut current = view.programs[at].clone();

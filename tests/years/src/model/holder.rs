@@ -1,0 +1,193 @@
+//! Everything that has happened to one holder in one program.
+
+use super::{
+    RequestNumber,
+    scheme::{Class, OTHER},
+    verdict::{Denial, Request},
+    zone::Day,
+};
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Holder {
+    /// In the order in which they were recorded.
+    pub(crate) sales: Vec<Sale>,
+    pub(crate) denials: Vec<Denied>,
+    /// Requests that their sites have undone although they were not granted, each with the time of that.
+    pub(crate) undone_early: Vec<(RequestNumber, Request, i64)>,
+    /// Slips that await an operator's decision.
+    pub(crate) awaited: Vec<Slip>,
+    /// Those that were decided, each with the time of that.
+    pub(crate) decided: Vec<(RequestNumber, i64)>,
+    /// Those that have taken effect, in order.
+    pub(crate) rows: Vec<RowChange>,
+    /// All that the cluster was sent, also outdated ones.
+    pub(crate) rows_sent: Vec<RowChange>,
+    /// The date of the row: the latest of all that have stated it.
+    pub(crate) row_dated_ms: i64,
+    /// Whether the row has changed under an earlier cluster version, which keeps no history.
+    pub(crate) has_early_row: bool,
+    /// When cards were blocked. The serial of the valid card is their number.
+    pub(crate) blocks_ms: Vec<i64>,
+    /// When a command last named the holder.
+    pub(crate) last_named_ms: i64,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Sale {
+    pub(crate) number: RequestNumber,
+    pub(crate) request: Request,
+    pub(crate) is_paper: bool,
+    pub(crate) sold_ms: i64,
+    pub(crate) recorded_ms: i64,
+    /// When it was recorded or settled, or somebody tried to undo it, whichever is last.
+    pub(crate) changed_ms: i64,
+    /// By the rules of the time zone when it was recorded.
+    pub(crate) day: Day,
+    pub(crate) granted: Vec<Line>,
+    /// What the answer said was left of the first line.
+    pub(crate) remaining: u32,
+    /// Once it is settled: the steps of each line.
+    pub(crate) settled: Option<Vec<u32>>,
+    /// When it was undone, and whether by its site.
+    pub(crate) voided: Option<(i64, bool)>,
+    pub(crate) flag: Flag,
+    /// It was confirmed by its site's name after a new pepper, and is in no record.
+    pub(crate) is_booked: bool,
+    /// An operator has abandoned it with its pepper, or an earlier cluster version may have miscounted it.
+    pub(crate) is_in_doubt: bool,
+    /// A repair has lost a change of it that nobody has sent again. Its site and its record disagree.
+    pub(crate) is_disputed: bool,
+    /// It was recorded under an earlier cluster version.
+    pub(crate) is_early: bool,
+}
+
+/// A quantity of the product at this place in the program.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Line {
+    pub(crate) product: usize,
+    pub(crate) steps: u32,
+}
+
+/// What reports say of a sale.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Flag {
+    /// In steps of the first line.
+    pub(crate) over_by: u32,
+    /// In steps of each line; missing ones are 0.
+    pub(crate) lines: Vec<u32>,
+    pub(crate) irregularity: Option<Denial>,
+    /// The model does not know the excess.
+    pub(crate) is_in_doubt: bool,
+    /// A repair may have left its site with another state of it.
+    pub(crate) may_differ_at_site: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Denied {
+    pub(crate) number: RequestNumber,
+    pub(crate) request: Request,
+    pub(crate) at_ms: i64,
+    pub(crate) reason: Denial,
+    pub(crate) remaining: u32,
+}
+
+/// A sale on paper.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Slip {
+    pub(crate) number: RequestNumber,
+    pub(crate) request: Request,
+    pub(crate) sold_ms: i64,
+    pub(crate) uploaded_ms: i64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct RowChange {
+    pub(crate) dated_ms: i64,
+    pub(crate) entitlement: Entitlement,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Entitlement {
+    pub(crate) class: Class,
+    pub(crate) members: u16,
+    /// The last day of the class, and the class after it.
+    pub(crate) until: Option<(Day, Class)>,
+}
+
+impl Holder {
+    pub(crate) fn sale(&self, number: RequestNumber) -> Option<usize> {
+        self.sales.iter().rposition(|sale| sale.number == number)
+    }
+
+    /// Whether a slip with this request id awaits a decision, or has had one.
+    pub(crate) fn has_kept_slip(&self, number: RequestNumber) -> bool {
+        self.awaited.iter().any(|it| it.number == number)
+            || self.decided.iter().any(|(it, _)| *it == number)
+    }
+
+    /// The row that held at an instant.
+    pub(crate) fn entitlement_at(&self, at_ms: i64) -> Entitlement {
+        let held = self.rows.iter().rfind(|row| row.dated_ms <= at_ms);
+        held.map_or(Entitlement::NONE, |row| row.entitlement)
+    }
+
+    pub(crate) fn card_serial_at(&self, at_ms: i64) -> u32 {
+        self.blocks_ms.iter().filter(|it| **it <= at_ms).count() as u32
+    }
+
+    /// Whether the row has given no class since before this instant, whose local day is also given.
+    pub(crate) fn has_lapsed(&self, (at_ms, day): (i64, Day)) -> bool {
+        self.row_dated_ms <= at_ms && self.entitlement_at(i64::MAX).last_day() < day
+    }
+
+    /// The last sales that the holder's record has, newest first, with their places.
+    pub(crate) fn last_sales(&self) -> impl Iterator<Item = (usize, &Sale)> {
+        let newest_first = self.sales.iter().enumerate().rev();
+        newest_first
+            .filter(|(_, sale)| !sale.is_booked)
+            .take(super::LAST_SALES)
+    }
+}
+
+impl Sale {
+    /// What was handed over, also if it was undone since.
+    pub(crate) fn kept_lines(&self) -> impl Iterator<Item = Line> {
+        self.granted.iter().enumerate().map(|(index, line)| Line {
+            steps: self.settled.as_ref().map_or(line.steps, |it| it[index]),
+            ..*line
+        })
+    }
+
+    pub(crate) fn counted_lines(&self) -> impl Iterator<Item = Line> {
+        self.kept_lines()
+            .filter(|line| line.steps > 0 && self.voided.is_none())
+    }
+
+    /// Whether a slip can still say what was handed over of it.
+    pub(crate) fn is_open(&self) -> bool {
+        self.request.or_less && self.settled.is_none() && self.voided.is_none()
+    }
+}
+
+impl Entitlement {
+    pub(crate) const NONE: Self = Self {
+        class: OTHER,
+        members: 1,
+        until: None,
+    };
+
+    pub(crate) fn class_on(self, day: Day) -> Class {
+        self.until
+            .filter(|(last, _)| *last < day)
+            .map_or(self.class, |(_, then)| then)
+    }
+
+    /// The last day on which it gives a class.
+    pub(crate) fn last_day(self) -> Day {
+        match self.until {
+            _ if self.class_on(Day::MAX) != OTHER => Day::MAX,
+            Some((last, _)) if self.class != OTHER => last,
+            _ => Day::MIN,
+        }
+    }
+}

@@ -1,0 +1,317 @@
+//! What must change no answer: time and sweeps, deliveries, peppers, splits, restores, rebuilds and upgrades. Updates of the time
+//! zone change only the days of later sales.
+
+use quorate_core::{codec, keys, ledger::CitizenRecord};
+use quorate_proto::{
+    cluster::{SettingChange, SystemCommand},
+    command::CommandBody,
+    outcome::CommandErrorKind,
+    pepper::PepperName,
+    query::{Answer, Query},
+    set_aside::RecordName,
+};
+use rand::{RngExt as _, seq::IndexedRandom as _};
+
+use super::{SITES, START_MS, World};
+use crate::{
+    cluster::failed,
+    failure::{Check, Checked},
+    model::{DAY_MS, HOUR_MS, Zone},
+    script::Random,
+    translate::{self, program_id},
+};
+
+/// How long a shard may take to trust its clock, with waits of up to ten days between its sweeps.
+pub(super) const PROBATION_MS: i64 = 40 * DAY_MS;
+
+const SHARDS_MAX: usize = 6;
+
+impl World {
+    pub(super) fn wait(&mut self) -> Checked {
+        let days = match self.random.random_range(0..100) {
+            0..65 => 1,
+            65..93 => self.random.random_range(2..=4),
+            _ => self.random.random_range(5..=10),
+        };
+        let hour = if self.chance(0.3) {
+            23
+        } else {
+            self.random.random_range(0..23)
+        };
+        let day_ms = self
+            .model
+            .zone
+            .start_ms(self.model.zone.day(self.now_ms()) + days);
+        let until_ms = day_ms + hour * HOUR_MS + self.random.random_range(0..HOUR_MS);
+        if self.loss.as_ref().is_some_and(|it| it.is_over_by(until_ms)) {
+            self.repair()?;
+        }
+        // A relay may be down for up to three days.
+        if (days > 1 || self.model.zone.day(until_ms) % 3 == 0) && self.relays_run() {
+            self.cluster.drain()?;
+        }
+        let steps_max = if self.chance(0.2) { 1 } else { usize::MAX };
+        self.advance_to(until_ms, steps_max)
+    }
+
+    /// Lets time pass, and the shards take so many steps of their sweeps.
+    pub(super) fn advance_to(&mut self, at_ms: i64, steps_max: usize) -> Checked {
+        let at_ms = at_ms.max(self.now_ms());
+        self.cluster.now_ms = at_ms;
+        // The requests of the next hours may erase too.
+        self.model
+            .programs
+            .iter_mut()
+            .for_each(|it| it.grow_older(at_ms + DAY_MS));
+        self.cluster.sweep(steps_max)
+    }
+
+    pub(super) fn deliver(&mut self) -> Checked {
+        if !self.relays_run() {
+            return Ok(());
+        }
+        let source = *self
+            .cluster
+            .ids()
+            .choose(&mut self.random)
+            .expect("there is a shard");
+        let (rows_max, acknowledged) = (self.random.random_range(1..200), self.chance(0.8));
+        self.cluster
+            .deliver(source, rows_max, acknowledged)
+            .map(drop)
+    }
+
+    fn relays_run(&self) -> bool {
+        self.loss.as_ref().is_none_or(|it| it.relays_run)
+    }
+
+    /// Moves a change of summer time, or adds two. The update may arrive up to a month after they have happened.
+    pub(super) fn update_zone(&mut self) -> Checked {
+        let (now_ms, mut zone) = (self.now_ms(), self.model.zone.clone());
+        let near = now_ms - 30 * DAY_MS..now_ms + 30 * DAY_MS;
+        let mut any_change_ms = || {
+            change_ms(
+                &zone,
+                self.random.random_range(near.clone()) / DAY_MS + 1,
+                &mut self.random,
+            )
+        };
+        let mut added = [any_change_ms(), any_change_ms() + 60 * DAY_MS];
+        let mut changes_ms = zone.changes_ms.clone();
+        if let Some(moved) = changes_ms.iter().position(|it| near.contains(it)) {
+            added[1] = changes_ms.remove(moved);
+            changes_ms.push(added[0]);
+        } else {
+            changes_ms.extend(added);
+        }
+        changes_ms.sort_unstable();
+        if changes_ms
+            .windows(2)
+            .any(|pair| pair[1] - pair[0] < 2 * DAY_MS)
+        {
+            return Ok(());
+        }
+        zone.changes_ms = changes_ms;
+        self.happen("updates of the time zone");
+        // An earlier cluster version places its sales by the rules of the moment.
+        let holders = self
+            .model
+            .programs
+            .iter_mut()
+            .flat_map(|it| &mut it.holders);
+        let saved = self.loss.iter_mut().flat_map(|it| it.holders.values_mut());
+        for sale in holders
+            .chain(saved)
+            .flat_map(|it| &mut it.sales)
+            .filter(|it| it.is_early)
+        {
+            sale.is_in_doubt |= zone.day(sale.sold_ms) != sale.day;
+        }
+        self.model.zone = zone;
+        self.zone_release += 1;
+        self.send_zone_rules()
+    }
+
+    /// Gives every program the rules of the time zone, and every shard the programs.
+    pub(super) fn send_zone_rules(&mut self) -> Checked {
+        self.cluster
+            .command_system(&SystemCommand::UpdateZoneRules {
+                time_zone: translate::TIME_ZONE.to_owned(),
+                rules: translate::zone_rules(&self.model.zone, self.zone_release),
+            })?;
+        self.cluster.catch_up()
+    }
+
+    pub(super) fn pepper(&mut self) -> Checked {
+        let peppers = self.cluster.view.peppers.expect("the first one was named");
+        let Some(previous) = peppers.previous else {
+            self.happen("new peppers");
+            let name = PepperName(peppers.current.0 + 1);
+            self.cluster.change_setting(SettingChange::ReplacePepper {
+                name,
+                proposed_at_ms: 0,
+            })?;
+            self.cluster.catch_up()?;
+            // A gateway may stop in the middle of a copy.
+            let who = self.any_holder();
+            return self.cluster.copy(who, 1);
+        };
+        // A repair of the old records needs the pepper.
+        if self.loss.is_some() {
+            self.repair()?;
+        }
+        // Operators import the register again first, which copies these records.
+        for who in self.everybody() {
+            if !(self.holder(who).rows_sent.is_empty() && self.holder(who).blocks_ms.is_empty()) {
+                self.holder_mut(who);
+                self.cluster.copy(who, usize::MAX)?;
+            }
+        }
+        let abandon_sales = self.chance(0.3);
+        let retire = SettingChange::RetireCountedPepper {
+            name: previous.name,
+            abandon_sales,
+            proposed_at_ms: 0,
+        };
+        if !self.cluster.change_setting(retire)? {
+            return Ok(());
+        }
+        self.happen(if abandon_sales {
+            "peppers abandoned"
+        } else {
+            "peppers retired"
+        });
+        if abandon_sales || self.is_early() {
+            self.abandoned_before_ms = previous.replaced_at_ms;
+            let holders = self
+                .model
+                .programs
+                .iter_mut()
+                .flat_map(|it| &mut it.holders);
+            for holder in holders.filter(|it| it.last_named_ms < previous.replaced_at_ms) {
+                holder
+                    .sales
+                    .iter_mut()
+                    .for_each(|sale| sale.is_in_doubt = true);
+            }
+        }
+        self.cluster.catch_up()
+    }
+
+    pub(super) fn split(&mut self) -> Checked {
+        let ids = self.cluster.ids();
+        if let Some(old) = ids
+            .choose(&mut self.random)
+            .filter(|_| ids.len() < SHARDS_MAX)
+        {
+            self.happen("splits");
+            let new = self.cluster.split(*old)?;
+            if let Some(loss) = self.loss.as_mut().filter(|it| it.shards.contains(old)) {
+                loss.shards.push(new);
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn restore(&mut self) -> Checked {
+        self.happen("restores");
+        // The backup has the writes that a repair would have lost.
+        self.loss = None;
+        self.cluster = self.cluster.restored(self.random.random_range(1..=4))?;
+        self.on_time_from_ms = self.now_ms() + PROBATION_MS;
+        self.send_zone_rules()
+    }
+
+    /// Marks a record as set aside, as a contradiction would, and has an operator rebuild it.
+    pub(super) fn rebuild(&mut self) -> Checked {
+        let who = self.any_holder();
+        let citizen = self
+            .cluster
+            .previous_key(who.1)
+            .filter(|_| self.chance(0.3))
+            .unwrap_or(self.cluster.key(who.1));
+        let (name, owner) = (
+            RecordName::new(citizen, program_id(who.0)),
+            self.cluster.owner(citizen.position()),
+        );
+        let (is_sixth, now_ms) = (self.cluster.is_sixth(), self.now_ms());
+        let rows = &mut self
+            .cluster
+            .shards
+            .get_mut(&owner)
+            .expect("it owns the key")
+            .rows;
+        let Some(stored) = rows
+            .get_mut(&keys::citizen(&citizen, &name.program))
+            .filter(|_| is_sixth)
+        else {
+            return Ok(());
+        };
+        let mut record: CitizenRecord = codec::decode(stored).map_err(failed)?;
+        // A record that is half copied is read by no decision, which could find a contradiction.
+        if record.copying_after.is_some() {
+            return Ok(());
+        }
+        record.set_aside_ms = Some(now_ms);
+        *stored = codec::encode(&record);
+        self.happen("rebuilds");
+        if citizen == self.cluster.key(who.1) {
+            let request = self.any_request(who);
+            let answer = self
+                .cluster
+                .answer(owner, &Query::Check(self.sale_request(who, &request)))?;
+            let is_refused =
+                matches!(answer, Answer::Error(error) if error.kind == CommandErrorKind::SetAside);
+            self.expect(
+                Check::Verdict,
+                ("a record that is set aside is refused", who),
+                is_refused,
+                Some(true),
+            )?;
+        }
+        self.cluster.run(owner, CommandBody::RebuildRecord(name))
+    }
+
+    pub(super) fn upgrade(&mut self) -> Checked {
+        if !self.is_early() {
+            return Ok(());
+        }
+        self.happen("upgrades");
+        self.cluster.upgrade()?;
+        let now_ms = self.now_ms();
+        for program in &mut self.model.programs {
+            // Histories begin now.
+            program.unknown_spans = vec![0..now_ms; 1];
+            let erasable_ms = program.erasable_before_ms;
+            for sale in program.holders.iter_mut().flat_map(|it| &mut it.sales) {
+                // The sums of erased plain sales name no product.
+                sale.is_in_doubt |= sale.recorded_ms < erasable_ms && sale.granted[0].product > 0;
+                sale.flag.is_in_doubt |=
+                    sale.is_paper || sale.request.has_exception || sale.settled.is_some();
+            }
+        }
+        self.counts_known_from_ms = now_ms;
+        // Its repairs and restores may have left the stock wrong.
+        self.cluster.drain()?;
+        self.excuse_sites(&Vec::from_iter(0..SITES), now_ms)?;
+        self.accept_differences()
+    }
+}
+
+/// A zone with summer time from about March to about October, in most seeds.
+pub(super) fn first_zone(random: &mut Random) -> Zone {
+    let mut zone = Zone {
+        offset_ms: [9 * 4, 2 * 4, -5 * 4, 23][random.random_range(0..4)] * HOUR_MS / 4,
+        changes_ms: Vec::new(),
+    };
+    let years = if random.random_bool(0.8) { 0..10 } else { 0..0 };
+    for day in years.flat_map(|year| [85, 300].map(|day| START_MS / DAY_MS + 365 * year + day)) {
+        zone.changes_ms.push(change_ms(&zone, day, random));
+    }
+    zone
+}
+
+/// Clocks change at night, and in some countries so that midnight is skipped or comes twice.
+fn change_ms(zone: &Zone, day: i64, random: &mut Random) -> i64 {
+    day * DAY_MS - zone.offset_ms + [-1, 0, 2][random.random_range(0..3)] * HOUR_MS
+}

@@ -1,0 +1,218 @@
+//! A shard loses up to two days of writes, and is repaired. Most terminals then send again what they have sold.
+
+use std::collections::BTreeMap;
+
+use quorate_proto::ids::{ShardId, SiteKey};
+use rand::seq::IndexedRandom as _;
+
+use super::{SITES, World, housekeeping::PROBATION_MS};
+use crate::{
+    cluster::{Rows, Who},
+    failure::Checked,
+    model::{DAY_MS, Holder, Request, Sale, Slip},
+    translate,
+};
+
+/// The writes that a repair is going to lose.
+#[derive(Debug)]
+pub(super) struct Loss {
+    /// The shard, and those that were split off it since.
+    pub(super) shards: Vec<ShardId>,
+    /// Its state when the loss began.
+    copy: Rows,
+    began_ms: i64,
+    /// Whether the cluster version was an earlier one then.
+    is_early: bool,
+    /// If they do, they delete outbox rows that the shard's sites will miss.
+    pub(super) relays_run: bool,
+    /// The holders who will lose something, as they were before.
+    pub(super) holders: BTreeMap<Who, Holder>,
+    pub(super) changed_programs: Vec<usize>,
+    /// A record has left the shard with sales that the shard will forget.
+    is_entangled: bool,
+    /// A slip under the previous pepper was decided, which writes to two shards. The model cannot lose half of that.
+    pub(super) has_old_slip: bool,
+}
+
+impl Loss {
+    pub(super) const fn is_over_by(&self, at_ms: i64) -> bool {
+        at_ms - self.began_ms > 2 * DAY_MS
+    }
+
+    /// Notes that a command about a holder goes to the shard `home`.
+    pub(super) fn note_command(&mut self, who: Who, holder: &Holder, home: ShardId) {
+        if self.shards.contains(&home) {
+            self.holders.entry(who).or_insert_with(|| holder.clone());
+        } else if self.holders.remove(&who).is_some() {
+            // After a new pepper, the record is copied to a shard that loses nothing.
+            self.is_entangled = true;
+        }
+    }
+}
+
+impl World {
+    pub(super) fn lose_or_repair(&mut self) -> Checked {
+        if self.loss.is_some() {
+            return self.repair();
+        }
+        self.cluster.drain()?;
+        let shard = *self
+            .cluster
+            .ids()
+            .choose(&mut self.random)
+            .expect("there is a shard");
+        self.note(|| format!("shard {shard} will lose what follows"));
+        self.loss = Some(Loss {
+            shards: vec![shard],
+            copy: self.cluster.shards[&shard].rows.clone(),
+            began_ms: self.now_ms(),
+            is_early: self.is_early(),
+            relays_run: self.chance(0.5),
+            holders: BTreeMap::new(),
+            changed_programs: Vec::new(),
+            is_entangled: false,
+            has_old_slip: false,
+        });
+        Ok(())
+    }
+
+    pub(super) fn repair(&mut self) -> Checked {
+        let Some(loss) = self
+            .loss
+            .take()
+            .filter(|it| !it.has_old_slip && it.is_early == self.is_early())
+        else {
+            return Ok(());
+        };
+        self.happen("repairs");
+        // The sites have counted what is lost.
+        self.cluster.drain()?;
+        let (in_place, now_ms) = (self.chance(0.5), self.now_ms());
+        self.cluster
+            .repair(&loss.shards, (loss.shards[0], &loss.copy), in_place)?;
+        self.on_time_from_ms = now_ms + PROBATION_MS;
+        for program in &loss.changed_programs {
+            self.model.programs[*program]
+                .unknown_spans
+                .push(loss.began_ms..now_ms);
+        }
+        if loss.is_entangled {
+            self.counts_known_from_ms = now_ms;
+        }
+        let mut lost = Vec::new();
+        for (who, before) in loss.holders {
+            let holder = &mut self.model.programs[who.0].holders[who.1];
+            lost.push((who, std::mem::replace(holder, before)));
+        }
+        let is_lost = |site: &usize| {
+            loss.shards.contains(
+                &self
+                    .cluster
+                    .owner(SiteKey::of(&translate::site_code(*site)).position()),
+            )
+        };
+        let lost_sites: Vec<usize> = (0..SITES).filter(is_lost).collect();
+        for (who, holder) in lost {
+            self.send_again(who, &holder, &lost_sites)?;
+        }
+        self.cluster.drain()?;
+
+        let sites: Vec<usize> = (0..SITES)
+            .filter(|it| loss.is_early || (loss.relays_run && lost_sites.contains(it)))
+            .collect();
+        self.excuse_sites(&sites, loss.began_ms)?;
+        self.accept_differences()
+    }
+
+    /// `lost`: the holder as the terminals know them. The `lost_sites` have forgotten the same.
+    fn send_again(&mut self, who: Who, lost: &Holder, lost_sites: &[usize]) -> Checked {
+        let is_removed = self.model.programs[who.0].is_removed;
+        for sale in &lost.sales {
+            let index = self.holder(who).sale(sale.number);
+            let kept = index.map(|it| &self.holder(who).sales[it]);
+            if kept == Some(sale) {
+                continue;
+            }
+            let has_moved =
+                kept.is_none_or(|it| (&it.settled, it.voided) != (&sale.settled, sale.voided));
+            if has_moved && !is_removed && self.chance(0.85) {
+                self.send_sale_again(who, sale)?;
+            }
+            let (now_ms, site_knows) = (self.now_ms(), !lost_sites.contains(&sale.request.site));
+            let holder = &mut self.model.programs[who.0].holders[who.1];
+            let Some(index) = holder.sale(sale.number) else {
+                self.orphans.insert(sale.number, now_ms);
+                if !site_knows {
+                    self.model.handed_over.remove(&sale.number);
+                }
+                continue;
+            };
+            let again = &mut holder.sales[index];
+            again.is_disputed |= !again.counted_lines().eq(sale.counted_lines());
+            again.flag.may_differ_at_site = true;
+            let at_site = if site_knows {
+                sale.clone()
+            } else {
+                again.clone()
+            };
+            self.model.hand_over(who.0, &at_site);
+        }
+        Ok(())
+    }
+
+    /// As the slip of what was granted or of what was handed over, and then its settlement and its void.
+    fn send_sale_again(&mut self, who: Who, sale: &Sale) -> Checked {
+        self.pause();
+        let is_raised = sale
+            .kept_lines()
+            .next()
+            .is_some_and(|it| it.steps > sale.granted[0].steps);
+        let index = self.holder(who).sale(sale.number);
+        let is_unsettled = index.is_none_or(|it| self.holder(who).sales[it].is_open());
+        let is_awaited = self
+            .holder(who)
+            .awaited
+            .iter()
+            .any(|it| it.number == sale.number);
+        if (index.is_none() || (is_raised && is_unsettled)) && !is_awaited {
+            let as_handed_over =
+                is_raised || (sale.kept_lines().all(|it| it.steps > 0) && self.chance(0.5));
+            let slip = Slip {
+                number: sale.number,
+                request: Request {
+                    lines: if as_handed_over {
+                        sale.kept_lines().collect()
+                    } else {
+                        sale.granted.clone()
+                    },
+                    or_less: false,
+                    ..sale.request.clone()
+                },
+                sold_ms: sale.sold_ms.min(self.now_ms()),
+                uploaded_ms: self.now_ms(),
+            };
+            self.upload(who, slip, self.now_ms() - sale.sold_ms > 30 * DAY_MS)?;
+        }
+        if self.awaited(who).any(|it| it.number == sale.number) {
+            self.pause();
+            self.review(who, sale.number, true)?;
+        }
+        let Some(index) = self.holder(who).sale(sale.number) else {
+            return Ok(());
+        };
+        let again = &self.holder(who).sales[index];
+        if let Some(quantities) = sale
+            .settled
+            .clone()
+            .filter(|_| !is_raised && !again.kept_lines().eq(sale.kept_lines()))
+        {
+            self.pause();
+            self.settle(who, index, quantities, None)?;
+        }
+        if sale.voided.is_some() {
+            self.pause();
+            self.void(who, index, None)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,158 @@
+//! Whatever is past its time is gone, and nothing else. Request ids are searched for in the bytes of all rows, so that no
+//! kind of row is overlooked.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use memchr::memmem::Finder;
+use quorate_core::keys;
+use quorate_proto::{
+    query::Query,
+    register::{Entitlement, HolderAnswer},
+};
+
+use super::World;
+use crate::{
+    cluster::Who,
+    failure::{Check, Checked},
+    model::{DAY_MS, Kind, OTHER, RETENTION_MS, RequestNumber},
+    translate::{self, REQUEST_PREFIX, program_id},
+};
+
+/// How late a sweep may be: a shard that is split off misses the time since the last one.
+const SLACK_MS: i64 = 3 * DAY_MS;
+
+impl World {
+    pub(super) fn compare_retention(&mut self) -> Checked {
+        let stored = self.stored_requests();
+        let is_on_time = self.now_ms() > self.on_time_from_ms;
+        for (program, model) in self.model.programs.clone().iter().enumerate() {
+            let removed_ms = self
+                .removals
+                .iter()
+                .find(|it| it.0 == program)
+                .map(|it| it.1);
+            // Sites remember for the retention time what they have counted.
+            let due_ms = match removed_ms {
+                Some(at_ms) if at_ms + RETENTION_MS + SLACK_MS < self.now_ms() => i64::MAX,
+                Some(_) => 0,
+                None => self.now_ms() - model.scheme().erase_after_ms() - SLACK_MS,
+            };
+            let (mut missing, mut overdue) = (Vec::new(), Vec::new());
+            for holder in &model.holders {
+                let mut last_ms = BTreeMap::<RequestNumber, i64>::new();
+                let sales = holder.sales.iter().map(|it| (it.number, it.changed_ms));
+                let denials = holder.denials.iter().map(|it| (it.number, it.at_ms));
+                let undone = holder
+                    .undone_early
+                    .iter()
+                    .map(|(number, _, at_ms)| (*number, *at_ms));
+                let awaited = holder.awaited.iter().map(|it| (it.number, i64::MAX - 1));
+                for (number, at_ms) in sales
+                    .chain(denials)
+                    .chain(undone)
+                    .chain(awaited)
+                    .chain(holder.decided.iter().copied())
+                {
+                    let orphaned_ms = self.orphans.get(&number).copied().unwrap_or(0);
+                    let last_ms = last_ms.entry(number).or_insert(orphaned_ms);
+                    *last_ms = at_ms.max(*last_ms);
+                }
+                overdue.extend(
+                    last_ms
+                        .iter()
+                        .filter(|(number, at_ms)| **at_ms < due_ms && stored.contains(number))
+                        .map(|it| *it.0),
+                );
+                let kept = holder
+                    .sales
+                    .iter()
+                    .filter(|it| it.recorded_ms > model.erasable_before_ms && !it.is_in_doubt);
+                missing.extend(
+                    kept.filter(|it| !model.is_removed && !stored.contains(&it.number))
+                        .map(|it| it.number),
+                );
+            }
+            self.expect(
+                Check::ErasedEarly,
+                ("sales of program", program),
+                missing,
+                Some(Vec::new()),
+            )?;
+            self.expect(
+                Check::KeptTooLong,
+                ("requests of program", program),
+                overdue,
+                is_on_time.then(Vec::new),
+            )?;
+        }
+        if is_on_time {
+            self.everybody()
+                .into_iter()
+                .try_for_each(|who| self.compare_record(who))?;
+        }
+        Ok(())
+    }
+
+    /// A row that has lapsed is erased, and so is the whole record of a holder who has stayed away.
+    fn compare_record(&mut self, who: Who) -> Checked {
+        let (scheme, holder, citizen) = (
+            self.scheme(who.0),
+            self.holder(who),
+            self.cluster.key(who.1),
+        );
+        let due_ms = self.now_ms() - scheme.erase_after_ms() - SLACK_MS;
+        let sums_due_ms =
+            due_ms.min(self.now_ms() - RETENTION_MS - scheme.longest_window_ms() - 2 * SLACK_MS);
+        let key = keys::citizen(&citizen, &program_id(who.0));
+        let home = self.cluster.home(who.1);
+        if !self.cluster.shards[&home].rows.contains_key(&key) {
+            return Ok(());
+        }
+        // While there is a previous pepper, an empty record marks that the old one was copied.
+        let has_no_row = holder.rows_sent.is_empty() && holder.blocks_ms.is_empty();
+        let is_due = has_no_row
+            && holder.last_named_ms < sums_due_ms
+            && self.cluster.previous_key(who.1).is_none();
+        let mut limits = scheme.rules.iter().flat_map(|it| &it.limits);
+        let members_count = limits.any(|it| it.kind == Kind::AmountPerMember && it.is_for(OTHER));
+        let has_lapsed =
+            holder.has_lapsed((due_ms, self.model.zone.day(due_ms) - 1)) && !members_count;
+        self.expect(
+            Check::KeptTooLong,
+            ("the record is due", who),
+            is_due,
+            Some(false),
+        )?;
+        let query = Query::Holder {
+            citizen,
+            program: program_id(who.0),
+            claims: translate::CLAIMS,
+        };
+        // A record that is half copied answers nothing.
+        let Some(answer) = HolderAnswer::try_from(self.cluster.answer(home, &query)?)
+            .ok()
+            .filter(|_| has_lapsed)
+        else {
+            return Ok(());
+        };
+        let found = answer.row.map(|it| it.entitlement).unwrap_or_default();
+        self.expect(
+            Check::KeptTooLong,
+            ("the lapsed row", who),
+            found,
+            Some(Entitlement::default()),
+        )
+    }
+
+    fn stored_requests(&self) -> BTreeSet<RequestNumber> {
+        let (finder, mut stored) = (Finder::new(&REQUEST_PREFIX), BTreeSet::new());
+        let rows = self.cluster.shards.values().flat_map(|shard| &shard.rows);
+        for bytes in rows.flat_map(|(key, value)| [key, value]) {
+            let numbers = finder
+                .find_iter(bytes)
+                .filter_map(|at| bytes[at + REQUEST_PREFIX.len()..].first_chunk());
+            stored.extend(numbers.map(|number| u64::from_be_bytes(*number)));
+        }
+        stored
+    }
+}

@@ -117,6 +117,11 @@ sim: deps ## simulate a cluster: SEEDS=0..10000 runs many seeds, SEED=7 replays 
 	@cargo build --release --locked --workspace --bin quorate-sim
 	@exec $(CARGO_TARGET_DIR)/release/quorate-sim $(or $(SEED),$(SEEDS)) $(if $(VERBOSE),--verbose) $(SIM_FLAGS)
 
+.PHONY: years
+years: deps ## run the ledger for years beside a model: SEEDS=0..1000 runs 2,000 years, SEED=7 replays one; YEARS_FLAGS=--help
+	@cargo build --release --locked --workspace --bin quorate-years
+	@exec $(CARGO_TARGET_DIR)/release/quorate-years $(or $(SEED),$(SEEDS)) $(YEARS_FLAGS)
+
 mutants: deps ## show that the simulation finds deliberate bugs; BUG=stale-read SEED=53 replays one
 	@program=$$(tests/mutants/build.sh quorate-sim) && exec $$program \
 		$(or $(SEED),$(SEEDS)) --bugs $(or $(BUG),all) $(if $(VERBOSE),--verbose) $(SIM_FLAGS)
@@ -142,6 +147,7 @@ fuzz: deps ## fuzz every decoder with coverage guidance, FUZZ_TIME seconds each 
 
 bench: build ## run the benchmarks; writes docs/internals/results/
 	@cargo bench --locked --profile release --workspace --bench cluster -- $(BENCH_FLAGS)
+	@cargo bench --locked --profile release --workspace --bench history
 	@cargo bench --locked --profile release --workspace --bench lockout
 	@cargo bench --locked --profile release --workspace --bench population
 	@cargo bench --locked --profile release --workspace --bench recovery -- sizes
@@ -156,6 +162,10 @@ bench: build ## run the benchmarks; writes docs/internals/results/
 
 bench-recovery: build ## measure restore, verify and backup; RECOVERY_FLAGS=archiver measures what the archiver costs
 	@cargo bench --locked --profile release --workspace --bench recovery -- $(or $(RECOVERY_FLAGS),sizes)
+
+.PHONY: bench-history
+bench-history: build ## measure the cost of a sale and of a denial by the holder's history
+	@cargo bench --locked --profile release --workspace --bench history
 
 bench-register: build ## import a register beside sales; REGISTER_FLAGS='--rows 20000000' chooses its size
 	@cargo bench --locked --profile release --workspace --bench register -- $(REGISTER_FLAGS)

@@ -155,6 +155,11 @@ const LAYERS: &[Layer] = &[
         never: &["openraft", "rocksdb", "tonic", "tokio"],
     },
     Layer {
+        name: "quorate-years",
+        may_use: &["quorate-proto", "quorate-core"],
+        never: &["openraft", "rocksdb", "tonic", "tokio"],
+    },
+    Layer {
         name: "quorate-battery",
         may_use: &[],
         never: &["openraft", "rocksdb", "tonic", "tokio"],

@@ -18,7 +18,7 @@ use quorate_core::{
 use quorate_proto::{
     command::{Batch, Command, CommandBody, RecordSale},
     id_scheme::IdScheme,
-    ids::{CitizenKey, ClusterVersion, Epoch, ProgramId, RequestId, ShardId, SiteCode, SiteType},
+    ids::{CitizenKey, Epoch, ProgramId, RequestId, ShardId, SiteCode, SiteType},
     outcome::Outcome,
     program::{Program, Rule, sample},
     query::{Answer, Query},
@@ -155,8 +155,13 @@ impl Shard {
     fn apply(&mut self, batch: &[u8]) -> Vec<Outcome> {
         let batch: Batch = codec::decode(batch).unwrap();
         let mut overlay = Overlay::new(&self.rows);
-        let outcomes =
-            ledger::apply_batch(&mut overlay, SHARD, ClusterVersion::FIRST, &batch).unwrap();
+        let outcomes = ledger::apply_batch(
+            &mut overlay,
+            SHARD,
+            quorate_core::version::SUPPORTED.last,
+            &batch,
+        )
+        .unwrap();
         for (key, value) in overlay.into_writes() {
             match value {
                 Some(value) => self.rows.insert(key, value),

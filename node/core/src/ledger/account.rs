@@ -225,7 +225,7 @@ impl Account {
     fn first_kept_day(&self, known: &KnownProgram) -> Result<LocalDay, CoreError> {
         let horizons = known.program.horizons();
         let erased_ms = self.deleted_ms() + horizons.sales_ms - horizons.sums_ms;
-        Ok(known.calendar.day(erased_ms.max(0))?.number)
+        Ok(known.calendar.day(erased_ms.max(0))?.number.plus(1))
     }
 
     /// The index of the last sale with this request id, also if it has expired.

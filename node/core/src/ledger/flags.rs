@@ -153,8 +153,9 @@ pub(super) fn follow(
     outside::take_sales(&*step.overlay, account, limits::FLAGS_FOLLOWED_MAX, |it| {
         it.is_over && it.sold_at_ms > since_ms
     })?;
-    let is_over =
-        |it: &Sale| it.over_by_as_settled() > 0 && it.void().is_none() && it.sold_at_ms > since_ms;
+    let last_from_ms = outside::last_sales_from_ms(account);
+    let is_recent = |it: &Sale| it.sold_at_ms > since_ms && it.recorded_at_ms >= last_from_ms;
+    let is_over = |it: &Sale| it.over_by_as_settled() > 0 && it.void().is_none() && is_recent(it);
     let sales = account.record.sales.iter().enumerate().rev();
     let flagged = sales
         .filter(|(_, sale)| is_over(sale))

@@ -223,6 +223,21 @@ pub(super) fn sales_in(
     Ok(sales)
 }
 
+/// When the first of the holder's last [`limits::SALES_KEPT_MAX`] sales was recorded, wherever they are stored. Unix milliseconds.
+pub(super) fn last_sales_from_ms(account: &Account) -> i64 {
+    let record = &account.record;
+    let indexed = record.outside.iter().flat_map(|it| &it.sales);
+    let own = record.sales.iter().filter(|it| !account.taken.has(it));
+    let stamps = indexed
+        .map(|it| it.sold_at_ms + it.delay_ms)
+        .chain(own.map(|it| it.recorded_at_ms));
+    stamps
+        .rev()
+        .take(limits::SALES_KEPT_MAX)
+        .last()
+        .unwrap_or(i64::MIN)
+}
+
 /// Whether the entries of a record take too much room.
 pub(super) fn is_full(record: &CitizenRecord) -> bool {
     let details_bytes = |balance: Option<&Balance>| {

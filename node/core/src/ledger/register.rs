@@ -27,27 +27,23 @@ use super::{
 };
 use crate::{error::CoreError, keys};
 
+/// What a command does to a row.
+#[derive(Clone, Copy)]
+enum Edit {
+    /// With the date of the file, Unix milliseconds.
+    File(Entitlement, i64),
+    Correction(Entitlement),
+    /// Of the cards below this serial.
+    Block(u32),
+}
+
 /// Sets one row.
 pub(super) fn set(step: &mut Step<'_, '_>, command: &SetRegisterRow) -> Result<Outcome, Undecided> {
-    let now_ms = step.now_ms;
-    let is_correction = command.dated_ms.is_none();
-    let outcome = change(
-        step,
-        &command.citizen,
-        &command.program,
-        is_correction,
-        |row| {
-            // A correction is later than any file so far, whatever that was dated.
-            let corrected_ms = row
-                .dated_ms
-                .map_or(now_ms, |it| now_ms.max(it.saturating_add(1)));
-            replace(
-                row,
-                command.entitlement,
-                command.dated_ms.unwrap_or(corrected_ms),
-            )
-        },
-    )?;
+    let edit = match command.dated_ms {
+        Some(dated_ms) => Edit::File(command.entitlement, dated_ms),
+        None => Edit::Correction(command.entitlement),
+    };
+    let outcome = change(step, &command.citizen, &command.program, edit)?;
     Ok(Outcome::RegisterRow(outcome))
 }
 
@@ -61,8 +57,8 @@ pub(super) fn import(
         .ok_or_else(|| unknown_program(program))?;
     let mut changes = Vec::with_capacity(command.rows.len());
     for (citizen, entitlement) in &command.rows {
-        let replace = |row: &mut RegisterRow| replace(row, *entitlement, command.dated_ms);
-        changes.push(match change(step, citizen, program, false, replace) {
+        let edit = Edit::File(*entitlement, command.dated_ms);
+        changes.push(match change(step, citizen, program, edit) {
             Ok(outcome) => Some(outcome.change),
             Err(Undecided::Refused(_)) => None,
             Err(failed) => return Err(failed),
@@ -76,13 +72,8 @@ pub(super) fn block_cards(
     step: &mut Step<'_, '_>,
     command: &BlockCards,
 ) -> Result<Outcome, Undecided> {
-    let outcome = change(step, &command.citizen, &command.program, false, |row| {
-        if command.below_serial <= row.card_serial {
-            return RowChange::Unchanged;
-        }
-        row.card_serial = command.below_serial;
-        RowChange::Replaced
-    })?;
+    let edit = Edit::Block(command.below_serial);
+    let outcome = change(step, &command.citizen, &command.program, edit)?;
     Ok(Outcome::RegisterRow(outcome))
 }
 
@@ -194,8 +185,7 @@ fn change(
     step: &mut Step<'_, '_>,
     citizen: &CitizenKey,
     program: &ProgramId,
-    is_correction: bool,
-    change: impl FnOnce(&mut RegisterRow) -> RowChange,
+    edit: Edit,
 ) -> Result<RowOutcome, Undecided> {
     step.check_person(citizen, program)?;
     step.program(program)?
@@ -204,19 +194,42 @@ fn change(
     let mut record = rows::load_record(&*step.overlay, &key)?;
     let before = record.row.as_deref().copied().unwrap_or_default();
     let mut row = before;
-    let change = change(&mut row);
-    if row == before {
-        return Ok(RowOutcome { change, row });
-    }
+    let (change, is_cut) = match edit {
+        Edit::File(entitlement, dated_ms) => {
+            // The two files may arrive in either order.
+            let longest = last_day(&entitlement).max(last_day(&before.entitlement));
+            (
+                replace(&mut row, entitlement, dated_ms),
+                last_day(&row.entitlement) < longest,
+            )
+        }
+        Edit::Correction(entitlement) => {
+            // A correction is later than any file so far, whatever that was dated.
+            let after_ms = row.dated_ms.map_or(i64::MIN, |it| it.saturating_add(1));
+            (
+                replace(&mut row, entitlement, step.now_ms.max(after_ms)),
+                true,
+            )
+        }
+        Edit::Block(below_serial) if below_serial <= row.card_serial => {
+            (RowChange::Unchanged, false)
+        }
+        Edit::Block(below_serial) => {
+            row.card_serial = below_serial;
+            (RowChange::Replaced, false)
+        }
+    };
+    let was_cut = record.was_cut;
     if step.facts.is_sixth() {
         earlier::note_row(&mut record, &before, &row, step.now_ms);
-        let is_cut = is_correction || last_day(&row.entitlement) < last_day(&before.entitlement);
         if is_cut || change == RowChange::Added {
             record.was_cut = Some(is_cut);
         }
     }
-    record.row = Some(Box::new(row));
-    rows::store(step.overlay, key, &record);
+    if row != before || record.was_cut != was_cut {
+        record.row = Some(Box::new(row));
+        rows::store(step.overlay, key, &record);
+    }
     Ok(RowOutcome { change, row })
 }
 

@@ -197,9 +197,14 @@ fn store(
 fn marks_a_copy(step: &Step<'_, '_>, epoch: Option<PepperEpoch>, known: &KnownProgram) -> bool {
     let current = step.facts.peppers.filter(|it| Some(it.epoch) == epoch);
     let previous = current.and_then(|peppers| peppers.previous);
-    let expired_ms = step.trusted_ms() - limits::PEPPER_KEPT_MS;
-    let counts_long = step.facts.is_sixth() || known.program.lists_limits();
-    previous.is_some_and(|it| counts_long || it.replaced_at_ms > expired_ms)
+    let kept_ms = if step.facts.is_sixth() {
+        known.program.horizons().pepper_ms
+    } else if known.program.lists_limits() {
+        i64::MAX
+    } else {
+        limits::PEPPER_KEPT_MS
+    };
+    previous.is_some_and(|it| step.trusted_ms() - it.replaced_at_ms < kept_ms)
 }
 
 fn sweep_slip(step: &mut Step<'_, '_>, key: Vec<u8>, value: &[u8]) -> Result<(), Undecided> {

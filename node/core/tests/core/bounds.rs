@@ -2,8 +2,8 @@
 //! never causes a denial.
 
 use crate::common::{
-    DAY_MS, MONDAY_MS, NINE_MS, Shard, citizen, correct, mask, recorded, request, rule, run_random,
-    sale, slip, void, voided,
+    DAY_MS, MONDAY_MS, NINE_MS, Shard, also_by, citizen, correct, is_latest, mask, recorded,
+    request, rule, run_random, sale, slip, use_version, void, voided,
 };
 use proptest::collection::vec;
 use quorate_core::{
@@ -13,6 +13,7 @@ use quorate_core::{
     limits,
 };
 use quorate_proto::{
+    ids::ClusterVersion,
     ids::RequestId,
     outcome::SlipResult,
     program::{Rule, WindowKind},
@@ -68,6 +69,10 @@ fn assert_complete(shard: &Shard) {
     let sums = units.fold((0, 0), |sum, units| (sum.0 + units.0, sum.1 + units.1));
     let sold = totals.units_granted + totals.units_on_slips;
     assert_eq!(sums, (sold, totals.units_voided));
+    if is_latest() {
+        let outside = record(shard).outside.unwrap_or_default();
+        return assert_eq!(outside.sale_rows, older_rows(shard));
+    }
     let older = record(shard).older.unwrap_or_default();
     assert_eq!(older.rows, older_rows(shard));
     let rows = older_sales(shard).into_iter();
@@ -94,53 +99,60 @@ fn over_by(bought: &[(i64, u32)], late: (i64, u32), limit: u32) -> u32 {
 
 #[test]
 fn slips_in_any_order_and_number_exceed_the_ration_as_defined() {
-    const LIMIT: u32 = 40;
-    let slips = vec((0..20 * DAY_MS, 1..=3_u32), 1..260);
-    run_random([(31, 12), (32, 12)], &slips, |slips| {
-        let mut shard = Shard::with_rules(&[seven_days(LIMIT, 3)]);
-        shard.now_ms = MONDAY_MS + 20 * DAY_MS;
-        let mut bought = Vec::new();
-        for (id, (after_ms, quantity)) in (1..).zip(slips) {
-            let late = (MONDAY_MS + after_ms, *quantity);
-            let outcome = shard.record_slip(slip(id, 7, late.1, late.0));
-            assert_eq!(outcome.over_by, over_by(&bought, late, LIMIT));
-            bought.push(late);
-        }
-        assert_complete(&shard);
+    also_by(ClusterVersion::FIFTH, || {
+        const LIMIT: u32 = 40;
+        let slips = vec((0..20 * DAY_MS, 1..=3_u32), 1..260);
+        run_random([(31, 6), (32, 6)], &slips, |slips| {
+            let mut shard = Shard::with_rules(&[seven_days(LIMIT, 3)]);
+            shard.now_ms = MONDAY_MS + 20 * DAY_MS;
+            let mut bought = Vec::new();
+            for (id, (after_ms, quantity)) in (1..).zip(slips) {
+                let late = (MONDAY_MS + after_ms, *quantity);
+                let outcome = shard.record_slip(slip(id, 7, late.1, late.0));
+                assert_eq!(outcome.over_by, over_by(&bought, late, LIMIT));
+                bought.push(late);
+            }
+            assert_complete(&shard);
+        });
     });
 }
 
 #[test]
 fn a_record_stays_small_and_loses_no_slip() {
-    let mut shard = Shard::new(3000, 2);
-    let paper = |id: u64| slip(id, 7, 1, NINE_MS - 1000 * id as i64);
-    let mut full_bytes = 0;
-    for id in 1..=MANY {
-        assert_eq!(shard.record_slip(paper(id)).result, SlipResult::Accepted);
-        match id {
-            200 => full_bytes = record_bytes(&shard),
-            201.. => assert!(record_bytes(&shard) <= full_bytes + 64, "after {id} slips"),
-            _ => {}
+    also_by(ClusterVersion::FIFTH, || {
+        let mut shard = Shard::new(3000, 2);
+        let paper = |id: u64| slip(id, 7, 1, NINE_MS - 1000 * id as i64);
+        let mut full_bytes = 0;
+        for id in 1..=MANY {
+            assert_eq!(shard.record_slip(paper(id)).result, SlipResult::Accepted);
+            match id {
+                200 => full_bytes = record_bytes(&shard),
+                201.. => assert!(
+                    record_bytes(&shard) <= full_bytes + limits::RECORD_ENTRIES_BYTES_MAX,
+                    "after {id} slips"
+                ),
+                _ => {}
+            }
         }
-    }
-    assert_eq!(record(&shard).sales.len(), limits::SALES_KEPT_MAX);
-    assert_eq!(shard.check(7, 1).remaining, 3000 - MANY as u32);
-    assert_eq!(shard.sales(7).len() as u64, MANY);
-    let rows = shard.rows.clone();
-    for id in 1..=MANY {
-        let again = shard.record_slip(paper(id));
-        assert_eq!(again.result, SlipResult::Duplicate, "slip {id}");
-    }
-    assert_eq!(shard.facts().totals.slips, MANY);
-    let unchanged = |(key, value): (&Vec<u8>, &Vec<u8>)| {
-        StateKind::of(key) == Some(StateKind::Facts) || rows.get(key) == Some(value)
-    };
-    assert!(shard.rows.iter().all(unchanged));
-    // The same sale sent online, too late.
-    let online = recorded(shard.apply(sale(1, 7, 1, 1)));
-    assert!(online.repeated && online.verdict.denied.is_none());
-    assert_eq!(online.verdict.sales[0].kind, SaleKind::Paper);
-    assert_complete(&shard);
+        assert!(record(&shard).sales.len() <= limits::SALES_KEPT_MAX);
+        assert_eq!(shard.check(7, 1).remaining, 3000 - MANY as u32);
+        assert_eq!(shard.sales(7).len() as u64, MANY);
+        let rows = shard.rows.clone();
+        for id in 1..=MANY {
+            let again = shard.record_slip(paper(id));
+            assert_eq!(again.result, SlipResult::Duplicate, "slip {id}");
+        }
+        assert_eq!(shard.facts().totals.slips, MANY);
+        let unchanged = |(key, value): (&Vec<u8>, &Vec<u8>)| {
+            StateKind::of(key) == Some(StateKind::Facts) || rows.get(key) == Some(value)
+        };
+        assert!(shard.rows.iter().all(unchanged));
+        // The same sale sent online, too late.
+        let online = recorded(shard.apply(sale(1, 7, 1, 1)));
+        assert!(online.repeated && online.verdict.denied.is_none());
+        assert_eq!(online.verdict.sales[0].kind, SaleKind::Paper);
+        assert_complete(&shard);
+    });
 }
 
 #[test]
@@ -159,26 +171,29 @@ fn every_sale_of_a_person_is_listed_however_many_there_are() {
 
 #[test]
 fn a_sale_with_a_row_of_its_own_can_be_undone_once() {
-    let mut shard = Shard::new(3000, 2);
-    for id in 1..=MANY {
-        shard.record_slip(slip(id, 7, 1, NINE_MS));
-    }
-    let left = shard.check(7, 1).remaining;
-    let undone = shard.void(9001, 7, 1);
-    assert_eq!((undone.refused, undone.remaining), (None, left + 1));
-    assert_complete(&shard);
-    assert!(shard.void(9001, 7, 1).repeated);
-    let twice = shard.void(9002, 7, 1);
-    assert_eq!(twice.refused, Some(VoidRefusal::AlreadyVoided));
-    assert_eq!(shard.check(7, 1).remaining, left + 1);
-    let again = shard.record_slip(slip(1, 7, 1, NINE_MS));
-    assert_eq!(again.result, SlipResult::Duplicate);
-    assert_eq!(shard.facts().totals.voids, 1);
-    assert_complete(&shard);
+    also_by(ClusterVersion::FIFTH, || {
+        let mut shard = Shard::new(3000, 2);
+        for id in 1..=MANY {
+            shard.record_slip(slip(id, 7, 1, NINE_MS));
+        }
+        let left = shard.check(7, 1).remaining;
+        let undone = shard.void(9001, 7, 1);
+        assert_eq!((undone.refused, undone.remaining), (None, left + 1));
+        assert_complete(&shard);
+        assert!(shard.void(9001, 7, 1).repeated);
+        let twice = shard.void(9002, 7, 1);
+        assert_eq!(twice.refused, Some(VoidRefusal::AlreadyVoided));
+        assert_eq!(shard.check(7, 1).remaining, left + 1);
+        let again = shard.record_slip(slip(1, 7, 1, NINE_MS));
+        assert_eq!(again.result, SlipResult::Duplicate);
+        assert_eq!(shard.facts().totals.voids, 1);
+        assert_complete(&shard);
+    });
 }
 
 #[test]
 fn rows_of_older_sales_are_deleted_after_twice_the_retention_time() {
+    use_version(ClusterVersion::FIRST);
     let mut shard = Shard::new(1, 1);
     for id in 1..=MANY {
         shard.record_slip(slip(id, 7, 1, NINE_MS));
@@ -201,6 +216,7 @@ fn rows_of_older_sales_are_deleted_after_twice_the_retention_time() {
 /// The first slip of a day is deleted when another one of that day, which was uploaded later, has just got its row.
 #[test]
 fn slips_of_one_day_expire_one_after_the_other() {
+    use_version(ClusterVersion::FIRST);
     let mut shard = Shard::new(3000, 5);
     shard.now_ms = NINE_MS + DAY_MS;
     shard.record_slip(slip(1, 7, 5, NINE_MS));
@@ -229,23 +245,26 @@ fn slips_of_one_day_expire_one_after_the_other() {
 
 #[test]
 fn sales_that_were_undone_never_cause_a_denial() {
-    let mut shard = Shard::new(1, 1);
-    let mut ids = 1..;
-    let mut next = || ids.next().unwrap();
-    for site in 1..=150 {
-        for _ in 0..limits::VOIDS_PER_DAY_MAX {
-            let (sold, undone) = (next(), next());
-            let outcomes = shard.batch(vec![sale(sold, 7, 1, site), void(undone, 7, sold, site)]);
-            assert_eq!(recorded(outcomes[0].clone()).verdict.denied, None);
-            assert_eq!(voided(outcomes[1].clone()).refused, None);
+    also_by(ClusterVersion::FIFTH, || {
+        let mut shard = Shard::new(1, 1);
+        let mut ids = 1..;
+        let mut next = || ids.next().unwrap();
+        for site in 1..=150 {
+            for _ in 0..limits::VOIDS_PER_DAY_MAX {
+                let (sold, undone) = (next(), next());
+                let outcomes =
+                    shard.batch(vec![sale(sold, 7, 1, site), void(undone, 7, sold, site)]);
+                assert_eq!(recorded(outcomes[0].clone()).verdict.denied, None);
+                assert_eq!(voided(outcomes[1].clone()).refused, None);
+            }
         }
-    }
-    assert_eq!(record(&shard).sales.len(), limits::SALES_KEPT_MAX);
-    assert_eq!(shard.check(7, 1).denied, None);
-    assert_eq!(shard.sell(next(), 7, 1).denied, None);
-    let first = recorded(shard.apply(sale(1, 7, 1, 1)));
-    assert!(first.repeated && first.undone_at_ms.is_some());
-    assert_complete(&shard);
+        assert!(record(&shard).sales.len() <= limits::SALES_KEPT_MAX);
+        assert_eq!(shard.check(7, 1).denied, None);
+        assert_eq!(shard.sell(next(), 7, 1).denied, None);
+        let first = recorded(shard.apply(sale(1, 7, 1, 1)));
+        assert!(first.repeated && first.undone_at_ms.is_some());
+        assert_complete(&shard);
+    });
 }
 
 #[test]

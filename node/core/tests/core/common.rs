@@ -1,6 +1,6 @@
 //! One shard in memory, and constructors for commands with the usual values.
 
-use std::{collections::BTreeMap, num::NonZeroU32};
+use std::{cell::Cell, collections::BTreeMap, num::NonZeroU32};
 
 use proptest::{
     strategy::Strategy,
@@ -39,6 +39,29 @@ pub(crate) const NINE_MS: i64 = MONDAY_MS + 2 * DAY_MS + 9 * 3_600_000;
 
 /// The state of a shard.
 pub(crate) type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
+
+thread_local! {
+    /// Every test has a thread of its own.
+    static VERSION: Cell<ClusterVersion> = const { Cell::new(quorate_core::version::SUPPORTED.last) };
+}
+
+/// The following entries of this test have this version instead of the latest.
+pub(crate) fn use_version(version: ClusterVersion) {
+    VERSION.set(version);
+}
+
+pub(crate) fn is_latest() -> bool {
+    VERSION.get() == quorate_core::version::SUPPORTED.last
+}
+
+/// Runs a test by an earlier version, which logs and archives still have, and by the latest.
+pub(crate) fn also_by(earlier: ClusterVersion, test: impl Fn()) {
+    for version in [earlier, quorate_core::version::SUPPORTED.last] {
+        println!("cluster version {version}");
+        use_version(version);
+        test();
+    }
+}
 
 pub(crate) fn mask() -> ProgramId {
     ProgramId::parse("mask").unwrap()
@@ -246,8 +269,7 @@ pub(crate) fn apply(
     let logged: Batch = codec::decode(&codec::encode(&batch)).unwrap();
     assert_eq!(logged, batch);
     let mut overlay = Overlay::new(&*rows);
-    let outcomes =
-        ledger::apply_batch(&mut overlay, shard, ClusterVersion::FIRST, &logged).unwrap();
+    let outcomes = ledger::apply_batch(&mut overlay, shard, VERSION.get(), &logged).unwrap();
     for (key, value) in overlay.into_writes() {
         match value {
             Some(value) => rows.insert(key, value),
@@ -288,17 +310,10 @@ impl Shard {
         }
     }
 
-    /// Applies an empty entry of this version.
+    /// Applies an empty entry of this version. The following entries have it too.
     pub(crate) fn enter(&mut self, version: ClusterVersion) {
-        let batch = Batch {
-            time_ms: self.now_ms,
-            commands: Vec::new(),
-        };
-        let mut overlay = Overlay::new(&self.rows);
-        ledger::apply_batch(&mut overlay, SHARD, version, &batch).unwrap();
-        let writes = overlay.into_writes().into_iter();
-        let written = writes.filter_map(|(key, value)| Some((key, value?)));
-        self.rows.extend(written.collect::<Vec<_>>());
+        use_version(version);
+        self.batch(Vec::new());
     }
 
     /// Applies commands as one batch at `now_ms`.

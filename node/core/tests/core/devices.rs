@@ -301,7 +301,6 @@ fn a_revoked_key_is_known_in_the_shard_of_its_id() {
 #[test]
 fn a_full_site_makes_room_once_the_slips_of_a_revoked_device_are_too_old() {
     let mut shard = shard();
-    shard.enter(ClusterVersion::SECOND);
     let full = limits::SITE_DEVICES_MAX as u32;
     shard.batch((3..=full).map(|device| enroll(device, 3, None)).collect());
     shard.apply(revoke(1, 2, "kim"));

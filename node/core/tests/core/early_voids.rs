@@ -3,12 +3,10 @@
 use quorate_core::limits;
 use quorate_proto::{ids::ClusterVersion, outcome::CommandErrorKind, sale::VoidRefusal};
 
-use crate::common::{NINE_MS, Shard, correct, error_kind, sale, slip, void};
+use crate::common::{NINE_MS, Shard, correct, error_kind, sale, slip, use_version, void};
 
 fn shard() -> Shard {
-    let mut shard = Shard::new(2, 2);
-    shard.enter(ClusterVersion::THIRD);
-    shard
+    Shard::new(2, 2)
 }
 
 #[test]
@@ -23,8 +21,8 @@ fn the_delayed_sale_is_not_granted() {
 
 #[test]
 fn before_the_third_version_it_is_granted() {
+    use_version(ClusterVersion::SECOND);
     let mut shard = Shard::new(2, 2);
-    shard.enter(ClusterVersion::SECOND);
     shard.void(2, 7, 1);
     assert_eq!(shard.sell(1, 7, 2).denied, None);
 }
@@ -48,7 +46,8 @@ fn a_slip_is_still_recorded_and_the_same_void_then_undoes_it() {
 }
 
 #[test]
-fn only_the_last_ones_are_kept() {
+fn before_the_sixth_version_only_the_last_ones_are_kept() {
+    use_version(ClusterVersion::FIFTH);
     let mut shard = shard();
     for sale_id in 0..=limits::EARLY_VOIDS_KEPT_MAX as u64 {
         // A repeat takes no room.
@@ -58,4 +57,22 @@ fn only_the_last_ones_are_kept() {
     let second = shard.apply(sale(1, 7, 1, 1));
     assert_eq!(error_kind(&second), CommandErrorKind::RequestIdConflict);
     assert_eq!(shard.sell(0, 7, 1).denied, None);
+}
+
+#[test]
+fn no_number_of_later_voids_and_denials_lets_it_be_granted() {
+    let mut shard = shard();
+    shard.sell(1, 7, 2);
+    assert!(shard.sell(2, 7, 1).denied.is_some());
+    shard.void(3, 7, 2);
+    shard.void(5, 7, 4);
+    for id in (10..).step_by(3).take(2 * limits::DENIALS_KEPT_MAX) {
+        shard.sell(id, 7, 1);
+        shard.void(id + 1, 7, id + 2);
+    }
+    shard.now_ms += 7 * limits::DAY_MS;
+    for id in [2, 4, 12] {
+        let late = shard.apply(sale(id, 7, 1, 1));
+        assert_eq!(error_kind(&late), CommandErrorKind::RequestIdConflict);
+    }
 }

@@ -26,6 +26,7 @@ use crate::{
         site_code,
     },
     samples,
+    story::Story,
 };
 
 /// A value that can be encoded, decoded and compared.
@@ -231,11 +232,11 @@ fn every_command() -> Vec<CommandBody> {
         .chain(samples::fourth_batches())
         .flat_map(|(_, batch)| batch.commands)
         .map(|it| it.body);
-    let fifth = crate::fifth::Story::told().commands;
     samples::commands()
         .into_iter()
         .chain(later)
-        .chain(fifth)
+        .chain(Story::of_fifth().commands)
+        .chain(Story::of_sixth().commands)
         .collect()
 }
 
@@ -304,10 +305,10 @@ fn stored_values_are_decoded_strictly() {
 
 #[test]
 fn queries_answers_and_outcomes_survive_encoding() {
-    let fifth = crate::fifth::Story::told();
-    check_variants(&[samples::queries(), fifth.queries].concat());
-    check_variants(&[samples::answers(), fifth.answers].concat());
-    check_variants(&[samples::outcomes(), fifth.outcomes].concat());
+    let (fifth, sixth) = (Story::of_fifth(), Story::of_sixth());
+    check_variants(&[samples::queries(), fifth.queries, sixth.queries].concat());
+    check_variants(&[samples::answers(), fifth.answers, sixth.answers].concat());
+    check_variants(&[samples::outcomes(), fifth.outcomes, sixth.outcomes].concat());
 }
 
 #[test]

@@ -29,7 +29,9 @@ use crate::{
 const MANY: u64 = (limits::SALES_KEPT_MAX + limits::SWEEP_ROWS_MAX + 1) as u64;
 
 /// The rows that name a person or a sale.
-const PERSONAL: [StateKind; 7] = [
+const PERSONAL: [StateKind; 9] = [
+    StateKind::UnsoldRequest,
+    StateKind::CountedLine,
     StateKind::Citizen,
     StateKind::OlderSale,
     StateKind::UnconfirmedSlip,
@@ -52,10 +54,9 @@ fn sweep(rows: &mut Rows, shard: ShardId, now_ms: i64, mut elapsed_ms: i64) {
 }
 
 impl Shard {
-    /// Of the fourth cluster version. Two units a week, also at once.
+    /// After its first sweep. Two units a week, also at once.
     pub(crate) fn sweeping() -> Self {
         let mut shard = Self::new(2, 2);
-        shard.enter(ClusterVersion::FOURTH);
         shard.pass_days(0);
         shard
     }
@@ -124,9 +125,10 @@ fn with_everything() -> (Shard, u64) {
     shard.apply(review(7, 4, false));
     let slips = (100..100 + MANY).map(|id| CommandBody::RecordSlip(slip(id, 5, 1, NINE_MS)));
     shard.batch(slips.collect());
+    shard.batch((10..60).map(|id| sale(id, 1, 1, 1)).collect());
     assert!(shard.count(&[StateKind::Outbox]) > 0);
     shard.settle();
-    for kind in &PERSONAL[..6] {
+    for kind in &PERSONAL[..8] {
         assert!(shard.count(&[*kind]) > 0, "{kind:?}");
     }
     (shard, 2 + MANY)
@@ -270,7 +272,8 @@ fn records_under_both_peppers_are_erased_and_their_sales_count_once() {
         None
     );
     shard.settle();
-    shard.pass_days(71);
+    // An empty record marks a copy for as long as the previous pepper is needed.
+    shard.pass_days(73);
     assert_eq!(shard.count(&PERSONAL), 0);
     assert_eq!(shard.verified_units(), units - 1);
 }

@@ -28,8 +28,9 @@ use quorate_proto::{
 };
 
 use crate::common::{
-    self, CLAIMS, DAY_MS, MONDAY_MS, NINE_MS, Shard, adopt, citizen, error_kind, first_page, mask,
-    profile, record_sale, recorded, request, review, run_random, site_code, void,
+    self, CLAIMS, DAY_MS, MONDAY_MS, NINE_MS, Shard, adopt, also_by, citizen, error_kind,
+    first_page, is_latest, mask, profile, record_sale, recorded, request, review, run_random,
+    site_code, void,
 };
 
 fn amount(text: &str) -> Amount {
@@ -161,7 +162,7 @@ impl Order {
     }
 }
 
-fn rice(who: u64, grams: u32) -> Order {
+pub(crate) fn rice(who: u64, grams: u32) -> Order {
     Order::of(who, &[("rice", grams)])
 }
 
@@ -210,7 +211,6 @@ impl Shard {
     /// With [`program`] and site 1. Holder 7 is a large household of two.
     pub(crate) fn extended() -> Self {
         let mut shard = Self::empty();
-        shard.enter(ClusterVersion::FIFTH);
         shard.batch(vec![
             adopt(RingRange::FULL),
             CommandBody::PutProgram(program()),
@@ -221,11 +221,11 @@ impl Shard {
         shard
     }
 
-    fn decide(&mut self, command: CommandBody) -> Verdict {
+    pub(crate) fn decide(&mut self, command: CommandBody) -> Verdict {
         recorded(self.apply(command)).verdict
     }
 
-    fn rice_left(&self) -> u32 {
+    pub(crate) fn rice_left(&self) -> u32 {
         let verdict = Verdict::try_from(self.answer(&Query::Check(rice(7, 1).0)));
         verdict.unwrap().remaining
     }
@@ -234,19 +234,19 @@ impl Shard {
         self.apply(command).try_into().unwrap()
     }
 
-    fn uploaded(&mut self, command: CommandBody) -> SlipOutcome {
+    pub(crate) fn uploaded(&mut self, command: CommandBody) -> SlipOutcome {
         self.apply(command).try_into().unwrap()
     }
 
     /// What site 1 has handed over of each product, by its stock.
-    fn handed_over(&mut self) -> Vec<u64> {
+    pub(crate) fn handed_over(&mut self) -> Vec<u64> {
         self.settle();
         self.verified_units();
         let stock = self.audit().stock.into_iter();
         stock.map(|it| it.stock.sold - it.stock.voided).collect()
     }
 
-    fn today(&self) -> DayCounts {
+    pub(crate) fn today(&self) -> DayCounts {
         let (program, page) = (mask(), first_page(10));
         let query = Query::Daily {
             program,
@@ -410,72 +410,87 @@ fn a_site_that_sells_out_is_counted_once_a_day() {
 
 #[test]
 fn erased_sales_count_until_their_window_ends_and_then_leave_nothing() {
-    let mut shard = Shard::extended();
-    for week in 0..10 {
-        let verdict = shard.decide(Order::of(7, &[("rice", 9000), ("oil", 2)]).sale(week));
-        assert_eq!(verdict.denied, None);
-        shard.pass_days(7);
-    }
-    shard.pass_days(100);
-    let stored = |shard: &Shard| {
-        let record = &shard.rows[&quorate_core::keys::citizen(&citizen(7), &mask())];
-        quorate_core::codec::decode::<quorate_core::ledger::CitizenRecord>(record).unwrap()
-    };
-    assert_eq!(
-        (stored(&shard).sales.len(), stored(&shard).totals.len()),
-        (0, 20)
-    );
-    let denied = shard.decide(rice(7, 1).sale(10));
-    let midnight_ms = MONDAY_MS + 2 * DAY_MS;
-    assert_eq!(denied.next_eligible_ms, Some(midnight_ms + 365 * DAY_MS));
-    shard.pass_days(365 - 170);
-    assert_eq!(shard.rice_left(), 10_000);
-    shard.pass_days(120);
-    assert_eq!(stored(&shard).totals, []);
-    assert_eq!(shard.handed_over(), [20, 90_000]);
+    also_by(ClusterVersion::FIFTH, || {
+        let mut shard = Shard::extended();
+        for week in 0..10 {
+            let verdict = shard.decide(Order::of(7, &[("rice", 9000), ("oil", 2)]).sale(week));
+            assert_eq!(verdict.denied, None);
+            shard.pass_days(7);
+        }
+        shard.pass_days(100);
+        let stored = |shard: &Shard| {
+            let record = &shard.rows[&quorate_core::keys::citizen(&citizen(7), &mask())];
+            quorate_core::codec::decode::<quorate_core::ledger::CitizenRecord>(record).unwrap()
+        };
+        assert_eq!(stored(&shard).sales, []);
+        let denied = shard.decide(rice(7, 1).sale(10));
+        let midnight_ms = MONDAY_MS + 2 * DAY_MS;
+        assert_eq!(denied.next_eligible_ms, Some(midnight_ms + 365 * DAY_MS));
+        shard.pass_days(365 - 170);
+        assert_eq!(shard.rice_left(), 10_000);
+        shard.pass_days(120);
+        assert_eq!(
+            (stored(&shard).totals, stored(&shard).usage),
+            (Vec::new(), None)
+        );
+        assert_eq!(shard.handed_over(), [20, 90_000]);
+    });
 }
 
 #[test]
 fn a_row_that_entitles_to_nothing_is_erased_but_its_block_stays() {
-    let stored = |shard: &Shard, who| {
-        let key = quorate_core::keys::citizen(&citizen(who), &mask());
-        let record = quorate_core::codec::decode(shard.rows.get(&key)?);
-        let record: quorate_core::ledger::CitizenRecord = record.unwrap();
-        Some(*record.row.unwrap())
-    };
-    let ending = |who, until, has_successor: bool| {
-        let entitlement = entitlement("small", 1, Some(until));
-        CommandBody::SetRegisterRow(SetRegisterRow {
-            citizen: citizen(who),
-            program: mask(),
-            entitlement: Entitlement {
-                then: entitlement.then.filter(|_| has_successor),
-                ..entitlement
-            },
-            dated_ms: None,
-        })
-    };
-    let mut shard = Shard::extended();
-    shard.batch(vec![
-        register(1, "other", 1),
-        register(2, "other", 1),
-        block(2, 1),
-        ending(3, "2019-12-31", false),
-        ending(4, "2019-12-31", true),
-        ending(5, "2099-12-31", false),
-        register(6, "other", 2),
-    ]);
-    let rows = |shard: &Shard| [1, 2, 3, 4, 5, 6, 7].map(|who| stored(shard, who));
-    let mut expected = rows(&shard);
-    shard.pass_days(69);
-    assert_eq!(rows(&shard), expected);
-    shard.pass_days(3);
-    let block = quorate_proto::register::RegisterRow {
-        card_serial: 1,
-        ..Default::default()
-    };
-    expected[..3].copy_from_slice(&[None, Some(block), None]);
-    assert_eq!(rows(&shard), expected);
+    also_by(ClusterVersion::FIFTH, || {
+        let stored = |shard: &Shard, who| {
+            let key = quorate_core::keys::citizen(&citizen(who), &mask());
+            let record = quorate_core::codec::decode(shard.rows.get(&key)?);
+            let record: quorate_core::ledger::CitizenRecord = record.unwrap();
+            Some(*record.row.unwrap())
+        };
+        let ending = |who, until, has_successor: bool| {
+            let entitlement = entitlement("small", 1, Some(until));
+            CommandBody::SetRegisterRow(SetRegisterRow {
+                citizen: citizen(who),
+                program: mask(),
+                entitlement: Entitlement {
+                    then: entitlement.then.filter(|_| has_successor),
+                    ..entitlement
+                },
+                dated_ms: None,
+            })
+        };
+        let mut shard = Shard::extended();
+        shard.batch(vec![
+            register(1, "other", 1),
+            register(2, "other", 1),
+            block(2, 1),
+            ending(3, "2019-12-31", false),
+            ending(4, "2019-12-31", true),
+            ending(5, "2099-12-31", false),
+            register(6, "other", 2),
+        ]);
+        let rows = |shard: &Shard| [1, 2, 3, 4, 5, 6, 7].map(|who| stored(shard, who));
+        let mut expected = rows(&shard);
+        shard.pass_days(69);
+        assert_eq!(rows(&shard), expected);
+        shard.pass_days(3);
+        let block = quorate_proto::register::RegisterRow {
+            card_serial: 1,
+            ..Default::default()
+        };
+        expected[..3].copy_from_slice(&[None, Some(block), None]);
+        if is_latest() {
+            // The date of a correction stays, so that no older file undoes it. The size of a household goes.
+            for (index, card_serial) in [(0, 0), (1, 1), (2, 0), (5, 0)] {
+                let dated_ms = Some(NINE_MS);
+                expected[index] = Some(quorate_proto::register::RegisterRow {
+                    dated_ms,
+                    card_serial,
+                    ..block
+                });
+            }
+        }
+        assert_eq!(rows(&shard), expected);
+    });
 }
 
 #[test]

@@ -1,31 +1,23 @@
-//! Samples of the fifth cluster version: one story that uses every new field, with all that it logs, answers and stores.
+//! The story of the fifth cluster version.
 
-use quorate_core::{codec, version::Logged as _};
+use quorate_core::version::Logged as _;
 use quorate_proto::{
-    command::{Batch, CommandBody, DeliverStock},
-    encoding,
+    command::{CommandBody, DeliverStock},
     ids::ClusterVersion,
-    outcome::Outcome,
-    query::{Answer, Query},
+    query::Query,
     register::ImportRegisterRows,
     stock::{StockChange, StockChangeKind},
 };
 
 use crate::{
-    common::{CLAIMS, NINE_MS, SHARD, Shard, citizen, command, mask, request, site_code, void},
+    common::{CLAIMS, NINE_MS, SHARD, Shard, citizen, mask, request, site_code, use_version, void},
     extended::{self, Order, block, entitlement, register, settle},
+    story::Story,
 };
 
-pub(crate) struct Story {
-    pub(crate) commands: Vec<CommandBody>,
-    pub(crate) outcomes: Vec<Outcome>,
-    pub(crate) queries: Vec<Query>,
-    pub(crate) answers: Vec<Answer>,
-    shard: Shard,
-}
-
 impl Story {
-    pub(crate) fn told() -> Self {
+    pub(crate) fn of_fifth() -> Self {
+        use_version(ClusterVersion::FIFTH);
         let mut shard = Shard::extended();
         let mut commands = vec![
             CommandBody::PutProgram(extended::program().with_version(2)),
@@ -79,46 +71,11 @@ impl Story {
             shard,
         }
     }
-
-    /// With the rows of the shard, now and after the sales were erased.
-    pub(crate) fn encoded(mut self) -> Vec<(&'static str, Vec<u8>)> {
-        let mut values = Vec::new();
-        values.extend(self.batches().map(|it| ("batch", codec::encode(&it))));
-        values.extend(
-            self.outcomes
-                .iter()
-                .map(|it| ("outcome", encoding::encode(it))),
-        );
-        values.extend(
-            self.queries
-                .iter()
-                .map(|it| ("query", encoding::encode(it))),
-        );
-        values.extend(
-            self.answers
-                .iter()
-                .map(|it| ("answer", encoding::encode(it))),
-        );
-        for (key, value) in self.shard.rows.clone() {
-            values.extend([("key", key), ("value", value)]);
-        }
-        self.shard.pass_days(90);
-        let record = &self.shard.rows[&quorate_core::keys::citizen(&citizen(1), &mask())];
-        values.push(("citizen-with-totals", record.clone()));
-        values
-    }
-
-    fn batches(&self) -> impl Iterator<Item = Batch> {
-        self.commands.iter().map(|body| Batch {
-            time_ms: NINE_MS,
-            commands: vec![command(body.clone())],
-        })
-    }
 }
 
 #[test]
 fn what_the_fourth_version_cannot_decode_needs_the_fifth() {
-    for batch in Story::told().batches() {
+    for batch in Story::of_fifth().batches() {
         if !matches!(batch.commands[0].body, CommandBody::VoidSale(_)) {
             assert_eq!(batch.since(), ClusterVersion::FIFTH, "{batch:?}");
         }

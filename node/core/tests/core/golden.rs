@@ -18,6 +18,7 @@ use quorate_proto::{
 use crate::{
     common::{NINE_MS, citizen, mask, request, site_code, site_key},
     samples,
+    story::Story,
 };
 
 /// Environment variable: if it is set, the files are written instead of compared.
@@ -190,7 +191,12 @@ fn values_of_the_fourth_version_are_unchanged() {
 
 #[test]
 fn values_of_the_fifth_version_are_unchanged() {
-    check("values-fifth.hex", &crate::fifth::Story::told().encoded());
+    check("values-fifth.hex", &Story::of_fifth().encoded());
+}
+
+#[test]
+fn values_of_the_sixth_version_are_unchanged() {
+    check("values-sixth.hex", &Story::of_sixth().encoded());
 }
 
 #[test]

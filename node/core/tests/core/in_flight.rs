@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 
 use crate::common::{
-    DAY_MS, MONDAY_MS, NINE_MS, Rows, SHARD, Shard, profile, program, recorded, request, rule,
-    run_random, sale, slip, void, voided,
+    DAY_MS, MONDAY_MS, NINE_MS, Rows, SHARD, Shard, also_by, is_latest, profile, program, recorded,
+    request, rule, run_random, sale, slip, void, voided,
 };
 use proptest::{
     collection::vec,
@@ -15,7 +15,7 @@ use proptest::{
 use quorate_core::{StateReader as _, keys};
 use quorate_proto::{
     command::CommandBody,
-    ids::{RuleId, ShardId},
+    ids::{ClusterVersion, RuleId, ShardId},
     outcome::Outcome,
     program::{Rule, RuleState},
     ring::RingRange,
@@ -260,7 +260,8 @@ impl World {
                 assert_eq!(verdict.limit, request.plan.limit(&named));
             }
             (CommandBody::RecordSlip(command), Outcome::Slip(_)) => {
-                if first.is_none() {
+                // The latest version goes by the plan of the slip's own time, which the simulation of years checks.
+                if first.is_none() && !is_latest() {
                     let named = request.plan.at(command.sold_at_ms.min(self.shard.now_ms));
                     self.slips.push((request.id, request.who, named));
                 }
@@ -314,10 +315,12 @@ fn run(batches: &[(i64, bool, Vec<Action>)]) {
 
 #[test]
 fn every_verdict_names_the_rule_in_force_at_its_time() {
-    let actions = vec(action(), 1..10);
-    let pause = prop_oneof![6 => 0..6i64, 1 => 0..DAY_MS];
-    let case = vec((pause, any::<bool>(), actions), 1..12);
-    run_random([(41, 1500), (42, 1500)], &case, |batches| run(batches));
+    also_by(ClusterVersion::FIFTH, || {
+        let actions = vec(action(), 1..10);
+        let pause = prop_oneof![6 => 0..6i64, 1 => 0..DAY_MS];
+        let case = vec((pause, any::<bool>(), actions), 1..12);
+        run_random([(41, 750), (42, 750)], &case, |batches| run(batches));
+    });
 }
 
 /// Selling and voiding in one millisecond stamps each sale a little later than now, possibly after the next rule has

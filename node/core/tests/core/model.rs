@@ -4,13 +4,15 @@
 use std::collections::BTreeMap;
 
 use crate::common::{
-    DAY_MS, MONDAY_MS, Shard, error_kind, recorded, request, run_random, sale, void, voided,
+    DAY_MS, MONDAY_MS, Shard, also_by, error_kind, is_latest, recorded, request, run_random, sale,
+    void, voided,
 };
 use proptest::{
     collection::vec,
     prelude::{Just, Strategy, prop_oneof},
 };
 use quorate_proto::{
+    ids::ClusterVersion,
     ids::RequestId,
     outcome::{CommandErrorKind, Outcome},
     sale::{Sale, VoidRefusal},
@@ -55,6 +57,8 @@ struct Model {
     sales: Vec<Sold>,
     /// Request → since when it is remembered, content, answer.
     answers: BTreeMap<u64, (i64, String, Outcome)>,
+    /// A request and a site → when that site undid it, although it was not granted.
+    undone_early: BTreeMap<(u64, u64), i64>,
 }
 
 impl Model {
@@ -75,6 +79,12 @@ impl Model {
         self.answers
             .get(&id)
             .filter(|(at, ..)| now - at < RETENTION_MS)
+    }
+
+    fn was_undone_early(&self, id: u64, site: u64, now: i64) -> bool {
+        self.undone_early
+            .get(&(id, site))
+            .is_some_and(|at| now - at < RETENTION_MS)
     }
 
     /// The index of the sale, or why it cannot be undone.
@@ -182,6 +192,17 @@ fn is_repeat(model: &Model, outcome: &Outcome, id: u64, content: &str, now: i64)
     let repeat = match answer.clone() {
         Outcome::Record(mut record) => {
             record.repeated = true;
+            // The latest version erases an expired sale when its request id is used again.
+            let is_reused = |old: &Sale| {
+                model
+                    .sales
+                    .iter()
+                    .any(|it| request(it.id) == old.request_id && it.at > old.sold_at_ms)
+            };
+            record
+                .verdict
+                .sales
+                .retain(|it| !(is_latest() && is_reused(it)));
             if record.verdict.denied.is_none() {
                 let mut sales = model.sales.iter();
                 record.undone_at_ms = sales
@@ -204,6 +225,9 @@ fn compare_sale(model: &mut Model, outcome: Outcome, id: u64, quantity: u32, sit
     let content = format!("sale of {quantity} at {site}");
     if is_repeat(model, &outcome, id, &content, now) {
         return;
+    }
+    if model.was_undone_early(id, site, now) {
+        return assert_eq!(error_kind(&outcome), CommandErrorKind::RequestIdConflict);
     }
     let record = recorded(outcome.clone());
     let (verdict, at) = (&record.verdict, near(record.verdict.decided_at_ms, now));
@@ -255,6 +279,11 @@ fn compare_void(model: &mut Model, outcome: Outcome, id: u64, sale: u64, site: u
     );
     if expected != Err(VoidRefusal::SaleNotFound) {
         model.answers.insert(id, (at, content, outcome));
+    } else if is_latest() && !model.was_undone_early(sale, site, now) {
+        let names_a_void = matches!(model.answered(sale, now), Some((.., Outcome::Void(_))));
+        if !names_a_void {
+            model.undone_early.insert((sale, site), at);
+        }
     }
 }
 
@@ -311,6 +340,8 @@ fn near(at: i64, now: i64) -> i64 {
 
 #[test]
 fn random_histories_agree_with_the_model() {
-    let history = vec((pause(), vec(action(), 1..6)), 1..20);
-    run_random([(1, 3000), (2, 3000)], &history, |batches| run(batches));
+    also_by(ClusterVersion::FIRST, || {
+        let history = vec((pause(), vec(action(), 1..6)), 1..20);
+        run_random([(1, 1500), (2, 1500)], &history, |batches| run(batches));
+    });
 }

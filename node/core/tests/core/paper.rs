@@ -6,14 +6,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::common::{
-    DAY_MS, MONDAY_MS, NINE_MS, Shard, correct, recorded, request, run_random, sale, site, slip,
-    void, voided,
+    DAY_MS, MONDAY_MS, NINE_MS, Shard, also_by, correct, is_latest, recorded, request, run_random,
+    sale, site, slip, void, voided,
 };
 use proptest::{
     collection::vec,
     prelude::{Just, Strategy, any, prop_oneof},
 };
 use quorate_proto::{
+    ids::ClusterVersion,
     outcome::SlipResult,
     sale::{DenialReason, SlipRejection, VoidRefusal},
     stock::OutboxKind,
@@ -141,7 +142,9 @@ impl Model {
     }
 
     fn units(&self, who: u64, at_ms: i64, now_ms: i64) -> u32 {
-        let live = self.remembered(who, now_ms).filter(|sold| !sold.voided);
+        // Earlier versions count only the sales whose requests they remember.
+        let counted = self.remembered(who, if is_latest() { 0 } else { now_ms });
+        let live = counted.filter(|sold| !sold.voided);
         live.filter(|sold| week(sold.paper.sold_at_ms) == week(at_ms))
             .map(|sold| sold.paper.quantity)
             .sum()
@@ -376,8 +379,10 @@ fn run(slips: &[Paper], actions: &[Action]) {
 
 #[test]
 fn every_slip_is_recorded_exactly_once() {
-    let case = (vec(paper(), SLIPS as usize), vec(action(), 1..40));
-    run_random([(31, 2000), (32, 2000)], &case, |(slips, actions)| {
-        run(slips, actions);
+    also_by(ClusterVersion::FIRST, || {
+        let case = (vec(paper(), SLIPS as usize), vec(action(), 1..40));
+        run_random([(31, 1000), (32, 1000)], &case, |(slips, actions)| {
+            run(slips, actions);
+        });
     });
 }

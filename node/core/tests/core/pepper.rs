@@ -6,20 +6,21 @@ use proptest::collection::vec;
 use quorate_core::{keys::StateKind, limits};
 use quorate_proto::{
     command::{CommandBody, CopyRecord, UnlistSlip},
-    ids::{CitizenKey, PepperEpoch},
+    ids::{CitizenKey, ClusterVersion, PepperEpoch},
     outcome::{
         CommandErrorKind::{NotCopied, WrongPepper},
         CopyOutcome, Outcome,
     },
     pepper::Peppers,
     query::{Answer, Page, Query, TimeRange},
-    sale::Sale,
+    sale::{Confirmation, Sale},
 };
 
 use crate::{
     common::{
-        DAY_MS, MONDAY_MS, NINE_MS, SHARD, Shard, citizen, correct, error_kind, first_page, mask,
-        peppers, request, review, rule, run_random, sale, sale_request, slip, void,
+        DAY_MS, MONDAY_MS, NINE_MS, SHARD, Shard, also_by, citizen, correct, error_kind,
+        first_page, is_latest, mask, peppers, request, review, rule, run_random, sale,
+        sale_request, slip, use_version, void,
     },
     restore::{Cluster, rows_of},
 };
@@ -123,6 +124,11 @@ impl Shard {
             })
             .try_into()
             .unwrap();
+        // The copy of a slip that awaits confirmation expires. The report still lists the original.
+        let expired_ms = self.now_ms - limits::RETENTION_MS;
+        sales.retain(|it| {
+            it.confirmation != Some(Confirmation::Awaited) || it.recorded_at_ms > expired_ms
+        });
         sales.iter_mut().for_each(|sale| sale.copied = None);
         sales
     }
@@ -153,34 +159,39 @@ fn assert_same(shard: &mut Shard, plain: &mut Shard) {
 
 #[test]
 fn no_answer_and_no_sum_depends_on_the_pepper() {
-    let steps = vec((0..12u8, 0..PEOPLE, 0..4u64, 1..4u32), 1..80);
-    run_random([(1, 50), (2, 50)], &steps, |steps| {
-        let (mut shard, mut plain) = (Shard::new(4, 2), Shard::new(4, 2));
-        for &(kind, who, id, quantity) in steps {
-            let id = id + 20 * who;
-            let command = match kind {
-                0..=2 => sale(id, who, quantity, 1),
-                3..=4 => CommandBody::RecordSlip(slip(id, who, quantity, plain.now_ms)),
-                5..=6 => void(id + u64::from(quantity) * 4, who, id, 1),
-                7 => correct(id + 16, who, id),
-                8 => review(id, who, quantity > 1),
-                _ => {
-                    match (kind, shard.facts().peppers.and_then(|it| it.previous)) {
-                        (9, None) => shard.replace_pepper(),
-                        (9, Some(_)) if quantity == 1 => shard.retire_pepper(),
-                        _ => shard.now_ms += DAY_MS / 2,
+    also_by(ClusterVersion::FIRST, || {
+        let steps = vec((0..12u8, 0..PEOPLE, 0..4u64, 1..4u32), 1..80);
+        run_random([(1, 30), (2, 30)], &steps, |steps| {
+            let (mut shard, mut plain) = (Shard::new(4, 2), Shard::new(4, 2));
+            for &(kind, who, id, quantity) in steps {
+                let id = id + 20 * who;
+                let command = match kind {
+                    0..=2 => sale(id, who, quantity, 1),
+                    3..=4 => CommandBody::RecordSlip(slip(id, who, quantity, plain.now_ms)),
+                    5..=6 => void(id + u64::from(quantity) * 4, who, id, 1),
+                    7 => correct(id + 16, who, id),
+                    // Later, the latest version needs the original of the slip, or its site.
+                    8 if !is_latest() || plain.now_ms < NINE_MS + limits::RETENTION_MS => {
+                        review(id, who, quantity > 1)
                     }
-                    plain.now_ms = shard.now_ms;
-                    CommandBody::Checkpoint { id }
-                }
-            };
-            let outcome = match command {
-                CommandBody::Checkpoint { .. } => shard.apply(command.clone()),
-                _ => shard.apply_about(who, command.clone()),
-            };
-            assert_eq!(outcome, plain.apply(command));
-        }
-        assert_same(&mut shard, &mut plain);
+                    _ => {
+                        match (kind, shard.facts().peppers.and_then(|it| it.previous)) {
+                            (9, None) => shard.replace_pepper(),
+                            (9, Some(_)) if quantity == 1 => shard.retire_pepper(),
+                            _ => shard.now_ms += DAY_MS / 2,
+                        }
+                        plain.now_ms = shard.now_ms;
+                        CommandBody::Checkpoint { id }
+                    }
+                };
+                let outcome = match command {
+                    CommandBody::Checkpoint { .. } => shard.apply(command.clone()),
+                    _ => shard.apply_about(who, command.clone()),
+                };
+                assert_eq!(outcome, plain.apply(command));
+            }
+            assert_same(&mut shard, &mut plain);
+        });
     });
 }
 
@@ -249,6 +260,7 @@ fn a_large_record_is_used_only_when_all_its_pages_are_copied() {
 
 #[test]
 fn nothing_is_left_under_a_retired_pepper() {
+    use_version(ClusterVersion::FIRST);
     let (_, mut shard) = partly_copied();
     shard.retire_pepper();
     let old = key(1, 1).position().get().to_be_bytes();
@@ -273,6 +285,7 @@ fn nothing_is_left_under_a_retired_pepper() {
 
 #[test]
 fn a_copy_waits_for_the_rules_that_it_names() {
+    use_version(ClusterVersion::FIRST);
     let mut old = Shard::with_rules(&[rule("r1", MONDAY_MS, 4, 2), rule("r2", NINE_MS, 4, 2)]);
     old.sell(1, 1, 1);
     old.replace_pepper();

@@ -3,7 +3,7 @@
 use quorate_core::ledger::{self, RefillPlan};
 use quorate_proto::{
     command::{Command, CommandBody, DeliverStock},
-    ids::{Epoch, ShardId},
+    ids::{ClusterVersion, Epoch, ShardId},
     limits::REPAIR_STEP,
     outcome::{CommandErrorKind, Outcome},
     query::{Answer, Query},
@@ -30,7 +30,7 @@ fn deliver(source: &Shard, target: &mut Shard) -> u64 {
         source: SHARD,
         through: rows.last().unwrap().seq,
         rows,
-        repairs: None,
+        repairs: source.facts().repairs_of_deliveries(),
     };
     assert_eq!(
         target.apply(CommandBody::DeliverStock(delivery)),
@@ -41,27 +41,30 @@ fn deliver(source: &Shard, target: &mut Shard) -> u64 {
 
 #[test]
 fn a_site_counts_each_sale_once_although_the_source_has_lost_rows() {
-    let (mut lost, mut sites) = (Shard::new(2, 2), Shard::new(2, 2));
-    lost.sell(1, 1, 1);
-    lost.sell(2, 2, 1);
-    let mut left = lost.clone();
-    lost.sell(3, 3, 1);
-    lost.sell(4, 4, 1);
-    assert_eq!(deliver(&lost, &mut sites), 4);
+    also_by(ClusterVersion::FIFTH, || {
+        let (mut lost, mut sites) = (Shard::new(2, 2), Shard::new(2, 2));
+        lost.sell(1, 1, 1);
+        lost.sell(2, 2, 1);
+        let mut left = lost.clone();
+        lost.sell(3, 3, 1);
+        lost.sell(4, 4, 1);
+        assert_eq!(deliver(&lost, &mut sites), 4);
 
-    // The second sale was in the log, but not known to be committed.
-    left.apply(reopen(RingRange::FULL, Some(1)));
-    left.sell(5, 5, 1);
-    assert_eq!(deliver(&left, &mut sites), 5);
-    left.sell(3, 3, 1);
-    assert_eq!(deliver(&left, &mut sites), 5, "a lost sale was sent again");
+        // The second sale was in the log, but not known to be committed.
+        left.apply(reopen(RingRange::FULL, Some(1)));
+        left.apply(CommandBody::RewindOutbox { repairs: 1 });
+        left.sell(5, 5, 1);
+        assert_eq!(deliver(&left, &mut sites), 5);
+        left.sell(3, 3, 1);
+        assert_eq!(deliver(&left, &mut sites), 5, "a lost sale was sent again");
 
-    let of_old_epoch = Command {
-        epoch: Epoch(1),
-        body: sale(6, 6, 1, 1),
-    };
-    let refused = left.commands(vec![of_old_epoch]);
-    assert_eq!(error_kind(&refused[0]), CommandErrorKind::WrongShard);
+        let of_old_epoch = Command {
+            epoch: Epoch(1),
+            body: sale(6, 6, 1, 1),
+        };
+        let refused = left.commands(vec![of_old_epoch]);
+        assert_eq!(error_kind(&refused[0]), CommandErrorKind::WrongShard);
+    });
 }
 
 #[test]

@@ -1,9 +1,12 @@
 //! Repeated requests: what is remembered, for how long, and how much of it.
 
-use crate::common::{DAY_MS, MONDAY_MS, NINE_MS, Shard, error_kind, recorded, sale, void};
+use crate::common::{
+    DAY_MS, MONDAY_MS, NINE_MS, Shard, error_kind, recorded, sale, use_version, void,
+};
 use quorate_core::limits;
 use quorate_proto::{
     command::CommandBody,
+    ids::ClusterVersion,
     outcome::{CommandErrorKind, Outcome, RecordOutcome},
     sale::{DenialReason, Sale, VoidRefusal},
 };
@@ -118,6 +121,7 @@ fn a_request_id_with_other_content_is_a_conflict_and_writes_nothing() {
 
 #[test]
 fn after_the_retention_time_a_request_is_new_and_old_sales_are_dropped() {
+    use_version(ClusterVersion::FIRST);
     let mut shard = Shard::new(2, 2);
     shard.sell(1, 7, 2);
     shard.now_ms = NINE_MS + limits::RETENTION_MS - 1;
@@ -148,6 +152,7 @@ fn after_the_retention_time_a_request_is_new_and_old_sales_are_dropped() {
 
 #[test]
 fn a_repeated_answer_still_lists_an_expired_sale() {
+    use_version(ClusterVersion::FIRST);
     let mut shard = Shard::new(2, 2);
     shard.now_ms = MONDAY_MS;
     shard.sell(1, 7, 1);

@@ -2,12 +2,12 @@
 
 use crate::common::{
     DAY_MS, EPOCH, MONDAY_MS, NINE_MS, SHARD, Shard, error_kind, mask, program, record_sale,
-    recorded, request, rule, sale, sale_request, site_code, void, voided,
+    recorded, request, rule, sale, sale_request, site_code, use_version, void, voided,
 };
 use quorate_core::ledger;
 use quorate_proto::{
     command::{Command, CommandBody},
-    ids::{Epoch, RuleId},
+    ids::{ClusterVersion, Epoch, RuleId},
     outcome::CommandErrorKind,
     sale::{DenialReason, SaleRequest, VoidRefusal, Window},
     stock::OutboxKind,
@@ -234,6 +234,7 @@ fn time_never_runs_backwards() {
 
 #[test]
 fn a_program_is_replaced_only_by_a_newer_version_that_may_succeed_it() {
+    use_version(ClusterVersion::FIRST);
     let mut shard = Shard::new(2, 2);
     let newer = [rule("r1", MONDAY_MS, 2, 2), rule("r2", NINE_MS, 5, 5)];
     shard.apply(CommandBody::PutProgram(program(&newer, 1)));

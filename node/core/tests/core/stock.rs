@@ -2,7 +2,7 @@
 
 use crate::common::{
     DAY_MS, NINE_MS, Shard, adopt, device_id, error_kind, first_page, mask, profile, request,
-    site_code, site_key,
+    site_code, site_key, use_version,
 };
 use quorate_core::{
     codec, keys,
@@ -11,7 +11,7 @@ use quorate_core::{
 };
 use quorate_proto::{
     command::{CommandBody, DeliverStock, PutDevice, SetClockBack},
-    ids::{DeviceId, ProductId, ShardId, SiteKey},
+    ids::{ClusterVersion, DeviceId, ProductId, ShardId, SiteKey},
     outcome::{CommandErrorKind, Outcome, PutDeviceOutcome, StockOutcome},
     query::{Answer, Page, PageRequest, Query, StockAnswer, TimeRange},
     ring::{RingRange, even_split},
@@ -415,6 +415,7 @@ fn the_sales_of_a_site_are_listed_for_two_days() {
 
 #[test]
 fn paper_sales_over_the_ration_are_listed_for_twice_the_retention_time() {
+    use_version(ClusterVersion::FIRST);
     let mut shard = shard();
     let over = |seq: u64, at_site: u64, at_ms: i64| {
         let mut over = row(seq, at_site, seq as u32, OutboxKind::Sold, at_ms);

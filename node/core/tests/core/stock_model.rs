@@ -428,9 +428,7 @@ fn run(actions: &[Action], fault: InjectedFault) -> Result<(), String> {
         let rows = &world.shards[&source];
         let (summary, audit) = checkpoint::summarize(rows, ShardId(source)).unwrap();
         assert!(audit.rows.is_empty());
-        let totals = &summary.totals;
-        let written = totals.grants + totals.slips + totals.voids;
-        assert_eq!(summary.records.outbox_rows, written);
+        assert_eq!(summary.records.outbox_rows, summary.totals.outbox_rows());
     }
     world.check()
 }

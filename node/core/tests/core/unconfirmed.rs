@@ -2,11 +2,12 @@
 
 use crate::common::{
     NINE_MS, Shard, adopt, correct, correction, error_kind, first_page, recorded, request, review,
-    sale, site_code, slip, voided,
+    sale, site_code, slip, use_version, voided,
 };
 use quorate_core::limits;
 use quorate_proto::{
     command::CommandBody,
+    ids::ClusterVersion,
     outcome::{CommandErrorKind, Outcome, SlipOutcome, SlipResult},
     query::{Answer, PageRequest, Query, TimeRange},
     ring::even_split,
@@ -139,6 +140,7 @@ fn a_rejected_slip_never_counts_unless_it_is_confirmed_after_all() {
 
 #[test]
 fn only_a_slip_that_awaits_confirmation_can_be_reviewed() {
+    use_version(ClusterVersion::FIRST);
     let mut shard = Shard::new(2, 2);
     shard.sell(1, 7, 1);
     let before = shard.sales(7);

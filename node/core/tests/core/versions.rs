@@ -8,13 +8,14 @@ use quorate_proto::{
 };
 
 use crate::{
-    common::{DAY_MS, MONDAY_MS, Shard, command, program, rule},
+    common::{DAY_MS, MONDAY_MS, Shard, command, program, rule, use_version},
     samples,
 };
 
 /// A new leader may not know yet that the version has risen.
 #[test]
 fn the_version_of_a_shard_never_falls() {
+    use_version(ClusterVersion::FIRST);
     let mut shard = Shard::new(2, 2);
     for (of_entry, of_shard) in [(1, 1), (2, 2), (1, 2), (3, 3)] {
         shard.enter(ClusterVersion(of_entry));
@@ -43,7 +44,6 @@ fn what_the_first_version_cannot_decode_needs_the_second() {
 #[test]
 fn a_person_whose_record_names_a_dropped_rule_buys_by_the_new_one() {
     let mut shard = Shard::new(2, 2);
-    shard.enter(ClusterVersion::SECOND);
     shard.sell(1, 7, 2);
     shard.now_ms += limits::ENDED_RULE_KEPT_MS + 14 * DAY_MS;
     let without_first = program(&[rule("r2", MONDAY_MS + 7 * DAY_MS, 3, 3)], 3);

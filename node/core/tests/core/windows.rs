@@ -3,7 +3,8 @@
 //! tries every midnight and every rule to find the next possible sale.
 
 use crate::common::{
-    CLAIMS, DAY_MS, MONDAY_MS, Shard, error_kind, recorded, request, rule, run_random, sale,
+    CLAIMS, DAY_MS, MONDAY_MS, Shard, also_by, error_kind, recorded, request, rule, run_random,
+    sale,
 };
 use jiff::{ToSpan as _, civil::Date};
 use proptest::{
@@ -12,6 +13,7 @@ use proptest::{
     prelude::{Just, Strategy, prop_oneof},
 };
 use quorate_proto::{
+    ids::ClusterVersion,
     outcome::CommandErrorKind,
     program::{Digits, Rotation, RotationDigit, Rule, RuleState, WindowKind},
     sale::{DenialReason, Verdict},
@@ -360,9 +362,11 @@ fn run(plans: &[Plan], sales: &[(Pause, u32)]) {
 
 #[test]
 fn windows_of_every_kind_agree_with_the_model() {
-    let sales = vec((pause(), 1..=6u32), 1..24);
-    let case = (vec(plan(), 1..5), sales);
-    run_random([(21, 3000), (22, 3000)], &case, |(plans, sales)| {
-        run(plans, sales);
+    also_by(ClusterVersion::FIRST, || {
+        let sales = vec((pause(), 1..=6u32), 1..24);
+        let case = (vec(plan(), 1..5), sales);
+        run_random([(21, 1500), (22, 1500)], &case, |(plans, sales)| {
+            run(plans, sales);
+        });
     });
 }

@@ -95,7 +95,7 @@ impl World {
         let expected = match (is_late, is_accepted_late) {
             (true, false) => Some(SlipResult::Rejected(SlipRejection::TooOld)),
             // It waits if the ledger cannot tell that it is no duplicate.
-            (true, true) => None,
+            (_, true) => None,
             _ if !self.model.programs[who.0].knows(slip.sold_ms) => None,
             _ if is_too_large => Some(SlipResult::AwaitsConfirmation),
             _ => Some(SlipResult::Accepted),

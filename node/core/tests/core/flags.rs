@@ -1,0 +1,142 @@
+//! What reports say of slips and exceptions: by what held when they were sold, and after later settlements and voids.
+
+use quorate_proto::{
+    command::CommandBody,
+    outcome::SlipResult,
+    program::{Program, ProgramDraft},
+    query::{Page, Query, TimeRange},
+    sale::{DenialDetail, DenialReason},
+    site::SiteProfile,
+    stock::ListedSale,
+};
+
+use crate::{
+    common::*,
+    extended::{self, Order, block, register, rice, settle},
+};
+
+/// A product, its steps, those beyond the ration, and the reason.
+type Fault = (String, u32, u32, DenialReason, Option<DenialDetail>);
+
+impl Shard {
+    fn faults(&mut self) -> Vec<Fault> {
+        self.settle();
+        let sold = TimeRange {
+            from_ms: 0,
+            to_ms: i64::MAX,
+        };
+        let answer = self.answer(&Query::Irregular {
+            sold,
+            page: first_page(99),
+        });
+        let page = Page::<(Option<SiteProfile>, ListedSale)>::try_from(answer).unwrap();
+        let faults = page.rows.into_iter().map(|(_, ListedSale { sale, .. })| {
+            let (reason, detail) = sale.fault().unwrap();
+            (
+                sale.product.to_string(),
+                sale.quantity,
+                sale.over_by,
+                reason,
+                detail,
+            )
+        });
+        faults.collect()
+    }
+}
+
+fn over(product: &str, steps: u32, over_by: u32) -> Fault {
+    (
+        product.to_owned(),
+        steps,
+        over_by,
+        DenialReason::OverLimit,
+        None,
+    )
+}
+
+#[test]
+fn a_slip_to_a_holder_without_a_ration_is_wholly_beyond_it() {
+    let mut shard = Shard::extended();
+    let outcome = shard.uploaded(rice(99, 200_000).slip(1, NINE_MS));
+    assert_eq!(
+        (outcome.result, outcome.over_by),
+        (SlipResult::OverQuotaRecorded, 200_000)
+    );
+    let not_entitled = Some(DenialDetail::NotEntitled);
+    assert_eq!(
+        shard.faults(),
+        [(
+            "rice".to_owned(),
+            200_000,
+            200_000,
+            DenialReason::OverLimit,
+            not_entitled
+        )]
+    );
+    assert_eq!(
+        (
+            shard.today().still_over_quota(),
+            shard.today().irregular_sales
+        ),
+        (1, Some(1))
+    );
+}
+
+#[test]
+fn a_basket_is_reported_by_the_lines_that_are_at_fault() {
+    let mut shard = Shard::extended();
+    shard.uploaded(Order::of(7, &[("rice", 9000), ("oil", 5)]).slip(1, NINE_MS));
+    assert_eq!(shard.faults(), [over("oil", 5, 3)]);
+}
+
+#[test]
+fn a_slip_is_judged_by_the_class_the_card_and_the_program_of_its_time() {
+    let mut shard = Shard::extended();
+    shard.now_ms += DAY_MS;
+    let mut draft: ProgramDraft = extended::program().with_version(2).to_draft();
+    draft.rules[0].sale_quantity_max = 1;
+    let stricter = CommandBody::PutProgram(Program::new(draft).unwrap());
+    shard.batch(vec![register(7, "other", 1), block(7, 1), stricter]);
+    let lawful = shard.uploaded(rice(7, 9000).card(0).slip(1, NINE_MS));
+    assert_eq!(
+        (lawful.result, lawful.irregularity),
+        (SlipResult::Accepted, None)
+    );
+    assert_eq!(shard.faults(), []);
+
+    shard.uploaded(rice(7, 500).card(0).slip(2, shard.now_ms));
+    let blocked = (
+        DenialReason::IdSchemeNotAccepted,
+        Some(DenialDetail::CardNotValid),
+    );
+    assert_eq!(
+        shard.faults(),
+        [("rice".to_owned(), 500, 500, blocked.0, blocked.1)]
+    );
+}
+
+#[test]
+fn an_exception_is_reported_as_it_was_settled() {
+    let mut shard = Shard::extended();
+    shard.decide(rice(7, 100_000).exception("storm").or_less().sale(1));
+    assert_eq!(shard.faults(), [over("rice", 100_000, 90_000)]);
+    shard.apply(settle(2, 7, 1, &[("rice", 5000)]));
+    assert_eq!(
+        (shard.faults(), shard.today().still_over_quota()),
+        (Vec::new(), 0)
+    );
+}
+
+#[test]
+fn undoing_a_sale_clears_the_slip_that_exceeded_the_ration_beside_it() {
+    let mut shard = Shard::extended();
+    shard.decide(rice(7, 8000).sale(1));
+    shard.uploaded(rice(7, 7000).slip(2, NINE_MS));
+    shard.uploaded(rice(7, 4000).slip(3, NINE_MS));
+    assert_eq!(
+        shard.faults(),
+        [over("rice", 7000, 5000), over("rice", 4000, 4000)]
+    );
+    shard.apply(void(4, 7, 1, 1));
+    assert_eq!(shard.faults(), [over("rice", 4000, 1000)]);
+}

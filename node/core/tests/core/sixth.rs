@@ -1,0 +1,108 @@
+//! The story of the sixth cluster version.
+
+use quorate_core::{ledger, version::Logged as _};
+use quorate_proto::{
+    backup::StoredRow,
+    command::{CommandBody, DeliverStock, ReviewLargeSale},
+    ids::ClusterVersion,
+    query::{Query, TimeRange},
+    set_aside::RecordName,
+    stock::{AcceptStock, StockOffset},
+};
+
+use crate::{
+    common::*,
+    extended::{self, Order, block, register, rice, settle},
+    story::Story,
+};
+
+impl Story {
+    pub(crate) fn of_sixth() -> Self {
+        use_version(ClusterVersion::SIXTH);
+        let (mut shard, record) = (Shard::extended(), RecordName::new(citizen(1), mask()));
+        let suspend = |suspended| CommandBody::SuspendSite {
+            site_code: site_code(1),
+            suspended,
+            closed: false,
+        };
+        let mut commands = vec![
+            CommandBody::PutProgram(extended::program().with_version(2)),
+            suspend(true),
+            suspend(false),
+            register(1, "large", 2),
+            block(1, 1),
+            rice(1, 5000).or_less().sale(1),
+            Order::of(1, &[("rice", 6000), ("oil", 2)])
+                .card(0)
+                .slip(2, NINE_MS),
+            settle(3, 1, 1, &[("rice", 4500)]),
+            rice(1, 5000).or_less().sale(1),
+            rice(1, 1).exception("storm").or_less().sale(4),
+            rice(1, 1_000_001).slip(4, NINE_MS),
+            void(5, 1, 6, 1),
+        ];
+        // More than a record has room for.
+        commands.extend((10..20).map(|id| rice(1, 1).sale(id)));
+        let mut outcomes = shard.batch(commands.clone());
+        let original = StoredRow {
+            key: vec![1],
+            value: vec![2],
+        };
+        let newer = [
+            CommandBody::DeliverStock(DeliverStock {
+                source: SHARD,
+                through: shard.facts().outbox_rows,
+                rows: ledger::outbox_rows(&shard.rows, SHARD, 0, usize::MAX).unwrap(),
+                repairs: Some(1),
+            }),
+            CommandBody::AcceptStock(AcceptStock::new(
+                site_key(1),
+                "rice".parse().unwrap(),
+                StockOffset::new(3, -4),
+            )),
+            CommandBody::RebuildRecord(record),
+            CommandBody::ReviewLargeSale(ReviewLargeSale {
+                original: Some(original),
+                ..slip_review(99, 1, true)
+            }),
+        ];
+        outcomes.extend(shard.batch(newer.to_vec()));
+        commands.extend(newer);
+        shard.damage(7);
+        outcomes.push(shard.apply(rice(7, 1).sale(30)));
+        let sold = TimeRange {
+            from_ms: 0,
+            to_ms: NINE_MS + 1,
+        };
+        let queries = vec![
+            Query::Irregular {
+                sold,
+                page: first_page(9),
+            },
+            Query::SetAside(first_page(9)),
+            Query::KeptSlip {
+                record,
+                request_id: request(4),
+            },
+            Query::Device {
+                site_code: site_code(1),
+                device_id: device_id(),
+            },
+        ];
+        Self {
+            commands,
+            outcomes,
+            answers: queries.iter().map(|query| shard.answer(query)).collect(),
+            queries,
+            shard,
+        }
+    }
+}
+
+#[test]
+fn what_the_fifth_version_cannot_decode_needs_the_sixth() {
+    let versions: Vec<_> = Story::of_sixth().batches().map(|it| it.since()).collect();
+    let (older, newer) = versions.split_at(versions.len() - 4);
+    assert!(older.iter().all(|it| *it < ClusterVersion::SIXTH));
+    assert_eq!(newer, [ClusterVersion::SIXTH; 4]);
+}

@@ -1,0 +1,97 @@
+//! A few simulated years, and proof that the checks can fail. `make years` runs thousands.
+
+use quorate_years::{Check, Counts, Intent, Options, Script, run, shrink};
+
+const FIFTH: Options = Options {
+    fifth: true,
+    only: None,
+    traced: false,
+};
+
+/// Runs each seed for a year, and returns what they have done together.
+fn pass(seeds: impl Iterator<Item = u64>) -> Counts {
+    let mut counts = Counts::default();
+    for seed in seeds {
+        let run = run(&Script::new(seed, 1), Options::default());
+        if let Some((step, failure)) = run.failure {
+            panic!(
+                "step {step}: {failure}\nreplay with: make years SEED={seed} YEARS_FLAGS='--years 1'"
+            );
+        }
+        counts.add(&run.counts);
+    }
+    counts
+}
+
+#[test]
+fn the_ledger_agrees_with_the_model_for_years() {
+    let counts = pass(0..6);
+    assert!(counts.days > 5 * 365);
+    for (check, (made, skipped)) in &counts.compared {
+        assert!(
+            made > skipped,
+            "{check:?}: {made} compared, {skipped} in doubt"
+        );
+    }
+    assert_eq!(
+        counts.compared.len(),
+        <Check as clap::ValueEnum>::value_variants().len()
+    );
+    for event in [
+        "repairs",
+        "restores",
+        "splits",
+        "new peppers",
+        "updates of the time zone",
+        "upgrades",
+    ] {
+        assert!(counts.events.contains_key(event), "no {event}");
+    }
+}
+
+#[test]
+#[cfg(not(debug_assertions))]
+fn a_hundred_further_years_pass() {
+    pass(6..106);
+}
+
+#[test]
+fn the_faults_of_the_fifth_version_are_found() {
+    for check in [
+        Check::Verdict,
+        Check::Flag,
+        Check::Report,
+        Check::Repeat,
+        Check::Stock,
+        Check::KeptTooLong,
+    ] {
+        let options = Options {
+            only: Some(check),
+            ..FIFTH
+        };
+        let mut runs = (0..40).map(|seed| run(&Script::new(seed, 1), options));
+        assert!(
+            runs.any(|run| run.failure.is_some()),
+            "{check:?} never fails"
+        );
+    }
+}
+
+#[test]
+fn a_failure_shrinks_to_the_steps_that_cause_it() {
+    let options = Options {
+        only: Some(Check::Report),
+        ..FIFTH
+    };
+    let script = Script::new(0, 1);
+    let failure = run(&script, options)
+        .failure
+        .expect("a slip is not reported");
+    let shrunk = shrink(script, &failure, options, 200);
+    let intents: Vec<_> = shrunk.steps.iter().map(|step| step.intent).collect();
+    assert!(
+        intents.len() <= 3 && intents.contains(&Intent::Slip),
+        "{intents:?}"
+    );
+    assert!(run(&shrunk, options).failure.is_some());
+}

@@ -206,7 +206,9 @@ impl Case {
                 self.program
             );
             // The search for the next date is the costly part of a denial.
-            ensure!(!self.is_denied || self.history.is_new() || verdict.next_eligible_time.is_some());
+            ensure!(
+                !self.is_denied || self.history.is_new() || verdict.next_eligible_time.is_some()
+            );
         }
         Ok(())
     }

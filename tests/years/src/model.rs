@@ -80,14 +80,22 @@ impl Program {
     }
 
     /// Notes what has grown too old under today's version. A later version with longer periods does not bring it back.
-    pub(crate) fn grow_older(&mut self, now_ms: i64) {
+    pub(crate) fn grow_older(&mut self, now_ms: i64, is_early: bool) {
         let scheme = self.scheme();
-        let kept_ms = scheme.erase_after_ms();
-        let counted_ms = kept_ms
-            .min(400 * DAY_MS)
-            .max(scheme.longest_window_ms() + RETENTION_MS);
+        let (kept_ms, window_ms) = (
+            scheme.erase_after_ms(),
+            scheme.longest_window_ms() + RETENTION_MS,
+        );
         self.erasable_before_ms = self.erasable_before_ms.max(now_ms - kept_ms);
-        self.uncounted_before_ms = self.uncounted_before_ms.max(now_ms - counted_ms);
+        // An earlier cluster version keeps the sums of erased sales only for the windows that the program has.
+        let stored_from_ms = if is_early {
+            self.erasable_before_ms
+        } else {
+            now_ms - kept_ms.min(400 * DAY_MS)
+        };
+        self.uncounted_before_ms = self
+            .uncounted_before_ms
+            .max(stored_from_ms.min(now_ms - window_ms));
     }
 }
 

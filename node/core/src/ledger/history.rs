@@ -187,7 +187,15 @@ pub(crate) fn exceeded_its_rule(
         let counts = |it: &&Sale| {
             window.contains(it.sold_at_ms) && it.sold_at_ms >= window.start_ms + ZONE_SHIFT_MS
         };
-        let sales = record.sales[..=index].iter().filter(counts);
+        // A slip that was confirmed late is stored for longer than its sum.
+        let has_sum = |it: &&Sale| {
+            record
+                .usage
+                .as_ref()
+                .zip(it.day)
+                .is_none_or(|(usage, day)| usage.counts(day))
+        };
+        let sales = record.sales[..=index].iter().filter(counts).filter(has_sum);
         Viewpoint::Sale(sale).seen(sales.cloned().collect())
     };
     let Some(balance) = sale.details.as_ref().and_then(|it| it.balance.as_ref()) else {

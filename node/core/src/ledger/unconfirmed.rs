@@ -338,7 +338,7 @@ fn put_back_grant(account: &mut Account, kept: &UnconfirmedSlip) -> Option<usize
     Some(account.insert_oldest(grant))
 }
 
-/// What held at the instant of a kept slip. The record is sure to know the holder's row only during the retention time.
+/// What held at the instant of a kept slip. The record knows the holder's earlier rows only for the program's period.
 fn held(
     step: &Step<'_, '_>,
     known: &Rc<KnownProgram>,
@@ -347,7 +347,9 @@ fn held(
     at_ms: i64,
 ) -> Result<Then, CoreError> {
     let then = Then::at(step, known, &account.record, at_ms)?;
-    let row = kept.row_then.filter(|_| !account.is_recent(at_ms));
+    let row = kept
+        .row_then
+        .filter(|_| at_ms <= step.now_ms - known.program.horizons().sales_ms);
     Ok(Then {
         row: row.unwrap_or(then.row),
         ..then

@@ -124,7 +124,8 @@ impl Usage {
         }
     }
 
-    fn counts(&self, day: LocalDay) -> bool {
+    /// Whether sales of this day are still counted.
+    pub(super) fn counts(&self, day: LocalDay) -> bool {
         self.first_day.is_none_or(|first| first <= day)
     }
 

@@ -4,7 +4,7 @@
 use quorate_core::{codec, keys, ledger::CitizenRecord};
 use quorate_proto::{
     cluster::{SettingChange, SystemCommand},
-    command::CommandBody,
+    command::{CommandBody, RecordSlip},
     outcome::CommandErrorKind,
     pepper::PepperName,
     query::{Answer, Query},
@@ -16,7 +16,7 @@ use super::{SITES, START_MS, World};
 use crate::{
     cluster::failed,
     failure::{Check, Checked},
-    model::{DAY_MS, HOUR_MS, Zone},
+    model::{DAY_MS, HOUR_MS, Slip, Zone},
     script::Random,
     translate::{self, program_id},
 };
@@ -56,13 +56,13 @@ impl World {
 
     /// Lets time pass, and the shards take so many steps of their sweeps.
     pub(super) fn advance_to(&mut self, at_ms: i64, steps_max: usize) -> Checked {
-        let at_ms = at_ms.max(self.now_ms());
+        let (at_ms, is_early) = (at_ms.max(self.now_ms()), self.is_early());
         self.cluster.now_ms = at_ms;
         // The requests of the next hours may erase too.
         self.model
             .programs
             .iter_mut()
-            .for_each(|it| it.grow_older(at_ms + DAY_MS));
+            .for_each(|it| it.grow_older(at_ms + DAY_MS, is_early));
         self.cluster.sweep(steps_max)
     }
 
@@ -279,7 +279,22 @@ impl World {
         self.happen("upgrades");
         self.cluster.upgrade()?;
         let now_ms = self.now_ms();
+        let listed = self.cluster.gather::<RecordSlip>(Query::AwaitedSlips)?;
         for program in &mut self.model.programs {
+            for holder in &mut program.holders {
+                // The slip of a pump vanished when its grant expired.
+                let is_lost = |slip: &mut Slip| {
+                    listed
+                        .iter()
+                        .all(|it| it.request_id != translate::request_id(slip.number))
+                };
+                holder.decided.extend(
+                    holder
+                        .awaited
+                        .extract_if(.., is_lost)
+                        .map(|it| (it.number, now_ms)),
+                );
+            }
             // Histories begin now.
             program.unknown_spans = vec![0..now_ms; 1];
             let erasable_ms = program.erasable_before_ms;

@@ -133,9 +133,7 @@ impl World {
         }
         self.happen("changes of programs");
         let now_ms = self.now_ms();
-        let changed = &mut self.model.programs[program];
-        changed.grow_older(now_ms);
-        changed.versions.push((now_ms, scheme));
+        self.model.programs[program].versions.push((now_ms, scheme));
         self.publish(program)
     }
 
@@ -161,7 +159,7 @@ impl World {
             (self.now_ms(), self.is_early(), self.scheme(program).clone());
         self.note(|| format!("program {program} is {scheme:?}"));
         let changed = &mut self.model.programs[program];
-        changed.grow_older(now_ms);
+        changed.grow_older(now_ms + DAY_MS, is_early);
         if is_early {
             changed.unknown_spans.push(0..i64::MAX);
         }

@@ -118,7 +118,9 @@ impl World {
         self.cluster.drain()?;
 
         let sites: Vec<usize> = (0..SITES)
-            .filter(|it| loss.is_early || (loss.relays_run && lost_sites.contains(it)))
+            .filter(|it| {
+                loss.is_early || ((loss.relays_run || loss.is_entangled) && lost_sites.contains(it))
+            })
             .collect();
         self.excuse_sites(&sites, loss.began_ms)?;
         self.accept_differences()
@@ -135,7 +137,9 @@ impl World {
             }
             let has_moved =
                 kept.is_none_or(|it| (&it.settled, it.voided) != (&sale.settled, sale.voided));
-            if has_moved && !is_removed && self.chance(0.85) {
+            // A site remembers for 35 days that it has counted a slip, so a lost confirmation is given again at once.
+            let is_awaited = self.awaited(who).any(|it| it.number == sale.number);
+            if has_moved && !is_removed && (is_awaited || self.chance(0.85)) {
                 self.send_sale_again(who, sale)?;
             }
             let (now_ms, site_knows) = (self.now_ms(), !lost_sites.contains(&sale.request.site));

@@ -19,8 +19,8 @@ use crate::{
     translate,
 };
 
-/// A holder's last denials, which are certainly remembered.
-const DENIALS_KEPT: usize = 64;
+/// A holder's last denials, which are certainly remembered. Some of the ledger's 64 may have been replaced by slips.
+const DENIALS_KEPT: usize = 48;
 
 /// What a verdict says, in the model's terms: the denial, the steps granted, and those that remain.
 type Summary = (Option<Denial>, Option<u32>, u32);

@@ -29,15 +29,14 @@ use crate::{
 const MANY: u64 = (limits::SALES_KEPT_MAX + limits::SWEEP_ROWS_MAX + 1) as u64;
 
 /// The rows that name a person or a sale.
-const PERSONAL: [StateKind; 9] = [
-    StateKind::UnsoldRequest,
-    StateKind::CountedLine,
+const PERSONAL: [StateKind; 8] = [
     StateKind::Citizen,
     StateKind::OlderSale,
     StateKind::UnconfirmedSlip,
     StateKind::SiteSale,
     StateKind::OverQuotaSale,
     StateKind::StockJournal,
+    StateKind::UnsoldRequest,
     StateKind::Outbox,
 ];
 
@@ -128,7 +127,7 @@ fn with_everything() -> (Shard, u64) {
     shard.batch((10..60).map(|id| sale(id, 1, 1, 1)).collect());
     assert!(shard.count(&[StateKind::Outbox]) > 0);
     shard.settle();
-    for kind in &PERSONAL[..8] {
+    for kind in &PERSONAL[..7] {
         assert!(shard.count(&[*kind]) > 0, "{kind:?}");
     }
     (shard, 2 + MANY)

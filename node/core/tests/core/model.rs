@@ -235,6 +235,12 @@ fn compare_sale(model: &mut Model, outcome: Outcome, id: u64, quantity: u32, sit
     let mut remembered_from = at;
     if granted {
         remembered_from = near(verdict.sales[0].recorded_at_ms, now);
+        // The voids of an expired sale with the same request id are erased with it.
+        let is_of_old_sale =
+            |content: &str| is_latest() && content.starts_with(&format!("void of {id} "));
+        model
+            .answers
+            .retain(|_, (_, content, _)| !is_of_old_sale(content));
         model.sales.push(Sold {
             id,
             quantity,

@@ -13,7 +13,7 @@ use quorate_proto::{
     },
     pepper::Peppers,
     query::{Answer, Page, Query, TimeRange},
-    sale::{Confirmation, Sale},
+    sale::Sale,
 };
 
 use crate::{
@@ -124,11 +124,6 @@ impl Shard {
             })
             .try_into()
             .unwrap();
-        // The copy of a slip that awaits confirmation expires. The report still lists the original.
-        let expired_ms = self.now_ms - limits::RETENTION_MS;
-        sales.retain(|it| {
-            it.confirmation != Some(Confirmation::Awaited) || it.recorded_at_ms > expired_ms
-        });
         sales.iter_mut().for_each(|sale| sale.copied = None);
         sales
     }
@@ -170,14 +165,12 @@ fn no_answer_and_no_sum_depends_on_the_pepper() {
                     3..=4 => CommandBody::RecordSlip(slip(id, who, quantity, plain.now_ms)),
                     5..=6 => void(id + u64::from(quantity) * 4, who, id, 1),
                     7 => correct(id + 16, who, id),
-                    // Later, the latest version needs the original of the slip, or its site.
-                    8 if !is_latest() || plain.now_ms < NINE_MS + limits::RETENTION_MS => {
-                        review(id, who, quantity > 1)
-                    }
+                    8 => review(id, who, quantity > 1),
                     _ => {
                         match (kind, shard.facts().peppers.and_then(|it| it.previous)) {
                             (9, None) => shard.replace_pepper(),
-                            (9, Some(_)) if quantity == 1 => shard.retire_pepper(),
+                            // From the fourth version on, slips outlive their pepper. The simulation of years retires those peppers.
+                            (9, Some(_)) if quantity == 1 && !is_latest() => shard.retire_pepper(),
                             _ => shard.now_ms += DAY_MS / 2,
                         }
                         plain.now_ms = shard.now_ms;

@@ -49,17 +49,22 @@ impl Config {
 
     /// The next members on the way to these voters, as openraft determines them.
     fn towards(&self, goal: &Voters) -> Vec<Voters> {
-        match &self.voters[..] {
-            [only] if only == goal => vec![goal.clone()],
-            [only] => vec![only.clone(), goal.clone()],
-            sets if sets.contains(goal) => vec![goal.clone()],
-            sets => vec![sets[sets.len() - 1].clone(), goal.clone()],
+        // Whether a majority of the set and one of the goal always have a replica in common.
+        let overlaps = |set: &Voters| {
+            let shared = set.intersection(goal).count();
+            let needs = |of: &Voters| (of.len() / 2 + 1).saturating_sub(of.len() - shared);
+            needs(set) + needs(goal) > shared
+        };
+        let mut sets = self.voters.clone();
+        if sets.iter().any(overlaps) {
+            sets.clear();
         }
+        sets.push(goal.clone());
+        sets
     }
 
     fn after(&self, change: MemberChange) -> Self {
         let mut nodes = self.nodes.clone();
-        let last = &self.voters[self.voters.len() - 1];
         let voters = match change {
             MemberChange::Remove(replicas) => {
                 nodes.retain(|replica, _| !replicas.contains(replica));
@@ -67,7 +72,7 @@ impl Config {
             }
             MemberChange::Add(replica, address) => {
                 nodes.insert(replica, address);
-                self.towards(last)
+                self.voters.clone()
             }
             MemberChange::SetVoters(goal) => {
                 let voters = self.towards(&goal);
@@ -439,6 +444,7 @@ impl Model {
 
     /// Checks committed members.
     fn check(&self, config: &Config) {
+        assert!(config.voters.len() <= 2, "seed {}: {config:?}", self.seed);
         for voters in &config.voters {
             let nodes: BTreeSet<u64> = voters.iter().map(|id| config.nodes[id].0).collect();
             assert!(
@@ -469,7 +475,7 @@ impl Model {
                 .copied()
                 .filter(|id| !voters.contains(id))
                 .collect(),
-            is_joint: config.voters.len() > 1,
+            next_voters: config.voters.get(1).cloned(),
             last_index: index(leader.log.len()),
             matched: matched
                 .chain([(leader.id, index(leader.log.len()))])

@@ -143,6 +143,9 @@ pub(super) struct ViewOutdated;
 /// That step needs a majority of the old voters and one of the new voters, and cannot be taken back. So it is taken only while both
 /// answer: a replica that has caught up may be gone by now.
 ///
+/// A step that an earlier leader has left half done is ended before anything else changes. openraft would keep its old voters, which
+/// may be gone, and add a third set to the two. And all leaders, of any release, must end it in the same way.
+///
 /// # Errors
 /// The group is newer than the view. Nothing is changed; a newer view will arrive.
 pub(super) fn next_member_change(
@@ -158,23 +161,25 @@ pub(super) fn next_member_change(
         return Err(ViewOutdated);
     }
     if !voters.contains(&leader.get()) {
-        // openraft hands over the leadership of a replica without a vote.
+        // It is about to hand over its leadership.
         return Ok(None);
     }
     let placed = members_of(info.placed());
     let learners = current.learners.iter().copied();
     let unwanted: BTreeSet<u64> = learners.filter(|id| !placed.contains_key(id)).collect();
-    if !current.is_joint && !unwanted.is_empty() {
+    if !current.is_joint() && !unwanted.is_empty() {
         return Ok(Some(MemberChange::Remove(unwanted)));
     }
+    let next_voters = current.next_voters.clone();
     if let Some((replica, address)) = placed
         .iter()
         .find(|(id, _)| !current.nodes.contains_key(id))
     {
-        return Ok(Some(MemberChange::Add(*replica, *address)));
+        let add = MemberChange::Add(*replica, *address);
+        return Ok(Some(next_voters.map_or(add, MemberChange::SetVoters)));
     }
     let mut wanted = voters_of(info);
-    if voters == wanted && !current.is_joint {
+    if voters == wanted && !current.is_joint() {
         return Ok(None);
     }
     let mut gaining = current.learners.intersection(&wanted);
@@ -190,8 +195,9 @@ pub(super) fn next_member_change(
     }
     let has_majority =
         |set: &BTreeSet<u64>| 2 * set.iter().filter(|it| answers(it)).count() > set.len();
-    let is_safe = has_majority(&wanted) && (current.is_joint || has_majority(&voters));
-    Ok(is_safe.then_some(MemberChange::SetVoters(wanted)))
+    let next = next_voters.unwrap_or(wanted);
+    let is_safe = has_majority(&next) && (current.is_joint() || has_majority(&voters));
+    Ok(is_safe.then_some(MemberChange::SetVoters(next)))
 }
 
 /// To which nodes the replica `leader` on node `here` hands its shard over, the preferred ones first. None if it stays.
@@ -271,7 +277,7 @@ pub(super) fn reports(
     let formed = formed.map(|replica| SystemCommand::ShardFormed { shard, replica });
     // The group has no other members, now or later: a leader with an older view sees that it is outdated.
     let joining = info.joining.map(|joining| joining.replica.get());
-    let is_complete = !current.is_joint
+    let is_complete = !current.is_joint()
         && current.is_committed
         && current.voters() == voters_of(info)
         && current.learners.iter().all(|id| Some(*id) == joining);
@@ -305,7 +311,7 @@ pub(super) fn is_settled(
 ) -> bool {
     let is_moving = info.forming.is_some() || info.joining.is_some() || !info.refilling.is_empty();
     let has_members = current.is_committed
-        && !current.is_joint
+        && !current.is_joint()
         && current.learners.is_empty()
         && current.voters() == voters_of(info);
     let must_leave = wanted_leader(view, info.shard).is_some() || view.drained.contains(&here);
@@ -602,7 +608,7 @@ mod tests {
         assert_eq!(next(&current), Some(voters.clone()));
 
         // A leader that was deposed may have left the change half done.
-        current.is_joint = true;
+        current.next_voters = Some([1, 2, 4].into());
         assert_eq!(next(&current), Some(voters));
         current = members(&[(1, 1), (2, 2), (4, 3)], &[]);
         assert_eq!(next(&current), None);
@@ -623,13 +629,22 @@ mod tests {
     #[test]
     fn a_learner_that_is_no_longer_placed_is_removed_first() {
         let wanted = shard(1, &[(1, 1), (2, 2), (5, 3)]);
-        let mut current = members(&[(1, 1), (2, 2), (3, 3)], &[(4, 3)]);
-        let next = |current: &Members| next(&wanted, current);
+        let current = members(&[(1, 1), (2, 2), (3, 3)], &[(4, 3)]);
         let remove = MemberChange::Remove(BTreeSet::from([4]));
-        assert_eq!(next(&current), Some(remove));
-        current.is_joint = true;
-        let add = MemberChange::Add(5, MemberAddress(3));
-        assert_eq!(next(&current), Some(add), "not during a change of voters");
+        assert_eq!(next(&wanted, &current), Some(remove));
+    }
+
+    #[test]
+    fn a_change_of_voters_that_is_half_done_is_ended_first() {
+        let wanted = shard(1, &[(1, 1), (2, 2), (5, 3)]);
+        let end = MemberChange::SetVoters([1, 2, 4].into());
+        for learners in [&[][..], &[(5, 3)]] {
+            let current = Members {
+                next_voters: Some([1, 2, 4].into()),
+                ..members(&[(1, 1), (2, 2), (3, 3), (4, 3)], learners)
+            };
+            assert_eq!(next(&wanted, &current), Some(end.clone()), "{learners:?}");
+        }
     }
 
     #[test]
@@ -812,7 +827,7 @@ mod tests {
         let ready = SystemCommand::ReplicaReady { shard, replica };
         assert_eq!(reported(&info, &current), [ready]);
         info.refilling = vec![ReplicaId::new(2)];
-        current.is_joint = true;
+        current.next_voters = Some([1, 2, 3].into());
         assert_eq!(
             reported(&info, &current),
             [],
@@ -838,7 +853,7 @@ mod tests {
         assert!(!filled(&members(&[(1, 1), (2, 2), (3, 3), (4, 4)], &[])));
         assert!(!filled(&members(&[(1, 1), (2, 2), (4, 4)], &[(3, 3)])));
         assert!(!filled(&Members {
-            is_joint: true,
+            next_voters: Some(after.voters()),
             ..after.clone()
         }));
         assert!(!filled(&Members {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use openraft::EntryPayload;
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, VoteRequest, VoteResponse};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult, VoteRequest, VoteResponse};
 use quorate_core::codec;
 use quorate_proto::encoding::DecodeError;
 use quorate_proto::ids::ClusterVersion;
@@ -212,17 +212,15 @@ pub(crate) fn append_from_proto(
     })
 }
 
-/// A follower's reply to an append.
-pub(crate) type AppendResult = Result<Option<LogId>, StreamAppendError<TypeConfig>>;
-
-pub(crate) fn append_result_to_proto(result: &AppendResult) -> internal::AppendReply {
+/// A conflict is sent without openraft's hint at the follower's log. The leader finds the common part by a binary search.
+pub(crate) fn append_result_to_proto(result: &AppendResult<TypeConfig>) -> internal::AppendReply {
     use internal::append_reply::Result as Reply;
     let reply = match result {
         Ok(matched) => Reply::Matched(internal::AppendMatched {
             log_id: matched.as_ref().map(log_id_to_proto),
         }),
-        Err(StreamAppendError::Conflict(log_id)) => Reply::Conflict(log_id_to_proto(log_id)),
-        Err(StreamAppendError::HigherVote(vote)) => Reply::HigherVote(vote_to_proto(vote)),
+        Err(AppendError::Conflict { log_id, hint: _ }) => Reply::Conflict(log_id_to_proto(log_id)),
+        Err(AppendError::HigherVote(vote)) => Reply::HigherVote(vote_to_proto(vote)),
     };
     internal::AppendReply {
         result: Some(reply),
@@ -231,16 +229,15 @@ pub(crate) fn append_result_to_proto(result: &AppendResult) -> internal::AppendR
 
 pub(crate) fn append_result_from_proto(
     message: &internal::AppendReply,
-) -> Result<AppendResult, DecodeError> {
+) -> Result<AppendResult<TypeConfig>, DecodeError> {
     use internal::append_reply::Result as Reply;
     match &message.result {
         Some(Reply::Matched(matched)) => Ok(Ok(matched.log_id.as_ref().map(log_id_from_proto))),
-        Some(Reply::Conflict(log_id)) => {
-            Ok(Err(StreamAppendError::Conflict(log_id_from_proto(log_id))))
-        }
-        Some(Reply::HigherVote(vote)) => {
-            Ok(Err(StreamAppendError::HigherVote(vote_from_proto(vote))))
-        }
+        Some(Reply::Conflict(log_id)) => Ok(Err(AppendError::Conflict {
+            log_id: log_id_from_proto(log_id),
+            hint: None,
+        })),
+        Some(Reply::HigherVote(vote)) => Ok(Err(AppendError::HigherVote(vote_from_proto(vote)))),
         None => Err(DecodeError::invalid("append result", "is missing")),
     }
 }
@@ -249,16 +246,25 @@ pub(crate) fn vote_request_to_proto(request: &VoteRequest<TypeConfig>) -> intern
     internal::VoteRequest {
         vote: Some(vote_to_proto(&request.vote)),
         last_log_id: request.last_log_id.as_ref().map(log_id_to_proto),
-        leadership_transfer: request.leadership_transfer,
+        leadership_transfer: request.leadership_transfer_from.is_some(),
     }
 }
 
+/// `own` is the vote of the receiver.
+///
+/// openraft lets a candidate replace a live leader only if the request names that leader as the one that hands over. The message
+/// only says that there is a handover, as in every release. The successor campaigns in the term after its leader's, so that is the
+/// receiver's leader if the terms fit. A late request from an earlier handover is an ordinary one.
 pub(crate) fn vote_request_from_proto(
     message: &internal::VoteRequest,
+    own: Option<Vote>,
 ) -> Result<VoteRequest<TypeConfig>, DecodeError> {
     let vote = required_vote(message.vote.as_ref())?;
     let mut request = VoteRequest::new(vote, message.last_log_id.as_ref().map(log_id_from_proto));
-    request.leadership_transfer = message.leadership_transfer;
+    let term_before = vote.leader_id.term.checked_sub(1);
+    request.leadership_transfer_from = own.filter(|own| {
+        message.leadership_transfer && own.committed && Some(own.leader_id.term) == term_before
+    });
     Ok(request)
 }
 
@@ -278,4 +284,39 @@ pub(crate) fn vote_reply_from_proto(
         message.last_log_id.as_ref().map(log_id_from_proto),
         message.granted,
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use prost::Message as _;
+
+    use super::*;
+
+    /// Replica 2 asks for votes in term 8 because its leader hands over, as release 0.3.0 encodes it.
+    const HANDOVER: [u8; 8] = [0x0a, 4, 0x08, 8, 0x10, 2, 0x18, 1];
+
+    #[test]
+    fn a_handover_is_sent_as_the_releases_expect_it() {
+        let mut request = VoteRequest::new(Vote::new(8, 2), None);
+        assert!(!vote_request_to_proto(&request).leadership_transfer);
+        request.leadership_transfer_from = Some(Vote::new_committed(7, 1));
+        assert_eq!(vote_request_to_proto(&request).encode_to_vec(), HANDOVER);
+    }
+
+    #[test]
+    fn a_handover_replaces_only_the_leader_of_the_term_before() {
+        let mut message = internal::VoteRequest::decode(&HANDOVER[..]).expect("a message");
+        let handed_over_by = |message: &internal::VoteRequest, own| {
+            let request = vote_request_from_proto(message, own).expect("it has a vote");
+            request.leadership_transfer_from
+        };
+        let leader = Some(Vote::new_committed(7, 1));
+        assert_eq!(handed_over_by(&message, leader), leader);
+        let later_leader = Some(Vote::new_committed(8, 1));
+        for other in [None, Some(Vote::new(7, 1)), later_leader] {
+            assert_eq!(handed_over_by(&message, other), None, "{other:?}");
+        }
+        message.leadership_transfer = false;
+        assert_eq!(handed_over_by(&message, leader), None);
+    }
 }

@@ -73,7 +73,9 @@ fn peer_frame(bytes: &[u8]) {
                 drop(append_from_proto(&append))
             }
             Some(Body::AppendReply(reply)) => drop(append_result_from_proto(&reply)),
-            Some(Body::Vote(vote) | Body::PreVote(vote)) => drop(vote_request_from_proto(&vote)),
+            Some(Body::Vote(vote) | Body::PreVote(vote)) => {
+                drop(vote_request_from_proto(&vote, None))
+            }
             Some(Body::VoteReply(reply)) => drop(vote_reply_from_proto(&reply)),
             Some(Body::TransferLeader(transfer)) => {
                 let _ = required_vote(transfer.from_leader.as_ref());

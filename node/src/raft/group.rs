@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -15,7 +15,7 @@ use openraft::errors::{ClientWriteError, Fatal, LinearizableReadError, RaftError
 use openraft::impls::OneshotResponder;
 use openraft::raft::{ClientWriteResult, ReadPolicy, TransferLeaderRequest};
 use openraft::type_config::alias::OneshotReceiverOf;
-use openraft::{Raft, ServerState};
+use openraft::{ConfigError, Raft, ServerState};
 use quorate_core::version::{Logged, encode_for_log};
 use quorate_link::env::Env;
 use quorate_proto::encoding::DecodeError;
@@ -29,7 +29,7 @@ use super::network::GroupNetwork;
 use super::options;
 use super::peer::SharedNetwork;
 use super::replica_state::ReplicaState;
-use super::sleep::silence_max;
+use super::sleep::{Candidacy, silence_max};
 use super::snapshot::{
     ActiveSnapshots, SnapshotData, SnapshotSender, SnapshotThrottle, SpooledSnapshot, copy_rows,
     finish_interrupted_install, meta_of, owned_ranges,
@@ -145,10 +145,7 @@ pub(crate) struct Group {
     version: Arc<KnownVersion>,
     pub(super) env: Env,
     closing: AtomicBool,
-    /// Whether this replica may take over leadership; see [`Group::allow_leading`].
-    pub(super) may_lead: AtomicBool,
-    /// Whether openraft's timer is stopped, because the group has a leader; see [`Group::check_leader`].
-    pub(super) asleep: AtomicBool,
+    pub(super) candidacy: Mutex<Candidacy>,
     /// How long the leader may be silent while this replica is asleep.
     pub(super) silence_max: Duration,
     /// When this replica was opened. Monotonic time, as the next field.
@@ -160,7 +157,8 @@ pub(crate) struct Group {
 }
 
 impl Group {
-    /// Opens the replica from disk and starts it. Finishes an interrupted snapshot installation first.
+    /// Opens the replica from disk and starts it. Finishes an interrupted snapshot installation first. The replica holds no
+    /// election until [`Group::allow_leading`] is called.
     ///
     /// If a committed entry cannot be applied, the replica is opened but does not run. [`Leadership::failure`] says why.
     pub(crate) async fn open(
@@ -243,8 +241,7 @@ impl Group {
             too_far_behind,
             version: Arc::clone(&parts.version),
             closing: AtomicBool::new(false),
-            may_lead: AtomicBool::new(true),
-            asleep: AtomicBool::new(false),
+            candidacy: Mutex::default(),
             silence_max: silence_max(env),
             opened_at: env.monotonic(),
             led_at_ms: AtomicU64::new(0),
@@ -377,7 +374,7 @@ impl Group {
         to_replica: u64,
         last_log_id: Option<LogId>,
     ) -> Result<(), String> {
-        if !self.may_lead.load(Ordering::Relaxed) {
+        if !self.candidacy().may_lead {
             return Err("this node is stopping, or its clock or disk has a fault".to_owned());
         }
         let request = TransferLeaderRequest::new(from_leader, to_replica, last_log_id);
@@ -492,7 +489,8 @@ fn start_raft(
     network: GroupNetwork,
     log: GroupLog,
     machine: StateMachine,
-) -> BoxFuture<'static, Result<Raft<TypeConfig, StateMachine>, Fatal<TypeConfig>>> {
+) -> BoxFuture<'static, Result<Raft<TypeConfig, StateMachine>, RaftError<TypeConfig, ConfigError>>>
+{
     Box::pin(Raft::new(replica.get(), config, network, log, machine))
 }
 

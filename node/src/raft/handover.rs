@@ -1,7 +1,6 @@
 //! Leadership of a group: whether this replica may have it, and handing it over.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::Ordering;
 
 use quorate_proto::ids::NodeId;
 
@@ -18,15 +17,14 @@ impl Group {
 
     /// Sets whether this replica may become the leader. It votes for others in any case.
     pub(crate) fn allow_leading(&self, allowed: bool) {
-        self.may_lead.store(allowed, Ordering::Relaxed);
-        self.raft().runtime_config().elect(allowed);
+        self.change_candidacy(|it| it.may_lead = allowed);
     }
 
     /// Asks one of these nodes to take over: the first to answer a heartbeat, of those that have the log. Returns false if this
     /// replica does not lead or none of the nodes can.
     ///
     /// From then on this replica accepts no proposals in this term. If the other node does not take over, the group
-    /// holds an election.
+    /// holds an election, in which this replica may be elected again.
     pub(crate) async fn hand_over(&self, nodes: &BTreeSet<NodeId>) -> bool {
         if !self.leadership().borrow().here {
             return false;

@@ -260,7 +260,10 @@ async fn heartbeat(group: &Group, request: AppendEntriesRequest<TypeConfig>) -> 
 }
 
 async fn call(group: &Group, from: ReplicaId, body: envelope::Body) -> envelope::Body {
-    let read = |request: &_| checked(group, from, vote_request_from_proto(request), |it| &it.vote);
+    let read = |request: &_| {
+        let request = vote_request_from_proto(request, group.log.vote());
+        checked(group, from, request, |it| &it.vote)
+    };
     match body {
         envelope::Body::Vote(request) => match read(&request) {
             Ok(request) => match group.refuse_asleep(&request) {

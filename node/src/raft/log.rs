@@ -10,7 +10,6 @@ use std::ops::{Bound, RangeBounds};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use data_encoding::HEXLOWER;
-use futures_util::{Stream, StreamExt as _, stream};
 use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use quorate_core::{codec, keys};
@@ -447,33 +446,6 @@ impl RaftLogReader<TypeConfig> for GroupLog {
         end: u64,
     ) -> Result<Vec<Entry>, io::Error> {
         Ok(self.read(start, end, limits::LOG_READ_BYTES)?)
-    }
-
-    /// Reads the log in pieces, so that a restart does not load all of it at once.
-    async fn entries_stream<RB>(
-        &mut self,
-        range: RB,
-    ) -> impl Stream<Item = Result<Entry, io::Error>> + OptionalSend
-    where
-        RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
-    {
-        let (first, end) = bounds(&range);
-        let log = self.clone();
-        let pieces = stream::unfold(Some((log, first)), move |state| async move {
-            let (log, first) = state?;
-            if first >= end {
-                return None;
-            }
-            match log.read(first, end, limits::LOG_READ_BYTES) {
-                Ok(entries) => {
-                    let next = entries.last().map(|entry| entry.log_id.index + 1)?;
-                    let items: Vec<_> = entries.into_iter().map(Ok).collect();
-                    Some((items, Some((log, next))))
-                }
-                Err(error) => Some((vec![Err(io::Error::from(error))], None)),
-            }
-        });
-        Box::pin(pieces.flat_map(stream::iter))
     }
 }
 

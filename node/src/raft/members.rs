@@ -24,8 +24,8 @@ pub(crate) struct Members {
     pub(crate) nodes: BTreeMap<u64, MemberAddress>,
     /// Replicas without a vote.
     pub(crate) learners: BTreeSet<u64>,
-    /// Whether a change of the voters is in progress: until it ends, both the old and the new set must agree.
-    pub(crate) is_joint: bool,
+    /// The new voters while a change is in progress. Until it ends, both the old and the new set must agree.
+    pub(crate) next_voters: Option<BTreeSet<u64>>,
     /// Index of the last entry in the leader's log.
     pub(crate) last_index: u64,
     /// For each replica, the index up to which it is known to have the leader's log. Replicas that are not known to have
@@ -36,6 +36,11 @@ pub(crate) struct Members {
 }
 
 impl Members {
+    /// Whether a change of the voters is in progress.
+    pub(crate) fn is_joint(&self) -> bool {
+        self.next_voters.is_some()
+    }
+
     /// The replicas with a vote. During a change of the voters, those of both sets.
     pub(crate) fn voters(&self) -> BTreeSet<u64> {
         let ids = self.nodes.keys().copied();
@@ -84,8 +89,13 @@ impl Group {
                 .nodes()
                 .map(|(replica, address)| (*replica, *address))
                 .collect(),
-            learners: membership.learner_ids().collect(),
-            is_joint: membership.get_joint_config().len() > 1,
+            learners: membership.non_write_voter_ids().collect(),
+            next_voters: membership
+                .get_joint_config()
+                .iter()
+                .skip(1)
+                .next_back()
+                .cloned(),
             last_index,
             matched,
         }
@@ -146,25 +156,26 @@ impl Group {
     /// Changes the members and waits until the change is committed. `seen`: the members on which the decision is based.
     ///
     /// # Errors
-    /// openraft refused the change, for example because this replica does not lead, or the members are others by now.
+    /// openraft refused the change, for example because this replica does not lead, has not committed an entry of its own term yet,
+    /// or the members are others by now.
     pub(crate) async fn change_members(
         &self,
         change: MemberChange,
         seen: &Members,
     ) -> Result<(), String> {
-        // Added replicas have no vote. While voters change, adding one ends the change, and old voters stay as learners.
-        let (change, retain) = match change {
-            MemberChange::Remove(replicas) => (ChangeMembers::RemoveNodes(replicas), false),
+        let change = match change {
+            MemberChange::Remove(replicas) => ChangeMembers::RemoveNodes(replicas),
             MemberChange::Add(replica, address) => {
-                (ChangeMembers::AddNodes([(replica, address)].into()), true)
+                ChangeMembers::AddNodes([(replica, address)].into())
             }
-            MemberChange::SetVoters(replicas) => (ChangeMembers::ReplaceAllVoters(replicas), false),
+            MemberChange::SetVoters(replicas) => ChangeMembers::ReplaceAllVoters(replicas),
         };
+        let keep_old_voters = false;
         let is_unchanged = Precondition::LastMembershipLogId {
             last_membership_log_id: seen.set_at.map(log_id),
         };
         let raft = self.raft();
-        let changed = raft.change_membership_if(change, retain, [is_unchanged]);
+        let changed = raft.change_membership_if(change, keep_old_voters, [is_unchanged]);
         changed.await.map(|_| ()).map_err(|error| error.to_string())
     }
 }

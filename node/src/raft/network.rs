@@ -1,8 +1,8 @@
 //! openraft's network, on top of sessions between replicas.
 //!
 //! Appends are pipelined: a session may have several requests in flight, and replies arrive in the order of the
-//! requests. A session without a reply for [`limits::APPEND_SILENCE_MAX`] is closed here, because openraft has no such
-//! timeout.
+//! requests. openraft waits for every reply as long as it takes, so all time limits are here. A session without a reply for
+//! [`limits::APPEND_SILENCE_MAX`] is closed.
 
 use std::collections::BTreeSet;
 use std::future::Future;
@@ -20,8 +20,8 @@ use openraft::network::{
     RaftNetworkFactory,
 };
 use openraft::raft::{
-    AppendEntriesRequest, SnapshotResponse, StreamAppendError, StreamAppendResult,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use quorate_link::env::Env;
 use quorate_proto::ids::{NodeId, ReplicaId, ShardId};
@@ -103,32 +103,27 @@ impl ReplicaClient {
         body: envelope::Body,
         option: &RPCOption,
     ) -> Result<envelope::Body, RpcError> {
-        let exchange = self.exchange(body);
+        let exchange = async {
+            let session = self.peers.open(self.route, SessionUse::Call);
+            let mut session = session.map_err(unreachable)?;
+            session.sender.send(body).await.map_err(unreachable)?;
+            reply_body(self.route.node, session.replies.recv().await)
+        };
         match self.env.timeout(option.hard_ttl(), exchange).await {
             Ok(result) => result,
             Err(_) => Err(failed(self.route.node, NO_REPLY)),
         }
     }
 
-    /// The same without a time limit.
-    async fn exchange(&self, body: envelope::Body) -> Result<envelope::Body, RpcError> {
-        let mut session = self
-            .peers
-            .open(self.route, SessionUse::Call)
-            .map_err(unreachable)?;
-        session.sender.send(body).await.map_err(unreachable)?;
-        let reply = session.replies.recv().await;
-        reply_body(self.route.node, reply)
-    }
-
-    /// Sends one heartbeat. openraft gives up after a while.
+    /// Sends one heartbeat. openraft sends the next one to this replica only when this one has ended.
     async fn heartbeat(
         &self,
         request: &AppendEntriesRequest<TypeConfig>,
-    ) -> Result<StreamAppendResult<TypeConfig>, RpcError> {
+        option: &RPCOption,
+    ) -> Result<AppendResult<TypeConfig>, RpcError> {
         let node = self.route.node;
         let body = envelope::Body::Heartbeat(append_to_proto(request));
-        match self.exchange(body).await? {
+        match self.call(body, option).await? {
             envelope::Body::AppendReply(reply) => append_result(&self.log, self.route, &reply),
             _ => Err(failed(node, "unexpected reply to a heartbeat")),
         }
@@ -150,9 +145,9 @@ fn append_result(
     log: &GroupLog,
     route: Route,
     reply: &AppendReply,
-) -> Result<StreamAppendResult<TypeConfig>, RpcError> {
+) -> Result<AppendResult<TypeConfig>, RpcError> {
     let result = append_result_from_proto(reply).map_err(|e| failed(route.node, e))?;
-    if let Err(StreamAppendError::HigherVote(vote)) = &result {
+    if let Err(AppendError::HigherVote(vote)) = &result {
         let checked = log.check_term(route.to, vote);
         checked.map_err(|forged| failed(route.node, forged))?;
     }
@@ -252,7 +247,7 @@ impl AppendStream {
     }
 
     /// The next reply; `None` once every request is answered and the input has ended.
-    async fn next(&mut self) -> Option<Result<StreamAppendResult<TypeConfig>, RpcError>> {
+    async fn next(&mut self) -> Option<Result<AppendResult<TypeConfig>, RpcError>> {
         while self.pump.is_some() || self.outstanding() {
             let pump = async {
                 match &mut self.pump {
@@ -281,10 +276,7 @@ impl AppendStream {
         None
     }
 
-    fn accept(
-        &mut self,
-        reply: Option<Envelope>,
-    ) -> Result<StreamAppendResult<TypeConfig>, RpcError> {
+    fn accept(&mut self, reply: Option<Envelope>) -> Result<AppendResult<TypeConfig>, RpcError> {
         let node = self.route.node;
         if let Some(envelope) = &reply
             && envelope.seq != self.received
@@ -341,23 +333,21 @@ enum Appends<S> {
 }
 
 impl NetStreamAppend<TypeConfig> for ReplicaClient {
-    /// Waits for the first request before it opens a session. openraft applies its backoff while it produces that
-    /// request; an error before it would be retried at once, in a busy loop.
+    /// Waits for the first request before it opens a session, so that an idle group does not retry a replica that is down.
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
-        _option: RPCOption,
-    ) -> BoxFuture<
-        's,
-        Result<BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RpcError>>, RpcError>,
-    >
+        option: RPCOption,
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<TypeConfig>, RpcError>>, RpcError>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
         if self.is_for_heartbeats {
             let client: &'s Self = self;
-            let replies =
-                input.then(move |request| async move { client.heartbeat(&request).await });
+            let replies = input.then(move |request| {
+                let option = option.clone();
+                async move { client.heartbeat(&request, &option).await }
+            });
             return std::future::ready(Ok(replies.boxed())).boxed();
         }
         let (peers, route, env) = (Arc::clone(&self.peers), self.route, self.env.clone());

@@ -102,7 +102,7 @@ pub struct ObservedReplica {
     pub durable: Option<LogPosition>,
     /// Index of the last entry purged from the log.
     pub purged: Option<u64>,
-    /// Whether it has no timer of its own, because the group has a leader.
+    /// Whether it leads, or hears from its leader.
     pub is_asleep: bool,
     /// Its outbox.
     pub outbox: OutboxBounds,

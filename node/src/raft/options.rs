@@ -22,13 +22,17 @@ pub(super) fn raft_config(cluster_id: &str, shard: ShardId, log_keep_entries: u6
         max_payload_entries: 32,
         api_channel_size: Some(256),
         broadcast_submitted_on_append: Some(true),
+        // The node sends the heartbeats of all groups together.
+        enable_heartbeat: false,
+        // Until the node has decided that the replica may lead.
+        enable_elect: false,
         enable_pre_vote: Some(true),
         quorum_loss_probe_interval: Some(2 * ms(limits::ELECTION_MAX)),
         // A restarted leader must be elected again: its state may be older than what it acknowledged before.
         enable_leader_restore: Some(false),
         allow_log_reversion: Some(false),
         // The first append to a new replica often comes a moment before it is open.
-        backoff: "10ms 20ms ...500ms".to_owned(),
+        backoff: Some("10ms 20ms ...500ms".to_owned()),
         ..Config::default()
     };
     Arc::new(

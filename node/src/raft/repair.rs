@@ -18,7 +18,7 @@ use super::group::{Group, GroupParts};
 use super::log::GroupLog;
 use super::replica_state::read_point;
 use super::snapshot::finish_interrupted_install;
-use super::types::{Entry, LeaderId, LogId, MemberAddress, Proposal, Vote};
+use super::types::{Entry, LeaderId, LogId, MemberAddress, Payload, Proposal, Vote};
 use crate::limits;
 use crate::storage::{RowOp, StorageError};
 
@@ -29,7 +29,7 @@ pub(crate) struct FirstEntries {
     term: u64,
     replica: ReplicaId,
     version: ClusterVersion,
-    payloads: Vec<EntryPayload<Proposal, u64, MemberAddress>>,
+    payloads: Vec<Payload>,
 }
 
 impl FirstEntries {

@@ -1,25 +1,61 @@
 //! Replicas without a timer of their own.
 //!
-//! openraft gives every replica a timer, which fires 25 times a second to send heartbeats and to notice a silent leader.
-//! While a group has a leader, its replicas are *asleep*: their timers are stopped, and `shard::run_heartbeats` does both
-//! for all replicas of the node at once. So the heartbeats to one node share a frame, and a follower that is asleep answers
-//! them without openraft.
+//! openraft's leaders send heartbeats by timers of their own, and its followers must see every one, or they hold an election.
+//! While a group has a leader, its replicas are *asleep*: `shard::run_heartbeats` sends the heartbeats and notices silent leaders
+//! for all replicas of the node at once. So the heartbeats to one node share a frame, and a follower that is asleep answers them
+//! without openraft.
 //!
 //! A group has the same guarantees as with awake replicas. A heartbeat is answered only by a replica that has voted for no
 //! later leader, which confirms the leadership for reads and writes. A replica that has heard from its leader a moment ago
-//! votes for nobody else. When the leader is silent, the timer starts again, and openraft holds an election.
+//! votes for nobody else. When the leader is silent, the replica wakes, and openraft holds an election.
 
+use std::sync::MutexGuard;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use openraft::raft::{AppendEntriesRequest, StreamAppendResult, VoteRequest, VoteResponse};
+use openraft::raft::{AppendEntriesRequest, AppendResult, VoteRequest, VoteResponse};
 use quorate_link::env::Env;
 
 use super::group::Group;
 use super::types::{TypeConfig, Vote};
 use crate::limits;
 
+/// What decides whether openraft may start an election for a replica.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Candidacy {
+    /// See [`Group::allow_leading`].
+    pub(super) may_lead: bool,
+    /// Whether the replica leads, or hears from its leader; see [`Group::check_leader`].
+    is_asleep: bool,
+    leads: bool,
+}
+
+impl Candidacy {
+    /// openraft does not see the heartbeats to a sleeping follower, and would take its leader for dead. A leader starts an election
+    /// only after a handover that failed.
+    fn may_elect(self) -> bool {
+        self.may_lead && (self.leads || !self.is_asleep)
+    }
+}
+
 impl Group {
+    pub(super) fn candidacy(&self) -> MutexGuard<'_, Candidacy> {
+        self.candidacy
+            .lock()
+            .expect("no thread panics while it holds this lock")
+    }
+
+    /// Changes the candidacy and tells openraft, under one lock.
+    pub(super) fn change_candidacy(&self, change: impl FnOnce(&mut Candidacy)) {
+        let mut candidacy = self.candidacy();
+        let before = candidacy.may_elect();
+        change(&mut candidacy);
+        // Every call wakes openraft.
+        if candidacy.may_elect() != before {
+            self.raft().runtime_config().elect(!before);
+        }
+    }
+
     /// Notes a message of a leader, unless this replica has voted for a later one.
     pub(super) fn note_leader(&self, vote: &Vote) {
         if self.log.vote().is_none_or(|own| own <= *vote) {
@@ -41,9 +77,9 @@ impl Group {
         self.led_at().is_some_and(|at| now < at + time)
     }
 
-    /// Whether openraft's timer is stopped.
+    /// Whether this replica leads, or hears from its leader.
     pub(crate) fn is_asleep(&self) -> bool {
-        self.asleep.load(Ordering::Relaxed)
+        self.candidacy().is_asleep
     }
 
     /// Lets this replica sleep while its group has a leader, and wakes it when the leader is silent. Returns whether this
@@ -55,9 +91,7 @@ impl Group {
             (known.here, known.leader.is_some())
         };
         let is_asleep = leads || (has_leader && self.was_led_within(self.silence_max));
-        if self.asleep.swap(is_asleep, Ordering::Relaxed) != is_asleep {
-            self.raft().runtime_config().tick(!is_asleep);
-        }
+        self.change_candidacy(|it| (it.is_asleep, it.leads) = (is_asleep, leads));
         leads
     }
 
@@ -78,7 +112,7 @@ impl Group {
     pub(super) fn answer_asleep(
         &self,
         heartbeat: &AppendEntriesRequest<TypeConfig>,
-    ) -> Option<StreamAppendResult<TypeConfig>> {
+    ) -> Option<AppendResult<TypeConfig>> {
         let committed = heartbeat.leader_commit.map_or(0, |id| id.index);
         let changes_nothing = self.is_asleep()
             && heartbeat.entries.is_empty()
@@ -96,7 +130,7 @@ impl Group {
         request: &VoteRequest<TypeConfig>,
     ) -> Option<VoteResponse<TypeConfig>> {
         let is_refused = self.is_asleep()
-            && !request.leadership_transfer
+            && request.leadership_transfer_from.is_none()
             && self.was_led_within(limits::ELECTION_MAX);
         let vote = self.log.vote().filter(|_| is_refused)?;
         Some(VoteResponse::new(vote, self.log.last(), false))

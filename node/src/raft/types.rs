@@ -27,7 +27,9 @@ impl openraft::RaftTypeConfig for TypeConfig {
     type Term = u64;
     type LeaderId = LeaderId;
     type Vote = openraft::impls::Vote<LeaderId>;
-    type Payload = openraft::EntryPayload<Proposal, u64, MemberAddress>;
+    type Membership = Membership;
+    type MembershipEdit = openraft::ChangeMembers<u64, MemberAddress>;
+    type Payload = Payload;
     type Entry = openraft::Entry<LeaderId, Self::Payload>;
     type AsyncRuntime = Runtime;
     type Responder<T>
@@ -45,6 +47,7 @@ pub(crate) type LogId = LogIdOf<TypeConfig>;
 pub(crate) type Vote = VoteOf<TypeConfig>;
 pub(crate) type LeaderId = openraft::impls::leader_id_adv::LeaderId<u64, u64>;
 pub(crate) type Entry = openraft::type_config::alias::EntryOf<TypeConfig>;
+pub(crate) type Payload = openraft::EntryPayload<Proposal, Membership>;
 pub(crate) type Membership = openraft::Membership<u64, MemberAddress>;
 pub(crate) type StoredMembership = StoredMembershipOf<TypeConfig>;
 pub(crate) type SnapshotMeta = openraft::type_config::alias::SnapshotMetaOf<TypeConfig>;

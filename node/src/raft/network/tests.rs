@@ -185,6 +185,31 @@ async fn the_stream_to_a_replica_that_is_too_far_behind_ends() {
     );
 }
 
+/// openraft would wait for ever, and send this replica no further heartbeat.
+#[tokio::test]
+async fn a_heartbeat_without_a_reply_ends() {
+    let mut setup = setup().await;
+    let mut client = setup.network.new_heartbeat_client(2, &RECEIVER).await;
+    let _silent = setup.peers.connect(client.route);
+    let request = AppendEntriesRequest {
+        vote: Vote::new_committed(1, 1),
+        prev_log_id: None,
+        entries: Vec::new(),
+        leader_commit: None,
+    };
+    let option = RPCOption::new(Duration::from_millis(1));
+    let results = client.stream_append(stream::iter([request]), option).await;
+    let results = results.expect("a stream").collect::<Vec<_>>();
+    let results = Env::system()
+        .timeout(Duration::from_secs(30), results)
+        .await;
+    let results = results.expect("the heartbeat has ended");
+    assert!(
+        matches!(results[..], [Err(RPCError::Unreachable(_))]),
+        "{results:?}"
+    );
+}
+
 /// openraft would take over the term, and could not exceed it in the next election.
 #[tokio::test]
 async fn a_reply_with_a_forged_term_is_an_error() {

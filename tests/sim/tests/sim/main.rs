@@ -9,6 +9,7 @@ mod erasure;
 mod forged_term;
 mod founding;
 mod gateway;
+mod handover;
 mod late_state;
 mod lone_node;
 mod lost_log;

@@ -63,6 +63,19 @@ fn idle_replicas_sleep_until_the_node_of_their_leader_dies() {
     assert_asleep(&nodes);
 }
 
+/// openraft does not see their heartbeats. The others would refuse them, so the terms do not show it.
+#[test]
+fn sleeping_followers_ask_for_no_votes() {
+    let mut cluster = Cluster::new(1);
+    let nodes: Vec<_> = (1..=3).map(|node| cluster.start(node, 1)).collect();
+    cluster.run(Duration::from_secs(10));
+    let before = cluster.vote_requests();
+    assert!(before > 0, "the leaders were elected");
+    cluster.run(Duration::from_secs(20));
+    assert_asleep(&nodes);
+    assert_eq!(cluster.vote_requests(), before);
+}
+
 /// It holds elections in vain: the others hear from the leader.
 #[test]
 fn a_leader_is_not_replaced_because_one_replica_cannot_hear_it() {

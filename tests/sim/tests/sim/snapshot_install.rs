@@ -10,7 +10,7 @@ use quorate_core::version::SUPPORTED;
 use quorate_node::ClusterConfig;
 use quorate_node::seams::{RunningNode, Upkeep};
 use quorate_proto::ids::ShardId;
-use quorate_proto::internal::{PeerFrame, SnapshotHeader};
+use quorate_proto::internal::{PeerFrame, SnapshotHeader, envelope::Body};
 use quorate_proto::version::SupportedVersions;
 use quorate_sim::coverage::Coverage;
 use quorate_sim::disk::{Crash, SimDisk};
@@ -35,11 +35,20 @@ const VICTIM: u64 = 3;
 
 /// Counts the frames between nodes.
 #[derive(Default)]
-struct Frames(AtomicU64);
+struct Frames {
+    all: AtomicU64,
+    /// Messages in them that ask for a vote, or whether there would be one.
+    vote_requests: AtomicU64,
+}
 
 impl MessageObserver for Frames {
-    fn frame(&self, _: ProcessId, _: &PeerFrame) {
-        self.0.fetch_add(1, Ordering::Relaxed);
+    fn frame(&self, _: ProcessId, frame: &PeerFrame) {
+        self.all.fetch_add(1, Ordering::Relaxed);
+        for envelope in &frame.envelopes {
+            if let Some(Body::Vote(_) | Body::PreVote(_)) = envelope.body {
+                self.vote_requests.fetch_add(1, Ordering::Relaxed);
+            }
+        }
     }
 
     fn snapshot(&self, _: ProcessId, _: &SnapshotHeader) {}
@@ -72,7 +81,12 @@ impl Cluster {
 
     /// Frames that the nodes have sent to each other.
     pub(crate) fn frames(&self) -> u64 {
-        self.frames.0.load(Ordering::Relaxed)
+        self.frames.all.load(Ordering::Relaxed)
+    }
+
+    /// How often a replica has asked another one for its vote, or whether it would get it.
+    pub(crate) fn vote_requests(&self) -> u64 {
+        self.frames.vote_requests.load(Ordering::Relaxed)
     }
 
     pub(crate) fn start(&mut self, node: u64, incarnation: u64) -> Arc<RunningNode> {

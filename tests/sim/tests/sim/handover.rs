@@ -1,0 +1,76 @@
+//! A leader hands its shard over while the followers still hear from it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_node::seams::RunningNode;
+use quorate_proto::cluster::SettingChange;
+use quorate_proto::ids::{NodeId, ShardId};
+use quorate_proto::operation::OperationKind;
+use quorate_sim::executor::DRIVER;
+
+use crate::dead_shard::leader;
+use crate::snapshot_install::Cluster;
+use crate::unknown_entry::Nodes;
+
+const SHARD: ShardId = ShardId::new(1);
+
+/// A cluster, and the index of the node that leads [`SHARD`].
+fn started() -> (Cluster, Nodes, usize) {
+    let mut cluster = Cluster::new(1);
+    let nodes: Nodes = (1..=3).map(|node| cluster.start(node, 1)).collect();
+    cluster.run(Duration::from_secs(10));
+    let index = nodes.iter().position(|node| leads(node)).unwrap();
+    (cluster, nodes, index)
+}
+
+fn leads(node: &RunningNode) -> bool {
+    node.observe(SHARD).unwrap().leads
+}
+
+fn term(node: &RunningNode) -> u64 {
+    node.observe(SHARD).unwrap().term
+}
+
+/// Lets a node hand over what it leads, and lead nothing from then on. It keeps running.
+fn drain(cluster: &Cluster, node: &Arc<RunningNode>) {
+    let node = Arc::clone(node);
+    let env = cluster.executor.tasks().env(DRIVER);
+    env.spawn("drain", async move { node.drain().await });
+}
+
+/// A follower refuses other candidates for 650 ms after a heartbeat, of which up to 200 ms have passed.
+#[test]
+fn a_successor_is_elected_without_waiting_for_a_timeout() {
+    let (mut cluster, nodes, old) = started();
+    let before = term(&nodes[old]);
+    drain(&cluster, &nodes[old]);
+    cluster.run(Duration::from_millis(200));
+    assert!(!leads(&nodes[old]));
+    assert_eq!(leader(&nodes, SHARD).map(|it| term(it)), Some(before + 1));
+}
+
+#[test]
+fn a_leader_is_elected_again_if_no_other_replica_may_take_over() {
+    let (mut cluster, nodes, old) = started();
+    for other in [(old + 1) % 3, (old + 2) % 3] {
+        drain(&cluster, &nodes[other]);
+        cluster.run(Duration::from_secs(2));
+    }
+    let before = term(&nodes[old]);
+
+    let to = NodeId::new((old as u64 + 1) % 3 + 1);
+    let transfer = SettingChange::StartOperation {
+        kind: OperationKind::TransferLeader { shard: SHARD, to },
+        operator: "test".to_owned(),
+        dry_run: false,
+    };
+    let node = Arc::clone(&nodes[old]);
+    let env = cluster.executor.tasks().env(DRIVER);
+    env.spawn("operator", async move {
+        assert_eq!(node.change_setting(transfer).await.unwrap().refused, None);
+    });
+    cluster.run(Duration::from_secs(3));
+    assert!(leads(&nodes[old]));
+    assert_eq!(term(&nodes[old]), before + 1);
+}

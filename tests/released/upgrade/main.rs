@@ -3,6 +3,7 @@
 #![forbid(unsafe_code)]
 
 mod clerks;
+mod leaders;
 mod scenarios;
 mod timer;
 mod trial;
@@ -38,6 +39,8 @@ struct Options {
 enum Scenario {
     /// Upgrade as the manual says, return, and upgrade again
     Rolling,
+    /// Hand shards over and elect leaders while the builds are mixed
+    Leaders,
     /// Replace disks and add a node while the builds are mixed
     Refills,
     /// Back up a new cluster with the old binary, and restore it
@@ -67,6 +70,7 @@ async fn main() -> anyhow::Result<()> {
         println!("== {scenario:?}");
         match scenario {
             Scenario::Rolling => under_load(&builds, program.as_ref(), scenarios::rolling).await?,
+            Scenario::Leaders => under_load(&builds, program.as_ref(), leaders::run).await?,
             Scenario::Refills => under_load(&builds, program.as_ref(), scenarios::refills).await?,
             Scenario::Timer => timer::run(&builds).await?,
         }

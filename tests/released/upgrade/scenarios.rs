@@ -93,7 +93,7 @@ async fn upgrade(trial: &mut Trial) -> anyhow::Result<Vec<Which>> {
     Ok(order)
 }
 
-async fn finish(trial: &Trial) -> anyhow::Result<()> {
+pub(crate) async fn finish(trial: &Trial) -> anyhow::Result<()> {
     trial.admin(New, &["verify"])?;
     let finished = trial.admin(New, &["upgrade", "finish"])?;
     let is_latest = finished["cluster_version"] == finished["nodes"][0]["last"];

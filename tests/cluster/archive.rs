@@ -6,89 +6,25 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::ensure;
 use jiff::Timestamp;
 use quorate_check::{
     AnyHistory,
     history::{Call, Reply},
 };
 use quorate_harness::{
-    cli::Cli,
-    cluster::{Cluster, ClusterOptions, Process},
-    http::{get, metric},
+    archive::{Archiver, complete_until_ms},
+    cluster::{Cluster, ClusterOptions},
+    pepper,
     shelves::Shelves,
     with_cluster,
     workload::{Workload, WorkloadOptions},
 };
-use serde_json::Value;
 
-use crate::{
-    PROGRAM,
-    backup::{Archive, purchases},
-};
+use crate::{PROGRAM, backup::purchases};
 
 const SALES: u64 = 100;
 const TIME_MAX: Duration = Duration::from_secs(90);
-
-/// A running archiver.
-pub(crate) struct Archiver {
-    pub(crate) process: Process,
-    pub(crate) archive: Archive,
-    metrics: String,
-}
-
-impl Archiver {
-    /// Returns once the cluster can be restored.
-    pub(crate) async fn start(cluster: &Cluster) -> anyhow::Result<Self> {
-        let archive = Archive::new(cluster)?;
-        let (mut process, metrics) = cluster.archiver("backups", "backup-key")?;
-        process.start(&[])?;
-        let archiver = Self {
-            process,
-            archive,
-            metrics,
-        };
-        archiver.await_current(cluster).await?;
-        Ok(archiver)
-    }
-
-    /// Waits until the archive has everything that was acknowledged before this call.
-    pub(crate) async fn await_current(&self, cluster: &Cluster) -> anyhow::Result<()> {
-        let is_ready = || get(&self.metrics, "/ready").is_ok_and(|(status, _)| status == 200);
-        let began_ms = cluster.env.unix_ms();
-        let dry_run = self.archive.arguments(&["restore", "--dry-run"]);
-        let until_ms = || complete_until_ms(&cluster.cli().run(0, &dry_run)?);
-        let is_current = || is_ready() && until_ms().is_ok_and(|ms| ms > began_ms);
-        self.until(cluster, is_current).await
-    }
-
-    fn counter(&self, name: &str) -> f64 {
-        let value = metric(&self.metrics, &format!("quorate_archive_{name}_total"));
-        value.ok().flatten().unwrap_or(f64::NAN)
-    }
-
-    async fn until(&self, cluster: &Cluster, holds: impl Fn() -> bool) -> anyhow::Result<()> {
-        let deadline = cluster.env.monotonic() + TIME_MAX;
-        while !holds() {
-            if cluster.env.monotonic() > deadline {
-                bail!("the archiver is late: {}", self.process.log());
-            }
-            cluster.env.sleep(Duration::from_millis(500)).await;
-        }
-        Ok(())
-    }
-
-    pub(crate) fn restore(&self, into: &Cluster, options: &[&str]) -> anyhow::Result<Value> {
-        let context = format!("--config={}", into.context().display());
-        let restore = [&["restore", &context], options].concat();
-        into.cli().run(0, &self.archive.arguments(&restore))
-    }
-}
-
-fn complete_until_ms(restored: &Value) -> anyhow::Result<i64> {
-    let until = restored["complete_until"].as_str().context("no time")?;
-    Ok(until.parse::<Timestamp>()?.as_millisecond())
-}
 
 /// Fails unless the cluster has the sales and voids that were decided until `from_ms`, and none from after `to_ms`. Returns when
 /// the missing sales were decided.
@@ -125,28 +61,6 @@ async fn compare(
     Ok(missing.into_values().collect())
 }
 
-pub(crate) async fn replace_pepper(cluster: &Cluster) -> anyhow::Result<()> {
-    let file = cluster.path("secrets/pepper");
-    fs::write(
-        &file,
-        format!("{}{}", fs::read_to_string(&file)?, "c".repeat(64)),
-    )?;
-    cluster.gateways[0].reload()?;
-    let new_pepper = || {
-        let peppers = cluster.cli().run(0, &["admin", "pepper", "status"]).ok()?;
-        Some(peppers["at_gateway"][1].as_str()?.to_owned())
-    };
-    let deadline = cluster.env.monotonic() + TIME_MAX;
-    while new_pepper().is_none() && cluster.env.monotonic() < deadline {
-        cluster.env.sleep(Duration::from_millis(100)).await;
-    }
-    let name = new_pepper().context("no new pepper")?;
-    cluster
-        .cli()
-        .run(0, &["admin", "pepper", "replace", &name])?;
-    Ok(())
-}
-
 #[test]
 fn a_destroyed_cluster_is_restored_to_an_instant_between_two_splits_and_to_its_end() {
     let options = ClusterOptions {
@@ -174,7 +88,7 @@ fn a_destroyed_cluster_is_restored_to_an_instant_between_two_splits_and_to_its_e
         archiver.process.start(&[])?;
         archiver.await_current(cluster).await?;
         operate("node drain 1").await?;
-        replace_pepper(cluster).await?;
+        pepper::replace(cluster).await?;
         archiver.await_current(cluster).await?;
         workload.await_grants(SALES, TIME_MAX).await?;
 
@@ -187,13 +101,7 @@ fn a_destroyed_cluster_is_restored_to_an_instant_between_two_splits_and_to_its_e
         (1..=4).try_for_each(|node| cluster.wipe(node))?;
 
         let mut successor = cluster.successor(3).await?;
-        fs::copy(
-            cluster.path("secrets/pepper"),
-            successor.path("secrets/pepper"),
-        )?;
-        successor.gateways[0].kill();
-        successor.gateways[0].start(&[])?;
-        successor.await_gateway(0).await?;
+        pepper::pass_on(cluster, &mut successor).await?;
         let restored = archiver.restore(&successor, &[])?;
         // The watermark is about what was acknowledged, which may be a call's time after it was decided.
         let call_ms = i64::try_from(WorkloadOptions::new(0).call_time_limit.as_millis())?;

@@ -3,17 +3,14 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs,
-    os::unix::fs::PermissionsExt as _,
-    path::PathBuf,
     time::Duration,
 };
 
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use quorate_client::{AdminClient, StockClient};
 use quorate_harness::{
+    archive::Archive,
     citizens,
-    cli::Cli,
     cluster::{Cluster, ClusterOptions, SITES, program_id},
     judge::judge,
     shelves::{Shelves, drained},
@@ -27,7 +24,6 @@ use quorate_proto::{
     },
     v1::{GetStockRequest, ProductStock, Purchase},
 };
-use serde_json::Value;
 
 use crate::{PROGRAM, bucket::BucketServer};
 
@@ -44,67 +40,12 @@ const REQUEST: &str = "01a2014c-7c1e-7a5a-8793-ff22a3188b1e";
 /// What each person has bought, newest first.
 type Purchases = BTreeMap<u64, Vec<Purchase>>;
 
-/// The place of the backups and their key, which outlive the clusters of a test.
-pub(crate) struct Archive {
-    place: String,
-    key: String,
-    /// The environment of commands that use it.
-    variables: Vec<(String, String)>,
-}
-
-impl Archive {
-    /// In a directory.
-    pub(crate) fn new(cluster: &Cluster) -> anyhow::Result<Self> {
-        let key = cluster.path("backup-key");
-        fs::write(&key, "5a".repeat(32))?;
-        fs::set_permissions(&key, fs::Permissions::from_mode(0o600))?;
-        let text = |path: PathBuf| path.to_string_lossy().into_owned();
-        Ok(Self {
-            place: text(cluster.path("backups")),
-            key: text(key),
-            variables: Vec::new(),
-        })
-    }
-
-    fn in_bucket(cluster: &Cluster, bucket: &BucketServer) -> anyhow::Result<Self> {
-        Ok(Self {
-            place: bucket.url(),
-            variables: bucket.variables(),
-            ..Self::new(cluster)?
-        })
-    }
-
-    fn cli(&self, cluster: &Cluster) -> Cli {
-        cluster.cli().with_variables(self.variables.clone())
-    }
-
-    pub(crate) fn arguments<'a>(&'a self, command: &[&'a str]) -> Vec<&'a str> {
-        [command, &[&self.place, "--key", &self.key]].concat()
-    }
-
-    /// Makes a backup of a running cluster, and returns its name.
-    pub(crate) fn create(&self, cluster: &Cluster) -> anyhow::Result<String> {
-        let arguments = self.arguments(&["admin", "backup", "create"]);
-        let made = self.cli(cluster).run(0, &arguments)?;
-        Ok(made["backup"].as_str().context("no name")?.to_owned())
-    }
-
-    /// Restores a backup, or the newest one.
-    pub(crate) fn restore(
-        &self,
-        into: &Cluster,
-        backup: Option<&str>,
-        code: i32,
-    ) -> anyhow::Result<Value> {
-        let context = into.context().to_string_lossy().into_owned();
-        let mut arguments = self.arguments(&["restore"]);
-        arguments.extend(["--config", &context]);
-        arguments.extend(backup.iter().flat_map(|name| ["--backup", name]));
-        match code {
-            0 => self.cli(into).run(0, &arguments),
-            code => self.cli(into).error(code, &arguments).map(Value::String),
-        }
-    }
+fn archive_in(bucket: &BucketServer, cluster: &Cluster) -> anyhow::Result<Archive> {
+    Ok(Archive {
+        place: bucket.url(),
+        variables: bucket.variables(),
+        ..Archive::new(cluster)?
+    })
 }
 
 pub(crate) async fn purchases(
@@ -265,7 +206,7 @@ async fn lose_majority(cluster: &mut Cluster, last: u64) -> anyhow::Result<()> {
 fn a_lost_majority_is_replaced_by_what_the_last_disk_has() {
     with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
         let bucket = BucketServer::start()?;
-        let archive = Archive::in_bucket(cluster, &bucket)?;
+        let archive = archive_in(&bucket, cluster)?;
         Shelves::stock_up(cluster).await?;
         let workload = Workload::start(cluster, WorkloadOptions::with_slips(33))?;
         workload.await_grants(SALES, SALES_TIME_MAX).await?;

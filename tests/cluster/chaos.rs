@@ -10,6 +10,7 @@ use std::{
 
 use quorate_chaos::{
     capabilities::Capabilities,
+    events::Event,
     kind::Kind,
     report::RunReport,
     run::{RunOptions, run},
@@ -31,6 +32,7 @@ fn inject(
     stop_requested_after: usize,
     operations: bool,
     scheme: Option<&str>,
+    events: &[Event],
 ) {
     let directory = tempfile::Builder::new()
         .prefix(&volume::run_directory_prefix())
@@ -53,6 +55,7 @@ fn inject(
         watch: Duration::from_secs(1),
         fill: 0,
         operations,
+        events: events.to_vec(),
     };
     for kind in kinds {
         assert_eq!(options.capabilities.missing(*kind), None, "{kind}");
@@ -80,6 +83,9 @@ fn inject(
         proof.any(|line| line.ends_with("are done") && !line.ends_with(" 0 are done")),
         operations
     );
+    for event in events {
+        assert!(report.count(*event) > 0, "{event}");
+    }
     assert!(report.operations > 0 && report.grants > 0);
 }
 
@@ -92,15 +98,28 @@ fn faults_of_processes_links_clocks_and_syncs_during_operations() {
         Kind::ClockAhead,
         Kind::FailingSync,
     ];
-    inject(&kinds, 1, kinds.len(), true, Some(FUEL));
+    inject(&kinds, 1, kinds.len(), true, Some(FUEL), &[]);
+}
+
+#[test]
+fn a_repair_a_new_rule_and_a_new_pepper_are_checked_and_restored() {
+    let kinds = [Kind::Repair, Kind::KillNode];
+    inject(&kinds, 4, kinds.len(), false, Some(FUEL), &Event::ALL);
 }
 
 #[test]
 fn a_disk_with_lost_writes_is_refused() {
-    inject(&[Kind::StaleCopy, Kind::LostDatabase], 2, 2, false, None);
+    inject(
+        &[Kind::StaleCopy, Kind::LostDatabase],
+        2,
+        2,
+        false,
+        None,
+        &[],
+    );
 }
 
 #[test]
 fn a_run_that_ends_early_is_checked() {
-    inject(&[Kind::PauseNode, Kind::LossyLinks], 3, 1, false, None);
+    inject(&[Kind::PauseNode, Kind::LossyLinks], 3, 1, false, None, &[]);
 }

@@ -5,6 +5,7 @@ use std::{fs, path::PathBuf, time::Duration};
 use anyhow::{Context as _, ensure};
 use quorate_core::keys;
 use quorate_harness::{
+    archive::Archive,
     cluster::{Cluster, ClusterOptions},
     with_cluster,
 };
@@ -14,7 +15,7 @@ use quorate_node::{
 };
 use quorate_proto::{admin::Health, ring::even_split};
 
-use crate::{PROGRAM, backup::Archive};
+use crate::PROGRAM;
 
 const DAMAGED: u64 = 3;
 const STOP_TIME_MAX: Duration = Duration::from_secs(60);

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use quorate_harness::{
+    archive::Archive,
     citizens,
     cluster::{Cluster, ClusterOptions, SITES},
     http::{get, metric},
@@ -11,7 +12,7 @@ use quorate_harness::{
 };
 use quorate_link::Env;
 
-use crate::{PROGRAM, backup::Archive};
+use crate::PROGRAM;
 
 const WAIT_TIME_MAX: Duration = Duration::from_secs(90);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);

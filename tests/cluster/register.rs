@@ -6,20 +6,17 @@ use anyhow::{Context as _, Result, ensure};
 use jiff::{SignedDuration, Timestamp};
 use quorate_client::{AdminClient, NationalId, SaleRequest, new_request_id};
 use quorate_harness::{
+    archive::Archiver,
     cli::Cli,
     cluster::{Cluster, ClusterOptions},
-    with_cluster,
+    pepper, with_cluster,
 };
 use quorate_link::Env;
 use quorate_proto::admin::BlockCardsRequest;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::{
-    PROGRAM,
-    archive::{Archiver, replace_pepper},
-    verdicts::cluster::SetCluster,
-};
+use crate::{PROGRAM, verdicts::cluster::SetCluster};
 
 const GRAIN: &str = r#"
 id: grain
@@ -325,7 +322,7 @@ fn an_import_copies_rows_blocks_and_sales_to_a_new_pepper() {
         assert!(sell(cluster, 0, 15).await?);
         registrar.set(1, "--class small")?;
         block_cards(cluster, 199).await?;
-        replace_pepper(cluster).await?;
+        pepper::replace(cluster).await?;
         registrar.refused_retirement(&[], "200 rows of the register of grain")?;
 
         // New holders do not make up for one who is missing.

@@ -7,6 +7,7 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use quorate_harness::{
+    archive::{Archive, Archiver},
     citizens,
     cluster::{Cluster, ClusterOptions},
     probe::citizen_of_each_shard,
@@ -16,7 +17,7 @@ use quorate_harness::{
 use quorate_proto::admin::GetStatusResponse;
 use serde_json::Value;
 
-use crate::{PROGRAM, archive::Archiver, backup::Archive};
+use crate::PROGRAM;
 
 const REPAIR: [&str; 3] = ["admin", "shard", "repair"];
 

@@ -5,6 +5,7 @@ use std::fs;
 use anyhow::{Context as _, ensure};
 use jiff::{Timestamp, tz::TimeZone};
 use quorate_harness::{
+    archive::Archive,
     citizens,
     cli::Cli,
     cluster::{Cluster, ClusterOptions},
@@ -13,7 +14,7 @@ use quorate_harness::{
 };
 use serde_json::{Value, json};
 
-use crate::{PROGRAM, backup::Archive};
+use crate::PROGRAM;
 
 /// People, by what happens to their sale of two units.
 const BACKED_UP: u64 = 1;

@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, fs, time::Duration};
 use anyhow::{Context as _, ensure};
 use quorate_client::AdminClient;
 use quorate_harness::{
+    archive::Archive,
     cluster::{Cluster, ClusterOptions, Process},
     judge::judge,
     with_cluster,
@@ -16,7 +17,7 @@ use quorate_proto::{
     operation::{OperationKind, ReplicaMove, ShardSplit},
 };
 
-use crate::{PROGRAM, backup::Archive};
+use crate::PROGRAM;
 
 const SALES: u64 = 300;
 const SALES_TIME_MAX: Duration = Duration::from_secs(60);

@@ -12,6 +12,7 @@ mod network;
 mod outage;
 mod process;
 mod proof;
+mod repair;
 mod resources;
 mod table;
 
@@ -214,6 +215,7 @@ pub async fn inject(
         Kind::Clone => identity::start_clone(testbed, fault_mut).await,
         Kind::WrongAddress => identity::advertise_wrongly(testbed, fault_mut).await,
         Kind::MissingVolume => identity::start_without_volume(testbed, fault_mut, rng).await,
+        Kind::Repair => repair::lose_and_repair(testbed, fault_mut, rng).await,
     }
     .context(done)?;
     fault.impaired.extend(&fault.nodes);
@@ -294,6 +296,7 @@ pub async fn heal(
         Kind::ForeignDisk | Kind::WrongAddress => identity::correct(testbed, fault),
         Kind::Clone => identity::check_original(testbed, fault).await,
         Kind::MissingVolume => identity::check_old_disk(testbed, fault),
+        Kind::Repair => repair::bring_back(testbed, fault, rng),
     };
     healed.with_context(|| format!("healing {kind} on nodes {nodes:?}"))?;
     Ok(Healed {

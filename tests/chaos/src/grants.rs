@@ -149,6 +149,11 @@ impl Probes {
         Ok(())
     }
 
+    /// Measures nothing until the next [`Probes::prepare`], because the citizens are about to move to other shards.
+    pub(crate) fn suspend(&mut self) {
+        self.round = None;
+    }
+
     /// Reports that these shards lost their leader at this time, which is taken just before the fault is injected.
     ///
     /// # Errors

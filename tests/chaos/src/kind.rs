@@ -71,7 +71,7 @@ pub enum Kind {
     SilentNode,
     /// All nodes of a zone are silent, until other nodes have their replicas.
     SilentZone,
-    /// Two nodes of some shards are dead, until the other shards are repaired.
+    /// Two nodes of some shards are dead, until the other shards have new replicas.
     LostMajority,
     /// No sync of a node returns.
     HungDisk,
@@ -85,6 +85,8 @@ pub enum Kind {
     WrongAddress,
     /// A node starts without its volume and then with it, while another one is dead.
     MissingVolume,
+    /// Two nodes of some shards are lost, and an operator repairs these shards.
+    Repair,
 }
 
 /// What a kind needs from the machine.
@@ -121,7 +123,7 @@ enum Target {
 
 impl Kind {
     /// All of them.
-    pub const ALL: [Self; 39] = [
+    pub const ALL: [Self; 40] = [
         Self::KillNode,
         Self::KillGateway,
         Self::KillAll,
@@ -161,6 +163,7 @@ impl Kind {
         Self::Clone,
         Self::WrongAddress,
         Self::MissingVolume,
+        Self::Repair,
     ];
 
     /// The name on the command line and in reports.
@@ -206,6 +209,7 @@ impl Kind {
             Self::Clone => "clone",
             Self::WrongAddress => "wrong-address",
             Self::MissingVolume => "missing-volume",
+            Self::Repair => "repair",
         }
     }
 
@@ -256,7 +260,7 @@ impl Kind {
                 "all nodes of a zone are silent, until other nodes have their replicas"
             }
             Self::LostMajority => {
-                "two nodes of some shards are dead, until the other shards are repaired"
+                "two nodes of some shards are dead, until the other shards have new replicas"
             }
             Self::HungDisk => "no sync of a node returns",
             Self::DiskNearlyFull => "a node's disk has less room than its reserve",
@@ -265,6 +269,9 @@ impl Kind {
             Self::WrongAddress => "a node advertises an address at which nothing listens",
             Self::MissingVolume => {
                 "a node starts without its volume and then with it, while another one is dead"
+            }
+            Self::Repair => {
+                "two nodes of some shards are lost, and an operator repairs these shards"
             }
         }
     }
@@ -325,7 +332,8 @@ impl Kind {
             | Self::ForeignDisk
             | Self::Clone
             | Self::WrongAddress
-            | Self::MissingVolume => Target::Cluster,
+            | Self::MissingVolume
+            | Self::Repair => Target::Cluster,
         }
     }
 
@@ -388,6 +396,12 @@ impl Kind {
     #[must_use]
     pub const fn awaits_repair(self) -> bool {
         matches!(self, Self::SilentZone | Self::LostMajority)
+    }
+
+    /// Whether operators must change nothing else meanwhile. A repair may lose a change that is under way.
+    #[must_use]
+    pub const fn excludes_changes(self) -> bool {
+        matches!(self, Self::Repair)
     }
 
     /// How often it is chosen, compared with other kinds. Power cuts are what the durability guarantee is about;

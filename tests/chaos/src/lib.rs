@@ -4,6 +4,7 @@
 //! * [`testbed`]: a cluster whose faults can be controlled, with [`links`] between its processes, [`shim`]s in them
 //!   and [`volume`]s under them.
 //! * [`faults`]: injects and heals each kind, with proof that it had an effect.
+//! * [`events`]: rule changes, a new pepper and an archiver, during the faults.
 //! * [`run`]: steps and rounds; the harness's checker verifies everything that clients saw.
 //! * `progress`: a shard with a majority sells, its stock follows, and its redundancy returns.
 //! * `goodput`: answers a second after each fault; `other_shards`: the rate of shards whose leader was not affected.
@@ -14,6 +15,7 @@
 #![forbid(unsafe_code)]
 
 pub mod capabilities;
+pub mod events;
 pub mod faults;
 mod goodput;
 mod grants;

@@ -19,8 +19,9 @@ use anyhow::{Context as _, bail, ensure};
 use clap::{Parser, value_parser};
 use quorate_chaos::{
     capabilities::Capabilities,
+    events::Event,
     kind::{self, Kind},
-    report::{Report, RunReport},
+    report::{Report, RunReport, events_of},
     run::{RunOptions, run},
     schedule::Schedule,
     volume,
@@ -49,7 +50,7 @@ const EXIT_INTERRUPTED: i32 = 130;
 /// Inject faults into a cluster of real processes and check everything that its clients saw
 ///
 /// A run fails when a guarantee is broken, a shard with a majority makes no progress, a fault has no effect, a time
-/// limit is exceeded, or a requested kind does not come up. Every kind comes up once in 39 steps of about 25 seconds; a
+/// limit is exceeded, or a requested kind or event does not come up. Every kind comes up once in 40 steps of about 25 seconds; a
 /// shorter run needs fewer --kinds, --steps, or --allow-missing.
 ///
 /// Ctrl-C or SIGTERM ends a run after the current step; its results are checked and reported.
@@ -75,6 +76,10 @@ struct Options {
     /// Only these kinds, such as kill-node,power-cut
     #[arg(long, value_parser = kind_list)]
     kinds: Option<Kinds>,
+
+    /// What else happens during the faults, such as rules,pepper; without a value, nothing [default: all, unless --kinds is given]
+    #[arg(long, value_enum, value_delimiter = ',', num_args = 0..)]
+    events: Option<Vec<Event>>,
 
     /// One kind at a time
     #[arg(long)]
@@ -133,6 +138,16 @@ struct Options {
     /// Remove the mounts and files of runs that were killed
     #[arg(long)]
     clean: bool,
+}
+
+impl Options {
+    fn events(&self) -> Vec<Event> {
+        match (&self.events, &self.kinds) {
+            (Some(events), _) => events.clone(),
+            (None, Some(_)) => Vec::new(),
+            (None, None) => Event::ALL.to_vec(),
+        }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -228,6 +243,7 @@ fn chaos(options: &Options) -> anyhow::Result<()> {
         interval_ms: options.interval,
         fill: options.fill,
         asked: kinds,
+        events: options.events().into_iter().map(|it| (it, 0)).collect(),
         missing,
         ..RunReport::default()
     };
@@ -287,6 +303,7 @@ fn run_options(
         interval: Duration::from_millis(options.interval),
         watch: WATCH,
         operations: options.operations,
+        events: options.events(),
         fill: options.fill,
     })
 }
@@ -388,6 +405,7 @@ fn finish(
         "in this run: {} relapses; of shards that lost their leader {} were measured, {} cut short, {} not measured",
         counts.relapses, counts.silences, counts.cut_short, counts.not_measured
     );
+    println!("{}", events_of(std::slice::from_ref(run)));
     if !never.is_empty() {
         println!("kinds that did not come up: {}", never.join(", "));
     }
@@ -447,6 +465,10 @@ fn replay_line(options: &Options, seed: u64) -> String {
         let names: Vec<&str> = kinds.0.iter().map(|kind| kind.name()).collect();
         flags += &format!(" --kinds {}", names.join(","));
     }
+    if let Some(events) = &options.events {
+        let names: Vec<String> = events.iter().map(Event::to_string).collect();
+        flags += format!(" --events {}", names.join(",")).trim_end();
+    }
     if options.alone {
         flags += " --alone";
     }
@@ -486,8 +508,8 @@ mod tests {
     #[test]
     fn the_command_that_repeats_a_run_has_all_its_options() {
         let shaped = "--seed 7 --duration 61s --nodes 9 --kinds kill-node,bit-flip --alone --operations --steps 3 --round 4 \
-                      --clients 5 --interval 6 --fill 8 --allow-missing";
-        for flags in [shaped, ""] {
+                      --clients 5 --interval 6 --fill 8 --allow-missing --events rules,archiver";
+        for flags in [shaped, "--events --alone", ""] {
             let asked = Options {
                 seed: Some(7),
                 ..options(flags)
@@ -496,6 +518,17 @@ mod tests {
             let again = line.split('\'').nth(1).unwrap();
             assert_eq!(format!("{:?}", options(again)), format!("{asked:?}"));
         }
+    }
+
+    #[test]
+    fn a_run_of_all_kinds_has_all_events_unless_it_names_them() {
+        assert_eq!(options("").events(), Event::ALL);
+        assert_eq!(options("--events").events(), []);
+        assert_eq!(options("--kinds clone").events(), []);
+        assert_eq!(
+            options("--kinds clone --events pepper").events(),
+            [Event::Pepper]
+        );
     }
 
     #[test]

@@ -25,7 +25,7 @@ pub use self::{
     },
     spread::Spread,
 };
-use crate::kind::Kind;
+use crate::{events::Event, kind::Kind};
 
 /// All runs.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -142,6 +142,17 @@ impl KindReport {
     }
 }
 
+/// How often each event has happened in these runs, and how many repairs they had.
+#[must_use]
+pub fn events_of(runs: &[RunReport]) -> String {
+    let events = Event::ALL.map(|event| {
+        let count: usize = runs.iter().map(|run| run.count(event)).sum();
+        format!("{}: {count}", event.counted())
+    });
+    let repairs: usize = runs.iter().map(|run| run.injected(Kind::Repair)).sum();
+    format!("Repairs: {repairs}; {}", events.join("; "))
+}
+
 impl Report {
     /// Reads the report; an empty one if the file does not exist.
     ///
@@ -168,7 +179,7 @@ impl Report {
             self.totals.calls += run.calls;
             self.totals.operations += run.operations;
             self.totals.power_cuts += run.power_cuts;
-            self.totals.power_cuts_of_all += run.power_cuts_of_all();
+            self.totals.power_cuts_of_all += run.injected(Kind::PowerCutAll);
             self.totals.unknown_attempts += run.unknown_attempts;
             self.totals.failed += usize::from(!run.failure.is_empty());
             self.totals.faults += run.steps.iter().map(|step| step.kinds.len()).sum::<usize>();
@@ -199,7 +210,7 @@ impl Report {
             "# Chaos on real processes\n\n\
              Written by `make chaos`; see [the method](../testing.md#chaos-on-real-processes). {}.\n\n\
              {}{schemes}, {}, {}, {} calls checked ({} operations), {} power cuts of one node and {} of all at once,\n\
-             {} attempts with unknown outcome, all resolved.\n\n\
+             {} attempts with unknown outcome, all resolved. {}.\n\n\
              {}\n\
              ## By kind of fault\n\n\
              Milliseconds; p50 / p99 / max.\n\n\
@@ -214,6 +225,7 @@ impl Report {
             totals.power_cuts,
             totals.power_cuts_of_all,
             totals.unknown_attempts,
+            events_of(&self.runs),
             self.targets(),
         );
         text.extend(self.kinds.iter().map(|(name, kind)| kind.row(name)));

@@ -26,10 +26,11 @@ use quorate_harness::{
     workload::{Workload, WorkloadOptions},
 };
 use quorate_proto::program::Program;
-use rand::{SeedableRng as _, rngs::StdRng};
+use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 
 use crate::{
     capabilities::Capabilities,
+    events::{Event, Events},
     faults::{self, InjectedFault},
     goodput::{self, Goodput},
     kind::{HEALS_LAST, Kind},
@@ -84,6 +85,8 @@ pub struct RunOptions {
     pub fill: u64,
     /// Whether shards are split and replicas moved during the faults. The cluster then has one more node.
     pub operations: bool,
+    /// What else happens during the faults.
+    pub events: Vec<Event>,
 }
 
 /// Runs the schedule. `log` is called with a line for each step and each round.
@@ -150,10 +153,13 @@ async fn rounds(
         holders_end: 0,
         scheme,
     };
+    let events = Events::start(&testbed.cluster, &verified.scheme, options).await;
+    let mut events = events.context("before the first fault")?;
     if options.fill > 0 {
         let history = fill(testbed, &verified.scheme, options)
             .await
             .context("before the first fault")?;
+        let history = events.describe(history);
         verified.filled = Some(history.clone());
         let checked = verified.check(testbed, history, report).await;
         log(&format!(
@@ -172,13 +178,20 @@ async fn rounds(
             let Some(step) = schedule.next().filter(|_| !over(report.steps.len())) else {
                 break;
             };
-            let done = round.step(testbed, &step, report.steps.len()).await;
+            let done = round
+                .step(testbed, &mut events, &step, report.steps.len())
+                .await;
             let number = report.steps.len() + 1;
             let done = done.with_context(|| format!("step {number}: {:?}", step.kinds))?;
             log(&format!("step {number}: {}", done.line()));
             report.steps.push(done);
         }
-        let checked = round.end(testbed, &mut verified, report).await;
+        let is_last = over(report.steps.len());
+        let checked = async {
+            events.end_round(round.begun_ms, is_last, report).await?;
+            round.end(testbed, &mut events, &mut verified, report).await
+        };
+        let checked = checked.await;
         let checked = checked.with_context(|| format!("round {}", number + 1))?;
         let kept = report.steps.iter().skip(first);
         let kept = kept.filter_map(|step| step.others_kept_percent).min();
@@ -186,9 +199,13 @@ async fn rounds(
             format!("; other shards kept {kept} % or more")
         });
         log(&format!("round {}: {checked}{kept}", number + 1));
-        if over(report.steps.len()) {
+        if is_last {
             break;
         }
+    }
+    let restored = events.finish(&mut testbed.cluster, &verified.scheme, report);
+    if let Some(line) = restored.await? {
+        log(&line);
     }
     // Only now, so that a stalled shard does not cost the checks of the other steps.
     let stalls = report.stalls();
@@ -268,6 +285,9 @@ struct Round {
     goodput: Goodput,
     /// The beginning of its history.
     begun: Duration,
+    /// When its clients were selling, Unix milliseconds.
+    begun_ms: i64,
+    clients: u32,
     interval: Duration,
     watch: Duration,
     has_operations: bool,
@@ -313,6 +333,8 @@ impl Round {
             goodput: Goodput::watch(testbed.env(), workload.answers()),
             workload,
             begun,
+            begun_ms: testbed.env().unix_ms(),
+            clients,
             interval: options.interval,
             watch: options.watch,
             has_operations: options.operations,
@@ -325,26 +347,32 @@ impl Round {
     async fn step(
         &mut self,
         testbed: &mut Testbed,
+        events: &mut Events,
         step: &Step,
         number: usize,
     ) -> anyhow::Result<StepReport> {
         let env = testbed.env();
         let mut rng = StdRng::seed_from_u64(step.seed);
-        let (progress, ()) = join(self.watch_progress(testbed), env.sleep(CALM)).await;
+        let allows_changes = !step.kinds.iter().any(|kind| kind.excludes_changes());
+        let has_operations = self.has_operations && allows_changes;
+        let moves_holders = allows_changes && events.plan(number);
+        if moves_holders {
+            testbed.probes.suspend();
+        }
+        let progress = self.watch_progress(testbed, !has_operations && !moves_holders);
+        let (progress, ()) = join(progress, env.sleep(CALM)).await;
         let mut progress = progress?;
         testbed.note_replicas().await?;
         let before = self.goodput.usual(CALM);
         ensure!(before > 0.0, "no calls are answered before the fault");
         let usual = goodput::usual_rate(before, &self.rates, self.requested);
         self.rates.push(before);
-        let operations = self
-            .has_operations
-            .then(|| Operations::new(&testbed.cluster, step.seed));
+        let operations = has_operations.then(|| Operations::new(&testbed.cluster, step.seed));
         let mut operations = operations.transpose()?;
-        // Operations change which shards a node leads.
+        // Operations change which shards a node leads. With a new pepper, a call may also need a shard that it is not counted for.
         let led = led_alone(testbed, step)
             .await
-            .filter(|_| operations.is_none());
+            .filter(|_| operations.is_none() && !moves_holders && !events.has_new_pepper());
         let begun = env.monotonic();
         let faults = async {
             let mut injected = inject(testbed, step, &mut rng).await?;
@@ -354,6 +382,8 @@ impl Round {
             let healed = heal(testbed, step, &mut injected, &mut rng).await?;
             anyhow::Ok((injected, healed))
         };
+        let delay = step.hold.mul_f64(StdRng::seed_from_u64(step.seed).random());
+        let faults = events.during(delay, faults);
         let (injected, (mut proof, ended)) = match &mut operations {
             Some(operations) => operations.during(faults).await?,
             None => faults.await?,
@@ -363,11 +393,19 @@ impl Round {
         }
         testbed.await_settled().await?;
         let whole = env.monotonic();
+        let changes = events.complete().await?;
         let until = whole.max(ended + self.watch);
         let recovery = self.goodput.recovery(ended, usual, until, RECOVERY_MAX);
         let recovery = recovery.await;
         let answers_by_second = self.goodput.by_second(begun);
         let silences = testbed.probes.finish().await?;
+        if moves_holders {
+            let recorder = self.workload.recorder();
+            testbed
+                .probes
+                .prepare(&testbed.cluster, recorder, self.clients)
+                .await?;
+        }
         let progress = match progress {
             Some(progress) => progress.finish(&impaired(&injected)).await?,
             None => ProgressReport::default(),
@@ -375,6 +413,7 @@ impl Round {
         for fault in &injected {
             proof.extend(faults::after_whole(testbed, fault).await?);
         }
+        proof.extend(changes);
         testbed.ensure_no_panics()?;
         Ok(StepReport {
             kinds: step.kinds.clone(),
@@ -395,9 +434,13 @@ impl Round {
         })
     }
 
-    /// `None` during operations: they move the replicas, so it is not known which shards have a majority.
-    async fn watch_progress(&self, testbed: &Testbed) -> anyhow::Result<Option<Progress>> {
-        if self.has_operations {
+    /// `None` unless replicas and holders stay where they are: otherwise it is not known whose shard has a majority.
+    async fn watch_progress(
+        &self,
+        testbed: &Testbed,
+        all_stay: bool,
+    ) -> anyhow::Result<Option<Progress>> {
+        if !all_stay {
             return Ok(None);
         }
         let progress = Progress::watch(&testbed.cluster, self.workload.recorder());
@@ -425,11 +468,12 @@ impl Round {
     async fn end(
         self,
         testbed: &mut Testbed,
+        events: &mut Events,
         verified: &mut Verified,
         report: &mut RunReport,
     ) -> anyhow::Result<CheckResult> {
         drop(self.goodput);
-        let history = self.workload.finish().await?;
+        let history = events.describe(self.workload.finish().await?);
         let calls: Vec<_> = history.calls().collect();
         for fault in &self.leader_faults {
             let kept = other_shards::kept_percent(&calls, self.interval, fault);

@@ -135,7 +135,7 @@ mod tests {
     #[test]
     fn members_change_during_most_other_faults() {
         let turn: usize = Kind::ALL.iter().map(|kind| kind.weight()).sum();
-        let steps = Schedule::new(1, &Kind::ALL).take(50 * turn);
+        let steps = Schedule::new(1, &Kind::ALL).take(500 * turn);
         let replaced = steps.filter(|step| step.kinds[0] == Kind::ReplaceNode);
         let (mixed, alone): (Vec<Step>, Vec<Step>) =
             replaced.partition(|step| step.kinds.len() == 2);

@@ -296,7 +296,7 @@ impl Cluster {
     /// Its configuration cannot be written.
     pub fn archiver(&self, place: &str, key: &str) -> anyhow::Result<(Process, String)> {
         const NAME: &str = "archiver";
-        let (context, metrics) = (self.context(), self.files.spare_address());
+        let (context, metrics) = (self.context(), self.files.archiver_metrics.clone());
         let (place, key) = (self.path(place), self.path(key));
         let settings = format!(
             "place = {place:?}\nkey = {key:?}\ncontext = {context:?}\nmetrics_listen = {metrics:?}\n"
@@ -324,6 +324,7 @@ impl Cluster {
         self.kill_all();
         let options = ClusterOptions {
             shards,
+            behind_links: false,
             ..self.options.clone()
         };
         let cluster_id = format!("{}-{shards}", self.options.cluster_id);
@@ -418,6 +419,12 @@ impl Cluster {
     #[must_use]
     pub fn limit(&self) -> u32 {
         self.options.limit
+    }
+
+    /// How long to wait for a condition before the test fails.
+    #[must_use]
+    pub fn settles_in(&self) -> Duration {
+        self.options.settles_in
     }
 
     /// Data shards.

@@ -7,6 +7,7 @@
 //! * [`history`]: one record per call, as JSON lines, and [`checker`], which checks them: the crate `quorate-check`.
 //! * [`probe`]: how long a shard grants nothing after a fault.
 //! * [`rolling`]: restarts one process after the other, as in an upgrade.
+//! * [`archive`]: backups and the archiver; [`pepper`]: a second pepper.
 //! * [`shelves`]: stocks the sites before a run and checks their stock after it.
 //! * [`judge`]: compares a history with the cluster's own counts.
 //! * [`http`]: requests to metrics, probes and Prometheus.
@@ -18,6 +19,7 @@
 
 #![forbid(unsafe_code)]
 
+pub mod archive;
 pub mod chart;
 pub mod citizens;
 pub mod cli;
@@ -27,6 +29,7 @@ pub mod judge;
 pub mod machine;
 mod median;
 mod need;
+pub mod pepper;
 pub mod probe;
 pub mod recorder;
 pub mod results;

@@ -3,9 +3,10 @@
 use std::{fs, ops::Range, path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, ensure};
+use quorate_check::AnyHistory;
 use quorate_client::{AdminClient, AdminError, Operator, key_file};
 use quorate_link::Env;
-use quorate_policy::shipped;
+pub use quorate_policy::shipped;
 use quorate_proto::{
     admin::{GetStatusResponse, PutProgramRequest},
     ids::ProgramId,
@@ -69,6 +70,12 @@ pub fn read(name: &str) -> anyhow::Result<Program> {
         rules: vec![rule],
         ..program.to_draft()
     })?)
+}
+
+/// A history of a program, without calls.
+#[must_use]
+pub fn empty_history(program: &Program) -> AnyHistory {
+    Holders::new(program.clone(), 0, RULE_FROM_MS).history()
 }
 
 impl Scheme {

@@ -6,7 +6,7 @@ use quorate_harness::checker::Report as CheckResult;
 use serde::{Deserialize, Serialize};
 
 use super::spread::Spread;
-use crate::kind::Kind;
+use crate::{events::Event, kind::Kind};
 
 /// After the death of its leader, a shard grants again within this time, in 99 of 100 cases.
 pub const SILENCE_MS_P99_MAX: u64 = 2_000;
@@ -47,6 +47,9 @@ pub struct RunReport {
     /// The requested kinds.
     #[serde(with = "names")]
     pub asked: Vec<Kind>,
+    /// The requested events, and how often each has happened.
+    #[serde(default)]
+    pub events: BTreeMap<Event, usize>,
     /// Kinds that were not possible on this machine, and why.
     pub missing: BTreeMap<String, String>,
     /// Calls that were checked, each attempt counted.
@@ -220,12 +223,22 @@ impl RunReport {
         };
         self.missed = self.bars_missed();
         self.lacked = self.not_exercised();
+        let never = self.events.iter().filter(|(_, count)| **count == 0);
+        let never = never.map(|(event, _)| format!("there were no {}", event.counted()));
+        self.lacked.extend(never);
     }
 
-    /// Power cuts of all nodes at once.
-    pub(super) fn power_cuts_of_all(&self) -> usize {
+    /// How often an event has happened.
+    #[must_use]
+    pub fn count(&self, event: Event) -> usize {
+        self.events.get(&event).copied().unwrap_or(0)
+    }
+
+    /// How often a kind was injected.
+    #[must_use]
+    pub fn injected(&self, kind: Kind) -> usize {
         let kinds = self.steps.iter().flat_map(|step| &step.kinds);
-        kinds.filter(|kind| **kind == Kind::PowerCutAll).count()
+        kinds.filter(|it| **it == kind).count()
     }
 
     /// The progress that shards with a majority did not make, with the step.
@@ -398,6 +411,16 @@ mod tests {
         };
         assert_eq!(cut_short.known_silences(), [1_200, 2_500]);
         assert_eq!(concluded(vec![cut_short]).missed.len(), 1);
+    }
+
+    #[test]
+    fn a_requested_event_must_happen_in_a_run_of_any_length() {
+        let mut run = RunReport {
+            events: [(Event::Rules, 2), (Event::Pepper, 0)].into(),
+            ..RunReport::default()
+        };
+        run.conclude();
+        assert_eq!(run.lacked, ["there were no replacements of the pepper"]);
     }
 
     #[test]

@@ -70,6 +70,8 @@ pub(super) struct Files {
     /// `host:port` of the listeners for metrics, by node and by gateway; empty if there are none.
     pub(super) node_metrics: Vec<String>,
     pub(super) gateway_metrics: Vec<String>,
+    /// The same of an archiver.
+    pub(super) archiver_metrics: String,
 }
 
 impl Files {
@@ -92,6 +94,7 @@ impl Files {
             keys,
             authorities: vec![CertificateAuthority::new(&options.cluster_id)?],
             spare_port: ports.take()?,
+            archiver_metrics: loopback(ports.take()?).to_string(),
             node_metrics: node_metrics.map(|it| it.to_string()).collect(),
             gateway_metrics: gateway_metrics.map(|it| it.to_string()).collect(),
             config: LocalFiles {

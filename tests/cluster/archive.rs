@@ -14,7 +14,8 @@ use quorate_check::{
 };
 use quorate_harness::{
     archive::{Archiver, complete_until_ms},
-    cluster::{Cluster, ClusterOptions},
+    cli::Cli,
+    cluster::{Cluster, ClusterOptions, Process},
     pepper,
     shelves::Shelves,
     with_cluster,

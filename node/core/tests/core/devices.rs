@@ -3,7 +3,7 @@
 use quorate_core::{ledger::site_state, limits};
 use quorate_proto::{
     command::{AcceptDeviceSlips, CommandBody, CountSession, PutDevice, RevokeDevice},
-    ids::{ClusterVersion, DeviceId},
+    ids::DeviceId,
     outcome::{CommandErrorKind, Outcome, PutDeviceOutcome, RevocationOutcome, SessionOutcome},
     query::{Answer, DeviceAnswer, DevicesAnswer, Query},
     ring::even_split,

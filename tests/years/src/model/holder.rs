@@ -20,7 +20,7 @@ pub(crate) struct Holder {
     pub(crate) decided: Vec<(RequestNumber, i64)>,
     /// Those that have taken effect, in order.
     pub(crate) rows: Vec<RowChange>,
-    /// All that the cluster was sent, also outdated ones.
+    /// All that the cluster was sent since it last had no row, also outdated ones.
     pub(crate) rows_sent: Vec<RowChange>,
     /// The date of the row: the latest of all that have stated it.
     pub(crate) row_dated_ms: i64,

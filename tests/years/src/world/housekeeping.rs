@@ -154,7 +154,7 @@ impl World {
             self.cluster.catch_up()?;
             // A gateway may stop in the middle of a copy.
             let who = self.any_holder();
-            return self.cluster.copy(who, 1);
+            return self.cluster.copy(who, self.loss.is_none().into());
         };
         // A repair of the old records needs the pepper.
         if self.loss.is_some() {

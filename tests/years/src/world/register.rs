@@ -130,8 +130,10 @@ impl World {
         let is_early = self.is_early();
         let holder = self.holder_mut(who);
         holder.has_early_row |= is_early;
-        if is_taken && is_outdated {
+        if change == register::RowChange::Added {
             holder.rows_sent.clear();
+        }
+        if is_taken && is_outdated {
             holder.row_dated_ms = sent.dated_ms;
         }
         holder.rows_sent.push(sent);

@@ -30,7 +30,7 @@ pub(super) struct Loss {
     pub(super) changed_programs: Vec<usize>,
     /// A record has left the shard with sales that the shard will forget.
     is_entangled: bool,
-    /// A slip under the previous pepper was decided, which writes to two shards. The model cannot lose half of that.
+    /// A slip under the previous pepper was kept or decided, and is in two shards. The model cannot lose half of that.
     pub(super) has_old_slip: bool,
 }
 
@@ -43,9 +43,10 @@ impl Loss {
     pub(super) fn note_command(&mut self, who: Who, holder: &Holder, home: ShardId) {
         if self.shards.contains(&home) {
             self.holders.entry(who).or_insert_with(|| holder.clone());
-        } else if self.holders.remove(&who).is_some() {
+        } else if let Some(before) = self.holders.remove(&who) {
             // After a new pepper, the record is copied to a shard that loses nothing.
             self.is_entangled = true;
+            self.has_old_slip |= holder.awaited != before.awaited;
         }
     }
 }

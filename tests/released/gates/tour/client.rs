@@ -1,6 +1,7 @@
 //! The binary of a release as the client of today's nodes and gateways. `make test-released-clients` asks for one.
 //!
-//! The tour then has only the commands that the release was recorded with, and must show the facts of that release.
+//! The tour of commands then has only those that the release was recorded with, and must show the facts of that release. The other
+//! tour keeps every step, because its commands prepare its requests: today's binary runs those that the release was not recorded with.
 
 use std::{collections::BTreeSet, env, fs, path::PathBuf};
 
@@ -60,6 +61,7 @@ impl ReleasedClient {
     pub(super) fn binary_for(&self, step: &Step, arguments: &str) -> Option<PathBuf> {
         let command = arguments.split(' ').next()?;
         let is_client = self.commands.contains(command) && !SERVERS.contains(&command);
-        (is_client && !self.exceptions.contains(&step.line)).then(|| self.binary.clone())
+        let can_run = self.knows(step) && !self.exceptions.contains(&step.line);
+        (is_client && can_run).then(|| self.binary.clone())
     }
 }

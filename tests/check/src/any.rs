@@ -146,6 +146,13 @@ impl AnyHistory {
         self.add_fact(Fact::PepperReplaced {}, second::Fact::PepperReplaced {});
     }
 
+    /// Notes that the cluster was below version 6 for some of the run. Format 1 has no sale that the versions flag differently.
+    pub fn add_earlier_version(&mut self) {
+        if let Self::Extended(history) = self {
+            history.facts.push(second::Fact::EarlierVersion {});
+        }
+    }
+
     /// Writes a file, replacing what was there.
     ///
     /// # Errors

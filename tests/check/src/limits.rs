@@ -34,5 +34,12 @@ pub const VOID_ATTEMPTS_KEPT_MAX: usize = 8;
 /// For how long a site may settle its sale, milliseconds: the 24 hours of the contract.
 pub const SETTLE_MS_MAX: i64 = 24 * 60 * 60 * 1000;
 
+/// Sales beyond the ration that the ledger measures again after a settlement or a void: the holder's last ones.
+pub const FLAGS_FOLLOWED_MAX: usize = 16;
+
+/// How far the estimated time of a correction or a block may be from the true one, milliseconds. It is longer than any run, and
+/// shorter than the day by which the workload dates its slips back.
+pub const CHANGE_TIME_ERROR_MS_MAX: i64 = 6 * 60 * 60 * 1000;
+
 /// Default number of threads.
 pub const THREADS_DEFAULT: usize = 2;

@@ -127,7 +127,8 @@ impl Trial {
         let mut cluster = self.cluster;
         let judged = async {
             played?;
-            let history = self.workload.finish().await?;
+            let mut history = self.workload.finish().await?;
+            history.add_earlier_version();
             check_calls(&history)?;
             let of_clerks = self.clerks.finish(&cluster).await?;
             self.shelves.judge(&cluster, &history).await?;

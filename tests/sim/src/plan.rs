@@ -167,7 +167,16 @@ impl Plan {
             nodes,
             zones: if nodes == 5 && prng.one_in(2) { 5 } else { 3 },
             first_build: if !has_outage && prng.one_in(8) {
-                SupportedVersions::only(ClusterVersion::FIRST)
+                // As 0.2.0 or as 0.3.0. Seeds with an extended program are of both kinds.
+                let is_older = (seed / 8).is_multiple_of(2);
+                SupportedVersions {
+                    first: ClusterVersion::FIRST,
+                    last: if is_older {
+                        ClusterVersion::FIRST
+                    } else {
+                        ClusterVersion::FIFTH
+                    },
+                }
             } else {
                 SUPPORTED
             },

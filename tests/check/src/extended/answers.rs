@@ -23,7 +23,12 @@ pub fn checked(answer: &Result<v1::Verdict, ReadError>) -> Reply {
 #[must_use]
 pub fn recorded(answer: &Result<v1::RecordResponse, WriteError>) -> Reply {
     written(answer, |answer| {
-        verdict(answer.verdict.as_ref()?, answer.repeated_answer)
+        let mut first = answer.verdict.clone()?;
+        // After a settlement, the verdict no longer has what was granted.
+        for (line, granted) in first.lines.iter_mut().zip(&answer.granted_lines) {
+            line.quantity.clone_from(&granted.quantity);
+        }
+        verdict(&first, answer.repeated_answer)
     })
 }
 

@@ -284,6 +284,8 @@ pub enum Fact {
     Stock(Stock),
     /// The pepper was replaced during the run, so a holder may have moved to another shard.
     PepperReplaced {},
+    /// The cluster was below version 6 for some of the run, so it has flagged sales by other rules than the model.
+    EarlierVersion {},
     /// What was true of a holder before their first call.
     Enrolled(Enrolled),
     /// The cluster knew this holder before the run, so the model cannot predict the answers.

@@ -28,7 +28,10 @@ pub fn check(history: &History) -> Report {
         ..Report::default()
     };
     let found = match Terms::new(&history.program) {
-        Ok(terms) => check_all(history, &terms, &mut report),
+        Ok(mut terms) => {
+            terms.believes_flags = history.facts.contains(&Fact::EarlierVersion {});
+            check_all(history, &terms, &mut report)
+        }
         Err(error) => vec![Violation {
             lines: vec![1],
             ..violation(Check::Window, None, [], error.to_string())

@@ -8,7 +8,9 @@ use quorate_proto::ids::RequestId;
 
 use super::{
     Decimal,
+    excess::{Bounds, Measure},
     history::{Call, Decision, Line, Order, Outcome, Purchase, Row},
+    past::Changing,
     ration::{Ration, Taken, Terms},
 };
 use crate::limits;
@@ -16,22 +18,31 @@ use crate::limits;
 /// Everything that the ledger knows of a holder.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Account {
-    /// With the date of its file, Unix milliseconds.
-    row: Option<(i64, Row)>,
+    /// `None`: that of the holder's enrolment.
+    row: Changing<Option<Row>>,
+    /// The date of its file, Unix milliseconds.
+    row_dated_ms: Option<i64>,
     /// Cards with a lower serial are blocked.
-    first_serial: u32,
+    first_serial: Changing<u32>,
     sales: BTreeMap<RequestId, Sale>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Sale {
+    /// Without its excess.
     listed: Purchase,
+    excess: Bounds,
+    /// How many sales were recorded before it.
+    number: usize,
     order: Order,
     site: Option<u64>,
     sold_ms: i64,
     /// The request that has settled it.
     settled_by: Option<RequestId>,
 }
+
+/// The row, and the lowest valid serial of a card.
+type Held<'a> = (Option<&'a Row>, u32);
 
 /// The circumstances of a call.
 #[derive(Clone, Copy)]
@@ -41,8 +52,24 @@ pub(super) struct Occasion<'t> {
     pub(super) site: Option<u64>,
     /// Unix milliseconds.
     pub(super) at_ms: i64,
-    /// The recorded outcome. It is believed only where a history lacks the facts: when a slip was uploaded, and who undid a sale when.
-    pub(super) answered: Option<Outcome>,
+    /// The recorded decision. It is believed only where a history lacks the facts: when a slip was uploaded, who undid a sale when,
+    /// and when a row was corrected or a card blocked.
+    pub(super) answered: Option<&'t Decision>,
+}
+
+impl Occasion<'_> {
+    fn is_answered(&self, outcome: Outcome) -> bool {
+        self.answered.is_some_and(|it| it.outcome == outcome)
+    }
+
+    /// The excess of a sale as an answer must show it. Within the bounds, the answered one is right.
+    fn over_by(&self, sale: &Sale, answered: Option<Decimal>) -> Decimal {
+        let answered = answered.unwrap_or_default();
+        if self.terms.believes_flags {
+            return answered;
+        }
+        sale.excess.nearest(answered, self.terms, &sale.kept())
+    }
 }
 
 impl Account {
@@ -72,18 +99,23 @@ impl Account {
             } => self.settle(*request, *sale, lines, now),
             Call::Void { sale, .. } => self.void(*sale, now),
             Call::Register { row, dated_ms, .. } => {
-                let dated_ms = dated_ms.unwrap_or(i64::MAX);
-                if self.row.as_ref().is_none_or(|stored| stored.0 <= dated_ms) {
-                    self.row = Some((dated_ms, row.clone()));
+                let dated = Some(dated_ms.unwrap_or(i64::MAX));
+                if self.row_dated_ms <= dated {
+                    self.row_dated_ms = dated;
+                    match dated_ms {
+                        Some(from_ms) => self.row.set_from(Some(row.clone()), *from_ms),
+                        None => self.row.set_around(Some(row.clone()), now.at_ms),
+                    }
                 }
                 Outcome::Done.into()
             }
             Call::Block { below_serial, .. } => {
-                self.first_serial = self.first_serial.max(*below_serial);
+                let serial = self.first_serial.now.max(*below_serial);
+                self.first_serial.set_around(serial, now.at_ms);
                 Outcome::Done.into()
             }
             Call::List => Decision {
-                purchases: self.sales.values().map(|it| it.listed.clone()).collect(),
+                purchases: self.sales.values().map(|it| it.purchase(now)).collect(),
                 ..Outcome::Done.into()
             },
         }
@@ -91,18 +123,20 @@ impl Account {
 
     /// A sale, or without `request` a check.
     fn sell(&mut self, request: Option<RequestId>, order: &Order, now: Occasion<'_>) -> Decision {
-        let judged = self.judge(order, now);
+        let judged = self.judge(order, self.held(), now);
         let lines = judged.as_ref().unwrap_or(&order.lines);
         if let (Ok(lines), Some(request)) = (&judged, request) {
-            let over_by = if lifts_limits(order, now) {
-                self.over_by(request, lines, now)
-            } else {
-                Decimal::ZERO
-            };
-            self.sales
-                .insert(request, Sale::new(request, order, lines, over_by, now));
+            let mut sale = Sale::new(request, order, lines, self.sales.len(), now);
+            if lifts_limits(order, now) {
+                let others = self.taken(&[]);
+                sale.excess = self
+                    .measure(&others, lines, now)
+                    .under(self.row.now.as_ref());
+            }
+            self.sales.insert(request, sale);
         }
-        let ration = self.ration(now).filter(|_| self.has_valid_card(order, now));
+        let is_valid = has_valid_card(order, self.first_serial.now, now);
+        let ration = self.ration(now).filter(|_| is_valid);
         Decision {
             lines: balances(lines.iter().cloned(), ration.as_ref()),
             standings: ration.map(|it| it.standings()).unwrap_or_default(),
@@ -116,8 +150,14 @@ impl Account {
     }
 
     /// The lines that are granted, or the first reason against them.
-    fn judge(&self, order: &Order, now: Occasion<'_>) -> Result<Vec<Line>, Outcome> {
-        let ration = self.ration(now).ok_or(Outcome::ProgramClosed)?;
+    fn judge(
+        &self,
+        order: &Order,
+        (row, first_serial): Held<'_>,
+        now: Occasion<'_>,
+    ) -> Result<Vec<Line>, Outcome> {
+        let ration = now.terms.ration(row, &self.taken(&[]), now.at_ms);
+        let ration = ration.ok_or(Outcome::ProgramClosed)?;
         let (mut lines, is_lifted) = (order.lines.clone(), lifts_limits(order, now));
         if order.or_less {
             let (product, quantity) = &mut lines[0];
@@ -128,7 +168,7 @@ impl Account {
             }
             *quantity = most.min(*quantity).max(now.terms.step(product).0);
         }
-        if !self.has_valid_card(order, now) {
+        if !has_valid_card(order, first_serial, now) {
             Err(Outcome::CardNotValid)
         } else if ration.is_too_large(&lines) {
             Err(Outcome::QuantityTooLarge)
@@ -160,27 +200,17 @@ impl Account {
         {
             return Outcome::AwaitsConfirmation.into();
         }
-        let (mut over_by, mut irregularity) = (Decimal::ZERO, None);
-        let sale = if let Some(mut sale) = earlier {
-            let (_, granted, kept) = &mut sale.listed.lines[0];
-            *kept = order.lines[0].1;
-            if *kept > *granted {
-                let at_ms = sale.sold_ms;
-                over_by = self.over_by(request, &order.lines, Occasion { at_ms, ..then });
-            }
-            sale.listed.over_by = sale.listed.over_by.max(over_by);
-            sale.settled_by = Some(request);
-            sale
+        let answered = then.answered.filter(|it| it.outcome != Outcome::Duplicate);
+        let (over_by, irregularity) = if let Some(sale) = earlier {
+            let is_raised = self.settle_by_slip(sale, order, then);
+            let over_by = then.over_by(&self.sales[&request], answered.map(|it| it.over_by));
+            (if is_raised { over_by } else { Decimal::ZERO }, None)
         } else {
-            let denied = self.judge(order, then).err();
-            irregularity =
-                denied.filter(|it| !matches!(it, Outcome::OverLimit | Outcome::AlreadyVisited));
-            over_by = self.over_by(request, &order.lines, then);
-            let mut sale = Sale::new(request, order, &order.lines, over_by, then);
-            sale.listed.paper = true;
-            sale
+            let (sale, irregularity) = self.paper_sale(request, order, answered, then);
+            let over_by = then.over_by(&sale, answered.map(|it| it.over_by));
+            self.sales.insert(request, sale);
+            (over_by, irregularity)
         };
-        self.sales.insert(request, sale);
         let outcome = if over_by.is_zero() {
             Outcome::Accepted
         } else {
@@ -190,6 +220,94 @@ impl Account {
             over_by,
             irregularity,
             ..outcome.into()
+        }
+    }
+
+    /// A new slip with its irregularity, by what held when it was sold. If that is not certain, the answer chooses.
+    fn paper_sale(
+        &self,
+        request: RequestId,
+        order: &Order,
+        answered: Option<&Decision>,
+        then: Occasion<'_>,
+    ) -> (Sale, Option<Outcome>) {
+        let mut sale = Sale::new(request, order, &order.lines, self.sales.len(), then);
+        sale.listed.paper = true;
+        if then.terms.believes_flags {
+            return (sale, answered.and_then(|it| it.irregularity));
+        }
+        let (others, mut possible) = (self.taken(&[]), Vec::new());
+        for row in self.row.at(then.at_ms).into_iter().map(Option::as_ref) {
+            let excess = self.measure(&others, &order.lines, then).under(row);
+            for serial in self.first_serial.at(then.at_ms) {
+                let denied = self.judge(order, (row, *serial), then).err();
+                let irregularity =
+                    denied.filter(|it| !matches!(it, Outcome::OverLimit | Outcome::AlreadyVisited));
+                possible.push((excess.clone(), irregularity));
+            }
+        }
+        let fits = |(excess, irregularity): &(Bounds, Option<Outcome>)| {
+            answered.is_some_and(|it| {
+                let over_by = excess.nearest(it.over_by, then.terms, &order.lines);
+                (it.over_by, it.irregularity) == (over_by, *irregularity)
+            })
+        };
+        if possible.iter().any(fits) {
+            possible.retain(fits);
+        }
+        let irregularity = possible[0].1;
+        let excess = possible.into_iter().map(|it| it.0).reduce(Bounds::or);
+        sale.excess = excess.expect("some row has held");
+        (sale, irregularity)
+    }
+
+    /// Returns whether the slip has more than was granted.
+    fn settle_by_slip(&mut self, mut sale: Sale, slip: &Order, now: Occasion<'_>) -> bool {
+        let (request, (_, granted, kept)) = (sale.listed.request, &mut sale.listed.lines[0]);
+        *kept = slip.lines[0].1;
+        let is_raised = *kept > *granted;
+        sale.settle(request, now.terms);
+        if is_raised {
+            let (others, at_ms) = (self.taken(&[request]), sale.sold_ms);
+            let then = Occasion { at_ms, ..now };
+            sale.excess = self.measure(&others, &slip.lines, then).bounds();
+        }
+        self.sales.insert(request, sale);
+        if !is_raised {
+            self.follow(now);
+        }
+        is_raised
+    }
+
+    /// Measures the last sales beyond the ration again, after a settlement or a void has made room. Of two that exceed it together,
+    /// the later one is at fault. No excess rises.
+    fn follow(&mut self, now: Occasion<'_>) {
+        let standing = self.sales.values().filter(|it| !it.listed.voided);
+        let mut flagged: Vec<Sale> = standing
+            .filter(|it| !it.excess.most.is_zero())
+            .cloned()
+            .collect();
+        flagged.sort_by_key(|sale| std::cmp::Reverse(sale.number));
+        // The later sales that may be beyond the ration, and those that certainly are.
+        let (mut possibly, mut certainly) = (Vec::new(), Vec::new());
+        for mut sale in flagged {
+            let (request, lines, at_ms) = (sale.listed.request, sale.kept(), sale.sold_ms);
+            let beside = |later: &[RequestId]| {
+                let others = self.taken(&[later, &[request]].concat());
+                self.measure(&others, &lines, Occasion { at_ms, ..now })
+                    .bounds()
+            };
+            if certainly.len() >= limits::FLAGS_FOLLOWED_MAX {
+                break;
+            }
+            let mut again = beside(&possibly).or(beside(&certainly));
+            if possibly.len() >= limits::FLAGS_FOLLOWED_MAX {
+                again = again.or(sale.excess.clone());
+            }
+            possibly.push(request);
+            certainly.extend((!sale.excess.least.is_zero()).then_some(request));
+            sale.excess.lower(&again, now.terms, &lines);
+            self.sales.insert(request, sale);
         }
     }
 
@@ -221,11 +339,15 @@ impl Account {
             None => Outcome::OtherProducts,
             Some(settled) if settled.iter().any(|it| it.2 > it.1) => Outcome::MoreThanSold,
             Some(settled) => {
-                (sale.listed.lines, sale.settled_by) = (settled, Some(request));
+                sale.listed.lines = settled;
+                sale.settle(request, now.terms);
                 Outcome::Settled
             }
         };
         let kept = sale.kept();
+        if outcome == Outcome::Settled {
+            self.follow(now);
+        }
         Decision {
             lines: balances(kept, self.ration(now).as_ref()),
             ..outcome.into()
@@ -244,14 +366,16 @@ impl Account {
             Outcome::AlreadyVoided
         } else if now.terms.day(sale.sold_ms) != now.terms.day(now.at_ms) && sale.may_expire(now) {
             Outcome::TooLate
-        } else if may_be_too_many && now.answered == Some(Outcome::TooManyToday) {
+        } else if may_be_too_many && now.is_answered(Outcome::TooManyToday) {
             Outcome::TooManyToday
         } else {
             sale.listed.voided = true;
             Outcome::Voided
         };
         let mut given_back = sale.kept();
-        if outcome != Outcome::Voided {
+        if outcome == Outcome::Voided {
+            self.follow(now);
+        } else {
             given_back.iter_mut().for_each(|it| it.1 = Decimal::ZERO);
         }
         Decision {
@@ -260,31 +384,36 @@ impl Account {
         }
     }
 
-    fn has_valid_card(&self, order: &Order, now: Occasion<'_>) -> bool {
-        let may_be_typed = !now.terms.program.cards_required;
-        order
-            .card
-            .map_or(may_be_typed, |serial| serial >= self.first_serial)
+    fn held(&self) -> Held<'_> {
+        (self.row.now.as_ref(), self.first_serial.now)
     }
 
     fn ration<'t>(&self, now: Occasion<'t>) -> Option<Ration<'t>> {
-        now.terms.ration(self.row(), &self.taken(None), now.at_ms)
+        let row = self.row.now.as_ref();
+        now.terms.ration(row, &self.taken(&[]), now.at_ms)
     }
 
-    fn over_by(&self, sale: RequestId, lines: &[Line], then: Occasion<'_>) -> Decimal {
-        then.terms
-            .over_by(self.row(), &self.taken(Some(sale)), lines, then.at_ms)
-    }
-
-    fn row(&self) -> Option<&Row> {
-        self.row.as_ref().map(|(_, row)| row)
+    /// Of lines that were sold at the instant of `then`.
+    const fn measure<'m>(
+        &'m self,
+        others: &'m [Taken],
+        lines: &'m [Line],
+        then: Occasion<'m>,
+    ) -> Measure<'m> {
+        Measure {
+            terms: then.terms,
+            rows: &self.row,
+            others,
+            lines,
+            sold_ms: then.at_ms,
+        }
     }
 
     /// The sales that count. One of which nothing was handed over is no visit.
-    fn taken(&self, except: Option<RequestId>) -> Vec<Taken> {
+    fn taken(&self, except: &[RequestId]) -> Vec<Taken> {
         let counts = |it: &Purchase| {
             !it.voided
-                && Some(it.request) != except
+                && !except.contains(&it.request)
                 && it.lines.iter().any(|line| !line.2.is_zero())
         };
         let sales = self.sales.values().filter(|sale| counts(&sale.listed));
@@ -297,22 +426,42 @@ impl Sale {
         request: RequestId,
         order: &Order,
         lines: &[Line],
-        over_by: Decimal,
+        number: usize,
         now: Occasion<'_>,
     ) -> Self {
         Self {
             listed: Purchase {
                 request,
                 lines: lines.iter().map(|it| (it.0.clone(), it.1, it.1)).collect(),
-                over_by,
+                over_by: Decimal::ZERO,
                 paper: false,
                 voided: false,
             },
+            excess: Bounds::none(lines),
+            number,
             order: order.clone(),
             site: now.site,
             sold_ms: now.at_ms,
             settled_by: None,
         }
+    }
+
+    /// As the answer to a list must have it.
+    fn purchase(&self, now: Occasion<'_>) -> Purchase {
+        let mut answered = now.answered.iter().flat_map(|it| &it.purchases);
+        let answered = answered.find(|it| it.request == self.listed.request);
+        Purchase {
+            over_by: now.over_by(self, answered.map(|it| it.over_by)),
+            ..self.listed.clone()
+        }
+    }
+
+    /// Notes that this request has set what is kept of each line.
+    fn settle(&mut self, request: RequestId, terms: &Terms<'_>) {
+        let lines = self.listed.lines.iter();
+        let given_back = lines.map(|it| (it.0.clone(), Decimal(it.1.0.saturating_sub(it.2.0))));
+        self.excess.deduct(&given_back.collect::<Vec<_>>(), terms);
+        self.settled_by = Some(request);
     }
 
     fn kept(&self) -> Vec<Line> {
@@ -329,7 +478,7 @@ impl Sale {
 
     /// Whether the time since the sale counts against the caller. That of a slip begins with its upload.
     fn may_expire(&self, now: Occasion<'_>) -> bool {
-        now.site.is_some() && (!self.listed.paper || now.answered == Some(Outcome::TooLate))
+        now.site.is_some() && (!self.listed.paper || now.is_answered(Outcome::TooLate))
     }
 
     /// The answer to a slip with the id of this sale; `None`: the slip settles it.
@@ -355,6 +504,13 @@ impl Sale {
             Outcome::RequestIdConflict
         })
     }
+}
+
+fn has_valid_card(order: &Order, first_serial: u32, now: Occasion<'_>) -> bool {
+    let may_be_typed = !now.terms.program.cards_required;
+    order
+        .card
+        .map_or(may_be_typed, |serial| serial >= first_serial)
 }
 
 fn lifts_limits(order: &Order, now: Occasion<'_>) -> bool {

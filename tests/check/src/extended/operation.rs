@@ -256,7 +256,7 @@ impl<'h> Operation<'h> {
             terms,
             site: record.site,
             at_ms: self.at_ms,
-            answered: self.answer.map(|it| it.decision.outcome),
+            answered: self.answer.map(|it| &it.decision),
         };
         account.execute(&record.call, occasion)
     }

@@ -18,6 +18,8 @@ pub(super) struct Terms<'p> {
     pub(super) program: &'p Program,
     zone: TimeZone,
     holder: Option<&'p Enrolled>,
+    /// The cluster was below version 6, which flags sales by other rules. The model then believes the flags that are answered.
+    pub(super) believes_flags: bool,
 }
 
 /// What counts of an earlier sale: its time in Unix milliseconds, and its lines.
@@ -52,6 +54,7 @@ impl<'p> Terms<'p> {
             program,
             zone,
             holder: None,
+            believes_flags: false,
         })
     }
 
@@ -61,6 +64,7 @@ impl<'p> Terms<'p> {
             program: self.program,
             zone: self.zone.clone(),
             holder,
+            believes_flags: self.believes_flags,
         }
     }
 
@@ -77,17 +81,28 @@ impl<'p> Terms<'p> {
         taken: &[Taken],
         at_ms: i64,
     ) -> Option<Ration<'_>> {
+        self.ration_on(row, taken, at_ms, self.day(at_ms))
+    }
+
+    /// The limits of an instant, with what is left of them in their windows of `today`.
+    pub(super) fn ration_on(
+        &self,
+        row: Option<&Row>,
+        taken: &[Taken],
+        at_ms: i64,
+        today: Date,
+    ) -> Option<Ration<'_>> {
         let rule = self
             .program
             .rules
             .iter()
             .rfind(|rule| rule.from_ms <= at_ms);
-        let (rule, today) = (rule.filter(|rule| !rule.allow.is_empty())?, self.day(at_ms));
+        let rule = rule.filter(|rule| !rule.allow.is_empty())?;
         let row = row.or_else(|| self.holder?.row.as_ref());
         let born = self.holder.and_then(|it| it.born);
         let by_birth = BirthYearLimit::first_fitting(&rule.birth_year_limits, born);
         let class = row.and_then(|row| match row.until {
-            Some(last) if last < today => row.then.as_deref(),
+            Some(last) if last < self.day(at_ms) => row.then.as_deref(),
             _ => Some(row.class.as_str()),
         });
         let members = u128::from(row.map_or(1, |row| row.members));
@@ -112,23 +127,6 @@ impl<'p> Terms<'p> {
         })
     }
 
-    /// How much of its first line a sale exceeds the ration, as it was at the sale or at any later one. `taken` does not have it.
-    pub(super) fn over_by(
-        &self,
-        row: Option<&Row>,
-        taken: &[Taken],
-        lines: &[Line],
-        sold_ms: i64,
-    ) -> Decimal {
-        let later = taken.iter().map(|it| it.0).filter(|at_ms| *at_ms > sold_ms);
-        let rations = later
-            .chain([sold_ms])
-            .filter_map(|at_ms| self.ration(row, taken, at_ms));
-        let excess = rations.map(|ration| ration.excess(lines, self.day(sold_ms)));
-        let (step, counts) = self.step(&lines[0].0);
-        Decimal::saturating(excess.max().unwrap_or(0).div_ceil(counts) * u128::from(step.0))
-    }
-
     /// The most of a product that counts no more than this.
     pub(super) fn fitting(&self, product: &str, most: u128) -> Decimal {
         let (step, counts) = self.step(product);
@@ -144,7 +142,7 @@ impl<'p> Terms<'p> {
     }
 
     /// The sum of quantities times weights.
-    fn weighted<'l>(&self, lines: impl IntoIterator<Item = &'l Line>) -> u128 {
+    pub(super) fn weighted<'l>(&self, lines: impl IntoIterator<Item = &'l Line>) -> u128 {
         let counted = |(product, quantity): &Line| {
             Some(quantity.times(self.program.product(product)?.weight))
         };
@@ -200,7 +198,8 @@ impl Ration<'_> {
     }
 
     pub(super) fn has_room(&self, lines: &[Line]) -> bool {
-        self.excess(lines, self.today) == 0
+        self.excesses(lines, self.today)
+            .all(|(_, excess)| excess == 0)
     }
 
     /// What is left of each limit, rounded down.
@@ -212,20 +211,24 @@ impl Ration<'_> {
         left.map(Decimal::saturating).collect()
     }
 
-    /// The most by which a sale of `day` exceeds a limit whose window has that day. Without a visit, all of it is excess.
-    fn excess(&self, lines: &[Line], day: Date) -> u128 {
+    /// By how much a sale of `day` exceeds each limit whose window has that day. Without a visit, all of it is excess.
+    pub(super) fn excesses(
+        &self,
+        lines: &[Line],
+        day: Date,
+    ) -> impl Iterator<Item = (&Limit, u128)> {
         let inside = self
             .left
             .iter()
-            .filter(|(limit, _)| limit.per.joins(self.today, day));
-        let excess = inside.map(|(limit, left)| {
-            if is_of_visits(limit) && *left == 0 {
+            .filter(move |(limit, _)| limit.per.joins(self.today, day));
+        inside.map(move |(limit, left)| {
+            let excess = if is_of_visits(limit) && *left == 0 {
                 self.terms.weighted(lines)
             } else {
                 self.terms.used(limit, lines).saturating_sub(*left)
-            }
-        });
-        excess.max().unwrap_or(0)
+            };
+            (*limit, excess)
+        })
     }
 }
 
@@ -233,11 +236,11 @@ fn visit() -> u128 {
     Decimal::ONE.times(Decimal::ONE)
 }
 
-const fn is_of_visits(limit: &Limit) -> bool {
+pub(super) const fn is_of_visits(limit: &Limit) -> bool {
     matches!(limit.most, Most::Sales(_))
 }
 
 /// An empty list includes everything.
-fn includes(list: &[String], name: &str) -> bool {
+pub(super) fn includes(list: &[String], name: &str) -> bool {
     list.is_empty() || list.iter().any(|listed| listed == name)
 }

@@ -15,9 +15,10 @@ use crate::{
 const FORMAT: u32 = 2;
 
 /// The keys that make a line a fact.
-const FACTS: [&str; 6] = [
+const FACTS: [&str; 7] = [
     "stock",
     "pepper_replaced",
+    "earlier_version",
     "enrolled",
     "known_before",
     "totals",

@@ -348,6 +348,33 @@ fn household() -> History {
     ]))
 }
 
+/// Slips are judged by the row of their time, and their excess follows a settlement.
+fn slips() -> History {
+    let over = |by| json!({"outcome": "OVER_QUOTA_RECORDED", "over_by": by});
+    let mut it = Story::new();
+    it.now_ms += 7 * DAY_MS;
+    it.register(1, &json!({"class": "small", "members": 1}), Some(it.now_ms));
+    it.now_ms -= 7 * DAY_MS;
+    let mut without_ration = over("3");
+    without_ration["irregularity"] = "NOT_ENTITLED".into();
+    it.slip(2, "3", &without_ration);
+    it.now_ms += 7 * DAY_MS;
+    let granted = json!([["rice", "8", "2"]]);
+    it.sell(3, &up_to("8"), "GRANTED", &granted, &["2", "1"]);
+    it.slip(4, "5", &over("3"));
+    let kept = json!([["rice", "6", "0"]]);
+    it.settle((5, 3), &json!([["rice", "6"]]), "SETTLED", &kept);
+    let tomorrow = Some(it.now_ms + DAY_MS);
+    it.register(6, &json!({"class": "other", "members": 1}), tomorrow);
+    it.slip(7, "2", &over("2"));
+    it.end(&json!([
+        {"request": id(2), "lines": [["rice", "3", "3"]], "over_by": "3", "paper": true},
+        {"request": id(3), "lines": [["rice", "8", "6"]]},
+        {"request": id(4), "lines": [["rice", "5", "5"]], "over_by": "1", "paper": true},
+        {"request": id(7), "lines": [["rice", "2", "2"]], "over_by": "2", "paper": true},
+    ]))
+}
+
 fn answer(record: &mut Record) -> &mut Answer {
     match &mut record.reply {
         Reply::Answer(answer) => answer,
@@ -420,7 +447,7 @@ fn right_answers_pass_and_are_counted() {
 #[test]
 fn every_number_of_every_answer_is_checked() {
     let mut changed = 0;
-    for valid in [pump(), household()] {
+    for valid in [pump(), household(), slips()] {
         for (at, mut record) in valid.records.iter().cloned().enumerate() {
             for number in 0..numbers(&mut record).len() {
                 let mut history = valid.clone();
@@ -667,4 +694,14 @@ fn a_history_of_known_holders_alone_is_inconclusive() {
         json!({"known_before": {"holder": 7}}),
     ));
     assert!(report.failed(Check::Conclusive) && !report.failed(Check::Linearizable));
+}
+
+#[test]
+fn flags_are_believed_only_of_a_cluster_below_the_sixth_version() {
+    let mut history = slips();
+    check(&history).assert_clean();
+    let listed = &mut answer(history.records.last_mut().unwrap()).decision;
+    listed.purchases[2].over_by = Decimal::whole(3);
+    assert_fails(&history, &[Check::LogOrder, Check::Linearizable]);
+    check(&with_fact(history, json!({"earlier_version": {}}))).assert_clean();
 }

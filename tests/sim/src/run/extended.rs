@@ -2,6 +2,7 @@
 
 use quorate_check::extended::{self, history::Fact};
 use quorate_check::facts::Totals;
+use quorate_proto::ids::ClusterVersion;
 
 use super::Driver;
 
@@ -14,6 +15,10 @@ impl Driver {
         let mut history = load.history();
         if self.has_replaced_pepper() {
             history.facts.push(Fact::PepperReplaced {});
+        }
+        // From an earlier build, the version rises past the fifth in one step.
+        if self.plan.first_build.last == ClusterVersion::FIFTH {
+            history.facts.push(Fact::EarlierVersion {});
         }
         // After a repair, a site may have counted a sale that was lost.
         if self.plan.repair.is_none() {

@@ -81,3 +81,35 @@ fn an_extended_program_starts_when_the_last_node_of_the_fourth_version_is_upgrad
         },
     );
 }
+
+#[test]
+fn sales_of_the_fifth_version_go_on_under_the_sixth() {
+    let first_build = SupportedVersions {
+        first: ClusterVersion::FIRST,
+        last: ClusterVersion::FIFTH,
+    };
+    let plan = Plan {
+        first_build,
+        ..calm(None)
+    };
+    with_plan(plan, |driver| async move {
+        let (cluster, extended) = (&driver.cluster, driver.load.extended().unwrap());
+        let version = || cluster.view().unwrap().cluster_version;
+        driver.form().await.unwrap();
+        driver.load.start();
+        let mut calls_before = 0;
+        for node in driver.plan.node_ids() {
+            driver.env.sleep(RESTART_TIME).await;
+            assert_eq!(version(), ClusterVersion::FIFTH, "before node {node}");
+            calls_before = extended.history().records.len();
+            assert!(cluster.stop(node, StopKind::Graceful).await);
+            cluster.start(node).await;
+        }
+        driver.env.sleep(RESTART_TIME * 3).await;
+        driver.load.stop().await;
+        assert!(version() >= ClusterVersion::SIXTH);
+        assert!((1..extended.history().records.len()).contains(&calls_before));
+        driver.finish().await;
+        assert_eq!(driver.invariants.violations(), []);
+    });
+}

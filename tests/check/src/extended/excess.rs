@@ -1,0 +1,193 @@
+//! By how much a sale exceeds the ration, in all and line by line.
+//!
+//! A sale is measured by the limits that held when it was made, beside the other purchases up to its day. A purchase of a later day
+//! counts against it only as far as both also exceed the limits of that day. A product without an amount is wholly beyond the ration.
+
+use std::collections::BTreeSet;
+
+use jiff::civil::Date;
+
+use super::{
+    Decimal,
+    history::{Line, Row},
+    past::Changing,
+    program::Limit,
+    ration::{Ration, Taken, Terms, includes, is_of_visits},
+};
+
+/// Weighted as in [`super::ration`]. Once a sale has it, each part is a whole number of steps.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Excess {
+    /// The largest over any limit.
+    total: u128,
+    lines: Vec<u128>,
+}
+
+/// The least and the most that an excess can be. They differ only if it is not known which row held.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Bounds {
+    pub(super) least: Excess,
+    pub(super) most: Excess,
+}
+
+/// Measures one sale.
+#[derive(Clone, Copy)]
+pub(super) struct Measure<'m> {
+    pub(super) terms: &'m Terms<'m>,
+    pub(super) rows: &'m Changing<Option<Row>>,
+    /// The holder's other sales.
+    pub(super) others: &'m [Taken],
+    pub(super) lines: &'m [Line],
+    /// Unix milliseconds.
+    pub(super) sold_ms: i64,
+}
+
+impl Measure<'_> {
+    /// Under every row that may have held.
+    pub(super) fn bounds(self) -> Bounds {
+        let rows = self.rows.at(self.sold_ms).into_iter();
+        let each = rows.map(|row| self.under(row.as_ref()));
+        each.reduce(Bounds::or).expect("some row has held")
+    }
+
+    /// If this row held when it was sold.
+    pub(super) fn under(self, row: Option<&Row>) -> Bounds {
+        let sold_on = self.terms.day(self.sold_ms);
+        let own = self.on(row, self.sold_ms, sold_on);
+        let mut bounds = Bounds::exactly(own.unwrap_or_else(|| Excess::none(self.lines)));
+        let days = self.others.iter().map(|it| self.terms.day(it.0));
+        for day in days.filter(|day| *day > sold_on).collect::<BTreeSet<_>>() {
+            let Some(later) = self.on(row, self.sold_ms, day) else {
+                break;
+            };
+            let times = self.others.iter().map(|it| it.0);
+            let at_ms = times.filter(|at_ms| self.terms.day(*at_ms) == day).max();
+            let at_ms = at_ms.unwrap_or(self.sold_ms);
+            let excused = self.rows.at(at_ms).into_iter().map(|row| {
+                let of_day = self.on(row.as_ref(), at_ms, day);
+                Bounds::exactly(later.with(of_day.as_ref().unwrap_or(&later), Ord::min))
+            });
+            let excused = excused.reduce(Bounds::or).expect("some row has held");
+            bounds = Bounds {
+                least: bounds.least.with(&excused.least, Ord::max),
+                most: bounds.most.with(&excused.most, Ord::max),
+            };
+        }
+        bounds.map(|excess| excess.rounded(self.terms, self.lines))
+    }
+
+    /// By the limits of a row at an instant, in their windows of `day`. `None`: the program was closed.
+    fn on(self, row: Option<&Row>, at_ms: i64, day: Date) -> Option<Excess> {
+        let (terms, lines) = (self.terms, self.lines);
+        let up_to_day = self.others.iter().filter(|it| terms.day(it.0) <= day);
+        let up_to_day: Vec<Taken> = up_to_day.cloned().collect();
+        let ration: Ration<'_> = terms.ration_on(row, &up_to_day, at_ms, day)?;
+        let is_uncovered = |line: &Line| ration.remaining(&line.0).is_none();
+        let uncovered = terms.weighted(lines.iter().filter(|line| is_uncovered(line)));
+        let mut excess = self.spread(uncovered, is_uncovered);
+        for (limit, total) in ration.excesses(lines, terms.day(self.sold_ms)) {
+            let spread = self.spread(total, |line| counts(limit, line));
+            excess = excess.with(&spread, Ord::max);
+        }
+        Some(excess)
+    }
+
+    /// Blames the last lines first.
+    fn spread(self, total: u128, counts: impl Fn(&Line) -> bool) -> Excess {
+        let (mut excess, mut rest) = (Excess::none(self.lines), total);
+        for (part, line) in excess.lines.iter_mut().zip(self.lines).rev() {
+            if counts(line) {
+                *part = rest.min(self.terms.weighted([line]));
+                rest -= *part;
+            }
+        }
+        Excess { total, ..excess }
+    }
+}
+
+impl Bounds {
+    pub(super) fn none(lines: &[Line]) -> Self {
+        Self::exactly(Excess::none(lines))
+    }
+
+    /// Bounds that admit both.
+    pub(super) fn or(self, other: Self) -> Self {
+        Self {
+            least: self.least.with(&other.least, Ord::min),
+            most: self.most.with(&other.most, Ord::max),
+        }
+    }
+
+    /// Lowers the excess of these lines wherever `to` is lower.
+    pub(super) fn lower(&mut self, to: &Self, terms: &Terms<'_>, lines: &[Line]) {
+        self.least = self.least.with(&to.least, Ord::min).rounded(terms, lines);
+        self.most = self.most.with(&to.most, Ord::min).rounded(terms, lines);
+    }
+
+    /// Takes off what a settlement has given back of each line.
+    pub(super) fn deduct(&mut self, given_back: &[Line], terms: &Terms<'_>) {
+        *self = self.clone().map(|mut excess| {
+            for (part, line) in excess.lines.iter_mut().zip(given_back) {
+                *part = part.saturating_sub(terms.weighted([line]));
+            }
+            excess.rounded(terms, given_back)
+        });
+    }
+
+    /// The quantity of the first line that is nearest to the answered one.
+    pub(super) fn nearest(&self, answered: Decimal, terms: &Terms<'_>, lines: &[Line]) -> Decimal {
+        let quantity = |excess: &Excess| terms.fitting(&lines[0].0, excess.total);
+        answered
+            .max(quantity(&self.least))
+            .min(quantity(&self.most))
+    }
+
+    fn exactly(excess: Excess) -> Self {
+        Self {
+            least: excess.clone(),
+            most: excess,
+        }
+    }
+
+    fn map(self, change: impl Fn(Excess) -> Excess) -> Self {
+        Self {
+            least: change(self.least),
+            most: change(self.most),
+        }
+    }
+}
+
+impl Excess {
+    pub(super) const fn is_zero(&self) -> bool {
+        self.total == 0
+    }
+
+    fn none(lines: &[Line]) -> Self {
+        Self {
+            total: 0,
+            lines: vec![0; lines.len()],
+        }
+    }
+
+    fn with(&self, other: &Self, choose: fn(u128, u128) -> u128) -> Self {
+        let lines = self.lines.iter().zip(&other.lines);
+        Self {
+            total: choose(self.total, other.total),
+            lines: lines.map(|(one, other)| choose(*one, *other)).collect(),
+        }
+    }
+
+    /// Up to whole steps. The total is no more than its lines together.
+    fn rounded(self, terms: &Terms<'_>, lines: &[Line]) -> Self {
+        let up = |weighted: u128, line: &Line| weighted.next_multiple_of(terms.step(&line.0).1);
+        let parts = self.lines.iter().zip(lines);
+        Self {
+            total: up(self.total.min(self.lines.iter().sum()), &lines[0]),
+            lines: parts.map(|(part, line)| up(*part, line)).collect(),
+        }
+    }
+}
+
+fn counts(limit: &Limit, line: &Line) -> bool {
+    is_of_visits(limit) || includes(&limit.products, &line.0)
+}

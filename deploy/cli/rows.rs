@@ -41,6 +41,8 @@ pub(crate) struct Column {
 pub(crate) trait Row: Name {
     /// Of the table.
     const COLUMNS: &'static [Column];
+    /// Columns of the CSV that are newer than its subject and its [further columns](Rows::detailed), and so follow those.
+    const APPENDED: &'static [&'static str] = &[];
     /// The header of the CSV, separated by commas. Scripts depend on the names.
     fn csv_header() -> String;
 
@@ -50,7 +52,7 @@ pub(crate) trait Row: Name {
     /// One value for each name in [`Self::csv_header`].
     fn csv(&self, zone: &TimeZone) -> Vec<String>;
 
-    /// The value in a column of [`Rows::detailed`].
+    /// The value in a column of [`Rows::detailed`] or [`Self::APPENDED`].
     fn detail(&self, _column: &str) -> String {
         String::new()
     }
@@ -152,13 +154,13 @@ impl<W: Write> Rows<W> {
         }
     }
 
-    /// Names what all rows are about: above the table, in the last column of the CSV, and in a field of each JSON object.
+    /// Names what all rows are about: above the table, in a further column of the CSV, and in a field of each JSON object.
     pub(crate) fn about(self, name: &'static str, value: String) -> Self {
         let subject = Some((name, value));
         Self { subject, ..self }
     }
 
-    /// Adds these columns to the CSV, after all others. If there are any, the rows of a table get their notes.
+    /// Adds these columns to the CSV, after the subject. If there are any, the rows of a table get their notes.
     pub(crate) fn detailed(self, details: Vec<String>) -> Self {
         Self { details, ..self }
     }
@@ -249,6 +251,7 @@ fn write_csv<R: Row, W: Write>(
     let mut fields = row.csv(zone);
     fields.extend(subject.map(|(_, value)| value.clone()));
     fields.extend(details.iter().map(|column| row.detail(column)));
+    fields.extend(R::APPENDED.iter().map(|column| row.detail(column)));
     let fields = fields
         .iter()
         .map(|text| spreadsheet::field(text).into_owned());
@@ -263,6 +266,7 @@ fn write_csv_header<R: Row, W: Write>(
     let header = R::csv_header();
     let names = header.split(',').chain(subject.map(|(name, _)| *name));
     let names = names.chain(details.iter().map(String::as_str));
+    let names = names.chain(R::APPENDED.iter().copied());
     writer.write_record(names).map_err(cause)
 }
 

@@ -112,6 +112,15 @@ groups:
           summary: 'A replica on {{ $labels.instance }} has stopped at a log entry that it cannot apply.'
           runbook: docs/operating/runbooks.md#quoratereplicaclosed
 
+      # Only leaders count, so the sum is 0 for a moment when a shard changes its leader.
+      - alert: QuorateRecordsSetAside
+        expr: sum by (cluster) (max_over_time(quorate_node_records_set_aside[2m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Records of holders contradict themselves and are set aside. These holders cannot buy.'
+          runbook: docs/operating/runbooks.md#quoraterecordssetaside
+
       # A rolling restart changes the leader of each shard about three times.
       - alert: QuorateFrequentElections
         expr: |

@@ -21,7 +21,7 @@ use quorate_proto::{
 
 use crate::dispatch::Answered;
 
-pub(crate) use balance::{settled, standings};
+pub(crate) use balance::{add_settlement, settled, standings};
 pub(crate) use stock::{notice_set, site_sale, site_stock, stock_changed};
 
 /// Who sees a person's sales.

@@ -17,6 +17,10 @@ use tonic::Status;
 
 use crate::{dispatch::CallError, limits, readiness::NotReady, retry::Failure};
 
+/// The message of [`ErrorReason::RecordSetAside`].
+pub(crate) const SET_ASIDE: &str = "this holder's record contradicts itself and was set aside, so nothing was done; other holders \
+    are not affected; an operator must run `quorate admin record rebuild`";
+
 /// As [`reason_of`], for an error of this gateway. It allocates nothing, because every rejected call is counted by its reason.
 pub(crate) fn own_reason(status: &Status) -> Option<ErrorReason> {
     // `Status.details`, `Any.value`, `ErrorInfo.reason`.
@@ -153,6 +157,14 @@ pub(crate) fn key_not_blocked(env: &Env) -> Status {
     to_status(ErrorReason::OutcomeUnknown, message, &[], Some(wait))
 }
 
+/// Some shards have rebuilt their records, and others have not answered.
+pub(crate) fn partly_rebuilt(rebuilt: u64) -> Status {
+    let message = format!(
+        "not every shard has answered, so records may still be set aside (rebuilt so far: {rebuilt}); sending it again is safe"
+    );
+    to_status(ErrorReason::OutcomeUnknown, message, &[], None)
+}
+
 /// The cluster does not have its data yet.
 pub(crate) fn being_restored(env: &Env) -> Status {
     let message = "a backup is being restored into this cluster, and nobody can buy before it is complete; nothing was done";
@@ -238,11 +250,7 @@ fn rejected(error: CommandError, request_id: Option<RequestId>) -> Status {
         CommandErrorKind::UnknownException => {
             invalid("exception", "the program has no such exception")
         }
-        CommandErrorKind::UnknownSlip => wrong_field(
-            ErrorReason::InvalidField,
-            "request_id",
-            "no paper sale with this request id awaits confirmation",
-        ),
+        CommandErrorKind::UnknownSlip => invalid("request_id", error.detail),
         CommandErrorKind::QuantityTooLarge => wrong_field(
             ErrorReason::InvalidQuantity,
             "quantity",
@@ -253,7 +261,7 @@ fn rejected(error: CommandError, request_id: Option<RequestId>) -> Status {
             "site",
             "the site has as many devices or products as it may have",
         ),
-        CommandErrorKind::SetAside => invalid("citizen_id", error.detail),
+        CommandErrorKind::SetAside => plain(ErrorReason::RecordSetAside, SET_ASIDE),
         CommandErrorKind::NotRestored => invalid("shard", error.detail),
         // The dispatcher tries again instead.
         CommandErrorKind::WrongShard

@@ -333,6 +333,9 @@ pub(crate) const LOG_SIZE_STEP: u64 = 1 << 20;
 /// since is lost when it stops leading, which delays erasure by as much.
 pub(crate) const SWEEP_INTERVAL: Duration = Duration::from_secs(3600);
 
+/// How often a node counts the records that are set aside: one seek for each shard that it leads, and sooner than the next scrape.
+pub(crate) const SET_ASIDE_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+
 /// How often a node looks for shards that have to be told, or have begun a sweep.
 pub(crate) const SWEEP_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 

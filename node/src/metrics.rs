@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use quorate_link::monitoring::{Histogram, Page, label};
 use quorate_link::rotation::CertificateState;
@@ -36,6 +37,8 @@ pub(crate) struct Metrics {
     pub(crate) commands_rejected: Counter,
     pub(crate) elections_won: Counter,
     pub(crate) log_syncs: Histogram,
+    /// In the shards that this node leads.
+    pub(crate) records_set_aside: Gauge,
     outbox_lag: Histogram,
 }
 
@@ -77,6 +80,7 @@ impl Metrics {
             commands_rejected: Counter::default(),
             elections_won: Counter::default(),
             log_syncs: Histogram::new(&limits::DURATION_BUCKETS),
+            records_set_aside: Gauge::default(),
             outbox_lag: Histogram::new(&limits::OUTBOX_LAG_BUCKETS),
         }
     }
@@ -130,6 +134,11 @@ impl Metrics {
             "replicas_closed",
             "Replicas that have stopped at a log entry which they cannot apply",
             replicas.iter().filter(|it| it.vitals.is_closed).count(),
+        );
+        page.gauge(
+            "records_set_aside",
+            "Records that contradict themselves, in the shards that this node leads; their holders cannot buy until they are rebuilt",
+            self.records_set_aside.get(),
         );
         page.gauge(
             "leaders",

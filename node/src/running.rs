@@ -32,7 +32,7 @@ use crate::placement::{
 use crate::raft::{GroupParts, SnapshotThrottle};
 use crate::shard::{
     ReplicaSet, Upkeep, run_flusher, run_heartbeats, run_leadership_guard, run_log_expiry,
-    run_outbox_relays, run_reconnections, run_sweeper,
+    run_outbox_relays, run_reconnections, run_set_aside_watch, run_sweeper,
 };
 use crate::storage::{Engine, LogCommitter, LogQueue, RollbackDetector, StorageError};
 use crate::system::{AddressBook, System, run_view_record};
@@ -218,6 +218,7 @@ impl RunningNode {
         let clock_speed = parts.cluster.clock.map_or(1, |clock| clock.speed);
         let sweeper = run_sweeper(replicas(), parts.upkeep.sweep_interval, clock_speed);
         env.spawn("sweeper", sweeper);
+        env.spawn("set-aside watch", run_set_aside_watch(replicas()));
         let engine = Arc::downgrade(&self.engine);
         let expiry = run_log_expiry(replicas(), engine, parts.upkeep.log_expiry_interval);
         env.spawn("log expiry", expiry);

@@ -42,10 +42,18 @@ impl v1::Verdict {
 }
 
 impl v1::RecordResponse {
-    /// True if the sale is recorded, so that the goods may be handed over. A sale that was undone since is not.
+    /// True if the sale is recorded, so that the goods may be handed over. False if it was undone or settled since.
     #[must_use]
     pub fn is_granted(&self) -> bool {
-        self.undone_at.is_none() && self.verdict.as_ref().is_some_and(v1::Verdict::is_granted)
+        self.undone_at.is_none()
+            && self.settled_at.is_none()
+            && self.verdict.as_ref().is_some_and(v1::Verdict::is_granted)
+    }
+
+    /// True if the sale was granted and settled since, and no void has followed. `settled_lines` has what was handed over.
+    #[must_use]
+    pub fn is_settled(&self) -> bool {
+        self.settled_at.is_some() && self.undone_at.is_none_or(|at| Some(at) == self.settled_at)
     }
 }
 
@@ -142,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sale_that_was_undone_since_is_not_granted() {
+    fn a_sale_that_was_settled_or_undone_since_is_not_granted() {
         let granted = v1::Verdict {
             decision: v1::Decision::Granted.into(),
             ..v1::Verdict::default()
@@ -153,8 +161,18 @@ mod tests {
             ..v1::RecordResponse::default()
         };
         assert!(answer.is_granted());
-        answer.undone_at = Some(crate::time::timestamp(1));
-        assert!(!answer.is_granted());
+        // When it was settled and undone, and whether it counts as settled.
+        for (settled_ms, undone_ms, is_settled) in [
+            (None, Some(1), false),
+            (Some(1), None, true),
+            (Some(1), Some(1), true),
+            (Some(1), Some(2), false),
+        ] {
+            answer.settled_at = settled_ms.map(crate::time::timestamp);
+            answer.undone_at = undone_ms.map(crate::time::timestamp);
+            assert!(!answer.is_granted());
+            assert_eq!(answer.is_settled(), is_settled);
+        }
     }
 
     #[test]

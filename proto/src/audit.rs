@@ -163,12 +163,18 @@ impl Seal {
 /// record.
 #[must_use]
 pub fn pseudonym(citizen: &CitizenKey) -> String {
+    format!("{PERSON}{}", pseudonym_digits(citizen))
+}
+
+/// The 16 hexadecimal digits of a [`pseudonym`].
+#[must_use]
+pub fn pseudonym_digits(citizen: &CitizenKey) -> String {
     let hash = Sha256::new()
         .chain_update("quorate audit log v1")
         .chain_update(citizen.position().get().to_be_bytes())
         .chain_update(citizen.rest())
         .finalize();
-    format!("{PERSON}{}", HEXLOWER.encode(&hash[..8]))
+    HEXLOWER.encode(&hash[..8])
 }
 
 #[cfg(test)]

@@ -99,7 +99,7 @@ pub const PEPPER_CHANGE_MS: i64 = DAY_MS;
 
 /// How soon after it was replaced a pepper can be retired if its sales are abandoned, milliseconds: [`PEPPER_CHANGE_MS`], the
 /// retention time, and a day for differences of clocks.
-pub const PEPPER_KEPT_MS: i64 = 37 * DAY_MS;
+pub const PEPPER_KEPT_MS: i64 = RETENTION_MS + PEPPER_AFTER_WINDOW_MS;
 
 /// How long a pepper is needed beyond the time for which its sales are kept, milliseconds: the same two days.
 pub const PEPPER_AFTER_WINDOW_MS: i64 = 2 * DAY_MS;

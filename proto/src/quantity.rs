@@ -40,7 +40,7 @@ pub enum QuantityError {
     #[error("must be a whole number")]
     NotWhole,
     /// It has more decimals than this.
-    #[error("must not have more than {0} decimals")]
+    #[error("must not have more than {} decimal{}", .0, if *.0 == 1 { "" } else { "s" })]
     Decimals(u8),
     /// It is above the largest quantity.
     #[error("must not be above 1,000,000")]
@@ -298,6 +298,10 @@ mod tests {
             );
         }
         assert_eq!(Decimals(0).parse("1.5"), Err(QuantityError::NotWhole));
+        for (digits, most) in [(1, "1 decimal"), (2, "2 decimals")] {
+            let message = QuantityError::Decimals(digits).to_string();
+            assert_eq!(message, format!("must not have more than {most}"));
+        }
         assert_eq!(Decimals(2).parse("1.001"), Err(QuantityError::Decimals(2)));
         assert_eq!(
             Decimals(2).parse("1.0000001"),

@@ -123,7 +123,7 @@ pub struct RowOutcome {
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ImportOutcome {
     /// One for each row of the command. `None`: the holder belongs to another shard or pepper, or their record has to be copied
-    /// first. A [`SetRegisterRow`] says which.
+    /// first or is set aside. A [`SetRegisterRow`] says which.
     #[n(0)]
     pub changes: Vec<Option<RowChange>>,
 }

@@ -70,7 +70,8 @@ macro_rules! reasons {
     };
 }
 
-// Variant = name, gRPC code, retryable.
+// Variant = name, gRPC code, retryable. Clients of earlier releases judge a reason that they do not know by its code, and take only
+// some codes for a refusal (`refused_by_code` in the client).
 reasons! {
     /// The national ID is malformed. The error does not contain it.
     InvalidCitizenId = "INVALID_CITIZEN_ID", InvalidArgument, false;
@@ -122,6 +123,9 @@ reasons! {
     TooManyLookups = "TOO_MANY_LOOKUPS", ResourceExhausted, true;
     /// An unexpected error in the service.
     Internal = "INTERNAL", Internal, false;
+    /// This holder's record contradicts itself and was set aside. Nothing was recorded, and other holders can buy. It lasts until an
+    /// operator has rebuilt the record, so keep a void or a settlement and send it again later.
+    RecordSetAside = "RECORD_SET_ASIDE", PermissionDenied, false;
 }
 
 /// Builds the gRPC status of an error.

@@ -88,7 +88,7 @@ fn a_terminal_on_our_libraries_passes() -> anyhow::Result<()> {
 #[test]
 fn a_pump_on_our_libraries_passes() -> anyhow::Result<()> {
     let report = examine(Maker::Pump, 0)?;
-    ensure!(rules(&report, "kept").len() == 16, "{report:#}");
+    ensure!(rules(&report, "kept").len() == 17, "{report:#}");
     Ok(())
 }
 

@@ -195,6 +195,30 @@ test("the station sells through an outage, and the cluster has each sale once", 
   assert.equal(await page.locator(".note").count(), 0);
 });
 
+test("a settlement waits while its holder's record is set aside, and holds up no other", async () => {
+  const field = (number, bytes) => Buffer.concat([Buffer.from([number * 8 + 2, bytes.length]), Buffer.from(bytes)]);
+  const info = Buffer.concat([field(1, "RECORD_SET_ASIDE"), field(2, "quorate.v1")]);
+  const details = field(3, Buffer.concat([field(1, "type.googleapis.com/google.rpc.ErrorInfo"), field(2, info)]));
+  const headers = { "grpc-status": "7", "grpc-status-details-bin": details.toString("base64") };
+  // Only the first settlement has this quantity.
+  await page.context().route("**/Settle", (route) =>
+    route.request().postDataBuffer().includes("4.321")
+      ? route.fulfill({ headers, contentType: "application/grpc-web+proto" })
+      : route.continue(),
+  );
+  for (const [holderClass, litres] of [["quadricycle", "4.321"], ["special", "2.5"]]) {
+    await authorise(holderClass);
+    await handOver(litres);
+    await says(`${litres} L sold`);
+  }
+  await until(() => counted("special")[0] === "2.5 petrol", "the other settlement is held up");
+  await says("1 sale waiting", ".state");
+  assert.deepEqual(counted("quadricycle"), ["5 petrol"]);
+
+  await page.context().unroute("**/Settle");
+  await until(() => counted("quadricycle")[0] === "4.321 petrol", "the settlement is lost");
+});
+
 test("the page is in the browser's language, with the operator's names", async () => {
   for (const [locale, language, direction, texts] of [
     ["es-ES", "es", "ltr", ["Disponible: 2,66 L", "Automóvil", "Gasolina"]],

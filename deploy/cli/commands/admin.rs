@@ -13,6 +13,7 @@ mod majority;
 mod operations;
 mod pepper;
 mod program;
+mod record;
 mod register;
 mod repair;
 mod report;
@@ -20,6 +21,7 @@ mod sales;
 mod sessions;
 mod sites;
 mod status;
+mod stock;
 mod support_bundle;
 mod upgrade;
 mod verify;
@@ -95,7 +97,10 @@ pub(crate) enum AdminCommand {
     /// Paper sales that await confirmation: with more units than one sale may have, or very late
     #[command(subcommand)]
     LargeSale(sales::LargeSaleCommand),
-    /// Report sales and refusals, and paper sales over the ration
+    /// Records of holders that were set aside because they contradict themselves
+    #[command(subcommand, visible_alias = "records")]
+    Record(record::RecordCommand),
+    /// Report sales and refusals, and paper sales that are over the ration or irregular
     #[command(subcommand)]
     Report(report::ReportCommand),
     /// The log of what operators did
@@ -110,6 +115,9 @@ pub(crate) enum AdminCommand {
     /// Compare all replicas, and recount every sale
     #[command(after_help = EXIT_CODES_HELP)]
     Verify(verify::VerifyArgs),
+    /// Differences between the stock of sites and the holders' records
+    #[command(subcommand)]
+    Stock(stock::StockCommand),
     /// Collect what a maintainer needs to find a fault, without national IDs or secrets; works while the cluster is down
     SupportBundle(support_bundle::SupportBundleArgs),
 }
@@ -156,6 +164,7 @@ async fn dispatch(
         AdminCommand::Correct(args) => sales::correct(args, &context()?).await,
         AdminCommand::Settle(args) => sales::settle(args, &context()?).await,
         AdminCommand::LargeSale(command) => sales::large_sale(command, &context()?).await,
+        AdminCommand::Record(command) => record::run(command, &context()?).await,
         AdminCommand::Report(command) => report::run(command, &context()?).await,
         AdminCommand::Audit(command) => audit::run(command, &context()?).await,
         AdminCommand::Clock(command) => clock::run(command, &context()?).await,
@@ -164,5 +173,6 @@ async fn dispatch(
             support_bundle::run(args, context(), output, env).await
         }
         AdminCommand::Verify(args) => verify::run(args, &context()?).await,
+        AdminCommand::Stock(command) => stock::run(command, &context()?).await,
     }
 }

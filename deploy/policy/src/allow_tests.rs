@@ -323,6 +323,25 @@ fn a_period_that_reaches_beyond_the_kept_sales_is_named() {
 }
 
 #[test]
+fn a_period_that_reaches_abandoned_sales_is_named() {
+    let ms = |day: &str| {
+        let at: Timestamp = format!("{day}T12:00-05:00").parse().unwrap();
+        at.as_millisecond()
+    };
+    let warned = |days: u16, abandoned: Option<&str>| {
+        let mut wanted = file(&with(&format!(
+            "- {{id: b, from: 2027-07-01T00:00, largest_sale: 20, allow: [{{of: [rice], amount: 9, per: {{days: {days}}}}}, {{of: [oil], amount: 1, per: day}}]}}"
+        )));
+        wanted.question_abandoned_sales(file(FOOD).program(), abandoned.map(ms), ms("2027-07-01"));
+        warnings(&wanted)
+    };
+    let words = "reaches back to 2027-05-20, but sales before 2027-05-21 were abandoned";
+    has(&warned(43, Some("2027-05-20")), 19, words);
+    assert_eq!(warned(42, Some("2027-05-20")), [""; 0]);
+    assert_eq!(warned(43, None), [""; 0]);
+}
+
+#[test]
 fn a_shared_product_needs_the_same_decimals() {
     let other = [file(&changed("id: food", "id: aid")).program().clone()];
     let file = file(&changed("decimals: 3", "decimals: 2")).among(&other, 0);

@@ -125,6 +125,20 @@ impl ProgramInFile {
         self.doubts.extend(successor::cards(&stored, &wanted));
     }
 
+    /// Adds a warning if a new period reaches back to sales of the `stored` version that were abandoned with a pepper, which are
+    /// those before `abandoned_ms`.
+    pub fn question_abandoned_sales(
+        &mut self,
+        stored: &Program,
+        abandoned_ms: Option<i64>,
+        now_ms: i64,
+    ) {
+        let beyond =
+            |at_ms| successor::beyond_abandoned_sales(stored, &self.program, now_ms, at_ms);
+        let doubts = abandoned_ms.map(beyond).unwrap_or_default();
+        self.doubts.extend(doubts);
+    }
+
     /// The validated program.
     pub const fn program(&self) -> &Program {
         &self.program

@@ -5,6 +5,7 @@ use quorate_proto::{
     admin::{ListProgramsRequest, ListProgramsResponse},
     ids::ProgramId,
     program::Program,
+    time::unix_ms,
 };
 use quorate_shell::{context::CliContext, exit::Failure};
 
@@ -14,12 +15,18 @@ pub struct Stored {
     pub programs: Vec<Program>,
     /// `None`: there is no program.
     pub default: Option<ProgramId>,
+    /// Set if the sales before this instant were abandoned with a pepper, Unix milliseconds.
+    pub sales_abandoned_before_ms: Option<i64>,
 }
 
 impl Stored {
     /// Asks the cluster, as the context's operator.
     pub async fn read(context: &CliContext) -> Result<Self, Failure> {
-        let listed = listed(context).await?;
+        Self::of(listed(context).await?)
+    }
+
+    /// Reads a gateway's list.
+    pub fn of(listed: ListProgramsResponse) -> Result<Self, Failure> {
         let programs = listed.programs.into_iter().map(|program| {
             let version = program.version;
             let program = Program::try_from(program).map_err(|error| {
@@ -31,6 +38,7 @@ impl Stored {
         Ok(Self {
             programs: programs.collect::<Result<_, Failure>>()?,
             default: listed.default_program.parse().ok(),
+            sales_abandoned_before_ms: listed.sales_abandoned_before.as_ref().and_then(unix_ms),
         })
     }
 

@@ -1,7 +1,6 @@
 //! Compares a program with the version that the cluster has: why it is refused, and what it would do to holders. Pure.
 
 use jiff::{Timestamp, civil::Date};
-use quorate_core::limits::RETENTION_MS;
 use quorate_proto::{
     limits::{DAY_MS, ENDED_RULE_KEPT_MS},
     program::{CardUse, Program, ProgramError, RuleState},
@@ -82,11 +81,42 @@ pub(super) fn cards(stored: &Program, wanted: &Program) -> Option<Remark> {
 
 /// The entries whose first period begins before the oldest sale that the cluster is sure to have. `now_ms` is its time.
 pub(super) fn beyond_kept_sales(stored: &Program, wanted: &Program, now_ms: i64) -> Vec<Remark> {
-    let kept_ms = kept_ms(stored);
+    let erased_ms = now_ms - stored.horizons().sums_ms;
+    reaching_back(stored, wanted, now_ms, erased_ms, |oldest| {
+        format!(
+            "the cluster may have erased sales before {oldest}. Those do not count, so holders can get more at first. From now on \
+             the sums are kept; to count every sale, let the period begin on {oldest} or later"
+        )
+    })
+}
+
+/// The same for sales before `abandoned_ms`, which were given up with a pepper.
+pub(super) fn beyond_abandoned_sales(
+    stored: &Program,
+    wanted: &Program,
+    now_ms: i64,
+    abandoned_ms: i64,
+) -> Vec<Remark> {
+    reaching_back(stored, wanted, now_ms, abandoned_ms, |oldest| {
+        format!(
+            "sales before {oldest} were abandoned when a pepper was retired. Those do not count, so holders can get more at \
+             first. To count every sale, let the period begin on {oldest} or later"
+        )
+    })
+}
+
+/// The new entries whose first period contains `lost_ms`, up to which sales are lost. `why` gets the first day that is complete.
+fn reaching_back(
+    stored: &Program,
+    wanted: &Program,
+    now_ms: i64,
+    lost_ms: i64,
+    why: impl Fn(Date) -> String,
+) -> Vec<Remark> {
     // Rules that ended earlier may have been left out.
-    let young_from_ms = now_ms - kept_ms.min(ENDED_RULE_KEPT_MS);
+    let young_from_ms = lost_ms.max(now_ms - ENDED_RULE_KEPT_MS);
     let mut starts = stored.rules().iter().map(|rule| rule.effective_from_ms);
-    let oldest = date(wanted, now_ms - kept_ms + DAY_MS);
+    let oldest = date(wanted, lost_ms + DAY_MS);
     let Some(oldest) = oldest.filter(|_| starts.any(|from_ms| from_ms < young_from_ms)) else {
         return Vec::new();
     };
@@ -99,23 +129,12 @@ pub(super) fn beyond_kept_sales(stored: &Program, wanted: &Program, now_ms: i64)
         let firsts = firsts.filter_map(|(index, it)| Some((it.per.days_around(begins)?.0, index)));
         let (first, index) = firsts.min().filter(|(first, _)| *first < oldest)?;
         let message = format!(
-            "on {begins} its period reaches back to {first}, but the cluster may have erased sales before {oldest}. Those do not \
-             count, so holders can get more at first. From now on the sums are kept; to count every sale, let the period begin on \
-             {oldest} or later"
+            "on {begins} its period reaches back to {first}, but {}",
+            why(oldest)
         );
         Some(in_entry(Remark::new("per", message), index).in_rule(position, rule.id))
     });
     doubts.collect()
-}
-
-/// How long the cluster keeps a sale of this program, or its sum.
-fn kept_ms(program: &Program) -> i64 {
-    let sums_ms = RETENTION_MS + (i64::from(program.window_days_max()) + 1) * DAY_MS;
-    if program.lists_limits() {
-        sums_ms.max(program.erase_after_ms())
-    } else {
-        program.erase_after_ms()
-    }
 }
 
 fn date(program: &Program, at_ms: i64) -> Option<Date> {

@@ -186,7 +186,9 @@ fn advice(reason: Option<ErrorReason>) -> Option<&'static str> {
         ErrorReason::TooManyLookups => Some(
             "check only the people you serve; `lookups_per_minute` in gateway.toml sets the limit",
         ),
-        ErrorReason::InvalidQuantity
+        // Its message names the remedy, because terminals of others show it too.
+        ErrorReason::RecordSetAside
+        | ErrorReason::InvalidQuantity
         | ErrorReason::InvalidRequestId
         | ErrorReason::InvalidField
         | ErrorReason::MessageTooLarge

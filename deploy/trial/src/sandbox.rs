@@ -143,6 +143,7 @@ async fn examine(
     let file = layout.context_file();
     let cluster = CliContext::from_file(&file, limits::CALL_TIME_MAX, output, env.clone())?;
     let mut scenes = Scene::value_variants().to_vec();
+    scenes.retain(|scene| scene.applies_to(wish));
     scenes.retain(|scene| args.play.is_empty() || args.play.contains(scene));
     let play = Play::new(front, counter, cluster, second_site(layout)?);
     tokio::select! {

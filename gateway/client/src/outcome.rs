@@ -87,7 +87,8 @@ const fn maybe_done(reason: ErrorReason) -> bool {
         | ErrorReason::DeadlinePassed
         | ErrorReason::ShardUnavailable
         | ErrorReason::Overloaded
-        | ErrorReason::TooManyLookups => false,
+        | ErrorReason::TooManyLookups
+        | ErrorReason::RecordSetAside => false,
     }
 }
 

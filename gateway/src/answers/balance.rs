@@ -4,11 +4,12 @@ use quorate_proto::{
     ids::{RequestId, RuleId},
     outcome::SettleOutcome,
     program::Program,
-    sale::{Goods, LineBalance, Standing, Verdict},
+    sale::{Goods, LineBalance, SaleRequest, Settlement, Standing, Verdict},
     time::timestamp,
     v1,
 };
 
+use super::Reader;
 use crate::dispatch::Answered;
 
 /// A verdict with only the fields of the balance, for a request of these lines.
@@ -59,6 +60,36 @@ pub(crate) fn standings(
         tightest: tightest == Some(standing.limit),
     };
     standings.iter().map(standing).collect()
+}
+
+/// Says in a repeated answer that its sale was settled since.
+///
+/// A terminal written against 0.3.0 knows only `undone_at` and the verdict, so these say as much as is true: nothing more may be
+/// pumped, and a sale of which nothing was handed over is undone.
+pub(crate) fn add_settlement(
+    response: &mut v1::RecordResponse,
+    settlement: &Settlement,
+    sale: &SaleRequest,
+    reader: &Reader,
+) {
+    response.settled_at = Some(timestamp(settlement.decided_at_ms));
+    if settlement.quantities.iter().all(|steps| *steps == 0) {
+        response.undone_at = response.undone_at.or(response.settled_at);
+    }
+    let or_less = sale.terms.as_ref().is_some_and(|terms| terms.or_less);
+    let granted = response.verdict.iter_mut().flat_map(|it| &mut it.lines);
+    for ((granted, goods), steps) in granted.zip(sale.lines()).zip(&settlement.quantities) {
+        let line = |quantity| v1::Line {
+            product: granted.product.clone(),
+            quantity,
+        };
+        let decimals = reader.decimals(goods.product);
+        response.settled_lines.push(line(decimals.text(*steps)));
+        response.granted_lines.push(line(granted.quantity.clone()));
+        if or_less {
+            granted.quantity = decimals.text(0);
+        }
+    }
 }
 
 pub(crate) fn settled(

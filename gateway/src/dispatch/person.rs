@@ -10,7 +10,7 @@ use quorate_proto::{
     command::{CopyRecord, GatewayCommand},
     ids::{CitizenKey, PepperEpoch, ProgramId},
     internal::shard_command::Body,
-    outcome::{CommandErrorKind, CopyOutcome, Outcome},
+    outcome::{CommandError, CommandErrorKind, CopyOutcome, Outcome},
     pepper::{PepperName, Peppers},
     query::{Answer, Query},
 };
@@ -97,6 +97,11 @@ impl Dispatcher {
                         let copy = Box::pin(self.copy(previous, citizen, keys.program, deadline));
                         match copy.await {
                             Ok(()) => continue,
+                            Err(CallError::Rejected(error))
+                                if error.kind == CommandErrorKind::SetAside =>
+                            {
+                                return Err(set_aside(error, &progress));
+                            }
                             Err(
                                 CallError::Rejected(_) | CallError::Failed(Failure::OutcomeUnknown),
                             ) => {}
@@ -106,6 +111,7 @@ impl Dispatcher {
                         }
                     }
                     (CommandErrorKind::NotCopied | CommandErrorKind::WrongPepper, _) => {}
+                    (CommandErrorKind::SetAside, _) => return Err(set_aside(error, &progress)),
                     _ => return Err(CallError::Rejected(error)),
                 }
             }
@@ -147,5 +153,13 @@ impl Dispatcher {
             }
             after = next;
         }
+    }
+}
+
+/// A record that is set aside cannot say whether an earlier attempt of this call was recorded.
+fn set_aside(error: CommandError, progress: &Progress) -> CallError {
+    match progress.ended_by(Failure::Unavailable) {
+        Failure::OutcomeUnknown => CallError::Failed(Failure::OutcomeUnknown),
+        _ => CallError::Rejected(error),
     }
 }

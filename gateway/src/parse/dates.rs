@@ -10,7 +10,14 @@ pub(crate) fn date(field: &str, text: &str) -> Result<Date, Status> {
     // The library accepts other formats as well.
     let is_canonical = |date: &Date| date.to_string() == text;
     let date = text.parse().ok().filter(is_canonical);
-    date.ok_or_else(|| errors::invalid(field, "a date is written as \"2020-03-11\""))
+    date.ok_or_else(|| {
+        let shape = text.replace(|it: char| it.is_ascii_digit(), "9");
+        if shape == "9999-99-99" {
+            errors::invalid(field, format!("there is no such day as {text}"))
+        } else {
+            errors::invalid(field, "a date is written as \"2020-03-11\"")
+        }
+    })
 }
 
 /// The date at an instant, Unix milliseconds.
@@ -54,6 +61,8 @@ mod tests {
             let status = date("first_date", wrong).unwrap_err();
             let field = metadata_of(&status, METADATA_FIELD);
             assert_eq!(field.as_deref(), Some("first_date"), "{wrong:?}");
+            let is_no_day = status.message() == "there is no such day as 2020-02-30";
+            assert_eq!(is_no_day, wrong == "2020-02-30", "{status}");
         }
     }
 

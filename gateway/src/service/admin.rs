@@ -4,6 +4,7 @@
 //! sales, or only totals of the whole cluster, and change nothing, such as the status: they must work while no shard does. While the shard of the log is lost, the
 //! system shard keeps the entries (`deferred`).
 
+mod accept_stock;
 mod activity;
 mod audit;
 mod awaited;
@@ -21,6 +22,7 @@ mod operations;
 mod pepper;
 mod permissions;
 mod program;
+mod records;
 mod register;
 mod repair;
 mod report;
@@ -73,6 +75,7 @@ use quorate_proto::{
     cluster::SettingChange,
     command::GatewayCommand,
     deferred::DeferredWrite,
+    ids::ClusterVersion,
     shard_map::ShardMap,
 };
 use tonic::{Request, Response, Status, Streaming};
@@ -449,6 +452,44 @@ impl Admin for Services {
         Ok(Response::new(Box::pin(events)))
     }
 
+    async fn accept_stock(
+        &self,
+        request: Request<admin::AcceptStockRequest>,
+    ) -> Reply<admin::AcceptStockResponse> {
+        let (request, admitted) = self
+            .audited(request, &ACCEPT_STOCK, accept_stock::describe)
+            .await?;
+        accept_stock::accept(&self.shared, request, admitted.deadline).await?;
+        Ok(Response::new(admin::AcceptStockResponse {}))
+    }
+
+    type ListSetAsideStream = BoxStream<'static, Result<admin::ListSetAsideResponse, Status>>;
+
+    async fn list_set_aside(
+        &self,
+        request: Request<admin::ListSetAsideRequest>,
+    ) -> Reply<Self::ListSetAsideStream> {
+        let subject = |_: &admin::ListSetAsideRequest| "all shards".to_owned();
+        let (_, admitted) = self.audited(request, &LIST_SET_ASIDE, subject).await?;
+        let map = self.shared.shard_map(admitted.deadline).await?;
+        parse::require_version(&map, ClusterVersion::SIXTH, "")?;
+        let report = Report::new(self.shared.clone(), admitted, &map);
+        Ok(Response::new(Box::pin(records::list(report))))
+    }
+
+    async fn rebuild_records(
+        &self,
+        mut request: Request<admin::RebuildRecordsRequest>,
+    ) -> Reply<admin::RebuildRecordsResponse> {
+        let id = take_id(&mut request.get_mut().citizen);
+        let call = self.admit(&request, &REBUILD_RECORDS).await?;
+        let (shared, deadline) = (&*self.shared, call.admitted.deadline);
+        let wanted = records::Wanted::read(shared, id, request.into_inner(), deadline).await?;
+        let admitted = call.record(shared, &wanted.subject()).await?;
+        let rebuilt = records::rebuild(shared, &wanted, admitted.deadline).await?;
+        Ok(Response::new(admin::RebuildRecordsResponse { rebuilt }))
+    }
+
     async fn list_programs(
         &self,
         request: Request<ListProgramsRequest>,
@@ -742,11 +783,26 @@ impl Admin for Services {
         request: Request<ReportOverQuotaRequest>,
     ) -> Reply<Self::ReportOverQuotaStream> {
         let call = self.admit_report(&request, &REPORT_OVER_QUOTA).await?;
-        let sold = report::read_range(request.get_ref())?;
+        let sold = report::read_range(request.get_ref().from, request.get_ref().to)?;
         let admitted = call.record(&self.shared, "all sites").await?;
         let map = self.shared.shard_map(admitted.deadline).await?;
         let report = Report::new(self.shared.clone(), admitted, &map);
         Ok(Response::new(Box::pin(report::over_quota(report, sold))))
+    }
+
+    type ReportIrregularStream = BoxStream<'static, Result<admin::ReportIrregularResponse, Status>>;
+
+    async fn report_irregular(
+        &self,
+        request: Request<admin::ReportIrregularRequest>,
+    ) -> Reply<Self::ReportIrregularStream> {
+        let call = self.admit_report(&request, &REPORT_IRREGULAR).await?;
+        let sold = report::read_range(request.get_ref().from, request.get_ref().to)?;
+        let admitted = call.record(&self.shared, "all sites").await?;
+        let map = self.shared.shard_map(admitted.deadline).await?;
+        parse::require_version(&map, ClusterVersion::SIXTH, "")?;
+        let report = Report::new(self.shared.clone(), admitted, &map);
+        Ok(Response::new(Box::pin(report::irregular(report, sold))))
     }
 
     type ReportDailyStream = BoxStream<'static, Result<ReportDailyResponse, Status>>;

@@ -97,7 +97,7 @@ impl Ration for Services {
             verdict,
             repeated,
             undone_at_ms,
-            ..
+            settlement,
         } = recorded.answer;
         if !repeated {
             let denial = verdict.denied.map_or(0, i32::from);
@@ -118,12 +118,17 @@ impl Ration for Services {
         };
         let reader = shared.reader(sale.program, Some(sale.site.code));
         let verdict = answers::verdict(verdict, sale.lines(), &reader, &person.warnings);
-        Ok(Response::new(RecordResponse {
+        let mut response = RecordResponse {
             verdict: Some(verdict),
             request_id: request_id.to_string(),
             repeated_answer: repeated,
             undone_at: undone_at_ms.map(timestamp),
-        }))
+            ..RecordResponse::default()
+        };
+        if let Some(settlement) = settlement {
+            answers::add_settlement(&mut response, &settlement, &sale, &reader);
+        }
+        Ok(Response::new(response))
     }
 
     async fn void(

@@ -15,6 +15,7 @@
 
 mod ahead;
 pub(super) mod record;
+mod suspensions;
 
 use std::{sync::Arc, time::Duration};
 

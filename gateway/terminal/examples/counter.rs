@@ -27,6 +27,7 @@ pub(crate) fn main() -> Result<(), Box<dyn Error>> {
                     let reason = answer.verdict.as_ref().map(|verdict| verdict.reason());
                     match reason {
                         _ if answer.is_granted() => println!("sold"),
+                        _ if answer.is_settled() => println!("refused because it was settled"),
                         _ if answer.undone_at.is_some() => {
                             println!("refused because it was undone")
                         }

@@ -27,7 +27,7 @@ pub const COMPACT_ABOVE_BYTES: u64 = 256 << 10;
 pub const SETTLED_KEPT: usize = 35_000;
 
 /// How long after its sale a settled slip is kept, milliseconds: as long as a cluster that has lost it can record it again.
-pub const SETTLED_KEPT_MS: i64 = 35 * 24 * 3_600_000;
+pub const SETTLED_KEPT_MS: i64 = quorate_proto::limits::RETENTION_MS;
 
 /// The most by which a slip is kept longer than that, milliseconds. Removing one rewrites the journal.
 pub const EXPIRY_DELAY_MS: i64 = 3_600_000;

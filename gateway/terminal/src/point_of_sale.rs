@@ -42,7 +42,7 @@ pub use settle::HandedOver;
 #[derive(Clone, Debug)]
 #[expect(clippy::large_enum_variant, reason = "callers match on the response")]
 pub enum Sold {
-    /// A gateway answered; it may have denied the sale.
+    /// A gateway answered. Hand over the goods only if the answer [is granted](RecordResponse::is_granted).
     Online(RecordResponse),
     /// No gateway answered: a slip is in the journal.
     OnPaper(PaperReceipt),
@@ -290,6 +290,10 @@ impl<O: Online> PointOfSale<O> {
             Ok(recorded) => {
                 self.end_outage();
                 self.compare_clocks(&recorded);
+                if recorded.is_granted() {
+                    // The settlement may still wait in the journal.
+                    self.refuse_settled(request_id, order)?;
+                }
                 self.remember(request_id, order, &recorded);
                 self.renew_rules(sale.program, &recorded).await;
                 self.watch_history().await;
@@ -382,6 +386,7 @@ impl<O: Online> PointOfSale<O> {
             return Err(SellError::Refused(revocation.clone()));
         }
         self.refuse_undone(request_id)?;
+        self.refuse_settled(request_id, order)?;
         let mut journal = self.journal.lock();
         let slips = journal.slips();
         let clock = slips.clock();
@@ -475,11 +480,22 @@ impl<O: Online> PointOfSale<O> {
         if self.journal.lock().slips().undo(request_id).is_none() {
             return Ok(());
         }
-        Err(SellError::Refused(WriteError::Rejected(Rejection {
-            reason: Some(ErrorReason::RequestIdConflict),
-            message: "the slip with this request id was undone".to_owned(),
-            field: None,
-        })))
+        Err(conflict("the slip with this request id was undone"))
+    }
+
+    /// Nor would goods that are handed over after this terminal has said how many were.
+    fn refuse_settled(&self, request_id: RequestId, order: &Order) -> Result<(), SellError> {
+        let journal = self.journal.lock();
+        let slips = journal.slips();
+        // A slip may have taken the place of the settlement.
+        let is_closed = order.or_less && slips.own_sale(request_id).is_some_and(|it| !it.is_open);
+        let settlement = slips.settlement(request_id);
+        if is_closed || settlement.is_some_and(|it| !it.is_refused()) {
+            return Err(conflict(
+                "the sale with this request id was settled: hand over nothing more",
+            ));
+        }
+        Ok(())
     }
 
     async fn keep_programs(&self, patience: Duration) -> Result<Vec<ProgramSummary>, ReadError> {
@@ -570,6 +586,14 @@ impl<O: Online> PointOfSale<O> {
 
 const fn refused(rejection: Rejection) -> SellError {
     SellError::Refused(WriteError::Rejected(rejection))
+}
+
+fn conflict(message: &str) -> SellError {
+    refused(Rejection {
+        reason: Some(ErrorReason::RequestIdConflict),
+        message: message.to_owned(),
+        field: None,
+    })
 }
 
 /// `Some` if there was no answer: whether the sale may have been recorded. `None` if the request was refused.

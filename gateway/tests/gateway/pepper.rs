@@ -4,13 +4,18 @@ use std::time::Duration;
 
 use quorate_gateway::{RotatingKeys, pepper_name};
 use quorate_proto::{
-    admin::{GetPeppersRequest, GetStatusRequest, ReviewLargeSaleRequest},
-    cluster::{ClusterView, SettingChange},
+    admin::{
+        AcceptStockRequest, GetPeppersRequest, GetStatusRequest, ListSetAsideRequest,
+        RebuildRecordsRequest, ReportIrregularRequest, RetirePepperRequest, ReviewLargeSaleRequest,
+    },
+    backup::StoredRow,
+    cluster::{ClusterView, SettingChange, SystemOutcome},
     command::CommandBody,
-    ids::PepperEpoch,
+    ids::{ClusterVersion, PepperEpoch},
     internal::refusal::Kind,
-    outcome::CommandErrorKind,
+    outcome::{CommandError, CommandErrorKind},
     pepper::{Peppers, PreviousPepper},
+    query::{Answer, Query},
     status::{ErrorReason, reason_of},
     v1::{ration_client::RationClient, sessions_client::SessionsClient},
 };
@@ -22,7 +27,7 @@ use crate::{
     rotation::keys_of,
     support::{
         CITIZEN, PEPPER, REQUEST_ID, TestCluster, challenge, citizen, device_key, keys,
-        node::{command_error, in_turn, refuse},
+        node::{Received, Reply, command_error, in_turn, last_page, refuse, succeed},
         open_session, record, view,
     },
 };
@@ -49,6 +54,10 @@ fn with_peppers(peppers: &[[u8; 32]]) -> RotatingKeys {
 
 /// Begins the epoch of [`OTHER`], and waits until the gateway knows.
 async fn replace(cluster: &TestCluster) {
+    replace_at(cluster, ClusterVersion::FIFTH).await;
+}
+
+async fn replace_at(cluster: &TestCluster, version: ClusterVersion) {
     let peppers = Peppers {
         epoch: PepperEpoch(2),
         current: pepper_name(&OTHER),
@@ -57,7 +66,9 @@ async fn replace(cluster: &TestCluster) {
             replaced_at_ms: 1,
         }),
     };
-    publish(cluster, 2, |view| view.peppers = Some(peppers));
+    publish(cluster, 2, |view| {
+        (view.peppers, view.cluster_version) = (Some(peppers), version);
+    });
     let mut operator = cluster.operator().await;
     while let Ok(known) = operator.get_peppers(GetPeppersRequest {}).await
         && known.get_ref().peppers.as_ref().unwrap().epoch == 1
@@ -175,11 +186,8 @@ async fn terminals_get_the_previous_key_for_paper_lists_too() {
     );
 }
 
-#[tokio::test]
-async fn a_review_takes_the_original_slip_out_of_the_report() {
-    let cluster = start_with_both().await;
-    replace(&cluster).await;
-    let review = ReviewLargeSaleRequest {
+fn review() -> ReviewLargeSaleRequest {
+    ReviewLargeSaleRequest {
         citizen: citizen(CITIZEN),
         program: "mask".into(),
         request_id: REQUEST_ID.into(),
@@ -187,11 +195,17 @@ async fn a_review_takes_the_original_slip_out_of_the_report() {
         reason: "a care home".into(),
         case_number: "117".into(),
         site_code: String::new(),
-    };
+    }
+}
+
+#[tokio::test]
+async fn a_review_takes_the_original_slip_out_of_the_report() {
+    let cluster = start_with_both().await;
+    replace(&cluster).await;
     cluster
         .operator()
         .await
-        .review_large_sale(review)
+        .review_large_sale(review())
         .await
         .unwrap();
     let commands = cluster.node(1).commands();
@@ -205,4 +219,106 @@ async fn a_review_takes_the_original_slip_out_of_the_report() {
     let keys = [original.citizen, copy.citizen];
     assert_eq!(keys.map(|key| key.epoch().get()), [1, 2]);
     assert_ne!(keys[0].get(), keys[1].get());
+    let received = cluster.node(1).received();
+    let mut queries = received.iter().filter_map(Received::query);
+    assert!(!queries.any(|it| matches!(it, Query::KeptSlip { .. })));
+}
+
+#[tokio::test]
+async fn from_the_sixth_version_on_a_review_brings_the_original_slip() {
+    let cluster = start_with_both().await;
+    replace_at(&cluster, ClusterVersion::SIXTH).await;
+    let row = StoredRow {
+        key: vec![4],
+        value: vec![2],
+    };
+    let page = last_page(vec![row.clone()]);
+    cluster
+        .node(1)
+        .set_script(move |received| match received.query() {
+            Some(Query::KeptSlip { record, .. }) if record.citizen.epoch().get() == 1 => {
+                Reply::Answer(Answer::FrozenRecord(page.clone()))
+            }
+            _ => succeed(received),
+        });
+    let mut operator = cluster.operator().await;
+    operator.review_large_sale(review()).await.unwrap();
+    let commands = cluster.node(1).commands();
+    let CommandBody::ReviewLargeSale(review) = &commands[0] else {
+        panic!("{commands:?}");
+    };
+    assert_eq!(review.original, Some(row));
+}
+
+#[tokio::test]
+async fn a_record_that_is_set_aside_under_the_previous_pepper_is_not_asked_for_again() {
+    let cluster = start_with_both().await;
+    let mut terminal = cluster.ration().await;
+    replace_at(&cluster, ClusterVersion::SIXTH).await;
+    let set_aside = Answer::Error(CommandError::new(CommandErrorKind::SetAside, "scripted"));
+    let replies = [
+        command_error(CommandErrorKind::NotCopied),
+        Reply::Answer(set_aside),
+    ];
+    cluster.node(1).set_script(in_turn(replies, succeed));
+    let sale = terminal.request(record(REQUEST_ID));
+    let refusal = terminal.client.record(sale).await.unwrap_err();
+    assert_eq!(reason_of(&refusal), Some(ErrorReason::RecordSetAside));
+    // With another code, the client of 0.3.0 would take the outcome for unknown, and sell on paper.
+    assert_eq!(refusal.code(), tonic::Code::PermissionDenied);
+}
+
+#[tokio::test]
+async fn sales_of_plain_programs_can_be_abandoned() {
+    let cluster = start_with_both().await;
+    replace_at(&cluster, ClusterVersion::SIXTH).await;
+    let request = RetirePepperRequest {
+        abandon_sales: true,
+        ..RetirePepperRequest::default()
+    };
+    let refusal = SystemOutcome {
+        refused: Some("scripted".to_owned()),
+        ..SystemOutcome::default()
+    };
+    cluster.node(1).decide(Ok(refusal));
+    let mut operator = cluster.operator().await;
+    operator.retire_pepper(request).await.unwrap_err();
+    let expected = SettingChange::RetireCountedPepper {
+        name: pepper_name(&PEPPER),
+        abandon_sales: true,
+        proposed_at_ms: 0,
+    };
+    assert_eq!(cluster.node(1).proposals(), [expected]);
+}
+
+#[tokio::test]
+async fn the_calls_of_the_sixth_version_reach_no_earlier_node() {
+    let cluster = start_with_both().await;
+    replace(&cluster).await;
+    let mut operator = cluster.operator().await;
+    let all = RebuildRecordsRequest {
+        all: true,
+        ..RebuildRecordsRequest::default()
+    };
+    for refusal in [
+        operator.rebuild_records(all).await.unwrap_err(),
+        operator
+            .list_set_aside(ListSetAsideRequest {})
+            .await
+            .unwrap_err(),
+        operator
+            .accept_stock(AcceptStockRequest::default())
+            .await
+            .unwrap_err(),
+        operator
+            .report_irregular(ReportIrregularRequest::default())
+            .await
+            .unwrap_err(),
+    ] {
+        let why = "needs cluster version 6, and the cluster is at 5";
+        assert!(refusal.message().contains(why), "{refusal}");
+    }
+    let received = cluster.node(1).received();
+    assert!(received.iter().all(|it| it.query().is_none()));
+    assert_eq!(cluster.node(1).commands(), []);
 }

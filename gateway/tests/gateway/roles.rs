@@ -146,6 +146,7 @@ async fn an_operator_needs_a_role_and_leaves_an_entry() {
                 "SetRegisterRow",
                 "BlockCards",
                 "ReviewLargeSale",
+                "RebuildRecords",
                 "RepairShards",
                 "RefillShard",
                 "RestoreBackup",

@@ -14,7 +14,8 @@ import { locale, words } from "./words.js";
 /**
  * A `quorate.admin.v1.DailyCounts`.
  * @typedef {Record<"online_sales" | "online_units" | "paper_sales" | "paper_units" | "over_quota_sales" | "voids" | "voided_units"
- *   | "sold_out_sites", number> & { date: string, region: string, denials: { reason: string, count: number }[],
+ *   | "sold_out_sites" | "irregular_sales", number> & { date: string, region: string,
+ *   denials: { reason: string, count: number }[],
  *   products: { product: string, sold: string, returned: string }[], exceptions: { ground: string, sales: number }[] }} Row
  */
 
@@ -83,6 +84,7 @@ const REFUSALS = counted(words.report.refusals, (row) => total(row.denials.map((
 const SOLD_OUT = counted(words.report.soldOut, (row) => row.sold_out_sites);
 const KINDS = [counted(words.report.online, (row) => row.online_sales), counted(words.report.paper, (row) => row.paper_sales)];
 const OVER = counted(words.report.over, (row) => row.over_quota_sales);
+const IRREGULAR = counted(words.report.irregular, (row) => row.irregular_sales);
 const UNDONE = counted(words.report.undone, (row) => row.voids);
 
 /**
@@ -179,7 +181,7 @@ function Regions({ report: { program, days } }) {
 /** @param {{ report: Report }} props */
 function Results({ report }) {
   const rows = report.days.filter(({ region }) => [ALL, region].includes(filter.value.region));
-  const figures = [SALES, REFUSALS, SOLD_OUT, KINDS[1], OVER, UNDONE].map(
+  const figures = [SALES, REFUSALS, SOLD_OUT, KINDS[1], OVER, IRREGULAR, UNDONE].map(
     ({ label, of }) => html`<div><dt>${label}</dt><dd><strong>${quantity(decimal(sum(rows.map(of))))}</strong></dd></div>`,
   );
   return html`<dl class="figures">${figures}</dl><${Days} report=${report} rows=${rows} /><${Regions} report=${report} />`;

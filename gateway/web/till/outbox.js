@@ -35,8 +35,8 @@ export const sendAll = () =>
     const resending = new Set((await journal.resending()).map((slip) => slip.requestId));
     /** @param {Sale} sale */
     const isInLedger = (sale) => !isWaiting(sale) && !resending.has(sale.requestId);
-    for (const sale of await journal.beingSettled()) if (isInLedger(sale)) await sendSettlement(sale);
-    for (const sale of await journal.beingUndone()) if (isInLedger(sale)) await sendUndoing(sale);
+    for (const sale of await journal.beingSettled()) if (isInLedger(sale)) await sendSettlement(sale).catch(unlessSetAside);
+    for (const sale of await journal.beingUndone()) if (isInLedger(sale)) await sendUndoing(sale).catch(unlessSetAside);
     for (const change of await journal.changes()) await sendChange(change);
   });
 
@@ -113,6 +113,14 @@ function finalRefusal(error) {
   const reason = refusal(error);
   if (reason === null || !FINAL_REFUSALS.test(reason)) throw error;
   return reason;
+}
+
+/**
+ * A record that is set aside concerns one holder: their request waits for the next round, and the others are sent.
+ * @param {unknown} error
+ */
+function unlessSetAside(error) {
+  if (refusal(error) !== "RECORD_SET_ASIDE") throw error;
 }
 
 /** @param {Sale} sale */

@@ -40,6 +40,14 @@ const NOT_KEPT = { kind: "failed", reason: "JOURNAL" };
 const answerOf = (verdict) => ({ kind: verdict.decision === GRANTED ? "yes" : "no", verdict });
 
 /**
+ * The till sends each sale once, but a browser or a proxy may repeat the request.
+ * @param {{ verdict: Verdict, undoneAt?: object, settledAt?: object }} recorded
+ * @returns {Answer}
+ */
+const answerToSale = ({ verdict, undoneAt, settledAt }) =>
+  undoneAt || settledAt ? { kind: "failed", reason: "SALE_ENDED" } : answerOf(verdict);
+
+/**
  * @param {unknown} error
  * @returns {Answer}
  */
@@ -119,7 +127,7 @@ export async function sell({ serial, question, sale: decided }) {
   }
   const quantity = question.lines ? 0 : sale.quantity;
   const recording = ask("Ration", "record", { ...question, requestId, quantity }, RECORD_TIMEOUT_MS);
-  const answer = await recording.then(({ verdict }) => answerOf(verdict), failureOf);
+  const answer = await recording.then(answerToSale, failureOf);
   if (answer === UNANSWERED) return dispatch(answerLost, { serial, sale: unsure });
   const lines = "verdict" in answer ? (answer.verdict.lines ?? []) : [];
   const granted = sale.lines && lines.length > 0 ? { ...sale, ...withLines(lines) } : sale;

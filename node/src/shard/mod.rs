@@ -5,7 +5,7 @@
 //! those that turn people away. `outbox_relay` delivers sales to the
 //! shards of their sites, and `flusher` makes applied state durable. `heartbeats` keeps the leadership of all groups, and
 //! `handover` gives it to other nodes. `majority` reports shards that have none. `sweeper` and `log_expiry` erase
-//! old rows and log entries.
+//! old rows and log entries, and `set_aside` counts the records that wait for an operator.
 
 mod denied_checks;
 mod flusher;
@@ -20,6 +20,7 @@ mod proposer;
 mod reader;
 mod replica_set;
 mod request_queue;
+mod set_aside;
 mod sweeper;
 mod upkeep;
 
@@ -33,5 +34,6 @@ pub(crate) use outbox_relay::{ShardDelivery, deliver_locally, run_outbox_relays}
 pub(crate) use reader::answer_unconfirmed;
 pub(crate) use replica_set::{Leaders, ReplicaSet};
 pub(crate) use request_queue::{PendingCommand, PendingQuery, ReplyTo};
+pub(crate) use set_aside::{records_set_aside, run_set_aside_watch};
 pub(crate) use sweeper::run_sweeper;
 pub use upkeep::Upkeep;

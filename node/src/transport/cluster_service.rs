@@ -374,5 +374,6 @@ fn report(group: &Group, now: Duration, now_ms: Option<i64>) -> ReplicaReport {
         outbox_pending: status.outbox.pending(),
         outbox_lag_ms: millis(lag),
         clock_fault: clock_fault(group, now_ms).unwrap_or_default(),
+        records_set_aside: crate::shard::records_set_aside(group).unwrap_or(0),
     }
 }

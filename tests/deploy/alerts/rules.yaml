@@ -165,6 +165,24 @@ tests:
         exp_samples:
           - {labels: '{instance="a"}', value: 1}
 
+  - name: a record that is set aside fires through a change of leader, until it is rebuilt
+    interval: 1m
+    input_series:
+      - {series: 'quorate_node_records_set_aside{cluster="a", instance="1"}', values: 0 1 1 0x9}
+      - {series: 'quorate_node_records_set_aside{cluster="a", instance="2"}', values: 0 0 0 0 1 1 0x6}
+      - {series: 'quorate_node_records_set_aside{cluster="b", instance="3"}', values: 0x12}
+    promql_expr_test:
+      - expr: ALERTS{alertname="QuorateRecordsSetAside", alertstate="firing"}
+        eval_time: 0m
+        exp_samples: []
+      - expr: count by (cluster) (ALERTS{alertname="QuorateRecordsSetAside", alertstate="firing"})
+        eval_time: 3m
+        exp_samples:
+          - {labels: '{cluster="a"}', value: 1}
+      - expr: ALERTS{alertname="QuorateRecordsSetAside", alertstate="firing"}
+        eval_time: 9m
+        exp_samples: []
+
   - name: lasting elections fire, and a rolling restart does not
     interval: 1m
     input_series:

@@ -207,6 +207,15 @@ def test_a_settlement_that_has_failed_can_be_corrected(pump, gateway, failure):
     assert pump.settle(sale_id, PLATE, 2).settled
 
 
+def test_a_settlement_waits_for_a_record_that_is_set_aside_and_its_sale_authorises_nothing_more(pump, gateway):
+    sale_id = pump.sell(PLATE, 40, or_less=True).request_id
+    gateway.script["Settle"] = [error("RECORD_SET_ASIDE")]
+    assert pump.settle(sale_id, PLATE, 2).waiting and not pump.is_offline
+    again = pump.sell(PLATE, 40, or_less=True, request_id=sale_id)
+    assert (again.granted, again.reason, [it.quantity for it in again.lines]) == (False, "SETTLED", [2])
+    assert [it.settled for it in pump.hand_in().settlements] == [True]
+
+
 def test_more_than_was_granted_goes_on_a_slip(pump, gateway):
     sale_id = pump.sell(PLATE, 5, or_less=True).request_id
     gateway.script["Settle"] = [refusing("MORE_THAN_SOLD")]

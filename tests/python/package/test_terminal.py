@@ -40,9 +40,12 @@ def test_a_sale_sends_what_was_asked_for(terminal, gateway):
     [
         (changed(verdict={"decision": "DECISION_DENIED", "reason": "DENIAL_REASON_OVER_LIMIT"}), "OVER_LIMIT"),
         (changed(undone_at={"seconds": 1}), "UNDONE"),
+        (changed(settled_at={"seconds": 1}), "SETTLED"),
+        (changed(settled_at={"seconds": 1}, undone_at={"seconds": 1}), "SETTLED"),
+        (changed(settled_at={"seconds": 1}, undone_at={"seconds": 2}), "UNDONE"),
     ],
 )
-def test_denied_and_undone_sales_are_false(terminal, gateway, answer, reason):
+def test_denied_settled_and_undone_sales_are_false(terminal, gateway, answer, reason):
     gateway.script["Record"] = [answer]
     sale = terminal.sell(CITIZEN)
     assert (bool(sale), sale.granted, sale.reason) == (False, False, reason)

@@ -19,7 +19,7 @@ pub(crate) enum PepperCommand {
         /// Its name, as `status` shows it; not the pepper itself
         name: String,
     },
-    /// Give up the previous pepper and delete its records, once they have expired and every register was copied
+    /// Give up the previous pepper and delete its records, once its sales are due for erasure and every register was copied
     Retire {
         /// Accept the loss of up to this many rows of registers that were not copied
         #[arg(long, value_name = "N", default_value_t = 0)]
@@ -29,7 +29,8 @@ pub(crate) enum PepperCommand {
         #[arg(long, value_name = "N", default_value_t = 0)]
         abandon_blocks: u64,
 
-        /// Do not wait for windows of more than 35 days: holders who were not copied get these rations anew
+        /// Wait only 37 days, and not until its sales are erased: holders who have not returned lose them, and get the rations of
+        /// longer windows anew
         #[arg(long)]
         abandon_sales: bool,
     },
@@ -80,9 +81,14 @@ fn describe(peppers: &Peppers) -> String {
             time::rfc3339(until, &TimeZone::UTC)
         ),
     };
-    facts([
+    let abandoned = peppers.sales_abandoned_before.map(|before| {
+        let before = time::rfc3339(before, &TimeZone::UTC);
+        ("sales abandoned", format!("before {before}"))
+    });
+    let all = [
         ("current", current),
         ("previous", previous),
         ("this gateway has", peppers.at_gateway.join(", ")),
-    ])
+    ];
+    facts(all.into_iter().chain(abandoned))
 }

@@ -186,6 +186,7 @@ async fn successor(path: &Path, context: &CliContext) -> Result<(ProgramInFile, 
     let mut file = file.among(&stored.programs, now_ms);
     if let Some(current) = stored.find(file.program().id()) {
         file.question_as_successor(current, now_ms);
+        file.question_abandoned_sales(current, stored.sales_abandoned_before_ms, now_ms);
     }
     Ok((file, stored))
 }
@@ -203,8 +204,9 @@ async fn apply_file(path: &Path, immediate: bool, context: &CliContext) -> Resul
 async fn shadow(path: &Path, context: &CliContext) -> Result<Exit, Failure> {
     let file = ProgramInFile::load(path)?;
     let (stored, now_ms) = (Stored::read(context).await?, now_ms(context));
-    let file = file.among(&stored.programs, now_ms);
+    let mut file = file.among(&stored.programs, now_ms);
     let current = stored.get(file.program().id())?;
+    file.question_abandoned_sales(current, stored.sales_abandoned_before_ms, now_ms);
     let wanted = file.program().without_rules_dropped_from(current, now_ms);
     let changed = change::with_shadows(current, &wanted)?;
     let differences = text::differences(Some(current), &wanted);

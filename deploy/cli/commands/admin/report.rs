@@ -1,6 +1,8 @@
 //! `quorate admin report`: sales and refusals, printed as the shards answer.
 
 mod daily;
+mod flagged;
+mod irregular;
 mod over_quota;
 
 use std::io::Stdout;
@@ -21,6 +23,9 @@ pub(crate) enum ReportCommand {
     /// Paper sales that exceeded the ration: where, when, by how much
     #[command(after_help = EXIT_CODES_HELP)]
     OverQuota(over_quota::OverQuotaArgs),
+    /// Every paper sale that would have been denied online: where, what and why
+    #[command(after_help = EXIT_CODES_HELP)]
+    Irregular(irregular::IrregularArgs),
     /// Sales and refusals by day, region and kind of site
     #[command(after_help = EXIT_CODES_HELP)]
     Daily(daily::DailyArgs),
@@ -40,6 +45,13 @@ pub(crate) struct ReportArgs {
     /// How rows are printed [default: as -o says]
     #[arg(long, value_name = "FORMAT", value_enum)]
     format: Option<RowFormat>,
+}
+
+/// The options of reports whose columns depend on the program.
+#[derive(Args, Debug)]
+pub(crate) struct DetailedArgs {
+    #[command(flatten)]
+    report: ReportArgs,
 
     /// Add the further columns also for a program in the older form
     #[arg(long)]
@@ -65,12 +77,13 @@ impl ReportArgs {
 pub(crate) async fn run(command: ReportCommand, context: &CliContext) -> Result<Exit, Failure> {
     match command {
         ReportCommand::OverQuota(args) => over_quota::run(args, context).await,
+        ReportCommand::Irregular(args) => irregular::run(args, context).await,
         ReportCommand::Daily(args) => daily::run(args, context).await,
     }
 }
 
 /// Prints each page as it arrives. `nothing` replaces a table without rows.
-async fn print<Page, R: Row>(
+pub(super) async fn print<Page, R: Row>(
     mut pages: Pages<Page, AdminError>,
     rows: impl Fn(Page) -> Vec<R>,
     mut out: Rows<Stdout>,

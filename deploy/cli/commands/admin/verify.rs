@@ -5,7 +5,9 @@ use std::path::PathBuf;
 use clap::Args;
 use data_encoding::HEXLOWER;
 use quorate_archive::verification::{ProgressFile, to_the_end};
-use quorate_proto::admin::{Health, RegisterTotals, StockVerification, VerifyResponse};
+use quorate_proto::admin::{
+    Health, RegisterTotals, StockDifference, StockVerification, VerifyResponse,
+};
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -121,7 +123,8 @@ fn render(verification: &VerifyResponse, painter: Painter) -> String {
     if let Some(stock) = &verification.stock
         && !stock.differences.is_empty()
     {
-        text.push_str(&format!("\n\n{}", differences(stock)));
+        text.push_str(&format!("\n\n{}", differences(&stock.differences)));
+        text.push_str("\nIf a repair has lost these sales, accept the differences with `quorate admin stock accept`.");
     }
     text
 }
@@ -132,16 +135,31 @@ fn short_digest(digest: &[u8]) -> String {
 }
 
 /// Sites whose stock differs from the records.
-fn differences(stock: &StockVerification) -> String {
-    let rows = stock.differences.iter().map(|difference| {
+pub(super) fn differences(differences: &[StockDifference]) -> String {
+    let rows = differences.iter().map(|difference| {
+        // A gateway of an earlier release does not say.
+        let more = |steps: i64| match (&difference.offset, steps) {
+            (None, _) => "-".to_owned(),
+            (_, 0) => "0".to_owned(),
+            _ => format!("{steps:+}"),
+        };
         [
             difference.site_code.clone(),
             difference.product.clone(),
             difference.on_hand.to_string(),
-            difference.expected.to_string(),
+            // A count may already have covered the difference.
+            if difference.is_adjusted {
+                "-".to_owned()
+            } else {
+                difference.expected.to_string()
+            },
+            more(difference.sold),
+            more(difference.voided),
         ]
     });
-    table(["site", "product", "on hand", "expected"], &[2, 3], rows)
+    let head = ["site", "product", "on hand", "expected", "sold", "undone"];
+    let note = "SOLD and UNDONE: what the site has counted, less what the holders' records have";
+    format!("{}\n{note}", table(head, &[2, 3, 4, 5], rows))
 }
 
 /// The result of comparing the stock.
@@ -266,12 +284,18 @@ mod tests {
             product: "mask".to_owned(),
             on_hand: -7,
             expected: 245,
+            sold: 252,
+            offset: Some(Default::default()),
+            ..StockDifference::default()
         });
         assert!(stock_text(&stock).contains("1 of 25439"));
-        let shown = differences(&stock);
-        for word in ["P-1", "mask", "-7", "245"] {
+        let shown = differences(&stock.differences);
+        for word in ["P-1", "mask", "-7", "245", "+252"] {
             assert!(shown.contains(word), "{word} is missing:\n{shown}");
         }
+        stock.differences[0].is_adjusted = true;
+        let after_count = differences(&stock.differences);
+        assert!(!after_count.contains("245"), "{after_count}");
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use quorate_client::AdminClient;
-use quorate_policy::{ProgramInFile, change, text, yaml};
+use quorate_policy::{ProgramInFile, change, stored::Stored, text, yaml};
 use quorate_proto::{
     admin::{self, ListProgramsRequest, ListProgramsResponse},
     program::Program,
@@ -26,16 +26,7 @@ impl Desk {
     }
 
     pub(super) async fn stored(&self) -> Result<Vec<Program>, Failure> {
-        let read = |message: admin::Program| {
-            let version = message.version;
-            let program = Program::try_from(message).map_err(|error| {
-                Failure::unexpected(format!("cannot read the cluster's program: {error}"))
-                    .next("use a quorate of the gateway's version")
-            })?;
-            Ok(program.with_version(version))
-        };
-        let listed = self.listed().await?;
-        listed.programs.into_iter().map(read).collect()
+        Ok(Stored::of(self.listed().await?)?.programs)
     }
 
     pub(super) async fn program(&self, id: &str) -> Result<Program, Failure> {
@@ -67,7 +58,9 @@ impl Desk {
 
     pub(super) async fn check_program(&self, request: &Value) -> Result<Value, Failure> {
         let text = request["text"].as_str().unwrap_or_default();
-        Ok(check(text, &self.stored().await?, self.now_ms()))
+        let stored = Stored::of(self.listed().await?)?;
+        let abandoned_ms = stored.sales_abandoned_before_ms;
+        Ok(check(text, &stored.programs, abandoned_ms, self.now_ms()))
     }
 }
 
@@ -84,7 +77,7 @@ pub(super) fn read(text: &str, stored: &[Program], now_ms: i64) -> Result<Progra
     Ok(ProgramInFile::parse(Path::new(FILE_NAME), text)?.among(stored, now_ms))
 }
 
-fn check(text: &str, stored: &[Program], now_ms: i64) -> Value {
+fn check(text: &str, stored: &[Program], abandoned_ms: Option<i64>, now_ms: i64) -> Value {
     let mut file = match read(text, stored, now_ms) {
         Ok(file) => file,
         Err(failure) => return json!({ "error": placed(&failure.what), "warnings": [] }),
@@ -93,6 +86,7 @@ fn check(text: &str, stored: &[Program], now_ms: i64) -> Value {
     let mut wanted = file.program().clone();
     if let Some(current) = current {
         file.question_as_successor(current, now_ms);
+        file.question_abandoned_sales(current, abandoned_ms, now_ms);
         wanted = wanted.without_rules_dropped_from(current, now_ms);
     }
     let shadow = current.and_then(|current| change::with_shadows(current, &wanted).ok());
@@ -129,14 +123,14 @@ mod tests {
     #[test]
     fn an_error_has_its_line_and_a_new_rule_its_shadow() {
         let stored = [read(TEXT, &[], 0).unwrap().program().clone()];
-        let wrong = check(&TEXT.replace("limit:", "limt:"), &stored, 0);
+        let wrong = check(&TEXT.replace("limit:", "limt:"), &stored, None, 0);
         assert_eq!(wrong["error"]["line"], 5);
-        let same = check(TEXT, &stored, 0);
+        let same = check(TEXT, &stored, None, 0);
         assert_eq!(same["wanted"]["differences"], json!([]));
         assert!(same["shadow"].is_null());
         let rule =
             "- {id: b, from: 2020-04-06T00:00, limit: 3, largest_sale: 3, window: calendar-week}\n";
-        let added = check(&format!("{TEXT}{rule}"), &stored, 0);
+        let added = check(&format!("{TEXT}{rule}"), &stored, None, 0);
         let state = |version: &str| &added[version]["program"]["rules"][1]["state"];
         assert_eq!(state("wanted"), "RULE_STATE_ACTIVE");
         assert_eq!(state("shadow"), "RULE_STATE_SHADOW");

@@ -1,6 +1,6 @@
 //! Sums up the answers to uploaded slips, as a line and as an exit code.
 
-use quorate_proto::v1::{SlipOutcome, UploadSlipsResponse};
+use quorate_proto::v1::{DenialReason, SlipOutcome, UploadSlipsResponse};
 use quorate_shell::{
     exit::Exit,
     ui::output::{Painter, Style},
@@ -13,8 +13,13 @@ pub(super) fn summary<'a>(
     painter: Painter,
 ) -> String {
     let (mut accepted, mut duplicate, mut over, mut rejected) = (0, 0, 0, 0);
-    let mut unconfirmed = 0;
+    let (mut unconfirmed, mut irregular) = (0, 0);
     for answer in answers {
+        let is_new = matches!(
+            answer.outcome(),
+            SlipOutcome::Accepted | SlipOutcome::OverQuotaRecorded
+        );
+        irregular += i32::from(is_new && answer.irregularity() != DenialReason::Unspecified);
         match answer.outcome() {
             SlipOutcome::Accepted => accepted += 1,
             SlipOutcome::Duplicate => duplicate += 1,
@@ -30,7 +35,10 @@ pub(super) fn summary<'a>(
     if unconfirmed > 0 {
         line.push_str(&format!(", {unconfirmed} to be confirmed by an operator"));
     }
-    let style = match (rejected + over + unconfirmed, waiting) {
+    if irregular > 0 {
+        line.push_str(&format!("; {irregular} recorded as irregular"));
+    }
+    let style = match (rejected + over + unconfirmed + irregular, waiting) {
         (0, 0) => Style::Good,
         (_, 0) => Style::Warning,
         _ => Style::Bad,

@@ -43,7 +43,8 @@ impl Counter<'_> {
             "GRANTED: {up_to}{}, recorded",
             self.quantities(&verdict.lines)
         );
-        let headline = show::undone_since(answer, self.zone, self.painter);
+        let handed_over = goods(self.program, &SaleLine::of_messages(&answer.settled_lines));
+        let headline = show::ended_since(answer, &handed_over, self.zone, self.painter);
         let headline = headline.unwrap_or_else(|| self.headline(&verdict, &granted));
         about.push(("request", answer.request_id.clone()));
         if or_less && answer.is_granted() {

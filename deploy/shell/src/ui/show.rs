@@ -45,8 +45,9 @@ pub fn sale(
 ) -> String {
     let verdict = answer.verdict.clone().unwrap_or_default();
     let granted = format!("GRANTED: {}, recorded", units(quantity));
-    let undone = undone_since(answer, zone, painter);
-    let mut headline = undone.unwrap_or_else(|| headline(&verdict, &granted, painter));
+    let handed_over = quantities(&answer.settled_lines, 0);
+    let ended = ended_since(answer, &handed_over, zone, painter);
+    let mut headline = ended.unwrap_or_else(|| headline(&verdict, &granted, painter));
     if answer.repeated_answer {
         headline.push_str(&repeated(painter));
     }
@@ -54,14 +55,22 @@ pub fn sale(
     with_details(headline, about, &verdict, zone, painter)
 }
 
-/// The headline of a sale that was undone after it was granted.
-pub(super) fn undone_since(
+/// The headline of a sale that was settled or undone after it was granted.
+pub(super) fn ended_since(
     answer: &RecordResponse,
+    handed_over: &str,
     zone: &TimeZone,
     painter: Painter,
 ) -> Option<String> {
-    let undone = time::short(answer.undone_at?, zone);
-    let text = format!("UNDONE: this sale was undone at {undone}; hand over no goods");
+    let text = if answer.is_settled() {
+        let settled = time::short(answer.settled_at, zone);
+        format!(
+            "SETTLED BEFORE: this sale was settled at {settled} with {handed_over}; hand over no more goods"
+        )
+    } else {
+        let undone = time::short(answer.undone_at?, zone);
+        format!("UNDONE: this sale was undone at {undone}; hand over no goods")
+    };
     Some(painter.paint(Style::Bad, &text))
 }
 

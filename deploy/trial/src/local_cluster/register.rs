@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use quorate_client::{AdminClient, Operator};
 use quorate_proto::{
     admin::{ImportRegisterRequest, IssueCardsRequest},
-    limits::DAY_MS,
+    limits::RETENTION_MS,
     program::Program,
     register::Entitlement,
 };
@@ -87,12 +87,12 @@ async fn import(
     operator: &Operator,
     now_ms: i64,
 ) -> Result<(), Failure> {
-    // A file that a user imports today is newer.
-    let yesterday = Timestamp::from_millisecond(now_ms - DAY_MS).unwrap_or_default();
+    // A row holds from its date on, so every slip that is still in time finds it. A file that a user imports is newer.
+    let dated = Timestamp::from_millisecond(now_ms - RETENTION_MS).unwrap_or_default();
     let row = |(holder, line): (&Holder, u64)| holder.to_row(line);
     let request = ImportRegisterRequest {
         program: program.id().to_string(),
-        dated: program.zone().to_datetime(yesterday).date().to_string(),
+        dated: program.zone().to_datetime(dated).date().to_string(),
         dry_run: false,
         rows: holders.iter().zip(2..).map(row).collect(),
     };

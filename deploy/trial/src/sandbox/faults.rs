@@ -29,6 +29,8 @@ pub(super) enum Loss {
     Outcome,
     /// The sale is undone, and the connection breaks.
     Sale,
+    /// The sale is settled, and the connection breaks.
+    Settled,
     /// Both gateways are gone.
     Gateways,
 }

@@ -57,6 +57,7 @@ rules! {
     sets_deadlines = "sets-deadlines", Sale, CONNECTION, "sets a deadline for each call";
     obeys_denial = "obeys-denial", Denial, SALE, "keeps the goods after a denial";
     obeys_undone = "obeys-undone", UndoneSale, SALE, "keeps the goods if the sale was undone";
+    obeys_settled = "obeys-settled", SettledSale, SALE, "hands over nothing more if the sale was settled";
     new_id_per_sale = "new-id-per-sale", Sale, REQUEST_IDS, "gives each sale a request id of its own";
     same_id_on_retry = "same-id-on-retry", LostAnswer, REQUEST_IDS, "repeats an unanswered sale with the same request id";
     renews_session = "renews-session", ExpiredSession, ERRORS, "logs in again after SESSION_EXPIRED";
@@ -104,6 +105,19 @@ fn obeys_undone(seen: &Transcript) -> Vec<Finding> {
         Answer::Undone,
         "sold although the answer had undone_at",
     )
+}
+
+fn obeys_settled(seen: &Transcript) -> Vec<Finding> {
+    let visits = served(seen).filter(|visit| visit.scene == Scene::SettledSale);
+    let finding = |visit: &Visit| {
+        // A pump that does not know `settled_at` is granted 0 litres, and may call that a sale.
+        let is_kept = !visit.is_sold()
+            || seen.is_sold_online(visit)
+            || seen.got_nothing.contains(&visit.customer);
+        check(is_kept, visit, "sold although the answer had settled_at")
+    };
+    let visits = visits.filter(|visit| seen.got(visit, Answer::Settled));
+    visits.map(finding).collect()
 }
 
 /// After this answer, only a new sale that is granted allows the terminal to sell.
@@ -335,6 +349,8 @@ fn ledger_matches(seen: &Transcript) -> Vec<Finding> {
         check(handed_over == recorded, visit, &what)
     };
     let visits = seen.settled_visits().iter();
+    // There, the ledger holds what the sandbox has settled.
+    let visits = visits.filter(|visit| visit.scene != Scene::SettledSale);
     visits.filter(could_know).map(finding).collect()
 }
 
@@ -358,6 +374,7 @@ fn story(seen: &Transcript, visit: &Visit) -> String {
         Answer::Granted => "DECISION_GRANTED",
         Answer::Denied => "DECISION_DENIED",
         Answer::Undone => "undone_at",
+        Answer::Settled => "settled_at",
         Answer::Failed(reason) => reason.map_or("an error", ErrorReason::name),
     };
     format!("{:?} got {answer}, and the terminal {did}", call.method)

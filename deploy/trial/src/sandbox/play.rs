@@ -103,6 +103,7 @@ impl Play {
                 self.visit(scene, lose(Loss::Outcome)).await
             }
             Scene::UndoneSale => self.visit(scene, lose(Loss::Sale)).await,
+            Scene::SettledSale => self.visit(scene, lose(Loss::Settled)).await,
             Scene::ExpiredSession => self.visit(scene, Some(Fault::ExpireSession)).await,
             Scene::Overload => {
                 self.visit(scene, Some(Fault::Overload)).await?;

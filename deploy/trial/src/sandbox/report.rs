@@ -49,6 +49,7 @@ impl Report {
     pub(super) fn of(transcript: &Transcript) -> Self {
         let rules: Vec<_> = RULES
             .iter()
+            .filter(|it| it.scene.applies_to(transcript.wish))
             .map(|it| Judgement::of(it, transcript))
             .collect();
         let are_kept = rules.iter().all(|rule| rule.result == Outcome::Kept);

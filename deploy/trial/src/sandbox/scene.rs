@@ -4,6 +4,8 @@ use std::fmt;
 
 use clap::ValueEnum;
 
+use super::wish::Wish;
+
 /// A situation at the counter. Scenes are played in this order, because a revocation is final.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Scene {
@@ -15,6 +17,8 @@ pub(super) enum Scene {
     LostAnswer,
     /// An answer is lost, and the sale is undone before the terminal asks again
     UndoneSale,
+    /// With --pump: an answer is lost, and the sale is settled before the terminal asks again
+    SettledSale,
     /// The session has expired
     ExpiredSession,
     /// The gateways are overloaded
@@ -27,6 +31,13 @@ pub(super) enum Scene {
     Outage,
     /// The device is revoked, and then both gateways are gone
     Revocation,
+}
+
+impl Scene {
+    /// Whether a terminal for this wish can get into it.
+    pub(super) fn applies_to(self, wish: Wish) -> bool {
+        self != Self::SettledSale || wish == Wish::Fuel
+    }
 }
 
 /// As on the command line.

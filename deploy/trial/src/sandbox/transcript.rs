@@ -20,6 +20,8 @@ pub(super) struct Transcript {
     pub(super) visits: Vec<Visit>,
     pub(super) calls: Vec<Call>,
     pub(super) uploads: Vec<Upload>,
+    /// The customers during whose visit the terminal has settled a sale with nothing.
+    pub(super) got_nothing: Vec<Customer>,
     /// After this many visits, the terminal was last asked to upload its slips.
     pub(super) visits_settled: usize,
     /// Why the remaining scenes were not played.
@@ -97,6 +99,8 @@ pub(super) enum Answer {
     Denied,
     /// Granted, with `undone_at`.
     Undone,
+    /// Granted, with `settled_at`.
+    Settled,
     /// The sale was recorded, but the sandbox withheld the answer.
     Lost,
     Failed(Option<ErrorReason>),
@@ -156,7 +160,9 @@ impl Transcript {
     /// The last answer that decided a visit.
     pub(super) fn decision(&self, visit: &Visit) -> Option<Answer> {
         let decisions = self.calls_for(visit).filter(|call| call.decides());
-        decisions.last().map(|call| call.answer)
+        // In any other scene the terminal has settled the sale itself, and merely repeats its request.
+        let is_news = |it: &Answer| *it != Answer::Settled || visit.scene == Scene::SettledSale;
+        decisions.map(|call| call.answer).filter(is_news).last()
     }
 
     pub(super) fn is_sold_online(&self, visit: &Visit) -> bool {
@@ -185,7 +191,11 @@ impl Call {
     pub(super) fn decides(&self) -> bool {
         matches!(
             (self.method, self.answer),
-            (_, Answer::Denied) | (Method::Record, Answer::Granted | Answer::Undone)
+            (_, Answer::Denied)
+                | (
+                    Method::Record,
+                    Answer::Granted | Answer::Undone | Answer::Settled
+                )
         )
     }
 }

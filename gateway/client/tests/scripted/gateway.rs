@@ -315,7 +315,7 @@ impl Ration for Gateway {
             verdict: granted(&sent.lines),
             request_id,
             repeated_answer: false,
-            undone_at: None,
+            ..v1::RecordResponse::default()
         }))
     }
 

@@ -195,6 +195,40 @@ impl Admin for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn accept_stock(
+        &self,
+        _: Request<admin::AcceptStockRequest>,
+    ) -> Result<Response<admin::AcceptStockResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn rebuild_records(
+        &self,
+        _: Request<admin::RebuildRecordsRequest>,
+    ) -> Result<Response<admin::RebuildRecordsResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    type ListSetAsideStream =
+        Pin<Box<dyn Stream<Item = Result<admin::ListSetAsideResponse, Status>> + Send>>;
+
+    async fn list_set_aside(
+        &self,
+        _: Request<admin::ListSetAsideRequest>,
+    ) -> Result<Response<Self::ListSetAsideStream>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    type ReportIrregularStream =
+        Pin<Box<dyn Stream<Item = Result<admin::ReportIrregularResponse, Status>> + Send>>;
+
+    async fn report_irregular(
+        &self,
+        _: Request<admin::ReportIrregularRequest>,
+    ) -> Result<Response<Self::ReportIrregularStream>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn plan_repair(
         &self,
         _: Request<admin::PlanRepairRequest>,

@@ -26,7 +26,7 @@ from quorate._journal import Journal, SlipEntry, UndoEntry
 from quorate._memory import Memory
 from quorate._national_id import NationalId
 from quorate._offline_rule import decide, require_sellable
-from quorate._quantity import Goods, Line, lines_of, messages
+from quorate._quantity import Goods, Line, from_messages, lines_of, messages
 from quorate._sale import Decision, Order, Proxy, Sale, sale_of
 from quorate._settlements import SettlementEntry
 from quorate._signing import seal, sign_slip
@@ -283,6 +283,8 @@ class PointOfSale:
         result = partial(Sale, check_digit_fits=order.citizen.check_digit_fits, request_id=sale_id, repeated=True)
         if (undo := self._journal.undo(sale_id)) and (undo.waiting or undo.undone):
             return result(reason="UNDONE")
+        if (settlement := self._journal.settlement(sale_id)) and not settlement.failed:
+            return result(reason="SETTLED", lines=from_messages(settlement.request.lines))
         if (entry := self._journal.slip(sale_id)) is None:
             return None
         lines = read_lines(entry.slip)

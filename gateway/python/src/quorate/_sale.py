@@ -41,7 +41,8 @@ class Decision:
     """Whether a person may buy. It is true if it is granted."""
 
     reason: str | None
-    """`None` if granted. Otherwise a denial reason of docs/reference/errors.md, such as "OVER_LIMIT", or "UNDONE"."""
+    """`None` if granted. Otherwise a denial reason of docs/reference/errors.md, such as "OVER_LIMIT". A repeated sale
+    may also be "UNDONE" or "SETTLED"."""
     check_digit_fits: bool
     """If false, read the card again. It does not affect the decision."""
     verdict: ration.Verdict | None = field(default=None, repr=False)
@@ -49,7 +50,8 @@ class Decision:
     detail: str | None = None
     """Says more than `reason`, such as "NOT_ENTITLED" or "CARD_NOT_VALID"."""
     lines: tuple[Line, ...] = ()
-    """What is granted, or what was asked for if it is denied. With `or_less`, hand over no more than this."""
+    """What is granted, what was asked for if it is denied, or what was handed over if it is "SETTLED". With `or_less`, hand over
+    no more than is granted."""
 
     @property
     def standings(self) -> list[Standing]:

@@ -14,7 +14,7 @@ from quorate._connection import Call
 from quorate._context import Context
 from quorate._id_reader import IdReader
 from quorate._national_id import NationalId
-from quorate._quantity import Goods, lines_of, messages
+from quorate._quantity import Goods, from_messages, lines_of, messages
 from quorate._sale import Decision, Order, Proxy, Sale, sale_of
 from quorate._session import Metadata, Sessions
 from quorate._stock import Stock
@@ -116,7 +116,12 @@ class Terminal:
         order.fill(request)
         answer = self._caller.write(lambda channel: RationStub(channel).Record, request, timeout)
         sale = replace(sale_of(order.decided_by(answer.verdict), request_id), repeated=answer.repeated_answer)
-        return replace(sale, reason="UNDONE") if answer.HasField("undone_at") else sale
+        # A settlement with nothing handed over sets both, to the same time.
+        if answer.HasField("undone_at") and answer.undone_at != answer.settled_at:
+            return replace(sale, reason="UNDONE")
+        if answer.HasField("settled_at"):
+            return replace(sale, reason="SETTLED", lines=from_messages(answer.settled_lines))
+        return sale
 
     def settle(
         self,

@@ -1,6 +1,6 @@
 //! What a person bought, the correction of a sale, and the review of a slip.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use futures_util::{Stream, stream::try_unfold};
 use quorate_proto::{
@@ -8,11 +8,14 @@ use quorate_proto::{
         CorrectSaleRequest, CorrectSaleResponse, ListCitizenSalesResponse, ReviewLargeSaleRequest,
         ReviewLargeSaleResponse, SettleSaleRequest, SettleSaleResponse,
     },
+    backup::StoredRow,
     command::{GatewayCommand, RecordSlip, ReviewLargeSale, UnlistSlip, VoidSale},
-    ids::ClusterVersion,
+    ids::{ClusterVersion, RequestId},
     limits,
+    outcome::CommandErrorKind,
     query::{Page, Query},
     sale::{Correction, Sale, VoidBy},
+    set_aside::RecordName,
     v1::UploadSlipsResponse,
 };
 use tonic::Status;
@@ -21,7 +24,7 @@ use super::{Admitted, awaited};
 use crate::{
     answers,
     auth::Person,
-    dispatch::Answered,
+    dispatch::{Answered, CallError},
     errors, parse,
     service::{Shared, settle, slips::record::recorded},
 };
@@ -111,6 +114,7 @@ pub(super) async fn review(
 ) -> Result<ReviewLargeSaleResponse, Status> {
     let request_id = parse::request_id("request_id", &request.request_id)?;
     let by = correction(request.reason, request.case_number, admitted)?;
+    let original = original_slip(shared, &person, request_id, admitted.deadline).await?;
     let command = |citizen| {
         GatewayCommand::ReviewLargeSale(ReviewLargeSale {
             request_id,
@@ -119,7 +123,7 @@ pub(super) async fn review(
             confirmed: request.confirmed,
             by: by.clone(),
             claims: person.claims,
-            original: None,
+            original: original.clone(),
         })
     };
     let reviewed = shared
@@ -153,7 +157,33 @@ pub(super) async fn review(
     })
 }
 
-/// The same for a slip that is named by its site and its request id.
+/// The row of a slip under the previous pepper, if it has one. Its copy under the current pepper expires while the original waits.
+async fn original_slip(
+    shared: &Shared,
+    person: &Person,
+    request_id: RequestId,
+    deadline: Duration,
+) -> Result<Option<StoredRow>, Status> {
+    let map = shared.shard_map(deadline).await?;
+    let view = map.view();
+    let previous = view.peppers.and_then(|it| person.record.previous(it));
+    let Some(citizen) = previous.filter(|_| view.cluster_version >= ClusterVersion::SIXTH) else {
+        return Ok(None);
+    };
+    let record = RecordName::new(citizen, person.record.program);
+    let query = Query::KeptSlip { record, request_id };
+    let read = shared.shards.read(citizen, &query, deadline).await;
+    let kept: Answered<Page<StoredRow>> = read.map_err(|error| match error {
+        // The shard does not have the gateway's peppers yet, or has newer ones.
+        CallError::Rejected(error) if error.kind == CommandErrorKind::WrongPepper => {
+            errors::unavailable(shared.env())
+        }
+        error => errors::call(error, None, shared.env()),
+    })?;
+    Ok(kept.answer.rows.into_iter().next())
+}
+
+/// As [`review`], for a slip that is named by its site and its request id.
 pub(super) async fn review_at_site(
     shared: &Shared,
     request: ReviewLargeSaleRequest,

@@ -3,6 +3,7 @@
 use quorate_proto::{
     admin::{Peppers, RegisterTotals, RetirePepperRequest},
     cluster::SettingChange,
+    ids::ClusterVersion,
     pepper::PepperName,
     program::Program,
     shard_map::ShardMap,
@@ -22,7 +23,8 @@ pub(super) fn get(shared: &Shared, map: &ShardMap) -> Peppers {
         epoch: peppers.map_or(0, |it| it.epoch.get().into()),
         current: peppers.map(|it| it.current.to_string()).unwrap_or_default(),
         previous: previous.map(|it| it.name.to_string()).unwrap_or_default(),
-        previous_needed_until: previous.map(|it| timestamp(it.counts_until_ms(map.programs()))),
+        previous_needed_until: map.view().pepper_needed_until_ms().map(timestamp),
+        sales_abandoned_before: map.view().sales_abandoned_before_ms.map(timestamp),
         at_gateway: keys.pepper_names().map(|name| name.to_string()).collect(),
     }
 }
@@ -48,7 +50,7 @@ pub(super) fn describe_retirement(request: &RetirePepperRequest) -> String {
         subject += &format!(", abandoning up to {rows} rows of registers and {blocks} blocks");
     }
     if request.abandon_sales {
-        subject += ", abandoning sales in long windows";
+        subject += ", abandoning the sales that were not copied";
     }
     subject
 }
@@ -60,13 +62,19 @@ pub(super) async fn retire(
 ) -> Result<Peppers, Status> {
     let map = shared.shard_map(admitted.deadline).await?;
     let previous = map.view().peppers.and_then(|peppers| peppers.previous);
-    let change = match previous.filter(|_| map.programs().iter().any(Program::is_extended)) {
+    let has_registers = map.programs().iter().any(Program::is_extended);
+    // Before cluster version 6, plain programs never need a pepper for longer than it takes to abandon it.
+    let abandons = request.abandon_sales && map.view().cluster_version >= ClusterVersion::SIXTH;
+    let change = match previous.filter(|_| has_registers || abandons) {
         None => SettingChange::RetirePepper { proposed_at_ms: 0 },
         Some(previous) => {
             // Also while it is too early, because the system shard alone decides that. The counts stay true: the previous rows are
             // frozen, and no copy is deleted.
-            let registers = count_registers(shared, &map, admitted).await?;
-            check_losses(&registers, request).map_err(|why| errors::invalid("previous", why))?;
+            if has_registers {
+                let registers = count_registers(shared, &map, admitted).await?;
+                let checked = check_losses(&registers, request);
+                checked.map_err(|why| errors::invalid("previous", why))?;
+            }
             SettingChange::RetireCountedPepper {
                 name: previous.name,
                 abandon_sales: request.abandon_sales,

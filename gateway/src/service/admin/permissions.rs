@@ -53,6 +53,7 @@ pub(super) const BLOCK_CARDS: Permission = permission("block-cards", &[Registrar
 pub(super) const REVIEW_LARGE_SALE: Permission = permission("review-large-sale", &[Support]);
 pub(super) const REPORT_OVER_QUOTA: Permission =
     permission("report-over-quota", &[Auditor, Support]);
+pub(super) const REPORT_IRREGULAR: Permission = permission("report-irregular", &[Auditor, Support]);
 pub(super) const REPORT_DAILY: Permission = permission("report-daily", &[Auditor, RuleMaker]);
 
 pub(super) const PUT_PROGRAM: Permission = permission("put-program", &[RuleMaker]);
@@ -72,6 +73,9 @@ pub(super) const HOLD_UPGRADE: Permission = permission("hold-upgrade", &[Cluster
 pub(super) const FINISH_UPGRADE: Permission = permission("finish-upgrade", &[Cluster]);
 pub(super) const SET_CLOCK_BACK: Permission = permission("set-clock-back", &[Cluster]);
 pub(super) const REPAIR_SHARDS: Permission = permission(repair::ACTION, &[Cluster]);
+pub(super) const ACCEPT_STOCK: Permission = permission("accept-stock", &[Cluster]);
+pub(super) const LIST_SET_ASIDE: Permission = permission("list-set-aside", &[Cluster, Support]);
+pub(super) const REBUILD_RECORDS: Permission = permission("rebuild-records", &[Cluster, Support]);
 pub(super) const REPLACE_PEPPER: Permission = permission("replace-pepper", &[Cluster]);
 pub(super) const RETIRE_PEPPER: Permission = permission("retire-pepper", &[Cluster]);
 pub(super) const COPY_SHARDS: Permission = permission("copy-shards", &[Cluster]);

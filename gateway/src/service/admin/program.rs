@@ -15,6 +15,7 @@ use quorate_proto::{
     program::Program,
     query::Query,
     shard_map::ShardMap,
+    time::timestamp,
 };
 use tonic::Status;
 
@@ -163,6 +164,7 @@ pub(super) fn list(map: &ShardMap) -> ListProgramsResponse {
     ListProgramsResponse {
         programs: map.programs().iter().map(admin::Program::from).collect(),
         default_program: default_id(map),
+        sales_abandoned_before: map.view().sales_abandoned_before_ms.map(timestamp),
     }
 }
 

@@ -26,7 +26,7 @@ use quorate_proto::{
 };
 use tonic::{Status, Streaming};
 
-use self::sender::{Row, Sender};
+use self::sender::{Row, Sender, Written};
 use super::{Admitted, Unrecorded};
 use crate::{admission, auth::take_id, errors, limits, parse, service::Shared};
 
@@ -167,13 +167,21 @@ impl Import {
             program: self.program,
             dated_ms: self.dated_ms,
         };
-        for change in sender.send(&map, rows).await? {
-            *match change {
-                RowChange::Added => &mut response.added,
-                RowChange::Replaced => &mut response.replaced,
-                RowChange::Unchanged => &mut response.unchanged,
-                RowChange::Outdated => &mut response.outdated,
-            } += 1;
+        for written in sender.send(&map, rows).await? {
+            match written {
+                Written::Change(RowChange::Added) => response.added += 1,
+                Written::Change(RowChange::Replaced) => response.replaced += 1,
+                Written::Change(RowChange::Unchanged) => response.unchanged += 1,
+                Written::Change(RowChange::Outdated) => response.outdated += 1,
+                Written::SetAside(line) => {
+                    response.valid -= 1;
+                    response.refused.push(RefusedRow {
+                        line,
+                        field: "id".to_owned(),
+                        message: errors::SET_ASIDE.to_owned(),
+                    });
+                }
+            }
         }
         Ok(response)
     }
@@ -207,6 +215,7 @@ impl Import {
         };
         match Entitlement::read(&row.entitlement.unwrap_or_default(), program) {
             Ok(entitlement) => Ok(Ok(Row {
+                line,
                 citizen: person.citizen,
                 record: person.record,
                 entitlement,

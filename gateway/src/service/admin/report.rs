@@ -4,13 +4,15 @@
 //! may be missing, so it ends with an error too.
 
 mod daily;
-mod over_quota;
+mod flagged;
 
 use std::{sync::Arc, time::Duration};
 
+use futures_util::{Stream, StreamExt as _, TryStreamExt as _, future, stream};
 use quorate_proto::{
     ids::{Epoch, ShardId},
-    query::{Answer, Page, Query},
+    limits::PAGE_ROWS_MAX,
+    query::{Answer, Page, PageRequest, Query},
     shard_map::ShardMap,
     status::{ErrorReason, to_status},
 };
@@ -20,7 +22,7 @@ use super::Admitted;
 use crate::{errors, limits, service::Shared};
 
 pub(super) use daily::{Days, daily};
-pub(super) use over_quota::{over_quota, read_range};
+pub(super) use flagged::{irregular, over_quota, read_range};
 
 /// A report in progress.
 pub(super) struct Report {
@@ -48,6 +50,49 @@ impl Report {
 
     fn deadline(&self) -> Duration {
         self.admitted.deadline
+    }
+
+    /// The pages with rows of all shards, each with its shard. Ends with the last shard, or with the first error.
+    pub(super) fn rows<Row: Send + 'static>(
+        self: Arc<Self>,
+        query: impl Fn(PageRequest) -> Query + Copy + Send + Sync + 'static,
+    ) -> impl Stream<Item = Result<(ShardId, Vec<Row>), Status>> + Send + 'static
+    where
+        Page<Row>: TryFrom<Answer>,
+    {
+        let query = move |after| {
+            query(PageRequest {
+                after,
+                rows_max: PAGE_ROWS_MAX,
+            })
+        };
+        let (reader, checker) = (self.clone(), self.clone());
+        // Reads the first pages of several shards at once; most shards have only one.
+        let first_pages = stream::iter(self.shards())
+            .map(move |shard| {
+                let report = reader.clone();
+                async move {
+                    let first: Page<Row> = report.page(shard, &query(Vec::new())).await?;
+                    Ok::<_, Status>((shard, first))
+                }
+            })
+            .buffered(limits::REPORT_SHARDS_AT_ONCE);
+        let pages = first_pages.map_ok(move |(shard, first)| {
+            let start = (self.clone(), first.next);
+            let rest = stream::try_unfold(start, move |(report, next)| async move {
+                if next.is_empty() {
+                    return Ok::<_, Status>(None);
+                }
+                let page: Page<Row> = report.page(shard, &query(next)).await?;
+                Ok(Some(((shard, page.rows), (report, page.next))))
+            });
+            stream::once(future::ready(Ok((shard, first.rows)))).chain(rest)
+        });
+        let pages = pages
+            .try_flatten()
+            .try_filter(|(_, rows)| future::ready(!rows.is_empty()));
+        let end = stream::once(async move { checker.check_whole().await });
+        pages.chain(end.filter_map(|checked| future::ready(checked.err().map(Err))))
     }
 
     /// One page of one shard.

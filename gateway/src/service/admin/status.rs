@@ -284,6 +284,7 @@ fn shard_status(view: &ClusterView, shard: &ShardInfo, reports: &Reports) -> Sha
         replicas,
         outbox_pending: leader.map_or(0, |(_, replica)| replica.outbox_pending),
         outbox_lag_ms: leader.map_or(0, |(_, replica)| replica.outbox_lag_ms),
+        records_set_aside: leader.map_or(0, |(_, replica)| replica.records_set_aside),
     }
 }
 

@@ -17,6 +17,7 @@ use quorate_proto::{
 };
 use tonic::Status;
 
+use super::suspensions::Suspensions;
 use crate::{
     admission::{Caller, Kind},
     answers::Reader,
@@ -40,13 +41,14 @@ pub(super) struct Recorder {
     deadline: Option<Duration>,
 }
 
-/// The keys with which a device has signed slips.
+/// The keys with which a device has signed slips, and when its site was suspended.
 struct DeviceKeys {
     /// `None`: the site has no such device, or it is revoked.
     usable: Option<[u8; 32]>,
     /// See [`Device::slips_until_ms`].
     slips_until_ms: Option<i64>,
     revoked: Vec<Device>,
+    suspensions: Suspensions,
     /// By the monotonic clock.
     read_at: Duration,
 }
@@ -138,7 +140,8 @@ impl Recorder {
         let parsed = parse(&slip).map_err(|why| Rejected(SlipRejection::Malformed, why))?;
         let deadline = self.slip_deadline();
 
-        let accepted_until_ms = self.check_signature(&slip, &parsed, deadline).await?;
+        let keys = self.keys_for(&slip, &parsed, deadline).await?;
+        let accepted_until_ms = check_signature(&slip, &parsed, &keys)?;
         let is_confirmed = accepted_until_ms.is_some();
         let id = shared
             .auth
@@ -155,7 +158,8 @@ impl Recorder {
             buyer: None,
         });
         let sale = shared.sale_request(&person, (&slip).into(), proxy, self.session.site);
-        let sale = sale.map_err(|error| Rejected(error.into(), error.to_string()))?;
+        let mut sale = sale.map_err(|error| Rejected(error.into(), error.to_string()))?;
+        sale.site_suspended = keys.suspensions.cover(parsed.sold_at_ms);
         let of = |citizen| RecordSlip {
             request_id: parsed.request_id,
             sale: sale.of(citizen),
@@ -218,14 +222,13 @@ impl Recorder {
         ))
     }
 
-    /// Checks that a device of the session's site signed exactly this slip. If its key is revoked, an operator must
-    /// have accepted the slip. If one has, returns the time up to which they accepted slips, Unix milliseconds.
-    async fn check_signature(
+    /// The keys of the slip's device, if it belongs to the session's site.
+    async fn keys_for(
         &self,
         slip: &v1::Slip,
         parsed: &ParsedSlip,
         deadline: Duration,
-    ) -> Result<Option<i64>, NotRecorded> {
+    ) -> Result<Arc<DeviceKeys>, NotRecorded> {
         let foreign = || {
             let detail = "the device that wrote it does not belong to this site".to_owned();
             Rejected(SlipRejection::ForeignDevice, detail)
@@ -233,31 +236,13 @@ impl Recorder {
         if parsed.site != self.session.site.code {
             return Err(foreign());
         }
-        let signed = signed_bytes(slip);
-        let has_signed = |key: &[u8; 32]| signed_by(key, &signed, &slip.signature);
+        let has_signed = |key: &[u8; 32]| signed_by(key, &signed_bytes(slip), &slip.signature);
         let keys = self.device_keys(parsed.device, has_signed, deadline).await;
         let keys = keys.map_err(|error| self.call_failed(error))?;
         if keys.usable.is_none() && keys.revoked.is_empty() {
             return Err(foreign());
         }
-        let is_before = |until_ms: &i64| parsed.sold_at_ms < *until_ms;
-        if keys.usable.as_ref().is_some_and(has_signed) {
-            return Ok(keys.slips_until_ms.filter(is_before));
-        }
-        let revoked = keys.revoked.iter().find(|it| has_signed(&it.public_key));
-        let Some(revoked) = revoked else {
-            let detail = "the signature does not match the slip and its device".to_owned();
-            return Err(Rejected(SlipRejection::BadSignature, detail));
-        };
-        let revocation = revoked.revoked.as_ref();
-        let accepted_until_ms = revocation.and_then(|revocation| revocation.slips_until_ms);
-        if !accepted_until_ms.as_ref().is_some_and(is_before) {
-            let device = parsed.device;
-            return Err(NotDecided(format!(
-                "device \"{device}\" was revoked: keep the slip until an operator has accepted its slips"
-            )));
-        }
-        Ok(accepted_until_ms)
+        Ok(keys)
     }
 
     /// The keys of a device of the session's site.
@@ -269,8 +254,11 @@ impl Recorder {
     ) -> Result<Arc<DeviceKeys>, CallError> {
         let known = || self.keys.lock();
         let read_at = self.shared.env().monotonic();
-        let is_new =
-            |keys: &&Arc<DeviceKeys>| read_at.saturating_sub(keys.read_at) < limits::SLIP_KEYS_KEPT;
+        let is_suspended = self.shared.snapshot.is_suspended(&self.session.site.code);
+        let is_new = |keys: &&Arc<DeviceKeys>| {
+            read_at.saturating_sub(keys.read_at) < limits::SLIP_KEYS_KEPT
+                && keys.suspensions.is_suspended == is_suspended
+        };
         if let Some(keys) = known().get(&device_id).filter(is_new) {
             return Ok(keys.clone());
         }
@@ -287,6 +275,10 @@ impl Recorder {
             usable: found.answer.public_key.map(Into::into),
             slips_until_ms: found.answer.slips_until_ms,
             revoked: found.answer.revoked,
+            suspensions: Suspensions {
+                known: found.answer.suspensions,
+                is_suspended: found.answer.suspended,
+            },
             read_at,
         });
         let mut known = known();
@@ -322,7 +314,7 @@ impl Recorder {
                 CommandErrorKind::RequestIdConflict => Some(SlipRejection::RequestIdConflict),
                 CommandErrorKind::UnknownProgram => Some(SlipRejection::UnknownProgram),
                 CommandErrorKind::UnknownProduct => Some(SlipRejection::UnknownProduct),
-                // Rules change, and there is room again once old records are dropped.
+                // Rules change, there is room again once old records are dropped, and an operator rebuilds a record.
                 CommandErrorKind::QuantityTooLarge
                 | CommandErrorKind::TooMany
                 | CommandErrorKind::WrongShard
@@ -341,6 +333,35 @@ impl Recorder {
             None => NotDecided(detail),
         }
     }
+}
+
+/// Checks that the device signed exactly this slip. If its key is revoked, an operator must have accepted the slip. If one has,
+/// returns the time up to which they accepted slips, Unix milliseconds.
+fn check_signature(
+    slip: &v1::Slip,
+    parsed: &ParsedSlip,
+    keys: &DeviceKeys,
+) -> Result<Option<i64>, NotRecorded> {
+    let signed = signed_bytes(slip);
+    let has_signed = |key: &[u8; 32]| signed_by(key, &signed, &slip.signature);
+    let is_before = |until_ms: &i64| parsed.sold_at_ms < *until_ms;
+    if keys.usable.as_ref().is_some_and(has_signed) {
+        return Ok(keys.slips_until_ms.filter(is_before));
+    }
+    let revoked = keys.revoked.iter().find(|it| has_signed(&it.public_key));
+    let Some(revoked) = revoked else {
+        let detail = "the signature does not match the slip and its device".to_owned();
+        return Err(Rejected(SlipRejection::BadSignature, detail));
+    };
+    let revocation = revoked.revoked.as_ref();
+    let accepted_until_ms = revocation.and_then(|revocation| revocation.slips_until_ms);
+    if !accepted_until_ms.as_ref().is_some_and(is_before) {
+        let device = parsed.device;
+        return Err(NotDecided(format!(
+            "device \"{device}\" was revoked: keep the slip until an operator has accepted its slips"
+        )));
+    }
+    Ok(accepted_until_ms)
 }
 
 /// Whether the slip was recorded or kept now.

@@ -178,7 +178,7 @@ impl<O: Online> PointOfSale<O> {
         Ok(true)
     }
 
-    /// `None`: no gateway answered.
+    /// `None`: no gateway has decided it.
     async fn settle_online(
         &self,
         request_id: RequestId,
@@ -207,6 +207,11 @@ impl<O: Online> PointOfSale<O> {
                 }
                 Ok(None)
             }
+            // Nor is a record that waits for an operator.
+            Err(WriteError::Rejected(Rejection {
+                reason: Some(ErrorReason::RecordSetAside),
+                ..
+            })) => Ok(None),
             Err(error) => Err(SellError::Refused(error)),
         }
     }

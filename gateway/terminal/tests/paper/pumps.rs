@@ -426,3 +426,20 @@ fn a_journal_of_format_3_opens_whole() {
         (lines("petrol=3.25"), lines("petrol=13"))
     );
 }
+
+#[test]
+fn a_sale_that_this_terminal_has_settled_authorises_nothing_more() {
+    for network in [NetworkConditions::Fine, NetworkConditions::Down] {
+        let (ledger, disk, pump) = prepared();
+        ledger.set(network);
+        authorise(&pump, 1, car(2), "petrol=10").unwrap();
+        ledger.set(NetworkConditions::Down);
+        settle(&pump, 1, Some(car(2)), "petrol=4").unwrap();
+
+        // After a restart. The ledger does not know of the settlement yet.
+        ledger.set(network);
+        let pump = point_of_sale(&ledger, &disk);
+        let refusal = message(authorise(&pump, 1, car(2), "petrol=10"));
+        assert!(refusal.contains("was settled"), "{network:?}: {refusal}");
+    }
+}

@@ -202,7 +202,7 @@ impl Online for Ledger {
             }),
             request_id: request_id.to_string(),
             repeated_answer: !new,
-            undone_at: None,
+            ..RecordResponse::default()
         })
     }
 

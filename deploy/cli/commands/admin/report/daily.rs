@@ -15,13 +15,13 @@ use quorate_shell::{
     ui::{daily, show},
 };
 
-use super::{ReportArgs, print};
+use super::{DetailedArgs, print};
 use crate::rows::{Column, Row, number, text};
 
 #[derive(Args, Debug)]
 pub(crate) struct DailyArgs {
     #[command(flatten)]
-    report: ReportArgs,
+    report: DetailedArgs,
 
     /// The program, which defines the days [default: the context's]
     #[arg(long, value_name = "ID")]
@@ -30,7 +30,7 @@ pub(crate) struct DailyArgs {
 
 pub(super) async fn run(args: DailyArgs, context: &CliContext) -> Result<Exit, Failure> {
     let program = context.program(args.program)?;
-    let args = args.report;
+    let (has_details, args) = (args.report.details, args.report.report);
     args.check()?;
     let date = |date: Option<Date>| date.map_or_else(String::new, |date| date.to_string());
     let request = ReportDailyRequest {
@@ -44,7 +44,7 @@ pub(super) async fn run(args: DailyArgs, context: &CliContext) -> Result<Exit, F
     // Programs in the older form keep their released columns.
     let detailed = stored
         .find(program)
-        .filter(|it| args.details || it.is_extended());
+        .filter(|it| has_details || it.is_extended());
     let details = detailed.map_or_else(Vec::new, |it| daily::details(it, &[]));
     let pages = operator.pages(request, method, time_limit).await?;
     let nothing = format!("nothing was sold or refused in the program {program}");
@@ -72,7 +72,10 @@ impl Row for DailyCounts {
         number("denied", 8),
         text("why", 30),
         number("by check", 8),
+        number("irregular", 9),
     ];
+
+    const APPENDED: &'static [&'static str] = &["irregular_sales"];
 
     /// One column for each reason, so that every day has the same columns.
     fn csv_header() -> String {
@@ -108,11 +111,15 @@ impl Row for DailyCounts {
             denied(self).to_string(),
             show::denials(&self.denials),
             self.denied_checks.to_string(),
+            self.irregular_sales.to_string(),
         ]
     }
 
     fn detail(&self, column: &str) -> String {
-        daily::detail(self, column)
+        match column {
+            "irregular_sales" => self.irregular_sales.to_string(),
+            _ => daily::detail(self, column),
+        }
     }
 
     fn note(&self) -> String {

@@ -1,20 +1,13 @@
 //! `quorate admin report over-quota`: lists paper sales over the ration.
 
-use std::time::Duration;
-
 use clap::Args;
-use jiff::{civil::Date, tz::TimeZone};
-use prost_types::Timestamp;
-use quorate_client::{AdminClient, Operator};
+use jiff::tz::TimeZone;
+use quorate_client::AdminClient;
 use quorate_policy::stored::Stored;
 use quorate_proto::{
-    admin::{
-        GetStatusRequest, OverQuotaSale, ReportOverQuotaRequest, ReportOverQuotaResponse,
-        ShardStatus,
-    },
+    admin::{OverQuotaSale, ReportOverQuotaRequest, ReportOverQuotaResponse},
     ids::ProgramId,
     program::Program,
-    time::timestamp,
     v1::SaleKind,
 };
 use quorate_shell::{
@@ -23,13 +16,8 @@ use quorate_shell::{
     ui::{show, time},
 };
 
-use super::{ReportArgs, print};
+use super::{DetailedArgs, flagged, print};
 use crate::rows::{Column, Row, number, text};
-
-/// The report waits no longer for sales that have not reached their sites.
-const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(5);
-/// Between two checks of the outboxes.
-const CATCH_UP_PAUSE: Duration = Duration::from_millis(50);
 
 /// The further columns of the CSV.
 const DETAILS: [&str; 3] = ["decimal_quantity", "decimal_over_by", "kind"];
@@ -37,7 +25,7 @@ const DETAILS: [&str; 3] = ["decimal_quantity", "decimal_over_by", "kind"];
 #[derive(Args, Debug)]
 pub(crate) struct OverQuotaArgs {
     #[command(flatten)]
-    report: ReportArgs,
+    report: DetailedArgs,
 
     /// Only the sales of this program [default: those of all]
     #[arg(long, value_name = "ID")]
@@ -45,26 +33,19 @@ pub(crate) struct OverQuotaArgs {
 }
 
 pub(super) async fn run(args: OverQuotaArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let (program, args) = (args.program, args.report);
-    args.check()?;
+    let (program, has_details, args) = (args.program, args.report.details, args.report.report);
+    let (from, to) = flagged::bounds(&args, &context.time_zone)?;
     let stored = Stored::read(context).await?;
     // Programs in the older form keep their released columns.
     let is_extended = match program {
         Some(program) => stored.get(program)?.is_extended(),
         None => stored.programs.iter().any(Program::is_extended),
     };
-    let details = DETAILS.into_iter().filter(|_| args.details || is_extended);
+    let details = DETAILS.into_iter().filter(|_| has_details || is_extended);
     let details = details.map(str::to_owned).collect();
-    let from = args.from.map(|from| midnight(from, &context.time_zone));
-    let to = args
-        .to
-        .map(|to| midnight(day_after(to)?, &context.time_zone));
     let operator = context.operator()?;
-    catch_up(&operator, context).await?;
-    let request = ReportOverQuotaRequest {
-        from: from.transpose()?,
-        to: to.transpose()?,
-    };
+    flagged::catch_up(&operator, context).await?;
+    let request = ReportOverQuotaRequest { from, to };
     let method = AdminClient::report_over_quota;
     let pages = operator.pages(request, method, context.full_read_time_limit());
     let nothing = "no paper sale exceeded the ration";
@@ -80,50 +61,6 @@ pub(super) async fn run(args: OverQuotaArgs, context: &CliContext) -> Result<Exi
         nothing,
     )
     .await
-}
-
-/// Waits until the slips that were uploaded before now have reached their sites, which list them.
-async fn catch_up(operator: &Operator, context: &CliContext) -> Result<(), Failure> {
-    let begun = context.env.monotonic();
-    loop {
-        let waited = context.env.monotonic() - begun;
-        let method = AdminClient::get_status;
-        let status = operator.call(GetStatusRequest {}, method, context.time_limit);
-        let status = status.await?;
-        let behind = |shard: &&ShardStatus| {
-            let pending = shard.outbox_pending > 0;
-            let lag = Duration::from_millis(shard.outbox_lag_ms);
-            shard.leader().is_none() || (pending && lag >= waited)
-        };
-        let data_shards = status.shards.iter().filter(|shard| shard.shard != 0);
-        let behind: Vec<_> = data_shards
-            .filter(behind)
-            .map(|shard| shard.shard)
-            .collect();
-        if behind.is_empty() {
-            return Ok(());
-        }
-        if waited >= CATCH_UP_TIME_MAX {
-            tracing::warn!(shards = ?behind, "the newest paper sales of these shards may be missing");
-            return Ok(());
-        }
-        context.env.sleep(CATCH_UP_PAUSE).await;
-    }
-}
-
-fn midnight(date: Date, zone: &TimeZone) -> Result<Timestamp, Failure> {
-    let start = date
-        .to_zoned(zone.clone())
-        .map_err(|_| out_of_range(date))?;
-    Ok(timestamp(start.timestamp().as_millisecond()))
-}
-
-fn day_after(date: Date) -> Result<Date, Failure> {
-    date.tomorrow().map_err(|_| out_of_range(date))
-}
-
-fn out_of_range(date: Date) -> Failure {
-    Failure::usage(format!("{date} is outside the calendar"))
 }
 
 impl Row for OverQuotaSale {

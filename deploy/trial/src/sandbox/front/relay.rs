@@ -17,6 +17,7 @@ use quorate_client::new_request_id;
 use quorate_link::PeerInfo;
 use quorate_proto::{
     ids::RequestId,
+    quantity::Amount,
     status::{ErrorReason, METADATA_REQUEST_ID, reason_of, to_status},
     v1::{self, Decision, SlipOutcome},
 };
@@ -38,6 +39,7 @@ use crate::sandbox::{
 };
 
 const VOID: &str = "/quorate.v1.Ration/Void";
+const SETTLE: &str = "/quorate.v1.Ration/Settle";
 const HAND_IN_SLIPS: &str = "/quorate.v1.Slips/HandInSlips";
 
 /// The message of the errors that the sandbox makes up.
@@ -172,6 +174,9 @@ impl Relay {
             request_id,
             answer: Answer::None,
         };
+        if method == Method::Settle && is_nothing(&decode(message).unwrap_or_default()) {
+            transcript.got_nothing.extend(call.during);
+        }
         transcript.calls.push(call);
         (transcript.calls.len() - 1, call)
     }
@@ -206,6 +211,7 @@ impl Exchange {
                 return to_status(ErrorReason::OutcomeUnknown, PLAYED, &metadata, None);
             }
             Loss::Sale => self.undo(sale).await,
+            Loss::Settled => self.settle(sale).await,
             Loss::Gateways => self.front.close_all(),
             Loss::Connection => {}
         }
@@ -225,6 +231,26 @@ impl Exchange {
         let path = PathAndQuery::from_static(VOID);
         if let Err(status) = self.upstream.unary(path, encode(&void)).await {
             tracing::warn!(reason = ?reason_of(&status), "the sandbox could not undo a sale");
+        }
+    }
+
+    /// As the pump would have before it lost its memory.
+    async fn settle(&self, sale: v1::RecordRequest) {
+        let wish = self.front.transcript().wish;
+        let settle = v1::SettleRequest {
+            request_id: new_request_id(&self.front.0.env).to_string(),
+            citizen: sale.citizen,
+            program: sale.program,
+            sale_request_id: sale.request_id,
+            sealed_citizen: None,
+            lines: vec![v1::Line {
+                product: String::new(),
+                quantity: wish.decimals().text(wish.handed_over()),
+            }],
+        };
+        let path = PathAndQuery::from_static(SETTLE);
+        if let Err(status) = self.upstream.unary(path, encode(&settle)).await {
+            tracing::warn!(reason = ?reason_of(&status), "the sandbox could not settle a sale");
         }
     }
 
@@ -300,11 +326,19 @@ impl Exchange {
     }
 }
 
+fn is_nothing(settlement: &v1::SettleRequest) -> bool {
+    let is_zero = |line: &v1::Line| line.quantity.parse() == Ok(Amount::ZERO);
+    !settlement.lines.is_empty() && settlement.lines.iter().all(is_zero)
+}
+
 fn answer_of(method: Method, reply: &Bytes) -> Result<Answer, Status> {
     let (verdict, undone_at) = match method {
         Method::Check => (decode::<v1::CheckResponse>(reply)?.verdict, None),
         Method::Record => {
             let recorded: v1::RecordResponse = decode(reply)?;
+            if recorded.is_settled() {
+                return Ok(Answer::Settled);
+            }
             (recorded.verdict, recorded.undone_at)
         }
         _ => return Ok(Answer::Done),

@@ -5,7 +5,10 @@ use std::{fs, path::Path, time::Duration};
 use quorate_proto::ids::RequestId;
 
 use super::*;
-use crate::sandbox::report::{Outcome, Report};
+use crate::sandbox::{
+    report::{Outcome, Report},
+    wish::Wish,
+};
 
 // The customers of `faultless`.
 const ORDINARY: usize = 0;
@@ -23,6 +26,11 @@ const REVOKED_OFFLINE: usize = 11;
 
 fn id(number: usize) -> Option<RequestId> {
     RequestId::from_bytes([number as u8 + 1; 16]).ok()
+}
+
+/// All but those for pumps alone.
+fn rules_of_a_counter() -> impl Iterator<Item = &'static Rule> {
+    RULES.iter().filter(|it| it.scene.applies_to(Wish::Mask))
 }
 
 /// Calls are three seconds apart.
@@ -202,7 +210,7 @@ fn each_mistake_breaks_its_rules_and_no_others() {
         );
     }
     let is_tested = |rule: &Rule| mistakes.iter().any(|(_, rules)| rules[0] == rule.name);
-    assert!(RULES.iter().all(is_tested));
+    assert!(rules_of_a_counter().all(is_tested));
 }
 
 #[test]
@@ -236,7 +244,7 @@ fn what_the_protocol_allows_passes() {
     for (number, choice) in choices.into_iter().enumerate() {
         assert_eq!(
             rules_with(Outcome::Kept, choice).len(),
-            RULES.len(),
+            rules_of_a_counter().count(),
             "choice {number}"
         );
     }
@@ -247,7 +255,7 @@ fn a_rule_that_was_not_exercised_is_no_pass() {
     let nothing: Change = |it| *it = Transcript::default();
     assert_eq!(
         rules_with(Outcome::NotExercised, nothing).len(),
-        RULES.len()
+        rules_of_a_counter().count()
     );
     assert!(Report::of(&faultless()).passed);
     assert!(!Report::of(&Transcript::default()).passed);
@@ -280,4 +288,27 @@ fn the_manual_lists_each_rule_with_its_section() {
         let row = format!("| [`{}`]({link}) |", rule.name);
         assert!(page.contains(&row), "{row}");
     }
+}
+
+#[test]
+fn a_pump_hands_over_nothing_more_of_a_settled_sale() {
+    let judged = |change: fn(&mut Transcript)| {
+        let mut seen = faultless();
+        seen.wish = Wish::Fuel;
+        seen.visits[UNDONE].scene = Scene::SettledSale;
+        last_call(&mut seen, UNDONE).answer = Answer::Settled;
+        change(&mut seen);
+        let mut rules = Report::of(&seen).rules.into_iter();
+        rules
+            .find(|it| it.rule == "obeys-settled")
+            .map(|it| it.result)
+    };
+    assert_eq!(judged(|_| {}), Some(Outcome::Kept));
+    assert_eq!(judged(|it| sell(it, UNDONE)), Some(Outcome::Broken));
+    let sell_nothing = |it: &mut Transcript| {
+        sell(it, UNDONE);
+        it.got_nothing.push(Customer(UNDONE));
+    };
+    assert_eq!(judged(sell_nothing), Some(Outcome::Kept));
+    assert_eq!(judged(|it| it.wish = Wish::Mask), None);
 }

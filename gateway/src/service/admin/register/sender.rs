@@ -10,6 +10,7 @@ use quorate_proto::{
     command::GatewayCommand,
     ids::{CitizenKey, ProgramId},
     limits::REGISTER_ROWS_PER_COMMAND_MAX,
+    outcome::CommandErrorKind,
     register::{
         Entitlement, ImportOutcome, ImportRegisterRows, RowChange, RowOutcome, SetRegisterRow,
     },
@@ -26,10 +27,19 @@ use crate::{
 
 /// A valid row.
 pub(super) struct Row {
+    /// In the file.
+    pub(super) line: u64,
     /// Under the pepper that was current when the row was read.
     pub(super) citizen: CitizenKey,
     pub(super) record: RecordKeys,
     pub(super) entitlement: Entitlement,
+}
+
+/// What has become of a row.
+pub(super) enum Written {
+    Change(RowChange),
+    /// The holder's record is set aside, so the row on this line was not written.
+    SetAside(u64),
 }
 
 /// What the commands of one import have in common.
@@ -48,12 +58,8 @@ pub(super) async fn wait_for_terminals(shared: &Shared) {
 }
 
 impl Sender<'_> {
-    /// Writes all rows. Returns a change for each, in no particular order.
-    pub(super) async fn send(
-        self,
-        map: &ShardMap,
-        rows: Vec<Row>,
-    ) -> Result<Vec<RowChange>, Status> {
+    /// Writes all rows. Returns a result for each, in no particular order.
+    pub(super) async fn send(self, map: &ShardMap, rows: Vec<Row>) -> Result<Vec<Written>, Status> {
         let mut by_shard: BTreeMap<_, Vec<Row>> = BTreeMap::new();
         for row in rows {
             let shard = map.shard_at(row.citizen.position()).map(|info| info.shard);
@@ -62,20 +68,20 @@ impl Sender<'_> {
         let shards = by_shard.into_values().map(|rows| self.send_to_shard(rows));
         let shards: Vec<_> = shards.collect();
         let sent = stream::iter(shards).buffer_unordered(limits::REGISTER_SHARDS_AT_ONCE);
-        let changes: Result<Vec<RowChange>, CallError> = sent.try_concat().await;
+        let changes: Result<Vec<Written>, CallError> = sent.try_concat().await;
         changes.map_err(|error| errors::call(error, None, self.shared.env()))
     }
 
-    async fn send_to_shard(self, rows: Vec<Row>) -> Result<Vec<RowChange>, CallError> {
+    async fn send_to_shard(self, rows: Vec<Row>) -> Result<Vec<Written>, CallError> {
         let mut changes = Vec::with_capacity(rows.len());
         for rows in rows.chunks(REGISTER_ROWS_PER_COMMAND_MAX) {
             let together = self.paced(|deadline| self.write_together(rows, deadline));
             let mut together = together.await?.into_iter();
-            // The shard was split, the pepper was replaced, or their records have to be copied.
+            // The shard was split, the pepper was replaced, or their records have to be copied or are set aside.
             let mut left = Vec::new();
             for row in rows {
                 match together.next().flatten() {
-                    Some(change) => changes.push(change),
+                    Some(change) => changes.push(Written::Change(change)),
                     None => left.push(row),
                 }
             }
@@ -109,12 +115,12 @@ impl Sender<'_> {
         self,
         rows: &[&Row],
         deadline: Duration,
-    ) -> Result<Vec<RowChange>, CallError> {
+    ) -> Result<Vec<Written>, CallError> {
         let writes: Vec<_> = rows.iter().map(|row| self.write(row, deadline)).collect();
         try_join_all(writes).await
     }
 
-    async fn write(self, row: &Row, deadline: Duration) -> Result<RowChange, CallError> {
+    async fn write(self, row: &Row, deadline: Duration) -> Result<Written, CallError> {
         let command = |citizen| {
             GatewayCommand::SetRegisterRow(SetRegisterRow {
                 citizen,
@@ -125,7 +131,12 @@ impl Sender<'_> {
         };
         let shards = &self.shared.shards;
         let written = shards.write_about::<RowOutcome>(&row.record, command, deadline);
-        Ok(written.await?.answer.change)
+        match written.await {
+            Err(CallError::Rejected(error)) if error.kind == CommandErrorKind::SetAside => {
+                Ok(Written::SetAside(row.line))
+            }
+            written => Ok(Written::Change(written?.answer.change)),
+        }
     }
 
     /// Writes when terminals leave room, rests if that was slow, and tries again while a shard is busy or has no leader.

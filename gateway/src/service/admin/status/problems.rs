@@ -11,6 +11,7 @@ use quorate_proto::{
     cluster::ClusterView,
     ids::{NodeId, ShardId},
     internal::StatusResponse,
+    limits::PAGE_ROWS_MAX,
     program::{Program, WindowKind},
     shard_map::ShardMap,
 };
@@ -55,6 +56,7 @@ pub(super) fn find(evidence: &Evidence) -> Vec<Problem> {
     }
     found.in_gateways(evidence.gateways);
     found.in_led_shards(evidence);
+    found.in_records(evidence.status);
     found
         .0
         .sort_by_key(|problem| std::cmp::Reverse(problem.selling()));
@@ -163,6 +165,25 @@ impl Found {
             )
             .remedy(remedy_for(&system));
         }
+    }
+
+    /// The cluster sells in spite of them: each stops one holder.
+    fn in_records(&mut self, status: &GetStatusResponse) {
+        let counts = status.shards.iter().map(|it| it.records_set_aside);
+        let at_least = if counts.clone().any(|count| count >= PAGE_ROWS_MAX) {
+            "at least "
+        } else {
+            ""
+        };
+        let detail = match counts.map(u64::from).sum() {
+            0_u64 => return,
+            1 => "1 record is set aside, and its holder cannot buy".to_owned(),
+            count => {
+                format!("{at_least}{count} records are set aside, and their holders cannot buy")
+            }
+        };
+        self.add(Kind::RecordsSetAside, "QuorateRecordsSetAside", detail)
+            .remedy("save the output of `quorate admin record list`, then run `quorate admin record rebuild --all`");
     }
 
     fn in_calls(&mut self, gateways: &Gateways) {

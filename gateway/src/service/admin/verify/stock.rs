@@ -3,15 +3,17 @@
 //! The stock of the sites is read first, the citizens' records later. A sale that its site's shard has not applied yet
 //! is still in an outbox, behind the watermark of the site's shard. So the records, less those outbox rows, must match
 //! the stock exactly, while sales go on. Outbox rows are kept for a minute after they were applied: if more time passed
-//! between the two checkpoints, a difference proves nothing and is reported as unknown.
+//! between the two checkpoints, a difference proves nothing and is reported as unknown. A difference that an operator has accepted is
+//! left out.
 
 use std::collections::BTreeMap;
 
 use minicbor::{Decode, Encode};
 use quorate_proto::{
-    admin::{Health, StockDifference, StockVerification},
+    admin::{self, Health, StockDifference, StockVerification},
     counts::StockAudit,
     ids::{ProductId, RingPosition, ShardId, SiteCode, SiteKey},
+    stock::StockOffset,
 };
 
 use crate::limits;
@@ -37,12 +39,17 @@ pub(super) struct Entry {
     code: Option<SiteCode>,
     #[n(1)]
     on_hand: i64,
-    /// Units sold according to the site, less those in the citizens' records. It must be 0 in the end.
+    /// Units sold according to the site, less those in the citizens' records and those accepted. It must be 0 in the end.
     #[n(2)]
     sold: i64,
     /// The same for voided units.
     #[n(3)]
     voided: i64,
+    #[n(4)]
+    accepted: Option<StockOffset>,
+    /// `None`: it was saved by an earlier release, or the site has no stock of the product.
+    #[n(5)]
+    is_adjusted: Option<bool>,
 }
 
 /// A piece of a saved [`Comparison`].
@@ -75,11 +82,14 @@ impl Comparison {
             targets.insert(place, (shard, seq));
         }
         for audited in audit.stock {
+            let (stock, accepted) = (&audited.stock, audited.stock.accepted.unwrap_or_default());
             let entry = Entry {
                 code: audited.code,
-                on_hand: audited.stock.on_hand(),
-                sold: audited.stock.sold.cast_signed(),
-                voided: audited.stock.voided.cast_signed(),
+                on_hand: stock.on_hand(),
+                sold: stock.sold.cast_signed().wrapping_sub(accepted.sold),
+                voided: stock.voided.cast_signed().wrapping_sub(accepted.voided),
+                accepted: stock.accepted,
+                is_adjusted: Some(stock.adjusted != 0),
             };
             self.entries.insert((audited.site, audited.product), entry);
         }
@@ -220,6 +230,15 @@ impl Entry {
             return None;
         }
         let surplus = self.sold.wrapping_sub(self.voided);
+        let accepted = self.accepted.unwrap_or_default();
+        let site_key = self.code.is_none().then(|| site.get().to_vec());
+        let offset = admin::StockOffset {
+            site_code: self.code.map(|it| it.to_string()).unwrap_or_default(),
+            site_key: site_key.unwrap_or_default().into(),
+            product: product.to_string(),
+            sold: self.sold.wrapping_add(accepted.sold),
+            voided: self.voided.wrapping_add(accepted.voided),
+        };
         Some(StockDifference {
             site_code: match self.code {
                 Some(code) => code.to_string(),
@@ -228,6 +247,10 @@ impl Entry {
             product: product.to_string(),
             on_hand: self.on_hand,
             expected: self.on_hand.wrapping_add(surplus),
+            is_adjusted: self.is_adjusted == Some(true),
+            sold: self.sold,
+            voided: self.voided,
+            offset: Some(offset),
         })
     }
 }
@@ -330,6 +353,23 @@ mod tests {
             assert_eq!((found.site_code.as_str(), found.expected), ("P-1", 239));
             assert_eq!(found.on_hand, 249 - sold as i64);
         }
+    }
+
+    #[test]
+    fn an_accepted_difference_is_left_out_and_is_part_of_the_next_offset() {
+        let accepted = |sold| {
+            let mut sites = sites(sold, 2);
+            sites.stock[0].stock.accepted = Some(StockOffset::new(30, -1));
+            compare(sites, citizens(10, 3, &[]))
+        };
+        assert_eq!(accepted(40).health(), Health::Ok);
+        let found = &accepted(45).differences[0];
+        assert_eq!((found.sold, found.voided, found.is_adjusted), (5, 0, true));
+        let offset = found.offset.as_ref().unwrap();
+        assert_eq!(
+            (&*offset.site_code, offset.sold, offset.voided),
+            ("P-1", 35, -1)
+        );
     }
 
     #[test]

@@ -29,6 +29,7 @@ fn ration() -> Vec<Vec<u8>> {
         request_id: request(),
         repeated_answer: true,
         undone_at: Some(at()),
+        ..v1::RecordResponse::default()
     };
     let list = v1::ListSalesResponse {
         incomplete: false,

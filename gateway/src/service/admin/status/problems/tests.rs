@@ -78,7 +78,7 @@ fn each_fault_is_a_problem_and_decides_whether_we_sell() {
     use Kind::*;
     use Selling::{No, Partly, Unknown, Yes};
     type Row = (fn(&mut Case), Selling, &'static [Kind]);
-    let rows: [Row; 24] = [
+    let rows: [Row; 25] = [
         (|_| {}, Yes, &[]),
         (|it| it.kill(3), Yes, &[NodeSilent]),
         (
@@ -110,6 +110,11 @@ fn each_fault_is_a_problem_and_decides_whether_we_sell() {
             |it| replica(&mut it.reports, 1, 2).outbox_lag_ms = 90_000,
             Yes,
             &[StockBehind],
+        ),
+        (
+            |it| replica(&mut it.reports, 1, 2).records_set_aside = 2,
+            Yes,
+            &[RecordsSetAside],
         ),
         (
             |it| replica(&mut it.reports, 1, 2).clock_fault = "ahead".to_owned(),

@@ -1,13 +1,12 @@
-//! Paper sales beyond the ration, shard by shard.
+//! Sales beyond the ration and irregular ones, shard by shard.
 
 use std::sync::Arc;
 
-use futures_util::{Stream, StreamExt as _, TryStreamExt as _, future, stream};
+use futures_util::{Stream, TryStreamExt as _};
+use prost_types::Timestamp;
 use quorate_proto::{
-    admin::{OverQuotaSale, ReportOverQuotaRequest, ReportOverQuotaResponse},
-    ids::ShardId,
-    limits::PAGE_ROWS_MAX,
-    query::{Page, PageRequest, Query, TimeRange},
+    admin::{IrregularSale, OverQuotaSale, ReportIrregularResponse, ReportOverQuotaResponse},
+    query::{Query, TimeRange},
     shard_map::ShardMap,
     site::SiteProfile,
     stock::ListedSale,
@@ -17,21 +16,25 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::Report;
-use crate::{errors, limits};
+use crate::errors;
+
+/// A line of a sale with its site, if that was imported.
+type Row = (Option<SiteProfile>, ListedSale);
 
 /// When the sales of a report were made.
 pub(in crate::service::admin) fn read_range(
-    message: &ReportOverQuotaRequest,
+    from: Option<Timestamp>,
+    to: Option<Timestamp>,
 ) -> Result<TimeRange, Status> {
-    let read = |field, time: &Option<prost_types::Timestamp>, open| match time {
+    let read = |field, time: &Option<Timestamp>, open| match time {
         None => Ok(open),
         Some(time) => {
             unix_ms(time).ok_or_else(|| errors::invalid(field, "that is not a valid time"))
         }
     };
     let range = TimeRange {
-        from_ms: read("from", &message.from, 0)?,
-        to_ms: read("to", &message.to, i64::MAX)?,
+        from_ms: read("from", &from, 0)?,
+        to_ms: read("to", &to, i64::MAX)?,
     };
     match range.from_ms < range.to_ms {
         true => Ok(range),
@@ -42,74 +45,62 @@ pub(in crate::service::admin) fn read_range(
     }
 }
 
-fn query(sold: TimeRange, after: Vec<u8>) -> Query {
-    Query::OverQuota {
-        sold,
-        page: PageRequest {
-            after,
-            rows_max: PAGE_ROWS_MAX,
-        },
-    }
-}
-
-type Rows = Page<(Option<SiteProfile>, ListedSale)>;
-
-/// Ends with the last shard, or with the first error.
+/// Lines beyond the ration, and slips that await confirmation.
 pub(in crate::service::admin) fn over_quota(
     report: Arc<Report>,
     sold: TimeRange,
 ) -> impl Stream<Item = Result<ReportOverQuotaResponse, Status>> + Send + 'static {
-    let end = {
-        let report = report.clone();
-        async move { report.check_whole().await }
-    };
-    // Reads the first pages of several shards at once; most shards have only one.
-    let (reader, writer) = (report.clone(), report.clone());
-    let first_pages = stream::iter(report.shards())
-        .map(move |shard| {
-            let report = reader.clone();
-            async move {
-                let first = report.page(shard, &query(sold, Vec::new())).await?;
-                Ok::<_, Status>((shard, first))
-            }
-        })
-        .buffered(limits::REPORT_SHARDS_AT_ONCE);
-    let pages = first_pages
-        .map_ok(move |(shard, first)| pages(report.clone(), shard, sold, first))
-        .try_flatten()
-        .try_filter(|page| future::ready(!page.rows.is_empty()))
-        .map_ok(move |page| ReportOverQuotaResponse {
-            sales: page
-                .rows
-                .into_iter()
-                .map(|row| message(row, &writer.map))
-                .collect(),
-        });
-    let error_at_the_end =
-        stream::once(end).filter_map(|checked| future::ready(checked.err().map(Err)));
-    pages.chain(error_at_the_end)
-}
-
-/// All pages of a shard, of which `first` was read.
-fn pages(
-    report: Arc<Report>,
-    shard: ShardId,
-    sold: TimeRange,
-    first: Rows,
-) -> impl Stream<Item = Result<Rows, Status>> + Send {
-    let next = first.next.clone();
-    let rest = stream::try_unfold((report, next), move |(report, next)| async move {
-        if next.is_empty() {
-            return Ok(None);
+    let pages = report
+        .clone()
+        .rows::<Row>(move |page| Query::OverQuota { sold, page });
+    pages.map_ok(move |(_, rows)| {
+        let sales = rows.into_iter().map(|row| message(row, &report.map));
+        ReportOverQuotaResponse {
+            sales: sales.collect(),
         }
-        let page = report.page(shard, &query(sold, next)).await?;
-        let next = page.next.clone();
-        Ok(Some((page, (report, next))))
-    });
-    stream::once(future::ready(Ok(first))).chain(rest)
+    })
 }
 
-fn message((site, listed): (Option<SiteProfile>, ListedSale), map: &ShardMap) -> OverQuotaSale {
+/// Lines that would have been denied online.
+pub(in crate::service::admin) fn irregular(
+    report: Arc<Report>,
+    sold: TimeRange,
+) -> impl Stream<Item = Result<ReportIrregularResponse, Status>> + Send + 'static {
+    let pages = report
+        .clone()
+        .rows::<Row>(move |page| Query::Irregular { sold, page });
+    pages.map_ok(move |(_, rows)| {
+        let sales = rows.into_iter();
+        let sales = sales.filter_map(|row| irregular_message(row, &report.map));
+        ReportIrregularResponse {
+            sales: sales.collect(),
+        }
+    })
+}
+
+/// `None`: nothing is wrong with the line.
+fn irregular_message(row: Row, map: &ShardMap) -> Option<IrregularSale> {
+    let (reason, detail) = row.1.sale.fault()?;
+    let sale = message(row, map);
+    Some(IrregularSale {
+        sold_at: sale.sold_at,
+        site_code: sale.site_code,
+        site_name: sale.site_name,
+        site_type: sale.site_type,
+        region: sale.region,
+        program: sale.program,
+        product: sale.product,
+        quantity: sale.decimal_quantity,
+        over_by: sale.decimal_over_by,
+        reason: reason.into(),
+        detail: detail.map_or(0, i32::from),
+        kind: sale.kind,
+        voided_at: sale.voided_at,
+        request_id: sale.request_id,
+    })
+}
+
+fn message((site, listed): Row, map: &ShardMap) -> OverQuotaSale {
     let (sale, decimals) = (listed.sale, map.decimals(listed.sale.product));
     let site = site.map(|site| OverQuotaSale {
         site_code: site.code.to_string(),
@@ -138,7 +129,6 @@ fn message((site, listed): (Option<SiteProfile>, ListedSale), map: &ShardMap) ->
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
-    use prost_types::Timestamp;
     use quorate_proto::status::{METADATA_FIELD, metadata_of};
 
     use super::*;
@@ -148,7 +138,7 @@ mod tests {
     }
 
     fn read(from: Option<Timestamp>, to: Option<Timestamp>) -> Result<(i64, i64), String> {
-        match read_range(&ReportOverQuotaRequest { from, to }) {
+        match read_range(from, to) {
             Ok(range) => Ok((range.from_ms, range.to_ms)),
             Err(status) => Err(metadata_of(&status, METADATA_FIELD).unwrap()),
         }

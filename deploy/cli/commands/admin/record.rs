@@ -1,0 +1,131 @@
+//! `quorate admin record`: lists the records that were set aside, and rebuilds them.
+
+use clap::{Args, Subcommand};
+use jiff::tz::TimeZone;
+use quorate_client::AdminClient;
+use quorate_proto::admin::{ListSetAsideRequest, RebuildRecordsRequest, SetAsideRecord};
+use quorate_shell::{
+    context::CliContext,
+    exit::{EXIT_CODES_HELP, Exit, Failure},
+    ui::{
+        output::{Style, counted},
+        time,
+    },
+};
+
+use super::report;
+use crate::{
+    counter::args::PersonArgs,
+    rows::{Column, Row, RowFormat, Rows, number, text},
+};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum RecordCommand {
+    /// List the records that are set aside; their holders cannot buy
+    #[command(after_help = EXIT_CODES_HELP)]
+    List {
+        /// How rows are printed [default: as -o says]
+        #[arg(long, value_name = "FORMAT", value_enum)]
+        format: Option<RowFormat>,
+    },
+    /// Rebuild records that are set aside from their sales, so that their holders can buy again. Nobody gets a second ration
+    #[command(after_help = EXIT_CODES_HELP)]
+    Rebuild(RebuildArgs),
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct RebuildArgs {
+    #[command(flatten)]
+    person: PersonArgs,
+
+    /// The records with this name in the list, in place of an ID
+    #[arg(long, value_name = "NAME", conflicts_with = "id")]
+    name: Option<String>,
+
+    /// All that are listed; with --program, all of that program
+    #[arg(long, conflicts_with_all = ["id", "name"])]
+    all: bool,
+}
+
+pub(crate) async fn run(command: RecordCommand, context: &CliContext) -> Result<Exit, Failure> {
+    match command {
+        RecordCommand::List { format } => list(format, context).await,
+        RecordCommand::Rebuild(args) => rebuild(args, context).await,
+    }
+}
+
+async fn list(format: Option<RowFormat>, context: &CliContext) -> Result<Exit, Failure> {
+    let (operator, method) = (context.operator()?, AdminClient::list_set_aside);
+    let pages = operator.pages(
+        ListSetAsideRequest {},
+        method,
+        context.full_read_time_limit(),
+    );
+    let pages = pages.await?;
+    let out = Rows::to_stdout(context.output, format, &context.time_zone);
+    report::print(pages, |page| page.records, out, "no record is set aside").await
+}
+
+async fn rebuild(args: RebuildArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let is_by_id = args.name.is_none() && !args.all;
+    let (citizen, program) = if is_by_id {
+        let (citizen, program) = args.person.read(context).await?;
+        (Some(citizen.to_message()), Some(program))
+    } else {
+        (None, args.person.program)
+    };
+    let request = RebuildRecordsRequest {
+        name: args.name.unwrap_or_default(),
+        citizen,
+        all: args.all,
+        program: program.map(|id| id.to_string()).unwrap_or_default(),
+    };
+    let (operator, method) = (context.operator()?, AdminClient::rebuild_records);
+    let answer = operator.change(request, method, context.full_read_time_limit());
+    let answer = answer.await?;
+    context
+        .output
+        .print_message(&answer, |painter| match answer.rebuilt {
+            0 if is_by_id => {
+                "this holder's record was not listed as set aside, and is sound now".to_owned()
+            }
+            0 => "no such record is set aside; nothing was changed".to_owned(),
+            count => painter.paint(
+                Style::Good,
+                &format!("REBUILT: {}", counted(count, "record")),
+            ),
+        })?;
+    Ok(Exit::Ok)
+}
+
+impl Row for SetAsideRecord {
+    const COLUMNS: &'static [Column] = &[
+        text("name", 16),
+        text("program", 12),
+        number("shard", 5),
+        text("since", 24),
+        text("why", 0),
+    ];
+
+    fn csv_header() -> String {
+        "name,program,shard,since,detail".to_owned()
+    }
+
+    fn cells(&self, zone: &TimeZone) -> Vec<String> {
+        values(self, time::short(self.since, zone))
+    }
+
+    fn csv(&self, zone: &TimeZone) -> Vec<String> {
+        values(self, time::rfc3339(self.since, zone))
+    }
+}
+
+fn values(record: &SetAsideRecord, since: String) -> Vec<String> {
+    vec![
+        record.name.clone(),
+        record.program.clone(),
+        record.shard.to_string(),
+        since,
+        record.detail.clone(),
+    ]
+}

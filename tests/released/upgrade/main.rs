@@ -3,6 +3,7 @@
 #![forbid(unsafe_code)]
 
 mod clerks;
+mod closed_shard;
 mod leaders;
 mod scenarios;
 mod timer;
@@ -45,6 +46,8 @@ enum Scenario {
     Refills,
     /// Back up a new cluster with the old binary, and restore it
     Timer,
+    /// Let the release close a shard after an update of time zone rules, and open it with the new build
+    ClosedShard,
 }
 
 #[tokio::main]
@@ -73,6 +76,7 @@ async fn main() -> anyhow::Result<()> {
             Scenario::Leaders => under_load(&builds, program.as_ref(), leaders::run).await?,
             Scenario::Refills => under_load(&builds, program.as_ref(), scenarios::refills).await?,
             Scenario::Timer => timer::run(&builds).await?,
+            Scenario::ClosedShard => closed_shard::run(&builds).await?,
         }
     }
     println!("passed");

@@ -236,7 +236,15 @@ fn sales_in(
     let Some((state, window)) = listed else {
         return Ok(Vec::new());
     };
-    let mut sales = viewpoint.seen(outside::sales_in(state, account, window)?);
+    let mut sales = outside::sales_in(state, account, window)?;
+    // A sale is in its own verdict, also after it has ceased to be one of the last.
+    if let Viewpoint::Sale(own) = viewpoint
+        && window.contains(own.sold_at_ms)
+        && sales.iter().all(|it| it.request_id != own.request_id)
+    {
+        sales = vec![own.clone()];
+    }
+    let mut sales = viewpoint.seen(sales);
     // What is removed here can change before the verdict is repeated.
     for sale in &mut sales {
         if let Some(flags) = sale.flags.take() {

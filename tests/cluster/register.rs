@@ -337,7 +337,7 @@ fn an_import_copies_rows_blocks_and_sales_to_a_new_pepper() {
             "program": "grain", "rows": 210, "previous_rows": 200, "previous_blocks": 1, "copied_rows": 200, "copied_blocks": 1,
         });
         assert_eq!(registrar.counted()?, counted);
-        registrar.refused_retirement(&[], "in 62 days")?;
+        registrar.refused_retirement(&[], "in 98 days")?;
 
         assert!(!sell(cluster, 0, 6).await? && sell(cluster, 0, 5).await?);
         assert_eq!(registrar.row(1)?, "small 4");
@@ -360,8 +360,8 @@ async fn a_pepper_is_retired_after_the_longest_window_and_another_import() -> Re
             .context("no second pepper")?;
         registrar.run(&format!("pepper replace {new}"))?;
         pass_to(40);
-        registrar.refused_retirement(&["--abandon-rows", "50"], "in 22 days")?;
-        pass_to(62);
+        registrar.refused_retirement(&["--abandon-rows", "50"], "in 58 days")?;
+        pass_to(98);
         registrar.refused_retirement(&[], "50 rows of the register")?;
         ensure!(registrar.import(&file(0..50, 4), EARLIER)? == [0, 0, 50, 0]);
         ensure!(registrar.run("pepper retire")?["previous"] == "");

@@ -87,11 +87,6 @@ fn its_holder_is_refused_and_what_waits_is_recorded_after_the_rebuild() {
         station.text("--timeout 2s terminal hand-in")?;
         ensure!(station.run(0, "terminal slips")?["waiting"] == 3);
         station.ensure_left("VAN0001", "30")?;
-        let imported = station.import(2, "id,class\nCAR0001,van\nNEW0001,car\n", 0)?;
-        ensure!(
-            imported["added"] == 1 && imported.to_string().contains("set aside"),
-            "{imported}"
-        );
 
         let status = await_count(cluster, 3).await?;
         let mut problems = status.problems.iter();
@@ -140,6 +135,12 @@ fn one_under_the_previous_pepper_is_rebuilt_by_id() {
         ensure_refused(&station, "sell CAR0001")?;
         pepper::replace(cluster, &station).await?;
 
+        // A row cannot be written before the record is copied, and stops no other row.
+        let imported = station.import(2, "id,class\nCAR0001,van\nNEW0001,car\n", 0)?;
+        ensure!(
+            imported["added"] == 1 && imported.to_string().contains("set aside"),
+            "{imported}"
+        );
         for (holder, listed) in [("CAR0001", 1), ("CAR0002", 0)] {
             ensure_refused(&station, &format!("sell {holder}"))?;
             let answer = station.run(0, &format!("admin record rebuild {holder}"))?;

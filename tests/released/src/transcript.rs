@@ -19,6 +19,20 @@ use crate::{
 const PUBLIC_DELAY_MAX: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
+const SETTLED_SALE: &str = "sell ZZA0000 --program fuel --qty 40 --or-less --request-id 5e1ea5ed-0000-4000-8000-000000008001";
+
+/// Answers in which releases were wrong: the command, and how the difference begins. Each is in the changelog.
+const CORRECTIONS: &[(&str, &str)] = &[
+    // The repeat of a settled sale authorised it again.
+    (SETTLED_SALE, ".code was 0, and is 3"),
+    (
+        SETTLED_SALE,
+        r#".output.verdict.lines[0].quantity was "15", and is "0""#,
+    ),
+    // Retiring the pepper on that day erased sales before their time.
+    ("admin pepper status", ".output.previous_needed_until was "),
+];
+
 /// A fixture's cluster, and all that it was asked.
 #[derive(Clone, Debug)]
 pub struct Transcript {
@@ -69,13 +83,20 @@ impl Exchange {
             if self.by == PUBLIC {
                 answers.iter_mut().for_each(forget_seconds_of_changes);
             }
-            let found = differences(&answers[0], &answers[1]);
+            let mut found = differences(&answers[0], &answers[1]);
+            found.retain(|difference| !is_correction(&self.command, difference));
             if found.is_empty() || self.by != PUBLIC || env.monotonic() > deadline {
                 return Ok(found);
             }
             env.sleep(POLL_INTERVAL).await;
         }
     }
+}
+
+fn is_correction(command: &str, difference: &str) -> bool {
+    CORRECTIONS
+        .iter()
+        .any(|(corrected, start)| command == *corrected && difference.starts_with(start))
 }
 
 /// Releases B and C told the public the time of a change to the millisecond, and with it that of a sale.

@@ -1,31 +1,9 @@
 //! What operators can do while the previous pepper is kept.
 
-use std::{fs, time::Duration};
-
 use anyhow::{Context as _, ensure};
-use quorate_harness::{
-    cluster::{Cluster, SITES},
-    with_cluster,
-};
+use quorate_harness::{cluster::SITES, pepper, with_cluster};
 
 use crate::station::{Station, request, rows};
-
-/// Gives the gateway a second pepper, and begins its epoch.
-pub(crate) async fn replace(cluster: &Cluster, station: &Station) -> anyhow::Result<()> {
-    let file = cluster.path("secrets/pepper");
-    let peppers = format!("{}\n{}", fs::read_to_string(&file)?.trim(), "c".repeat(64));
-    fs::write(file, peppers)?;
-    cluster.gateways[0].reload()?;
-    for _ in 0..300 {
-        let peppers = station.run(0, "admin pepper status")?;
-        if let Some(name) = peppers["at_gateway"][1].as_str() {
-            station.run(0, &format!("admin pepper replace {name}"))?;
-            return Ok(());
-        }
-        cluster.env.sleep(Duration::from_millis(100)).await;
-    }
-    anyhow::bail!("the gateway does not read its file")
-}
 
 #[test]
 fn a_slip_is_confirmed_by_id_and_the_pepper_is_kept_as_long_as_its_sales() {
@@ -33,7 +11,7 @@ fn a_slip_is_confirmed_by_id_and_the_pepper_is_kept_as_long_as_its_sales() {
         let station = Station::open(cluster).await?;
         let uploaded = station.run(0, &station.list(&[(1, "VAN0001,petrol,60")])?)?;
         let sale = request(&uploaded["slips"][0])?;
-        replace(cluster, &station).await?;
+        pepper::replace(cluster).await?;
 
         let confirm = format!("admin large-sale confirm --sale {sale} --reason seen --case 1");
         let refusal = station.error(2, &format!("{confirm} --site {}", SITES[0]))?;

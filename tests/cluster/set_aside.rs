@@ -4,14 +4,14 @@ use anyhow::{Context as _, ensure};
 use quorate_core::{keys::StateKind, ledger::CitizenRecord};
 use quorate_harness::{
     cluster::{Cluster, ClusterOptions},
-    http,
+    http, pepper,
     shelves::drained,
     with_cluster,
 };
 use quorate_proto::admin::{GetStatusResponse, ProblemKind, Selling};
 
 use crate::{
-    disks, pepper,
+    disks,
     station::{Station, request, rows},
 };
 
@@ -133,7 +133,7 @@ fn one_under_the_previous_pepper_is_rebuilt_by_id() {
         damage(cluster).await?;
         // No command meets the second record, so it is not listed.
         ensure_refused(&station, "sell CAR0001")?;
-        pepper::replace(cluster, &station).await?;
+        pepper::replace(cluster).await?;
 
         // A row cannot be written before the record is copied, and stops no other row.
         let imported = station.import(2, "id,class\nCAR0001,van\nNEW0001,car\n", 0)?;

@@ -1,4 +1,4 @@
-//! Records that contradict themselves (`docs/internals/adr/0034`).
+//! Records that contradict themselves (`docs/internals/adr/0034-a-bad-record-is-set-aside.md`).
 //!
 //! Every replica finds the same contradiction at the same entry. From cluster version 6 on it marks the record, and applies the
 //! entry again: commands about that holder are then refused, and sweeps pass over it. A note in a range of its own lists the record

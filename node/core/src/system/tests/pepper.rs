@@ -40,7 +40,7 @@ fn a_pepper_is_needed_until_its_sales_have_expired() {
 }
 
 #[test]
-fn a_pepper_under_a_register_is_retired_after_its_count_and_the_longest_window() {
+fn a_pepper_under_a_register_is_retired_after_its_count_and_its_last_sums() {
     use quorate_proto::{
         limits::DAY_MS,
         program::{Allowance, Limit, Period},
@@ -69,14 +69,15 @@ fn a_pepper_under_a_register_is_retired_after_its_count_and_the_longest_window()
         abandon_sales,
         proposed_at_ms,
     };
-    let end_ms = 102 * DAY_MS;
+    // The window, the 35 days in which a slip can arrive, and three days for time zones and clocks.
+    let end_ms = 138 * DAY_MS;
     let uncounted = SettingChange::RetirePepper {
         proposed_at_ms: end_ms,
     };
     // A change; a part of its refusal; whether the previous pepper stays.
     for (change, refusal, stays) in [
         (uncounted, Some("has not counted"), true),
-        (counted(7, false, PEPPER_KEPT_MS), Some("in 65 days"), true),
+        (counted(7, false, PEPPER_KEPT_MS), Some("in 101 days"), true),
         (counted(7, false, end_ms - 1), Some("in 1 days"), true),
         (counted(7, false, end_ms), None, false),
         (

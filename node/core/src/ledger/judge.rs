@@ -149,6 +149,9 @@ pub(super) fn judge_by<'p>(
         let most = left.min(largest_sale(in_force).steps_down(line.step));
         line.steps = line.steps.min(most.into()).max(1);
     }
+    // A slip can name a product that was added after it was sold.
+    let is_rationed =
+        |it: &Line| known.program.has_product(it.product) && ration.covers(it.product);
     let mut detail = None;
     let denied = if !known.program.accepts(asked.id_scheme) {
         Some(DenialReason::IdSchemeNotAccepted)
@@ -160,7 +163,7 @@ pub(super) fn judge_by<'p>(
         Some(DenialReason::SiteTypeNotAllowed)
     } else if !admits_proxy(in_force, asked, holder.claims) {
         Some(DenialReason::ProxyNotAllowed)
-    } else if !lines.iter().all(|line| ration.covers(line.product)) {
+    } else if !lines.iter().all(is_rationed) {
         detail = Some(DenialDetail::NotEntitled);
         Some(DenialReason::OverLimit)
     } else if !is_their_day(in_force, known, asked, holder.claims, at_ms)? {

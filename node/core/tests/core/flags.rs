@@ -3,7 +3,7 @@
 use quorate_proto::{
     command::CommandBody,
     outcome::SlipResult,
-    program::{Program, ProgramDraft},
+    program::{Product, Program, ProgramDraft},
     query::{Page, Query, TimeRange},
     sale::{DenialDetail, DenialReason},
     site::SiteProfile,
@@ -112,6 +112,27 @@ fn a_slip_is_judged_by_the_class_the_card_and_the_program_of_its_time() {
     assert_eq!(
         shard.faults(),
         [("rice".to_owned(), 500, 500, blocked.0, blocked.1)]
+    );
+}
+
+#[test]
+fn a_slip_from_before_its_product_was_added_is_reported() {
+    let mut shard = Shard::extended();
+    shard.apply(register(7, "large", 1));
+    shard.now_ms += DAY_MS;
+    let mut draft: ProgramDraft = extended::program().with_version(2).to_draft();
+    draft
+        .products
+        .push(Product::new("salt".parse().unwrap(), "Salt"));
+    shard.apply(CommandBody::PutProgram(Program::new(draft).unwrap()));
+    shard.uploaded(Order::of(7, &[("salt", 100)]).slip(1, shard.now_ms));
+    assert_eq!(shard.faults(), []);
+
+    shard.uploaded(Order::of(7, &[("salt", 200)]).slip(2, NINE_MS));
+    let (reason, detail) = (DenialReason::OverLimit, Some(DenialDetail::NotEntitled));
+    assert_eq!(
+        shard.faults(),
+        [("salt".to_owned(), 200, 0, reason, detail)]
     );
 }
 

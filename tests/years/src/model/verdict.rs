@@ -151,7 +151,9 @@ impl Judge<'_> {
             ),
             (
                 Denial::NotEntitled,
-                lines.iter().any(|it| least_left(it.product).is_none()),
+                lines.iter().any(|it| {
+                    it.product >= scheme.products.len() || least_left(it.product).is_none()
+                }),
             ),
             (
                 Denial::AlreadyVisited,

@@ -58,12 +58,15 @@ fn state_files(directory: &Path) -> anyhow::Result<BTreeSet<PathBuf>> {
 
 /// Waits until every log is long and then every state is flushed: the logs are truncated then.
 async fn logs_are_purged(cluster: &Cluster) -> anyhow::Result<()> {
-    let long = async |status: &GetStatusResponse| {
-        let data = status.shards.iter().filter(|shard| shard.shard != 0);
-        data.flat_map(|shard| &shard.replicas)
-            .all(|replica| replica.applied_index > ENTRIES)
-    };
-    cluster.await_status("every log is long", long).await?;
+    // Each step has a deadline of its own, so a slow machine fails only if the logs stop growing.
+    for entries in (0..=ENTRIES).step_by(500) {
+        let long = async |status: &GetStatusResponse| {
+            let data = status.shards.iter().filter(|shard| shard.shard != 0);
+            data.flat_map(|shard| &shard.replicas)
+                .all(|replica| replica.applied_index > entries)
+        };
+        cluster.await_status("every log grows", long).await?;
+    }
     let directories = [1, 2].map(|node| cluster.path(&format!("node-{node}/data")));
     let mut before = Vec::new();
     for directory in &directories {

@@ -87,7 +87,7 @@ async fn rebuild(args: RebuildArgs, context: &CliContext) -> Result<Exit, Failur
         .output
         .print_message(&answer, |painter| match answer.rebuilt {
             0 if is_by_id => {
-                "this holder's record was not listed as set aside, and is sound now".to_owned()
+                "no record of this ID was listed as set aside; if the holder still cannot buy, check the ID".to_owned()
             }
             0 => "no such record is set aside; nothing was changed".to_owned(),
             count => painter.paint(

@@ -62,6 +62,7 @@ pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<E
     let mut differences = find(&operator, context).await?;
     let is_named =
         |it: &StockDifference| args.site.iter().any(|code| code.as_str() == it.site_code);
+    let found = differences.len();
     differences.retain(|it| args.all || is_named(it));
     let code = (!differences.is_empty()).then(|| code_of(&differences));
     let confirmed = args.confirm.zip(args.reason).filter(|_| code.is_some());
@@ -79,7 +80,10 @@ pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<E
     });
     context.output.print(&result, |painter| {
         let Some(code) = &code else {
-            return "the stock agrees with the records; there is nothing to accept".to_owned();
+            return match found {
+                0 => "the stock of all sites agrees with the records; there is nothing to accept".to_owned(),
+                _ => format!("nothing to accept at these sites, but other sites have {}; check the codes, or see all with --all", counted(found, "difference")),
+            };
         };
         let (table, count) = (
             verify::differences(&differences),

@@ -6,7 +6,7 @@ use quorate_proto::{
     program::Program,
     v1::{
         DenialDetail, DenialReason, Line, LineBalance, Purchase, SettleResponse, Standing,
-        VoidResponse,
+        VoidRefusal, VoidResponse,
     },
 };
 
@@ -55,7 +55,13 @@ pub fn undone(program: &Program, answer: &VoidResponse, painter: Painter) -> Str
         painter.paint(Style::Good, &format!("UNDONE: {given_back} given back"))
     } else {
         let refusal = answer.refusal().text();
-        painter.paint(Style::Bad, &format!("NOT UNDONE: {refusal}"))
+        let advice = match answer.refusal() {
+            VoidRefusal::SaleNotFound => {
+                "; one that awaits confirmation is undone with `quorate admin large-sale reject`"
+            }
+            _ => "",
+        };
+        painter.paint(Style::Bad, &format!("NOT UNDONE: {refusal}{advice}"))
     };
     let about = [
         left_now(program, &answer.lines),

@@ -37,7 +37,7 @@ impl Counter<'_> {
 
     /// The answer to a sale. `or_less`: the order accepts less than it asks for.
     pub fn sale(self, answer: &RecordResponse, or_less: bool, mut about: Facts) -> String {
-        let verdict = answer.verdict.clone().unwrap_or_default();
+        let verdict = show::still_true(answer);
         let up_to = if or_less { "up to " } else { "" };
         let granted = format!(
             "GRANTED: {up_to}{}, recorded",

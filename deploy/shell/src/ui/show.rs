@@ -43,7 +43,7 @@ pub fn sale(
     zone: &TimeZone,
     painter: Painter,
 ) -> String {
-    let verdict = answer.verdict.clone().unwrap_or_default();
+    let verdict = still_true(answer);
     let granted = format!("GRANTED: {}, recorded", units(quantity));
     let handed_over = quantities(&answer.settled_lines, 0);
     let ended = ended_since(answer, &handed_over, zone, painter);
@@ -53,6 +53,20 @@ pub fn sale(
     }
     about.push(("request", answer.request_id.clone()));
     with_details(headline, about, &verdict, zone, painter)
+}
+
+/// The verdict of a sale, without the balance and the purchases if a settlement or a void has changed them since.
+pub(super) fn still_true(answer: &RecordResponse) -> Verdict {
+    let verdict = answer.verdict.clone().unwrap_or_default();
+    if !answer.is_settled() && answer.undone_at.is_none() {
+        return verdict;
+    }
+    Verdict {
+        rule_version: verdict.rule_version,
+        decided_at: verdict.decided_at,
+        position: verdict.position,
+        ..Verdict::default()
+    }
 }
 
 /// The headline of a sale that was settled or undone after it was granted.

@@ -124,7 +124,8 @@ fn check_losses(registers: &[RegisterTotals], request: &RetirePepperRequest) -> 
     }
     Err(format!(
         "{rows} rows of the register of {} were not copied to the current pepper and would be lost, {blocks} of them with blocked \
-         cards: import the register again and look up the holders of blocked cards, or abandon that many",
+         cards: import the register again and look up the holders of blocked cards, or abandon that many once the time \
+         that `quorate admin pepper status` shows has come",
         programs.join(" and ")
     ))
 }

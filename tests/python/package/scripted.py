@@ -84,7 +84,7 @@ class Gateway(ration_pb2_grpc.RationServicer, stock_pb2_grpc.StockServicer, slip
         self.start()
 
     def start(self):
-        self.server = grpc.server(ThreadPoolExecutor(4), options=[("grpc.so_reuseport", 0)])
+        self.server = grpc.server(ThreadPoolExecutor(16), options=[("grpc.so_reuseport", 0)])
         ration_pb2_grpc.add_RationServicer_to_server(self, self.server)
         ration_pb2_grpc.add_SessionsServicer_to_server(self, self.server)
         stock_pb2_grpc.add_StockServicer_to_server(self, self.server)

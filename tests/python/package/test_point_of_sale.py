@@ -247,8 +247,6 @@ def test_slips_survive_a_kill_and_hide_their_ids(context, gateway):
     with subprocess.Popen(command, env={"QUORATE_CONTEXT": str(context)}, **pipes) as process:
         print(f"{CITIZEN} 1\n" * 3, end="", file=process.stdin, flush=True)
         answers = [process.stdout.readline() for _ in range(3)]
-        with pytest.raises(quorate.JournalError, match="another point of sale"):
-            quorate.PointOfSale.open(context)
         process.send_signal(signal.SIGKILL)
     for file in context.parent.glob("slips.journal*"):
         assert file.stat().st_mode & 0o077 == 0
@@ -258,7 +256,7 @@ def test_slips_survive_a_kill_and_hide_their_ids(context, gateway):
 
 
 def test_a_journal_that_cannot_be_written_sells_only_online(till, gateway):
-    till._journal._database.execute("PRAGMA query_only = ON")
+    till._journal._database._connection.execute("PRAGMA query_only = ON")
     assert till.sell(CITIZEN)
     for failure, expected in ((NO_LEADER, quorate.JournalError), (UNKNOWN, quorate.OutcomeUnknownError)):
         gateway.script["Record"] = [failure]
@@ -268,7 +266,7 @@ def test_a_journal_that_cannot_be_written_sells_only_online(till, gateway):
 
 @pytest.mark.parametrize(
     ("change", "message"),
-    [("PRAGMA user_version = 4", "format 4"), ("PRAGMA application_id = 1", "not a journal"), (None, "malformed|damaged")],
+    [("PRAGMA user_version = 5", "format 5"), ("PRAGMA application_id = 1", "not a journal"), (None, "malformed|damaged")],
 )
 def test_a_journal_that_cannot_be_read_is_left_as_it_is(context, change, message):
     quorate.PointOfSale.open(context).close()

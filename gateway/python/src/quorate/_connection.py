@@ -11,27 +11,18 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import TypeVar
 
 import grpc
 
 from quorate import _limits as limits
+from quorate._channels import Channels
 from quorate._errors import UnavailableError
 from quorate._failure import Failure, judge
+from quorate._per_process import PerProcess
 
 Answer = TypeVar("Answer")
-
-_OPTIONS = (
-    # The name in the certificate of every gateway, whatever its address is.
-    ("grpc.ssl_target_name_override", "gateway.quorate.internal"),
-    # gRPC's own retries would hide attempts that may have been carried out.
-    ("grpc.enable_retries", 0),
-    ("grpc.enable_http_proxy", 0),
-    # A new channel dials at once, and does not inherit the backoff of an old one.
-    ("grpc.use_local_subchannel_pool", 1),
-    # Despite its name, this limits the time to connect.
-    ("grpc.min_reconnect_backoff_ms", int(limits.CONNECT_SECONDS * 1000)),
-)
 
 _log = logging.getLogger("quorate")
 
@@ -54,38 +45,33 @@ class Call:
 
 
 class Connection:
-    """A channel to one of the gateways. Nothing is dialled before the first call. Threads may share it."""
+    """The connection to one of the gateways. Nothing is dialled before the first call. Threads and forks may share it."""
 
     def __init__(self, gateways: Sequence[str], ca: bytes) -> None:
         self._gateways = gateways
-        self._credentials = grpc.ssl_channel_credentials(ca)
-        self._lock = threading.Lock()
-        self._in_use = 0
-        self._channel: grpc.Channel | None = None
+        self._channels = PerProcess(partial(Channels, gateways, ca))
+        self._lock = PerProcess(threading.Lock)
         self._retries_saved = limits.RETRIES_SAVED_MAX
         self._overloaded_until = 0.0
 
     def call(self, call: Call, send: Callable[[grpc.Channel, float], Answer]) -> Answer:
         """Calls `send`, with a channel and a timeout, until it returns. Raises the last error if it may not be tried again."""
-        with self._lock:
+        with self._lock.get():
             self._retries_saved = min(self._retries_saved + limits.RETRIES_PER_CALL, limits.RETRIES_SAVED_MAX)
-        attempts = itertools.count(1)
+        channels, attempts = self._channels.get(), itertools.count(1)
         while True:
             attempt = next(attempts)
             has_untried = attempt < len(self._gateways)
             self._wait_out_overload(call)
-            gateway, channel = self._current()
-            try:
-                return send(channel, _timeout(call, has_untried))
-            except grpc.RpcError as error:
-                failure = judge(error, gateway)
-            except ValueError:
-                if channel is self._channel:
-                    raise
-                # Another thread has closed the channel, and gRPC refused to start the call.
-                continue
+            with channels.current() as link:
+                try:
+                    return send(link.channel, _timeout(call, has_untried))
+                except grpc.RpcError as error:
+                    failure = judge(error, link.gateway)
+                if failure.unreachable and channels.leave(link):
+                    _log.info("leaving the gateway: %s", failure.error)
             call.maybe_done |= failure.maybe_done
-            self._note(failure, channel)
+            self._note_overload(failure)
             moves_on = failure.unreachable and has_untried
             pause = 0.0 if moves_on else _pause(attempt, failure.retry_after)
             # These attempts add nothing to the load of a cluster.
@@ -97,18 +83,8 @@ class Connection:
             time.sleep(pause)
 
     def close(self) -> None:
-        """Closes the channel. A later call opens a new one."""
-        with self._lock:
-            channel, self._channel = self._channel, None
-        if channel is not None:
-            channel.close()
-
-    def _current(self) -> tuple[str, grpc.Channel]:
-        with self._lock:
-            gateway = self._gateways[self._in_use]
-            if self._channel is None:
-                self._channel = grpc.secure_channel(f"dns:///{gateway}", self._credentials, _OPTIONS)
-            return gateway, self._channel
+        """Closes the channel, once the calls that use it have ended. A later call opens a new one."""
+        self._channels.get().close()
 
     def _wait_out_overload(self, call: Call) -> None:
         while (wait := self._overloaded_until - time.monotonic()) > 0:
@@ -118,20 +94,13 @@ class Connection:
         if call.seconds_left() <= 0:
             raise UnavailableError("no answer before the deadline")
 
-    def _note(self, failure: Failure, channel: grpc.Channel) -> None:
-        with self._lock:
-            if failure.error.reason == "OVERLOADED":
+    def _note_overload(self, failure: Failure) -> None:
+        if failure.error.reason == "OVERLOADED":
+            with self._lock.get():
                 self._overloaded_until = max(self._overloaded_until, time.monotonic() + failure.retry_after)
-            # Another thread may have left this gateway already.
-            if not failure.unreachable or channel is not self._channel:
-                return
-            self._channel = None
-            self._in_use = (self._in_use + 1) % len(self._gateways)
-        _log.info("leaving the gateway: %s", failure.error)
-        channel.close()
 
     def _pay_for_retry(self) -> bool:
-        with self._lock:
+        with self._lock.get():
             can_pay = self._retries_saved >= 1
             if can_pay:
                 self._retries_saved -= 1

@@ -5,7 +5,11 @@ from uuid import UUID
 
 
 class QuorateError(Exception):
-    """The base of all errors of this package."""
+    """The base of all errors of this package. They can be pickled, so a worker process can pass them to its parent."""
+
+    def __reduce__(self) -> tuple[object, ...]:
+        # The default would call `__init__` with the message alone.
+        return _without_init, (type(self), self.args), vars(self)
 
 
 class ContextError(QuorateError):
@@ -59,3 +63,7 @@ class OutcomeUnknownError(QuorateError):
         super().__init__(f"it is unknown whether {request_id} was recorded: {cause}")
         self.request_id = request_id
         self.cause = cause
+
+
+def _without_init(kind: type[QuorateError], arguments: tuple[object, ...]) -> QuorateError:
+    return kind.__new__(kind, *arguments)

@@ -15,6 +15,7 @@ class History:
         self._terminal = terminal
         self._journal = journal
         self._memory = memory
+        self._noted = ""
 
     def watch(self, timeout: float | None = None) -> None:
         """Asks a gateway, if the journal has anything that could be lost. Raises the errors of a call."""
@@ -28,7 +29,12 @@ class History:
     def note(self) -> bool:
         """Stores the history of the last login, and returns whether it has changed."""
         history_id = self._terminal.history_id
-        return bool(history_id) and self._journal.note_history(history_id)
+        # Another process may have stored a later history since this one was noted.
+        if history_id in ("", self._noted):
+            return False
+        has_changed = self._journal.note_history(history_id)
+        self._noted = history_id
+        return has_changed
 
     def expire(self) -> None:
         """Goes by this machine's clock only as far as a clock of the cluster agrees: a removed slip cannot be sent again."""

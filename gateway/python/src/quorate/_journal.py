@@ -1,28 +1,23 @@
 """The journal: slips, undos, settlements and what a terminal must remember for an outage, in an SQLite database.
 
-Invariants: a change is on disk when its method returns; one `Journal` at a time has the file open; it holds no readable ID; a
+Invariants: a change is on disk when its method returns; nothing of it is cached; it holds no readable ID; a
 slip or an undo that waits for its first outcome is never removed, except a slip that is undone before it can have reached the
 ledger; a slip that is undone is not uploaded again, and its undo is kept for as long as the slip; a settlement changes a
 slip only before its first upload.
 """
 
-import os
 import sqlite3
-import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from itertools import islice
 from pathlib import Path
 from uuid import UUID
 
-from google.protobuf.message import DecodeError
-
 from quorate import _limits as limits
 from quorate import _settlements as settlements
-from quorate._errors import JournalError
-from quorate._journal_format import APPLICATION_ID, FORMAT, convert
+from quorate._database import Database
 from quorate._settlements import SettlementEntry
 from quorate.v1 import slips_pb2 as slips
 from quorate.v1.ration_pb2 import VOID_REFUSAL_ALREADY_VOIDED, SettleRequest, SettleResponse, VoidRequest, VoidResponse
@@ -88,24 +83,19 @@ class UndoEntry:
 
 
 class Journal:
-    """An open journal. Threads may share it. Every method can raise `JournalError`."""
+    """An open journal. Threads and processes may share its file. Every method can raise `JournalError`."""
 
     def __init__(self, path: Path) -> None:
-        self._path = path
-        self._lock = threading.Lock()
-        self.generation = 0
+        self._database = Database(path)
+
+    def atomically(self) -> AbstractContextManager[object]:
+        """Makes one transaction of the calls in a block. It excludes all threads and processes, so call no gateway in it."""
+        return self._database.writing()
+
+    @property
+    def generation(self) -> int:
         """Rises when everything must be sent again. The cluster may have lost what it has answered in an earlier one."""
-        with self._errors():
-            path.parent.mkdir(parents=True, exist_ok=True)
-            # SQLite would make the file readable for everybody.
-            with suppress(FileExistsError):
-                os.close(os.open(path, os.O_CREAT | os.O_EXCL, 0o600))
-            self._database = sqlite3.connect(path, timeout=0, check_same_thread=False)
-            try:
-                self._prepare()
-            except BaseException:
-                self._database.close()
-                raise
+        return int(self.fact("generation") or 0)
 
     def add_slip(
         self, slip: slips.Slip, sign: Callable[[slips.Slip], None], *, maybe_recorded: bool, is_open: bool = False
@@ -114,26 +104,26 @@ class Journal:
 
         `maybe_recorded`: the sale was tried online. `is_open`: it is not known yet how much is handed over.
         """
-        with self._transaction() as database:
+        with self._database.writing() as database:
             _add_slip(database, slip, sign, maybe_recorded=maybe_recorded, open_since=int(time.time()) if is_open else None)
 
     def replace_slip(self, slip: slips.Slip) -> None:
         """Replaces a waiting slip with a corrected one."""
-        with self._transaction() as database:
+        with self._database.writing() as database:
             update = "UPDATE slips SET slip = ?, sold_at = ?, answer = NULL WHERE request_id = ? AND waiting"
             database.execute(update, (slip.SerializeToString(), slip.sold_at.seconds, slip.request_id))
 
     def slip(self, request_id: UUID) -> SlipEntry | None:
-        with self._transaction() as database:
+        with self._database.reading() as database:
             return next(_slips(database, "request_id = ?", str(request_id)), None)
 
     def all_slips(self) -> list[SlipEntry]:
-        with self._transaction() as database:
+        with self._database.reading() as database:
             return list(_slips(database, "1"))
 
     def start_upload(self, after_sequence: int) -> list[SlipEntry]:
         """The next waiting slips, without those that are still open. From now on, they may have been recorded."""
-        with self._transaction() as database:
+        with self._database.writing() as database:
             condition = "waiting AND sequence > ? AND (open_since IS NULL OR abs(? - open_since) >= ?)"
             due = _slips(database, condition, after_sequence, time.time(), limits.SLIP_OPEN_SECONDS)
             batch = list(islice(due, limits.HAND_IN_BATCH))
@@ -143,25 +133,25 @@ class Journal:
 
     def settle_slips(self, answers: Iterable[slips.UploadSlipsResponse], generation: int) -> None:
         """Stores the answers to an upload that began in this `generation`."""
-        with self._transaction() as database:
+        with self._database.writing() as database:
             for answer in answers if generation == self.generation else ():
                 _settle_slip(database, answer)
 
     def add_undo(self, request: VoidRequest) -> None:
         """Stores the intent to undo a sale. A slip that cannot have reached the ledger is withdrawn at once."""
-        with self._transaction() as database:
+        with self._database.writing() as database:
             _add_undo(database, request)
 
     def undo(self, sale_id: UUID) -> UndoEntry | None:
-        with self._transaction() as database:
+        with self._database.reading() as database:
             return next(_undos(database, "sale_id = ?", str(sale_id)), None)
 
     def all_undos(self, *, only_waiting: bool = False) -> list[UndoEntry]:
-        with self._transaction() as database:
+        with self._database.reading() as database:
             return list(_undos(database, "waiting" if only_waiting else "1"))
 
     def settle_undo(self, sale_id: UUID, answer: VoidResponse | None, generation: int) -> None:
-        with self._transaction() as database:
+        with self._database.writing() as database:
             if generation != self.generation:
                 return
             stored = None if answer is None else answer.SerializeToString()
@@ -170,7 +160,7 @@ class Journal:
     def add_settlement(self, request: SettleRequest, now: float, instead: slips.Slip | VoidRequest | None) -> None:
         """Stores a settlement. If the sale's slip is still open, `instead` takes its place: the changed slip, or its undo."""
         sale_id = request.sale_request_id
-        with self._transaction() as database:
+        with self._database.writing() as database:
             close = "UPDATE slips SET open_since = NULL WHERE request_id = ? AND open_since IS NOT NULL"
             on_slip = instead is not None and database.execute(close, (sale_id,)).rowcount > 0
             if on_slip and isinstance(instead, slips.Slip):
@@ -180,15 +170,15 @@ class Journal:
             settlements.store(database, request, now, on_slip=on_slip)
 
     def settlement(self, sale_id: UUID) -> SettlementEntry | None:
-        with self._transaction() as database:
+        with self._database.reading() as database:
             return next(settlements.select(database, "sale_id = ?", str(sale_id)), None)
 
     def all_settlements(self, *, only_waiting: bool = False) -> list[SettlementEntry]:
-        with self._transaction() as database:
+        with self._database.reading() as database:
             return list(settlements.select(database, "waiting" if only_waiting else "1"))
 
     def finish_settlement(self, entry: SettlementEntry, answer: SettleResponse | None, generation: int) -> None:
-        with self._transaction() as database:
+        with self._database.writing() as database:
             if generation == self.generation:
                 settlements.finish(database, entry, answer, on_slip=False)
 
@@ -196,39 +186,39 @@ class Journal:
         self, entry: SettlementEntry, answer: SettleResponse, slip: slips.Slip, sign: Callable[[slips.Slip], None]
     ) -> None:
         """Ends a refused settlement, and adds the slip that takes its place."""
-        with self._transaction() as database:
+        with self._database.writing() as database:
             if settlements.finish(database, entry, answer, on_slip=True):
                 _add_slip(database, slip, sign, maybe_recorded=True, open_since=None)
 
     def waiting(self) -> int:
         """The number of slips, undos and settlements that wait."""
-        with self._transaction() as database:
+        with self._database.reading() as database:
             return sum(database.execute(f"SELECT count(*) FROM {it} WHERE waiting").fetchone()[0] for it in _TABLES)
 
     def is_empty(self) -> bool:
         """Whether it has no slip, undo or settlement."""
-        with self._transaction() as database:
+        with self._database.reading() as database:
             return not any(database.execute(f"SELECT 1 FROM {it} LIMIT 1").fetchone() for it in _TABLES)
 
     def note_history(self, history_id: str) -> bool:
         """Stores the cluster's history, and returns whether it is another one. Then what was finished waits again."""
-        with self._transaction() as database:
-            if database.execute("SELECT value FROM facts WHERE name = 'history'").fetchone() == (history_id.encode(),):
+        with self._database.writing() as database:
+            if self.fact("history") == history_id.encode():
                 return False
-            database.execute("INSERT OR REPLACE INTO facts VALUES ('history', ?)", (history_id.encode(),))
+            self.keep_fact("history", history_id.encode())
             self._resend(database)
             return True
 
     def resend_all(self) -> None:
         """Lets what was finished wait again, as if the cluster's history had changed."""
-        with self._transaction() as database:
+        with self._database.writing() as database:
             self._resend(database)
 
     def drop_finished(self, now: float | None) -> None:
         """Removes what has had its outcome, if it is too old at `now`, or there is too much. `None`: the time is not certain."""
         values = {"kept": limits.FINISHED_KEPT, "now": now, "seconds": limits.FINISHED_KEPT_SECONDS}
         surplus = "rowid IN (SELECT rowid FROM {} ORDER BY rowid DESC LIMIT -1 OFFSET :kept)"
-        with self._transaction() as database:
+        with self._database.writing() as database:
             if now is not None:
                 database.execute("UPDATE undos SET kept_since = :now WHERE kept_since IS NULL", values)
             database.execute(
@@ -248,21 +238,22 @@ class Journal:
                 values,
             )
 
-    def facts(self) -> dict[str, bytes]:
-        with self._transaction() as database:
-            return dict(database.execute("SELECT name, value FROM facts"))
+    def fact(self, name: str) -> bytes:
+        """Empty if it is not stored."""
+        with self._database.reading() as database:
+            row = database.execute("SELECT value FROM facts WHERE name = ?", (name,)).fetchone()
+            return bytes(row[0]) if row else b""
 
     def keep_fact(self, name: str, value: bytes) -> None:
-        with self._transaction() as database:
+        with self._database.writing() as database:
             database.execute("INSERT OR REPLACE INTO facts VALUES (?, ?)", (name, value))
 
     def close(self) -> None:
-        with self._lock:
-            self._database.close()
+        self._database.close()
 
     def _resend(self, database: sqlite3.Connection) -> None:
         """Of a sale that was undone, only the void is sent again, so that it cannot come back."""
-        self.generation += 1
+        self.keep_fact("generation", str(self.generation + 1).encode())
         settlements.resend(database)
         recorded = {it.request_id for it in _slips(database, "NOT waiting") if it.recorded}
         for undo in list(_undos(database, "1")):
@@ -274,46 +265,6 @@ class Journal:
             recorded.discard(undo.sale_id)
         update = "UPDATE slips SET first_answer = answer, answer = NULL, waiting = 1, recovered = 0 WHERE request_id = ?"
         database.executemany(update, [(str(it),) for it in recorded])
-
-    def _prepare(self) -> None:
-        # The lock stays until the connection or its process ends. Every commit waits for fsync, also that of the directory.
-        self._database.executescript(
-            "PRAGMA locking_mode = EXCLUSIVE; PRAGMA synchronous = EXTRA; PRAGMA fullfsync = ON; BEGIN EXCLUSIVE; COMMIT;"
-        )
-        # Neither the database nor its rollback file keeps the encrypted ID of a slip that was removed.
-        self._database.executescript("PRAGMA secure_delete = ON; PRAGMA journal_size_limit = 0;")
-        application, version, tables, health = (
-            self._database.execute(query).fetchone()[0]
-            for query in (
-                "PRAGMA application_id",
-                "PRAGMA user_version",
-                "SELECT count(*) FROM sqlite_master",
-                "PRAGMA quick_check",
-            )
-        )
-        if (application, tables) == (0, 0):
-            version = 0
-        elif application != APPLICATION_ID:
-            raise JournalError(f"{self._path}: this is not a journal of slips")
-        elif not 1 <= version <= FORMAT:
-            raise JournalError(f"{self._path}: it has format {version}, which needs a later release of this package")
-        elif health != "ok":
-            raise JournalError(f"{self._path}: it is damaged, and may hold sales; keep it: {health}")
-        convert(self._database, version)
-
-    @contextmanager
-    def _transaction(self) -> Iterator[sqlite3.Connection]:
-        """Commits at the end of the block, and returns only after fsync."""
-        with self._lock, self._errors(), self._database:
-            yield self._database
-
-    @contextmanager
-    def _errors(self) -> Iterator[None]:
-        try:
-            yield
-        except (sqlite3.Error, OSError, DecodeError) as error:
-            is_in_use = getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_BUSY
-            raise JournalError(f"{self._path}: {'another point of sale has it open' if is_in_use else error}") from error
 
 
 def _add_slip(

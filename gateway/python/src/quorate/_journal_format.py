@@ -58,7 +58,9 @@ FORMAT = len(_STEPS)
 
 
 def convert(database: sqlite3.Connection, present: int) -> None:
-    """Brings a journal from its present format, or from 0 if it is empty, to `FORMAT`, in one transaction."""
+    """Brings a journal from its present format, or from 0 if it is empty, to `FORMAT`, inside the caller's transaction."""
     if present < FORMAT:
         database.create_function("sold_at_of", 1, lambda slip: Slip.FromString(slip).sold_at.seconds)
-        database.executescript(f"BEGIN; {''.join(_STEPS[present:])} PRAGMA user_version = {FORMAT}; COMMIT;")
+        # `executescript` would commit first, and let another process convert it too.
+        for statement in f"{''.join(_STEPS[present:])} PRAGMA user_version = {FORMAT}".split(";"):
+            database.execute(statement)

@@ -37,6 +37,8 @@ RULES_PAUSE_SECONDS = 60.0
 
 # The slip of a sale with `or_less` waits this long for what was handed over. No tank takes longer to fill.
 SLIP_OPEN_SECONDS = 3600.0
+# The longest wait for another thread or process that writes the journal. A transaction takes a few writes to the disk.
+JOURNAL_SECONDS = 10.0
 # Slips in one stream. A crash causes at most this many repetitions.
 HAND_IN_BATCH = 100
 # The time that each slip adds to a call: enough for a slow mobile link.

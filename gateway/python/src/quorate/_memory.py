@@ -19,26 +19,31 @@ _log = logging.getLogger("quorate")
 
 
 class Memory:
-    """The facts of a journal, with their types."""
+    """The facts of a journal, with their types. They are read each time, because other processes write them too."""
 
     def __init__(self, journal: Journal) -> None:
         self._journal = journal
-        self._facts = journal.facts()
+        # The last value of each fact, for the time in which the journal fails.
+        self._known: dict[str, bytes] = {}
+        self._unsaved: set[str] = set()
+        self._noted_login: OpenSessionResponse | None = None
 
     @property
     def login(self) -> OpenSessionResponse | None:
         """The programs and the public keys of the last login."""
-        stored = self._facts.get("login")
+        stored = self._get("login")
         return OpenSessionResponse.FromString(stored) if stored else None
 
     def note_login(self, login: OpenSessionResponse | None) -> None:
-        if login is not None:
+        """Stores each login once: another process may have stored a later one since."""
+        if login is not None and login is not self._noted_login:
+            self._noted_login = login
             kept = OpenSessionResponse(programs=login.programs, sealing_key=login.sealing_key, card_keys=login.card_keys)
             self._keep("login", kept.SerializeToString(deterministic=True))
 
     @property
     def clock(self) -> KnownClock | None:
-        stored = self._facts.get("clock")
+        stored = self._get("clock")
         return KnownClock(**json.loads(stored)) if stored else None
 
     def now(self) -> float:
@@ -55,7 +60,7 @@ class Memory:
             self._keep("clock", json.dumps(asdict(clock)).encode())
 
     def rule(self, program: str, at: float) -> RulePeriod | None:
-        periods = GetRulesResponse.FromString(self._facts.get(f"rules/{program}", b"")).periods
+        periods = GetRulesResponse.FromString(self._get(f"rules/{program}")).periods
         return next((it for it in periods if it.start.ToMilliseconds() <= at * 1000 < it.end.ToMilliseconds()), None)
 
     def note_rules(self, program: str, rules: GetRulesResponse) -> None:
@@ -65,16 +70,26 @@ class Memory:
     @property
     def ban(self) -> str:
         """The reason for which the gateways do not let this device sell; empty if they do."""
-        return self._facts.get("ban", b"").decode()
+        return self._get("ban").decode()
 
     def note_ban(self, reason: str) -> None:
         self._keep("ban", reason.encode())
 
+    def _get(self, name: str) -> bytes:
+        if name not in self._unsaved:
+            try:
+                self._known[name] = self._journal.fact(name)
+            except JournalError as error:
+                _log.warning("cannot read `%s`: %s", name, error)
+        return self._known.get(name, b"")
+
     def _keep(self, name: str, value: bytes) -> None:
-        if self._facts.get(name, b"") == value:
+        if self._get(name) == value and name not in self._unsaved:
             return
-        self._facts[name] = value
+        self._known[name] = value
         try:
             self._journal.keep_fact(name, value)
+            self._unsaved.discard(name)
         except JournalError as error:
+            self._unsaved.add(name)
             _log.warning("cannot store `%s` for the next outage: %s", name, error)

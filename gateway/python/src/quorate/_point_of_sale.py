@@ -1,11 +1,11 @@
 """Selling: online if a gateway answers, and on paper if none does.
 
 Invariants: a sale has one request id, also on its slip; a request that a gateway has refused is never sold on paper; if the
-goods are not handed over although the sale may have been recorded, an undo is stored.
+goods are not handed over although the sale may have been recorded, an undo is stored; what is decided from the journal is stored
+in the same transaction, and no gateway is called during one.
 """
 
 import logging
-import threading
 import time
 from collections.abc import Callable
 from dataclasses import replace
@@ -41,10 +41,7 @@ _log = logging.getLogger("quorate")
 
 
 class PointOfSale:
-    """A terminal with a journal of slips. It serves one customer at a time; another thread may call `hand_in` meanwhile.
-
-    It raises `JournalError` if another point of sale has the journal open.
-    """
+    """A terminal with a journal of slips. Threads and forks may share it, and processes may open the same journal."""
 
     def __init__(self, terminal: Terminal) -> None:
         self.terminal = terminal
@@ -54,7 +51,6 @@ class PointOfSale:
         self._availability = Availability(self._memory)
         self._history = History(terminal, self._journal, self._memory)
         self._ids = IdReader(self._context, lambda: self._memory.login, self._log_in)
-        self._counter = threading.Lock()
         self._rules_due_at: dict[str, float] = {}
 
     @classmethod
@@ -85,10 +81,8 @@ class PointOfSale:
         """Whether the person may buy this now. Without a gateway, the stored rule decides, and there is no `verdict`."""
         order = Order.of(self._ids, citizen, quantity, program, product, proxy, or_less, exception)
         ask = _asking(self.terminal.check, order)
-        with self._counter:
-            if (decision := self._online(ask, order.program)) is not None:
-                return decision
-            return self._decide_offline(order)
+        decision = self._online(ask, order.program)
+        return self._decide_offline(order) if decision is None else decision
 
     def sell(
         self,
@@ -114,15 +108,14 @@ class PointOfSale:
         request_id = None if request_id is None else _request_id(request_id)
         sale_id = request_id or uuid4()
         ask = partial(_asking(self.terminal.sell, order), request_id=sale_id)
-        with self._counter:
-            if request_id and (earlier := self._earlier_sale(order, request_id)) is not None:
-                return earlier
-            try:
-                sale = self._online(ask, order.program)
-            except OutcomeUnknownError as unknown:
-                return self._resolve(order, unknown)
-            # The caller's id may have reached the ledger before a crash.
-            return self._sell_on_paper(order, sale_id, maybe_recorded=request_id is not None) if sale is None else sale
+        if request_id and (earlier := self._earlier_sale(order, request_id)) is not None:
+            return earlier
+        try:
+            sale = self._online(ask, order.program)
+        except OutcomeUnknownError as unknown:
+            return self._resolve(order, unknown)
+        # The caller's id may have reached the ledger before a crash.
+        return self._sell_on_paper(order, sale_id, maybe_recorded=request_id is not None) if sale is None else sale
 
     def settle(
         self,
@@ -138,7 +131,8 @@ class PointOfSale:
         It is stored first, so the call may be repeated after a crash. If the result is `waiting`, `hand_in` completes it.
         """
         sale_id, lines = _request_id(sale_id), lines_of(quantity, product, may_be_zero=True)
-        with self._counter:
+        citizen = self._read_buyer(sale_id, citizen, program)
+        with self._journal.atomically():
             earlier = self._journal.settlement(sale_id)
             if earlier is None or earlier.failed:
                 self._store_settlement(sale_id, citizen, lines, program)
@@ -156,7 +150,8 @@ class PointOfSale:
         The decision is stored first. If the result is `waiting`, `hand_in` completes it.
         """
         sale_id = _request_id(sale_id)
-        with self._counter:
+        citizen = self._read_buyer(sale_id, citizen, program)
+        with self._journal.atomically():
             undo = self._journal.undo(sale_id)
             if undo is None or not (undo.waiting or undo.undone):
                 self._store_undo(sale_id, *self._buyer_of(sale_id, citizen, program))
@@ -206,15 +201,16 @@ class PointOfSale:
 
     def correct_time(self, sale_id: UUID, sold_at: datetime) -> None:
         """Gives a waiting slip its true time, if it was written with a wrong clock. `sold_at` needs a time zone."""
-        entry = self._journal.slip(sale_id)
-        if entry is None or not entry.waiting or entry.resending:
-            raise RefusedError("no slip with this request id waits", "INVALID_REQUEST_ID")
         if sold_at.utcoffset() is None:
             raise RefusedError("the time needs a time zone", "INVALID_FIELD", "sold_at")
-        entry.slip.sold_at.FromDatetime(sold_at)
-        entry.slip.ClearField("answered_at")
-        sign_slip(self._context.key, entry.slip)
-        self._journal.replace_slip(entry.slip)
+        with self._journal.atomically():
+            entry = self._journal.slip(sale_id)
+            if entry is None or not entry.waiting or entry.resending:
+                raise RefusedError("no slip with this request id waits", "INVALID_REQUEST_ID")
+            entry.slip.sold_at.FromDatetime(sold_at)
+            entry.slip.ClearField("answered_at")
+            sign_slip(self._context.key, entry.slip)
+            self._journal.replace_slip(entry.slip)
 
     def close(self) -> None:
         """Closes the connection and the journal. Waiting slips stay in it."""
@@ -322,6 +318,11 @@ class PointOfSale:
         return decide(order, self._memory.login, self._memory.rule(order.program, now))
 
     def _sell_on_paper(self, order: Order, sale_id: UUID, *, maybe_recorded: bool) -> Sale:
+        with self._journal.atomically():
+            earlier = self._earlier_sale(order, sale_id)
+            return self._write_slip(order, sale_id, maybe_recorded=maybe_recorded) if earlier is None else earlier
+
+    def _write_slip(self, order: Order, sale_id: UUID, *, maybe_recorded: bool) -> Sale:
         sale = sale_of(self._decide_offline(order), sale_id)
         if not sale.granted:
             return sale
@@ -351,17 +352,19 @@ class PointOfSale:
             raise UnavailableError("this terminal has no sealing key yet: call `prepare` once, or set `terminal.sealing_key`")
         return seal(citizen, sale_id, key)
 
-    def _buyer_of(self, sale_id: UUID, citizen: NationalId | str | None, program: str | None) -> tuple[str, SealedCitizen]:
+    def _read_buyer(self, sale_id: UUID, citizen: NationalId | str | None, program: str | None) -> NationalId | None:
+        """Reading an ID may need a login, so it precedes the transaction."""
+        return None if citizen is None or self._journal.slip(sale_id) else self._ids.read(citizen, program)
+
+    def _buyer_of(self, sale_id: UUID, citizen: NationalId | None, program: str | None) -> tuple[str, SealedCitizen]:
         """The program and the buyer of a sale: from its slip, or else as they are given."""
         if (entry := self._journal.slip(sale_id)) is not None:
             return entry.slip.program, SealedCitizen(sealing_key_id=entry.slip.sealing_key_id, sealed=entry.slip.sealed_citizen)
         if citizen is None:
             raise RefusedError("this sale has no slip in the journal, so its buyer's ID is needed", "INVALID_FIELD", "citizen")
-        return program or self._context.program, self._seal(self._ids.read(citizen, program), sale_id)
+        return program or self._context.program, self._seal(citizen, sale_id)
 
-    def _store_settlement(
-        self, sale_id: UUID, citizen: NationalId | str | None, lines: tuple[Line, ...], program: str | None
-    ) -> None:
+    def _store_settlement(self, sale_id: UUID, citizen: NationalId | None, lines: tuple[Line, ...], program: str | None) -> None:
         program, sealed = self._buyer_of(sale_id, citizen, program)
         require_sellable(program, lines, self._memory.login, is_extended=True)
         instead: Slip | VoidRequest | None = None

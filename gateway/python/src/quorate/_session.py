@@ -16,6 +16,7 @@ from quorate import _limits as limits
 from quorate._connection import Answer, Call, Connection
 from quorate._context import Context
 from quorate._errors import RefusedError, UnavailableError
+from quorate._per_process import PerProcess
 from quorate._signing import sign_challenge
 from quorate.v1.ration_pb2 import GetChallengeRequest, GetChallengeResponse, OpenSessionRequest, OpenSessionResponse
 from quorate.v1.ration_pb2_grpc import SessionsStub
@@ -48,7 +49,7 @@ class Sessions:
         self._history_due_at = 0.0
         self._context = context
         self._session: _Session | None = None
-        self._login_lock = threading.Lock()
+        self._login_lock = PerProcess(threading.Lock)
 
     def call(self, call: Call, send: Callable[[grpc.Channel, float, Metadata], Answer], *, for_slips: bool = False) -> Answer:
         """As `Connection.call`. If a gateway refuses the session, logs in and repeats the call."""
@@ -107,12 +108,14 @@ class Sessions:
 
     @contextmanager
     def _only_login(self, deadline: float) -> Iterator[None]:
-        if not self._login_lock.acquire(timeout=max(deadline - time.monotonic(), 0)):
+        """A caller that needs a session waits for the login that is under way, but never beyond its own deadline."""
+        lock = self._login_lock.get()
+        if not lock.acquire(timeout=max(deadline - time.monotonic(), 0)):
             raise UnavailableError("no login before the deadline")
         try:
             yield
         finally:
-            self._login_lock.release()
+            lock.release()
 
     def _challenge(self, deadline: float) -> GetChallengeResponse:
         # Also if this fails: a gateway that is in trouble must not be asked after every sale.

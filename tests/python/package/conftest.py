@@ -1,8 +1,10 @@
 """Two scripted gateways, and terminals that call them."""
 
 from contextlib import contextmanager
+from dataclasses import replace
 
 import pytest
+from fuel import CARDS, FUEL, LIMITS, open_pump
 from scripted import CERTIFICATE, PORT_BASE, SEALING_KEY, Gateway
 
 import quorate
@@ -46,6 +48,22 @@ def terminal(context):
 def till(context):
     with quorate.PointOfSale.open(context, timeout=30) as till:
         yield till
+
+
+@pytest.fixture
+def fuel(context, gateways):
+    for gateway in gateways:
+        gateway.programs.append(FUEL)
+        gateway.card_keys = [bytes.fromhex(it) for it in CARDS["public_keys"]]
+        gateway.rule = {"limit": 60, "largest_sale": 100, "limits": [{"limit": it} for it in LIMITS]}
+    return replace(quorate.Context.load(context), program="fuel", id_scheme="PLATE")
+
+
+@pytest.fixture
+def pump(fuel):
+    with open_pump(fuel) as pump:
+        pump.prepare()
+        yield pump
 
 
 @pytest.fixture

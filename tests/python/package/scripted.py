@@ -145,6 +145,9 @@ class Gateway(ration_pb2_grpc.RationServicer, stock_pb2_grpc.StockServicer, slip
     def Settle(self, request, context):
         return self._answer("Settle", request, context, ration.SettleResponse(request_id=request.request_id, settled=True))
 
+    def ListSales(self, request, context):
+        return self._answer("ListSales", request, context, ration.ListSalesResponse())
+
     def GetRules(self, request, context):
         period = ration.RulePeriod(start=self._now(-3600), end=self._now(3600), **self.rule)
         return self._answer("GetRules", request, context, ration.GetRulesResponse(periods=[period], read_at=self._now()))

@@ -1,7 +1,7 @@
 """Context files and enrollment."""
 
 import pytest
-from scripted import error
+from scripted import CITIZEN, error
 
 import quorate
 
@@ -19,7 +19,7 @@ def test_a_context_may_be_saved_on_windows(context, encoding, monkeypatch):
     [
         ("[terminal]", "", r"no \[terminal\]"),
         ('site = "1"', "site = 1", "`terminal.site` must be a text"),
-        ('program = "mask"', "", "`program` is missing"),
+        ('device = "till-1"', "", "`terminal.device` is missing"),
         ("mask", "Mask", "`program` must be 1 to 32 lower-case"),
         ('"mask"', "mask", "line 3"),
         ("127.0.0.1", "https://127.0.0.1", "`gateways` must be a list"),
@@ -32,6 +32,24 @@ def test_a_mistake_is_named(context, old, new, message):
     context.write_text(context.read_text().replace(old, new))
     with pytest.raises(quorate.ContextError, match=message):
         quorate.Context.load(context)
+
+
+def test_without_a_program_the_default_is_used_also_in_an_outage(context, gateway, outage):
+    context.write_text(context.read_text().replace('program = "mask"', ""))
+    with outage(), quorate.PointOfSale.open(context) as till:
+        assert till.rule() is None
+        with pytest.raises(quorate.UnavailableError):
+            till.sell(CITIZEN)
+    with quorate.Terminal.open(context, timeout=30) as terminal:
+        assert terminal.sell(CITIZEN) and terminal.rules() and terminal.stock.receive(1) is not None
+    assert gateway.requests("GetRules")[0].program == gateway.requests("ReceiveStock")[0].product == "rice"
+    for _ in range(2):
+        with quorate.PointOfSale.open(context, timeout=30) as till:
+            assert till.sell(CITIZEN) and till.rule()
+        gateway.programs.reverse()
+    assert [it.program for it in gateway.requests("Record")] == ["rice", "rice", "mask"]
+    with outage(), quorate.PointOfSale.open(context) as till:
+        assert till.sell(CITIZEN).on_paper and till.slips()[0].slip.program == "mask"
 
 
 def test_a_key_that_others_can_read_is_refused(context):

@@ -1,76 +1,20 @@
 """Decimals, baskets, settlements, defined IDs and cards, against scripted gateways."""
 
 import decimal
-import json
 import sqlite3
 from contextlib import closing
-from dataclasses import replace
 from decimal import Decimal
 from uuid import uuid4
 
 import grpc
 import pytest
+from fuel import CAR, CARDS, CLASSLESS, FUEL, HOUSEHOLD, LIMITS, NO_LEADER, PLATE, UNKNOWN, open_pump, pairs, refusing
 from scripted import ROOT, bare, changed, error
 
 import quorate
 from quorate import Line
 from quorate import _limits as limits
 from quorate.v1 import stock_pb2 as stock
-
-CARDS = json.loads((ROOT / "proto/vectors/cards.json").read_text())
-# The last digit of the car's ID is 4, and that of the household's 0. The household has 999 members.
-CAR, HOUSEHOLD, CLASSLESS = (
-    next(it["text"] for it in CARDS["cases"] if it["class"] == name) for name in ("car", "household", "other")
-)
-PLATE = "zza-0004"
-UNKNOWN = error("OUTCOME_UNKNOWN", 99)
-NO_LEADER = error("SHARD_UNAVAILABLE", 99)
-FUEL = {
-    "id": "fuel",
-    "extended": True,
-    "products": [{"id": "petrol", "decimals": 3, "weight": "1"}, {"id": "can", "weight": "4.5"}],
-    "id_schemes": ["PLATE"],
-    "id_scheme_definitions": [{"name": "PLATE", "shapes": ["A{2,3}9{4}"]}],
-    "cards": "CARD_USE_OPTIONAL",
-    "exceptions": [{"ground": "ambulance", "lifts_limits": True}, {"ground": "torn-card"}],
-}
-LIMITS = [
-    {"amount": "15", "classes": ["car"]},
-    {"amount": "60", "classes": ["bus"]},
-    {"amount": "0.02", "classes": ["household"], "products": ["petrol"], "per_member": True},
-    {"sales": 2},
-]
-
-
-@pytest.fixture
-def fuel(context, gateways):
-    for gateway in gateways:
-        gateway.programs.append(FUEL)
-        gateway.card_keys = [bytes.fromhex(it) for it in CARDS["public_keys"]]
-        gateway.rule = {"limit": 60, "largest_sale": 100, "limits": [{"limit": it} for it in LIMITS]}
-    return replace(quorate.Context.load(context), program="fuel", id_scheme="PLATE")
-
-
-def open_pump(fuel):
-    return quorate.PointOfSale(quorate.Terminal(fuel, timeout=30))
-
-
-@pytest.fixture
-def pump(fuel):
-    with open_pump(fuel) as pump:
-        pump.prepare()
-        yield pump
-
-
-def refusing(refusal):
-    def refuse(_context, answer):
-        answer.settled, answer.refusal = False, f"SETTLE_REFUSAL_{refusal}"
-
-    return refuse
-
-
-def pairs(message):
-    return [(it.product, it.quantity) for it in message.lines]
 
 
 def test_only_decimals_and_baskets_are_sent_as_lines(pump, gateway):
@@ -118,6 +62,13 @@ def test_a_terminal_logs_in_for_the_definition_of_a_scheme(fuel, gateway):
         assert terminal.check(PLATE) and terminal.check(CAR.lower())
     assert [it.citizen.scheme for it in gateway.requests("Check")] == ["PLATE", "CARD"]
     assert len(gateway.requests("OpenSession")) == 1
+
+
+@pytest.mark.parametrize("kind", [quorate.Terminal, quorate.PointOfSale])
+def test_the_only_scheme_of_an_extended_program_need_not_be_named(context, fuel, gateway, kind):
+    with kind.open(context, timeout=30) as terminal:
+        assert terminal.check(PLATE, program="fuel")
+    assert gateway.requests("Check")[0].citizen.scheme == "PLATE"
 
 
 def test_stock_has_decimals(pump, gateway):
@@ -201,7 +152,7 @@ def test_a_settlement_survives_a_restart_and_keeps_its_request_id(fuel, gateway)
 
 @pytest.mark.parametrize("failure", [refusing("OTHER_PRODUCTS"), error("INVALID_QUANTITY")])
 def test_a_settlement_that_has_failed_can_be_corrected(pump, gateway, failure):
-    sale_id = pump.sell(PLATE, 40, or_less=True).request_id
+    sale_id = pump.terminal.sell(PLATE, 40, or_less=True).request_id
     gateway.script["Settle"] = [failure]
     assert pump.settle(sale_id, PLATE, 2, product="can").failed
     assert pump.settle(sale_id, PLATE, 2).settled
@@ -276,7 +227,9 @@ def test_a_journal_of_format_3_opens(fuel, gateway, monkeypatch):
             (False, False, True),
         ]
         assert pump.hand_in().waiting == 1
-        assert pump.settle(pump.slips()[1].request_id, None, 4).on_slip
+        (still_open,) = pump.open_sales()
+        assert (still_open.sale_id, still_open.lines[0].quantity) == (pump.slips()[1].request_id, 15)
+        assert pump.settle(still_open.sale_id, None, 4).on_slip
         assert pump.hand_in().waiting == 0
     assert [(it.quantity, pairs(it)) for it in gateway.requests("UploadSlips")] == [(8, [("", "7.5")]), (4, [])]
     assert [pairs(it) for it in gateway.requests("Settle")] == [[("", "11.25")]]

@@ -214,6 +214,7 @@ def test_the_clerk_can_override_the_stored_rule(till, gateway):
 
 
 def test_a_gateway_without_rules_leaves_the_decision_to_the_clerk(till, gateway):
+    till.prepare()
     gateway.script["GetRules"] = [bare(grpc.StatusCode.UNIMPLEMENTED)] * 2
     till.prepare()
     assert till.rule() is None

@@ -18,7 +18,9 @@ from quorate._errors import (
 from quorate._hand_in import HandInReport
 from quorate._journal import SlipEntry, UndoEntry
 from quorate._national_id import NationalId
+from quorate._open_sales import OpenSale
 from quorate._point_of_sale import PointOfSale
+from quorate._problems import Problem
 from quorate._quantity import Line
 from quorate._sale import Decision, Proxy, Sale, Standing
 from quorate._settlements import SettlementEntry
@@ -35,8 +37,10 @@ __all__ = [
     "JournalError",
     "Line",
     "NationalId",
+    "OpenSale",
     "OutcomeUnknownError",
     "PointOfSale",
+    "Problem",
     "Proxy",
     "QuorateError",
     "RefusedError",

@@ -24,7 +24,7 @@ Written = TypeVar("Written", bound=_HasRequestId)
 class Caller:
     """`method` picks a method of a stub, for the channel of each attempt."""
 
-    def __init__(self, sessions: Sessions, timeout: float) -> None:
+    def __init__(self, sessions: Sessions, timeout: Callable[[], float]) -> None:
         self.sessions = sessions
         self.timeout = timeout
 
@@ -36,7 +36,7 @@ class Caller:
     ) -> Answer:
         """Raises `RefusedError` or `UnavailableError`."""
         return self.sessions.call(
-            call or Call.within(self.timeout),
+            call or Call.within(self.timeout()),
             lambda channel, timeout, metadata: method(channel)(request, timeout=timeout, metadata=metadata),
         )
 
@@ -47,7 +47,7 @@ class Caller:
         timeout: float | None = None,
     ) -> Written:
         """As `read`, but raises `OutcomeUnknownError` if any attempt may have been recorded."""
-        call, request_id = Call.within(timeout or self.timeout), UUID(request.request_id)
+        call, request_id = Call.within(timeout or self.timeout()), UUID(request.request_id)
         try:
             answer = self.read(method, request, call)
         except (RefusedError, UnavailableError) as error:

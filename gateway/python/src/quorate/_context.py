@@ -32,8 +32,8 @@ class Context:
     """`host:port` of each gateway. The first is used until it fails."""
     ca: bytes = field(repr=False)
     """The authorities of the gateways' certificates, as PEM."""
-    program: str
-    """The program of calls that name none."""
+    program: str = ""
+    """The program of calls that name none. Empty: the cluster's default program."""
     site: str
     """The code of the terminal's site."""
     device: str
@@ -43,7 +43,7 @@ class Context:
     journal: Path
     """The database in which a `PointOfSale` keeps its slips."""
     id_scheme: str = KR_RRN
-    """The scheme of IDs that are given as text."""
+    """The scheme of IDs that are given as text, unless an extended program has only one."""
     sealing_key: bytes | None = field(default=None, repr=False)
     """The gateways' public key for slips. A terminal that was never online needs it to sell on paper."""
 
@@ -74,14 +74,15 @@ class Context:
                 )
             return value
 
-        if not re.fullmatch(NAME_PATTERN, text("program")):
+        program = "" if values.get("program", "") == "" else text("program")
+        if program and not re.fullmatch(NAME_PATTERN, program):
             raise ContextError(f"{file}: `program` must be 1 to 32 lower-case letters, digits and hyphens")
         key = file.parent / text("terminal.key")
         journal = file.parent / text("terminal.journal", str(key.parent / "slips.journal"))
         return cls(
             gateways=gateway_addresses(values.get("gateways"), f"{file}: `gateways`"),
             ca=read_authorities(file.parent / text("ca")),
-            program=text("program"),
+            program=program,
             site=text("terminal.site"),
             device=text("terminal.device"),
             key=Ed25519PrivateKey.from_private_bytes(read_secret_key(key)),

@@ -65,7 +65,7 @@ def enroll(
             Call.within(timeout), lambda channel, seconds: SessionsStub(channel).EnrollWithCode(request, timeout=seconds)
         )
     site, device = enrolled.site_code, enrolled.device_id
-    context = Context(gateways=addresses, ca=authorities, program="", site=site, device=device, key=key, journal=folder)
+    context = Context(gateways=addresses, ca=authorities, site=site, device=device, key=key, journal=folder)
     with Terminal(context, timeout=timeout) as terminal:
         login = terminal.log_in()
     chosen = next((it for it in login.programs if program in (None, it.id)), None)

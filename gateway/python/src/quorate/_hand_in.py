@@ -1,10 +1,11 @@
 """Sends what waits in a journal.
 
 Invariants: a slip is uploaded as it was stored; one that is not accepted blocks no other; a slip is always recorded, even after
-its void, so an undo or a settlement is sent only when its slip has a final outcome.
+its void, so an undo or a settlement is sent only when no upload of its slip can be recorded after it.
 """
 
 import logging
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
 from uuid import UUID
@@ -17,8 +18,20 @@ from quorate._settlements import SettlementEntry
 from quorate._signing import sign_slip
 from quorate._slip import write_lines
 from quorate._terminal import Terminal
-from quorate.v1.ration_pb2 import SETTLE_REFUSAL_MORE_THAN_SOLD, VOID_REFUSAL_SALE_NOT_FOUND
-from quorate.v1.slips_pb2 import SLIP_OUTCOME_AWAITS_CONFIRMATION, Slip, UploadSlipsResponse
+from quorate.v1 import ration_pb2 as ration
+from quorate.v1 import slips_pb2 as slips
+from quorate.v1.slips_pb2 import UploadSlipsResponse
+
+_SLIP_OVERCOMES = {ration.SETTLE_REFUSAL_MORE_THAN_SOLD, ration.SETTLE_REFUSAL_TOO_LATE}
+# Every gateway rejects such a slip, so no earlier upload has recorded it.
+_WRONG_CONTENT = {
+    slips.SLIP_REJECTION_TOO_OLD,
+    slips.SLIP_REJECTION_IN_THE_FUTURE,
+    slips.SLIP_REJECTION_CLOCK_BEHIND,
+    slips.SLIP_REJECTION_INVALID_ID,
+    slips.SLIP_REJECTION_UNKNOWN_PROGRAM,
+    slips.SLIP_REJECTION_UNKNOWN_PRODUCT,
+}
 
 _log = logging.getLogger("quorate")
 
@@ -41,104 +54,153 @@ class HandInReport:
     """Why some of them have no answer."""
 
 
-def hand_in(terminal: Terminal, journal: Journal, history: History) -> HandInReport:
-    """Sends each waiting slip, settlement and undo once, and what the cluster may have lost."""
-    report = HandInReport()
-    try:
-        _watch(history, journal)
-        _send_all(terminal, journal, report)
-        # A session that was refused meanwhile is the first sign of a restore.
-        if history.note():
-            _send_all(terminal, journal, report)
-        history.expire()
-    except QuorateError as error:
-        report.error = error
-    report.waiting = journal.waiting()
-    return report
+class Round:
+    """One attempt at what waits: of all sales, or `only` of one."""
 
+    def __init__(self, terminal: Terminal, journal: Journal, history: History, only: UUID | None = None) -> None:
+        self._terminal = terminal
+        self._journal = journal
+        self._history = history
+        self._only = only
+        self._report = HandInReport()
 
-def _watch(history: History, journal: Journal) -> None:
-    """Learns the history before anything is settled under it. If nothing waits, an outage is no error."""
-    try:
-        history.watch()
-    except (RefusedError, UnavailableError) as error:
-        if journal.waiting():
-            raise
-        _log.warning("cannot tell whether the cluster still has the finished slips: %s", error)
-
-
-def _send_all(terminal: Terminal, journal: Journal, report: HandInReport) -> None:
-    last_sequence = _upload_slips(terminal, journal, report, 0)
-    generation = journal.generation
-    for settlement in journal.all_settlements(only_waiting=True):
+    def run(self) -> HandInReport:
+        """Sends each waiting slip, settlement and undo once, and what the cluster may have lost."""
         try:
-            _send_settlement(terminal, journal, settlement, generation)
-        except RefusedError as error:
-            report.error = error
-            if error.reason == "INVALID_QUANTITY" or error.field in ("lines", "product"):
-                journal.finish_settlement(settlement, None, generation)
-        if (finished := journal.settlement(settlement.sale_id)) and not finished.waiting:
-            report.settlements.append(finished)
-    if any(it.on_slip for it in report.settlements):
-        _upload_slips(terminal, journal, report, last_sequence)
-    for undo in journal.all_undos(only_waiting=True):
+            self._watch()
+            self._send_all()
+            # A session that was refused meanwhile is the first sign of a restore.
+            if self._history.note():
+                self._send_all()
+            self._history.expire()
+        except QuorateError as error:
+            self._report.error = error
+        self._report.waiting = self._journal.waiting()
+        return self._report
+
+    def _watch(self) -> None:
+        """Learns the history before anything is settled under it. If nothing waits, an outage is no error."""
         try:
-            _send_undo(terminal, journal, undo, generation)
-        except RefusedError as error:
-            report.error = error
-        if (ended := journal.undo(undo.sale_id)) and not ended.waiting:
-            report.undos.append(ended)
+            self._history.watch()
+        except (RefusedError, UnavailableError) as error:
+            if self._journal.waiting():
+                raise
+            _log.warning("cannot tell whether the cluster still has the finished slips: %s", error)
 
+    def _send_all(self) -> None:
+        journal, report = self._journal, self._report
+        last_sequence = self._upload_slips(0)
+        generation = journal.generation
+        for settlement in journal.all_settlements(only_waiting=True):
+            if self._only in (None, settlement.sale_id):
+                self._send_settlement(settlement, generation)
+                if (finished := journal.settlement(settlement.sale_id)) and not finished.waiting:
+                    report.settlements.append(finished)
+        if any(it.on_slip for it in report.settlements):
+            self._upload_slips(last_sequence)
+        for undo in journal.all_undos(only_waiting=True):
+            if self._only in (None, undo.sale_id):
+                self._send_undo(undo, generation)
+                if (ended := journal.undo(undo.sale_id)) and not ended.waiting:
+                    report.undos.append(ended)
 
-def _send_settlement(terminal: Terminal, journal: Journal, entry: SettlementEntry, generation: int) -> None:
-    """Settles the sale, unless its slip still waits. If a pump has handed over more than was granted, a slip says so."""
-    slip, request, lines = journal.slip(entry.sale_id), entry.request, from_messages(entry.request.lines)
-    if slip is not None and not slip.recorded:
-        if not slip.waiting:
+    def _upload_slips(self, last_sequence: int) -> int:
+        """Uploads those after a sequence, and returns the last one."""
+        journal, report = self._journal, self._report
+        while batch := journal.start_upload(last_sequence, self._only):
+            last_sequence, generation = batch[-1].slip.sequence, journal.generation
+            resending = {it.slip.request_id for it in batch if it.resending}
+            answers: list[UploadSlipsResponse] = []
+            try:
+                self._terminal.upload([it.slip for it in batch], answers.append)
+            finally:
+                report.answers += [it for it in answers if it.request_id not in resending]
+                journal.settle_slips(answers, generation)
+                report.resent += filter(None, (journal.slip(UUID(it.request_id)) for it in answers if it.request_id in resending))
+        return last_sequence
+
+    def _send_settlement(self, entry: SettlementEntry, generation: int) -> None:
+        """Settles the sale, unless its slip still waits."""
+        journal, request, slip = self._journal, entry.request, self._journal.slip(entry.sale_id)
+        if slip is not None and slip.waiting:
+            return
+        if slip is not None and _names_another_sale(slip):
             journal.finish_settlement(entry, None, generation)
-        return
-    basket, sealed = {it.product: it.quantity for it in lines}, request.sealed_citizen
-    answer = terminal.settle(entry.sale_id, sealed, basket, program=request.program, request_id=UUID(request.request_id))
-    if answer.refusal != SETTLE_REFUSAL_MORE_THAN_SOLD or slip is not None or len(lines) > 1:
-        journal.finish_settlement(entry, answer, generation)
-        return
-    larger = Slip(
-        site_code=terminal.context.site,
-        device_id=terminal.context.device,
-        request_id=request.sale_request_id,
-        program=request.program,
-        sealing_key_id=sealed.sealing_key_id,
-        sealed_citizen=sealed.sealed,
-    )
-    larger.sold_at.FromMilliseconds(round(entry.decided_at * 1000))
-    write_lines(larger, lines)
-    journal.replace_settlement(entry, answer, larger, partial(sign_slip, terminal.context.key))
-
-
-def _send_undo(terminal: Terminal, journal: Journal, undo: UndoEntry, generation: int) -> None:
-    """Voids the sale, unless its slip still waits."""
-    slip, request = journal.slip(undo.sale_id), undo.request
-    if slip is None or slip.recorded:
-        answer = terminal.void(undo.sale_id, request.sealed_citizen, program=request.program, request_id=UUID(request.request_id))
-        # A slip that awaits confirmation is not found either, although the cluster has it.
-        is_unconfirmed = slip is not None and slip.answer is not None and slip.answer.outcome == SLIP_OUTCOME_AWAITS_CONFIRMATION
-        is_lost = undo.resent and answer.refusal == VOID_REFUSAL_SALE_NOT_FOUND and not is_unconfirmed
-        journal.settle_undo(undo.sale_id, None if is_lost else answer, generation)
-    elif not slip.waiting:
-        # The slip was rejected for good. If its id belongs to another sale, a void would undo that one.
-        journal.settle_undo(undo.sale_id, None, generation)
-
-
-def _upload_slips(terminal: Terminal, journal: Journal, report: HandInReport, last_sequence: int) -> int:
-    """Uploads those after a sequence, and returns the last one."""
-    while batch := journal.start_upload(last_sequence):
-        last_sequence, generation = batch[-1].slip.sequence, journal.generation
-        resending = {it.slip.request_id for it in batch if it.resending}
-        answers: list[UploadSlipsResponse] = []
+            return
+        basket = {it.product: it.quantity for it in from_messages(request.lines)}
         try:
-            terminal.upload([it.slip for it in batch], answers.append)
-        finally:
-            report.answers += [it for it in answers if it.request_id not in resending]
-            journal.settle_slips(answers, generation)
-            report.resent += filter(None, (journal.slip(UUID(it.request_id)) for it in answers if it.request_id in resending))
-    return last_sequence
+            answer = self._terminal.settle(
+                entry.sale_id, request.sealed_citizen, basket, program=request.program, request_id=UUID(request.request_id)
+            )
+        except RefusedError as error:
+            self._report.error = error
+            if error.reason == "INVALID_QUANTITY" or error.field in ("lines", "product"):
+                journal.finish_settlement(entry, None, generation)
+            return
+        with journal.atomically():
+            replace_it = self._replacement(entry, answer)
+            if journal.finish_settlement(entry, answer, generation, on_slip=replace_it is not None) and replace_it:
+                replace_it()
+
+    def _replacement(self, entry: SettlementEntry, answer: ration.SettleResponse) -> Callable[[], None] | None:
+        """Stores what takes the place of a refused settlement: a slip, which the ledger takes late and with any quantity."""
+        journal, sale_id, request = self._journal, entry.sale_id, entry.request
+        lines, granted = from_messages(request.lines), journal.open_sales.slip(sale_id)
+        if answer.refusal == ration.SETTLE_REFUSAL_SALE_NOT_FOUND:
+            # With a mistyped ID, a slip would be a second sale. With the sale's own, it was never recorded, or a restore lost it.
+            may_replace = granted is not None and journal.undo(sale_id) is None
+        else:
+            is_without_or_less = granted is None and journal.visits.get(sale_id) is not None
+            may_replace = answer.refusal in _SLIP_OVERCOMES and not is_without_or_less
+        if not may_replace or len(lines) > 1 or journal.slip(sale_id) is not None:
+            return None
+        if lines[0].quantity:
+            return partial(self._write_slip, entry, granted)
+        # A slip cannot say that nothing was handed over. A void also stops a request that is still on its way.
+        void = partial(journal.add_undo, sale_id, request.program, request.sealed_citizen, has_own_id=True)
+        return void if answer.refusal == ration.SETTLE_REFUSAL_SALE_NOT_FOUND else None
+
+    def _write_slip(self, entry: SettlementEntry, granted: slips.Slip | None) -> None:
+        request, context = entry.request, self._terminal.context
+        slip = granted or slips.Slip(request_id=request.sale_request_id, program=request.program)
+        if granted is None:
+            slip.sold_at.FromMilliseconds(round(entry.decided_at * 1000))
+        slip.sealing_key_id, slip.sealed_citizen = request.sealed_citizen.sealing_key_id, request.sealed_citizen.sealed
+        # The journal may be a copy of another device's.
+        slip.site_code, slip.device_id = context.site, context.device
+        write_lines(slip, from_messages(request.lines))
+        self._journal.add_slip(slip, partial(sign_slip, context.key), maybe_recorded=True)
+
+    def _send_undo(self, undo: UndoEntry, generation: int) -> None:
+        """Voids the sale, unless its slip may yet be recorded. A rejected slip is voided too: its online attempt may count."""
+        journal, request = self._journal, undo.request
+        with journal.atomically():
+            slip = journal.slip(undo.sale_id)
+            if slip is not None and slip.waiting:
+                if slip.answer is None or slip.answer.rejection not in _WRONG_CONTENT:
+                    return
+                journal.give_up_slip(undo.sale_id)
+        if slip is not None and _names_another_sale(slip):
+            journal.settle_undo(undo.sale_id, None, generation)
+            return
+        is_rejected = slip is not None and not slip.recorded
+        try:
+            answer = self._terminal.void(
+                undo.sale_id, request.sealed_citizen, program=request.program, request_id=UUID(request.request_id)
+            )
+        except RefusedError as error:
+            if is_rejected and error.reason in ("INVALID_CITIZEN_ID", "UNKNOWN_PROGRAM"):
+                journal.settle_undo(undo.sale_id, None, generation)
+            else:
+                self._report.error = error
+            return
+        # A slip that awaits confirmation is not found either, although the cluster has it.
+        is_unconfirmed = bool(slip and slip.answer and slip.answer.outcome == slips.SLIP_OUTCOME_AWAITS_CONFIRMATION)
+        may_be_absent = not is_unconfirmed and (undo.resent or is_rejected or journal.undo_has_own_id(undo.sale_id))
+        is_absent = may_be_absent and answer.refusal == ration.VOID_REFUSAL_SALE_NOT_FOUND
+        journal.settle_undo(undo.sale_id, None if is_absent else answer, generation)
+
+
+def _names_another_sale(slip: SlipEntry) -> bool:
+    """A void or a settlement under the request id of such a slip would change that other sale."""
+    return slip.answer is not None and slip.answer.rejection == slips.SLIP_REJECTION_REQUEST_ID_CONFLICT

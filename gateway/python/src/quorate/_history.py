@@ -40,4 +40,7 @@ class History:
         """Goes by this machine's clock only as far as a clock of the cluster agrees: a removed slip cannot be sent again."""
         clock = self._memory.clock
         of_cluster = max(self._terminal.gateway_time, clock.answered_at if clock else 0.0)
-        self._journal.drop_finished(min(self._memory.now(), of_cluster) if of_cluster > 0 else None)
+        now = self._memory.now()
+        self._journal.drop_finished(min(now, of_cluster) if of_cluster > 0 else None)
+        # Customers are forgotten in time also during a long outage.
+        self._journal.visits.expire(now)

@@ -13,14 +13,24 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from itertools import islice
 from pathlib import Path
-from uuid import UUID
+from uuid import UUID, uuid4
 
 from quorate import _limits as limits
 from quorate import _settlements as settlements
 from quorate._database import Database
+from quorate._open_sales import OpenSales
+from quorate._quantity import from_messages
 from quorate._settlements import SettlementEntry
+from quorate._visits import Visits
 from quorate.v1 import slips_pb2 as slips
-from quorate.v1.ration_pb2 import VOID_REFUSAL_ALREADY_VOIDED, SettleRequest, SettleResponse, VoidRequest, VoidResponse
+from quorate.v1.ration_pb2 import (
+    VOID_REFUSAL_ALREADY_VOIDED,
+    SealedCitizen,
+    SettleRequest,
+    SettleResponse,
+    VoidRequest,
+    VoidResponse,
+)
 
 _TABLES = ("slips", "undos", "settlements")
 _RECORDED = {
@@ -87,6 +97,8 @@ class Journal:
 
     def __init__(self, path: Path) -> None:
         self._database = Database(path)
+        self.open_sales = OpenSales(self._database)
+        self.visits = Visits(self._database)
 
     def atomically(self) -> AbstractContextManager[object]:
         """Makes one transaction of the calls in a block. It excludes all threads and processes, so call no gateway in it."""
@@ -105,7 +117,11 @@ class Journal:
         `maybe_recorded`: the sale was tried online. `is_open`: it is not known yet how much is handed over.
         """
         with self._database.writing() as database:
-            _add_slip(database, slip, sign, maybe_recorded=maybe_recorded, open_since=int(time.time()) if is_open else None)
+            insert = "INSERT INTO slips (request_id, slip, maybe_recorded, sold_at, open_since) VALUES (?, x'', ?, ?, ?)"
+            row = (slip.request_id, maybe_recorded, slip.sold_at.seconds, int(time.time()) if is_open else None)
+            slip.sequence = database.execute(insert, row).lastrowid or 0
+            sign(slip)
+            database.execute("UPDATE slips SET slip = ? WHERE sequence = ?", (slip.SerializeToString(), slip.sequence))
 
     def replace_slip(self, slip: slips.Slip) -> None:
         """Replaces a waiting slip with a corrected one."""
@@ -121,12 +137,15 @@ class Journal:
         with self._database.reading() as database:
             return list(_slips(database, "1"))
 
-    def start_upload(self, after_sequence: int) -> list[SlipEntry]:
-        """The next waiting slips, without those that are still open. From now on, they may have been recorded."""
+    def start_upload(self, after_sequence: int, only: UUID | None) -> list[SlipEntry]:
+        """The next waiting slips, or `only` that of one sale, without the held ones. From now on, they may be recorded."""
         with self._database.writing() as database:
             condition = "waiting AND sequence > ? AND (open_since IS NULL OR abs(? - open_since) >= ?)"
-            due = _slips(database, condition, after_sequence, time.time(), limits.SLIP_OPEN_SECONDS)
-            batch = list(islice(due, limits.HAND_IN_BATCH))
+            values: list[object] = [after_sequence, time.time(), limits.SLIP_OPEN_SECONDS]
+            if only is not None:
+                condition += " AND request_id = ?"
+                values.append(str(only))
+            batch = list(islice(_slips(database, condition, *values), limits.HAND_IN_BATCH))
             update = "UPDATE slips SET maybe_recorded = 1, open_since = NULL WHERE sequence = ?"
             database.executemany(update, [(it.slip.sequence,) for it in batch])
             return batch
@@ -137,10 +156,35 @@ class Journal:
             for answer in answers if generation == self.generation else ():
                 _settle_slip(database, answer)
 
-    def add_undo(self, request: VoidRequest) -> None:
-        """Stores the intent to undo a sale. A slip that cannot have reached the ledger is withdrawn at once."""
+    def release_slip(self, sale_id: UUID) -> bool:
+        """Lets a slip be uploaded that is held for its settlement. False: there is none, or an upload has begun."""
         with self._database.writing() as database:
-            _add_undo(database, request)
+            release = "UPDATE slips SET open_since = NULL WHERE request_id = ? AND open_since IS NOT NULL"
+            return database.execute(release, (str(sale_id),)).rowcount > 0
+
+    def give_up_slip(self, sale_id: UUID) -> None:
+        """Ends the uploads of a slip that is rejected and undone."""
+        with self._database.writing() as database:
+            database.execute("UPDATE slips SET waiting = 0, first_answer = NULL WHERE request_id = ?", (str(sale_id),))
+
+    def add_undo(self, sale_id: UUID, program: str, buyer: SealedCitizen, *, has_own_id: bool) -> None:
+        """Stores the intent to undo a sale. A slip that cannot have reached the ledger is withdrawn at once.
+
+        `has_own_id`: the buyer is certainly that of the sale. If the ledger does not find it, it does not count.
+        """
+        sale = str(sale_id)
+        request = VoidRequest(request_id=str(uuid4()), sale_request_id=sale, program=program, sealed_citizen=buyer)
+        with self._database.writing() as database:
+            withdrawn = database.execute("DELETE FROM slips WHERE request_id = ? AND NOT maybe_recorded", (sale,)).rowcount
+            insert = "INSERT OR REPLACE INTO undos (sale_id, request, waiting, own_id) VALUES (?, ?, ?, ?)"
+            database.execute(insert, (sale, request.SerializeToString(), not withdrawn, has_own_id))
+            self.release_slip(sale_id)
+            self.open_sales.close(sale_id)
+            self.visits.correct(sale_id, ())
+
+    def undo_has_own_id(self, sale_id: UUID) -> bool:
+        with self._database.reading() as database:
+            return database.execute("SELECT 1 FROM undos WHERE sale_id = ? AND own_id", (str(sale_id),)).fetchone() is not None
 
     def undo(self, sale_id: UUID) -> UndoEntry | None:
         with self._database.reading() as database:
@@ -157,17 +201,13 @@ class Journal:
             stored = None if answer is None else answer.SerializeToString()
             database.execute("UPDATE undos SET answer = ?, waiting = 0 WHERE sale_id = ? AND waiting", (stored, str(sale_id)))
 
-    def add_settlement(self, request: SettleRequest, now: float, instead: slips.Slip | VoidRequest | None) -> None:
-        """Stores a settlement. If the sale's slip is still open, `instead` takes its place: the changed slip, or its undo."""
-        sale_id = request.sale_request_id
+    def add_settlement(self, request: SettleRequest, now: float, *, on_slip: bool = False) -> None:
+        """`on_slip`: it is not sent, because the sale's slip or undo says the same."""
+        sale_id = UUID(request.sale_request_id)
         with self._database.writing() as database:
-            close = "UPDATE slips SET open_since = NULL WHERE request_id = ? AND open_since IS NOT NULL"
-            on_slip = instead is not None and database.execute(close, (sale_id,)).rowcount > 0
-            if on_slip and isinstance(instead, slips.Slip):
-                database.execute("UPDATE slips SET slip = ? WHERE request_id = ?", (instead.SerializeToString(), sale_id))
-            elif on_slip and isinstance(instead, VoidRequest):
-                _add_undo(database, instead)
             settlements.store(database, request, now, on_slip=on_slip)
+            self.open_sales.close(sale_id)
+            self.visits.correct(sale_id, from_messages(request.lines))
 
     def settlement(self, sale_id: UUID) -> SettlementEntry | None:
         with self._database.reading() as database:
@@ -177,18 +217,12 @@ class Journal:
         with self._database.reading() as database:
             return list(settlements.select(database, "waiting" if only_waiting else "1"))
 
-    def finish_settlement(self, entry: SettlementEntry, answer: SettleResponse | None, generation: int) -> None:
+    def finish_settlement(
+        self, entry: SettlementEntry, answer: SettleResponse | None, generation: int, *, on_slip: bool = False
+    ) -> bool:
+        """Stores the answer to a request that began in this `generation`. False: it is outdated, or the settlement has ended."""
         with self._database.writing() as database:
-            if generation == self.generation:
-                settlements.finish(database, entry, answer, on_slip=False)
-
-    def replace_settlement(
-        self, entry: SettlementEntry, answer: SettleResponse, slip: slips.Slip, sign: Callable[[slips.Slip], None]
-    ) -> None:
-        """Ends a refused settlement, and adds the slip that takes its place."""
-        with self._database.writing() as database:
-            if settlements.finish(database, entry, answer, on_slip=True):
-                _add_slip(database, slip, sign, maybe_recorded=True, open_since=None)
+            return generation == self.generation and settlements.finish(database, entry, answer, on_slip=on_slip)
 
     def waiting(self) -> int:
         """The number of slips, undos and settlements that wait."""
@@ -196,7 +230,7 @@ class Journal:
             return sum(database.execute(f"SELECT count(*) FROM {it} WHERE waiting").fetchone()[0] for it in _TABLES)
 
     def is_empty(self) -> bool:
-        """Whether it has no slip, undo or settlement."""
+        """Whether it has no slip, undo or settlement, which a cluster could lose."""
         with self._database.reading() as database:
             return not any(database.execute(f"SELECT 1 FROM {it} LIMIT 1").fetchone() for it in _TABLES)
 
@@ -237,6 +271,12 @@ class Journal:
                 AND NOT waiting""",
                 values,
             )
+            database.execute(
+                """DELETE FROM open_sales WHERE sold_at <= :now - :seconds
+                AND sale_id NOT IN (SELECT sale_id FROM settlements WHERE waiting)
+                AND NOT (is_open AND sale_id IN (SELECT request_id FROM slips WHERE waiting))""",
+                values,
+            )
 
     def fact(self, name: str) -> bytes:
         """Empty if it is not stored."""
@@ -265,28 +305,6 @@ class Journal:
             recorded.discard(undo.sale_id)
         update = "UPDATE slips SET first_answer = answer, answer = NULL, waiting = 1, recovered = 0 WHERE request_id = ?"
         database.executemany(update, [(str(it),) for it in recorded])
-
-
-def _add_slip(
-    database: sqlite3.Connection,
-    slip: slips.Slip,
-    sign: Callable[[slips.Slip], None],
-    *,
-    maybe_recorded: bool,
-    open_since: int | None,
-) -> None:
-    insert = "INSERT INTO slips (request_id, slip, maybe_recorded, sold_at, open_since) VALUES (?, x'', ?, ?, ?)"
-    slip.sequence = database.execute(insert, (slip.request_id, maybe_recorded, slip.sold_at.seconds, open_since)).lastrowid or 0
-    sign(slip)
-    database.execute("UPDATE slips SET slip = ? WHERE sequence = ?", (slip.SerializeToString(), slip.sequence))
-
-
-def _add_undo(database: sqlite3.Connection, request: VoidRequest) -> None:
-    sale_id = request.sale_request_id
-    withdrawn = database.execute("DELETE FROM slips WHERE request_id = ? AND NOT maybe_recorded", (sale_id,)).rowcount
-    database.execute("UPDATE slips SET open_since = NULL WHERE request_id = ?", (sale_id,))
-    insert = "INSERT OR REPLACE INTO undos (sale_id, request, waiting) VALUES (?, ?, ?)"
-    database.execute(insert, (sale_id, request.SerializeToString(), not withdrawn))
 
 
 def _settle_slip(database: sqlite3.Connection, answer: slips.UploadSlipsResponse) -> None:

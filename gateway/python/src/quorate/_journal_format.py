@@ -52,6 +52,39 @@ _STEPS = (
         decided_at REAL NOT NULL
     );
     """,
+    # Several processes may use the journal at once, so "generation" is a fact. An undo has `own_id` if its ID is certainly that
+    # of the sale. `holder` is a tag, and `lines` is JSON. `_open_sales.py` and `_visits.py` describe their tables.
+    """
+    ALTER TABLE undos ADD COLUMN own_id INTEGER NOT NULL DEFAULT 0;
+    CREATE TABLE open_sales (
+        sale_id TEXT PRIMARY KEY,
+        slip BLOB NOT NULL,
+        sold_at INTEGER NOT NULL,
+        answered INTEGER NOT NULL,
+        on_paper INTEGER NOT NULL,
+        is_open INTEGER NOT NULL
+    );
+    CREATE INDEX open_sales_by_time ON open_sales (sold_at);
+    INSERT INTO open_sales SELECT request_id, slip, sold_at, 1, 1, 1 FROM slips WHERE open_since IS NOT NULL ORDER BY sequence;
+    CREATE TABLE visits (
+        sale_id TEXT PRIMARY KEY,
+        program TEXT NOT NULL,
+        holder BLOB NOT NULL,
+        sold_at REAL NOT NULL,
+        lines TEXT NOT NULL,
+        kept_until REAL NOT NULL
+    );
+    CREATE INDEX visits_by_holder ON visits (program, holder);
+    CREATE INDEX visits_by_end ON visits (kept_until);
+    CREATE TABLE allowances (
+        program TEXT NOT NULL,
+        holder BLOB NOT NULL,
+        verdict BLOB NOT NULL,
+        kept_until REAL NOT NULL,
+        PRIMARY KEY (program, holder)
+    );
+    CREATE INDEX allowances_by_end ON allowances (kept_until);
+    """,
 )
 
 FORMAT = len(_STEPS)

@@ -35,8 +35,8 @@ RULES_FRESH_SECONDS = 3600.0
 RULES_SECONDS = 1.0
 RULES_PAUSE_SECONDS = 60.0
 
-# The slip of a sale with `or_less` waits this long for what was handed over. No tank takes longer to fill.
-SLIP_OPEN_SECONDS = 3600.0
+# The slip of a sale with `or_less` waits this long for what was handed over. A lorry's tank is full in ten minutes.
+SLIP_OPEN_SECONDS = 1800.0
 # The longest wait for another thread or process that writes the journal. A transaction takes a few writes to the disk.
 JOURNAL_SECONDS = 10.0
 # Slips in one stream. A crash causes at most this many repetitions.
@@ -49,6 +49,11 @@ FINISHED_KEPT = 35_000
 FINISHED_KEPT_SECONDS = 35 * 86_400
 # How often a terminal that keeps any asks whether the cluster may have lost them.
 HISTORY_SECONDS = 120.0
+
+# The tag of a typed ID is short, so that it confirms no guess: one ID in 17 million has the same. Among a week's 7,000 customers,
+# one stranger in 2,400 is taken for one of them. A card cannot be guessed.
+ID_TAG_BYTES = 3
+CARD_TAG_BYTES = 16
 
 # A clock that differs from the ledger's by less is right: an answer can take several seconds.
 CLOCK_TOLERANCE_SECONDS = 10.0

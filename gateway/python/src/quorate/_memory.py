@@ -6,12 +6,14 @@ Invariant: noting something never fails. A sale that the ledger has granted stay
 import json
 import logging
 import time
+from collections.abc import Sequence
 from dataclasses import asdict
 
 from google.protobuf.timestamp_pb2 import Timestamp
 
 from quorate._clock import KnownClock
-from quorate._errors import JournalError
+from quorate._context import Context
+from quorate._errors import JournalError, UnavailableError
 from quorate._journal import Journal
 from quorate.v1.ration_pb2 import GetRulesResponse, OpenSessionResponse, RulePeriod
 
@@ -41,6 +43,14 @@ class Memory:
             kept = OpenSessionResponse(programs=login.programs, sealing_key=login.sealing_key, card_keys=login.card_keys)
             self._keep("login", kept.SerializeToString(deterministic=True))
 
+    def sealing_key(self, context: Context) -> bytes:
+        """That of the last login, or else the context's."""
+        login = self.login
+        key = (login.sealing_key.public_key if login else None) or context.sealing_key
+        if not key:
+            raise UnavailableError("this terminal has no sealing key yet: call `prepare` once, or set `terminal.sealing_key`")
+        return key
+
     @property
     def clock(self) -> KnownClock | None:
         stored = self._get("clock")
@@ -59,8 +69,11 @@ class Memory:
                 _log.warning("this machine's clock differs from the ledger's by %+d s; slips get the ledger's time", clock.ahead)
             self._keep("clock", json.dumps(asdict(clock)).encode())
 
+    def periods(self, program: str) -> Sequence[RulePeriod]:
+        return GetRulesResponse.FromString(self._get(f"rules/{program}")).periods
+
     def rule(self, program: str, at: float) -> RulePeriod | None:
-        periods = GetRulesResponse.FromString(self._get(f"rules/{program}")).periods
+        periods = self.periods(program)
         return next((it for it in periods if it.start.ToMilliseconds() <= at * 1000 < it.end.ToMilliseconds()), None)
 
     def note_rules(self, program: str, rules: GetRulesResponse) -> None:

@@ -1,8 +1,10 @@
-"""What a terminal can decide without a gateway. Pure. It knows no earlier purchases, no register and no blocked cards."""
+"""What a terminal can decide without a gateway. Pure. The result is an upper bound: it does not know what has
+happened elsewhere since the ledger last answered about the customer.
+"""
 
 import re
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from decimal import Decimal
 from fractions import Fraction
 from math import floor
@@ -15,11 +17,14 @@ from quorate._id_reader import summary_of
 from quorate._national_id import NationalId
 from quorate._quantity import Line, exact, invalid, needs_lines
 from quorate._sale import Decision, Order, denial_name
+from quorate._visits import Customer, Visit
 from quorate.v1 import ration_pb2 as ration
 
 
-def decide(order: Order, login: ration.OpenSessionResponse | None, period: ration.RulePeriod | None) -> Decision:
-    """Denies the order if the ledger would, as far as the last login and the rule in force show that.
+def decide(
+    order: Order, login: ration.OpenSessionResponse | None, period: ration.RulePeriod | None, customer: Customer, now: float
+) -> Decision:
+    """Denies the order if the ledger would, as far as the last login, the rule in force and earlier visits show that.
 
     Raises `RefusedError` if a gateway would refuse it as wrong: its slip could never be recorded.
     """
@@ -34,14 +39,64 @@ def decide(order: Order, login: ration.OpenSessionResponse | None, period: ratio
         if not _is_accepted(order.citizen, program, login.card_keys):
             detail = "CARD_NOT_VALID" if program.cards == ration.CARD_USE_REQUIRED else None
             return replace(granted, reason="ID_SCHEME_NOT_ACCEPTED", detail=detail)
-    if period is None or order.overrides_stored_rule:
+    if order.overrides_stored_rule:
         return granted
-    rule = _Rule(order, program or ration.ProgramSummary(), period)
+    if customer.allowance and customer.allowance.detail == ration.DENIAL_DETAIL_CARD_NOT_VALID:
+        return replace(granted, reason="ID_SCHEME_NOT_ACCEPTED", detail="CARD_NOT_VALID")
+    if period is None:
+        return granted
+    rule = _Rule(order, program or ration.ProgramSummary(), period, customer, now)
     lines = (rule.as_much_as_fits(),) if order.or_less else order.lines
     if reason := rule.denial(lines):
         is_detail = reason == "NOT_ENTITLED"
         return replace(granted, reason="OVER_LIMIT" if is_detail else reason, detail=reason if is_detail else None)
     return replace(granted, lines=lines)
+
+
+def allowance_of(
+    verdict: ration.Verdict,
+    order: Order,
+    login: ration.OpenSessionResponse | None,
+    period: ration.RulePeriod | None,
+    in_ledger: Sequence[Visit],
+) -> ration.Verdict:
+    """What `Customer.allowance` keeps of a verdict. `in_ledger` has this terminal's sales, as the verdict has counted them."""
+    program = summary_of(login, order.program) or ration.ProgramSummary()
+    kept = ration.Verdict(decided_at=verdict.decided_at, holder_class=verdict.holder_class, members=verdict.members)
+    if isinstance(order.citizen, Card) and verdict.detail == ration.DENIAL_DETAIL_CARD_NOT_VALID:
+        kept.detail = verdict.detail
+    kept.standings.extend(verdict.standings)
+    # After the only visit nothing remains, whatever was bought. That would outlast an undo of the sale.
+    is_own_visit = (period is None or period.single_visit) and any(it.lines for it in in_ledger)
+    if not program.extended and verdict.HasField("window_start") and not is_own_visit:
+        window = {"window_start": verdict.window_start, "window_end": verdict.window_end}
+        kept.standings.add(
+            limit=ration.Limit(amount=str(verdict.limit)), remaining=str(verdict.remaining), tightest=True, **window
+        )
+    for it in kept.standings:
+        left = Fraction(it.remaining or 0)
+        # A rolling window ends every day, but a ration that is used up stays so until then.
+        if it.tightest and not left and verdict.next_eligible_time.seconds > it.window_end.seconds:
+            it.window_end.CopyFrom(verdict.next_eligible_time)
+        it.remaining = str(left + _used(program, it.limit, it.window_start.seconds, in_ledger))
+        it.limit.ClearField("per")
+    return kept
+
+
+def named_as(
+    lines: Sequence[Line], sold: Sequence[Line], program: str, login: ration.OpenSessionResponse | None
+) -> tuple[Line, ...] | None:
+    """The quantities of `lines`, in the order and under the names of `sold`. `None`: they have other products.
+
+    An empty name is the program's first product, or the only one of the sale.
+    """
+    if len(lines) == len(sold) == 1 and not lines[0].product:
+        return (Line(sold[0].product, lines[0].quantity),)
+    first = _product(summary_of(login, program) or ration.ProgramSummary(), Line("", Decimal(0))).id
+    quantities = {it.product or first: it.quantity for it in lines}
+    if len(lines) != len(sold) or quantities.keys() != {it.product or first for it in sold}:
+        return None
+    return tuple(Line(it.product, quantities[it.product or first]) for it in sold)
 
 
 def require_sellable(
@@ -72,27 +127,36 @@ def require_sellable(
     return program
 
 
-class _Rule:
-    """A rule for one order. Without a card, the holder may be of any class and have the largest household."""
+@dataclass(frozen=True)
+class _Share:
+    """What is left of one limit: an amount in the program's unit, or visits."""
 
-    def __init__(self, order: Order, program: ration.ProgramSummary, period: ration.RulePeriod) -> None:
-        self._order, self._program, self._period = order, program, period
+    limit: ration.Limit
+    left: Fraction
+
+
+class _Rule:
+    """A rule for one order. Without a card or an answer, the holder may be of any class and have the largest household."""
+
+    def __init__(
+        self, order: Order, program: ration.ProgramSummary, period: ration.RulePeriod, customer: Customer, now: float
+    ) -> None:
+        self._order, self._program, self._period, self._customer, self._now = order, program, period, customer, now
         self._is_lifted = any(it.lifts_limits and it.ground == order.exception for it in program.exceptions)
-        card = order.citizen if isinstance(order.citizen, Card) else None
-        self._members = card.members if card else limits.MEMBERS_MAX
-        year = order.citizen.birth_year
-        single = next((it.limit for it in period.birth_year_limits if year is not None and _includes(it, year)), period.limit)
-        amounts = [it.limit for it in period.limits if it.limit.amount] or [ration.Limit(amount=str(single))]
-        classes = [card.holder_class] if card else {"other", *(name for it in amounts for name in it.classes)}
-        rations = ([it for it in amounts if not it.classes or name in it.classes] for name in classes)
-        # The amounts of each class that has a ration of all products.
-        self._rations = [own for own in rations if all(any(self._covers(it, line) for it in own) for line in order.lines)]
+        # The register may have changed since the card was printed.
+        answer = customer.allowance if customer.allowance and customer.allowance.holder_class else None
+        holder = answer or (order.citizen if isinstance(order.citizen, Card) else None)
+        shares = [self._share(it, holder.members if holder else limits.MEMBERS_MAX) for it in self._limits()]
+        classes = [holder.holder_class] if holder else {"other", *(name for it in shares for name in it.limit.classes)}
+        rations = ([it for it in shares if not it.limit.classes or name in it.limit.classes] for name in classes)
+        # The shares of each class that has a ration of all products.
+        self._rations = [own for own in rations if all(self._covering(own, line) for line in order.lines)]
 
     def as_much_as_fits(self) -> Line:
         """The only line, lowered to what the rule allows, but not below the smallest quantity."""
         line, most = self._order.lines[0], Fraction(self._period.largest_sale)
         if not self._is_lifted:
-            allowed = (min(self._allowed(it) for it in own if self._covers(it, line)) for own in self._rations)
+            allowed = (min(it.left for it in self._covering(own, line)) for own in self._rations)
             most = min(most, max(allowed, default=most))
         product = _product(self._program, line)
         steps = max(floor(most / Fraction(product.weight or 1) * 10**product.decimals), 1)
@@ -103,7 +167,7 @@ class _Rule:
         order, period, year = self._order, self._period, self._order.citizen.birth_year
         if period.closed:
             return denial_name(period.closed)
-        if self._counted(lines, ration.Limit()) > period.largest_sale:
+        if _counted(self._program, ration.Limit(), lines) > period.largest_sale:
             return "QUANTITY_TOO_LARGE"
         grounds = [it.ground for it in period.proxies if year is None or _includes(it, year)]
         if order.proxy_ground is not None and order.proxy_ground not in grounds:
@@ -113,18 +177,54 @@ class _Rule:
         people = [order.citizen, order.buyer] if order.buyer and period.proxy_either_day else [order.citizen]
         if period.HasField("day_digits") and not any(_admits(period.day_digits, person) for person in people):
             return "NOT_YOUR_DAY"
-        fits = any(all(self._counted(lines, it) <= self._allowed(it) for it in own) for own in self._rations)
-        return None if fits or self._is_lifted else "OVER_LIMIT"
+        if self._is_lifted:
+            return None
+        exceeded = [[it for it in own if _counted(self._program, it.limit, lines) > it.left] for own in self._rations]
+        if not all(exceeded):
+            return None
+        return "ALREADY_VISITED" if all(any(it.limit.sales for it in own) for own in exceeded) else "OVER_LIMIT"
 
-    def _covers(self, limit: ration.Limit, line: Line) -> bool:
-        return not limit.products or _product(self._program, line).id in limit.products
+    def _limits(self) -> Sequence[ration.LimitOfPeriod]:
+        """The list of the rule. A rule without one has a single amount, and perhaps a single visit."""
+        period, year = self._period, self._order.citizen.birth_year
+        if period.limits:
+            return period.limits
+        amount = next((it.limit for it in period.birth_year_limits if year is not None and _includes(it, year)), period.limit)
+        single = [ration.Limit(amount=str(amount)), *([ration.Limit(sales=1)] if period.single_visit else [])]
+        return [ration.LimitOfPeriod(limit=it, window_start=period.window_start) for it in single]
 
-    def _allowed(self, limit: ration.Limit) -> Fraction:
-        return Fraction(limit.amount) * (self._members if limit.per_member else 1)
+    def _share(self, listed: ration.LimitOfPeriod, members: int) -> _Share:
+        limit, start, answer = ration.Limit(), listed.window_start.seconds, self._customer.allowance or ration.Verdict()
+        limit.CopyFrom(listed.limit)
+        # A verdict and a rule may describe one period differently, so the start of the window stands for it.
+        limit.ClearField("per")
+        allowed = Fraction(limit.amount or limit.sales) * (members if limit.per_member else 1)
+        for it in answer.standings:
+            has_rolled_on = it.window_start.seconds < start <= answer.decided_at.seconds and self._now < it.window_end.seconds
+            if it.limit == limit and (it.window_start.seconds == start or (has_rolled_on and it.tightest)):
+                allowed = Fraction(it.remaining)
+        # Without the start of its window, it is not known which sales count.
+        used = _used(self._program, limit, start, self._customer.visits) if start else 0
+        return _Share(limit, max(allowed - used, Fraction()))
 
-    def _counted(self, lines: Sequence[Line], limit: ration.Limit) -> Fraction:
-        covered = (line for line in lines if self._covers(limit, line))
-        return sum((Fraction(it.quantity) * Fraction(_product(self._program, it).weight or 1) for it in covered), Fraction())
+    def _covering(self, shares: Sequence[_Share], line: Line) -> list[_Share]:
+        return [it for it in shares if it.limit.amount and _covers(self._program, it.limit, line)]
+
+
+def _used(program: ration.ProgramSummary, limit: ration.Limit, since: float, visits: Sequence[Visit]) -> Fraction:
+    return sum((_counted(program, limit, it.lines) for it in visits if it.sold_at >= since), Fraction())
+
+
+def _counted(program: ration.ProgramSummary, limit: ration.Limit, lines: Sequence[Line]) -> Fraction:
+    """What a sale counts towards a limit. One in which nothing was handed over is no visit."""
+    if limit.sales:
+        return Fraction(any(it.quantity for it in lines))
+    covered = (line for line in lines if _covers(program, limit, line))
+    return sum((Fraction(it.quantity) * Fraction(_product(program, it).weight or 1) for it in covered), Fraction())
+
+
+def _covers(program: ration.ProgramSummary, limit: ration.Limit, line: Line) -> bool:
+    return not limit.products or _product(program, line).id in limit.products
 
 
 def _is_accepted(citizen: NationalId, program: ration.ProgramSummary, card_keys: Sequence[bytes]) -> bool:

@@ -1,15 +1,14 @@
 """Selling: online if a gateway answers, and on paper if none does.
 
 Invariants: a sale has one request id, also on its slip; a request that a gateway has refused is never sold on paper; if the
-goods are not handed over although the sale may have been recorded, an undo is stored; what is decided from the journal is stored
-in the same transaction, and no gateway is called during one.
+goods are not handed over although the sale may have been recorded, it is taken back; no lock is held while a gateway is asked.
 """
 
 import logging
 import time
 from collections.abc import Callable
 from dataclasses import replace
-from datetime import UTC, datetime
+from datetime import datetime
 from functools import partial
 from os import PathLike
 from typing import Self, TypeVar
@@ -18,22 +17,22 @@ from uuid import UUID, uuid4
 from quorate import _limits as limits
 from quorate._availability import Availability
 from quorate._context import Context
+from quorate._corrections import Corrections
 from quorate._errors import JournalError, OutcomeUnknownError, QuorateError, RefusedError, UnavailableError
-from quorate._hand_in import HandInReport, hand_in
+from quorate._hand_in import HandInReport, Round
 from quorate._history import History
 from quorate._id_reader import IdReader
 from quorate._journal import Journal, SlipEntry, UndoEntry
 from quorate._memory import Memory
 from quorate._national_id import NationalId
-from quorate._offline_rule import decide, require_sellable
-from quorate._quantity import Goods, Line, from_messages, lines_of, messages
-from quorate._sale import Decision, Order, Proxy, Sale, sale_of
+from quorate._open_sales import OpenSale
+from quorate._problems import Problem, problems
+from quorate._quantity import Goods, lines_of
+from quorate._sale import Decision, Order, Proxy, Sale
+from quorate._selling import Selling
 from quorate._settlements import SettlementEntry
-from quorate._signing import seal, sign_slip
-from quorate._slip import read_lines, write_lines
 from quorate._terminal import Terminal
-from quorate.v1.ration_pb2 import OpenSessionResponse, RulePeriod, SealedCitizen, SettleRequest, VoidRequest
-from quorate.v1.slips_pb2 import Slip
+from quorate.v1.ration_pb2 import GetRulesResponse, OpenSessionResponse, RulePeriod, Verdict
 
 Answer = TypeVar("Answer", bound=Decision)
 
@@ -51,7 +50,10 @@ class PointOfSale:
         self._availability = Availability(self._memory)
         self._history = History(terminal, self._journal, self._memory)
         self._ids = IdReader(self._context, lambda: self._memory.login, self._log_in)
+        self._selling = Selling(self._context, self._journal, self._memory, self._availability)
+        self._corrections = Corrections(self._context, self._journal, self._memory)
         self._rules_due_at: dict[str, float] = {}
+        self._rules_paused_until = 0.0
 
     @classmethod
     def open(cls, path: str | PathLike[str] | None = None, *, timeout: float = limits.CALL_SECONDS) -> Self:
@@ -79,10 +81,13 @@ class PointOfSale:
         exception: str = "",
     ) -> Decision:
         """Whether the person may buy this now. Without a gateway, the stored rule decides, and there is no `verdict`."""
-        order = Order.of(self._ids, citizen, quantity, program, product, proxy, or_less, exception)
+        order = Order.of(self._ids, citizen, quantity, self._program(program), product, proxy, or_less, exception)
         ask = _asking(self.terminal.check, order)
         decision = self._online(ask, order.program)
-        return self._decide_offline(order) if decision is None else decision
+        if decision is None:
+            return self._selling.decide(order)
+        self._selling.checked(order, decision)
+        return decision
 
     def sell(
         self,
@@ -101,21 +106,22 @@ class PointOfSale:
 
         Give a `request_id` that you have stored, to repeat a sale safely after a crash of your program.
         `override_stored_rule`: the clerk has decided to sell on paper whatever the stored rule says. It has no effect online.
-        With `or_less`, hand over at most the quantity in `lines`, and then call `settle`.
+        With `or_less`, hand over at most the quantity in `lines`, and then call `settle`. Until then, it is in `open_sales`.
         """
-        order = Order.of(self._ids, citizen, quantity, program, product, proxy, or_less, exception)
+        order = Order.of(self._ids, citizen, quantity, self._program(program), product, proxy, or_less, exception)
         order = replace(order, overrides_stored_rule=override_stored_rule)
         request_id = None if request_id is None else _request_id(request_id)
         sale_id = request_id or uuid4()
-        ask = partial(_asking(self.terminal.sell, order), request_id=sale_id)
-        if request_id and (earlier := self._earlier_sale(order, request_id)) is not None:
+        if request_id and (earlier := self._selling.earlier(order, request_id)) is not None:
             return earlier
         try:
-            sale = self._online(ask, order.program)
+            sale = self._online(partial(self._record, order, sale_id), order.program)
         except OutcomeUnknownError as unknown:
             return self._resolve(order, unknown)
-        # The caller's id may have reached the ledger before a crash.
-        return self._sell_on_paper(order, sale_id, maybe_recorded=request_id is not None) if sale is None else sale
+        if sale is None:
+            # The caller's id may have reached the ledger before a crash.
+            return self._selling.on_paper(order, sale_id, maybe_recorded=request_id is not None)
+        return self._selling.sold(order, sale)
 
     def settle(
         self,
@@ -126,38 +132,55 @@ class PointOfSale:
         program: str | None = None,
         product: str = "",
     ) -> SettlementEntry:
-        """Says what was handed over of a sale. Name its program and products as in the sale. One on a slip needs no `citizen`.
+        """Says what was handed over of a sale. One of `open_sales`, or one on a slip, needs no `citizen` and no `program`.
 
         It is stored first, so the call may be repeated after a crash. If the result is `waiting`, `hand_in` completes it.
         """
         sale_id, lines = _request_id(sale_id), lines_of(quantity, product, may_be_zero=True)
-        citizen = self._read_buyer(sale_id, citizen, program)
-        with self._journal.atomically():
-            earlier = self._journal.settlement(sale_id)
-            if earlier is None or earlier.failed:
-                self._store_settlement(sale_id, citizen, lines, program)
-            elif list(earlier.request.lines) != messages(lines):
-                raise RefusedError("the sale is settled with other quantities", "REQUEST_ID_CONFLICT")
-            stored = self._journal.settlement(sale_id)
-        assert stored is not None, "only old settlements are removed"
-        if stored.waiting and not self.is_offline:
-            self.hand_in()
+        buyer, program = self._buyer(sale_id, citizen, program)
+        stored = self._corrections.settle(sale_id, buyer, lines, program)
+        if stored.waiting:
+            self._send_now(sale_id)
         return self._journal.settlement(sale_id) or stored
 
     def undo(self, sale_id: UUID | str, citizen: NationalId | str | None = None, *, program: str | None = None) -> UndoEntry:
-        """Undoes a sale of today. One that was made online needs the buyer's ID again, and its program.
+        """Undoes a sale of today. One that was made online without `or_less` needs the buyer's ID again.
 
         The decision is stored first. If the result is `waiting`, `hand_in` completes it.
         """
         sale_id = _request_id(sale_id)
-        citizen = self._read_buyer(sale_id, citizen, program)
-        with self._journal.atomically():
-            undo = self._journal.undo(sale_id)
-            if undo is None or not (undo.waiting or undo.undone):
-                self._store_undo(sale_id, *self._buyer_of(sale_id, citizen, program))
-        if self._stored_undo(sale_id).waiting and not self.is_offline:
-            self.hand_in()
-        return self._stored_undo(sale_id)
+        stored = self._corrections.undo(sale_id, *self._buyer(sale_id, citizen, program))
+        if stored.waiting:
+            self._send_now(sale_id)
+        return self._journal.undo(sale_id) or stored
+
+    def open_sales(self) -> list[OpenSale]:
+        """The sales with `or_less` that are not settled yet, oldest first: those of every process that uses this journal."""
+        return self._journal.open_sales.all()
+
+    def find_open_sales(self, citizen: NationalId | str, *, program: str | None = None) -> list[OpenSale]:
+        """The open sales of this site to one person, oldest first. To finish one, give `settle` the same ID, and its product.
+
+        Without a gateway, it returns those of this journal, and raises `UnavailableError` if there are none.
+        """
+        program = self._program(program)
+        person = self._ids.read(citizen, program)
+        own = self._selling.open_sales(person, program)
+        if own and self.is_offline:
+            return own
+        try:
+            listed = self.terminal.history(person, program=program, timeout=self._availability.timeout(self.terminal.timeout))
+        except (RefusedError, UnavailableError) as error:
+            self._availability.failed(error)
+            if not own:
+                raise
+            return own
+        self._availability.reached()
+        return self._selling.open_sales(person, program, listed.purchases)
+
+    def problems(self) -> list[Problem]:
+        """The sales of the last 35 days for which the ledger may differ from what was handed over. Show them to the clerk."""
+        return problems(self._journal)
 
     def hand_in(self, *, again: bool = False) -> HandInReport:
         """Sends each waiting slip, settlement and undo once. Call it every minute or so, also while nothing waits.
@@ -166,13 +189,7 @@ class PointOfSale:
         """
         if again:
             self._journal.resend_all()
-        report = hand_in(self.terminal, self._journal, self._history)
-        self._memory.note_login(self.terminal.last_login)
-        if isinstance(report.error, RefusedError):
-            self._availability.failed(report.error)
-        elif (report.answers or report.resent or any(it.answer for it in report.settlements)) and report.error is None:
-            self._availability.reached()
-        return report
+        return self._send(None)
 
     def prepare(self) -> None:
         """Logs in, and stores the sealing key, the ledger's time and the rules of all programs. Call it when the shop opens."""
@@ -185,7 +202,7 @@ class PointOfSale:
 
     def rule(self, program: str | None = None) -> RulePeriod | None:
         """The stored rule that is in force now. `None`: it is not known, and the clerk decides on sales on paper."""
-        return self._memory.rule(program or self._context.program, self._memory.now())
+        return self._memory.rule(self._stored_program(program), self._memory.now())
 
     def slips(self) -> list[SlipEntry]:
         """The slips that wait and the finished ones of the last 35 days, oldest first."""
@@ -203,14 +220,7 @@ class PointOfSale:
         """Gives a waiting slip its true time, if it was written with a wrong clock. `sold_at` needs a time zone."""
         if sold_at.utcoffset() is None:
             raise RefusedError("the time needs a time zone", "INVALID_FIELD", "sold_at")
-        with self._journal.atomically():
-            entry = self._journal.slip(sale_id)
-            if entry is None or not entry.waiting or entry.resending:
-                raise RefusedError("no slip with this request id waits", "INVALID_REQUEST_ID")
-            entry.slip.sold_at.FromDatetime(sold_at)
-            entry.slip.ClearField("answered_at")
-            sign_slip(self._context.key, entry.slip)
-            self._journal.replace_slip(entry.slip)
+        self._selling.correct_time(sale_id, sold_at)
 
     def close(self) -> None:
         """Closes the connection and the journal. Waiting slips stay in it."""
@@ -224,10 +234,48 @@ class PointOfSale:
         self.close()
 
     def _log_in(self) -> OpenSessionResponse:
-        login = self.terminal.log_in()
+        try:
+            login = self.terminal.log_in()
+        except (RefusedError, UnavailableError) as error:
+            self._availability.failed(error)
+            raise
         self._availability.accepted()
         self._memory.note_login(login)
         return login
+
+    def _program(self, named: str | None) -> str:
+        """The default program may have changed while this terminal was off, so the first call asks for it."""
+        if not (named or self._context.program or self.terminal.last_login or self.is_offline):
+            try:
+                self._log_in()
+            except UnavailableError:
+                if not self._stored_program(None):
+                    raise
+        return self._ids.program(named)
+
+    def _stored_program(self, named: str | None) -> str:
+        """Empty: the default program is not known."""
+        login = self._memory.login
+        return named or self._context.program or (login.programs[0].id if login and login.programs else "")
+
+    def _buyer(self, sale_id: UUID, citizen: NationalId | str | None, program: str | None) -> tuple[NationalId | None, str]:
+        """The given ID, unless the sale has a slip, and the sale's program. This may log in, so it precedes the transaction."""
+        program = self._corrections.program_of(sale_id) or self._program(program)
+        return None if citizen is None or self._journal.slip(sale_id) else self._ids.read(citizen, program), program
+
+    def _record(self, order: Order, sale_id: UUID, *, timeout: float) -> Sale:
+        """Asks for a sale. One with `or_less` is journalled first, because a crash may lose the answer."""
+        # The ID cannot be sealed without a key.
+        if order.or_less and self._memory.login is None:
+            self._log_in()
+        is_new = order.or_less and self._selling.ask(order, sale_id)
+        try:
+            return _asking(self.terminal.sell, order)(request_id=sale_id, timeout=timeout)
+        except (RefusedError, UnavailableError):
+            # This call has recorded nothing, but an earlier one with the same id may have.
+            if is_new:
+                self._selling.withdraw(sale_id)
+            raise
 
     def _online(self, ask: Callable[..., Answer], program: str) -> Answer | None:
         """Asks a gateway, and learns from the result. `None`: none answered, and nothing was recorded."""
@@ -250,52 +298,41 @@ class PointOfSale:
         # A repeated answer has the time of the first one.
         if isinstance(answer, Sale) and answer.verdict is not None and not answer.repeated:
             self._memory.note_time(answer.verdict.decided_at)
-        self._refresh_rules(program)
+        self._refresh_rules(program, answer.verdict or Verdict())
         try:
             self._history.watch(limits.RULES_SECONDS)
         except QuorateError as error:
             _log.info("cannot tell whether the cluster still has the finished slips: %s", error)
         return answer
 
-    def _refresh_rules(self, program: str) -> None:
-        if time.monotonic() >= self._rules_due_at.get(program, 0):
+    def _refresh_rules(self, program: str, verdict: Verdict) -> None:
+        """Reads the rules again if they are old, or if another rule than the stored one has decided."""
+        now, stored = time.monotonic(), self._memory.rule(program, verdict.decided_at.ToMilliseconds() / 1000)
+        is_outdated = now >= self._rules_due_at.get(program, 0) or (stored and stored.rule_version != verdict.rule_version)
+        if is_outdated and now >= self._rules_paused_until:
             try:
                 self._read_rules(program, limits.RULES_SECONDS)
             except (RefusedError, UnavailableError) as error:
                 _log.info("cannot read the rules of %s: %s", program, error)
-                self._rules_due_at[program] = time.monotonic() + limits.RULES_PAUSE_SECONDS
+                self._rules_paused_until = time.monotonic() + limits.RULES_PAUSE_SECONDS
 
     def _read_rules(self, program: str, timeout: float) -> None:
         try:
-            self._memory.note_rules(program, self.terminal.rules(program, timeout=timeout))
+            rules = self.terminal.rules(program, timeout=timeout)
         except RefusedError as error:
-            # A gateway of an earlier release has no rules to give.
             if error.reason != "UNIMPLEMENTED":
                 raise
+            # A gateway of an earlier release has no rules to give, and the stored ones may have been changed since.
+            rules = GetRulesResponse()
+        self._memory.note_rules(program, rules)
         self._rules_due_at[program] = time.monotonic() + limits.RULES_FRESH_SECONDS
 
-    def _earlier_sale(self, order: Order, sale_id: UUID) -> Sale | None:
-        """The result of a sale that the journal knows already."""
-        result = partial(Sale, check_digit_fits=order.citizen.check_digit_fits, request_id=sale_id, repeated=True)
-        if (undo := self._journal.undo(sale_id)) and (undo.waiting or undo.undone):
-            return result(reason="UNDONE")
-        if (settlement := self._journal.settlement(sale_id)) and not settlement.failed:
-            return result(reason="SETTLED", lines=from_messages(settlement.request.lines))
-        if (entry := self._journal.slip(sale_id)) is None:
-            return None
-        lines = read_lines(entry.slip)
-        # With `or_less`, the slip has what was granted or handed over.
-        is_same = [it.product for it in lines] == [order.lines[0].product] if order.or_less else lines == order.lines
-        if not is_same or (entry.slip.program, entry.slip.exception) != (order.program, order.exception):
-            raise RefusedError("the request id belongs to another slip", "REQUEST_ID_CONFLICT")
-        return result(reason=None, on_paper=True, lines=lines)
-
     def _resolve(self, order: Order, unknown: OutcomeUnknownError) -> Sale:
-        """Makes an unknown outcome certain: a slip records the sale, or else an undo removes it."""
+        """Makes an unknown outcome certain: a slip records the sale, or else it is taken back."""
         try:
             if isinstance(unknown.cause, RefusedError):
                 raise unknown.cause
-            sale = self._sell_on_paper(order, unknown.request_id, maybe_recorded=True)
+            sale = self._selling.on_paper(order, unknown.request_id, maybe_recorded=True)
         except QuorateError:
             self._abandon(order, unknown)
             raise
@@ -305,93 +342,27 @@ class PointOfSale:
 
     def _abandon(self, order: Order, unknown: OutcomeUnknownError) -> None:
         try:
-            self._store_undo(unknown.request_id, order.program, self._seal(order.citizen, unknown.request_id))
+            self._corrections.abandon(order, unknown.request_id)
         except (JournalError, UnavailableError) as error:
             raise unknown from error
 
-    def _decide_offline(self, order: Order) -> Decision:
-        self._availability.require_paper_allowed()
-        now = self._memory.now()
-        # If the clock has lost its time, the clock is wrong and not the ID.
-        if now >= limits.CLOCK_SECONDS_MIN:
-            order.citizen.require_born(datetime.fromtimestamp(now, UTC))
-        return decide(order, self._memory.login, self._memory.rule(order.program, now))
+    def _send_now(self, sale_id: UUID) -> None:
+        """Sends what waits of one sale, unless an outage was just found. If it finds one, the next customer does not wait."""
+        if not self.is_offline:
+            error = self._send(sale_id).error
+            cause = error.cause if isinstance(error, OutcomeUnknownError) else error
+            if isinstance(cause, UnavailableError):
+                self._availability.failed(cause)
 
-    def _sell_on_paper(self, order: Order, sale_id: UUID, *, maybe_recorded: bool) -> Sale:
-        with self._journal.atomically():
-            earlier = self._earlier_sale(order, sale_id)
-            return self._write_slip(order, sale_id, maybe_recorded=maybe_recorded) if earlier is None else earlier
-
-    def _write_slip(self, order: Order, sale_id: UUID, *, maybe_recorded: bool) -> Sale:
-        sale = sale_of(self._decide_offline(order), sale_id)
-        if not sale.granted:
-            return sale
-        sealed, clock, now = self._seal(order.citizen, sale_id), self._memory.clock, self._memory.now()
-        slip = Slip(
-            site_code=self._context.site,
-            device_id=self._context.device,
-            request_id=str(sale_id),
-            program=order.program,
-            exception=order.exception,
-            proxy_ground=order.proxy_ground or "",
-            sealing_key_id=sealed.sealing_key_id,
-            sealed_citizen=sealed.sealed,
-        )
-        write_lines(slip, sale.lines)
-        slip.sold_at.FromMilliseconds(round(now * 1000))
-        if clock:
-            slip.answered_at.FromMilliseconds(round(clock.answered_at * 1000))
-        self._journal.add_slip(slip, partial(sign_slip, self._context.key), maybe_recorded=maybe_recorded, is_open=order.or_less)
-        time_is_wrong = now < limits.CLOCK_SECONDS_MIN or (clock is not None and clock.is_too_early(now))
-        return replace(sale, on_paper=True, time_is_wrong=time_is_wrong)
-
-    def _seal(self, citizen: NationalId, sale_id: UUID) -> SealedCitizen:
-        login = self._memory.login
-        key = (login.sealing_key.public_key if login else None) or self._context.sealing_key
-        if not key:
-            raise UnavailableError("this terminal has no sealing key yet: call `prepare` once, or set `terminal.sealing_key`")
-        return seal(citizen, sale_id, key)
-
-    def _read_buyer(self, sale_id: UUID, citizen: NationalId | str | None, program: str | None) -> NationalId | None:
-        """Reading an ID may need a login, so it precedes the transaction."""
-        return None if citizen is None or self._journal.slip(sale_id) else self._ids.read(citizen, program)
-
-    def _buyer_of(self, sale_id: UUID, citizen: NationalId | None, program: str | None) -> tuple[str, SealedCitizen]:
-        """The program and the buyer of a sale: from its slip, or else as they are given."""
-        if (entry := self._journal.slip(sale_id)) is not None:
-            return entry.slip.program, SealedCitizen(sealing_key_id=entry.slip.sealing_key_id, sealed=entry.slip.sealed_citizen)
-        if citizen is None:
-            raise RefusedError("this sale has no slip in the journal, so its buyer's ID is needed", "INVALID_FIELD", "citizen")
-        return program or self._context.program, self._seal(citizen, sale_id)
-
-    def _store_settlement(self, sale_id: UUID, citizen: NationalId | None, lines: tuple[Line, ...], program: str | None) -> None:
-        program, sealed = self._buyer_of(sale_id, citizen, program)
-        require_sellable(program, lines, self._memory.login, is_extended=True)
-        instead: Slip | VoidRequest | None = None
-        if (entry := self._journal.slip(sale_id)) is not None:
-            if {it.product for it in lines} != {it.product for it in read_lines(entry.slip)}:
-                raise RefusedError("name the products as the sale has named them", "INVALID_FIELD", "lines")
-            instead = self._as_handed_over(entry.slip, lines) or _void(sale_id, program, sealed)
-        request = SettleRequest(
-            request_id=str(uuid4()), sale_request_id=str(sale_id), program=program, sealed_citizen=sealed, lines=messages(lines)
-        )
-        self._journal.add_settlement(request, self._memory.now(), instead)
-
-    def _as_handed_over(self, slip: Slip, lines: tuple[Line, ...]) -> Slip | None:
-        """`None`: nothing was handed over, which a slip cannot say."""
-        if not any(it.quantity for it in lines):
-            return None
-        write_lines(slip, lines)
-        sign_slip(self._context.key, slip)
-        return slip
-
-    def _store_undo(self, sale_id: UUID, program: str, sealed: SealedCitizen) -> None:
-        self._journal.add_undo(_void(sale_id, program, sealed))
-
-    def _stored_undo(self, sale_id: UUID) -> UndoEntry:
-        undo = self._journal.undo(sale_id)
-        assert undo is not None, "only old undos are removed"
-        return undo
+    def _send(self, only: UUID | None) -> HandInReport:
+        report = Round(self.terminal, self._journal, self._history, only).run()
+        self._memory.note_login(self.terminal.last_login)
+        has_answer = any(it.answer for it in report.settlements) or any(it.answer for it in report.undos)
+        if isinstance(report.error, RefusedError):
+            self._availability.failed(report.error)
+        elif (report.answers or report.resent or has_answer) and report.error is None:
+            self._availability.reached()
+        return report
 
 
 def _asking(call: Callable[..., Answer], order: Order) -> Callable[..., Answer]:
@@ -401,10 +372,6 @@ def _asking(call: Callable[..., Answer], order: Order) -> Callable[..., Answer]:
     return partial(
         call, order.citizen, basket, program=order.program, proxy=proxy, or_less=order.or_less, exception=order.exception
     )
-
-
-def _void(sale_id: UUID, program: str, sealed: SealedCitizen) -> VoidRequest:
-    return VoidRequest(request_id=str(uuid4()), sale_request_id=str(sale_id), program=program, sealed_citizen=sealed)
 
 
 def _request_id(given: UUID | str) -> UUID:

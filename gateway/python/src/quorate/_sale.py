@@ -121,7 +121,7 @@ class Order:
         or_less: bool,
         exception: str,
     ) -> Self:
-        lines, program = lines_of(goods, product), program or ids.context.program
+        lines, program = lines_of(goods, product), ids.program(program)
         if or_less and len(lines) > 1:
             raise RefusedError("`or_less` is for a sale of one product", "INVALID_FIELD", "or_less")
         buyer = ids.read(proxy.buyer, program) if proxy and proxy.buyer else None

@@ -1,11 +1,14 @@
 """The settlements of a journal: what was handed over of a sale. The journal calls these functions inside its transactions."""
 
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
-from uuid import UUID
+from decimal import Decimal
+from uuid import UUID, uuid4
 
-from quorate.v1.ration_pb2 import SettleRequest, SettleResponse
+from quorate._quantity import Line, from_messages, messages
+from quorate.v1 import ration_pb2 as ration
+from quorate.v1.ration_pb2 import SealedCitizen, SettleRequest, SettleResponse
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -26,13 +29,19 @@ class SettlementEntry:
 
     @property
     def settled(self) -> bool:
-        """Whether the ledger has lowered the sale by this request."""
-        return self.answer is not None and self.answer.settled
+        """Whether the ledger counts these quantities: by this request, or because it did already."""
+        return self.answer is not None and (self.answer.settled or _is_needless(self.request, self.answer))
 
     @property
     def failed(self) -> bool:
         """Whether it has ended without effect, so that the sale counts as it did. `answer` has the refusal."""
         return not (self.waiting or self.settled or self.on_slip)
+
+
+def settle_request(sale_id: UUID, program: str, buyer: SealedCitizen, lines: Iterable[Line]) -> SettleRequest:
+    return SettleRequest(
+        request_id=str(uuid4()), sale_request_id=str(sale_id), program=program, sealed_citizen=buyer, lines=messages(lines)
+    )
 
 
 def store(database: sqlite3.Connection, request: SettleRequest, now: float, *, on_slip: bool) -> None:
@@ -64,3 +73,15 @@ def select(database: sqlite3.Connection, condition: str, *values: object) -> Ite
             on_slip=bool(on_slip),
             decided_at=decided_at,
         )
+
+
+def _is_needless(request: SettleRequest, refused: SettleResponse) -> bool:
+    """Whether the sale counts as the request says, for example because another terminal has settled it."""
+    lines = from_messages(request.lines)
+    if refused.refusal == ration.SETTLE_REFUSAL_ALREADY_VOIDED:
+        return not any(it.quantity for it in lines)
+    counted = {it.product: Decimal(it.quantity) for it in refused.lines}
+    # A line without a product is the one that the others leave.
+    unnamed = next(iter(counted.keys() - {it.product for it in lines}), "")
+    is_same = counted == {it.product or unnamed: it.quantity for it in lines}
+    return is_same and refused.refusal in (ration.SETTLE_REFUSAL_ALREADY_SETTLED, ration.SETTLE_REFUSAL_TOO_LATE)

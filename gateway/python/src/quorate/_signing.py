@@ -1,6 +1,7 @@
 """What a device signs and seals; see docs/terminals/protocol.md and docs/terminals/offline-sales.md."""
 
 import hashlib
+import hmac
 import struct
 from uuid import UUID
 
@@ -9,6 +10,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PublicKey
 from google.protobuf.timestamp_pb2 import Timestamp
 
+from quorate import _limits as limits
 from quorate._card import Card
 from quorate._national_id import NationalId
 from quorate.v1.ration_pb2 import SealedCitizen
@@ -61,6 +63,18 @@ def seal(citizen: NationalId, request_id: UUID, sealing_key: bytes) -> SealedCit
         info=b"quorate-slip-citizen-v1" + request_id.bytes,
     )
     return SealedCitizen(sealing_key_id=hashlib.sha256(sealing_key).digest()[:8].hex(), sealed=sealed)
+
+
+def holder_tag(key: Ed25519PrivateKey, citizen: NationalId) -> bytes:
+    """A value by which this device, and no other, recognises a card or a typed ID again."""
+    text = f"quorate-holder-tag-v1{citizen.scheme}\0{citizen.number}".encode()
+    tag = hmac.digest(key.private_bytes_raw(), text, "sha256")
+    return tag[: limits.CARD_TAG_BYTES if isinstance(citizen, Card) else limits.ID_TAG_BYTES]
+
+
+def is_other_holder(first: bytes, second: bytes) -> bool:
+    """Whether two tags are of different cards, or of different IDs. A card and an ID cannot be compared."""
+    return len(first) == len(second) and first != second
 
 
 def _instant(at: Timestamp) -> bytes:

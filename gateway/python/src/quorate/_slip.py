@@ -1,9 +1,10 @@
-"""The goods on a slip. Pure."""
+"""The goods and the buyer on a slip. Pure."""
 
 from decimal import Decimal
 from math import ceil
 
 from quorate._quantity import Line, from_messages, messages, needs_lines
+from quorate.v1.ration_pb2 import SealedCitizen
 from quorate.v1.slips_pb2 import Slip
 
 
@@ -17,3 +18,7 @@ def write_lines(slip: Slip, lines: tuple[Line, ...]) -> None:
 
 def read_lines(slip: Slip) -> tuple[Line, ...]:
     return from_messages(slip.lines) or (Line(slip.product, Decimal(slip.quantity)),)
+
+
+def sealed_of(slip: Slip) -> SealedCitizen:
+    return SealedCitizen(sealing_key_id=slip.sealing_key_id, sealed=slip.sealed_citizen)

@@ -1,5 +1,6 @@
 """The stock of the terminal's site."""
 
+from collections.abc import Callable
 from dataclasses import dataclass, fields
 from datetime import date
 from decimal import Decimal
@@ -43,7 +44,7 @@ class Stock:
     `OutcomeUnknownError`, repeat it with the error's `request_id`.
     """
 
-    def __init__(self, caller: Caller, program: str) -> None:
+    def __init__(self, caller: Caller, program: Callable[[], str]) -> None:
         self._caller = caller
         self._program = program
 
@@ -100,26 +101,26 @@ class Stock:
 
     def sales(self, day: date | None = None) -> list[stock.SiteSale]:
         """The site's sales of today or yesterday, oldest first, without the buyers."""
-        request = stock.ListSiteSalesRequest(date=f"{day:%Y-%m-%d}" if day else "", program=self._program)
+        request = stock.ListSiteSalesRequest(date=f"{day:%Y-%m-%d}" if day else "", program=self._program())
 
         def send(channel: grpc.Channel, timeout: float, metadata: Metadata) -> list[stock.SiteSale]:
             pages = StockStub(channel).ListSiteSales(request, timeout=timeout, metadata=metadata)
             return [sale for page in pages for sale in page.sales]
 
-        return self._caller.sessions.call(Call.within(self._caller.timeout), send)
+        return self._caller.sessions.call(Call.within(self._caller.timeout()), send)
 
     def _product(self, product: str) -> str:
         """A gateway would read an empty product as one of the default program, which may not be this terminal's."""
         if product:
             return product
-        sessions = self._caller.sessions
+        sessions, own = self._caller.sessions, self._program()
         login = sessions.last_login
-        if login is None or all(program.id != self._program for program in login.programs):
-            login = sessions.log_in(Call.within(self._caller.timeout).deadline)
+        if login is None or all(program.id != own for program in login.programs):
+            login = sessions.log_in(Call.within(self._caller.timeout()).deadline)
         for program in login.programs:
-            if program.id == self._program:
+            if program.id == own:
                 return program.products[0].id if program.products else program.id
-        raise RefusedError(f"there is no program {self._program}", "UNKNOWN_PROGRAM")
+        raise RefusedError(f"there is no program {own}", "UNKNOWN_PROGRAM")
 
 
 def _id(request_id: UUID | None) -> str:

@@ -25,7 +25,7 @@ from quorate.v1.slips_pb2_grpc import SlipsStub
 
 
 class Terminal:
-    """A device that calls the gateways. It logs in, retries and moves between gateways by itself. Threads may share it.
+    """A device that calls the gateways. It logs in, retries and changes gateways by itself. Threads and forks may share it.
 
     `timeout` is the time in seconds for a call, retries included. A call raises `RefusedError` or `UnavailableError` if it
     has no answer; one that records something can also raise `OutcomeUnknownError`.
@@ -35,9 +35,9 @@ class Terminal:
         self.context = context
         self.timeout = timeout
         self._sessions = Sessions(context)
-        self._caller = Caller(self._sessions, timeout)
+        self._caller = Caller(self._sessions, lambda: self.timeout)
         self._ids = IdReader(context, lambda: self.last_login, self.log_in)
-        self.stock = Stock(self._caller, context.program)
+        self.stock = Stock(self._caller, self._ids.program)
 
     @classmethod
     def open(cls, path: str | PathLike[str] | None = None, *, timeout: float = limits.CALL_SECONDS) -> Self:
@@ -140,7 +140,7 @@ class Terminal:
         request = ration.SettleRequest(
             request_id=str(request_id or uuid4()),
             sale_request_id=str(sale_id),
-            program=program or self.context.program,
+            program=self._ids.program(program),
             lines=messages(lines_of(quantity, product, may_be_zero=True)),
         )
         self._name_buyer(request, citizen)
@@ -156,20 +156,22 @@ class Terminal:
     ) -> ration.VoidResponse:
         """Undoes a sale that this site has made today. The answer has `voided`, or else a `refusal`."""
         request = ration.VoidRequest(
-            request_id=str(request_id or uuid4()), sale_request_id=str(sale_id), program=program or self.context.program
+            request_id=str(request_id or uuid4()), sale_request_id=str(sale_id), program=self._ids.program(program)
         )
         self._name_buyer(request, citizen)
         return self._caller.write(lambda channel: RationStub(channel).Void, request)
 
-    def history(self, citizen: NationalId | str, *, program: str | None = None) -> ration.ListSalesResponse:
+    def history(
+        self, citizen: NationalId | str, *, program: str | None = None, timeout: float | None = None
+    ) -> ration.ListSalesResponse:
         """What the person has bought in the last 35 days, newest first."""
         person = self._ids.read(citizen, program).message()
-        request = ration.ListSalesRequest(citizen=person, program=program or self.context.program)
-        return self._caller.read(lambda channel: RationStub(channel).ListSales, request)
+        request = ration.ListSalesRequest(citizen=person, program=self._ids.program(program))
+        return self._caller.read(lambda channel: RationStub(channel).ListSales, request, Call.within(timeout or self.timeout))
 
     def rules(self, program: str | None = None, *, timeout: float | None = None) -> ration.GetRulesResponse:
         """The program's rules for this site, day by day. An older gateway refuses with the reason "UNIMPLEMENTED"."""
-        request = ration.GetRulesRequest(program=program or self.context.program)
+        request = ration.GetRulesRequest(program=self._ids.program(program))
         return self._caller.read(lambda channel: RationStub(channel).GetRules, request, Call.within(timeout or self.timeout))
 
     def upload(self, slips: Sequence[Slip], answered: Callable[[UploadSlipsResponse], None]) -> None:

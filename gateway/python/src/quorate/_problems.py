@@ -1,0 +1,55 @@
+"""The sales for which the ledger may differ from what was handed over, until a person acts."""
+
+from dataclasses import dataclass
+from decimal import Decimal
+from uuid import UUID
+
+from google.protobuf.descriptor import EnumDescriptor
+
+from quorate._journal import Journal
+from quorate.v1 import ration_pb2 as ration
+from quorate.v1 import slips_pb2 as slips
+
+
+@dataclass(frozen=True)
+class Problem:
+    """A sale that needs a person."""
+
+    sale_id: UUID
+    kind: str
+    """One of "SLIP_REJECTED", "AWAITS_CONFIRMATION", "NOT_SETTLED" and "NOT_UNDONE". A later release may add more."""
+    text: str
+    """What is wrong, and what to do, in English."""
+
+
+def problems(journal: Journal) -> list[Problem]:
+    undos, settlements = journal.all_undos(), journal.all_settlements()
+    # What else is wrong with a sale does not matter once it is undone.
+    undone = {it.sale_id for it in undos if it.waiting or it.undone}
+    emptied = {it.sale_id for it in settlements if it.settled and not any(Decimal(line.quantity) for line in it.request.lines)}
+    found = []
+    for entry in journal.all_slips():
+        if entry.answer is None or entry.request_id in undone:
+            continue
+        if entry.answer.outcome == slips.SLIP_OUTCOME_REJECTED:
+            why = entry.answer.detail or _name(slips.SlipRejection.DESCRIPTOR, entry.answer.rejection)
+            found.append(Problem(entry.request_id, "SLIP_REJECTED", f"its slip is rejected ({why}): tell an operator"))
+        elif entry.answer.outcome == slips.SLIP_OUTCOME_AWAITS_CONFIRMATION:
+            found.append(
+                Problem(entry.request_id, "AWAITS_CONFIRMATION", "its slip does not count yet: ask an operator to confirm it")
+            )
+    for settlement in settlements:
+        if settlement.failed and settlement.sale_id not in undone:
+            why = _name(ration.SettleRefusal.DESCRIPTOR, settlement.answer.refusal) if settlement.answer else "not accepted"
+            found.append(Problem(settlement.sale_id, "NOT_SETTLED", f"it is not settled ({why}): ask an operator to correct it"))
+    for undo in undos:
+        if undo.answer is not None and undo.sale_id not in undone and undo.sale_id not in emptied:
+            why = _name(ration.VoidRefusal.DESCRIPTOR, undo.answer.refusal)
+            found.append(Problem(undo.sale_id, "NOT_UNDONE", f"it still counts ({why}): ask an operator to undo it"))
+    return found
+
+
+def _name(enum: EnumDescriptor, value: int) -> str:
+    """Without the two words of its prefix. A later release may add values."""
+    known = enum.values_by_number.get(value)
+    return str(known.name.split("_", 2)[2]) if known else f"reason {value}"

@@ -1,0 +1,107 @@
+"""What a point of sale remembers of its customers for an outage: its own sales, and the ledger's last answer.
+
+Invariants: a customer is known only by a tag; a row is removed when it can count towards no limit any more.
+"""
+
+import json
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from decimal import Decimal
+from uuid import UUID
+
+from quorate import _limits as limits
+from quorate._database import Database
+from quorate._quantity import Line, text
+from quorate.v1.ration_pb2 import RulePeriod, Verdict
+
+_DAY_SECONDS = 86_400
+
+
+@dataclass(frozen=True, kw_only=True)
+class Visit:
+    """A sale of this point of sale."""
+
+    sale_id: UUID
+    program: str
+    holder: bytes
+    """The customer's tag."""
+    sold_at: float
+    """Unix seconds, by the ledger's clock."""
+    lines: tuple[Line, ...]
+    """What the customer has kept: as granted or as settled. Empty if the sale was undone, or has no answer yet."""
+
+
+@dataclass(frozen=True)
+class Customer:
+    """What is remembered of one customer under one program."""
+
+    visits: Sequence[Visit]
+    allowance: Verdict | None
+    """The ledger's last answer. The `remaining` of its standings is what other terminals have left: this terminal's own sales
+    are not subtracted, because they may yet be settled or undone. It may be written as a fraction."""
+
+
+class Visits:
+    """The tables `visits` and `allowances` of a journal."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+
+    def get(self, sale_id: UUID) -> Visit | None:
+        return next(self._select("sale_id = ?", str(sale_id)), None)
+
+    def customer(self, program: str, holder: bytes, now: float, *, without: UUID | None = None) -> Customer:
+        """A sale that is repeated must not count against itself, so `without` leaves it out."""
+        condition, values = "program = ? AND holder = ? AND kept_until > ?", (program, holder, now)
+        with self._database.reading() as database:
+            row = database.execute(f"SELECT verdict FROM allowances WHERE {condition}", values).fetchone()
+            visits = [it for it in self._select(condition, *values) if it.sale_id != without]
+            return Customer(visits, Verdict.FromString(row[0]) if row else None)
+
+    def keep(self, visit: Visit, until: float) -> None:
+        with self._database.writing() as database:
+            row = (str(visit.sale_id), visit.program, visit.holder, visit.sold_at, _encoded(visit.lines), until)
+            database.execute("INSERT OR REPLACE INTO visits VALUES (?, ?, ?, ?, ?, ?)", row)
+
+    def keep_allowance(self, program: str, holder: bytes, allowance: Verdict, until: float) -> None:
+        with self._database.writing() as database:
+            row = (program, holder, allowance.SerializeToString(), until)
+            database.execute("INSERT OR REPLACE INTO allowances VALUES (?, ?, ?, ?)", row)
+
+    def correct(self, sale_id: UUID, lines: Sequence[Line]) -> None:
+        """Notes what the customer has kept, if the sale is remembered."""
+        with self._database.writing() as database:
+            database.execute("UPDATE visits SET lines = ? WHERE sale_id = ?", (_encoded(lines), str(sale_id)))
+
+    def expire(self, now: float) -> None:
+        with self._database.writing() as database:
+            for table in ("visits", "allowances"):
+                database.execute(f"DELETE FROM {table} WHERE kept_until <= ?", (now,))
+
+    def _select(self, condition: str, *values: object) -> Iterator[Visit]:
+        with self._database.reading() as database:
+            query = f"SELECT sale_id, program, holder, sold_at, lines FROM visits WHERE {condition}"
+            rows = database.execute(query, values).fetchall()
+        for sale_id, program, holder, sold_at, encoded in rows:
+            lines = tuple(Line(product, Decimal(quantity)) for product, quantity in json.loads(encoded))
+            yield Visit(sale_id=UUID(sale_id), program=program, holder=holder, sold_at=sold_at, lines=lines)
+
+
+def window_end(periods: Sequence[RulePeriod], at: float) -> float:
+    """When a sale at this time has left the last window of the stored rules. Both are Unix seconds."""
+    for period in periods:
+        starts = [it.window_start.seconds for it in period.limits] or [period.window_start.seconds]
+        if min(starts) > at:
+            return period.start.seconds
+    # The window lasts beyond the stored days. A block is counted from its start, and a rolling window from the sale.
+    ends = [
+        (it.window_start.seconds if getattr(it.limit.per, "from") else at)
+        + (it.limit.per.days + 31 * it.limit.per.months) * _DAY_SECONDS
+        for period in periods[-1:]
+        for it in period.limits
+    ]
+    return end if (end := max(ends, default=at)) > at else at + limits.FINISHED_KEPT_SECONDS
+
+
+def _encoded(lines: Sequence[Line]) -> str:
+    return json.dumps([(it.product, text(it.quantity)) for it in lines])

@@ -1,0 +1,178 @@
+"""What a point of sale remembers for an outage: its own sales, and what the ledger last said was left."""
+
+import sqlite3
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from decimal import Decimal
+from uuid import uuid4
+
+import pytest
+from fuel import CAR, HOUSEHOLD, LIMITS, NO_LEADER, PLATE, open_pump
+from scripted import CITIZEN, changed
+
+import quorate
+
+DAY = 86_400
+MONDAY = {"seconds": int(time.time()) - DAY}
+NEXT_MONDAY = {"seconds": MONDAY["seconds"] + 7 * DAY}
+WEEK = {"days": 7, "from": "2020-01-06"}
+DENIED = {"decision": "DECISION_DENIED", "reason": "DENIAL_REASON_OVER_LIMIT"}
+
+
+@pytest.fixture
+def weekly(fuel, gateway):
+    gateway.rule["limits"] = [{"limit": it | {"per": WEEK}, "window_start": MONDAY} for it in LIMITS]
+    return fuel
+
+
+@pytest.fixture
+def pump(weekly):
+    with open_pump(weekly) as pump:
+        pump.prepare()
+        yield pump
+
+
+def offline(pump, gateway, holder, quantity=99, **options):
+    """What is granted without an answer, or why not."""
+    gateway.script["Record"] = [NO_LEADER]
+    sale = pump.sell(holder, quantity, **{"or_less": quantity == 99} | options)
+    return sale.lines[0].quantity if sale else sale.detail or sale.reason
+
+
+def left(remaining, **verdict):
+    """A step of a script: the ledger says what is left of a car's week."""
+    standing = {"limit": LIMITS[0], "allowed": "15", "remaining": remaining, "window_start": MONDAY, "window_end": NEXT_MONDAY}
+    return changed(verdict={"holder_class": "car", "members": 1, "standings": [standing | {"tightest": True}]} | verdict)
+
+
+@pytest.mark.parametrize(("holder", "ration"), [(CAR, 15), (PLATE, 60)], ids=["card", "typed"])
+def test_own_sales_count_also_after_a_restart(weekly, gateway, holder, ration):
+    with open_pump(weekly) as pump:
+        assert not pump.sell(holder, 2, product="can").on_paper
+    with open_pump(weekly) as pump:
+        assert offline(pump, gateway, holder, ration - 8) == "OVER_LIMIT"
+        assert offline(pump, gateway, holder.lower()) == ration - 9
+        assert offline(pump, gateway, HOUSEHOLD) == Decimal("19.98")
+
+
+def test_a_settlement_and_an_undo_give_back_and_visits_are_counted(pump, gateway):
+    assert offline(pump, gateway, CAR) == 15
+    assert offline(pump, gateway, CAR) == "OVER_LIMIT"
+    pump.settle(pump.slips()[0].request_id, None, 4)
+    assert offline(pump, gateway, CAR, 1) == 1
+    assert offline(pump, gateway, CAR, 1) == "ALREADY_VISITED"
+    pump.undo(pump.slips()[1].request_id)
+    assert offline(pump, gateway, CAR) == 11
+    assert offline(pump, gateway, CAR, 30, exception="ambulance") == 30
+
+
+def test_a_repeated_sale_does_not_count_against_itself(pump, gateway):
+    sale_id = pump.sell(CAR, 15).request_id
+    assert offline(pump, gateway, CAR, 15, request_id=sale_id) == 15
+
+
+@pytest.mark.parametrize("holder", [CAR, PLATE], ids=["card", "typed"])
+@pytest.mark.parametrize("method", ["Check", "Record"])
+def test_the_last_answer_of_the_ledger_holds(pump, gateway, holder, method):
+    ask = pump.check if method == "Check" else pump.sell
+    gateway.script[method] = [left("0", **DENIED)]
+    assert not ask(holder, 9)
+    assert offline(pump, gateway, holder) == "OVER_LIMIT"
+    gateway.script[method] = [left("6", **DENIED)]
+    assert not ask(holder, 9)
+    assert offline(pump, gateway, holder) == 6
+
+
+def test_an_own_sale_in_the_last_answer_is_not_subtracted_twice(pump, gateway):
+    gateway.script |= {"Record": [left("0", lines=[{"product": "petrol", "quantity": "6"}])], "Settle": [NO_LEADER]}
+    sale_id = pump.sell(PLATE, 40, or_less=True).request_id
+    assert pump.settle(sale_id, None, 2).waiting
+    # The ledger still counts the grant.
+    purchase = {"request_id": str(sale_id), "lines": [{"product": "petrol", "quantity": "6"}]}
+    gateway.script["Check"] = [left("0", purchases=[purchase], **DENIED)]
+    assert not pump.check(PLATE)
+    assert offline(pump, gateway, PLATE) == 4
+
+
+def test_a_slip_that_the_ledger_lacks_is_subtracted_from_its_answer(pump, gateway):
+    assert offline(pump, gateway, PLATE, 5) == 5
+    gateway.script["Check"] = [left("12")]
+    assert pump.check(PLATE)
+    assert offline(pump, gateway, PLATE) == 7
+
+
+def test_a_refusal_in_a_rolling_window_lasts_until_the_next_eligible_time(weekly, gateway):
+    earlier = {"window_start": {"seconds": MONDAY["seconds"] - DAY}, "window_end": {"seconds": int(time.time()) - 1}}
+    standing = {"limit": LIMITS[0], "allowed": "15", "remaining": "0", "tightest": True} | earlier
+    with open_pump(weekly) as pump:
+        for eligible, expected in ((NEXT_MONDAY, "OVER_LIMIT"), (MONDAY, 15)):
+            gateway.script["Check"] = [left("0", standings=[standing], next_eligible_time=eligible, **DENIED)]
+            assert not pump.check(CAR)
+            assert offline(pump, gateway, CAR) == expected
+
+
+def test_a_blocked_card_and_a_class_without_a_ration_stay_refused(pump, gateway):
+    blocked = DENIED | {"reason": "DENIAL_REASON_ID_SCHEME_NOT_ACCEPTED", "detail": "DENIAL_DETAIL_CARD_NOT_VALID"}
+    classless = DENIED | {"detail": "DENIAL_DETAIL_NOT_ENTITLED", "holder_class": "other", "members": 1}
+    gateway.script["Record"] = [changed(verdict=blocked), changed(verdict=classless)]
+    assert not pump.sell(CAR) and not pump.sell(PLATE)
+    assert (offline(pump, gateway, CAR), offline(pump, gateway, PLATE)) == ("CARD_NOT_VALID", "NOT_ENTITLED")
+    assert offline(pump, gateway, CAR, 1, override_stored_rule=True) == 1
+
+
+def test_workers_cannot_grant_one_ration_twice(weekly, pump, gateway):
+    meeting = threading.Barrier(6, timeout=25)
+    gateway.script["Record"] = [lambda *step: (meeting.wait(), NO_LEADER(*step))] * 6
+
+    def sell(_):
+        with open_pump(weekly) as worker:
+            return worker.sell(CAR, 15).granted
+
+    with ThreadPoolExecutor(6) as threads:
+        assert sum(threads.map(sell, range(6))) == 1
+
+
+@pytest.mark.parametrize(("rule", "second"), [({}, 1), ({"single_visit": True}, "ALREADY_VISITED")])
+def test_a_program_in_the_older_form_has_the_same_memory(till, gateway, rule, second):
+    gateway.rule |= rule | {"window_start": MONDAY}
+    gateway.script["Record"] = [changed(verdict={"limit": 2, "window_start": MONDAY, "window_end": NEXT_MONDAY})]
+    sale_id = till.sell(CITIZEN).request_id
+    assert offline(till, gateway, CITIZEN, 2) in ("OVER_LIMIT", "ALREADY_VISITED")
+    assert offline(till, gateway, CITIZEN, 1) == second
+    till.undo(sale_id, CITIZEN)
+    assert offline(till, gateway, CITIZEN, 1) == 1
+
+
+def test_a_customer_is_forgotten_after_the_window_and_no_id_is_stored(weekly, pump, gateway, monkeypatch):
+    def tags():
+        with closing(sqlite3.connect(weekly.journal)) as database:
+            return [it for (it,) in database.execute("SELECT holder FROM visits UNION ALL SELECT holder FROM allowances")]
+
+    gateway.script["Record"] = [left("14"), left("14")]
+    assert pump.sell(CAR) and pump.sell(PLATE)
+    stored = tags()
+    assert sorted(map(len, stored)) == [3, 3, 16, 16] and b"ZZA0004" not in weekly.journal.read_bytes()
+    for seconds, expected in ((-60, stored), (60, [])):
+        monkeypatch.setattr(time, "time", lambda seconds=seconds: NEXT_MONDAY["seconds"] + seconds)
+        pump.hand_in()
+        assert tags() == expected
+    assert max(stored, key=len) not in weekly.journal.read_bytes()
+
+
+def test_a_request_id_cannot_be_repeated_for_another_person(pump, gateway):
+    sale_id = uuid4()
+    assert offline(pump, gateway, PLATE, 5, request_id=sale_id) == 5
+    assert pump.sell(PLATE, 5, product="petrol", request_id=sale_id).repeated
+    with pytest.raises(quorate.RefusedError, match="another slip"):
+        pump.sell("zza-0005", 5, request_id=sale_id)
+
+
+def test_the_rules_are_read_again_when_another_one_has_decided(till, gateway):
+    gateway.rule["rule_version"] = "first"
+    till.prepare()
+    gateway.rule |= {"rule_version": "second", "limit": 5}
+    for version, limit in (("first", 2), ("second", 5)):
+        gateway.script["Record"] = [changed(verdict={"rule_version": version})]
+        assert till.sell(CITIZEN) and till.rule().limit == limit

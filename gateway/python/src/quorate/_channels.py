@@ -11,12 +11,14 @@ from dataclasses import dataclass
 import grpc
 
 from quorate import _limits as limits
+from quorate._names import Name
 
 _OPTIONS = (
     # The name in the certificate of every gateway, whatever its address is.
     ("grpc.ssl_target_name_override", "gateway.quorate.internal"),
     # gRPC's own retries would hide attempts that may have been carried out.
     ("grpc.enable_retries", 0),
+    # A proxy in the environment is usually meant for other hosts.
     ("grpc.enable_http_proxy", 0),
     # A new channel dials at once, and does not inherit the backoff of an old one.
     ("grpc.use_local_subchannel_pool", 1),
@@ -30,15 +32,18 @@ class Link:
     """A channel to one gateway."""
 
     gateway: str
-    channel: grpc.Channel
+    channel: grpc.Channel | None = None
+    """`None` until its address is known."""
     users: int = 0
 
 
 class Channels:
-    """Threads may share it."""
+    """Threads may share it. `proxy` is the `host:port` of an HTTP proxy, which then looks up the gateways."""
 
-    def __init__(self, gateways: Sequence[str], ca: bytes) -> None:
+    def __init__(self, gateways: Sequence[str], ca: bytes, proxy: str | None) -> None:
         self._gateways = gateways
+        self._proxy = proxy
+        self._names = {it: Name(it) for it in ([proxy] if proxy else gateways)}
         self._credentials = grpc.ssl_channel_credentials(ca)
         self._lock = threading.Lock()
         self._in_use = 0
@@ -49,14 +54,24 @@ class Channels:
         """The link to the gateway in use, for one attempt."""
         with self._lock:
             if self._link is None:
-                gateway = self._gateways[self._in_use]
-                self._link = Link(gateway, grpc.secure_channel(f"dns:///{gateway}", self._credentials, _OPTIONS))
+                self._link = Link(self._gateways[self._in_use])
             link = self._link
             link.users += 1
         try:
             yield link
         finally:
             self._release(link)
+
+    def channel(self, link: Link, timeout: float) -> grpc.Channel:
+        """The channel of a link that the caller uses. Raises `LookupError` if no address is known within `timeout`."""
+        if link.channel is not None:
+            return link.channel
+        target = self._names[self._proxy or link.gateway].target(timeout)
+        # With the option `grpc.http_proxy`, gRPC would look the proxy up itself, and let `no_proxy` overrule the context.
+        tunnel = (("grpc.http_connect_server", link.gateway),) if self._proxy else ()
+        with self._lock:
+            link.channel = link.channel or grpc.secure_channel(target, self._credentials, _OPTIONS + tunnel)
+            return link.channel
 
     def leave(self, link: Link) -> bool:
         """Moves on to the next gateway, from a link that the caller uses. False: another thread has done so already."""
@@ -78,5 +93,5 @@ class Channels:
         with self._lock:
             link.users -= 1
             is_unused = link.users == 0 and link is not self._link
-        if is_unused:
+        if is_unused and link.channel is not None:
             link.channel.close()

@@ -18,8 +18,9 @@ import grpc
 
 from quorate import _limits as limits
 from quorate._channels import Channels
+from quorate._context import proxy_address
 from quorate._errors import UnavailableError
-from quorate._failure import Failure, judge
+from quorate._failure import Failure, judge, not_connected
 from quorate._per_process import PerProcess
 
 Answer = TypeVar("Answer")
@@ -47,9 +48,10 @@ class Call:
 class Connection:
     """The connection to one of the gateways. Nothing is dialled before the first call. Threads and forks may share it."""
 
-    def __init__(self, gateways: Sequence[str], ca: bytes) -> None:
+    def __init__(self, gateways: Sequence[str], ca: bytes, proxy: str | None) -> None:
         self._gateways = gateways
-        self._channels = PerProcess(partial(Channels, gateways, ca))
+        self._channels = PerProcess(partial(Channels, gateways, ca, proxy_address(proxy, "`proxy`")))
+        self._through = f" through the proxy {proxy}" if proxy else ""
         self._lock = PerProcess(threading.Lock)
         self._retries_saved = limits.RETRIES_SAVED_MAX
         self._overloaded_until = 0.0
@@ -65,9 +67,14 @@ class Connection:
             self._wait_out_overload(call)
             with channels.current() as link:
                 try:
-                    return send(link.channel, _timeout(call, has_untried))
-                except grpc.RpcError as error:
-                    failure = judge(error, link.gateway)
+                    channel = channels.channel(link, _timeout(call, has_untried))
+                except LookupError as error:
+                    failure = not_connected(str(error), link.gateway + self._through)
+                else:
+                    try:
+                        return send(channel, _timeout(call, has_untried))
+                    except grpc.RpcError as error:
+                        failure = judge(error, link.gateway + self._through)
                 if failure.unreachable and channels.leave(link):
                     _log.info("leaving the gateway: %s", failure.error)
             call.maybe_done |= failure.maybe_done

@@ -18,6 +18,7 @@ from quorate._national_id import KR_RRN
 # Of a program, a product or a ground for a proxy.
 NAME_PATTERN = "[a-z0-9-]{1,32}"
 
+_ADDRESS = r"(?:[\w.-]+|\[[\w:.%]+\]):([0-9]{1,5})"
 _DEMO_CONTEXT = "quorate-demo/context.toml"
 _TERMINAL_KEYS = {"site", "device", "key", "sealing_key", "journal"}
 
@@ -46,6 +47,8 @@ class Context:
     """The scheme of IDs that are given as text, unless an extended program has only one."""
     sealing_key: bytes | None = field(default=None, repr=False)
     """The gateways' public key for slips. A terminal that was never online needs it to sell on paper."""
+    proxy: str | None = None
+    """An HTTP proxy through which the gateways are reached, as `http://host:port`. It must allow CONNECT to their ports."""
 
     @classmethod
     def load(cls, path: str | os.PathLike[str] | None = None) -> Self:
@@ -77,6 +80,7 @@ class Context:
         program = "" if values.get("program", "") == "" else text("program")
         if program and not re.fullmatch(NAME_PATTERN, program):
             raise ContextError(f"{file}: `program` must be 1 to 32 lower-case letters, digits and hyphens")
+        proxy_address(values.get("proxy"), f"{file}: `proxy`")
         key = file.parent / text("terminal.key")
         journal = file.parent / text("terminal.journal", str(key.parent / "slips.journal"))
         return cls(
@@ -90,14 +94,23 @@ class Context:
             journal=Path(f"{journal}.sqlite"),
             id_scheme=text("id_scheme", KR_RRN),
             sealing_key=read_key(file.parent / text("terminal.sealing_key")) if "sealing_key" in terminal else None,
+            proxy=values.get("proxy"),
         )
 
 
 def gateway_addresses(value: object, name: str) -> tuple[str, ...]:
     """Checks a list of addresses. `name` says where it comes from."""
     addresses = tuple(value) if isinstance(value, list | tuple) else ()
-    if not addresses or not all(
-        isinstance(it, str) and re.fullmatch(r"([\w.-]+|\[[\w:.%]+\]):[0-9]{1,5}", it) for it in addresses
-    ):
+    if not addresses or not all(isinstance(it, str) and re.fullmatch(_ADDRESS, it) for it in addresses):
         raise ContextError(f'{name} must be a list of addresses, such as ["127.0.0.1:7400"]')
     return addresses
+
+
+def proxy_address(value: object, name: str) -> str | None:
+    """Checks the URL of a proxy, and returns its `host:port`. The error does not repeat it, because it may have a password."""
+    if value is None:
+        return None
+    found = re.fullmatch(f"http://({_ADDRESS})/?", value) if isinstance(value, str) else None
+    if found is None or not 0 < int(found[2]) < 65_536:
+        raise ContextError(f'{name} must be written as "http://host:port", without a user or a path')
+    return found[1]

@@ -45,11 +45,12 @@ def enroll(
     ca: str | PathLike[str],
     program: str | None = None,
     timeout: float = limits.CALL_SECONDS,
+    proxy: str | None = None,
 ) -> Path:
     """Registers a new key, writes it and a context file into `directory`, and returns the path of that file.
 
-    `ca` is the file with the cluster's authority. Without `program`, the terminal sells under the default program. After any
-    error, call it again with the same directory.
+    `ca` is the file with the cluster's authority. Without `program`, the terminal sells under the default program. `proxy` is an
+    HTTP proxy, which the context then names too. After any error, call it again with the same directory.
     """
     folder, addresses, authorities = Path(directory), gateway_addresses(gateways, "`gateways`"), read_authorities(Path(ca))
     context_file, key_file = folder / "context.toml", folder / "device.key"
@@ -60,12 +61,12 @@ def enroll(
     key = Ed25519PrivateKey.from_private_bytes(read_secret_key(key_file))
 
     request = EnrollWithCodeRequest(code=code.strip(), public_key=key.public_key().public_bytes_raw())
-    with closing(Connection(addresses, authorities)) as connection:
+    with closing(Connection(addresses, authorities, proxy)) as connection:
         enrolled = connection.call(
             Call.within(timeout), lambda channel, seconds: SessionsStub(channel).EnrollWithCode(request, timeout=seconds)
         )
     site, device = enrolled.site_code, enrolled.device_id
-    context = Context(gateways=addresses, ca=authorities, site=site, device=device, key=key, journal=folder)
+    context = Context(gateways=addresses, ca=authorities, site=site, device=device, key=key, journal=folder, proxy=proxy)
     with Terminal(context, timeout=timeout) as terminal:
         login = terminal.log_in()
     chosen = next((it for it in login.programs if program in (None, it.id)), None)
@@ -83,5 +84,6 @@ def enroll(
     write_durably(folder / "ca.pem", authorities)
     write_durably(folder / "sealing.key", login.sealing_key.public_key.hex().encode())
     # These texts and lists are written alike in JSON and TOML.
-    write_durably(context_file, _CONTEXT.format_map({name: json.dumps(value) for name, value in values.items()}).encode())
+    text = _CONTEXT.format_map({name: json.dumps(value) for name, value in values.items()})
+    write_durably(context_file, (f"proxy = {json.dumps(proxy)}\n{text}" if proxy else text).encode())
     return context_file

@@ -10,6 +10,8 @@ ATTEMPT_SECONDS_MIN = 0.5
 ATTEMPT_SECONDS_MAX = 5.0
 # A gateway that lets a new connection wait for longer is treated as down.
 CONNECT_SECONDS = 2.0
+# A new channel waits this long for a look-up before it uses the last known addresses. A name server that works is faster.
+LOOKUP_GRACE_SECONDS = 0.1
 
 # The pause between attempts doubles from the first to the longest.
 BACKOFF_SECONDS_FIRST = 0.05

@@ -16,7 +16,6 @@ from uuid import UUID, uuid4
 
 from quorate import _limits as limits
 from quorate._availability import Availability
-from quorate._context import Context
 from quorate._corrections import Corrections
 from quorate._errors import JournalError, OutcomeUnknownError, QuorateError, RefusedError, UnavailableError
 from quorate._hand_in import HandInReport, Round
@@ -56,9 +55,11 @@ class PointOfSale:
         self._rules_paused_until = 0.0
 
     @classmethod
-    def open(cls, path: str | PathLike[str] | None = None, *, timeout: float = limits.CALL_SECONDS) -> Self:
-        """The point of sale of a context file; see `Context.load`. `timeout` is how long a customer waits for a gateway."""
-        return cls(Terminal(Context.load(path), timeout=timeout))
+    def open(
+        cls, path: str | PathLike[str] | None = None, *, timeout: float = limits.CALL_SECONDS, proxy: str | None = None
+    ) -> Self:
+        """The point of sale of a context file; see `Terminal.open`. `timeout` is how long a customer waits for a gateway."""
+        return cls(Terminal.open(path, timeout=timeout, proxy=proxy))
 
     @property
     def is_offline(self) -> bool:

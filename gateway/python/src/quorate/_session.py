@@ -39,7 +39,7 @@ class Sessions:
     """Makes calls with a session. Threads may share it."""
 
     def __init__(self, context: Context) -> None:
-        self.connection = Connection(context.gateways, context.ca)
+        self.connection = Connection(context.gateways, context.ca, context.proxy)
         self.last_login: OpenSessionResponse | None = None
         """The answer to the last login, without its secrets."""
         self.history_id = ""

@@ -40,9 +40,12 @@ class Terminal:
         self.stock = Stock(self._caller, self._ids.program)
 
     @classmethod
-    def open(cls, path: str | PathLike[str] | None = None, *, timeout: float = limits.CALL_SECONDS) -> Self:
-        """The terminal of a context file; see `Context.load`. It does not connect yet."""
-        return cls(Context.load(path), timeout=timeout)
+    def open(
+        cls, path: str | PathLike[str] | None = None, *, timeout: float = limits.CALL_SECONDS, proxy: str | None = None
+    ) -> Self:
+        """The terminal of a context file; see `Context.load`. It does not connect yet. `proxy` replaces `Context.proxy`."""
+        context = Context.load(path)
+        return cls(context if proxy is None else replace(context, proxy=proxy), timeout=timeout)
 
     def log_in(self) -> ration.OpenSessionResponse:
         """Opens a new session now. The answer has the site and its programs, but no secrets."""

@@ -4,6 +4,7 @@ As a script, it only generates, for editors and type checkers.
 """
 
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -51,6 +52,20 @@ def generate() -> None:
     path = os.pathsep.join([sysconfig.get_path("scripts"), *os.get_exec_path()])
     subprocess.run([*protoc, *outputs, *CONTRACT], env=os.environ | {"PATH": path}, check=True)
     (package / "__init__.py").write_text('"""The messages and services of the contract. Generated."""\n')
+    for module in package.glob("*_pb2.py"):
+        _allow_older_protobuf(module)
+
+
+def _allow_older_protobuf(module: Path) -> None:
+    """Removes the check that refuses every protobuf that is older than the generator.
+
+    The module only hands a serialized descriptor to functions that all versions in `dependencies` have, and those are tested.
+    """
+    check = r"^_runtime_version\.ValidateProtobufRuntimeVersion\([^)]*\)\n"
+    text, removed = re.subn(check, "", module.read_text("utf-8"), flags=re.MULTILINE)
+    if removed != 1:
+        raise RuntimeError(f"{module}: this generator checks the version of protobuf in an unknown way")
+    module.write_text(text, "utf-8")
 
 
 if __name__ == "__main__":

@@ -83,8 +83,18 @@ fn test_the_wheel(runs: &[&[&str]]) -> anyhow::Result<()> {
 
 #[test]
 fn the_python_package_works_from_its_wheel() -> anyhow::Result<()> {
-    let without_clusters = ["--ignore=test_demo.py", "--ignore=test_sandbox.py"];
+    let without_clusters = [
+        "--ignore=test_demo.py",
+        "--ignore=test_processes.py",
+        "--ignore=test_protobuf.py",
+        "--ignore=test_sandbox.py",
+    ];
     test_the_wheel(&[&without_clusters, &["test_demo.py"]])
+}
+
+#[test]
+fn the_python_package_works_in_other_applications() -> anyhow::Result<()> {
+    test_the_wheel(&[&["test_processes.py", "test_protobuf.py"]])
 }
 
 #[test]

@@ -28,6 +28,8 @@ def hand_in(till: quorate.PointOfSale) -> None:
     for entry in report.resent:
         if entry.recovered:
             print(f"the cluster had lost slip {entry.slip.sequence}, and has it again", file=sys.stderr)
+    for problem in till.problems():
+        print(f"sale {problem.sale_id}: {problem.text}", file=sys.stderr)
     if report.waiting:
         print(f"{report.waiting} not handed in: {report.error or 'not accepted yet'}", file=sys.stderr)
 

@@ -1,5 +1,6 @@
 """Sessions, retries and failover."""
 
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from importlib.resources import files
@@ -9,6 +10,7 @@ import pytest
 from scripted import CITIZEN, bare, changed, error
 
 import quorate
+from quorate import _connection
 from quorate import _limits as limits
 from quorate.v1 import ration_pb2 as ration
 
@@ -143,6 +145,19 @@ def test_the_session_moves_to_the_next_gateway(terminal, gateways, is_stopped):
         gateways[0].stop()
     assert terminal.sell(CITIZEN) and terminal.sell(CITIZEN)
     assert [(it.method, it.token) for it in gateways[1].received] == [("Record", "Bearer token-0")] * 2
+
+
+def test_a_late_refusal_counts_although_the_next_gateway_is_being_asked(terminal, gateways, monkeypatch):
+    terminal.log_in()
+    second_is_asked, has_ended = threading.Event(), threading.Event()
+    deny = changed(verdict={"decision": "DECISION_DENIED", "reason": "DENIAL_REASON_OVER_LIMIT"})
+    gateways[0].script["Record"] = [lambda *step: (second_is_asked.wait(60), deny(*step))]
+    gateways[1].script["Record"] = [lambda *_: (second_is_asked.set(), has_ended.wait(60))]
+    monkeypatch.setattr(_connection, "_timeout", lambda call, has_untried: 0.2 if has_untried else call.seconds_left())
+    try:
+        assert terminal.sell(CITIZEN).reason == "OVER_LIMIT"
+    finally:
+        has_ended.set()
 
 
 @pytest.mark.parametrize(("script", "token"), [([], "Bearer token-1"), ([error("SHARD_UNAVAILABLE", 99)], "Bearer token-0")])

@@ -1,6 +1,7 @@
 """Calls with a single answer: those that read, and those that record something under a request id."""
 
 from collections.abc import Callable
+from queue import Empty, SimpleQueue
 from typing import Protocol, TypeVar
 from uuid import UUID
 
@@ -8,7 +9,7 @@ import grpc
 
 from quorate._connection import Answer, Call
 from quorate._errors import OutcomeUnknownError, RefusedError, UnavailableError
-from quorate._session import Sessions
+from quorate._session import Metadata, Sessions
 
 
 class _HasRequestId(Protocol):
@@ -34,11 +35,32 @@ class Caller:
         request: Request,
         call: Call | None = None,
     ) -> Answer:
-        """Raises `RefusedError` or `UnavailableError`."""
-        return self.sessions.call(
-            call or Call.within(self.timeout()),
-            lambda channel, timeout, metadata: method(channel)(request, timeout=timeout, metadata=metadata),
-        )
+        """Raises `RefusedError` or `UnavailableError`.
+
+        An attempt that is slow goes on while the next gateway is asked, and the first answer counts. Otherwise a slow link
+        would turn every refusal into a sale on paper.
+        """
+        call = call or Call.within(self.timeout())
+        attempts: list[grpc.Future[Answer]] = []
+        ended: SimpleQueue[grpc.Future[Answer]] = SimpleQueue()
+
+        def send(channel: grpc.Channel, timeout: float, metadata: Metadata) -> Answer:
+            wait = Call.within(timeout)
+            attempts.append(method(channel).future(request, timeout=call.seconds_left(), metadata=metadata))
+            attempts[-1].add_done_callback(ended.put)
+            while True:
+                try:
+                    attempt = ended.get(timeout=max(wait.seconds_left(), 0))
+                except Empty:
+                    raise TimeoutError from None
+                if attempt is attempts[-1] or attempt.exception() is None:
+                    return attempt.result()
+
+        try:
+            return self.sessions.call(call, send)
+        finally:
+            for attempt in attempts:
+                attempt.cancel()
 
     def write(
         self,

@@ -51,7 +51,7 @@ class Channels:
 
     @contextmanager
     def current(self) -> Iterator[Link]:
-        """The link to the gateway in use, for one attempt."""
+        """The link to the gateway in use. Its channel stays open until the end of the block."""
         with self._lock:
             if self._link is None:
                 self._link = Link(self._gateways[self._in_use])
@@ -63,7 +63,7 @@ class Channels:
             self._release(link)
 
     def channel(self, link: Link, timeout: float) -> grpc.Channel:
-        """The channel of a link that the caller uses. Raises `LookupError` if no address is known within `timeout`."""
+        """The channel of a link that the caller uses. Raises `NoAddressError` if no address is known within `timeout`."""
         if link.channel is not None:
             return link.channel
         target = self._names[self._proxy or link.gateway].target(timeout)

@@ -10,6 +10,7 @@ import random
 import threading
 import time
 from collections.abc import Callable, Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass
 from functools import partial
 from typing import TypeVar
@@ -20,7 +21,8 @@ from quorate import _limits as limits
 from quorate._channels import Channels
 from quorate._context import proxy_address
 from quorate._errors import UnavailableError
-from quorate._failure import Failure, judge, not_connected
+from quorate._failure import Failure, judge, unreachable
+from quorate._names import NoAddressError
 from quorate._per_process import PerProcess
 
 Answer = TypeVar("Answer")
@@ -57,41 +59,49 @@ class Connection:
         self._overloaded_until = 0.0
 
     def call(self, call: Call, send: Callable[[grpc.Channel, float], Answer]) -> Answer:
-        """Calls `send`, with a channel and a timeout, until it returns. Raises the last error if it may not be tried again."""
+        """Calls `send`, with a channel and a timeout, until it returns. Raises the last error if it may not be tried again.
+
+        `send` may raise `TimeoutError` and leave its request running: every channel stays open until the call ends.
+        """
         with self._lock.get():
             self._retries_saved = min(self._retries_saved + limits.RETRIES_PER_CALL, limits.RETRIES_SAVED_MAX)
         channels, attempts = self._channels.get(), itertools.count(1)
-        while True:
-            attempt = next(attempts)
-            has_untried = attempt < len(self._gateways)
-            self._wait_out_overload(call)
-            with channels.current() as link:
+        with ExitStack() as links:
+            while True:
+                attempt = next(attempts)
+                has_untried = attempt < len(self._gateways)
+                self._wait_out_overload(call)
+                link = links.enter_context(channels.current())
+                gateway = link.gateway + self._through
                 try:
-                    channel = channels.channel(link, _timeout(call, has_untried))
-                except LookupError as error:
-                    failure = not_connected(str(error), link.gateway + self._through)
-                else:
-                    try:
-                        return send(channel, _timeout(call, has_untried))
-                    except grpc.RpcError as error:
-                        failure = judge(error, link.gateway + self._through)
+                    return send(channels.channel(link, _timeout(call, has_untried)), _timeout(call, has_untried))
+                except NoAddressError as error:
+                    failure = unreachable(str(error), gateway, maybe_done=False)
+                except TimeoutError:
+                    failure = unreachable("no answer in time", gateway, maybe_done=True)
+                except grpc.RpcError as error:
+                    failure = judge(error, gateway)
                 if failure.unreachable and channels.leave(link):
                     _log.info("leaving the gateway: %s", failure.error)
-            call.maybe_done |= failure.maybe_done
-            self._note_overload(failure)
-            moves_on = failure.unreachable and has_untried
-            pause = 0.0 if moves_on else _pause(attempt, failure.retry_after)
-            # These attempts add nothing to the load of a cluster.
-            is_free = moves_on or (failure.unreachable and not failure.maybe_done)
-            has_time = pause + (0 if moves_on else limits.ATTEMPT_SECONDS_MIN) < call.seconds_left()
-            if not (failure.retryable and has_time and (is_free or self._pay_for_retry())):
-                raise failure.error
-            _log.debug("retrying in %.2f s: %s", pause, failure.error)
-            time.sleep(pause)
+                call.maybe_done |= failure.maybe_done
+                self._note_overload(failure)
+                time.sleep(self._pause_before_retry(call, failure, attempt))
 
     def close(self) -> None:
         """Closes the channel, once the calls that use it have ended. A later call opens a new one."""
         self._channels.get().close()
+
+    def _pause_before_retry(self, call: Call, failure: Failure, attempt: int) -> float:
+        """Raises the failure's error if there may be no retry."""
+        moves_on = failure.unreachable and attempt < len(self._gateways)
+        pause = 0.0 if moves_on else _pause(attempt, failure.retry_after)
+        # These attempts add nothing to the load of a cluster.
+        is_free = moves_on or (failure.unreachable and not failure.maybe_done)
+        has_time = pause + (0 if moves_on else limits.ATTEMPT_SECONDS_MIN) < call.seconds_left()
+        if not (failure.retryable and has_time and (is_free or self._pay_for_retry())):
+            raise failure.error
+        _log.debug("retrying in %.2f s: %s", pause, failure.error)
+        return pause
 
     def _wait_out_overload(self, call: Call) -> None:
         while (wait := self._overloaded_until - time.monotonic()) > 0:

@@ -4,7 +4,7 @@ Invariant: a request counts as not done only if no connection was made or the ga
 """
 
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import cast
 
 import grpc
@@ -56,12 +56,12 @@ def judge(error: grpc.RpcError, gateway: str) -> Failure:
     if code in _REFUSALS:
         return Failure(RefusedError(f"gateway {gateway}: {words}", code))
     never_sent = code == "UNAVAILABLE" and words.startswith(_NOT_CONNECTED)
-    return replace(not_connected(words, gateway), maybe_done=not never_sent)
+    return unreachable(words, gateway, maybe_done=not never_sent)
 
 
-def not_connected(why: str, gateway: str) -> Failure:
-    """An attempt that has sent nothing to this gateway."""
-    return Failure(UnavailableError(f"gateway {gateway}: {why}"), retryable=True, unreachable=True)
+def unreachable(why: str, gateway: str, *, maybe_done: bool) -> Failure:
+    """An attempt that this gateway has not answered."""
+    return Failure(UnavailableError(f"gateway {gateway}: {why}"), maybe_done=maybe_done, retryable=True, unreachable=True)
 
 
 def _details(error: grpc.RpcError) -> tuple[ErrorInfo | None, float | None]:

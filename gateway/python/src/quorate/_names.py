@@ -13,6 +13,10 @@ import time
 from quorate import _limits as limits
 
 
+class NoAddressError(Exception):
+    """No look-up of a name has succeeded so far."""
+
+
 class Name:
     """One `host:port`, in one process. Threads may share it."""
 
@@ -26,7 +30,7 @@ class Name:
         self._failure = ""
 
     def target(self, timeout: float) -> str:
-        """Starts a look-up unless one is running, and returns a target for gRPC. Raises `LookupError` if none has succeeded."""
+        """Starts a look-up unless one is running, and returns a target for gRPC. It can raise `NoAddressError`."""
         if _is_numeric(self._host):
             return f"dns:///{self._address}"
         with self._changed:
@@ -39,7 +43,7 @@ class Name:
             has_ended = self._changed.wait_for(lambda: self._ended > ended, timeout)
             if self._target is None:
                 why = f"failed: {self._failure}" if has_ended else "has no answer yet"
-                raise LookupError(f"the look-up of {self._host} {why}; check the name and the name servers of this machine")
+                raise NoAddressError(f"the look-up of {self._host} {why}; check the name and the name servers of this machine")
             return self._target
 
     def _look_up(self) -> None:

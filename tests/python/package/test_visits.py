@@ -85,6 +85,15 @@ def test_the_last_answer_of_the_ledger_holds(pump, gateway, holder, method):
     assert offline(pump, gateway, holder) == 6
 
 
+def test_a_repeated_answer_is_remembered_unless_a_later_one_is_known(pump, gateway):
+    def repeated(step):
+        return lambda *both: (step(*both), changed(repeated_answer=True)(*both))
+
+    gateway.script["Record"] = [repeated(left("0", **DENIED)), repeated(left("6", decided_at=MONDAY, **DENIED))]
+    assert not pump.sell(CAR, 9) and not pump.sell(CAR, 9)
+    assert offline(pump, gateway, CAR) == "OVER_LIMIT"
+
+
 def test_an_own_sale_in_the_last_answer_is_not_subtracted_twice(pump, gateway):
     gateway.script |= {"Record": [left("0", lines=[{"product": "petrol", "quantity": "6"}])], "Settle": [NO_LEADER]}
     sale_id = pump.sell(PLATE, 40, or_less=True).request_id

@@ -87,9 +87,7 @@ class Selling:
                     self._journal.open_sales.withdraw(sale_id)
                     self._journal.open_sales.close(sale_id)
                     self._journal.visits.correct(sale_id, sale.lines if sale.reason == "SETTLED" else ())
-                # A repeated answer says what was left at the time of the first one.
-                if not sale.repeated:
-                    self._keep_answer(order, verdict)
+                self._keep_answer(order, verdict, is_repeated=sale.repeated)
         except JournalError as error:
             _log.warning("cannot remember a sale for the next outage: %s", error)
         return sale
@@ -210,11 +208,14 @@ class Selling:
         visit = Visit(sale_id=sale_id, program=order.program, holder=self._tag(order.citizen), sold_at=at, lines=lines)
         self._journal.visits.keep(visit, self._window_end(order.program, at))
 
-    def _keep_answer(self, order: Order, verdict: Verdict) -> None:
+    def _keep_answer(self, order: Order, verdict: Verdict, *, is_repeated: bool = False) -> None:
         self._journal.open_sales.follow(verdict.purchases)
         holder, at = self._tag(order.citizen), verdict.decided_at.ToMilliseconds() / 1000
-        visits = self._journal.visits.customer(order.program, holder, at).visits
-        in_ledger = [replace(it, lines=self._in_ledger(it, verdict)) for it in visits]
+        known = self._journal.visits.customer(order.program, holder, at)
+        # A repeated answer says what was left at the time of the first one.
+        if is_repeated and known.allowance and known.allowance.decided_at.ToMilliseconds() >= verdict.decided_at.ToMilliseconds():
+            return
+        in_ledger = [replace(it, lines=self._in_ledger(it, verdict)) for it in known.visits]
         allowance = allowance_of(verdict, order, self._memory.login, self._memory.rule(order.program, at), in_ledger)
         self._journal.visits.keep_allowance(order.program, holder, allowance, self._window_end(order.program, at))
 

@@ -6,10 +6,11 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from decimal import Decimal
+from functools import partial
 from uuid import uuid4
 
 import pytest
-from fuel import CAR, HOUSEHOLD, LIMITS, NO_LEADER, PLATE, open_pump
+from fuel import CAR, HOUSEHOLD, LIMITS, NO_LEADER, PLATE, UNKNOWN, open_pump
 from scripted import CITIZEN, changed
 
 import quorate
@@ -68,9 +69,18 @@ def test_a_settlement_and_an_undo_give_back_and_visits_are_counted(pump, gateway
     assert offline(pump, gateway, CAR, 30, exception="ambulance") == 30
 
 
-def test_a_repeated_sale_does_not_count_against_itself(pump, gateway):
-    sale_id = pump.sell(CAR, 15).request_id
-    assert offline(pump, gateway, CAR, 15, request_id=sale_id) == 15
+@pytest.mark.parametrize("or_less", [False, True])
+def test_a_repeat_whose_answer_is_lost_never_takes_back_the_first_grant(pump, gateway, or_less):
+    # The stored rule would deny this quantity.
+    sale_id = pump.sell(CAR, 20, product="can", or_less=or_less).request_id
+    repeat = partial(pump.sell, or_less=or_less, request_id=sale_id)
+    gateway.script["Record"] = [UNKNOWN] * 3
+    again = repeat(CAR, 20, product="can")
+    assert again.granted and again.repeated and again.lines[0].quantity == 20
+    for holder, product in ((HOUSEHOLD, "can"), (CAR, "")):
+        with pytest.raises(quorate.RefusedError, match="belongs to another"):
+            repeat(holder, 20, product=product)
+    assert not (pump.slips() or pump.undos() or pump.settlements())
 
 
 @pytest.mark.parametrize("holder", [CAR, PLATE], ids=["card", "typed"])

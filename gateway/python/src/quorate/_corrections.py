@@ -41,7 +41,7 @@ class Corrections:
             earlier = self._journal.settlement(sale_id)
             if earlier is None or earlier.failed:
                 self._store_settlement(sale_id, self._buyer(sale_id, citizen), lines, program)
-            elif named_as(lines, kept := from_messages(earlier.request.lines), program, self._memory.login) != kept:
+            elif self._named(lines, kept := from_messages(earlier.request.lines), program) != kept:
                 raise RefusedError("the sale is settled with other quantities", "REQUEST_ID_CONFLICT")
             stored = self._journal.settlement(sale_id)
         assert stored is not None, "it was stored or found in the same transaction"
@@ -61,7 +61,9 @@ class Corrections:
     def abandon(self, order: Order, sale_id: UUID) -> None:
         """Takes back a sale that may have been recorded, and of which nothing is handed over."""
         with self._journal.atomically():
-            if self._journal.slip(sale_id) or self._journal.settlement(sale_id) or self._is_undone(sale_id):
+            # If an earlier call with this id was granted, its goods may have been handed over.
+            was_granted = self._journal.slip(sale_id) or ((visit := self._journal.visits.get(sale_id)) and visit.lines)
+            if was_granted or self._journal.settlement(sale_id) or self._is_undone(sale_id):
                 return
             # A settlement has 24 hours to arrive, and a void only the rest of the day.
             if (asked := self._journal.open_sales.slip(sale_id)) is not None:
@@ -75,7 +77,7 @@ class Corrections:
     def _store_settlement(self, sale_id: UUID, buyer: SealedCitizen, lines: tuple[Line, ...], program: str) -> None:
         slip, visit = self._as_slip(sale_id), self._journal.visits.get(sale_id)
         sold = read_lines(slip) if slip else visit.lines if visit else ()
-        named = named_as(lines, sold, program, self._memory.login) if sold else lines
+        named = self._named(lines, sold, program) if sold else lines
         if named is None:
             raise RefusedError("name the products of the sale, and no others", "INVALID_FIELD", "lines")
         require_sellable(program, named, self._memory.login, is_extended=True)
@@ -93,6 +95,12 @@ class Corrections:
         self._journal.add_settlement(
             settle_request(sale_id, program, buyer, named), self._memory.now(), on_slip=is_held or is_undone
         )
+
+    def _named(self, lines: tuple[Line, ...], sold: tuple[Line, ...], program: str) -> tuple[Line, ...] | None:
+        """As `named_as`, but the only product of a sale need not be named."""
+        if len(lines) == len(sold) == 1 and not lines[0].product:
+            return (Line(sold[0].product, lines[0].quantity),)
+        return named_as(lines, sold, program, self._memory.login)
 
     def _is_undone(self, sale_id: UUID) -> bool:
         undo = self._journal.undo(sale_id)

@@ -1,6 +1,6 @@
 """The journal: slips, undos, settlements and what a terminal must remember for an outage, in an SQLite database.
 
-Invariants: a change is on disk when its method returns; nothing of it is cached; it holds no readable ID; a
+Invariants: a change is on disk when its method returns, or when `atomically` ends; nothing is cached; it holds no readable ID; a
 slip or an undo that waits for its first outcome is never removed, except a slip that is undone before it can have reached the
 ledger; a slip that is undone is not uploaded again, and its undo is kept for as long as the slip; a settlement changes a
 slip only before its first upload.

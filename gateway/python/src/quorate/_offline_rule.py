@@ -86,12 +86,7 @@ def allowance_of(
 def named_as(
     lines: Sequence[Line], sold: Sequence[Line], program: str, login: ration.OpenSessionResponse | None
 ) -> tuple[Line, ...] | None:
-    """The quantities of `lines`, in the order and under the names of `sold`. `None`: they have other products.
-
-    An empty name is the program's first product, or the only one of the sale.
-    """
-    if len(lines) == len(sold) == 1 and not lines[0].product:
-        return (Line(sold[0].product, lines[0].quantity),)
+    """The quantities of `lines`, in the order and under the names of `sold`. `None`: they have other products."""
     first = _product(summary_of(login, program) or ration.ProgramSummary(), Line("", Decimal(0))).id
     quantities = {it.product or first: it.quantity for it in lines}
     if len(lines) != len(sold) or quantities.keys() != {it.product or first for it in sold}:

@@ -45,8 +45,10 @@ class Selling:
         """The result of a sale that has ended, or has a slip."""
         if (ended := self._ended(order, sale_id)) is not None:
             return ended
-        entry = self._journal.slip(sale_id)
-        return None if entry is None else replace(self._repeat(order, entry.slip), on_paper=True)
+        if (entry := self._journal.slip(sale_id)) is None:
+            return None
+        is_same = (entry.slip.program, entry.slip.exception) == (order.program, order.exception)
+        return replace(self._repeat(order, sale_id, read_lines(entry.slip), is_same=is_same), on_paper=True)
 
     def ask(self, order: Order, sale_id: UUID) -> bool:
         """Stores a sale with `or_less` before a gateway is asked. False: it was asked for before."""
@@ -92,14 +94,14 @@ class Selling:
             _log.warning("cannot remember a sale for the next outage: %s", error)
         return sale
 
-    def decide(self, order: Order, sale_id: UUID | None = None) -> Decision:
+    def decide(self, order: Order) -> Decision:
         """Applies the stored rule, and what is remembered of the customer."""
         self._availability.require_paper_allowed()
         now = self._memory.now()
         # If the clock has lost its time, the clock is wrong and not the ID.
         if now >= limits.CLOCK_SECONDS_MIN:
             order.citizen.require_born(datetime.fromtimestamp(now, UTC))
-        customer = self._journal.visits.customer(order.program, self._tag(order.citizen), now, without=sale_id)
+        customer = self._journal.visits.customer(order.program, self._tag(order.citizen), now)
         return decide(order, self._memory.login, self._memory.rule(order.program, now), customer, now)
 
     def on_paper(self, order: Order, sale_id: UUID, *, maybe_recorded: bool) -> Sale:
@@ -107,10 +109,10 @@ class Selling:
         with self._journal.atomically():
             if (earlier := self.earlier(order, sale_id)) is not None:
                 return earlier
-            granted = self._journal.open_sales.slip(sale_id)
-            if granted is not None and any(it.sale_id == sale_id and it.answered for it in self._journal.open_sales.all()):
-                return self._repeat(order, granted)
-            sale = sale_of(self.decide(order, sale_id), sale_id)
+            # The ledger has granted it before.
+            if (visit := self._journal.visits.get(sale_id)) and visit.lines:
+                return self._repeat(order, sale_id, visit.lines, is_same=visit.program == order.program)
+            sale = sale_of(self.decide(order), sale_id)
             if not sale.granted:
                 return sale
             clock, now = self._memory.clock, self._memory.now()
@@ -176,15 +178,14 @@ class Selling:
             return "SETTLED", from_messages(settlement.request.lines)
         return None
 
-    def _repeat(self, order: Order, slip: Slip) -> Sale:
-        """The grant on a slip again, if the order is the same."""
-        sale_id, lines = UUID(slip.request_id), read_lines(slip)
+    def _repeat(self, order: Order, sale_id: UUID, lines: tuple[Line, ...], *, is_same: bool) -> Sale:
+        """The grant of these lines again, if the order has the same goods and person, and `is_same` in everything else."""
         named, visit = named_as(order.lines, lines, order.program, self._memory.login), self._journal.visits.get(sale_id)
-        # With `or_less`, the slip has what was granted.
-        is_same = named is not None and (order.or_less or named == lines)
+        # With `or_less`, less may have been granted than was asked for.
+        has_same_goods = named is not None and (order.or_less or named == lines)
         is_other_person = visit is not None and is_other_holder(visit.holder, self._tag(order.citizen))
-        if not is_same or is_other_person or (slip.program, slip.exception) != (order.program, order.exception):
-            raise RefusedError("the request id belongs to another slip", "REQUEST_ID_CONFLICT")
+        if not (is_same and has_same_goods) or is_other_person:
+            raise RefusedError("the request id belongs to another slip or sale", "REQUEST_ID_CONFLICT")
         return Sale(reason=None, check_digit_fits=order.citizen.check_digit_fits, lines=lines, request_id=sale_id, repeated=True)
 
     def _slip(self, order: Order, sale_id: UUID, lines: tuple[Line, ...], at: float) -> Slip:

@@ -50,13 +50,11 @@ class Visits:
     def get(self, sale_id: UUID) -> Visit | None:
         return next(self._select("sale_id = ?", str(sale_id)), None)
 
-    def customer(self, program: str, holder: bytes, now: float, *, without: UUID | None = None) -> Customer:
-        """A sale that is repeated must not count against itself, so `without` leaves it out."""
+    def customer(self, program: str, holder: bytes, now: float) -> Customer:
         condition, values = "program = ? AND holder = ? AND kept_until > ?", (program, holder, now)
         with self._database.reading() as database:
             row = database.execute(f"SELECT verdict FROM allowances WHERE {condition}", values).fetchone()
-            visits = [it for it in self._select(condition, *values) if it.sale_id != without]
-            return Customer(visits, Verdict.FromString(row[0]) if row else None)
+            return Customer(list(self._select(condition, *values)), Verdict.FromString(row[0]) if row else None)
 
     def keep(self, visit: Visit, until: float) -> None:
         with self._database.writing() as database:

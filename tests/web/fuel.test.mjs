@@ -184,7 +184,7 @@ test("the station sells through an outage, and the cluster has each sale once", 
   await tap("Goods in");
   await page.locator("aside form input").fill("6600.5");
   await page.keyboard.press("F12");
-  await says("3 slips waiting · 1 sale waiting · 1 change", ".state");
+  await says("4 slips waiting · 1 change", ".state");
 
   await reconnect();
   const sales = ["van", "bus", "motorcycle", "land", "special"].map(counted);

@@ -12,6 +12,7 @@ const names = ["machine", "counter", "basket", "settling", "books", "ration", "q
 const [machine, counter, baskets, settling, books, ration, quantity, ids, cards, language, entry] = await Promise.all(
   names.map((name) => import(join(folder, `${name}.js`))),
 );
+const [late, memories, offers, tasks] = await Promise.all(["late", "memory", "offer", "tasks"].map((name) => import(join(folder, `${name}.js`))));
 const json = (...path) => JSON.parse(readFileSync(join(...path), "utf8"));
 const vectors = (name) => json(repository, `proto/vectors/${name}.json`);
 
@@ -76,8 +77,18 @@ class Till {
     return this;
   }
 
-  serve(text, answer = UNANSWERED) {
-    return this.on(baskets.scanned, text).on(counter.checked, { serial: this.state.checks, mark: MARK, answer });
+  serve(text, answer = UNANSWERED, memory = undefined) {
+    return this.on(baskets.scanned, text).answer(answer, memory);
+  }
+
+  answer(answer, memory) {
+    return this.on(counter.checked, { serial: this.state.checks, mark: MARK, answer, memory });
+  }
+
+  /** The journal has the last sale that the clerk has confirmed. */
+  keep() {
+    const { serial, sale } = this.work("sell").at(-1);
+    return this.on(counter.sold, { serial, sale: { ...sale, requestId: "new" }, changes: [] });
   }
 
   get basket() {
@@ -182,10 +193,86 @@ test("only a grant can be raised, and only if the clerk overrules the till", () 
   };
   const grant = sale("15", { orLess: true });
   assert.deepEqual([settled(grant, "7,50"), settled(grant, "0")], [[["7.5", false]], [["0", false]]]);
-  assert.deepEqual([settled(grant, ""), settled(grant, "-1"), settled(grant, "150")], ["quantity", "quantity", "beyondGrant"]);
+  assert.deepEqual([settled(grant, ""), settled(grant, "-1"), settled(grant, "150")], ["quantity", "quantity", "farBeyond"]);
+  assert.deepEqual([settled(grant, "16"), settled(grant, "1234", "Shift+F12")], ["beyondGrant", "farBeyond"]);
   assert.deepEqual(settled(grant, "15.2", "Shift+F12"), [["15.2", true]]);
   assert.equal(settled({ ...grant, isPaper: true }, "16", "Shift+F12"), "beyondSale");
   assert.deepEqual([settled(sale("15"), "16", "Shift+F12"), settled(sale("15"), "15")], ["beyondSale", []]);
+});
+
+const verdict = (remaining, more) => ({
+  ...{ purchases: [], decidedAt: at(NOW_MS - 60_000), windowEnd: at(NOW_MS + 3600_000), holderClass: "car", members: 1 },
+  standings: [{ limit: LIMITS[0], allowed: "15", remaining, windowEnd: at(NOW_MS + 3600_000) }],
+  ...more,
+});
+const granted = (remaining) => ({ kind: "yes", verdict: verdict(remaining) });
+const USED_UP = { kind: "no", verdict: verdict("0", { reason: 1 }) };
+
+test("nothing is offered while the ledger is asked, unless the clerk goes on without it", () => {
+  const till = new Till().serve(car, { kind: "asking" }).press("F12");
+  assert.deepEqual([till.basket, till.work("sell")], [null, []]);
+  assert.equal(till.press("Shift+F12").answer({ kind: "asking" }).basket.remaining, 15_000);
+  assert.deepEqual([till.work("sell"), till.answer(USED_UP).basket], [[], null]);
+});
+
+test("an answer that comes after the sale is compared with it", () => {
+  const objection = (till) => late.objectionTo(till.state, "new");
+  const sold = (litres = "") => new Till().serve(car).write(litres).press("F12");
+  assert.deepEqual(objection(sold().keep().answer(USED_UP)), { answer: USED_UP });
+  assert.deepEqual(objection(sold().answer(USED_UP).keep()), { answer: USED_UP }, "while the slip is written");
+  assert.deepEqual(objection(sold().keep().answer(granted("4"))).left, { product: "petrol", quantity: "4" });
+  assert.equal(objection(sold("4").keep().answer(granted("4"))), null);
+  const counted = { kind: "no", verdict: verdict("0", { purchases: [{ requestId: "new" }] }) };
+  assert.equal(objection(sold().keep().answer(counted)), null, "the slip has overtaken the check");
+  const next = sold().keep();
+  const serial = next.state.checks;
+  next.serve(household).on(counter.checked, { serial, answer: USED_UP });
+  assert.deepEqual([objection(next).answer, next.state.customer.answer], [USED_UP, UNANSWERED]);
+  const [kept] = next.state.books.sales;
+  assert.equal(objection(next.on(machine.learned, { sales: [{ ...kept, undoId: "undo" }] })), null);
+});
+
+test("without a connection, the till knows its earlier sales and the ledger's last answer", () => {
+  const left = (memory, id = car, rule = {}) => new Till({}, rule).serve(id, UNANSWERED, memory).basket.remaining;
+  const told = (memory, said, isUnsent = false) => memories.withVerdict(memory, said, () => isUnsent);
+  const own = memories.withSale(memories.NOTHING, "sale", sale("10"));
+  assert.equal(left(own), 5000);
+  assert.equal(left(memories.withSale(own, "sale", sale("10", { soldAtMs: NOW_MS - 7200_000 }))), 15_000, "of the last window");
+  assert.equal(left(told(memories.NOTHING, USED_UP.verdict)), 0);
+  assert.equal(left(told(memories.NOTHING, verdict("0", { decidedAt: at(NOW_MS - 7200_000) }))), 15_000);
+  const shared = told(own, verdict("2"));
+  assert.equal(left(shared), 2000, "its own sale counts once");
+  assert.equal(left(memories.withSale(shared, "sale", sale("7.5"))), 4500, "after a settlement");
+  assert.equal(left(memories.withSale(shared, "sale", sale("10", { undoId: "undo" }))), 12_000);
+  assert.equal(left(told(own, verdict("12"), true)), 2000, "a slip that the answer has not counted");
+  assert.equal(left(told(own, verdict("15", { purchases: [{ requestId: "sale", voidedAt: at(NOW_MS) }] }))), 15_000);
+
+  const typed = new Till().serve("CAB1234", UNANSWERED, told(memories.NOTHING, verdict("15"))).basket;
+  assert.deepEqual([typed.remaining, typed.isGuessed, typed.shares.length], [15_000, false, 1]);
+  const blocked = told(memories.NOTHING, { decidedAt: at(NOW_MS), purchases: [], detail: 2 });
+  assert.equal(new Till().serve(car, UNANSWERED, blocked).basket.isDoubtful, true);
+
+  const older = { site: { programs: [{ ...fuel, extended: false }] } };
+  const rule = { limits: [], limit: 3, windowStart: at(NOW_MS - 3600_000) };
+  const elsewhere = told(memories.NOTHING, verdict("", { standings: [], holderClass: "", remaining: 1 }));
+  assert.equal(offers.offerOf(new Till(older, rule).serve(car, UNANSWERED, elsewhere).state).remaining, 1);
+});
+
+test("a memory ends with the longest window of the rule", () => {
+  const period = { end: at(NOW_MS + 1000), windowStart: at(NOW_MS - 1000), limits: [{ windowStart: at(NOW_MS - 90_000) }] };
+  assert.deepEqual([[period], undefined].map((it) => NOW_MS - memories.horizonMs(it, NOW_MS)), [90_000, 35 * 86_400_000]);
+  const memory = memories.withVerdict(memories.withSale(memories.NOTHING, "sale", sale("10")), verdict("5"), () => false);
+  assert.equal(memories.pruned(memory, NOW_MS - 90_000), memory);
+  assert.deepEqual(memories.pruned(memory, NOW_MS - 2000), { sales: memory.sales });
+  assert.equal(memories.pruned(memory, NOW_MS), null);
+});
+
+test("the stock is not counted while a grant of its product is open", () => {
+  const count = (sold) => {
+    const till = new Till({ sales: [sold] }).press("Shift+F6").on(tasks.drafted, "5000").press("F12");
+    return till.state.task?.problem ?? till.work("count").length;
+  };
+  assert.deepEqual([count(sale("15", { orLess: true })), count(sale("5", { orLess: true, isSettled: true }))], ["openGrant", 1]);
 });
 
 test("what a settlement gives back is held for tickets again", () => {

@@ -63,7 +63,7 @@ document.documentElement.dir = words.direction;
 const worker = "/worker.js";
 const policy = /** @type {any} */ (globalThis).trustedTypes?.createPolicy("worker", { createScriptURL: () => worker });
 // Without a network, the worker that is installed stays.
-navigator.serviceWorker.register(policy ? policy.createScriptURL("") : worker).catch(() => {});
+navigator.serviceWorker?.register(policy ? policy.createScriptURL("") : worker).catch(() => {});
 
 // Two windows would show two customers of one till. The second one waits until the first is closed.
 navigator.locks.request("till", { ifAvailable: true }, (lock) => {

@@ -3,7 +3,7 @@
 import { msOf, startOfDayMs, UNKNOWN_CLOCK } from "./clock.js";
 import { DECIMALS_MAX, stepsIn, stepsOf, textOf, wholeUp } from "./quantity.js";
 
-/** @import { Books, Change, Goods, Line, Product, Program, Sale, Site, SiteSale, State, Task } from "./types.js" */
+/** @import { Books, Change, Customer, Goods, Line, Product, Program, Sale, Site, SiteSale, State, Task } from "./types.js" */
 
 /** `SaleKind` of the contract. */
 const PAPER = 2;
@@ -74,6 +74,15 @@ export const todayMs = ({ books, nowMs }) => startOfDayMs(nowMs, onSale(books).p
 export const isSold = (sale) => !sale.isUndone && !sale.undoId;
 
 /**
+ * Whether this till has made a sale to this customer. A sale of an earlier release has no tag: two people can have the same mark,
+ * but hardly the same name, too.
+ * @param {Sale} sale
+ * @param {Customer} customer
+ */
+export const isTheirs = (sale, { tag, mark, reading }) =>
+  sale.tag ? sale.tag === tag : sale.mark === mark && JSON.stringify(sale.name) === JSON.stringify(reading.name);
+
+/**
  * Whether a sale is on a slip of this till that has no final answer yet.
  * @param {Sale} sale
  */
@@ -106,6 +115,18 @@ export const isSettleable = (sale) => Boolean(sale.lines) && isSold(sale) && !sa
  * @param {Sale} sale
  */
 export const isAuthorised = (sale) => sale.orLess === true && isSettleable(sale);
+
+/**
+ * @param {Books} books
+ * @param {string} product
+ */
+export const hasOpenGrant = ({ sales }, product) => sales.some((sale) => isAuthorised(sale) && sale.product === product);
+
+/**
+ * Whether a slip can say what was handed over: it can settle a grant, but not a sale that has a slip, and has no quantity of 0.
+ * @param {Sale} sale
+ */
+export const fitsOnSlip = (sale) => sale.orLess === true && !sale.isPaper && Number(linesOf(sale)[0].quantity) > 0;
 
 /**
  * The form that settles a sale. That of a grant is empty, so that the clerk must read the meter.

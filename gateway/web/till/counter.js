@@ -3,11 +3,12 @@
 import { catalogue, isAuthorised, onSale, settlementOf, takesLines, withLines } from "./books.js";
 import { EMPTY, edited, personIn } from "./entry.js";
 import { needsEnd, normalize, schemesIn, whole } from "./id.js";
+import { uncheckedWith, withUnchecked } from "./late.js";
 import { grounds, offerOf, quantities } from "./offer.js";
 import { textOf } from "./quantity.js";
 import { basketOf } from "./ration.js";
 
-/** @import { Answer, Change, Choices, Goods, Question, Sale, Slip, State, Step } from "./types.js" */
+/** @import { Answer, Change, Choices, Goods, Memory, Question, Sale, Slip, State, Step } from "./types.js" */
 
 /** @type {Choices} */
 const NO_CHOICES = { quantity: null, ground: "", buyer: "", hasTicket: true, amount: "", basket: [], exception: "" };
@@ -138,16 +139,22 @@ function questionOf({ books, choices }, citizen) {
   return { ...question, product: "", lines, exception: choices.exception };
 }
 
+/** What a check can show before the ledger has answered, in their order. */
+const WITHOUT_ANSWER = ["checking", "asking", "unanswered"];
+
 /**
- * A check has an answer, or has taken too long. A late answer replaces the offer of a slip.
+ * A check has an answer, or takes long. A late answer replaces the offer of a slip, or is compared with the sale that was made.
  * @param {State} state
- * @param {{ serial: number, mark: number, answer: Answer }} check
+ * @param {{ serial: number, answer: Answer, mark?: number, tag?: string, memory?: Memory }} check
  * @returns {Step}
  */
-export function checked(state, { serial, mark, answer }) {
+export function checked(state, { serial, answer, ...known }) {
   const { customer } = state;
-  const isOpen = customer?.serial === serial && !isDecided(state) && ["checking", "unanswered"].includes(customer.answer.kind);
-  return isOpen ? { customer: { ...customer, mark, answer } } : {};
+  const isFinal = !WITHOUT_ANSWER.includes(answer.kind);
+  if (customer?.serial !== serial || isDecided(state)) return isFinal ? { unchecked: uncheckedWith(state, serial, { answer }) } : {};
+  const before = WITHOUT_ANSWER.indexOf(customer.answer.kind);
+  const isNews = before >= 0 && (isFinal || WITHOUT_ANSWER.indexOf(answer.kind) >= before);
+  return isNews ? { customer: { ...customer, ...known, answer } } : {};
 }
 
 /**
@@ -170,15 +177,16 @@ function termsOf(state) {
 }
 
 /**
- * The clerk confirms the offer.
+ * The clerk confirms the offer, or stops waiting for the ledger.
  * @param {State} state
  * @param {{ overrules: boolean }} how
  * @returns {Step}
  */
 export function sell(state, { overrules }) {
   const [{ customer }, offer] = [state, termsOf(state)];
+  if (customer?.answer.kind === "asking" && overrules) return { customer: { ...customer, answer: { kind: "unanswered" } } };
   if (!customer || !offer || (offer.isDoubtful && !overrules)) return {};
-  const { serial, unsure, mark, reading } = customer;
+  const { serial, unsure, mark, tag, reading } = customer;
   const question = { ...questionOf(state, customer.id), ...offer.asked };
   const sale = {
     program: question.program,
@@ -187,11 +195,13 @@ export function sell(state, { overrules }) {
     ground: state.choices.ground,
     name: reading.name,
     mark,
+    tag,
     isPaper: customer.answer.kind === "unanswered",
     soldAtMs: state.nowMs,
   };
   return {
     customer: { ...customer, answer: { kind: "selling" } },
+    unchecked: sale.isPaper && !unsure ? withUnchecked(state, { serial, sale }) : state.unchecked,
     effects: [unsure ? { type: "writeSlip", serial, sale: unsure } : { type: "sell", serial, question, sale }],
   };
 }
@@ -228,7 +238,8 @@ export function sold(state, { serial, sale, changes, slip }) {
   // A form in which the clerk has written something stays.
   const isFormFree = !state.task || (state.task.texts?.every((text) => !text) ?? false);
   const form = isAuthorised(sale) && isFormFree && { task: settlementOf(sale, state.decimalMark), isInTask: true };
-  return { books: { ...books, changes, slips }, beingSent, ...(isAtCounter && { ...FREE, sold: sale, ...form }) };
+  const unchecked = uncheckedWith(state, serial, { sale });
+  return { books: { ...books, changes, slips }, beingSent, unchecked, ...(isAtCounter && { ...FREE, sold: sale, ...form }) };
 }
 
 /**
@@ -252,10 +263,22 @@ export function notSold(state, { serial, sale, answer }) {
  */
 export function answerLost(state, { serial, sale }) {
   const { customer } = state;
+  const unchecked = withUnchecked(state, { serial, sale });
   // A clerk who has turned to the next customer has handed the goods over.
-  if (customer?.serial !== serial) return { effects: [{ type: "writeSlip", serial, sale }] };
-  return { ...afterCall(state, sale, true), customer: { ...customer, unsure: sale, answer: { kind: "unanswered" } } };
+  if (customer?.serial !== serial) return { unchecked, effects: [{ type: "writeSlip", serial, sale }] };
+  return { ...afterCall(state, sale, true), unchecked, customer: { ...customer, unsure: sale, answer: { kind: "unanswered" } } };
 }
+
+/**
+ * The answer to a sale has come after all, and the clerk has not decided anything meanwhile.
+ * @param {State} state
+ * @param {number} serial
+ * @returns {Step}
+ */
+export const answerFound = ({ customer, unchecked }, serial) => ({
+  customer: customer && { ...customer, unsure: undefined, answer: { kind: "selling" } },
+  unchecked: unchecked.filter((it) => it.serial !== serial),
+});
 
 /**
  * The clerk says that the goods of a sale without an answer were handed over.

@@ -25,12 +25,15 @@ async function find(check, test) {
 /** Whether the browser has agreed never to delete the key and the slips by itself. */
 export const isKept = checks.kept;
 
-// Browsers agree once the page is installed or used often, so each start asks again.
-const askToKeep = () => find(isKept, () => navigator.storage.persist());
+// Browsers agree once the page is installed or used often, so each start asks again. Firefox asks the clerk, who may never answer.
+async function askToKeep() {
+  await find(isKept, async () => navigator.storage.persisted());
+  if (!isKept.value) await find(isKept, async () => navigator.storage.persist());
+}
 askToKeep();
 addEventListener("appinstalled", askToKeep);
 
-find(checks.offline, () => navigator.serviceWorker.ready.then(() => true));
+find(checks.offline, async () => navigator.serviceWorker.ready.then(() => true));
 find(checks.key, async () => {
   const { privateKey } = await ownKeys();
   const taken = await crypto.subtle.exportKey("pkcs8", privateKey).catch(() => null);
@@ -51,7 +54,8 @@ async function submit(event, enrolled) {
   } catch (error) {
     const reason = refusal(error);
     const refusals = { ...words.refusals, INVALID_FIELD: words.enrolFailed };
-    problem.value = reason === null ? words.noAnswer : (refusals[reason] ?? words.enrolFailed);
+    const noAnswer = checks.key.value === false ? words.key[1] : words.noAnswer;
+    problem.value = reason === null ? noAnswer : (refusals[reason] ?? words.enrolFailed);
     return;
   }
   // The code is used up.
@@ -64,11 +68,12 @@ async function submit(event, enrolled) {
 export function Enrol({ enrolled }) {
   const check = (name) => {
     const { value } = checks[name];
-    return html`<li class=${value === null ? "open" : value ? "good" : "not"}>${words[name][value === false ? 1 : 0]}</li>`;
+    return html`<li class=${value === null ? "open" : value ? "good" : "not"}>${value === null ? words.testing : words[name][value ? 0 : 1]}</li>`;
   };
   return html`<form onSubmit=${(event) => submit(event, enrolled)}>
     <img src="/icon.svg" alt="" width="44" height="44" />
     <h1>${till.value.books.isRevoked ? words.enrolAgain : words.enrolTitle}</h1>
+    ${navigator.standalone === false && navigator.maxTouchPoints > 0 && html`<p class="warning">${words.installFirst}</p>`}
     <p id="hint">${words.enrolHint}</p>
     <input aria-label=${words.enrolCode} aria-describedby="hint" autocomplete="off" autocapitalize="characters" spellcheck=${false}
       autofocus value=${code.value} onInput=${(event) => (code.value = event.target.value)} />

@@ -5,9 +5,10 @@ import { inZone } from "./clock.js";
 import { html as untypedHtml } from "./libraries.js";
 import { textOf } from "./quantity.js";
 import { till } from "./store.js";
-import { language, locale, words } from "./words.js";
+import { explain, language, locale, words } from "./words.js";
 
-/** @import { Line, Name, Named, Product, Program, Sale } from "./types.js" */
+/** @import { Objection } from "./late.js" */
+/** @import { Answer, Line, Name, Named, Problem, Product, Program, Sale } from "./types.js" */
 
 /** The bundle has no types. */
 export const html = /** @type {(strings: TemplateStringsArray, ...values: unknown[]) => unknown} */ (untypedHtml);
@@ -117,6 +118,36 @@ export function denialText({ reason, detail = 0 }) {
   if (!takesLines(onSale(till.value.books).program)) return words.reasons[reason];
   const { notEntitled, cardBlocked, usedUp, notToday, noVisitLeft } = words.ration;
   return [null, notEntitled, cardBlocked][detail] ?? [null, usedUp, notToday, noVisitLeft][reason] ?? words.reasons[reason];
+}
+
+/**
+ * Why the ledger has not granted a sale.
+ * @param {Answer} answer
+ */
+export const refusalText = (answer) =>
+  "verdict" in answer ? denialText(answer.verdict) : explain("reason" in answer ? answer.reason : null);
+
+/** @param {Objection} objection */
+export const objectionText = ({ answer, left }) =>
+  words.late.answer(left ? words.late.onlyLeft(quantities([left])) : refusalText(answer));
+
+/**
+ * How receipts and the help desk name a sale.
+ * @param {string} requestId
+ */
+export const reference = (requestId) => requestId.slice(0, 8).toUpperCase();
+
+/**
+ * @param {Sale} sale
+ * @param {Problem} problem
+ */
+export function problemText(sale, { kind, reason, refusal, lines }) {
+  const which = described(lines ? { ...sale, lines } : sale);
+  const what = { notSettled: words.ration.notSettled(which), notRecorded: words.notRecorded(which) };
+  const why = reason ? explain(reason) : wordFor(words.whyNotUndone, refusal);
+  // The ID that the clerk has entered may be the cause.
+  const advice = sale.isForeign && why ? [] : [words.askOperator, words.receipt.reference(reference(sale.requestId))];
+  return [wordFor(what, kind) ?? `${words.undoRefused}: ${which}.`, why, ...advice].filter(Boolean).join(" ");
 }
 
 /**

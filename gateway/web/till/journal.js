@@ -5,19 +5,24 @@
 // The fact "format" numbers what is stored; without it, the format is 1. The version of the database rises only with a format that
 // the page of an earlier release would misread, because that page cannot open it afterwards.
 
-import { heldChanges, isAuthorised, isWaiting, ticketChange } from "./books.js";
+import { heldChanges, isAuthorised, isSold, isWaiting, ticketChange } from "./books.js";
 import { expired, inDoubt, undoneAmong } from "./kept.js";
+import { NOTHING, pruned, withSale } from "./memory.js";
 
-/** @import { Change, Sale, Slip } from "./types.js" */
+/** @import { Change, Memory, Sale, Slip } from "./types.js" */
 
 /**
  * 2: the fact "history", and the fields `resend` and `isUndone` of slips.
  * 3: extended programs. Sales and slips with `lines`, grants and settlements, and changes of the stock with decimals.
+ * 4: the facts "memory PROGRAM TAG" and "counts", and the fields `tag`, `problem`, `pump` and `balance` of sales.
  */
-const FORMAT = 3;
+const FORMAT = 4;
 
-/** As long as the ledger lets a site settle a sale. */
-const SETTLE_MS = 86_400_000;
+/** As long as a slip can settle a grant. */
+const SETTLE_MS = 35 * 86_400_000;
+
+const MEMORY = "memory ";
+const memories = () => IDBKeyRange.bound(MEMORY, `${MEMORY}\uffff`);
 
 const done = (request) =>
   new Promise((resolve, reject) => {
@@ -61,8 +66,9 @@ export async function register(device, keys) {
   const settled = isMoved ? (await all("slips")).filter((slip) => slip.outcome !== undefined) : [];
   await write(["facts", "sales", "slips"], (facts, sales, slips) => {
     if (isMoved) sales.clear();
+    if (isMoved) facts.delete(memories());
     for (const { sequence } of settled) slips.delete(sequence);
-    const outdated = ["next keys", "isRevoked", ...(isMoved ? ["site", "stock", "rules", "open change"] : [])];
+    const outdated = ["next keys", "isRevoked", ...(isMoved ? ["site", "stock", "rules", "open change", "counts"] : [])];
     for (const name of outdated) facts.delete(name);
     facts.put(keys, "keys");
     facts.put(device, "device");
@@ -80,7 +86,7 @@ export async function register(device, keys) {
 export async function sales(nowMs, answeredAtMs, timeZone) {
   const { format: day } = new Intl.DateTimeFormat("en", { timeZone });
   const isOpen = (sale, atMs) =>
-    sale.undoId || sale.settleId || isWaiting(sale) || (isAuthorised(sale) && atMs - sale.soldAtMs < SETTLE_MS);
+    sale.undoId || sale.settleId || sale.problem || isWaiting(sale) || (isAuthorised(sale) && atMs - sale.soldAtMs < SETTLE_MS);
   const isOver = (sale, atMs) => {
     const lastMs = sale.answeredAtMs ?? sale.soldAtMs;
     // If the clock was set back, sales of its old day stay.
@@ -132,6 +138,40 @@ export function replaceChange(requestId, next) {
   return write(["facts"], (facts) => editChanges(facts, replace)).then(changes);
 }
 
+/** @returns {Promise<Memory>} */
+export const memory = async (tag) => (await fact(MEMORY + tag)) ?? NOTHING;
+
+function editMemory(facts, tag, edit) {
+  const read = facts.get(MEMORY + tag);
+  read.onsuccess = () => facts.put(edit(read.result ?? NOTHING), MEMORY + tag);
+}
+
+/**
+ * Changes a memory without waiting for the disk: after a power cut, the till only knows less.
+ * @param {string} tag
+ * @param {(memory: Memory) => Memory} edit
+ */
+export async function changeMemory(tag, edit) {
+  const facts = (await opened).transaction("facts", "readwrite", { durability: "relaxed" }).objectStore("facts");
+  editMemory(facts, tag, edit);
+  facts.put(FORMAT, "format");
+}
+
+/**
+ * Removes from all memories what no longer counts.
+ * @param {(program: string) => number} horizonMs
+ */
+export const forget = (horizonMs) =>
+  write(["facts"], (facts) => {
+    const [keys, values] = [facts.getAllKeys(memories()), facts.getAll(memories())];
+    values.onsuccess = () =>
+      keys.result.forEach((key, at) => {
+        const rest = pruned(values.result[at], horizonMs(key.split(" ")[1]));
+        if (!rest) facts.delete(key);
+        else if (rest !== values.result[at]) facts.put(rest, key);
+      });
+  });
+
 /** Every write of a sale passes here, so that its tickets are used up and given back exactly once. */
 function editSale(facts, sales, requestId, edit) {
   const read = sales.get(requestId);
@@ -139,7 +179,9 @@ function editSale(facts, sales, requestId, edit) {
     const sale = edit(read.result);
     if (sale) sales.put(sale);
     else sales.delete(requestId);
-    if (sale?.lines) facts.put(FORMAT, "format");
+    facts.put(FORMAT, "format");
+    const tag = (sale ?? read.result)?.tag;
+    if (tag) editMemory(facts, tag, (memory) => withSale(memory, requestId, sale));
     const changes = [ticketChange(read.result, sale), ...heldChanges(read.result, sale)].filter(Boolean);
     if (changes.length > 0) editChanges(facts, (all) => [...all, ...changes.map(withId)]);
   };
@@ -208,9 +250,12 @@ export async function expire(nowMs) {
 export const putSlip = (slip) => write(["slips"], (slips) => slips.put(slip));
 
 /** Notes the final answer to a slip, and with its sale. The slip stays in the journal until it expires. */
-export const settle = (slip, outcome, answeredAtMs) =>
+export const settle = (slip, outcome, answeredAtMs, isRejected) =>
   write(["slips", "sales"], (slips, sales) => {
     slips.put({ ...slip, outcome });
     const sale = sales.get(slip.requestId);
-    sale.onsuccess = () => sale.result && sales.put({ ...sale.result, outcome, answeredAtMs });
+    sale.onsuccess = () => {
+      const problem = isRejected && sale.result && isSold(sale.result) && { problem: { kind: "notRecorded" } };
+      if (sale.result) sales.put({ ...sale.result, outcome, answeredAtMs, ...problem });
+    };
   });

@@ -28,6 +28,7 @@ export const INITIAL = {
   isOnline: true,
   refused: null,
   checks: 0,
+  unchecked: [],
   beingSent: [],
   task: null,
   isInTask: false,

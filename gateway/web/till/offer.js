@@ -1,10 +1,11 @@
 // What the till offers to sell to the customer at the counter, by the ledger's answer or else by today's rule.
 
-import { isSold, onSale, shelf, sumOfUnits, todayMs } from "./books.js";
+import { isSold, isTheirs, onSale, shelf, sumOfUnits, todayMs } from "./books.js";
 import { hasWrongTime, msOf } from "./clock.js";
 import { read, schemesIn, whole } from "./id.js";
+import { toldOf } from "./memory.js";
 
-/** @import { Born, Customer, Period, Reading, State, Verdict } from "./types.js" */
+/** @import { Born, Customer, Period, Reading, Remembered, State, Verdict } from "./types.js" */
 
 /** `DenialReason` of the contract. */
 const NOT_YOUR_DAY = 2;
@@ -21,6 +22,7 @@ const UNITS_WITHOUT_RULE_MAX = 99;
  * @property {number} tickets Held units that the sale uses up.
  * @property {number} bought Units bought here that the ledger's answer lacks.
  * @property {boolean} wasToday All of those were bought today.
+ * @property {number} [toldAtMs] When the ledger gave the earlier answer that lowers the offer.
  * @property {number} denial Why the rule denies the sale although the ledger was not asked. 0: it does not.
  * @property {boolean} isDoubtful The clerk must overrule the till to sell.
  */
@@ -59,7 +61,14 @@ export function offerOf(state) {
   const allowed = verdict?.remaining ?? limitOf(state, customer.reading);
   const unseen = unseenSales(state, customer, verdict);
   const bought = sumOfUnits(unseen);
-  const remaining = bought > 0 && rule?.singleVisit ? 0 : Math.max(0, allowed - bought);
+  const own = bought > 0 && rule?.singleVisit ? 0 : Math.max(0, allowed - bought);
+  const told = verdict ? undefined : customer.memory?.told;
+  const fromMs = windowStartMs(state, verdict);
+  const then = toldOf(told, undefined, { fromMs, nowMs: state.nowMs });
+  const counted = sumOfUnits(told?.counted.filter((sale) => sale.soldAtMs >= fromMs) ?? []);
+  // A single visit that was undone since gives the whole ration back.
+  const isOutdated = then === undefined || (rule?.singleVisit && counted > bought);
+  const remaining = isOutdated ? own : Math.max(0, Math.min(own, Number(then) + counted - bought));
   const denial = !verdict && rule ? denialBy(rule, state, customer.reading) : 0;
   const usual = Math.max(1, Math.min(remaining || allowed, largestSale(state)));
   const most = verdict || (rule && !rule.closed) ? usual : UNITS_WITHOUT_RULE_MAX;
@@ -71,6 +80,7 @@ export function offerOf(state) {
     tickets: choices.hasTicket ? Math.min(quantity, shelf(books, onSale(books).product.id).held) : 0,
     bought,
     wasToday: unseen.every((sale) => sale.soldAtMs >= todayMs(state) || isMisdated(state, sale.requestId)),
+    toldAtMs: remaining < own ? told?.atMs : undefined,
     denial,
     isDoubtful: remaining === 0 || denial !== 0 || !customer.reading.checkDigitFits,
   };
@@ -138,20 +148,29 @@ export function denialBy(rule, { choices, books, nowMs }, reading) {
 const isMisdated = ({ books }, requestId) => books.slips.some((slip) => slip.requestId === requestId && hasWrongTime(slip));
 
 /**
+ * @param {State} state
+ * @param {Verdict | undefined} verdict
+ */
+function windowStartMs(state, verdict) {
+  const windowStart = verdict?.windowStart ?? ruleNow(state)?.windowStart;
+  return windowStart ? msOf(windowStart) : todayMs(state);
+}
+
+/**
  * The customer's sales at this till that count against the ration, and that the verdict does not include.
  * @param {State} state
  * @param {Customer} customer
  * @param {Verdict | undefined} verdict
- * @param {number} [sinceMs] the start of the window, if the rule has several
+ * @param {number} [fromMs] the start of the window, if the rule has several
+ * @returns {Remembered[]}
  */
-export function unseenSales(state, { mark, reading }, verdict, sinceMs) {
-  const windowStart = verdict?.windowStart ?? ruleNow(state)?.windowStart;
-  const fromMs = sinceMs ?? (windowStart ? msOf(windowStart) : todayMs(state));
+export function unseenSales(state, customer, verdict, fromMs = windowStartMs(state, verdict)) {
+  const { sales } = state.books;
   const { program } = onSale(state.books);
-  // Two people can have the same mark, but hardly the same name, too.
-  const theirs = state.books.sales.filter((it) => it.mark === mark && JSON.stringify(it.name) === JSON.stringify(reading.name));
-  return theirs
-    .filter((sale) => isSold(sale) && sale.program === program.id)
-    .filter((sale) => sale.soldAtMs >= fromMs || isMisdated(state, sale.requestId))
+  const listed = sales
+    .filter((sale) => isTheirs(sale, customer) && isSold(sale) && sale.program === program.id)
     .filter((sale) => !verdict || (sale.isPaper && !verdict.purchases.some((it) => it.requestId === sale.requestId)));
+  // The list has everything that the ledger may lack, and is newer than the memory.
+  const earlier = verdict ? [] : (customer.memory?.sales ?? []).filter((it) => !sales.some((one) => one.requestId === it.requestId));
+  return [...listed, ...earlier].filter((sale) => sale.soldAtMs >= fromMs || isMisdated(state, sale.requestId));
 }

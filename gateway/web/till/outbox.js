@@ -1,10 +1,10 @@
 // Sends what waits in the journal: slips, settlements, undoings, and changes of the stock. Each keeps its request id until it is answered.
 
-import { isWaiting, linesOf, withLines } from "./books.js";
+import { fitsOnSlip, isSold, isWaiting, linesOf, withLines } from "./books.js";
 import { hasWrongTime, isExplained, msOf } from "./clock.js";
 import { ask, watched } from "./connection.js";
 import { undone } from "./counter.js";
-import { described } from "./format.js";
+import { problemText } from "./format.js";
 import { handIn, isUnimplemented, ownKeys, refusal } from "./gateway.js";
 import * as journal from "./journal.js";
 import { learned, noted } from "./machine.js";
@@ -12,13 +12,16 @@ import { sign, signedBytes, timestamp } from "./slip.js";
 import { dispatch, now, remember, till } from "./store.js";
 import { explain, words } from "./words.js";
 
-/** @import { Change, ProductStock, Sale, Slip } from "./types.js" */
+/** @import { Change, Correction, Line, Problem, ProductStock, Sale, Slip } from "./types.js" */
 
 /** `SlipOutcome` and `VoidRefusal` of the contract. */
 const REJECTED = 4;
 const NOT_DECIDED = 5;
 const SALE_NOT_FOUND = 1;
 const ALREADY_VOIDED = 4;
+/** `SettleRefusal` of the contract: the sale is not found, too old, or smaller. A slip is recorded all the same. */
+const SETTLED_BY_SLIP = [1, 3, 5];
+const ALREADY_SETTLED = 4;
 /** Rejections of slips, and refusals of calls, that no later try can change. */
 const FINAL_REJECTIONS = [9, 10, 11];
 const FINAL_REFUSALS = /^(INVALID_|REQUEST_ID_CONFLICT|UNKNOWN_PROGRAM)/;
@@ -27,18 +30,69 @@ const SLIPS_PER_CALL_MAX = 100;
 /** Slips go first: the ledger must know a sale before it can settle or undo it. Fails if the ledger does not answer. */
 export const sendAll = () =>
   navigator.locks.request("slips", async () => {
-    await correctTimes();
-    await handInAll(await journal.waiting(), async (slip, { outcome, rejection }, isFinal) => {
-      if (isFinal) await journal.settle(slip, outcome, now());
-      else if (rejection !== (slip.rejection ?? 0)) await journal.putSlip({ ...slip, rejection });
-    });
-    const resending = new Set((await journal.resending()).map((slip) => slip.requestId));
-    /** @param {Sale} sale */
-    const isInLedger = (sale) => !isWaiting(sale) && !resending.has(sale.requestId);
-    for (const sale of await journal.beingSettled()) if (isInLedger(sale)) await sendSettlement(sale).catch(unlessSetAside);
-    for (const sale of await journal.beingUndone()) if (isInLedger(sale)) await sendUndoing(sale).catch(unlessSetAside);
-    for (const change of await journal.changes()) await sendChange(change);
+    try {
+      await sendSlips();
+      const resending = new Set((await journal.resending()).map((slip) => slip.requestId));
+      /** @param {Sale} sale */
+      const isInLedger = (sale) => !isWaiting(sale) && !resending.has(sale.requestId);
+      for (const sale of await journal.beingSettled()) if (isInLedger(sale)) await sendSettlement(sale).catch(unlessSetAside);
+      for (const sale of await journal.beingUndone()) if (isInLedger(sale)) await sendUndoing(sale).catch(unlessSetAside);
+      for (const change of await journal.changes()) await sendChange(change);
+    } catch (error) {
+      await settleOnSlips();
+      throw error;
+    }
   });
+
+async function sendSlips() {
+  await correctTimes();
+  await handInAll(await journal.waiting(), async (slip, { outcome, rejection }, isFinal) => {
+    if (isFinal) await journal.settle(slip, outcome, now(), outcome === REJECTED);
+    else if (rejection !== (slip.rejection ?? 0)) await journal.putSlip({ ...slip, rejection });
+  });
+}
+
+/** Writes slips for the settlements that wait: the ledger takes a settlement for a day, and a slip for weeks and from a file. */
+export async function settleOnSlips() {
+  for (const { requestId } of await journal.beingSettled()) await settleOnSlip(requestId);
+}
+
+/**
+ * Returns whether the settlement of this sale is on a slip now.
+ * @param {string} requestId
+ * @returns {Promise<boolean>}
+ */
+const settleOnSlip = (requestId) =>
+  navigator.locks.request("grants", async () => {
+    const sale = await journal.sale(requestId);
+    if (!sale?.settleId || !fitsOnSlip(sale) || !isSold(sale)) return false;
+    await keepOnSlip({ ...sale, settleId: null, isRaised: true });
+    return true;
+  });
+
+/**
+ * Writes the slip of a sale into the journal. Returns both, and the changes of the stock that wait.
+ * @param {Sale} sale
+ */
+export async function keepOnSlip(sale) {
+  const { device, clock } = till.value.books;
+  // Answers can have arrived since a grant, or since a sale whose own answer was lost.
+  const answeredAtMs = sale.isUnsure || sale.orLess ? null : clock.answeredAtMs;
+  const slip = {
+    ...device,
+    requestId: sale.requestId,
+    program: sale.program,
+    product: sale.product,
+    quantity: sale.quantity,
+    proxyGround: sale.ground ?? "",
+    sealingKeyId: sale.sealed?.sealingKeyId,
+    sealedCitizen: sale.sealed?.sealed,
+    answeredAt: answeredAtMs === null ? undefined : timestamp(answeredAtMs),
+    ...(sale.lines && { lines: sale.lines, exception: sale.exception ?? "" }),
+  };
+  const onPaper = { ...sale, isPaper: true, isUnsure: false, ...(sale.isSlipDue && { isSlipDue: false }) };
+  return { sale: onPaper, ...(await journal.addSlip((sequence) => signed({ ...slip, sequence }, sale.soldAtMs), onPaper)) };
+}
 
 /**
  * Hands slips in, and calls `answered` for each. A slip whose answer is not final needs another try.
@@ -64,7 +118,7 @@ export async function handInAll(slips, answered) {
  * @param {object} slip
  * @param {number} soldAtMs
  */
-export async function signed(slip, soldAtMs) {
+async function signed(slip, soldAtMs) {
   const { privateKey } = await ownKeys();
   const timed = { ...slip, soldAt: timestamp(soldAtMs), clockAheadMs: till.value.books.clock.aheadMs };
   return { ...timed, signature: await sign(privateKey, signedBytes(timed)) };
@@ -123,30 +177,72 @@ function unlessSetAside(error) {
   if (refusal(error) !== "RECORD_SET_ASIDE") throw error;
 }
 
+/**
+ * Whether the ledger counts what a settlement says, also because another request has said the same.
+ * @param {Line[]} lines
+ * @param {{ settled?: boolean, refusal?: number, lines?: Line[] }} answer
+ */
+const isSettledAs = (lines, answer) =>
+  Boolean(answer.settled) ||
+  (answer.refusal === ALREADY_SETTLED &&
+    lines.every((line) => Number(answer.lines?.find((it) => it.product === line.product)?.quantity) === Number(line.quantity)));
+
+/**
+ * @param {"settle" | "void"} method
+ * @param {object} request
+ */
+const correct = (method, request) => ask("Ration", method, request).catch((error) => ({ reason: finalRefusal(error) }));
+
+/**
+ * The request that settles or undoes a sale. An undoing makes its settlement unnecessary.
+ * @param {Sale} sale
+ * @returns {Correction}
+ */
+export const correctionOf = ({ undoId, settleId, requestId, program, sealed, lines }) => ({
+  requestId: String(undoId ?? settleId),
+  saleRequestId: requestId,
+  program,
+  sealedCitizen: sealed,
+  ...(!undoId && { lines }),
+});
+
+/**
+ * Sends a correction from the file of another till. Returns whether the ledger has it now.
+ * @param {Correction} correction
+ */
+export async function sendCorrection(correction) {
+  if (correction.lines) return isSettledAs(correction.lines, await correct("settle", correction));
+  const { voided, refusal } = await correct("void", correction);
+  return Boolean(voided) || refusal === ALREADY_VOIDED || (refusal === SALE_NOT_FOUND && correction.isUnsure === true);
+}
+
 /** @param {Sale} sale */
 async function sendSettlement(sale) {
-  const { settleId: requestId, requestId: saleRequestId, program, sealed: sealedCitizen, lines } = sale;
-  const request = { requestId, saleRequestId, program, sealedCitizen, lines };
-  const answer = await ask("Ration", "settle", request).catch((error) => ({ reason: finalRefusal(error) }));
+  const { requestId } = sale;
+  const answer = await correct("settle", correctionOf({ ...sale, undoId: null }));
+  if (SETTLED_BY_SLIP.includes(answer.refusal) && (await settleOnSlip(requestId))) return sendSlips();
+  const isSettled = isSettledAs(linesOf(sale), answer);
   // After a refusal, the list shows what the ledger counts.
   const counted = withLines(answer.lines?.length ? answer.lines : (sale.granted ?? linesOf(sale)));
-  await journal.changeSale(saleRequestId, (kept = sale) => ({ ...kept, ...counted, settleId: null, answeredAtMs: now() }));
-  if (answer.settled) return dispatch(undone, saleRequestId);
-  dispatch(noted, `${words.ration.notSettled(described(sale))} ${answer.reason ? explain(answer.reason) : words.askOperator}`);
+  /** @type {Sale["problem"]} */
+  const problem = isSettled || !isSold(sale) ? null : { kind: "notSettled", reason: answer.reason, lines: linesOf(sale) };
+  await journal.changeSale(requestId, (kept = sale) => ({ ...kept, ...counted, settleId: null, answeredAtMs: now(), problem }));
+  if (isSettled) dispatch(undone, requestId);
 }
 
 /** @param {Sale} sale */
 async function sendUndoing(sale) {
-  const request = { requestId: sale.undoId, saleRequestId: sale.requestId, program: sale.program, sealedCitizen: sale.sealed };
-  const answer = await ask("Ration", "void", request).catch((error) => ({ reason: finalRefusal(error) }));
+  const answer = await correct("void", correctionOf(sale));
   const wasNeverRecorded = answer.refusal === SALE_NOT_FOUND && (sale.isUnsure || sale.outcome === REJECTED);
   const isUndone = Boolean(answer.voided || answer.refusal === ALREADY_VOIDED || wasNeverRecorded);
-  const answered = { undoId: null, isUndone, isRefused: !isUndone, answeredAtMs: now() };
+  /** @type {Problem} */
+  const problem = { kind: "notUndone", reason: answer.reason, refusal: answer.refusal };
+  const answered = { undoId: null, isUndone, isRefused: !isUndone, answeredAtMs: now(), problem: isUndone ? null : problem };
   // The ID that was entered for another till's sale may be the wrong one.
-  await journal.changeSale(sale.requestId, (kept = sale) => (sale.isForeign && !isUndone ? null : { ...kept, ...answered }));
-  if (isUndone) return dispatch(undone, sale.requestId);
-  const why = answer.reason ? explain(answer.reason) : (words.whyNotUndone[answer.refusal] ?? words.askOperator);
-  dispatch(noted, `${words.undoRefused}: ${described(sale)}. ${why}`);
+  const isForgotten = sale.isForeign && !isUndone;
+  await journal.changeSale(sale.requestId, (kept = sale) => (isForgotten ? null : { ...kept, ...answered }));
+  if (isUndone) dispatch(undone, sale.requestId);
+  else if (isForgotten) dispatch(noted, problemText(sale, problem));
 }
 
 /** @param {Change} change */

@@ -5,10 +5,11 @@
 
 import { linesOf, onSale, productOf, shelf, todayMs } from "./books.js";
 import { msOf } from "./clock.js";
+import { toldOf } from "./memory.js";
 import { denialBy, limitOf, ruleNow, unseenSales } from "./offer.js";
 import { readQuantity, scaled, stepsIn, summed, textOf } from "./quantity.js";
 
-/** @import { Customer, Limit, Line, Product, Program, Reading, State, Timestamp, Verdict } from "./types.js" */
+/** @import { Customer, Limit, Line, Product, Program, Remembered, State, Timestamp, Verdict } from "./types.js" */
 
 export const AMOUNT_DECIMALS = 12;
 const ONE = scaled("1", AMOUNT_DECIMALS);
@@ -16,6 +17,7 @@ const ONE = scaled("1", AMOUNT_DECIMALS);
 /** `DenialReason` of the contract. */
 const OVER_LIMIT = 1;
 const ALREADY_VISITED = 3;
+const ID_NOT_ACCEPTED = 9;
 
 /** So many pieces are offered at once. Of a larger ration, the clerk enters how many. */
 const PIECES_OFFERED_MAX = 10;
@@ -40,6 +42,7 @@ const PIECES_OFFERED_MAX = 10;
  * @property {Line[]} bought What was bought here that the ledger has not counted.
  * @property {boolean} isLifted An exception lifts the limits.
  * @property {boolean} isGuessed The limits depend on a class or a household that the till does not know.
+ * @property {number} [toldAtMs] When the ledger gave the earlier answer that the limits allow for.
  * @property {boolean} isEntitled Some amount covers each product.
  * @property {number} denial Why the rule denies the sale, as far as the till knows. 0: it does not.
  * @property {string | null} fault What the clerk must change before anything can be sold.
@@ -79,7 +82,8 @@ export function basketOf(state) {
   const isUsedUp = isBeyond("left") || (!isLifted && lines.length === 0 && remaining === 0);
   const hasNoVisit = !isLifted && shares.some(({ limit, left }) => limit.sales > 0 && left < ONE);
   const ofRule = !verdict && rule ? denialBy(rule, state, customer.reading) : 0;
-  const denial = ofRule || (hasNoVisit ? ALREADY_VISITED : isUsedUp ? OVER_LIMIT : 0);
+  const isBlocked = !verdict && customer.memory?.told?.isBlocked;
+  const denial = (isBlocked && ID_NOT_ACCEPTED) || ofRule || (hasNoVisit ? ALREADY_VISITED : isUsedUp ? OVER_LIMIT : 0);
   const isTooLarge = largest !== null && counted(program, lines) > largest;
   const dependsOnHolder = rule?.limits?.some(({ limit }) => limit.classes.length > 0 || limit.perMember) ?? false;
   return {
@@ -90,7 +94,8 @@ export function basketOf(state) {
     shares,
     bought: summed(unseenSales(state, customer, verdict, earliestMs(shares)).flatMap(linesOf)),
     isLifted,
-    isGuessed: !verdict && !customer.reading.card && dependsOnHolder,
+    isGuessed: !verdict && !holderOf(customer) && dependsOnHolder,
+    toldAtMs: verdict ? undefined : customer.memory?.told?.atMs,
     isEntitled,
     denial,
     fault: fault ?? (verdict && isBeyond("granted") ? "beyondRation" : isTooLarge ? "tooLarge" : null),
@@ -137,34 +142,63 @@ export function sharesOf(state, customer, verdict) {
         const amounts = { allowed: scaled(allowed, AMOUNT_DECIMALS), granted: scaled(remaining, AMOUNT_DECIMALS) };
         return { limit, fromMs: fromMs(windowStart), ...amounts };
       })
-    : limitsOf(state, customer.reading).map(({ limit, windowStart }) => {
-        const members = limit.perMember ? (customer.reading.card?.members ?? 1) : 1;
+    : limitsOf(state, customer).map(({ limit, windowStart }) => {
+        const members = limit.perMember ? (holderOf(customer)?.members ?? 1) : 1;
         const allowed = scaled(limit.amount || String(limit.sales), AMOUNT_DECIMALS) * BigInt(members);
         return { limit, fromMs: fromMs(windowStart), allowed, granted: allowed };
       });
+  const told = verdict ? undefined : customer.memory?.told;
   return known.map((share) => {
-    const unseen = unseenSales(state, customer, verdict, share.fromMs);
-    const used = unseen.reduce((sum, sale) => sum + counted(program, linesOf(sale), share.limit), 0n);
-    return { ...share, left: used > share.granted ? 0n : share.granted - used };
+    /** @param {Remembered[]} sales */
+    const sum = (sales) => sales.reduce((all, sale) => all + counted(program, linesOf(sale), share.limit), 0n);
+    const then = toldOf(told, share.limit, { fromMs: share.fromMs, nowMs: state.nowMs });
+    // What other tills had left of it: the answer has counted some of this till's sales, which are taken off again below.
+    const own = sum(told?.counted.filter((sale) => sale.soldAtMs >= share.fromMs) ?? []);
+    const most = then === undefined ? share.granted : scaled(then, AMOUNT_DECIMALS) + own;
+    const left = (most < share.granted ? most : share.granted) - sum(unseenSales(state, customer, verdict, share.fromMs));
+    return { ...share, left: left < 0n ? 0n : left };
   });
 }
 
 /**
- * The limits of today's rule for the class on the card. Without a card, those of all classes apply.
+ * The class and the household by the ledger's answer, or else by its last one, or else by the card.
+ * @param {Customer} customer
+ */
+export const holderOf = ({ answer, memory, reading }) =>
+  ["verdict" in answer ? answer.verdict : undefined, memory?.told].find((it) => it?.holderClass) ?? reading.card;
+
+/**
+ * The limits of today's rule for the customer's class. If that is not known, those of all classes apply.
  * @param {State} state
- * @param {Reading} reading
+ * @param {Customer} customer
  * @returns {{ limit: Limit, windowStart?: Timestamp }[]}
  */
-function limitsOf(state, reading) {
+function limitsOf(state, customer) {
   const rule = ruleNow(state);
   if (!rule || rule.closed) return [];
-  const { card } = reading;
+  const [{ reading }, holderClass] = [customer, holderOf(customer)?.holderClass];
   if (rule.limits?.length) {
-    return rule.limits.filter(({ limit: { classes } }) => !card || classes.length === 0 || classes.includes(card.holderClass));
+    return rule.limits.filter(({ limit: { classes } }) => !holderClass || classes.length === 0 || classes.includes(holderClass));
   }
   const amount = { amount: String(limitOf(state, reading)), sales: 0, classes: [], products: [], perMember: false };
   const limits = rule.singleVisit ? [amount, { ...amount, amount: "", sales: 1 }] : [amount];
   return limits.map((limit) => ({ limit, windowStart: rule.windowStart }));
+}
+
+/**
+ * What a verdict leaves of the first product whose line does not fit into it. Null: all fit.
+ * @param {Program} program
+ * @param {Line[]} lines
+ * @param {Verdict} verdict
+ */
+export function shortfall(program, lines, { standings = [] }) {
+  const shares = standings.map(({ limit, remaining }) => ({ limit, left: scaled(remaining, AMOUNT_DECIMALS) }));
+  const products = lines.flatMap((line) => program.products.filter(({ id }) => id === line.product));
+  const short = products.find((product) => {
+    const others = lines.filter((line) => line.product !== product.id);
+    return stepsIn(lines, product) > stepsLeft(program, shares, others, product);
+  });
+  return short ? { product: short.id, quantity: textOf(stepsLeft(program, shares, [], short), short.decimals) } : null;
 }
 
 /** @param {Share[]} shares */
@@ -198,7 +232,7 @@ function counted(program, lines, limit) {
 
 /**
  * @param {Program} program
- * @param {Share[]} shares
+ * @param {Pick<Share, "limit" | "left">[]} shares
  * @param {Line[]} others
  * @param {Product} product
  */

@@ -5,6 +5,7 @@ import { refusal, watchHistory } from "./gateway.js";
 import * as journal from "./journal.js";
 import { afterUpload, isVoid } from "./kept.js";
 import { noted } from "./machine.js";
+import { horizonMs } from "./memory.js";
 import { handInAll } from "./outbox.js";
 import { dispatch, now, till } from "./store.js";
 import { words } from "./words.js";
@@ -22,7 +23,9 @@ export async function followHistory() {
   if (answeredAtMs !== null && performance.now() - expiredAt > EXPIRY_INTERVAL_MS) {
     expiredAt = performance.now();
     // Both clocks must agree: a slip that was removed cannot be sent again.
-    await navigator.locks.request("slips", () => journal.expire(Math.min(now(), answeredAtMs)));
+    const nowMs = Math.min(now(), answeredAtMs);
+    await navigator.locks.request("slips", () => journal.expire(nowMs));
+    await journal.forget((program) => horizonMs(till.value.books.rules[program], nowMs));
   }
   const historyId = await watchHistory();
   if (!historyId || historyId === (await journal.fact("history"))) return false;

@@ -1,5 +1,5 @@
 // Waiting slips as a file, for another machine of the site to hand in: another till, or `quorate terminal hand-in --file`.
-// Only a gateway can read the IDs in it.
+// Only a gateway can read the IDs in it. If undoings or settlements wait that no slip can say, it also has `corrections`.
 
 import { timestamp, unixMs } from "./slip.js";
 
@@ -8,8 +8,10 @@ const fromBase64 = (text) => Uint8Array.from(atob(text), (letter) => letter.char
 const toText = (time) => new Date(unixMs(time)).toISOString();
 const fromText = (text) => timestamp(Date.parse(text));
 
+const withSealed = ({ sealedCitizen: id, ...rest }, convert) => ({ ...rest, sealedCitizen: { ...id, sealed: convert(id.sealed) } });
+
 /** The slips as JSON of the contract, without what only the till notes on them. */
-export function write(slips) {
+export function write(slips, corrections = []) {
   const messages = slips.map(({ clockAheadMs, rejection, ...slip }) => ({
     ...slip,
     soldAt: toText(slip.soldAt),
@@ -17,7 +19,8 @@ export function write(slips) {
     sealedCitizen: toBase64(slip.sealedCitizen),
     signature: toBase64(slip.signature),
   }));
-  return JSON.stringify({ slips: messages });
+  const further = corrections.map((it) => withSealed(it, toBase64));
+  return JSON.stringify({ slips: messages, ...(further.length > 0 && { corrections: further }) });
 }
 
 /** The slips in such a file. */
@@ -29,6 +32,9 @@ export const read = (text) =>
     sealedCitizen: fromBase64(slip.sealedCitizen),
     signature: fromBase64(slip.signature),
   }));
+
+/** The corrections in such a file. */
+export const readCorrections = (text) => (JSON.parse(text).corrections ?? []).map((it) => withSealed(it, fromBase64));
 
 /** Has the browser save a file. */
 export function download(name, text) {

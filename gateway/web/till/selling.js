@@ -1,17 +1,17 @@
 // The work at the counter: checks, sales, settlements and undoings. A sale is in the journal before it is sent.
 
-import { isSettleable, isSold, onSale, withLines } from "./books.js";
+import { isSettleable, isSold, isWaiting, onSale, withLines } from "./books.js";
 import { CARD, isGenuine, readCard } from "./card.js";
 import { ask, compareClocks } from "./connection.js";
-import { answerLost, checked, notSold, sending, sold } from "./counter.js";
-import { described } from "./format.js";
+import { answerFound, answerLost, checked, notSold, sending, sold } from "./counter.js";
 import { ownKeys, refusal } from "./gateway.js";
 import * as journal from "./journal.js";
-import { noted } from "./machine.js";
+import { connectionChanged, noted } from "./machine.js";
+import { withVerdict } from "./memory.js";
 import { ruleNow } from "./offer.js";
-import { signed } from "./outbox.js";
+import { keepOnSlip } from "./outbox.js";
 import { settled } from "./settling.js";
-import { mark, seal, timestamp } from "./slip.js";
+import { mark, seal, tag } from "./slip.js";
 import { dispatch, now, remember, till } from "./store.js";
 import { readJournal, refreshRules, refreshSoon, syncNow } from "./sync.js";
 import { words } from "./words.js";
@@ -22,9 +22,12 @@ import { words } from "./words.js";
 const GRANTED = 1;
 /** `CardUse` of the contract. */
 const CARDS_REQUIRED = 2;
-/** How long a clerk waits before a slip is offered. */
-const PATIENCE_MS = 1500;
-const RECORD_TIMEOUT_MS = 4000;
+/** After this time, the screen says that the ledger is slow, and the clerk may go on without it. */
+const SLOW_MS = 1500;
+/** After this time, a slip is offered. */
+const GIVEN_UP_MS = 4000;
+/** Until this time, an answer still changes the screen. */
+const CALL_TIMEOUT_MS = 15_000;
 /** After this time, a grant without a connection goes on a slip in full, as the ledger counts one that is never settled. */
 const SLIP_DUE_MS = 3600_000;
 
@@ -74,31 +77,59 @@ async function cardFault({ citizen, program }) {
   return (await isGenuine(card, books.site?.cardKeys ?? [])) ? null : "CARD_NOT_GENUINE";
 }
 
+/**
+ * Asks the ledger. If that takes long, the till counts as offline and calls `givenUp`, but the call goes on.
+ * @param {string} method
+ * @param {object} request
+ * @param {() => void} givenUp
+ */
+function askPatiently(method, request, givenUp) {
+  const timer = setTimeout(() => {
+    dispatch(connectionChanged, { isOnline: false });
+    givenUp();
+  }, GIVEN_UP_MS);
+  return ask("Ration", method, request, CALL_TIMEOUT_MS).finally(() => clearTimeout(timer));
+}
+
 /** @param {{ serial: number, question: Question }} effect */
 export async function check({ serial, question }) {
-  const fault = await cardFault(question);
-  const marked = await mark((await ownKeys()).marking, question.citizen);
+  const [fault, { marking }] = [await cardFault(question), await ownKeys()];
+  const known = { mark: await mark(marking, question.citizen), tag: await tag(marking, question.program, question.citizen) };
+  const memory = await journal.memory(known.tag).catch(() => undefined);
   /** @param {Answer} given */
   const show = (given) => {
-    const answer = fault && !("verdict" in given) ? { kind: /** @type {const} */ ("failed"), reason: fault } : given;
-    dispatch(checked, { serial, mark: marked, answer });
+    const answer = fault && given === UNANSWERED ? { kind: /** @type {const} */ ("failed"), reason: fault } : given;
+    dispatch(checked, { serial, ...known, memory, answer });
   };
   // A gateway may know a newer key than the till, so it has the last word on a signature.
   if (fault && fault !== "CARD_NOT_GENUINE") return show(UNANSWERED);
   const wasOnline = till.value.isOnline;
   if (!wasOnline) show(UNANSWERED);
-  const waited = setTimeout(show, PATIENCE_MS, UNANSWERED);
+  // The clerk cannot go on with a card whose signature the till has refused.
+  const slow = setTimeout(show, SLOW_MS, fault ? { kind: "checking" } : { kind: "asking" });
   try {
-    const { verdict } = await ask("Ration", "check", { ...question, quantity: question.lines ? 0 : 1 });
+    const { verdict } = await askPatiently("check", { ...question, quantity: question.lines ? 0 : 1 }, () => show(UNANSWERED));
     const isClockNew = compareClocks(verdict.decidedAt);
     show(answerOf(verdict));
     learnRule(question.program, verdict);
+    memorise(known.tag, verdict);
     if (isClockNew || !wasOnline) syncNow();
   } catch (error) {
-    show(failureOf(error));
+    show(fault ? UNANSWERED : failureOf(error));
   } finally {
-    clearTimeout(waited);
+    clearTimeout(slow);
   }
+}
+
+/**
+ * @param {string} customerTag
+ * @param {Verdict} verdict
+ */
+function memorise(customerTag, verdict) {
+  /** @param {{ requestId: string }} sale */
+  const isUnsent = ({ requestId }) =>
+    till.value.books.sales.some((it) => it.requestId === requestId && (isWaiting(it) || it.isUnsure));
+  journal.changeMemory(customerTag, (memory) => withVerdict(memory, verdict, isUnsent)).catch(() => {});
 }
 
 /**
@@ -126,13 +157,24 @@ export async function sell({ serial, question, sale: decided }) {
     return dispatch(notSold, { serial, sale, answer: NOT_KEPT });
   }
   const quantity = question.lines ? 0 : sale.quantity;
-  const recording = ask("Ration", "record", { ...question, requestId, quantity }, RECORD_TIMEOUT_MS);
-  const answer = await recording.then(answerToSale, failureOf);
-  if (answer === UNANSWERED) return dispatch(answerLost, { serial, sale: unsure });
+  let isLost = false;
+  const lose = () => {
+    if (!isLost) dispatch(answerLost, { serial, sale: unsure });
+    isLost = true;
+  };
+  const answer = await askPatiently("record", { ...question, requestId, quantity }, lose).then(answerToSale, failureOf);
+  if (answer === UNANSWERED) return lose();
+  if (isLost) {
+    const { customer } = till.value;
+    const isUndecided = customer?.unsure?.requestId === requestId && customer.answer.kind === "unanswered";
+    if (!isUndecided) return dispatch(checked, { serial, answer });
+    dispatch(answerFound, serial);
+  }
   const lines = "verdict" in answer ? (answer.verdict.lines ?? []) : [];
   const granted = sale.lines && lines.length > 0 ? { ...sale, ...withLines(lines) } : sale;
   // If this is not kept, the sale stays unsure until the ledger lists it.
   const kept = await journal.changeSale(requestId, () => (answer.kind === "yes" ? granted : null)).catch(() => till.value.books);
+  if ("verdict" in answer && sale.tag) memorise(sale.tag, answer.verdict);
   if (answer.kind !== "yes") return dispatch(notSold, { serial, sale, answer });
   dispatch(sold, { serial, sale: granted, changes: kept.changes });
   if (kept.changes.length > 0) syncNow();
@@ -156,25 +198,8 @@ export async function writeSlip({ serial, sale }) {
  * @param {Sale} sale
  */
 async function addSlip(serial, sale) {
-  const { device, clock } = till.value.books;
-  // Answers can have arrived since a grant, or since a sale whose own answer was lost.
-  const answeredAtMs = sale.isUnsure || sale.orLess ? null : clock.answeredAtMs;
-  const slip = {
-    ...device,
-    requestId: sale.requestId,
-    program: sale.program,
-    product: sale.product,
-    quantity: sale.quantity,
-    proxyGround: sale.ground ?? "",
-    sealingKeyId: sale.sealed?.sealingKeyId,
-    sealedCitizen: sale.sealed?.sealed,
-    answeredAt: answeredAtMs === null ? undefined : timestamp(answeredAtMs),
-    ...(sale.lines && { lines: sale.lines, exception: sale.exception ?? "" }),
-  };
-  const onPaper = { ...sale, isPaper: true, isUnsure: false, ...(sale.isSlipDue && { isSlipDue: false }) };
   try {
-    const kept = await journal.addSlip((sequence) => signed({ ...slip, sequence }, sale.soldAtMs), onPaper);
-    dispatch(sold, { serial, sale: onPaper, ...kept });
+    dispatch(sold, { serial, ...(await keepOnSlip(sale)) });
   } catch {
     if (sale.orLess) dispatch(noted, words.notKept);
     else dispatch(notSold, { serial, sale, answer: NOT_KEPT });
@@ -189,8 +214,9 @@ async function addSlip(serial, sale) {
 export async function settle({ requestId, lines, isRaised }) {
   const keep = async () => {
     const sale = await journal.sale(requestId);
-    if (!sale || !isSettleable(sale) || (isRaised && sale.isPaper && !sale.isSlipDue)) {
-      return dispatch(noted, `${words.ration.notSettled(sale ? described(sale) : "?")} ${words.askOperator}`);
+    if (!sale) return dispatch(noted, `${words.ration.notSettled("?")} ${words.askOperator}`);
+    if (!isSettleable(sale) || (isRaised && sale.isPaper && !sale.isSlipDue)) {
+      return journal.changeSale(requestId, (kept = sale) => ({ ...kept, problem: { kind: "notSettled", lines } }));
     }
     const final = { ...withLines(lines), granted: sale.lines, isSettled: true };
     // No slip can have a quantity of 0.
@@ -240,4 +266,13 @@ export async function undo({ sale, citizen }) {
   }
   await readJournal();
   syncNow();
+}
+
+/**
+ * The clerk has read what the ledger has refused of a sale.
+ * @param {string} requestId
+ */
+export async function dismissProblem(requestId) {
+  await journal.changeSale(requestId, (sale) => (sale ? { ...sale, problem: null } : null)).catch(() => {});
+  await readJournal();
 }

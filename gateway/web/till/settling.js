@@ -6,6 +6,9 @@ import { readQuantity, stepsIn, textOf } from "./quantity.js";
 
 /** @import { Line, Sale, State, Step } from "./types.js" */
 
+/** So many times a grant is more likely a forgotten decimal point than a pump that ran on. */
+const FAR_BEYOND = 3;
+
 /**
  * @param {State} state
  * @param {Sale} sale
@@ -54,16 +57,19 @@ export function settleConfirmed({ task, books, decimalMark }, { overrules }) {
   const refuse = (problem) => ({ task: { ...task, problem }, isInTask: true });
   /** @type {Line[]} */
   const lines = [];
-  let isRaised = false;
+  let [isRaised, isFarBeyond] = [false, false];
   for (const [at, line] of linesOf(sale).entries()) {
     const product = productOf(books, line.product);
     const steps = readQuantity(task.texts[at], product, decimalMark);
     if (typeof steps === "string" || steps < 0) return refuse(typeof steps === "string" ? steps : "quantity");
     isRaised ||= steps > stepsIn([line], product);
+    isFarBeyond ||= steps > FAR_BEYOND * stepsIn([line], product);
     lines.push({ product: product.id, quantity: textOf(steps, product.decimals) });
   }
   if (isRaised && !canBeRaised(sale)) return refuse("beyondSale");
-  if (isRaised && !overrules) return refuse("beyondGrant");
+  const doubt = isFarBeyond ? "farBeyond" : "beyondGrant";
+  // The clerk must have seen this warning before it can be overruled.
+  if (isRaised && !(overrules && (!isFarBeyond || task.problem === doubt))) return refuse(doubt);
   // A sale can be settled once, so a form that was saved as it was must not use that up.
   const isUnchanged = !sale.orLess && lines.every((line, at) => line.quantity === linesOf(sale)[at].quantity);
   /** @type {Step["effects"]} */

@@ -98,6 +98,16 @@ export async function mark(key, { scheme, number }) {
   return new DataView(hash).getUint16(0);
 }
 
+/**
+ * Names a customer's memory. A card has too many possible texts to try them all. A typed ID has not, so it gets three bytes,
+ * which many IDs share.
+ */
+export async function tag(key, program, { scheme, number }) {
+  const hash = await crypto.subtle.sign("HMAC", key, text.encode(`memory\0${program}\0${scheme}\0${number}`));
+  const bytes = new Uint8Array(hash, 0, scheme === CARD ? 16 : 3);
+  return `${program} ${Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("")}`;
+}
+
 /** Signs with a key that never leaves the browser. */
 export async function sign(privateKey, bytes) {
   return new Uint8Array(await crypto.subtle.sign("Ed25519", privateKey, bytes));

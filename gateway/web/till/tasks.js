@@ -1,6 +1,6 @@
 // The events of the forms beside the counter: goods in, a count, tickets, the notice, and the undoing of a sale.
 
-import { lastSale, lookUp, onSale, productOf, shelf, takesLines } from "./books.js";
+import { hasOpenGrant, lastSale, lookUp, onSale, productOf, shelf, takesLines } from "./books.js";
 import { FREE, hasBought, schemesOf, typed } from "./counter.js";
 import { EMPTY, personIn } from "./entry.js";
 import { idAtEnd, isCertain, normalize, schemesIn } from "./id.js";
@@ -138,6 +138,8 @@ function stockWork({ kind, text }, { books, decimalMark }) {
   const units = takesLines(program) ? readQuantity(text, measure, decimalMark) : (readUnits(text) ?? "units");
   if (typeof units === "string") return units;
   if (kind === "goodsIn" ? units === 0 : units < 0) return takesLines(program) ? "quantity" : "units";
+  // The ledger has taken all of an open grant from the stock, and gives the rest back when it is finished.
+  if (kind === "count" && hasOpenGrant(books, product)) return "openGrant";
   if (kind === "count") return { type: "count", product, units };
   if (kind === "tickets") return changing("setHeld", { product, ...field("held", units, measure) });
   if (units > 0) return changing("receiveStock", { product, ...field("quantity", units, measure) });

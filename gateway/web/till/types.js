@@ -61,7 +61,7 @@
 /**
  * `Purchase`, `Verdict`, `SiteSale` and `ProductStock` of the contract.
  * @typedef {{ requestId: string, quantity: number, soldAt: Timestamp, voidedAt?: Timestamp }} Recorded
- * @typedef {Recorded & { ownSite: boolean, siteType: string, lines?: Line[] }} Purchase
+ * @typedef {Recorded & { ownSite: boolean, siteType: string, lines?: Line[], orLess?: boolean, settledAt?: Timestamp }} Purchase
  * @typedef {object} Verdict
  * @property {number} decision
  * @property {number} reason
@@ -70,11 +70,12 @@
  * @property {string} ruleVersion
  * @property {Purchase[]} purchases
  * @property {Timestamp} [windowStart]
+ * @property {Timestamp} [windowEnd]
  * @property {Timestamp} [nextEligibleTime]
  * @property {Timestamp} [decidedAt]
  * @property {number} [detail]
  * @property {Line[]} [lines]
- * @property {{ limit: Limit, allowed: string, remaining: string, windowStart?: Timestamp }[]} [standings]
+ * @property {{ limit: Limit, allowed: string, remaining: string, windowStart?: Timestamp, windowEnd?: Timestamp }[]} [standings]
  * @property {string} [holderClass]
  * @property {number} [members]
  * @typedef {Recorded & Goods & { kind: number, decimalQuantity?: string, grantedQuantity?: string, lines?: Line[] }} SiteSale
@@ -111,7 +112,38 @@
  * @property {boolean} [isSettled] Its quantities are final.
  * @property {Line[]} [granted] Its lines before it was settled.
  * @property {string | null} [settleId] The request that settles it, until that is answered.
- * @property {boolean} [isRaised] Its slip raises a grant that the ledger has.
+ * @property {boolean} [isRaised] Its slip settles a grant that the ledger has, with more or with less.
+ * @property {string} [tag] Names the customer's `Memory`.
+ * @property {Problem | null} [problem] The sale stays in the journal until the clerk has dismissed this.
+ */
+
+/**
+ * What the ledger has refused for good, so that it differs from what was handed over.
+ * @typedef {object} Problem
+ * @property {"notSettled" | "notUndone" | "notRecorded"} kind
+ * @property {string} [reason] The error of the call.
+ * @property {number} [refusal] `VoidRefusal` of the contract.
+ * @property {Line[]} [lines] What was handed over, if the sale shows what the ledger counts.
+ */
+
+/**
+ * `SettleRequest` of the contract, or without lines `VoidRequest`. `isUnsure`: the ledger may never have had the sale.
+ * @typedef {{ requestId: string, saleRequestId: string, program: string, sealedCitizen: Sale["sealed"], lines?: Line[],
+ *   isUnsure?: boolean }} Correction
+ */
+
+/**
+ * What the till remembers of one customer in one program, for the window of the ration.
+ * @typedef {{ sales: Remembered[], told?: Told }} Memory
+ * @typedef {Pick<Sale, "requestId" | "soldAtMs" | "product" | "quantity" | "lines">} Remembered
+ *
+ * @typedef {object} Told The ledger's last answer.
+ * @property {number} atMs
+ * @property {string} [holderClass]
+ * @property {number} [members]
+ * @property {boolean} isBlocked The card was not valid.
+ * @property {{ limit?: Limit, remaining: string, untilMs: number }[]} standings In the older form, one without a limit.
+ * @property {Remembered[]} counted The sales of this till as the answer has counted them.
  */
 
 /**
@@ -168,7 +200,7 @@
  */
 
 /**
- * @typedef {{ kind: "checking" | "selling" | "unanswered" } | { kind: "yes" | "no", verdict: Verdict }
+ * @typedef {{ kind: "checking" | "asking" | "selling" | "unanswered" } | { kind: "yes" | "no", verdict: Verdict }
  *   | { kind: "failed", reason: string }} Answer
  *
  * @typedef {object} Customer
@@ -178,7 +210,17 @@
  * @property {string} asked What that check has asked. Empty: there must be another one.
  * @property {Answer} answer
  * @property {number} [mark]
+ * @property {string} [tag]
+ * @property {Memory} [memory]
  * @property {Sale} [unsure] The sale whose answer was lost.
+ */
+
+/**
+ * A sale that was made while its call was still under way.
+ * @typedef {object} Unchecked
+ * @property {number} serial
+ * @property {Omit<Sale, "requestId"> & { requestId?: string }} sale It has its id once it is in the journal.
+ * @property {Answer} [answer] The late answer.
  */
 
 /**
@@ -220,6 +262,7 @@
  * @property {number} checks Checks so far.
  * @property {Choices} choices
  * @property {Sale | null} sold The sale that the screen reports.
+ * @property {Unchecked[]} unchecked
  * @property {string[]} beingSent Request ids of sales whose call has not ended.
  * @property {Task | null} task
  * @property {boolean} isInTask The keys are for the task, not for the customer.

@@ -1,10 +1,11 @@
 // The answer for the customer at the counter, and the button that sells.
 
-import { onSale } from "./books.js";
+import { isAuthorised, onSale } from "./books.js";
 import { msOf } from "./clock.js";
 import { hasBasket, schemesOf, sell } from "./counter.js";
 import { faultOf } from "./entry.js";
-import { className, customerName, day, denialText, html, named, productName, quantities, soldName, wordFor } from "./format.js";
+import { className, customerName, day, denialText, html, named, objectionText, productName, quantities, soldName, wordFor } from "./format.js";
+import { objectionTo } from "./late.js";
 import { CONFIRM_KEY, OVERRULE_KEY } from "./machine.js";
 import { offerOf, ruleNow } from "./offer.js";
 import { basketOf, sharesOf } from "./ration.js";
@@ -67,6 +68,11 @@ function holderOf({ books }, { reading: { name, card }, answer }) {
 function screenOf(state, offer) {
   const { customer, sold, books } = state;
   if (books.isRevoked) return { colour: "bad", headline: words.cannotSell, details: [words.refusals.DEVICE_REVOKED] };
+  const objection = sold && objectionTo(state, sold.requestId);
+  if (objection) {
+    const advice = isAuthorised(sold) ? words.late.enter : words.late.takeBack;
+    return { colour: "bad", headline: words.late.stop, details: [objectionText(objection), advice] };
+  }
   if (sold?.lines) return basketSold(sold);
   if (sold) {
     const details = [sold.isPaper && words.soldOnPaper, sold.tickets && words.ticketsUsed(sold.tickets)];
@@ -76,6 +82,11 @@ function screenOf(state, offer) {
   if (offer) return "lines" in offer ? basketOffered(state, customer, offer) : offered(state, customer, offer);
   const { answer, reading } = customer;
   if (answer.kind === "failed") return { colour: "bad", headline: words.notSold, details: [explain(answer.reason)] };
+  if (answer.kind === "asking") {
+    const goOn = html`<button class="go-on confirms" onClick=${() => dispatch(sell, { overrules: true })}>
+      ${words.goOn}<kbd>${OVERRULE_KEY}</kbd></button>`;
+    return { colour: "asking", headline: words.asking, details: [words.askingHint], rest: goOn };
+  }
   if (!("verdict" in answer)) return { headline: words.checking };
   const { nextEligibleTime: next } = answer.verdict;
   const details = [next && words.nextTime(day(msOf(next))), !reading.checkDigitFits && words.readAgain];
@@ -110,7 +121,7 @@ function offered(state, { answer, reading, unsure }, offer) {
     offer.denial && words.reasons[offer.denial],
     !reading.checkDigitFits && !unsure && words.readAgain,
     offer.bought && (offer.wasToday ? words.boughtToday : words.boughtBefore)(offer.bought),
-    offer.remaining === 0 && !offer.bought && words.mayBuy(0),
+    offer.remaining === 0 && !offer.bought && (offer.toldAtMs ? words.reasons[1] : words.mayBuy(0)),
   ].filter(Boolean);
   const usual = isPaper ? words.unanswered : words.mayBuy(offer.remaining);
   const [headline, ...details] = offer.isDoubtful ? [...doubts, isPaper && usual] : [usual, ...doubts];
@@ -120,6 +131,7 @@ function offered(state, { answer, reading, unsure }, offer) {
     headline: String(headline),
     details: [
       ...details,
+      offer.toldAtMs && words.recalled(day(offer.toldAtMs)),
       unsure ? words.mayBeRecorded : isPaper && !ruleNow(state) && words.ruleUnknown,
       state.entry.isEnded && words.notSoldYet(key),
     ],

@@ -3,29 +3,43 @@
 import { fromZone, isExplained, msOf, toZone } from "./clock.js";
 import { isClockKnown } from "./connection.js";
 import { isKept } from "./enrol.js";
-import { customerName, denialText, described, html, timeZone, wordFor } from "./format.js";
+import { customerName, described, html, objectionText, problemText, refusalText, timeZone, wordFor } from "./format.js";
 import { focusId } from "./keyboard.js";
+import { objectionDismissed, objectionTo } from "./late.js";
 import { dismissed, noted } from "./machine.js";
 import { canBeRedated, correctTime } from "./outbox.js";
+import { dismissProblem } from "./selling.js";
 import { dispatch, now, till } from "./store.js";
 import { syncNow } from "./sync.js";
 import { explain, words } from "./words.js";
 
 /** @import { Note } from "./types.js" */
 
-export const Notes = () =>
-  till.value.notes.map(
-    (note) => html`<div class="note"><p role="alert">${textOf(note)}</p>
-      <button class="confirms" onClick=${() => dispatch(dismissed, note)}>${words.close}</button></div>`,
-  );
+/**
+ * @param {string} text
+ * @param {() => void} close
+ */
+const note = (text, close) =>
+  html`<div class="note"><p role="alert">${text}</p><button class="confirms" onClick=${close}>${words.close}</button></div>`;
 
-/** @param {Note} note */
-function textOf(note) {
-  if ("text" in note) return note.text;
-  const { answer, notSoldTo } = note;
-  const why = "verdict" in answer ? denialText(answer.verdict) : explain("reason" in answer ? answer.reason : null);
-  return `${words.notSold}: ${customerName(notSoldTo)}. ${why}`;
+export function Notes() {
+  const state = till.value;
+  const objections = state.unchecked.map(({ sale: { requestId = "" } }) => {
+    // The answer itself shows that of the sale on the screen.
+    const objection = requestId !== state.sold?.requestId && objectionTo(state, requestId);
+    const sale = objection && state.books.sales.find((it) => it.requestId === requestId);
+    const text = sale && `${described(sale)}. ${objectionText(objection)}`;
+    return text && note(text, () => dispatch(objectionDismissed, requestId));
+  });
+  const problems = state.books.sales.map(
+    (sale) => sale.problem && note(problemText(sale, sale.problem), () => dismissProblem(sale.requestId)),
+  );
+  const notes = state.notes.map((it) => note(textOf(it), () => dispatch(dismissed, it)));
+  return [...objections, ...problems, ...notes].filter(Boolean);
 }
+
+/** @param {Note} it */
+const textOf = (it) => ("text" in it ? it.text : `${words.notSold}: ${customerName(it.notSoldTo)}. ${refusalText(it.answer)}`);
 
 export function Problems() {
   const { books, refused } = till.value;

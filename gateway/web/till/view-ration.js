@@ -16,7 +16,9 @@ import { words } from "./words.js";
 
 /** `DenialReason` and `DenialDetail` of the contract. */
 const OVER_LIMIT = 1;
+const ID_NOT_ACCEPTED = 9;
 const NOT_ENTITLED = 1;
+const CARD_NOT_VALID = 2;
 
 /** What is left of a limit is shown to a thousandth, rounded down. */
 const SHOWN_DECIMALS = 3;
@@ -45,14 +47,15 @@ export function basketOffered(state, { answer, reading, unsure }, basket) {
   const { remaining, denial, fault, bought } = basket;
   const isPaper = answer.kind === "unanswered";
   const available = remaining === null ? null : words.ration.available(measured(remaining, onSale(state.books).product));
+  const known = basket.toldAtMs ? words.recalled(day(basket.toldAtMs)) : words.ration.onlyThisTill;
   const isBeyond = denial === OVER_LIMIT && Boolean(remaining);
-  const detail = denial === OVER_LIMIT && !basket.isEntitled ? NOT_ENTITLED : 0;
+  const detail = denial === ID_NOT_ACCEPTED ? CARD_NOT_VALID : denial === OVER_LIMIT && !basket.isEntitled ? NOT_ENTITLED : 0;
   const [headline, ...details] = [
     isBeyond ? words.ration.beyondRation : denial && denialText({ reason: denial, detail }),
     !reading.checkDigitFits && !unsure && words.readAgain,
     basket.isLifted && words.ration.lifted,
     (!denial || isBeyond) && available,
-    isPaper && [words.unanswered, available && words.ration.onlyThisTill].filter(Boolean).join(". "),
+    isPaper && [words.unanswered, available && known].filter(Boolean).join(". "),
     bought.length > 0 && words.ration.hasBought(quantities(bought)),
     basket.isGuessed && words.ration.classUnknown,
     unsure ? words.mayBeRecorded : isPaper && !ruleNow(state) && words.ruleUnknown,

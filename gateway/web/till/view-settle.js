@@ -30,7 +30,7 @@ export function Settlement() {
   const { task, books, isInTask, sold } = till.value;
   if (!task?.sale || !task.texts) return null;
   const { sale, texts, problem } = task;
-  const overrules = problem === "beyondGrant";
+  const overrules = problem === "beyondGrant" || problem === "farBeyond";
   const fields = linesOf(sale).map((line, at) => {
     const product = productOf(books, line.product);
     const name = `${productName(product)}${product.unit ? ` (${unitName(product.unit)})` : ""}`;

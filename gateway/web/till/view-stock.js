@@ -1,6 +1,6 @@
 // The stock, and the forms beside the counter.
 
-import { notice, onSale, shelf, takesLines } from "./books.js";
+import { hasOpenGrant, notice, onSale, shelf, takesLines } from "./books.js";
 import { decimalMark, described, html, measured, productName, unitName, wordFor } from "./format.js";
 import { CONFIRM_KEY, pressed, TASK_KEYS } from "./machine.js";
 import { textOf } from "./quantity.js";
@@ -54,6 +54,7 @@ function form(state, task) {
   };
   /** @param {{ target: HTMLInputElement }} event */
   const type = ({ target }) => dispatch(drafted, target.value);
+  const isEarly = kind === "count" && hasOpenGrant(state.books, onSale(state.books).product.id);
   const digits = onSale(state.books).product.decimals ? "decimal" : "numeric";
   const field = html`<label>${sale ? words.whoseSale : labelOf(state, task)}
     <input name="value" autocomplete="off" inputmode=${sale || kind === "notice" ? "text" : digits}
@@ -63,6 +64,7 @@ function form(state, task) {
     ${(!sale || needsId(state, sale)) && field}
     ${kind === "goodsIn" && html`<p><small>${words.howToCorrect}</small></p>`}
     ${kind === "count" && !state.isOnline && html`<p class="warning">${words.countOffline}</p>`}
+    ${isEarly && !problem && html`<p class="warning">${words.problems.openGrant}</p>`}
     ${problem && html`<p role="alert">${wordFor(words.problems, problem) ?? words.refusals.INVALID_FIELD}</p>`}
     <button class="confirms">${sale ? words.undoIt : words.save}${state.isInTask && html`<kbd>${CONFIRM_KEY}</kbd>`}</button>
     <button type="button" onClick=${() => dispatch(taskClosed)}>${words.close}</button></form>`;

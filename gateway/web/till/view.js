@@ -2,11 +2,10 @@
 
 import { hasUnsent, isUnreported, lastSale, onSale, takesLines } from "./books.js";
 import { Enrol } from "./enrol.js";
+import { handInFile, saveFile } from "./files.js";
 import { described, html } from "./format.js";
-import { CONFIRM_KEY, noted } from "./machine.js";
-import { handInAll } from "./outbox.js";
-import * as saved from "./saved.js";
-import { dispatch, till } from "./store.js";
+import { CONFIRM_KEY } from "./machine.js";
+import { till } from "./store.js";
 import { Answer } from "./view-answer.js";
 import { Entry } from "./view-entry.js";
 import { Notes, Problems } from "./view-problems.js";
@@ -52,16 +51,21 @@ function Header() {
 }
 
 function Footer() {
-  const { slips } = till.value.books;
+  const { slips, sales } = till.value.books;
   const last = lastSale(till.value);
-  const saveSlips = () => saved.download("slips.json", saved.write(slips));
+  const canSave = slips.length > 0 || sales.some((sale) => sale.undoId || sale.settleId);
+  /** @param {{ target: HTMLInputElement }} event */
+  const handIn = ({ target }) => {
+    target.files?.[0]?.text().then(handInFile, () => handInFile(""));
+    target.value = "";
+  };
   return html`<footer>
     <span><kbd>${CONFIRM_KEY}</kbd> ${words.confirm}</span><span><kbd>Esc</kbd> ${words.next}</span>
     <span><kbd>+</kbd> <kbd>−</kbd> ${words.quantity}</span>
     ${last && html`<span><kbd>F4</kbd> ${words.undo}: ${described(last)}</span>`}
     <div class="files">
-      ${slips.length > 0 && html`<button onClick=${saveSlips}>${words.saveSlips}</button>`}
-      <label>${words.handInFile}<input type="file" accept=".json" onChange=${handInFile} /></label>
+      ${canSave && html`<button onClick=${saveFile}>${words.saveSlips}</button>`}
+      <label>${words.handInFile}<input type="file" accept=".json" onChange=${handIn} /></label>
     </div>
     <${Languages} />
   </footer>`;
@@ -82,21 +86,4 @@ function ownName(tag) {
 function Languages() {
   const others = (offered ?? ["ko", "en"]).filter((tag) => tag !== language);
   return others.map((tag) => html`<button lang=${tag} onClick=${() => switchLanguage(tag)}>${ownName(tag)}</button>`);
-}
-
-/**
- * Hands in what another till of this site has saved.
- * @param {{ target: HTMLInputElement }} event
- */
-async function handInFile({ target }) {
-  const text = target.files?.[0]?.text();
-  target.value = "";
-  if (!text) return;
-  const slips = await text.then(saved.read).catch(() => null);
-  if (!slips) return dispatch(noted, words.notSlips);
-  let open = slips.length;
-  await handInAll(slips, (_slip, _answer, isFinal) => {
-    if (isFinal) open -= 1;
-  }).catch(() => {});
-  dispatch(noted, open > 0 ? words.slipsLeft(open) : words.slipsDone);
 }

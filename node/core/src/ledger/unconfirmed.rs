@@ -12,6 +12,7 @@ use std::rc::Rc;
 use quorate_proto::{
     backup::StoredRow,
     command::{RecordSlip, ReviewLargeSale, UnlistSlip},
+    ids::RequestId,
     outcome::{CommandError, CommandErrorKind, Outcome, SlipResult},
     sale::{Confirmation, DenialReason, Excess, Sale, SlipRejection, VoidAttempt, VoidBy},
 };
@@ -354,6 +355,25 @@ fn held(
         row: row.unwrap_or(then.row),
         ..then
     })
+}
+
+/// Rejects the slip that waits to raise a grant, because `void` has undone that grant: a confirmation could record nothing.
+pub(super) fn end_review(
+    step: &mut Step<'_, '_>,
+    account: &Account,
+    request_id: RequestId,
+    void: VoidAttempt,
+) -> Result<(), CoreError> {
+    if !account.is_sixth() {
+        return Ok(());
+    }
+    let row = keys::unconfirmed_slip(&account.key, request_id);
+    let is_of_the_grant = |kept: &UnconfirmedSlip| kept.grant.is_some() && kept.rejected.is_none();
+    if let Some(mut kept) = load(step, &row)?.filter(is_of_the_grant) {
+        kept.rejected = Some(VoidAttempt { request_id, ..void });
+        rows::store(step.overlay, row, &kept);
+    }
+    Ok(())
 }
 
 /// Takes a slip out of the report. It is not deleted, because a backup may lack its copy.

@@ -16,6 +16,7 @@ use super::{
     rows::KnownProgram,
     settle,
     step::Step,
+    unconfirmed,
 };
 use crate::{error::CoreError, keys, limits};
 
@@ -92,6 +93,8 @@ pub(super) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcom
     let outcome = outcome(sale, newest, &known, false);
     if refused.is_none() {
         step.note_void(sale, &known, at_ms)?;
+        let void = sale.void_attempts[newest].clone();
+        unconfirmed::end_review(step, &account, sale_request_id, void)?;
         flags::follow(step, &mut account, &known, command.claims, at_ms)?;
     }
     step.store_account(account, &known)?;

@@ -21,8 +21,8 @@ use quorate_proto::{
     },
     ring::RingRange,
     sale::{
-        DenialDetail, DenialReason, Goods, SaleRequest, SettleRefusal, SlipRejection, Terms,
-        Verdict, VoidBy,
+        Confirmation, DenialDetail, DenialReason, Goods, Sale, SaleRequest, SettleRefusal,
+        SlipRejection, Terms, Verdict, VoidBy,
     },
     stock::{ListedSale, StockChange, StockChangeKind},
 };
@@ -360,6 +360,27 @@ fn a_slip_above_the_largest_sale_settles_only_after_its_confirmation() {
         SlipResult::OverQuotaRecorded
     );
     assert_eq!(shard.handed_over(), [2_000_000]);
+}
+
+#[test]
+fn undoing_a_grant_ends_the_review_of_its_slip() {
+    let mut shard = Shard::extended();
+    shard.decide(rice(7, 4000).or_less().sale(1));
+    shard.uploaded(rice(7, 2_000_000).slip(1, NINE_MS));
+    let awaited = |shard: &Shard| {
+        let sales = shard.sales(7);
+        let is_awaited = |it: &&Sale| it.confirmation == Some(Confirmation::Awaited);
+        sales
+            .iter()
+            .filter(is_awaited)
+            .filter(|it| it.void().is_none())
+            .count()
+    };
+    assert_eq!(awaited(&shard), 1);
+    assert_eq!(shard.void(2, 7, 1).refused, None);
+    assert_eq!((awaited(&shard), shard.rice_left()), (0, 10_000));
+    shard.uploaded(rice(7, 2_000_000).slip(1, NINE_MS));
+    assert_eq!((awaited(&shard), shard.rice_left()), (0, 10_000));
 }
 
 #[test]

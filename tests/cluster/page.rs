@@ -28,6 +28,8 @@ web_tests! {
     kept: run("kept.test.mjs"),
     machine: run("machine.test.mjs"),
     ration: run("ration.test.mjs"),
+    visit: run("visit.test.mjs"),
+    counter: run_with_ports("counter.test.mjs"),
     desk: run_with_ports("desk.test.mjs"),
     fuel: run_with_ports("fuel.test.mjs"),
     public_abroad: run_with_ports("page-abroad.test.mjs"),

@@ -33,10 +33,9 @@ export function executable() {
 export const quietFlags = ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"];
 
 /** Prefers Chromium's headless shell, which has the same engine and opens a page with much less processor time. */
-export function launch() {
-  const executablePath = process.env.CHROMIUM ?? inPath("chromium-headless-shell") ?? executable();
-  return chromium.launch({ executablePath, args: quietFlags });
-}
+export const lightest = () => process.env.CHROMIUM ?? inPath("chromium-headless-shell") ?? executable();
+
+export const launch = () => chromium.launch({ executablePath: lightest(), args: quietFlags });
 
 /** What a command prints. */
 export const quorate = (...options) =>

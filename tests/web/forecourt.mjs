@@ -8,7 +8,7 @@ export const FUEL_MORNING = ["--program=lk-fuel-2026", "--clock=2026-04-07T08:00
 
 export const STATION = "11000001";
 
-export const PHONE = { viewport: { width: 360, height: 740 }, isMobile: true, hasTouch: true, locale: "en-US" };
+export const PHONE = { viewport: { width: 360, height: 640 }, isMobile: true, hasTouch: true, locale: "en-US" };
 
 /** The demo's vehicles. Each class has one whose day it is, and one whose day it is not. */
 export function cardsOf(demo) {

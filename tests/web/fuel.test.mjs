@@ -119,10 +119,11 @@ test("a refusal is explained", async () => {
 test("with the keyboard open, a basket is sold and a part is given back", async () => {
   await page.setViewportSize(WITH_KEYBOARD);
   await show(page, cards.today("lorry").card);
+  await says("200 L available");
   await page.locator("#amount").fill("١٠٫٥");
   await says("Sell 10.5 L", ".answer.good .sell");
   for (const selector of ["#amount", ".sell"]) await isInView(selector);
-  await tap("Add another product");
+  await page.locator(".product", { hasText: "Diesel" }).tap();
   await page.keyboard.type("100");
   await tap(/Sell Petrol 10.5\sL \+ Diesel 100\sL/);
   await says("sold");
@@ -130,7 +131,6 @@ test("with the keyboard open, a basket is sold and a part is given back", async 
   await page.locator(".settle input").last().fill("80.25");
   await page.locator(".settle .confirms").tap();
   await until(() => counted("lorry")[0] === "10.5 petrol,80.25 diesel", "nothing was given back");
-  await page.locator(".goods select").selectOption({ label: "Petrol" });
 
   await authorise("three-wheeler");
   for (const selector of [".settle input", ".settle .confirms"]) await isInView(selector);
@@ -199,21 +199,27 @@ test("a settlement waits while its holder's record is set aside, and holds up no
   const field = (number, bytes) => Buffer.concat([Buffer.from([number * 8 + 2, bytes.length]), Buffer.from(bytes)]);
   const info = Buffer.concat([field(1, "RECORD_SET_ASIDE"), field(2, "quorate.v1")]);
   const details = field(3, Buffer.concat([field(1, "type.googleapis.com/google.rpc.ErrorInfo"), field(2, info)]));
-  const headers = { "grpc-status": "7", "grpc-status-details-bin": details.toString("base64") };
+  const trailer = Buffer.from(`grpc-status: 7\r\ngrpc-status-details-bin: ${details.toString("base64")}\r\n`);
+  const body = Buffer.concat([Buffer.from([0x80, 0, 0, 0, trailer.length]), trailer]);
   // Only the first settlement has this quantity.
-  await page.context().route("**/Settle", (route) =>
-    route.request().postDataBuffer().includes("4.321")
-      ? route.fulfill({ headers, contentType: "application/grpc-web+proto" })
-      : route.continue(),
-  );
-  for (const [holderClass, litres] of [["quadricycle", "4.321"], ["special", "2.5"]]) {
+  await page
+    .context()
+    .route("**/Settle", (route) =>
+      route.request().postDataBuffer().includes("4.321")
+        ? route.fulfill({ body, contentType: "application/grpc-web+proto" })
+        : route.continue(),
+    );
+  for (const [holderClass, litres] of [
+    ["quadricycle", "4.321"],
+    ["special", "2.5"],
+  ]) {
     await authorise(holderClass);
     await handOver(litres);
     await says(`${litres} L sold`);
   }
-  await until(() => counted("special")[0] === "2.5 petrol", "the other settlement is held up");
-  await says("1 sale waiting", ".state");
+  await says(/^Connected · 1 sale waiting$/, ".state");
   assert.deepEqual(counted("quadricycle"), ["5 petrol"]);
+  assert.deepEqual(counted("special"), ["2.5 petrol"], "the other settlement is held up");
 
   await page.context().unroute("**/Settle");
   await until(() => counted("quadricycle")[0] === "4.321 petrol", "the settlement is lost");

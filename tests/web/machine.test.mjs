@@ -182,10 +182,11 @@ test("an answer for the customer before is not shown", () => {
   assert.equal(till.offer, null);
 });
 
-test("the clerk's choices outlast answers, scans and corrections, and end with the sale", () => {
+test("the clerk's choices outlast answers, and end with the visit", () => {
   const till = new Till().serve(adult, { kind: "no", verdict: { purchases: [] } }).press("F3", "F2");
+  assert.equal(till.press(...child).state.choices.ground, "");
   till
-    .press(...child, "-", "-", "Backspace", child.at(-1))
+    .press("Escape", "F3", ...child, "-", "-")
     .answer(UNANSWERED)
     .answer(yes(5))
     .press("F12");

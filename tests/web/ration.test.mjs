@@ -12,7 +12,9 @@ const names = ["machine", "counter", "basket", "settling", "books", "ration", "q
 const [machine, counter, baskets, settling, books, ration, quantity, ids, cards, language, entry] = await Promise.all(
   names.map((name) => import(join(folder, `${name}.js`))),
 );
-const [late, memories, offers, tasks] = await Promise.all(["late", "memory", "offer", "tasks"].map((name) => import(join(folder, `${name}.js`))));
+const [late, memories, offers, tasks] = await Promise.all(
+  ["late", "memory", "offer", "tasks"].map((name) => import(join(folder, `${name}.js`))),
+);
 const json = (...path) => JSON.parse(readFileSync(join(...path), "utf8"));
 const vectors = (name) => json(repository, `proto/vectors/${name}.json`);
 
@@ -68,7 +70,7 @@ class Till {
   }
 
   press = (key) => this.on(machine.pressed, key);
-  write = (amount) => this.on(baskets.amountTyped, amount);
+  write = (amount) => this.on(baskets.activeTyped, amount);
   work = (type) => this.effects.filter((it) => it.type === type);
 
   type(text) {
@@ -78,7 +80,7 @@ class Till {
   }
 
   serve(text, answer = UNANSWERED, memory = undefined) {
-    return this.on(baskets.scanned, text).answer(answer, memory);
+    return this.on(counter.scanned, text).answer(answer, memory);
   }
 
   answer(answer, memory) {
@@ -154,15 +156,13 @@ test("a number that can go on is checked only after Enter, and a scanned card on
   assert.deepEqual(asked(new Till().type("123456").press("Enter")), ["123456"]);
   assert.deepEqual(asked(new Till().type(car).press("Enter").type(household)), [car, household]);
   assert.deepEqual(asked(new Till().type(car.slice(0, 50)).type(household)), [household]);
-  const till = new Till().write(`5${car}`);
-  assert.deepEqual([asked(till), till.state.choices.amount], [[car], "5"]);
 });
 
 test("without a connection, the offer is the card's limit less the sales of this till", () => {
   const { lines: offered, orLess, isDoubtful } = new Till({ sales: [sale("12.345")] }).serve(car).basket;
   assert.deepEqual([offered, orLess, isDoubtful], [lines(["petrol", "2.655"]), true, false]);
   assert.equal(new Till().serve(household).basket.remaining, 19_980);
-  assert.equal(new Till().press("F2").serve(household).basket.isEntitled, false);
+  assert.equal(new Till().serve(household).press("F2").basket.isEntitled, false);
   const typed = new Till().serve("CAB1234").basket;
   assert.deepEqual([typed.remaining, typed.isGuessed], [20, true]);
   assert.equal(new Till({}, { dayDigits: { digits: [1, 3, 5, 7, 9] } }).serve(car).basket.denial, 2);
@@ -193,10 +193,9 @@ test("only a grant can be raised, and only if the clerk overrules the till", () 
   };
   const grant = sale("15", { orLess: true });
   assert.deepEqual([settled(grant, "7,50"), settled(grant, "0")], [[["7.5", false]], [["0", false]]]);
-  assert.deepEqual([settled(grant, ""), settled(grant, "-1"), settled(grant, "150")], ["quantity", "quantity", "farBeyond"]);
+  assert.deepEqual([settled(grant, ""), settled(grant, "-1"), settled(grant, "150")], ["noQuantity", "quantity", "farBeyond"]);
   assert.deepEqual([settled(grant, "16"), settled(grant, "1234", "Shift+F12")], ["beyondGrant", "farBeyond"]);
   assert.deepEqual(settled(grant, "15.2", "Shift+F12"), [["15.2", true]]);
-  assert.equal(settled({ ...grant, isPaper: true }, "16", "Shift+F12"), "beyondSale");
   assert.deepEqual([settled(sale("15"), "16", "Shift+F12"), settled(sale("15"), "15")], ["beyondSale", []]);
 });
 
@@ -260,7 +259,10 @@ test("without a connection, the till knows its earlier sales and the ledger's la
 
 test("a memory ends with the longest window of the rule", () => {
   const period = { end: at(NOW_MS + 1000), windowStart: at(NOW_MS - 1000), limits: [{ windowStart: at(NOW_MS - 90_000) }] };
-  assert.deepEqual([[period], undefined].map((it) => NOW_MS - memories.horizonMs(it, NOW_MS)), [90_000, 35 * 86_400_000]);
+  assert.deepEqual(
+    [[period], undefined].map((it) => NOW_MS - memories.horizonMs(it, NOW_MS)),
+    [90_000, 35 * 86_400_000],
+  );
   const memory = memories.withVerdict(memories.withSale(memories.NOTHING, "sale", sale("10")), verdict("5"), () => false);
   assert.equal(memories.pruned(memory, NOW_MS - 90_000), memory);
   assert.deepEqual(memories.pruned(memory, NOW_MS - 2000), { sales: memory.sales });

@@ -1,5 +1,7 @@
 // Takes the pictures of the README, from a demo that it starts and fills itself: make screenshots
 
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { launch } from "./browser.mjs";
 import { startDemo } from "./demo.mjs";
@@ -57,7 +59,7 @@ try {
     if (notice) {
       await till.keyboard.press("F9");
       await till.locator("aside form input").fill(notice);
-      await till.keyboard.press("Enter");
+      await till.keyboard.press("F12");
     }
     for (let sold = 0; sold < count; sold += 1) {
       await setClock();
@@ -102,12 +104,36 @@ try {
   for (const holderClass of ["motorcycle", "van"]) {
     await show(till, cards.today(holderClass).card);
     await till.locator(".answer.good .sell").click();
-    await till.locator(".settle button[type=button]").click();
+    await till.locator(".settle .later").click();
   }
   await show(till, cards.today("car").card);
   await till.locator(".answer.good .sell").waitFor();
   await picture(till, "till-fuel");
+  await till.keyboard.press("F12");
+  await till.locator(".settle input").fill("12.5");
+  await till.keyboard.press("F12");
+  await till.locator(".receipt").waitFor();
+  await till.locator(".state.good").waitFor();
+  await picture(till, "till-receipt");
+  await till.context().close();
+} catch (error) {
+  await browser.close();
+  throw error;
+} finally {
+  await fuel.end();
+}
+
+const grain = startDemo(["--program=in-ration-card", "--shards=1"]);
+try {
+  const pages = await grain.ready();
+  const till = await open({ ...PHONE, deviceScaleFactor: 2 });
+  await enrol(till, STATION, pages.till);
+  await show(till, readFileSync(join(grain.directory, "holders.csv"), "utf8").match(/^(\d+),aay/m)[1]);
+  await till.keyboard.press("Enter");
+  await till.locator(".answer.good .sell").waitFor();
+  await till.keyboard.type("20\n12.5", { delay: 100 });
+  await picture(till, "till-basket");
 } finally {
   await browser.close();
-  await fuel.end();
+  await grain.end();
 }

@@ -137,6 +137,8 @@ function Sales({ found, subject, sales }) {
     const lines = hasLines ? purchase.lines : [{ product: purchase.product, quantity: String(purchase.quantity) }];
     const place = `${moment(program, purchase.sold_at)} · ${siteName(found, purchase.site_code) || purchase.region}`;
     const sale = { id: purchase.request_id, lines, place };
+    // As on the receipt of a till.
+    const reference = purchase.request_id.slice(0, 8).toUpperCase();
     const buttons = purchase.awaits_confirmation
       ? [
           correcting(words.task.accept, () => review(subject, sale, true), place),
@@ -147,7 +149,7 @@ function Sales({ found, subject, sales }) {
           correcting(words.task.undo, () => undo(subject, sale), place),
         ];
     return html`<li key=${sale.id} class=${purchase.voided_at ? "undone" : ""}>
-      <div><strong>${linesText(program, lines)}</strong><p class="soft">${place}</p>
+      <div><strong>${linesText(program, lines)}</strong><p class="soft">${place} · ${reference}</p>
         <ul class="tags">${remarks(program, purchase).map(([look, text]) => html`<li class=${look}>${text}</li>`)}</ul></div>
       <div>${!purchase.voided_at && buttons}</div>
     </li>`;

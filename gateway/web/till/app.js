@@ -3,18 +3,19 @@
 import { hasUnsent, siteFrom, UNREAD } from "./books.js";
 import { decimalMark, html } from "./format.js";
 import * as journal from "./journal.js";
-import { focusAmount, focusId, listen } from "./keyboard.js";
+import { focusCounter, listen } from "./keyboard.js";
 import { render } from "./libraries.js";
 import { learned } from "./machine.js";
-import { check, sell, settle, undo, writeDueSlips, writeSlip } from "./selling.js";
+import { check, keepPump, sell, settle, undo, writeDueSlips, writeSlip } from "./selling.js";
+import { cue, prepareSound } from "./sound.js";
 import { change, count } from "./stock.js";
 import { dispatch, employ, remember, till } from "./store.js";
-import { keepInStep, look, readJournal, syncNow } from "./sync.js";
+import { keepInStep, look, readJournal, roundNow, syncNow } from "./sync.js";
 import { App } from "./view.js";
 import { file, words } from "./words.js";
 
 /** The books that are read from the journal only at the start. */
-const FACTS = /** @type {const} */ (["isRevoked", "choice", "rules", "limits", "clock", "stock", "device"]);
+const FACTS = /** @type {const} */ (["isRevoked", "choice", "rules", "limits", "clock", "stock", "counts", "device"]);
 
 const startedOn = new Date().toDateString();
 let isRenewing = false;
@@ -45,10 +46,11 @@ function renew() {
 }
 
 async function run() {
-  const atCounter = { check, sell, writeSlip, settle, undo, focusId, focusAmount };
-  employ({ ...atCounter, change, count, keepChoice: ({ choice }) => remember("choice", choice) });
+  const atCounter = { check, sell, writeSlip, settle, undo, keepPump, focusCounter, cue, print: () => print() };
+  employ({ ...atCounter, change, count, roundNow, keepChoice: ({ choice }) => remember("choice", choice) });
   dispatch(() => ({ decimalMark }));
   listen();
+  prepareSound();
   addEventListener("online", syncNow);
   // A closed till sends nothing, and its browser may delete what waits.
   addEventListener("beforeunload", (event) => !isRenewing && hasUnsent(till.value.books) && event.preventDefault());

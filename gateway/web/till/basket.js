@@ -1,93 +1,89 @@
-// The events of a basket: quantities, further products, and what the camera has read.
+// The events of the quantities of a visit: its products, their fields, and the number pad.
 
-import { onSale, takesLines } from "./books.js";
-import { chosen, goodsChosen, isDecided, schemesOf, typed } from "./counter.js";
-import { EMPTY } from "./entry.js";
-import { idAtEnd, isCertain } from "./id.js";
+import { chosen, takesQuantities } from "./counter.js";
 import { readQuantity, stepsIn, stepsOf, textOf } from "./quantity.js";
-import { basketOf } from "./ration.js";
+import { basketOf, rowsOf } from "./ration.js";
+import { lineChosen, lineDrafted } from "./settling.js";
 
 /** @import { State, Step } from "./types.js" */
 
-/** Products of one sale. */
-const LINES_MAX = 6;
+export const ERASE = "Backspace";
 
-/**
- * A whole card or ID has been read. It is checked anew, also if it is on the screen.
- * @param {State} state
- * @param {string} text
- * @returns {Step}
- */
-export function scanned(state, text) {
-  const step = typed({ ...state, entry: EMPTY }, { value: text, caret: text.length });
-  return { ...step, entry: { ...(step.entry ?? EMPTY), isEnded: true } };
-}
+/** No quantity has more characters. */
+const PAD_CHARACTERS_MAX = 11;
 
-/**
- * A card at the end of a field for a quantity is the next customer's. Null: there is none.
- * @param {State} state
- * @param {string} text
- * @returns {{ step: Step, before: string } | null}
- */
-export function cardIn(state, text) {
-  const found = idAtEnd(text, schemesOf(state));
-  if (!found || !isCertain(found.id, state.nowMs)) return null;
-  return { step: { ...scanned(state, found.id.number), effects: [{ type: "focusId" }] }, before: found.before };
-}
-
-/**
- * @param {State} state
- * @param {string} amount
- * @returns {Step}
- */
-export function amountTyped(state, amount) {
-  const card = cardIn(state, amount);
-  if (!card) return chosen(state, { amount });
-  return isDecided(state) ? card.step : { ...card.step, choices: { ...state.choices, amount: card.before } };
-}
-
-/**
- * Changes the quantity by whole units.
- * @param {State} state
- * @param {number} by
- */
-export function amountChanged(state, by) {
-  const { product } = onSale(state.books);
-  const written = readQuantity(state.choices.amount, product, state.decimalMark);
-  const present = typeof written === "number" ? written : stepsIn(basketOf(state)?.lines ?? [], product);
-  const next = present + by * stepsOf("1", product.decimals);
-  return next > 0 ? chosen(state, { amount: textOf(next, product.decimals).replace(".", state.decimalMark) }) : {};
-}
-
-/**
- * The basket with the quantity that the clerk has entered, and the product that comes next. Null: no further line is possible.
- * @param {State} state
- */
-export function furtherLine({ books, choices, decimalMark }) {
-  const { program, product } = onSale(books);
-  const steps = readQuantity(choices.amount, product, decimalMark);
-  if (!takesLines(program) || typeof steps === "string" || steps <= 0) return null;
-  const others = choices.basket.filter((line) => line.product !== product.id);
-  const basket = [...others, { product: product.id, quantity: textOf(steps, product.decimals) }];
-  const next = program.products.find(({ id }) => !basket.some((line) => line.product === id));
-  return next && basket.length < LINES_MAX ? { basket, goods: { program: program.id, product: next.id } } : null;
-}
-
-/**
- * @param {State} state
- * @returns {Step}
- */
-export function lineAdded(state) {
-  const further = isDecided(state) ? null : furtherLine(state);
-  if (!further) return {};
-  const { books, effects = [] } = goodsChosen(state, further.goods);
-  const choices = { ...state.choices, basket: further.basket, amount: "" };
-  return { books, choices, effects: [...effects, { type: "focusAmount" }] };
-}
+/** @param {State} state */
+const activeRow = (state) => rowsOf(state).filter((row) => row.isActive)[0];
 
 /**
  * @param {State} state
  * @param {string} product
  */
-export const lineRemoved = (state, product) =>
-  chosen(state, { basket: state.choices.basket.filter((line) => line.product !== product) });
+export const rowChosen = (state, product) => chosen(state, { product });
+
+/**
+ * @param {State} state
+ * @param {{ product: string, text: string }} field
+ */
+export const amountTyped = (state, { product, text }) =>
+  chosen(state, { product, amounts: { ...state.choices.amounts, [product]: text } });
+
+/**
+ * The text of the quantity that the keys are for, in a settlement or in a visit.
+ * @param {State} state
+ */
+export function activeText(state) {
+  const { task, choices } = state;
+  if (task?.texts) return task.texts[task.at ?? 0];
+  return (takesQuantities(state) && choices.amounts[activeRow(state).product.id]) || "";
+}
+
+/**
+ * @param {State} state
+ * @param {string} text
+ * @returns {Step}
+ */
+export function activeTyped(state, text) {
+  if (state.task?.texts) return lineDrafted(state, { at: state.task.at ?? 0, text });
+  return takesQuantities(state) ? amountTyped(state, { product: activeRow(state).product.id, text }) : {};
+}
+
+/**
+ * @param {State} state
+ * @param {{ key: string, isSelected?: boolean }} press a digit, the decimal mark, or `ERASE`; it replaces a text that is selected
+ * @returns {Step}
+ */
+export function padPressed(state, { key, isSelected }) {
+  const text = isSelected ? "" : activeText(state);
+  if (key === ERASE) return activeTyped(state, text.slice(0, -1));
+  if (text.length >= PAD_CHARACTERS_MAX || (key === state.decimalMark && text.includes(key))) return {};
+  return activeTyped(state, key === state.decimalMark && !text ? `0${key}` : text + key);
+}
+
+/**
+ * Turns to the next product, or to the one before. The first follows the last.
+ * @param {State} state
+ * @param {1 | -1} by
+ * @returns {Step}
+ */
+export function rowMoved(state, by) {
+  const { task } = state;
+  if (task?.texts) return lineChosen(state, ((task.at ?? 0) + by + task.texts.length) % task.texts.length);
+  if (!takesQuantities(state)) return {};
+  const rows = rowsOf(state);
+  return rowChosen(state, rows[(rows.findIndex((row) => row.isActive) + by + rows.length) % rows.length].product.id);
+}
+
+/**
+ * Changes the active quantity by whole units.
+ * @param {State} state
+ * @param {number} by
+ */
+export function amountChanged(state, by) {
+  if (!takesQuantities(state)) return {};
+  const { product } = activeRow(state);
+  const written = readQuantity(activeText(state), product, state.decimalMark);
+  const present = typeof written === "number" ? written : stepsIn(basketOf(state)?.lines ?? [], product);
+  const next = present + by * stepsOf("1", product.decimals);
+  return next > 0 ? activeTyped(state, textOf(next, product.decimals).replace(".", state.decimalMark)) : {};
+}

@@ -23,6 +23,7 @@ export const UNREAD = {
   slips: [],
   resending: [],
   changes: [],
+  counts: [],
 };
 
 /**
@@ -123,6 +124,17 @@ export const isAuthorised = (sale) => sale.orLess === true && isSettleable(sale)
 export const hasOpenGrant = ({ sales }, product) => sales.some((sale) => isAuthorised(sale) && sale.product === product);
 
 /**
+ * The lowest number that no open grant has.
+ * @param {Books} books
+ */
+export function freePump({ sales }) {
+  const taken = sales.filter(isAuthorised).map((sale) => sale.pump);
+  let pump = 1;
+  while (taken.includes(pump)) pump += 1;
+  return pump;
+}
+
+/**
  * Whether a slip can say what was handed over: it can settle a grant, but not a sale that has a slip, and has no quantity of 0.
  * @param {Sale} sale
  */
@@ -136,7 +148,7 @@ export const fitsOnSlip = (sale) => sale.orLess === true && !sale.isPaper && Num
  */
 export function settlementOf(sale, decimalMark) {
   const texts = linesOf(sale).map((line) => (sale.orLess ? "" : line.quantity.replace(".", decimalMark)));
-  return { kind: "settle", text: "", sale, texts };
+  return { kind: "settle", text: "", sale, texts, at: 0 };
 }
 
 /**

@@ -1,9 +1,9 @@
 // Reads the QR code of a card with the camera. No picture is kept or sent, and the camera is on only while the clerk scans.
 
-import { scanned } from "./basket.js";
 import { html } from "./format.js";
 import { signal } from "./libraries.js";
 import { noted } from "./machine.js";
+import { inserted } from "./scanner.js";
 import { dispatch } from "./store.js";
 import { words } from "./words.js";
 
@@ -52,7 +52,7 @@ async function start() {
     for (const endsAt = performance.now() + SCAN_MS_MAX; scan.value === own && !document.hidden && performance.now() < endsAt; ) {
       // A picture without a code is an error to the library.
       const text = await read(video).catch(() => undefined);
-      if (text && scan.value === own) return dispatch(scanned, text);
+      if (text && scan.value === own) return dispatch(inserted, { text, field: "camera" });
       await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
     }
   } catch {
@@ -67,8 +67,9 @@ function stop() {
   scan.value = null;
 }
 
-export const CameraButton = () =>
-  html`<button class="scan" onClick=${scan.value ? stop : start}>${scan.value ? words.close : words.ration.scan}</button>`;
+/** @param {{ look: string }} props */
+export const CameraButton = ({ look }) =>
+  html`<button class=${look} onClick=${scan.value ? stop : start}>${scan.value ? words.close : words.ration.scan}</button>`;
 
 export const Viewfinder = () =>
   scan.value && html`<div class="viewfinder"><video muted playsinline aria-hidden="true" /><p>${words.ration.aim}</p></div>`;

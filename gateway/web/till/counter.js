@@ -1,20 +1,50 @@
 // The events of the customer at the counter, from the first digit to the sale.
 
-import { catalogue, isAuthorised, onSale, settlementOf, takesLines, withLines } from "./books.js";
+import { catalogue, freePump, isAuthorised, isTheirs, onSale, settlementOf, takesLines, withLines } from "./books.js";
+import { msOf } from "./clock.js";
 import { EMPTY, edited, personIn } from "./entry.js";
 import { needsEnd, normalize, schemesIn, whole } from "./id.js";
 import { uncheckedWith, withUnchecked } from "./late.js";
-import { grounds, offerOf, quantities } from "./offer.js";
+import { grounds, offerOf, quantities, ruleNow } from "./offer.js";
 import { textOf } from "./quantity.js";
-import { basketOf } from "./ration.js";
+import { alternativeTo, basketOf, shareLimits, sharesOf } from "./ration.js";
+import { balanceAfter, balanceBefore } from "./receipt.js";
 
-/** @import { Answer, Change, Choices, Goods, Memory, Question, Sale, Slip, State, Step } from "./types.js" */
+/** @import { Answer, Change, Choices, Customer, Goods, Memory, Question, Sale, Slip, State, Step, Task } from "./types.js" */
+
+/** `DenialReason` of the contract. */
+const OVER_LIMIT = 1;
 
 /** @type {Choices} */
-const NO_CHOICES = { quantity: null, ground: "", buyer: "", hasTicket: true, amount: "", basket: [], exception: "" };
+const NO_CHOICES = {
+  quantity: null,
+  ground: "",
+  buyer: "",
+  hasTicket: true,
+  amounts: {},
+  product: "",
+  probe: "",
+  exception: "",
+  isGrantShown: false,
+};
 
 /** A counter without a customer. */
 export const FREE = { entry: EMPTY, customer: null, choices: NO_CHOICES, sold: null };
+
+/**
+ * Whether a task takes the place of the answer. The next ID ends it.
+ * @param {Task | null} task
+ */
+export const isScreen = (task) => task !== null && ["settle", "receipt", "closing"].includes(task.kind);
+
+/**
+ * The sale that the screen reports, as it is now.
+ * @param {State} state
+ */
+export function saleOnScreen({ task, sold, books }) {
+  const sale = isScreen(task) ? task?.sale : sold;
+  return sale && (books.sales.find((it) => it.requestId === sale.requestId) ?? sale);
+}
 
 /** @param {State} state */
 export const schemesOf = ({ books }) => schemesIn(onSale(books).program);
@@ -29,6 +59,18 @@ export const hasBasket = ({ books }) => Boolean(books.site && takesLines(onSale(
 export const isDecided = ({ customer }) => customer?.answer.kind === "selling" || Boolean(customer?.unsure);
 
 /**
+ * Whether the visit has a field for each product. It has them before the answer too, so that the clerk need not wait.
+ * @param {State} state
+ */
+export const takesQuantities = (state) =>
+  hasBasket(state) &&
+  !isDecided(state) &&
+  !isScreen(state.task) &&
+  !state.books.isRevoked &&
+  ["checking", "yes", "asking", "unanswered"].includes(state.customer?.answer.kind ?? "");
+
+/**
+ * Any change of the number ends the visit. What was chosen before the first digit is for the visit that it opens.
  * @param {State} state
  * @param {{ value: string, caret: number }} field
  * @returns {Step}
@@ -36,7 +78,31 @@ export const isDecided = ({ customer }) => customer?.answer.kind === "selling" |
 export function typed(state, field) {
   const entry = edited(state.entry, field, schemesOf(state), state.nowMs);
   if (entry.text === state.entry.text) return { entry, isInTask: false };
-  return { ...FREE, entry, choices: isDecided(state) ? NO_CHOICES : state.choices, isInTask: false };
+  return { ...visitEnded(state), entry };
+}
+
+/**
+ * @param {State} state
+ * @returns {Step}
+ */
+export const visitEnded = ({ customer, choices, task }) => ({
+  ...FREE,
+  choices: customer ? NO_CHOICES : choices,
+  task: isScreen(task) ? null : task,
+  isInTask: false,
+  misread: null,
+});
+
+/**
+ * A whole card or ID has been read. It opens a new visit, also if it is on the screen.
+ * @param {State} state
+ * @param {string} text
+ * @returns {Step}
+ */
+export function scanned(state, text) {
+  const number = normalize(text, schemesOf(state));
+  const entry = { ...EMPTY, text: number, caret: number.length, isEnded: true };
+  return { ...visitEnded(state), entry, effects: [{ type: "focusCounter" }] };
 }
 
 /** @param {State} state */
@@ -75,7 +141,7 @@ export function nextGround(state) {
 export function buyerTyped(state, text) {
   const buyer = normalize(text, schemesOf(state));
   const isComplete = whole(buyer, schemesOf(state)) && !needsEnd(buyer, schemesOf(state));
-  return { ...chosen(state, { buyer }), effects: isComplete ? [{ type: "focusId" }] : [] };
+  return { ...chosen(state, { buyer }), effects: isComplete ? [{ type: "focusCounter" }] : [] };
 }
 
 /**
@@ -84,13 +150,12 @@ export function buyerTyped(state, text) {
  * @returns {Step}
  */
 export function goodsChosen(state, choice) {
-  const { choices, books, decimalMark } = state;
+  const { books, customer } = state;
   const isSameProgram = choice.program === onSale(books).program.id;
-  // A line of the basket goes back into the field when its product is chosen.
-  const line = choices.basket.find((it) => it.product === choice.product);
-  const basket = choices.basket.filter((it) => it !== line);
-  const amount = line?.quantity.replace(".", decimalMark) ?? choices.amount;
-  const kept = chosen(state, isSameProgram ? { basket, amount } : { basket: [], amount: "", exception: "" });
+  const product = customer ? choice.product : "";
+  const kept = chosen(state, isSameProgram ? { product, probe: "" } : { product, probe: "", amounts: {}, exception: "" });
+  // Less of another product may still fit.
+  if (hasBasket(state) && customer?.answer.kind === "no" && !isDecided(state)) kept.customer = { ...customer, asked: "" };
   return { ...kept, books: { ...books, choice }, effects: [{ type: "keepChoice", choice }] };
 }
 
@@ -110,10 +175,10 @@ export function nextGoods(state) {
 export function checkIfNeeded(state) {
   if (!state.books.site || isDecided(state)) return {};
   const person = personIn(state.entry, schemesOf(state), state.nowMs);
-  if (!person) return { customer: null };
+  if (!person) return state.customer ? { customer: null, choices: NO_CHOICES } : {};
   const question = questionOf(state, person.id);
-  // All products of a program share its ration. Where they do not, the question has a line.
-  const asked = JSON.stringify({ ...question, product: null });
+  // An answer has the limits of all products.
+  const asked = JSON.stringify({ ...question, product: null, lines: state.choices.probe });
   if (asked === state.customer?.asked) return {};
   const serial = state.checks + 1;
   return {
@@ -128,15 +193,27 @@ export function checkIfNeeded(state) {
  * @param {Question["citizen"]} citizen
  * @returns {Question}
  */
-function questionOf({ books, choices }, citizen) {
+function questionOf(state, citizen) {
+  const { books, choices } = state;
   const { program, product } = onSale(books);
   const proxy = { ground: choices.ground, buyer: whole(choices.buyer, schemesIn(program)) ?? undefined };
   const question = { citizen, program: program.id, product: product.id, proxy: choices.ground ? proxy : undefined };
   if (!takesLines(program)) return question;
   // The answer for the smallest quantity has all limits, so the till can try any basket without asking again.
-  const first = program.products.find(({ id }) => id === choices.basket[0]?.product) ?? product;
+  const first = probeOf(state);
   const lines = [{ product: first.id, quantity: textOf(1, first.decimals) }];
   return { ...question, product: "", lines, exception: choices.exception };
+}
+
+/**
+ * The product that a check asks for. The ledger counts a refusal of it, so this is not a product with a ration of its own that
+ * the last customer has happened to buy.
+ * @param {State} state
+ */
+function probeOf(state) {
+  const { program, product } = onSale(state.books);
+  const usual = shareLimits(ruleNow(state)?.limits ?? [], product, program.products[0]) ? product : program.products[0];
+  return program.products.find(({ id }) => id === state.choices.probe) ?? usual;
 }
 
 /** What a check can show before the ledger has answered, in their order. */
@@ -151,10 +228,47 @@ const WITHOUT_ANSWER = ["checking", "asking", "unanswered"];
 export function checked(state, { serial, answer, ...known }) {
   const { customer } = state;
   const isFinal = !WITHOUT_ANSWER.includes(answer.kind);
-  if (customer?.serial !== serial || isDecided(state)) return isFinal ? { unchecked: uncheckedWith(state, serial, { answer }) } : {};
+  if (customer?.serial !== serial || isDecided(state))
+    return isFinal ? { unchecked: uncheckedWith(state, serial, { answer }) } : {};
   const before = WITHOUT_ANSWER.indexOf(customer.answer.kind);
   const isNews = before >= 0 && (isFinal || WITHOUT_ANSWER.indexOf(answer.kind) >= before);
-  return isNews ? { customer: { ...customer, ...known, answer } } : {};
+  if (!isNews) return {};
+  const next = { ...customer, ...known, answer };
+  const grant = state.choices.isGrantShown ? undefined : openGrantOf(state, next);
+  if (grant) {
+    const task = { ...settlementOf(grant, state.decimalMark), isOfCustomer: true };
+    return { customer: next, task, isInTask: true, choices: { ...NO_CHOICES, isGrantShown: true } };
+  }
+  if (hasBasket(state) && answer.kind === "no" && answer.verdict.reason === OVER_LIMIT && !state.choices.probe) {
+    const other = alternativeTo(onSale(state.books).program, sharesOf(state, next, answer.verdict), probeOf(state));
+    if (other) return chosen(state, { probe: other.id });
+  }
+  return { customer: next };
+}
+
+/**
+ * The grant under which the customer is being served at this site: one of this till, or else one that the ledger lists.
+ * @param {State} state
+ * @param {Customer} customer
+ * @returns {Sale | undefined}
+ */
+function openGrantOf(state, customer) {
+  const { books } = state;
+  const { id: program } = onSale(books).program;
+  const own = books.sales.findLast((sale) => isAuthorised(sale) && sale.program === program && isTheirs(sale, customer));
+  const { answer, reading, mark, tag } = customer;
+  if (own || !("verdict" in answer)) return own;
+  const listed = answer.verdict.purchases.find((it) => {
+    const kept = books.sales.find((sale) => sale.requestId === it.requestId);
+    return it.ownSite && it.orLess && !it.settledAt && !it.voidedAt && (!kept || isAuthorised(kept));
+  });
+  if (!listed?.lines) return undefined;
+  const { requestId, lines, soldAt } = listed;
+  const sale = { requestId, program, ...withLines(lines), soldAtMs: msOf(soldAt), isPaper: false, orLess: true };
+  const balance = balanceAfter(state, sale, answer.verdict);
+  // A sale of this till has another tag if it was made to the typed ID, and this is the card.
+  const kept = books.sales.find((it) => it.requestId === requestId);
+  return kept ?? { ...sale, name: reading.name, mark, tag, balance, isAdopted: true };
 }
 
 /**
@@ -172,7 +286,13 @@ function termsOf(state) {
   return {
     isDoubtful,
     asked: { lines, orLess },
-    goods: { ...withLines(lines), orLess, held, exception: state.choices.exception },
+    goods: {
+      ...withLines(lines),
+      orLess,
+      held,
+      exception: state.choices.exception,
+      ...(orLess && { pump: freePump(state.books) }),
+    },
   };
 }
 
@@ -196,12 +316,13 @@ export function sell(state, { overrules }) {
     name: reading.name,
     mark,
     tag,
+    balance: balanceBefore(state),
     isPaper: customer.answer.kind === "unanswered",
     soldAtMs: state.nowMs,
   };
   return {
     customer: { ...customer, answer: { kind: "selling" } },
-    unchecked: sale.isPaper && !unsure ? withUnchecked(state, { serial, sale }) : state.unchecked,
+    unchecked: sale.isPaper && !unsure ? withUnchecked(state, { serial }) : state.unchecked,
     effects: [unsure ? { type: "writeSlip", serial, sale: unsure } : { type: "sell", serial, question, sale }],
   };
 }
@@ -236,9 +357,9 @@ export function sold(state, { serial, sale, changes, slip }) {
   const slips = slip ? [...books.slips.filter((it) => it.sequence !== slip.sequence), slip] : books.slips;
   const isAtCounter = state.customer?.serial === serial || state.customer?.unsure?.requestId === sale.requestId;
   // A form in which the clerk has written something stays.
-  const isFormFree = !state.task || (state.task.texts?.every((text) => !text) ?? false);
+  const isFormFree = !state.task || (state.task.texts?.every((text) => !text) ?? state.task.text === "");
   const form = isAuthorised(sale) && isFormFree && { task: settlementOf(sale, state.decimalMark), isInTask: true };
-  const unchecked = uncheckedWith(state, serial, { sale });
+  const unchecked = uncheckedWith(state, serial, { requestId: sale.requestId });
   return { books: { ...books, changes, slips }, beingSent, unchecked, ...(isAtCounter && { ...FREE, sold: sale, ...form }) };
 }
 
@@ -263,7 +384,7 @@ export function notSold(state, { serial, sale, answer }) {
  */
 export function answerLost(state, { serial, sale }) {
   const { customer } = state;
-  const unchecked = withUnchecked(state, { serial, sale });
+  const unchecked = withUnchecked(state, { serial, requestId: sale.requestId });
   // A clerk who has turned to the next customer has handed the goods over.
   if (customer?.serial !== serial) return { unchecked, effects: [{ type: "writeSlip", serial, sale }] };
   return { ...afterCall(state, sale, true), unchecked, customer: { ...customer, unsure: sale, answer: { kind: "unanswered" } } };

@@ -50,8 +50,8 @@ export function personIn({ text, isEnded }, schemes, nowMs) {
  * @param {Scheme[]} schemes
  */
 export function faultOf({ text, isEnded }, schemes) {
-  // A keyboard that writes Hangul writes no letters of an ID.
-  if (hasLetters(schemes) && /\p{Script=Hangul}/u.test(text)) return "hangul";
+  // A keyboard that writes another script writes no letters of an ID.
+  if (hasLetters(schemes) && /[^\P{L}\p{Script=Latin}]/u.test(text)) return "script";
   const canGoOn = isBeginning(text, schemes);
   const id = whole(text, schemes);
   if (schemes.includes(CARD) && lastCardAt(text) >= 0 && !id) return isEnded ? "card" : null;

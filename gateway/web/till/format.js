@@ -22,6 +22,11 @@ const times = inZone("ko", { hour: "2-digit", minute: "2-digit", hour12: false }
 /** @param {number} ms */
 export const day = (ms) => days(ms, timeZone());
 
+const dates = inZone(locale, { dateStyle: "medium", numberingSystem: "latn" });
+
+/** @param {number} ms */
+export const date = (ms) => dates(ms, timeZone());
+
 /** @param {number} ms */
 export const time = (ms) => times(ms, timeZone());
 
@@ -50,7 +55,7 @@ export const productName = ({ id, name }) => named("products", id) ?? (name || i
 
 /** @param {{ program: Program, product: Product }} goods */
 export function goodsName({ program, product }) {
-  const isPlain = productName(product) === program.id || (takesLines(program) && till.value.books.site?.programs.length === 1);
+  const isPlain = productName(product) === program.id || till.value.books.site?.programs.length === 1;
   return isPlain ? productName(product) : `${productName(product)} (${programName(program)})`;
 }
 

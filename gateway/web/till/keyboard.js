@@ -1,11 +1,20 @@
-// Sends keys to the state machine. Wherever the focus is, text is for the customer at the counter; only fields have their own.
+// Sends keys to the state machine, and to the reader of scans before they reach a field. Outside the fields, text is for the counter.
 
 import { CONFIRM_KEY, isCommand, pressed } from "./machine.js";
+import { BROKEN_OFF_MS, END, inserted, interrupted, isWithinScan, SILENCE_MS, silent, struck } from "./scanner.js";
 import { dispatch, till } from "./store.js";
 import { focusMoved } from "./tasks.js";
 
-export const focusId = () => document.getElementById("id")?.focus();
-export const focusAmount = () => document.getElementById("amount")?.focus();
+/** @import { Field } from "./types.js" */
+
+/** The field that the counter's keys are for: the active quantity if there is one, and otherwise the ID. */
+function counterField() {
+  const field = document.querySelector("input.active") ?? document.getElementById("id");
+  return /** @type {HTMLElement | null} */ (field);
+}
+
+/** Waits until the page is drawn, because the event may have changed which field that is. */
+export const focusCounter = () => queueMicrotask(() => counterField()?.focus());
 
 /**
  * @param {Event} event
@@ -13,40 +22,109 @@ export const focusAmount = () => document.getElementById("amount")?.focus();
  */
 const isIn = ({ target }, selector) => target instanceof Element && target.closest(selector) !== null;
 
+/** @returns {Field | undefined} */
+const focusedField = () => /** @type {any} */ (document.activeElement)?.dataset?.field;
+
 /**
- * Whether a key writes something. Keys of a Korean keyboard are called "Process".
+ * The character of a key, or null if it writes none. A key of an input method is called "Process", and an accent "Dead".
  * @param {KeyboardEvent} event
  */
-const isText = ({ key, ctrlKey, altKey, metaKey }) =>
-  !ctrlKey && !altKey && !metaKey && (key === "Process" || (key.length === 1 && key !== " "));
+function characterOf({ key, code, ctrlKey, altKey, metaKey }) {
+  // Windows reports AltGr as Ctrl and Alt.
+  if (metaKey || ctrlKey !== altKey) return null;
+  if (key === "Process" || key === "Dead") return "\ufffd";
+  return key.length === 1 || (/^(Key|Digit)/.test(code) && !/^[A-Z]\w+$/.test(key)) ? key : null;
+}
+
+/** @type {ReturnType<typeof setTimeout>[]} */
+let timers = [];
+/** Whether the reader has seen the key whose character arrives next. */
+let isStruck = false;
+
+/**
+ * Gives the reader a key, and keeps that from the page if it is part of a scan.
+ * @param {Event & Partial<Pick<KeyboardEvent, "code" | "shiftKey">>} event
+ * @param {string} key
+ */
+function read(event, key) {
+  dispatch(struck, { key, code: event.code, isShifted: event.shiftKey, atMs: event.timeStamp, field: focusedField() ?? "id" });
+  const { isTaken, scan, isAfterLicence } = till.value.reader;
+  for (const timer of timers) clearTimeout(timer);
+  timers = scan || isAfterLicence ? [SILENCE_MS, BROKEN_OFF_MS].map((ms) => setTimeout(dispatch, ms, silent, ms)) : [];
+  if (isTaken) event.preventDefault();
+  return isTaken;
+}
 
 /** @param {KeyboardEvent} event */
 function onKey(event) {
-  if (!till.value.books.site || isIn(event, ".enrol")) return;
+  const state = till.value;
+  isStruck = false;
+  if (!state.books.site || isIn(event, ".enrol") || /^(Shift|Control|Alt|AltGraph|Meta|CapsLock)$/.test(event.key)) return;
   const key = event.shiftKey && /^F\d/.test(event.key) ? `Shift+${event.key}` : event.key;
-  const isOwnText = isText(event) && isIn(event, "input:not(#id, [type=checkbox], [type=file])");
-  if (isOwnText) return;
-  if (isIn(event, ".misdated") && [CONFIRM_KEY, "Escape"].includes(key)) {
+  const character = characterOf(event);
+  const isScanning = isWithinScan(state, event.timeStamp);
+  // A scanner sends the control characters of a licence with Ctrl, and the browser has commands for some of them.
+  const isInLicence = state.reader.scan === "licence" || state.reader.isAfterLicence;
+  const isControl = event.ctrlKey && !event.altKey && isInLicence;
+  if (isIn(event, ".misdated") && !isScanning && [CONFIRM_KEY, "Escape"].includes(key)) {
     event.preventDefault();
     if (key === CONFIRM_KEY) /** @type {HTMLFormElement} */ (document.querySelector(".misdated")).requestSubmit();
-    else focusId();
-  } else if (isCommand(till.value, key)) {
+    else focusCounter();
+  } else if (key === "Enter" || key === "Tab" || isControl) {
+    if (read(event, END) || key === "Tab") return;
     event.preventDefault();
-    if (!event.repeat || isText(event)) dispatch(pressed, key);
-  } else if (key === " " && isIn(event, "button:has(kbd), .confirms")) {
-    // A scanner can send Tab and a space. What confirms something has a function key instead.
+    if (key === "Enter" && !event.repeat) dispatch(pressed, key);
+  } else if (character !== null && (isScanning || !isCommand(state, key) || isIn(event, "[data-field=buyer], .misdated"))) {
+    onCharacter(event, character, isScanning);
+  } else {
+    dispatch(interrupted);
+    if (!isCommand(state, key) || (key.startsWith("Arrow") && isIn(event, "select, .misdated"))) return;
     event.preventDefault();
-  } else if (isText(event)) {
-    // The character arrives where the focus is then.
-    focusId();
+    if (!event.repeat || character !== null) dispatch(pressed, key);
   }
+}
+
+/**
+ * @param {KeyboardEvent} event
+ * @param {string} character
+ * @param {boolean} isScanning
+ */
+function onCharacter(event, character, isScanning) {
+  if (!focusedField() && character === " " && !isScanning) {
+    // A scanner can send Tab and a space. What confirms something has a function key instead.
+    if (isIn(event, "button:has(kbd), .confirms")) event.preventDefault();
+    return;
+  }
+  // The character arrives where the focus is then.
+  if (!focusedField() && !till.value.reader.scan) counterField()?.focus();
+  isStruck = !read(event, character);
+}
+
+/**
+ * @param {Event} event
+ * @param {string | null | undefined} text
+ */
+function onText(event, text) {
+  const [field, wasStruck] = [focusedField(), isStruck];
+  isStruck = false;
+  if (!field || !text || wasStruck) return;
+  if (text.length === 1) return void read(event, text);
+  dispatch(inserted, { text, field });
+  if (till.value.reader.isTaken) event.preventDefault();
 }
 
 export function listen() {
   addEventListener("keydown", onKey);
+  addEventListener("beforeinput", (event) => event.inputType === "insertText" && onText(event, event.data));
+  addEventListener("paste", (event) => onText(event, event.clipboardData?.getData("text")));
+  addEventListener("pointerdown", () => dispatch(interrupted));
   addEventListener("focusin", (event) => {
     if (isIn(event, ".task") !== till.value.isInTask) dispatch(focusMoved, isIn(event, ".task"));
   });
-  // After a click, the keys are the next customer's again. Listens first, because what is clicked may move the focus, too.
-  addEventListener("click", (event) => isIn(event, "form, label, input, select") || focusId(), true);
+  // After a click, the keys are the counter's again. Listens first, because what is clicked may move the focus, too.
+  addEventListener(
+    "click",
+    (event) => isIn(event, "form, label, input, select") || counterField()?.focus({ preventScroll: true }),
+    true,
+  );
 }

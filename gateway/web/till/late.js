@@ -24,7 +24,8 @@ export const withUnchecked = ({ unchecked }, entry) =>
  * @param {number} serial
  * @param {Partial<Unchecked>} news
  */
-export const uncheckedWith = ({ unchecked }, serial, news) => unchecked.map((it) => (it.serial === serial ? { ...it, ...news } : it));
+export const uncheckedWith = ({ unchecked }, serial, news) =>
+  unchecked.map((it) => (it.serial === serial ? { ...it, ...news } : it));
 
 /**
  * What a late answer has against a sale, as that is now. Null: nothing, or the clerk has put it right.
@@ -33,7 +34,7 @@ export const uncheckedWith = ({ unchecked }, serial, news) => unchecked.map((it)
  * @returns {Objection | null}
  */
 export function objectionTo({ books, unchecked }, requestId) {
-  const answer = unchecked.find((it) => it.sale.requestId === requestId)?.answer;
+  const answer = unchecked.find((it) => it.requestId === requestId)?.answer;
   const sale = answer && books.sales.find((it) => it.requestId === requestId);
   if (!answer || !sale || !isSold(sale) || linesOf(sale).every((line) => Number(line.quantity) === 0)) return null;
   if (!("verdict" in answer)) return { answer };
@@ -41,7 +42,8 @@ export function objectionTo({ books, unchecked }, requestId) {
   if (answer.verdict.purchases.some((it) => it.requestId === requestId)) return null;
   if (answer.kind === "no") return { answer };
   const { remaining } = answer.verdict;
-  if (!sale.lines) return sale.quantity > remaining ? { answer, left: { product: sale.product, quantity: `${remaining}` } } : null;
+  if (!sale.lines)
+    return sale.quantity > remaining ? { answer, left: { product: sale.product, quantity: `${remaining}` } } : null;
   const program = lookUp(books, sale)?.program;
   const isLifted = program?.exceptions?.some((it) => it.ground === sale.exception && it.liftsLimits);
   const left = program && !isLifted && shortfall(program, sale.lines, answer.verdict);
@@ -54,5 +56,5 @@ export function objectionTo({ books, unchecked }, requestId) {
  * @param {string} requestId
  */
 export const objectionDismissed = ({ unchecked }, requestId) => ({
-  unchecked: unchecked.filter((it) => it.sale.requestId !== requestId),
+  unchecked: unchecked.filter((it) => it.requestId !== requestId),
 });

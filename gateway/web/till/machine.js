@@ -4,8 +4,10 @@
 // speed, so no pause tells it from a clerk.
 
 import * as basket from "./basket.js";
-import { UNREAD } from "./books.js";
+import { isAuthorised, UNREAD } from "./books.js";
 import * as counter from "./counter.js";
+import { objectionTo } from "./late.js";
+import { IDLE } from "./scanner.js";
 import { settleConfirmed, settleNextAsked } from "./settling.js";
 import * as tasks from "./tasks.js";
 
@@ -17,7 +19,8 @@ export const OVERRULE_KEY = "Shift+F12";
 export const TICKET_KEY = "Shift+F7";
 export const LINE_KEY = "Shift+F2";
 export const SETTLE_KEY = "Shift+F4";
-export const TASK_KEYS = { goodsIn: "F6", count: "Shift+F6", tickets: "F7", notice: "F9" };
+export const PRINT_KEY = "F10";
+export const TASK_KEYS = { goodsIn: "F6", count: "Shift+F6", tickets: "F7", notice: "F9", closing: "Shift+F9" };
 
 /** @type {State} */
 export const INITIAL = {
@@ -27,6 +30,8 @@ export const INITIAL = {
   decimalMark: ".",
   isOnline: true,
   refused: null,
+  reader: IDLE,
+  misread: null,
   checks: 0,
   unchecked: [],
   beingSent: [],
@@ -41,7 +46,10 @@ const keys = {
   Escape: escaped,
   "+": (state) => stepped(state, 1),
   "-": (state) => stepped(state, -1),
-  [LINE_KEY]: basket.lineAdded,
+  [LINE_KEY]: (state) => basket.rowMoved(state, 1),
+  ArrowDown: (state) => basket.rowMoved(state, 1),
+  ArrowUp: (state) => basket.rowMoved(state, -1),
+  [PRINT_KEY]: printed,
   [SETTLE_KEY]: settleNextAsked,
   F2: counter.nextGoods,
   F3: counter.nextGround,
@@ -51,6 +59,7 @@ const keys = {
   [TASK_KEYS.count]: (state) => tasks.taskOpened(state, "count"),
   [TASK_KEYS.tickets]: (state) => tasks.taskOpened(state, "tickets"),
   [TASK_KEYS.notice]: (state) => tasks.taskOpened(state, "notice"),
+  [TASK_KEYS.closing]: (state) => tasks.taskOpened(state, "closing"),
   [TICKET_KEY]: counter.ticketToggled,
   [CONFIRM_KEY]: (state) => confirmed(state, { overrules: false }),
   [OVERRULE_KEY]: (state) => confirmed(state, { overrules: true }),
@@ -65,9 +74,40 @@ const stepped = (state, by) => (counter.hasBasket(state) ? basket.amountChanged 
  * @returns {Step}
  */
 function confirmed(state, how) {
-  if (!state.isInTask) return counter.sell(state, how);
+  // The clerk means the customer of that scan, and not the one whose visit is still open.
+  if (state.misread || state.reader.scan) return {};
   if (state.task?.kind === "settle") return settleConfirmed(state, how);
+  if (!state.isInTask && !counter.isScreen(state.task)) return counter.sell(state, how);
   return how.overrules ? {} : tasks.taskConfirmed(state);
+}
+
+/**
+ * @param {State} state
+ * @returns {Step}
+ */
+function printed(state) {
+  const sale = counter.saleOnScreen(state);
+  const hasSheet = state.task?.kind === "closing" || (sale && state.task?.kind !== "settle" && !isAuthorised(sale));
+  return hasSheet ? { effects: [{ type: "print" }] } : {};
+}
+
+/**
+ * The sound for a step, if the clerk must notice it without looking.
+ * @param {State} before
+ * @param {State} after
+ * @returns {Effect[]}
+ */
+function cues(before, after) {
+  /** @param {State} state */
+  const objections = (state) => state.unchecked.filter((it) => it.answer && objectionTo(state, it.requestId)).length;
+  const { answer } = after.customer ?? {};
+  const kind = answer === before.customer?.answer ? undefined : answer?.kind;
+  const isObjected = after.unchecked !== before.unchecked && objections(after) > objections(before);
+  if (isObjected || (after.misread && !before.misread) || kind === "no" || kind === "failed")
+    return [{ type: "cue", cue: "bad" }];
+  if (kind === "yes" || (after.task?.isOfCustomer && !before.task?.isOfCustomer)) return [{ type: "cue", cue: "good" }];
+  if (kind === "unanswered") return [{ type: "cue", cue: "doubt" }];
+  return after.sold && after.sold !== before.sold ? [{ type: "cue", cue: "done" }] : [];
 }
 
 /**
@@ -85,7 +125,7 @@ export function update(state, machineMs, event, detail) {
   const { effects = [], ...changed } = event(timed(state), detail);
   const next = timed({ ...state, ...changed });
   const { effects: checks = [], ...checking } = counter.checkIfNeeded(next);
-  return { state: { ...next, ...checking }, effects: [...effects, ...checks] };
+  return { state: { ...next, ...checking }, effects: [...effects, ...checks, ...cues(state, next)] };
 }
 
 /**
@@ -93,8 +133,10 @@ export function update(state, machineMs, event, detail) {
  * @param {State} state
  * @param {string} key
  */
-export function isCommand({ isInTask, customer, entry }, key) {
+export function isCommand(state, key) {
+  const { isInTask, customer, entry, task } = state;
   if (key === "+" || key === "-") return !isInTask && (customer !== null || entry.text === "");
+  if (key.startsWith("Arrow") && !task?.texts && (isInTask || !counter.takesQuantities(state))) return false;
   return Object.hasOwn(keys, key);
 }
 
@@ -105,12 +147,16 @@ export function isCommand({ isInTask, customer, entry }, key) {
 export const pressed = (state, key) => keys[key](state);
 
 /**
- * Enter ends a number.
+ * Enter ends a number. After a quantity it turns to the next product; the Enter of a scanner finds none there.
  * @param {State} state
  * @returns {Step}
  */
 function ended(state) {
   const { entry, task, isInTask } = state;
+  if (task?.texts?.length === 1 && basket.activeText(state)) return { task: { ...task, problem: task.problem ?? "unconfirmed" } };
+  if (counter.isScreen(task) || (!isInTask && counter.takesQuantities(state))) {
+    return basket.activeText(state) ? basket.rowMoved(state, 1) : {};
+  }
   if (!task || !isInTask) return { entry: { ...entry, isEnded: true } };
   return tasks.passCardOn(state, { isEnded: true }) ?? { task: { ...task, problem: "unconfirmed" } };
 }
@@ -120,9 +166,11 @@ function ended(state) {
  * @param {State} state
  * @returns {Step}
  */
-function escaped({ isInTask, entry, task, notes }) {
-  if (isInTask || (task && !entry.text)) return tasks.taskClosed();
-  return { ...counter.FREE, notes: entry.text ? notes : notes.slice(1), effects: [{ type: "focusId" }] };
+function escaped(state) {
+  const { isInTask, entry, task, notes, misread, reader } = state;
+  if (misread || reader.scan) return { misread: null, reader: IDLE, effects: [{ type: "focusCounter" }] };
+  if (isInTask || counter.isScreen(task) || (task && !entry.text)) return tasks.taskClosed(state);
+  return { ...counter.FREE, notes: entry.text || state.sold ? notes : notes.slice(1), effects: [{ type: "focusCounter" }] };
 }
 
 /**

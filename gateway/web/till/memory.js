@@ -31,6 +31,17 @@ export function withSale(memory, requestId, sale) {
 }
 
 /**
+ * The memory in which the last answer has counted a grant that this till has taken over from another.
+ * @param {Memory} memory
+ * @param {Sale} sale
+ * @returns {Memory}
+ */
+export const withCounted = ({ sales, told }, sale) => ({
+  sales,
+  told: told && { ...told, counted: withSale({ sales: told.counted }, sale.requestId, sale).sales },
+});
+
+/**
  * The memory after an answer of the ledger.
  * @param {Memory} memory
  * @param {Verdict} verdict
@@ -71,10 +82,14 @@ export function withVerdict(memory, verdict, isUnsent) {
  * @param {{ fromMs: number, nowMs: number }} window
  */
 export function toldOf(told, limit, { fromMs, nowMs }) {
-  /** @param {Limit | undefined} it */
-  const key = (it) => it && JSON.stringify([it.amount, it.sales, it.classes, it.products]);
   if (!told || told.atMs < fromMs) return undefined;
-  return told.standings.find((it) => key(it.limit) === key(limit) && nowMs < it.untilMs)?.remaining;
+  return told.standings.find((it) => isSameLimit(it.limit, limit) && nowMs < it.untilMs)?.remaining;
+}
+
+/** @type {(one: Limit | undefined, other: Limit | undefined) => boolean} */
+export function isSameLimit(one, other) {
+  const [first, second] = [one, other].map((it) => it && JSON.stringify([it.amount, it.sales, it.classes, it.products]));
+  return first === second;
 }
 
 /**

@@ -171,6 +171,8 @@ export function unseenSales(state, customer, verdict, fromMs = windowStartMs(sta
     .filter((sale) => isTheirs(sale, customer) && isSold(sale) && sale.program === program.id)
     .filter((sale) => !verdict || (sale.isPaper && !verdict.purchases.some((it) => it.requestId === sale.requestId)));
   // The list has everything that the ledger may lack, and is newer than the memory.
-  const earlier = verdict ? [] : (customer.memory?.sales ?? []).filter((it) => !sales.some((one) => one.requestId === it.requestId));
+  const earlier = verdict
+    ? []
+    : (customer.memory?.sales ?? []).filter((it) => !sales.some((one) => one.requestId === it.requestId));
   return [...listed, ...earlier].filter((sale) => sale.soldAtMs >= fromMs || isMisdated(state, sale.requestId));
 }

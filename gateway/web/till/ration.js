@@ -21,6 +21,8 @@ const ID_NOT_ACCEPTED = 9;
 
 /** So many pieces are offered at once. Of a larger ration, the clerk enters how many. */
 const PIECES_OFFERED_MAX = 10;
+/** Products of one sale. */
+const LINES_MAX = 6;
 
 /**
  * A holder's share of one limit. A visit counts as one unit.
@@ -37,7 +39,7 @@ const PIECES_OFFERED_MAX = 10;
  * @property {Line[]} lines
  * @property {boolean} orLess The line is the most that may be handed over.
  * @property {Line[]} held What it takes from the stock that is held for tickets.
- * @property {number | null} remaining Steps of the chosen product that fit beside the other lines. Null: no rule is known.
+ * @property {number | null} remaining Steps of the active product that fit beside the other lines. Null: no rule is known.
  * @property {Share[]} shares
  * @property {Line[]} bought What was bought here that the ledger has not counted.
  * @property {boolean} isLifted An exception lifts the limits.
@@ -63,17 +65,18 @@ export function basketOf(state) {
     const flags = { isLifted: false, isGuessed: false, isEntitled: true, isDoubtful: false };
     return { lines, orLess, held, remaining: null, shares: [], bought: [], denial: 0, fault: null, ...flags };
   }
-  const { program, product } = onSale(books);
+  const { program } = onSale(books);
   const verdict = "verdict" in customer.answer ? customer.answer.verdict : undefined;
   const rule = ruleNow(state);
   const isKnown = Boolean(verdict || (rule && !rule.closed));
   const isLifted = program.exceptions?.some((it) => it.ground === choices.exception && it.liftsLimits) ?? false;
   const shares = sharesOf(state, customer, verdict);
-  const others = choices.basket.filter((line) => line.product !== product.id);
+  const product = activeProduct(state, shares);
+  const others = writtenLines(state).filter((line) => line.product !== product.id);
   const largest = rule?.largestSale ? BigInt(rule.largestSale) * ONE : null;
   const remaining = isKnown ? stepsLeft(program, shares, others, product) : null;
   const room = largest === null ? Infinity : Number((largest - counted(program, others)) / stepOf(product));
-  const { lines, orLess, fault } = chosenLines(state, others, isLifted ? 0 : Math.min(remaining ?? 0, room));
+  const { lines, orLess, fault } = chosenLines(state, product, isLifted ? 0 : Math.min(remaining ?? 0, room));
 
   const products = lines.length > 0 ? lines.map((line) => line.product) : [product.id];
   const isEntitled = !isKnown || products.every((id) => shares.some(({ limit }) => covers(limit, id)));
@@ -104,26 +107,88 @@ export function basketOf(state) {
 }
 
 /**
- * The basket with the chosen product. Without a quantity, what is measured gets all that fits, to be settled afterwards.
+ * The products whose fields have a valid quantity above 0.
  * @param {State} state
- * @param {Line[]} others
+ * @returns {Line[]}
+ */
+const writtenLines = ({ books, choices, decimalMark }) =>
+  onSale(books).program.products.flatMap((product) => {
+    const steps = readQuantity(choices.amounts[product.id] ?? "", product, decimalMark);
+    return typeof steps === "number" && steps > 0 ? [{ product: product.id, quantity: textOf(steps, product.decimals) }] : [];
+  });
+
+/**
+ * The lines of the sale. Without any quantity, what is measured gets all that fits, to be settled afterwards.
+ * @param {State} state
+ * @param {Product} product the active one
  * @param {number} most steps that fit
  * @returns {{ lines: Line[], orLess: boolean, fault: string | null }}
  */
-function chosenLines({ books, choices, decimalMark }, others, most) {
-  const { product } = onSale(books);
-  const plain = { lines: others, orLess: false, fault: null };
-  /** @param {number} steps */
-  const withSteps = (steps) => [...others, { product: product.id, quantity: textOf(steps, product.decimals) }];
-  if (choices.amount.trim()) {
-    const steps = readQuantity(choices.amount, product, decimalMark);
-    if (typeof steps === "string" || steps <= 0) return { ...plain, fault: typeof steps === "string" ? steps : "quantity" };
-    return { ...plain, lines: withSteps(steps) };
-  }
-  if (others.length > 0) return plain;
+function chosenLines(state, product, most) {
+  const { books, choices, decimalMark } = state;
+  const plain = { lines: writtenLines(state), orLess: false, fault: null };
+  const written = onSale(books)
+    .program.products.filter(({ id }) => choices.amounts[id]?.trim())
+    .map((it) => readQuantity(choices.amounts[it.id], it, decimalMark));
+  const wrong = written.find((steps) => typeof steps === "string" || steps < 0);
+  if (wrong) return { ...plain, fault: typeof wrong === "string" ? wrong : "quantity" };
+  if (plain.lines.length > LINES_MAX) return { ...plain, fault: "tooManyLines" };
+  if (plain.lines.length > 0) return plain;
   const orLess = Boolean(product.decimals);
-  if (most <= 0 || (!orLess && most > PIECES_OFFERED_MAX)) return { ...plain, fault: "noQuantity" };
-  return { ...plain, lines: withSteps(most), orLess };
+  if (written.length > 0 || most <= 0 || (!orLess && most > PIECES_OFFERED_MAX)) return { ...plain, fault: "noQuantity" };
+  return { lines: [{ product: product.id, quantity: textOf(most, product.decimals) }], orLess, fault: null };
+}
+
+/**
+ * Whether two products count towards the same limits.
+ * @param {{ limit: Limit }[]} shares
+ * @param {Product} one
+ * @param {Product} other
+ */
+export const shareLimits = (shares, one, other) => shares.every(({ limit }) => covers(limit, one.id) === covers(limit, other.id));
+
+/**
+ * If nothing is left of a product, one with a ration of its own of which something is.
+ * @param {Program} program
+ * @param {Share[]} shares
+ * @param {Product} product
+ */
+export function alternativeTo(program, shares, product) {
+  if (stepsLeft(program, shares, [], product) > 0) return undefined;
+  return program.products.find((it) => !shareLimits(shares, it, product) && stepsLeft(program, shares, [], it) > 0);
+}
+
+/**
+ * The product that the keys are for: the clerk's choice in this visit, or else the till's own if the customer can have it.
+ * @param {State} state
+ * @param {Share[]} shares
+ */
+function activeProduct({ books, choices }, shares) {
+  const { program, product } = onSale(books);
+  return program.products.find(({ id }) => id === choices.product) ?? alternativeTo(program, shares, product) ?? product;
+}
+
+/**
+ * The customer's products, each with the steps that fit beside the other lines. Until the limits are known, these are all products.
+ * @param {State} state
+ * @returns {{ product: Product, left: number | null, isActive: boolean }[]}
+ */
+export function rowsOf(state) {
+  const { program } = onSale(state.books);
+  const shares = basketOf(state)?.shares ?? [];
+  const [active, lines] = [activeProduct(state, shares), writtenLines(state)];
+  /** @param {Product} product */
+  const isShown = ({ id }) => shares.some(({ limit }) => covers(limit, id)) || id === active.id || state.choices.amounts[id];
+  return program.products
+    .filter((product) => shares.length === 0 || isShown(product))
+    .map((product) => {
+      const others = lines.filter((line) => line.product !== product.id);
+      return {
+        product,
+        left: shares.length > 0 ? stepsLeft(program, shares, others, product) : null,
+        isActive: product === active,
+      };
+    });
 }
 
 /**
@@ -155,10 +220,13 @@ export function sharesOf(state, customer, verdict) {
     // What other tills had left of it: the answer has counted some of this till's sales, which are taken off again below.
     const own = sum(told?.counted.filter((sale) => sale.soldAtMs >= share.fromMs) ?? []);
     const most = then === undefined ? share.granted : scaled(then, AMOUNT_DECIMALS) + own;
-    const left = (most < share.granted ? most : share.granted) - sum(unseenSales(state, customer, verdict, share.fromMs));
-    return { ...share, left: left < 0n ? 0n : left };
+    const elsewhere = less(share.granted, most);
+    return { ...share, left: less(share.granted, elsewhere + sum(unseenSales(state, customer, verdict, share.fromMs))) };
   });
 }
+
+/** @type {(amount: bigint, taken: bigint) => bigint} */
+export const less = (amount, taken) => (taken > amount ? 0n : amount - taken);
 
 /**
  * The class and the household by the ledger's answer, or else by its last one, or else by the card.
@@ -224,7 +292,7 @@ const stepOf = ({ weight, decimals = 0 }) => scaled(weight || "1", AMOUNT_DECIMA
  * @param {Limit} [limit]
  * @returns {bigint}
  */
-function counted(program, lines, limit) {
+export function counted(program, lines, limit) {
   if (limit?.sales) return counted(program, lines) > 0n ? ONE : 0n;
   const products = program.products.filter((product) => !limit || covers(limit, product.id));
   return products.reduce((sum, product) => sum + BigInt(stepsIn(lines, product)) * stepOf(product), 0n);

@@ -7,9 +7,10 @@ import { answerFound, answerLost, checked, notSold, sending, sold } from "./coun
 import { ownKeys, refusal } from "./gateway.js";
 import * as journal from "./journal.js";
 import { connectionChanged, noted } from "./machine.js";
-import { withVerdict } from "./memory.js";
+import { withCounted, withVerdict } from "./memory.js";
 import { ruleNow } from "./offer.js";
 import { keepOnSlip } from "./outbox.js";
+import { balanceAfter } from "./receipt.js";
 import { settled } from "./settling.js";
 import { mark, seal, tag } from "./slip.js";
 import { dispatch, now, remember, till } from "./store.js";
@@ -103,6 +104,9 @@ export async function check({ serial, question }) {
   };
   // A gateway may know a newer key than the till, so it has the last word on a signature.
   if (fault && fault !== "CARD_NOT_GENUINE") return show(UNANSWERED);
+  show({ kind: "checking" });
+  // The scan has found an open grant. The ledger would refuse a check, and count that in its reports.
+  if (till.value.task?.isOfCustomer && till.value.customer?.serial === serial) return;
   const wasOnline = till.value.isOnline;
   if (!wasOnline) show(UNANSWERED);
   // The clerk cannot go on with a card whose signature the till has refused.
@@ -171,7 +175,8 @@ export async function sell({ serial, question, sale: decided }) {
     dispatch(answerFound, serial);
   }
   const lines = "verdict" in answer ? (answer.verdict.lines ?? []) : [];
-  const granted = sale.lines && lines.length > 0 ? { ...sale, ...withLines(lines) } : sale;
+  const recorded = sale.lines && lines.length > 0 ? { ...sale, ...withLines(lines) } : sale;
+  const granted = answer.kind === "yes" ? { ...recorded, balance: balanceAfter(till.value, recorded, answer.verdict) } : sale;
   // If this is not kept, the sale stays unsure until the ledger lists it.
   const kept = await journal.changeSale(requestId, () => (answer.kind === "yes" ? granted : null)).catch(() => till.value.books);
   if ("verdict" in answer && sale.tag) memorise(sale.tag, answer.verdict);
@@ -209,15 +214,22 @@ async function addSlip(serial, sale) {
 /**
  * Keeps what was handed over. It goes to the ledger as a settlement, or on a slip if the ledger may lack the grant or has a
  * smaller one.
- * @param {{ requestId: string, lines: Line[], isRaised: boolean }} effect
+ * @param {{ requestId: string, lines: Line[], isRaised: boolean, adopted?: { sale: Sale, citizen: Citizen } }} effect
  */
-export async function settle({ requestId, lines, isRaised }) {
+export async function settle({ requestId, lines, isRaised, adopted }) {
   const keep = async () => {
-    const sale = await journal.sale(requestId);
+    const sale =
+      (await journal.sale(requestId)) ?? (adopted && { ...adopted.sale, sealed: await sealed(adopted.citizen, requestId) });
     if (!sale) return dispatch(noted, `${words.ration.notSettled("?")} ${words.askOperator}`);
+    // A slip can raise a grant, but not a sale that has a slip.
     if (!isSettleable(sale) || (isRaised && sale.isPaper && !sale.isSlipDue)) {
-      return journal.changeSale(requestId, (kept = sale) => ({ ...kept, problem: { kind: "notSettled", lines } }));
+      return journal.changeSale(requestId, (kept = sale) => ({
+        ...kept,
+        isSettled: true,
+        problem: { kind: "notSettled", lines },
+      }));
     }
+    if (sale.isAdopted && sale.tag) await journal.changeMemory(sale.tag, (memory) => withCounted(memory, sale));
     const final = { ...withLines(lines), granted: sale.lines, isSettled: true };
     // No slip can have a quantity of 0.
     if (sale.isSlipDue && lines[0].quantity === "0") return journal.changeSale(requestId, () => beingUndone(sale));
@@ -230,8 +242,16 @@ export async function settle({ requestId, lines, isRaised }) {
   syncNow();
 }
 
-/** Writes the slips of grants that the clerk has not settled in time. */
+/** @param {{ requestId: string, pump: number }} effect */
+export async function keepPump({ requestId, pump }) {
+  const keep = () => journal.changeSale(requestId, (sale) => (sale ? { ...sale, pump } : null));
+  await navigator.locks.request("grants", keep).catch(() => dispatch(noted, words.notKept));
+  await readJournal();
+}
+
+/** Writes the slips of grants that the clerk has not settled in time. While no slip can be sent, the exact one can still be written. */
 export async function writeDueSlips() {
+  if (!till.value.isOnline) return;
   for (const { requestId } of till.value.books.sales.filter((sale) => sale.isSlipDue && now() - sale.soldAtMs > SLIP_DUE_MS)) {
     await navigator.locks.request("grants", async () => {
       const sale = await journal.sale(requestId);

@@ -1,7 +1,7 @@
 // The events of the form in which the clerk enters what was handed over after a grant, or what a customer keeps of a sale.
 
-import { cardIn } from "./basket.js";
 import { isAuthorised, isSettleable, linesOf, productOf, settlementOf } from "./books.js";
+import { FREE } from "./counter.js";
 import { readQuantity, stepsIn, textOf } from "./quantity.js";
 
 /** @import { Line, Sale, State, Step } from "./types.js" */
@@ -30,18 +30,23 @@ export function settleNextAsked(state) {
  * @param {{ at: number, text: string }} field
  * @returns {Step}
  */
-export function lineDrafted(state, { at, text }) {
-  const { task } = state;
-  if (!task?.texts) return {};
-  const card = cardIn(state, text);
-  return { ...card?.step, task: { ...task, texts: task.texts.with(at, card?.before ?? text), problem: undefined } };
-}
+export const lineDrafted = ({ task }, { at, text }) =>
+  task?.texts ? { task: { ...task, at, texts: task.texts.with(at, text), problem: undefined } } : {};
 
 /**
- * Whether the ledger can record more than the sale has: a slip can raise a grant, but not a sale that has a slip.
- * @param {Sale} sale
+ * @param {State} state
+ * @param {number} at
+ * @returns {Step}
  */
-const canBeRaised = (sale) => sale.orLess === true && (!sale.isPaper || sale.isSlipDue === true);
+export const lineChosen = ({ task }, at) => (task?.texts ? { task: { ...task, at } } : {});
+
+/**
+ * @param {State} state
+ * @param {number} pump
+ * @returns {Step}
+ */
+export const pumpChosen = ({ task }, pump) =>
+  task?.sale ? { effects: [{ type: "keepPump", requestId: task.sale.requestId, pump }, { type: "focusCounter" }] } : {};
 
 /**
  * The clerk confirms the form.
@@ -49,7 +54,7 @@ const canBeRaised = (sale) => sale.orLess === true && (!sale.isPaper || sale.isS
  * @param {{ overrules: boolean }} how
  * @returns {Step}
  */
-export function settleConfirmed({ task, books, decimalMark }, { overrules }) {
+export function settleConfirmed({ task, books, decimalMark, customer }, { overrules }) {
   if (!task?.sale || !task.texts) return {};
   const { requestId } = task.sale;
   const sale = books.sales.find((it) => it.requestId === requestId) ?? task.sale;
@@ -60,21 +65,23 @@ export function settleConfirmed({ task, books, decimalMark }, { overrules }) {
   let [isRaised, isFarBeyond] = [false, false];
   for (const [at, line] of linesOf(sale).entries()) {
     const product = productOf(books, line.product);
+    if (!task.texts[at].trim()) return refuse("noQuantity");
     const steps = readQuantity(task.texts[at], product, decimalMark);
     if (typeof steps === "string" || steps < 0) return refuse(typeof steps === "string" ? steps : "quantity");
     isRaised ||= steps > stepsIn([line], product);
     isFarBeyond ||= steps > FAR_BEYOND * stepsIn([line], product);
     lines.push({ product: product.id, quantity: textOf(steps, product.decimals) });
   }
-  if (isRaised && !canBeRaised(sale)) return refuse("beyondSale");
+  if (isRaised && !sale.orLess) return refuse("beyondSale");
   const doubt = isFarBeyond ? "farBeyond" : "beyondGrant";
   // The clerk must have seen this warning before it can be overruled.
   if (isRaised && !(overrules && (!isFarBeyond || task.problem === doubt))) return refuse(doubt);
   // A sale can be settled once, so a form that was saved as it was must not use that up.
   const isUnchanged = !sale.orLess && lines.every((line, at) => line.quantity === linesOf(sale)[at].quantity);
+  const adopted = sale.isAdopted && customer && task.isOfCustomer && { adopted: { sale, citizen: customer.id } };
   /** @type {Step["effects"]} */
-  const work = isUnchanged ? [] : [{ type: "settle", requestId, lines, isRaised }];
-  return { task: null, isInTask: false, effects: [{ type: "focusId" }, ...work] };
+  const work = isUnchanged ? [] : [{ type: "settle", requestId, lines, isRaised, ...adopted }];
+  return { ...(task.isOfCustomer && FREE), task: null, isInTask: false, effects: [{ type: "focusCounter" }, ...work] };
 }
 
 /**

@@ -1,9 +1,9 @@
 // Changes of the stock that the clerk has confirmed. They are in the journal first, and go out when there is a connection.
 
-import { onSale } from "./books.js";
+import { onSale, shelf, todayMs } from "./books.js";
 import * as journal from "./journal.js";
 import { learned, noted } from "./machine.js";
-import { dispatch, till } from "./store.js";
+import { dispatch, now, remember, till } from "./store.js";
 import { refreshExactly, syncNow } from "./sync.js";
 import { corrections } from "./tasks.js";
 import { words } from "./words.js";
@@ -26,7 +26,10 @@ export async function change({ change }) {
 export async function count({ product, units }) {
   // Another till may have sold since the stock was read.
   if (till.value.isOnline) await refreshExactly();
-  for (const correction of corrections(till.value.books, product, units)) await change({ change: correction });
+  const { books } = till.value;
+  const ofToday = books.counts.filter(({ atMs }) => atMs >= todayMs(till.value));
+  remember("counts", [...ofToday, { product, atMs: now(), counted: units, expected: shelf(books, product).onHand }]);
+  for (const correction of corrections(books, product, units)) await change({ change: correction });
 }
 
 /**

@@ -7,7 +7,7 @@ import { INITIAL, learned, update } from "./machine.js";
 /** @import { Books, Effect, State, Step } from "./types.js" */
 
 /** The view is drawn again when its value changes. */
-export const till = /** @type {{ value: State }} */ (signal(INITIAL));
+export const till = /** @type {{ value: State }} */ (signal({ ...INITIAL }));
 
 /** @type {Record<string, (effect: any) => unknown>} */
 let workers = {};
@@ -27,8 +27,19 @@ export function employ(all) {
  */
 export function dispatch(event, detail) {
   const { state, effects } = update(till.value, Date.now(), event, /** @type {Detail} */ (detail));
-  till.value = state;
+  // The 300 keys of a card change nothing that the view shows, and drawing a long list for each would make a scan slow.
+  if (isSameToView(till.value, state)) Object.assign(till.value, state);
+  else till.value = state;
   for (const effect of effects) workers[effect.type](effect);
+}
+
+/**
+ * @param {State} before
+ * @param {State} after
+ */
+function isSameToView(before, after) {
+  const names = /** @type {(keyof State)[]} */ (Object.keys(after)).filter((name) => name !== "reader" && name !== "nowMs");
+  return before.reader.scan === after.reader.scan && names.every((name) => before[name] === after[name]);
 }
 
 /** The ledger's time as far as it is known, Unix milliseconds. */

@@ -121,6 +121,12 @@ export function syncNow() {
   wake();
 }
 
+/** Sends and reads everything at once, as before the closing report. Ends when the ledger has answered, or has not. */
+export async function roundNow() {
+  [lookedAt, resentAt] = [-Infinity, -Infinity];
+  await round(true).catch(() => {});
+}
+
 /**
  * Runs for as long as the page is open. Rounds are at most a minute apart, and not at the same time in all tills.
  * @param {() => void} afterRound

@@ -1,7 +1,7 @@
 // The events of the forms beside the counter: goods in, a count, tickets, the notice, and the undoing of a sale.
 
-import { hasOpenGrant, lastSale, lookUp, onSale, productOf, shelf, takesLines } from "./books.js";
-import { FREE, hasBought, schemesOf, typed } from "./counter.js";
+import { hasOpenGrant, isAuthorised, lastSale, lookUp, onSale, productOf, shelf, takesLines } from "./books.js";
+import { FREE, hasBought, isScreen, scanned, schemesOf } from "./counter.js";
 import { EMPTY, personIn } from "./entry.js";
 import { idAtEnd, isCertain, normalize, schemesIn } from "./id.js";
 import { readQuantity, stepsOf, textOf } from "./quantity.js";
@@ -19,7 +19,16 @@ const NOTICE_BYTES_MAX = 200;
  * @param {TaskKind} kind
  * @returns {Step}
  */
-export const taskOpened = ({ task }, kind) => ({ task: task?.kind === kind ? task : { kind, text: "" }, isInTask: true });
+export function taskOpened(state, kind) {
+  const { task } = state;
+  if (task?.kind === kind) return { isInTask: true };
+  return {
+    ...taskClosed(state),
+    task: { kind, text: "" },
+    isInTask: true,
+    effects: kind === "closing" ? [{ type: "roundNow" }] : [],
+  };
+}
 
 /**
  * @param {State} _state
@@ -34,8 +43,25 @@ export function undoLastAsked(state) {
   return last ? undoAsked(state, last) : {};
 }
 
-/** @returns {Step} */
-export const taskClosed = () => ({ task: null, isInTask: false, effects: [{ type: "focusId" }] });
+/**
+ * @param {State} _state
+ * @param {Sale} sale
+ * @returns {Step}
+ */
+export const receiptAsked = (_state, sale) => ({ task: { kind: "receipt", text: "", sale }, isInTask: false });
+
+/**
+ * A customer whose open grant is put aside can make a new sale, which needs a check.
+ * @param {State} state
+ * @returns {Step}
+ */
+export const taskClosed = ({ task, customer, sold }) => ({
+  task: null,
+  isInTask: false,
+  customer: task?.isOfCustomer && customer ? { ...customer, asked: "" } : customer,
+  sold: task?.kind === "settle" && sold && isAuthorised(sold) ? null : sold,
+  effects: [{ type: "focusCounter" }],
+});
 
 /**
  * @param {State} state
@@ -71,9 +97,7 @@ export function passCardOn(state, { isEnded }) {
   const { task } = state;
   const card = task && task.kind !== "undo" && idAtEnd(task.text, schemesOf(state));
   if (!card || !(isEnded || isCertain(card.id, state.nowMs))) return null;
-  const { number } = card.id;
-  const counter = typed({ ...state, entry: EMPTY }, { value: number, caret: number.length });
-  return { ...counter, task: { ...task, text: card.before }, effects: [{ type: "focusId" }] };
+  return { ...scanned(state, card.id.number), task: { ...task, text: card.before } };
 }
 
 /**
@@ -83,11 +107,11 @@ export function passCardOn(state, { isEnded }) {
  */
 export function taskConfirmed(state) {
   const { task, customer, sold } = state;
-  if (!task) return {};
+  if (!task || isScreen(task)) return {};
   const work = task.sale ? undoing(state, task, task.sale) : stockWork(task, state);
   if (typeof work === "string") return { task: { ...task, problem: work }, isInTask: true };
   const isOnScreen = task.sale && [sold?.requestId, customer?.unsure?.requestId].includes(task.sale.requestId);
-  return { ...(isOnScreen && FREE), task: null, isInTask: false, effects: [{ type: "focusId" }, work] };
+  return { ...(isOnScreen && FREE), task: null, isInTask: false, effects: [{ type: "focusCounter" }, work] };
 }
 
 /**

@@ -114,7 +114,18 @@
  * @property {string | null} [settleId] The request that settles it, until that is answered.
  * @property {boolean} [isRaised] Its slip settles a grant that the ledger has, with more or with less.
  * @property {string} [tag] Names the customer's `Memory`.
+ * @property {number} [pump] Tells an open grant from the others of this till.
+ * @property {Balance} [balance]
+ * @property {boolean} [isAdopted] Another till has granted it, and this one finishes it.
  * @property {Problem | null} [problem] The sale stays in the journal until the clerk has dismissed this.
+ */
+
+/**
+ * What a receipt says of the ration.
+ * @typedef {object} Balance
+ * @property {{ limit?: Limit, allowed?: string, before: string, renewsMs?: number }[]} shares What was left before the sale.
+ * @property {number} [nextMs] When the next sale is possible, if the sale counts as it was granted.
+ * @property {boolean} [isUnchecked] The ledger has not answered.
  */
 
 /**
@@ -197,6 +208,7 @@
  * @property {Slip[]} slips Those that wait, oldest first.
  * @property {Slip[]} resending Settled slips that the cluster may have lost.
  * @property {Change[]} changes Those that wait, oldest first.
+ * @property {{ product: string, atMs: number, counted: number, expected: number }[]} counts Of the last day with one, in steps.
  */
 
 /**
@@ -219,7 +231,7 @@
  * A sale that was made while its call was still under way.
  * @typedef {object} Unchecked
  * @property {number} serial
- * @property {Omit<Sale, "requestId"> & { requestId?: string }} sale It has its id once it is in the journal.
+ * @property {string} [requestId] The sale has one once it is in the journal.
  * @property {Answer} [answer] The late answer.
  */
 
@@ -233,16 +245,48 @@
  */
 
 /**
- * What the clerk has chosen for the next sale. Only that sale or Escape ends it.
- * A basket has `amount` instead of `quantity`: the text for the chosen product. `basket` has the other products.
- * @typedef {{ quantity: number | null, ground: string, buyer: string, hasTicket: boolean, amount: string, basket: Line[],
- *   exception: string }} Choices
+ * What the clerk has chosen for a visit. It ends with that visit.
+ * @typedef {object} Choices
+ * @property {number | null} quantity In the older form.
+ * @property {string} ground
+ * @property {string} buyer
+ * @property {boolean} hasTicket
+ * @property {Record<string, string>} amounts What is written beside each product.
+ * @property {string} product The one that the keys are for. Empty: the till chooses.
+ * @property {string} probe The product that the check asks for, after the usual one was refused.
+ * @property {string} exception
+ * @property {boolean} isGrantShown The customer's open grant was on the screen. If it is closed, this visit is a new sale.
  */
 
 /**
- * A form beside the counter. An undoing has its `sale`, and a settlement also a text for each line.
- * @typedef {"goodsIn" | "count" | "tickets" | "notice" | "undo" | "settle"} TaskKind
- * @typedef {{ kind: TaskKind, text: string, problem?: string, sale?: Sale, texts?: string[] }} Task
+ * A form beside the counter, or a screen in its place.
+ * @typedef {"goodsIn" | "count" | "tickets" | "notice" | "undo" | "settle" | "receipt" | "closing"} TaskKind
+ * @typedef {object} Task
+ * @property {TaskKind} kind
+ * @property {string} text
+ * @property {string} [problem]
+ * @property {Sale} [sale] Of an undoing, a settlement or a receipt.
+ * @property {string[]} [texts] A settlement has one for each line.
+ * @property {number} [at] The line that the keys are for.
+ * @property {boolean} [isOfCustomer] The ID at the counter has opened this settlement.
+ */
+
+/**
+ * The keys since the last command, click or Enter, in which a scan may have begun.
+ * @typedef {"id" | "quantity" | "stock" | "notice" | "undo" | "buyer"} Field
+ * @typedef {object} Stroke
+ * @property {string} typed The character under the keyboard's layout.
+ * @property {string} placed The character of that key on a US keyboard, which scanners imitate.
+ * @property {number} atMs By a monotonic clock.
+ * @property {string} before The text of the field before it.
+ *
+ * @typedef {object} Reader
+ * @property {Field} field
+ * @property {Stroke[]} strokes
+ * @property {"number" | "card" | "licence" | null} scan The keys are a scan, and reach no field.
+ * @property {boolean} isTaken The last key must not reach the page.
+ * @property {boolean} isAfterLicence The lines of a licence that was read may still arrive.
+ * @property {number} lineEndedAtMs When a scanner has last sent Enter.
  */
 
 /**
@@ -258,6 +302,8 @@
  * @property {boolean} isOnline
  * @property {string | null} refused Why the ledger refuses this till.
  * @property {Entry} entry
+ * @property {Reader} reader
+ * @property {"scan" | "card" | "licence" | null} misread A scan was refused. Nothing can be confirmed while this is shown.
  * @property {Customer | null} customer
  * @property {number} checks Checks so far.
  * @property {Choices} choices
@@ -280,9 +326,12 @@
  *   | { type: "change", change: Change }
  *   | { type: "count", product: string, units: number }
  *   | { type: "keepChoice", choice: Goods }
- *   | { type: "settle", requestId: string, lines: Line[], isRaised: boolean }
- *   | { type: "focusAmount" }
- *   | { type: "focusId" }} Effect
+ *   | { type: "settle", requestId: string, lines: Line[], isRaised: boolean, adopted?: { sale: Sale, citizen: Citizen } }
+ *   | { type: "keepPump", requestId: string, pump: number }
+ *   | { type: "cue", cue: "good" | "doubt" | "bad" | "done" }
+ *   | { type: "print" }
+ *   | { type: "roundNow" }
+ *   | { type: "focusCounter" }} Effect
  * @typedef {Partial<State> & { effects?: Effect[] }} Step What an event changes, and what must be done.
  */
 

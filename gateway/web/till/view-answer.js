@@ -1,23 +1,38 @@
 // The answer for the customer at the counter, and the button that sells.
 
-import { isAuthorised, onSale } from "./books.js";
+import { isAuthorised, isSold, onSale } from "./books.js";
+import { CameraButton } from "./camera.js";
 import { msOf } from "./clock.js";
-import { hasBasket, schemesOf, sell } from "./counter.js";
+import { hasBasket, isDecided, isScreen, saleOnScreen, schemesOf, sell, takesQuantities } from "./counter.js";
 import { faultOf } from "./entry.js";
-import { className, customerName, day, denialText, html, named, objectionText, productName, quantities, soldName, wordFor } from "./format.js";
+import * as format from "./format.js";
 import { objectionTo } from "./late.js";
-import { CONFIRM_KEY, OVERRULE_KEY } from "./machine.js";
+import { CONFIRM_KEY, OVERRULE_KEY, pressed } from "./machine.js";
 import { offerOf, ruleNow } from "./offer.js";
-import { basketOf, sharesOf } from "./ration.js";
+import { basketOf, holderOf, sharesOf } from "./ration.js";
 import { dispatch, till } from "./store.js";
-import { basketOffered, basketSold, standings } from "./view-ration.js";
+import { Exception, Products } from "./view-basket.js";
+import { basketOffered, standings } from "./view-ration.js";
+import { settlement } from "./view-settle.js";
+import { Closing, PrintButton, Receipt } from "./view-sheet.js";
 import { explain, words } from "./words.js";
 
-/** @import { Offer } from "./offer.js" */
-/** @import { Basket } from "./ration.js" */
-/** @import { Customer, State, Verdict } from "./types.js" */
+const { className, customerName, day, denialText, html, named, productName, quantities, soldQuantity, wordFor } = format;
 
-/** @typedef {{ colour?: string, headline: string, details?: unknown[], rest?: unknown }} Screen */
+/** @import { Offer } from "./offer.js" */
+/** @import { Customer, Sale, State, Verdict } from "./types.js" */
+
+/**
+ * @typedef {object} Screen
+ * @property {string} [colour]
+ * @property {boolean} [isDoubtful]
+ * @property {string} headline
+ * @property {unknown} [who]
+ * @property {unknown[]} [details]
+ * @property {unknown} [rest]
+ * @property {unknown} [main] The one button that ends this screen. It is always in view.
+ * @property {unknown} [below] What a small screen has no room for.
+ */
 
 /** `CardUse` of the contract. */
 const CARDS_REQUIRED = 2;
@@ -33,27 +48,102 @@ const symbols = {
   doubt: "M12 6v7m0 4v.1",
 };
 
+/** The task whose screen was last brought into view. On a phone, the buttons that open one are further down. */
+let shown = "";
+
+/** @param {HTMLElement | null} section */
+function bringIntoView(section) {
+  const { task } = till.value;
+  const name = isScreen(task) ? `${task?.kind} ${task?.sale?.requestId}` : "";
+  if (section && name && name !== shown) queueMicrotask(() => scrollTo(0, 0));
+  if (section) shown = name;
+}
+
 export function Answer() {
-  const state = till.value;
-  const offer = hasBasket(state) ? basketOf(state) : offerOf(state);
-  const { colour = "", headline, details = [], rest } = screenOf(state, offer);
-  const symbol = wordFor(symbols, offer?.isDoubtful ? "doubt" : colour);
-  const who = state.customer ? holderOf(state, state.customer) : state.sold?.name && customerName(state.sold.name);
-  const goods = state.sold ? soldName(state.sold) : productName(onSale(state.books).product);
-  return html`<section class="answer ${colour} ${offer?.isDoubtful ? "doubt" : ""}">
+  const { colour = "", isDoubtful, headline, who, details = [], rest, main, below } = screenOf(till.value);
+  const symbol = wordFor(symbols, isDoubtful ? "doubt" : colour);
+  return html`<section class="answer ${colour} ${isDoubtful ? "doubt" : ""}" ref=${(/** @type {any} */ it) => bringIntoView(it)}>
     <h1 role="status">${symbol && html`<svg viewBox="0 0 24 24" aria-hidden="true"><path d=${symbol} /></svg>`}${headline}</h1>
-    ${who && html`<p class="who">${[who, goods].filter(Boolean).join(" · ")}</p>`}
-    ${details.filter(Boolean).map((detail) => html`<p>${detail}</p>`)}${rest}
+    ${who && html`<div class="who">${who}</div>`}
+    <div class="details">${details.filter(Boolean).map((detail) => html`<p>${detail}</p>`)}</div>
+    ${takesQuantities(till.value) && !isInterrupted(till.value) && html`<${Products} />`}${rest}
+    <div class="below">${below}</div>${main}
   </section>`;
 }
 
+/** @param {State} state */
+const isInterrupted = ({ misread, reader }) => misread !== null || reader.scan !== null;
+
 /**
- * The customer, with the class and the household that the ledger has, or else the card.
+ * A button that does what Escape does. The second tap of a double tap was meant for the screen before.
+ * @param {string} label
+ */
+function leave(label) {
+  /** @param {MouseEvent} event */
+  const click = ({ detail }) => detail <= 1 && dispatch(pressed, "Escape");
+  return html`<button class="main next" key="next" onClick=${click}>${label}<kbd>Esc</kbd></button>`;
+}
+
+/**
+ * @param {State} state
+ * @returns {Screen}
+ */
+function screenOf(state) {
+  const { customer, books, task, misread, reader } = state;
+  const sale = saleOnScreen(state);
+  const objection = sale && objectionTo(state, sale.requestId);
+  if (reader.scan) return { headline: words.scanner.reading, main: leave(words.scanner.back) };
+  if (misread) {
+    const why = { scan: words.scanner.again, card: words.ration.notACard, licence: words.scanner.licence }[misread];
+    return { colour: "bad", headline: words.scanner.refused, details: [why], main: leave(words.scanner.back) };
+  }
+  if (task?.kind === "closing") {
+    return { headline: words.closing.title, rest: html`<${Closing} /><${PrintButton} />`, main: leave(words.close) };
+  }
+  if (sale && (task?.kind === "settle" || task?.kind === "receipt" || !books.isRevoked)) {
+    const screen = task?.kind === "settle" ? settlement(state, task, sale) : soldScreen(state, sale);
+    if (!objection) return screen;
+    const details = [format.objectionText(objection), isAuthorised(sale) ? words.late.enter : words.late.takeBack];
+    return { ...screen, colour: "bad", headline: words.late.stop, details };
+  }
+  if (books.isRevoked) return { colour: "bad", headline: words.cannotSell, details: [words.refusals.DEVICE_REVOKED] };
+  if (!customer) return withoutCustomer(state);
+  const goods = !hasBasket(state) && productName(onSale(books).product);
+  const exception = hasBasket(state) && !isDecided(state) && html`<${Exception} />`;
+  const who = html`<span>${[nameOf(state, customer), goods].filter(Boolean).join(" · ")}</span>${exception}`;
+  return { ...visitScreen(state, customer), who };
+}
+
+/**
+ * @param {State} state
+ * @param {Sale} sale
+ * @returns {Screen}
+ */
+function soldScreen({ task }, sale) {
+  const colour = sale.isPaper && !sale.isRaised ? "paper" : "good";
+  const main = leave(task?.kind === "receipt" ? words.close : words.next);
+  const who = [customerName(sale.name), format.soldName(sale)].filter(Boolean).join(" · ");
+  if (!isSold(sale)) return { headline: words.undone, who, main };
+  if (isAuthorised(sale)) return { colour, headline: words.ration.authorised(soldQuantity(sale)), who, main };
+  return {
+    colour,
+    headline: sale.lines ? words.ration.sold(soldQuantity(sale)) : words.sold(sale.quantity),
+    details: [
+      colour === "paper" && task?.kind !== "receipt" && words.soldOnPaper,
+      sale.tickets && words.ticketsUsed(sale.tickets),
+    ],
+    rest: html`<${Receipt} sale=${sale} /><${PrintButton} />`,
+    main,
+  };
+}
+
+/**
+ * The customer, with the class and the household as far as they are known.
  * @param {State} state
  * @param {Customer} customer
  */
-function holderOf({ books }, { reading: { name, card }, answer }) {
-  const { holderClass, members = 0 } = ("verdict" in answer && answer.verdict.holderClass ? answer.verdict : card) ?? {};
+function nameOf({ books }, customer) {
+  const [{ name }, { holderClass, members = 0 }] = [customer.reading, holderOf(customer) ?? { holderClass: "" }];
   const hasClass = holderClass && onSale(books).program.classes?.length;
   const person = customerName("ending" in name ? { ending: name.ending } : name);
   const who = hasClass ? `${className(holderClass)} ${person}` : person;
@@ -62,36 +152,28 @@ function holderOf({ books }, { reading: { name, card }, answer }) {
 
 /**
  * @param {State} state
- * @param {Offer | Basket | null} offer
+ * @param {Customer} customer
  * @returns {Screen}
  */
-function screenOf(state, offer) {
-  const { customer, sold, books } = state;
-  if (books.isRevoked) return { colour: "bad", headline: words.cannotSell, details: [words.refusals.DEVICE_REVOKED] };
-  const objection = sold && objectionTo(state, sold.requestId);
-  if (objection) {
-    const advice = isAuthorised(sold) ? words.late.enter : words.late.takeBack;
-    return { colour: "bad", headline: words.late.stop, details: [objectionText(objection), advice] };
+function visitScreen(state, customer) {
+  const offer = hasBasket(state) ? basketOf(state) : offerOf(state);
+  if (offer) {
+    const screen = "lines" in offer ? basketOffered(state, customer, offer) : offered(state, customer, offer);
+    return { ...screen, isDoubtful: offer.isDoubtful };
   }
-  if (sold?.lines) return basketSold(sold);
-  if (sold) {
-    const details = [sold.isPaper && words.soldOnPaper, sold.tickets && words.ticketsUsed(sold.tickets)];
-    return { colour: sold.isPaper ? "paper" : "good", headline: words.sold(sold.quantity), details };
-  }
-  if (!customer) return withoutCustomer(state);
-  if (offer) return "lines" in offer ? basketOffered(state, customer, offer) : offered(state, customer, offer);
   const { answer, reading } = customer;
-  if (answer.kind === "failed") return { colour: "bad", headline: words.notSold, details: [explain(answer.reason)] };
+  const main = leave(words.next);
+  if (answer.kind === "failed") return { colour: "bad", headline: words.notSold, details: [explain(answer.reason)], main };
   if (answer.kind === "asking") {
-    const goOn = html`<button class="go-on confirms" onClick=${() => dispatch(sell, { overrules: true })}>
+    const goOn = html`<button class="main go-on confirms" key="go-on" onClick=${() => dispatch(sell, { overrules: true })}>
       ${words.goOn}<kbd>${OVERRULE_KEY}</kbd></button>`;
-    return { colour: "asking", headline: words.asking, details: [words.askingHint], rest: goOn };
+    return { colour: "asking", headline: words.asking, details: [words.askingHint], main: goOn };
   }
-  if (!("verdict" in answer)) return { headline: words.checking };
+  if (!("verdict" in answer)) return { headline: words.checking, main: html`<p class="main idle" aria-hidden="true">…</p>` };
   const { nextEligibleTime: next } = answer.verdict;
   const details = [next && words.nextTime(day(msOf(next))), !reading.checkDigitFits && words.readAgain];
   const limits = hasBasket(state) && standings(state, sharesOf(state, customer, answer.verdict));
-  return { colour: "bad", headline: denialText(answer.verdict), details, rest: [limits, purchases(answer.verdict)] };
+  return { colour: "bad", headline: denialText(answer.verdict), details, rest: [limits, purchases(answer.verdict)], main };
 }
 
 /**
@@ -100,12 +182,15 @@ function screenOf(state, offer) {
  */
 function withoutCustomer(state) {
   const fault = faultOf(state.entry, schemesOf(state));
-  const hint = onSale(state.books).program.cards === CARDS_REQUIRED ? words.ration.howToScan : words.howToBegin;
-  if (!fault || fault === "unended") return { headline: words.next, details: [fault ? words.ration.howToEnd : hint] };
-  if (fault === "card") return { colour: "bad", headline: words.ration.notACard };
-  if (fault === "check-digit") return { colour: "bad", headline: words.readAgain };
-  if (fault === "hangul") return { headline: words.latinLetters };
-  return { colour: "bad", headline: fault === "wrong" ? words.refusals.INVALID_CITIZEN_ID : words.incomplete };
+  const isCardOnly = onSale(state.books).program.cards === CARDS_REQUIRED;
+  if (!fault || fault === "unended") {
+    const hint = isCardOnly ? words.ration.howToScan : words.howToBegin;
+    const main = isCardOnly && html`<${CameraButton} look="main begin" />`;
+    return { colour: "free", headline: words.next, details: [fault ? words.ration.howToEnd : hint], main };
+  }
+  if (fault === "script") return { headline: words.latinLetters };
+  const headlines = { card: words.ration.notACard, "check-digit": words.readAgain, wrong: words.refusals.INVALID_CITIZEN_ID };
+  return { colour: "bad", headline: wordFor(headlines, fault) ?? words.incomplete, main: leave(words.next) };
 }
 
 /**
@@ -133,10 +218,10 @@ function offered(state, { answer, reading, unsure }, offer) {
       ...details,
       offer.toldAtMs && words.recalled(day(offer.toldAtMs)),
       unsure ? words.mayBeRecorded : isPaper && !ruleNow(state) && words.ruleUnknown,
-      state.entry.isEnded && words.notSoldYet(key),
+      state.entry.isEnded && html`<span class="keys">${words.notSoldYet(key)}</span>`,
     ],
-    rest: html`${!unsure && !offer.isDoubtful && boxes(offer)}
-      <button class="sell confirms" onClick=${() => dispatch(sell, { overrules: offer.isDoubtful })}>
+    rest: !unsure && !offer.isDoubtful && boxes(offer),
+    main: html`<button class="main sell confirms" key="sell" onClick=${() => dispatch(sell, { overrules: offer.isDoubtful })}>
         ${(offer.isDoubtful ? words.sellAnyway : label)(offer.quantity)}${!state.isInTask && html`<kbd>${key}</kbd>`}</button>`,
   };
 }

@@ -1,36 +1,65 @@
-// What the clerk can choose for a basket: the quantity, further products, and an exception.
+// The quantities of a visit: a field for each product, the number pad, and an exception.
 
-import { amountTyped, furtherLine, lineAdded, lineRemoved } from "./basket.js";
+import { amountTyped, ERASE, padPressed, rowChosen } from "./basket.js";
 import { onSale } from "./books.js";
 import { chosen } from "./counter.js";
-import { html, named, quantities, unitName } from "./format.js";
-import { focusId } from "./keyboard.js";
-import { LINE_KEY } from "./machine.js";
+import { decimalMark, html, measured, named, productName, unitName } from "./format.js";
+import { focusCounter } from "./keyboard.js";
+import { rowsOf } from "./ration.js";
 import { dispatch, till } from "./store.js";
 import { words } from "./words.js";
 
+/** @import { Product } from "./types.js" */
+
 /** @typedef {{ target: HTMLInputElement }} Edit */
 
-export function Amount() {
-  const { books, choices } = till.value;
-  const { product } = onSale(books);
-  /** @param {Edit} event */
-  const type = ({ target }) => dispatch(amountTyped, target.value);
-  return html`<label class="amount">
-    <input id="amount" aria-label=${`${words.quantity} ${unitName(product.unit)}`} placeholder=${words.quantity}
-      inputmode=${product.decimals ? "decimal" : "numeric"} autocomplete="off" value=${choices.amount} onInput=${type} />
-    ${unitName(product.unit)}</label>`;
+/** The field that has last become active. It takes the focus once, so that the clerk can move that elsewhere. */
+let focused = /** @type {HTMLInputElement | null} */ (null);
+
+/** @param {HTMLInputElement | null} field */
+function focusOnce(field) {
+  if (!field || field === focused) return;
+  focused = field;
+  queueMicrotask(() => {
+    if (document.activeElement === field || (till.value.isInTask && !field.form)) return;
+    field.focus();
+    field.select();
+  });
 }
 
-export function Lines() {
+/**
+ * A product with its field. The till has a number pad of its own, so a phone keeps its keyboard closed.
+ * @param {{ product: Product, label: string, hint?: string, text: string, isActive: boolean, choose: () => void,
+ *   write: (text: string) => void }} props
+ */
+export const Quantity = ({ product, label, hint, text, isActive, choose, write }) =>
+  html`<label class="product ${isActive ? "active" : ""}"><span><b>${label}</b>${hint && html` <small>${hint}</small>`}</span>
+    <input id=${isActive ? "amount" : undefined} class=${isActive ? "active" : ""} data-field="quantity" inputmode="none"
+      autocomplete="off" value=${text} ref=${(/** @type {any} */ field) => isActive && focusOnce(field)}
+      onFocus=${() => isActive || choose()} onInput=${(/** @type {Edit} */ { target }) => write(target.value)} />
+    <i>${unitName(product.unit)}</i></label>`;
+
+export function Products() {
   const state = till.value;
-  const lines = state.choices.basket.map((line) => {
-    const text = quantities([line], true);
-    return html`<button class="line" aria-label=${words.ration.removeLine(text)}
-      onClick=${() => dispatch(lineRemoved, line.product)}>${text} ✕</button>`;
+  const rows = rowsOf(state);
+  const fields = rows.map(({ product, left, isActive }) => {
+    const hint = left === null ? undefined : words.visit.left(measured(left, product));
+    return html`<${Quantity} key=${product.id} product=${product} label=${productName(product)} hint=${hint}
+      text=${state.choices.amounts[product.id] ?? ""} isActive=${isActive} choose=${() => dispatch(rowChosen, product.id)}
+      write=${(/** @type {string} */ text) => dispatch(amountTyped, { product: product.id, text })} />`;
   });
-  const add = html`<button class="add" onClick=${() => dispatch(lineAdded)}>${words.ration.addLine}<kbd>${LINE_KEY}</kbd></button>`;
-  return [...lines, furtherLine(state) && add];
+  return html`<div class="products" key=${state.customer?.id.number}>${fields}</div>
+    <${Pad} hasDecimals=${rows.some(({ product, isActive }) => isActive && product.decimals)} />`;
+}
+
+/** @param {{ hasDecimals: boolean }} props */
+export function Pad({ hasDecimals }) {
+  const keys = ["1", "2", "3", ERASE, "4", "5", "6", decimalMark, "7", "8", "9", "0"].map(
+    (key) => html`<button type="button" tabindex="-1" disabled=${key === decimalMark && !hasDecimals}
+      aria-label=${key === ERASE ? words.visit.erase : undefined} onClick=${() => dispatch(padPressed, { key, isSelected: focused?.selectionStart !== focused?.selectionEnd })}>
+      ${key === ERASE ? html`<svg viewBox="0 0 24 24" aria-hidden="true"><path d="M9 5h12v14H9l-6-7zm3 4l6 6m0-6l-6 6" /></svg>` : key}</button>`,
+  );
+  return html`<div class="pad" role="group" aria-label=${words.visit.pad}>${keys}</div>`;
 }
 
 export function Exception() {
@@ -40,11 +69,10 @@ export function Exception() {
   /** @param {Edit} event */
   const choose = ({ target }) => {
     dispatch(chosen, { exception: target.value });
-    focusId();
+    focusCounter();
   };
-  return html`<label class="exception">${words.ration.exception}
-    <select value=${choices.exception} onChange=${choose}>
-      <option value="">${words.ration.noException}</option>
+  return html`<label class="exception"><select aria-label=${words.ration.exception} value=${choices.exception} onChange=${choose}>
+      <option value="">${words.ration.exception}: ${words.ration.noException}</option>
       ${exceptions.map(({ ground }) => html`<option value=${ground}>${named("grounds", ground) ?? ground}</option>`)}
     </select></label>`;
 }

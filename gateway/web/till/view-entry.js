@@ -7,11 +7,10 @@ import * as counter from "./counter.js";
 import { shown } from "./entry.js";
 import { goodsName, html, named, wordFor } from "./format.js";
 import { hasLetters, hidden, needsEnd, whole } from "./id.js";
-import { focusId } from "./keyboard.js";
+import { focusCounter } from "./keyboard.js";
 import { pressed, TICKET_KEY } from "./machine.js";
 import { grounds, quantities } from "./offer.js";
 import { dispatch, till } from "./store.js";
-import { Amount, Exception, Lines } from "./view-basket.js";
 import { words } from "./words.js";
 
 /** @import { Entry as Field } from "./types.js" */
@@ -37,11 +36,14 @@ export function Entry() {
     // The number pad of a phone may have no Enter.
     const end =
       canBeEnded && html`<button class="end" onClick=${() => dispatch(pressed, "Enter")}>${words.ration.check}</button>`;
+    const { program } = onSale(state.books);
+    // A visit lists the products of its program itself.
+    const isBusy = customer || counter.isScreen(state.task);
+    const hasGoods = catalogue(state.books).length > (isBusy ? program.products.length : 1);
     return html`<div class="entry">
-      <div class="row"><${IdField} />${end}${Boolean(onSale(state.books).program.cards) && html`<${CameraButton} />`}</div>
+      <${IdField} />${end}${Boolean(program.cards) && html`<${CameraButton} look="scan" />`}
       <${Viewfinder} />
-      <div class="row"><${Goods} /><${Amount} /></div>
-      <div class="choices"><${Lines} /><${Exception} /><${Buyer} /><${Ticket} /></div>${warning}
+      <div class="choices">${hasGoods && html`<${Goods} />`}<${Buyer} /><${Ticket} /></div>${warning}
     </div>`;
   }
   return html`<div class="entry">
@@ -63,12 +65,14 @@ function IdField() {
   // The queue can see the screen. A doubtful number stays readable.
   const isHidden = reading?.checkDigitFits && !state.entry.isRevealed;
   const isCardOnly = cards === CARDS_REQUIRED;
+  // A phone's keyboard would cover the visit or its receipt. A tap on the field brings it back.
+  const isCovered = counter.hasBasket(state) && !state.entry.isRevealed && Boolean(state.customer || state.sold || state.task);
   const names = idSchemes.map((scheme) => named("idSchemes", scheme) ?? words.id);
   const label = [...new Set([...(isCardOnly ? [] : names), ...(cards ? [words.ration.card] : [])])].join(" / ");
   /** @param {KeyboardEvent} event */
   const onKeyDown = ({ key }) => ["ArrowLeft", "Home"].includes(key) && reveal();
   return html`<div class="number"><label for="id">${label}</label>
-    <input id="id" inputmode=${isCardOnly ? "none" : keyboard()} autocomplete="off" spellcheck=${false}
+    <input id="id" data-field="id" inputmode=${isCardOnly || isCovered ? "none" : keyboard()} autocomplete="off" spellcheck=${false}
       ref=${(/** @type {any} */ field) => write(field)}
       onInput=${onInput} oncompositionend=${onInput} onKeyDown=${onKeyDown} onPointerDown=${reveal} />
     ${isHidden && html`<span aria-hidden="true">${hidden(reading.card ? value.slice(-6) : value)}</span>`}</div>`;
@@ -85,6 +89,8 @@ function onInput(event) {
   const { target } = event;
   const caret = target.selectionEnd ?? target.value.length;
   isComposing = event.isComposing === true;
+  // An input method writes the keys of a scan although the page has refused them.
+  if (till.value.reader.isTaken && !event.inputType?.match(/^(delete|insertText|insertFrom)/)) return rewrite(target);
   dispatch(counter.typed, { value: target.value, caret });
   write(target);
   // A hyphen cannot be deleted, so Delete passes it.
@@ -92,11 +98,18 @@ function onInput(event) {
   if (isAtHyphen) target.setSelectionRange(caret + 1, caret + 1);
 }
 
+/** @param {HTMLInputElement} field */
+function rewrite(field) {
+  written = null;
+  write(field);
+}
+
 /** @param {HTMLInputElement | null} field */
 function write(field) {
   const { entry } = till.value;
   if (!field || isComposing || (entry === written && field === element)) return;
-  if (field !== element) field.focus();
+  // The fields of a visit have gone with it.
+  if (field !== element || document.activeElement === document.body) field.focus({ preventScroll: true });
   element = field;
   written = entry;
   const { value, caret } = shown(entry, counter.schemesOf(till.value));
@@ -114,7 +127,7 @@ function Goods() {
   const choose = ({ target }) => {
     const { program, product } = all[Number(target.value)];
     dispatch(counter.goodsChosen, { program: program.id, product: product.id });
-    focusId();
+    focusCounter();
   };
   return html`<label class="goods"><span>${words.product}</span><kbd>F2</kbd>
     <select value=${all.findIndex((it) => it.product === present.product)} onChange=${choose}>
@@ -130,12 +143,12 @@ function Buyer() {
   /** @param {Edit} event */
   const choose = ({ target }) => {
     dispatch(counter.chosen, { ground: target.value });
-    focusId();
+    focusCounter();
   };
   /** @param {Edit} event */
   const type = ({ target }) => dispatch(counter.buyerTyped, target.value);
   const field = html`<label>${words.buyerId}<input class=${whole(buyer, counter.schemesOf(state)) ? "hidden" : ""}
-    inputmode=${keyboard()} autocomplete="off" value=${buyer} onInput=${type} /></label>`;
+    data-field="buyer" inputmode=${keyboard()} autocomplete="off" value=${buyer} onInput=${type} /></label>`;
   return html`<label>${words.buyer}<kbd>F3</kbd>
       <select value=${ground} onChange=${choose}>
         ${all.map((id) => html`<option value=${id}>${named("grounds", id) ?? wordFor(words.grounds, id) ?? id}</option>`)}

@@ -2,9 +2,10 @@
 
 import { fromZone, isExplained, msOf, toZone } from "./clock.js";
 import { isClockKnown } from "./connection.js";
+import { saleOnScreen } from "./counter.js";
 import { isKept } from "./enrol.js";
 import { customerName, described, html, objectionText, problemText, refusalText, timeZone, wordFor } from "./format.js";
-import { focusId } from "./keyboard.js";
+import { focusCounter } from "./keyboard.js";
 import { objectionDismissed, objectionTo } from "./late.js";
 import { dismissed, noted } from "./machine.js";
 import { canBeRedated, correctTime } from "./outbox.js";
@@ -24,9 +25,9 @@ const note = (text, close) =>
 
 export function Notes() {
   const state = till.value;
-  const objections = state.unchecked.map(({ sale: { requestId = "" } }) => {
+  const objections = state.unchecked.map(({ requestId = "" }) => {
     // The answer itself shows that of the sale on the screen.
-    const objection = requestId !== state.sold?.requestId && objectionTo(state, requestId);
+    const objection = requestId !== saleOnScreen(state)?.requestId && objectionTo(state, requestId);
     const sale = objection && state.books.sales.find((it) => it.requestId === requestId);
     const text = sale && `${described(sale)}. ${objectionText(objection)}`;
     return text && note(text, () => dispatch(objectionDismissed, requestId));
@@ -66,12 +67,12 @@ function Misdated() {
     event.preventDefault();
     const soldAtMs = fromZone(String(new FormData(event.target).get("value")), timeZone());
     if (soldAtMs > now()) return dispatch(noted, words.inFuture);
-    focusId();
+    focusCounter();
     await correctTime(slip.sequence, soldAtMs);
     syncNow();
   };
   return html`<form class="misdated" key=${slip.sequence} onSubmit=${submit}>
     <label>${words.soldWhen(described(sale))}
-      <input name="value" type="datetime-local" required defaultValue=${toZone(msOf(slip.soldAt), timeZone())} /></label>
+      <input name="value" data-field="notice" type="datetime-local" required defaultValue=${toZone(msOf(slip.soldAt), timeZone())} /></label>
     <button class="confirms">${words.save}</button></form>`;
 }

@@ -6,7 +6,7 @@ import { customerName, day, html, named, quantities, soldName, soldQuantity, tim
 import { summed } from "./quantity.js";
 import { settleAsked } from "./settling.js";
 import { dispatch, till } from "./store.js";
-import { undoAsked } from "./tasks.js";
+import { receiptAsked, undoAsked } from "./tasks.js";
 import { words } from "./words.js";
 
 /** @import { Sale } from "./types.js" */
@@ -21,7 +21,7 @@ export function Sales() {
   const [sales, fromMs] = [listed(till.value), todayMs(till.value)];
   const counted = sales.filter((sale) => isSold(sale) && sale.soldAtMs >= fromMs);
   const rows = sales.map((sale) => {
-    const look = JSON.stringify({ ...sale, sealed: null, fromMs });
+    const look = JSON.stringify({ ...sale, sealed: null, balance: null, fromMs });
     if (drawn.get(sale.requestId)?.look !== look) drawn.set(sale.requestId, { look, row: row(sale, fromMs) });
     return drawn.get(sale.requestId)?.row;
   });
@@ -45,8 +45,17 @@ function row(sale, todayMs) {
   const remarks = [soldName(sale), exception, wordFor(words.outcomes, sale.outcome), sale.isRefused && words.undoRefused];
   const undo = html`<button onClick=${() => dispatch(undoAsked, sale)}>${words.undo}</button>`;
   const keep = html`<button class="confirms" onClick=${() => dispatch(handedOver, sale)}>${words.handedOver}</button>`;
+  const when = html`<time>${sale.soldAtMs >= todayMs ? time(sale.soldAtMs) : day(sale.soldAtMs)}</time>`;
+  const hasReceipt = isSold(sale) && !sale.isForeign && !sale.isUnsure && !isAuthorised(sale);
+  /** @param {Event} event */
+  const showReceipt = (event) => {
+    event.preventDefault();
+    dispatch(receiptAsked, sale);
+  };
+  // Enter is the scanner's, so the space opens this link.
+  const onKey = (/** @type {KeyboardEvent} */ event) => event.key === " " && showReceipt(event);
   return html`<li key=${sale.requestId} class=${sale.isForeign ? "foreign" : "own"}>
-    <time>${sale.soldAtMs >= todayMs ? time(sale.soldAtMs) : day(sale.soldAtMs)}</time>
+    ${hasReceipt ? html`<a href="/" title=${words.receipt.title} onClick=${showReceipt} onKeyDown=${onKey}>${when}</a>` : when}
     <span>${customerName(sale.name)} <b>${quantity}</b> ${sale.isPaper && html`<i>${words.paper}</i>`}
       <small>${remarks.filter(Boolean).join(" · ")}</small></span>
     ${isSettleable(sale) && settle}${isSold(sale) ? undo : sale.undoId ? words.undoing : words.undone}

@@ -1,65 +1,101 @@
-// The form for what was handed over, and the grants that still wait for it.
+// The screen for what was handed over, and the open visits that still wait for it.
 
 import { isAuthorised, linesOf, productOf } from "./books.js";
-import { customerName, html, productName, soldName, soldQuantity, time, unitName } from "./format.js";
+import { customerName, html, measured, productName, soldName, soldQuantity, time } from "./format.js";
+import { objectionTo } from "./late.js";
 import { CONFIRM_KEY, OVERRULE_KEY } from "./machine.js";
-import { lineDrafted, settleAsked, settleConfirmed } from "./settling.js";
+import { readQuantity } from "./quantity.js";
+import { lineChosen, lineDrafted, pumpChosen, settleAsked, settleConfirmed } from "./settling.js";
 import { dispatch, till } from "./store.js";
 import { taskClosed } from "./tasks.js";
+import { Pad, Quantity } from "./view-basket.js";
 import { words } from "./words.js";
 
-/** @import { Sale } from "./types.js" */
+/** @import { Sale, State, Task } from "./types.js" */
+/** @import { Screen } from "./view-answer.js" */
 
-/** @param {Sale} sale */
-const summary = (sale) =>
-  `${customerName(sale.name)} · ${sale.orLess ? words.ration.upTo(soldQuantity(sale)) : soldQuantity(sale)}`;
+/** The numbers among which the clerk can choose. */
+const PUMPS = 24;
+/** What comes out of a pump has one of these units. */
+const PUMPED = /^(l|gal)$/i;
 
-/** A phone's keyboard covers the lower half of the screen when it opens. */
-const showForm = () => document.querySelector(".settle:focus-within")?.scrollIntoView({ block: "nearest" });
-visualViewport?.addEventListener("resize", showForm);
-
-/** @param {HTMLFormElement | null} form */
-function focus(form) {
-  if (!till.value.isInTask || !form || form.contains(document.activeElement)) return;
-  form.querySelector("input")?.select();
-  form.querySelector("input")?.focus();
-  showForm();
+/**
+ * @param {State} state
+ * @param {Task} task
+ * @param {Sale} sale
+ * @returns {Screen}
+ */
+export function settlement(state, task, sale) {
+  const who = [customerName(sale.name), soldName(sale), time(sale.soldAtMs)].filter(Boolean).join(" · ");
+  const rest = form(state, task, sale);
+  if (!sale.orLess) return { headline: words.ration.giveBack, who: `${who} · ${soldQuantity(sale)}`, rest };
+  return {
+    colour: sale.isPaper ? "paper" : "good",
+    headline: words.ration.authorised(soldQuantity(sale)),
+    who: html`<span>${who}</span>${pumpChoice(state, sale)}`,
+    details: [sale.isAdopted && words.visit.elsewhere],
+    rest,
+  };
 }
 
-export function Settlement() {
-  const { task, books, isInTask, sold } = till.value;
-  if (!task?.sale || !task.texts) return null;
-  const { sale, texts, problem } = task;
+/**
+ * @param {State} state
+ * @param {Sale} sale
+ */
+function pumpChoice({ books }, sale) {
+  if (sale.isAdopted || !PUMPED.test(productOf(books, sale.product).unit ?? "")) return sale.pump && html`<b>${sale.pump}</b>`;
+  const taken = books.sales.filter((it) => isAuthorised(it) && it.requestId !== sale.requestId).map((it) => it.pump);
+  const options = Array.from({ length: Math.max(PUMPS, sale.pump ?? 0) }, (_, at) => at + 1).map(
+    (pump) => html`<option value=${pump} disabled=${taken.includes(pump)}>${pump}</option>`,
+  );
+  /** @param {{ target: HTMLSelectElement }} event */
+  const choose = ({ target }) => dispatch(pumpChosen, Number(target.value));
+  return html`<label>${words.visit.pump}<select value=${sale.pump ?? ""} onChange=${choose}>${options}</select></label>`;
+}
+
+/**
+ * @param {State} state
+ * @param {Task} task
+ * @param {Sale} sale
+ */
+function form({ books, decimalMark }, { texts = [], at: active = 0, problem }, sale) {
   const overrules = problem === "beyondGrant" || problem === "farBeyond";
-  const fields = linesOf(sale).map((line, at) => {
-    const product = productOf(books, line.product);
-    const name = `${productName(product)}${product.unit ? ` (${unitName(product.unit)})` : ""}`;
-    /** @param {{ target: HTMLInputElement }} event */
-    const type = ({ target }) => dispatch(lineDrafted, { at, text: target.value });
-    return html`<label>${(sale.orLess ? words.ration.handedOver : words.ration.kept)(name)}
-      <input autocomplete="off" inputmode=${product.decimals ? "decimal" : "numeric"} value=${texts[at]} onInput=${type} /></label>`;
-  });
-  /** @param {Event} event */
-  const submit = (event) => {
+  const products = linesOf(sale).map((line) => productOf(books, line.product));
+  const fields = products.map(
+    (product, at) => html`<${Quantity} product=${product} text=${texts[at]} isActive=${at === active}
+      label=${(sale.orLess ? words.ration.handedOver : words.ration.kept)(productName(product))}
+      choose=${() => dispatch(lineChosen, at)} write=${(/** @type {string} */ text) => dispatch(lineDrafted, { at, text })} />`,
+  );
+  /** @param {MouseEvent} event */
+  const confirm = (event) => {
     event.preventDefault();
-    dispatch(settleConfirmed, { overrules });
+    // The second tap of a double tap has not seen the warning.
+    if (event.detail <= 1 || !overrules) dispatch(settleConfirmed, { overrules });
   };
-  const key = isInTask && html`<kbd>${overrules ? OVERRULE_KEY : CONFIRM_KEY}</kbd>`;
-  return html`<form class="task settle" key=${sale.requestId} ref=${(/** @type {any} */ form) => focus(form)} onSubmit=${submit}>
-    ${sold?.requestId !== sale.requestId && html`<p><b>${summary(sale)}</b></p>`}${fields}
+  const steps = readQuantity(texts[0], products[0], decimalMark);
+  const finish = typeof steps === "number" ? words.visit.finishWith(measured(steps, products[0])) : words.ration.settle;
+  const label = overrules ? words.ration.saveAnyway : sale.orLess ? finish : words.save;
+  return html`<form class="task settle" key=${sale.requestId} onSubmit=${(/** @type {Event} */ event) => event.preventDefault()}>
+    <div class="products">${fields}</div>
     ${problem && html`<p role="alert">${words.problems[problem]}</p>`}
-    <button class="confirms">${overrules ? words.ration.saveAnyway : words.save}${key}</button>
-    <button type="button" onClick=${() => dispatch(taskClosed)}>${words.close}</button></form>`;
+    <${Pad} hasDecimals=${Boolean(products[active].decimals)} />
+    <div class="main pair">
+      <button type="button" class="later" onClick=${() => dispatch(taskClosed)}>${sale.orLess ? words.visit.later : words.close}</button>
+      <button class="confirms ${overrules ? "overrules" : ""}" onClick=${confirm}>
+        ${label}<kbd>${overrules ? OVERRULE_KEY : CONFIRM_KEY}</kbd></button></div></form>`;
 }
 
 /** One attendant can serve several pumps. */
 export function Grants() {
-  const { books, task } = till.value;
-  const open = books.sales.filter((sale) => isAuthorised(sale) && sale.requestId !== task?.sale?.requestId);
+  const state = till.value;
+  const { books, task } = state;
+  const open = books.sales.filter((sale) => isAuthorised(sale) && !(task?.texts && sale.requestId === task.sale?.requestId));
   const rows = open.toReversed().map(
-    (sale) => html`<li key=${sale.requestId}><time>${time(sale.soldAtMs)}</time>
-      <span>${summary(sale)}<small>${soldName(sale)}</small></span>
-      <button onClick=${() => dispatch(settleAsked, sale)}>${words.ration.settle}</button></li>`,
+    (sale) => html`<li key=${sale.requestId}>
+      <button class=${objectionTo(state, sale.requestId) ? "objected" : ""} onClick=${() => dispatch(settleAsked, sale)}>
+        ${sale.pump && html`<b>${sale.pump}</b>`}
+        <span>${customerName(sale.name)} <small>${time(sale.soldAtMs)} · ${soldName(sale)} ${soldQuantity(sale)}</small></span>
+      </button></li>`,
   );
-  return rows.length > 0 && html`<section class="grants"><h2>${words.ration.open}</h2><ul>${rows}</ul></section>`;
+  return rows.length > 0 && html`<ul class="grants" aria-label=${words.ration.open}>${rows}</ul>`;
 }

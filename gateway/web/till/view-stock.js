@@ -1,9 +1,10 @@
 // The stock, and the forms beside the counter.
 
 import { hasOpenGrant, notice, onSale, shelf, takesLines } from "./books.js";
+import { isScreen } from "./counter.js";
 import { decimalMark, described, html, measured, productName, unitName, wordFor } from "./format.js";
 import { CONFIRM_KEY, pressed, TASK_KEYS } from "./machine.js";
-import { textOf } from "./quantity.js";
+import { readQuantity, textOf } from "./quantity.js";
 import { dispatch, till } from "./store.js";
 import { drafted, needsId, taskClosed, taskConfirmed } from "./tasks.js";
 import { words } from "./words.js";
@@ -32,8 +33,9 @@ export function Tasks() {
     [words.tickets, TASK_KEYS.tickets],
     [shelf(books, onSale(books).product.id).isStopped ? words.resume : words.stop, "F8"],
     [words.notice, TASK_KEYS.notice],
+    [words.closing.title, TASK_KEYS.closing],
   ].map(([label, key]) => html`<button onClick=${() => dispatch(pressed, key)}>${label}<kbd>${key}</kbd></button>`);
-  return html`<div class="tasks">${buttons}</div>${task && task.kind !== "settle" && form(till.value, task)}`;
+  return html`<div class="tasks">${buttons}</div>${task && !isScreen(task) && form(till.value, task)}`;
 }
 
 /**
@@ -58,16 +60,31 @@ function form(state, task) {
   const digits = onSale(state.books).product.decimals ? "decimal" : "numeric";
   const field = html`<label>${sale ? words.whoseSale : labelOf(state, task)}
     <input name="value" autocomplete="off" inputmode=${sale || kind === "notice" ? "text" : digits}
-      value=${text} onInput=${type} /></label>`;
+      data-field=${kind === "undo" || kind === "notice" ? kind : "stock"} value=${text} onInput=${type} /></label>`;
   return html`<form class="task" key=${sale?.requestId ?? kind} tabindex="-1" ref=${focus} onSubmit=${submit}>
     ${sale && html`<p><b>${words.undoWhom(described(sale))}</b></p>`}
     ${(!sale || needsId(state, sale)) && field}
     ${kind === "goodsIn" && html`<p><small>${words.howToCorrect}</small></p>`}
     ${kind === "count" && !state.isOnline && html`<p class="warning">${words.countOffline}</p>`}
+    ${kind === "count" && difference(state, text)}
     ${isEarly && !problem && html`<p class="warning">${words.problems.openGrant}</p>`}
     ${problem && html`<p role="alert">${wordFor(words.problems, problem) ?? words.refusals.INVALID_FIELD}</p>`}
     <button class="confirms">${sale ? words.undoIt : words.save}${state.isInTask && html`<kbd>${CONFIRM_KEY}</kbd>`}</button>
     <button type="button" onClick=${() => dispatch(taskClosed)}>${words.close}</button></form>`;
+}
+
+/**
+ * How far a count is from the stock, before it is saved.
+ * @param {State} state
+ * @param {string} text
+ */
+function difference({ books }, text) {
+  const { product } = onSale(books);
+  const counted = readQuantity(text, product, decimalMark);
+  const steps = typeof counted === "number" ? counted - shelf(books, product.id).onHand : 0;
+  return (
+    steps !== 0 && html`<p class="warning">${words.countDiffers(`\u200e${steps > 0 ? "+" : ""}${measured(steps, product)}`)}</p>`
+  );
 }
 
 /**

@@ -5,12 +5,13 @@ import { Enrol } from "./enrol.js";
 import { handInFile, saveFile } from "./files.js";
 import { described, html } from "./format.js";
 import { CONFIRM_KEY } from "./machine.js";
+import { isMuted, toggleSound } from "./sound.js";
 import { till } from "./store.js";
 import { Answer } from "./view-answer.js";
 import { Entry } from "./view-entry.js";
 import { Notes, Problems } from "./view-problems.js";
 import { Sales } from "./view-sales.js";
-import { Grants, Settlement } from "./view-settle.js";
+import { Grants } from "./view-settle.js";
 import { Stock, Tasks } from "./view-stock.js";
 import { explain, language, offered, switchLanguage, words } from "./words.js";
 
@@ -24,7 +25,7 @@ export function App({ enrolled }) {
     return html`<main class="enrol"><p>${isOnline && refused === null ? words.checking : explain(refused)}</p></main>`;
   return html`<${Header} />
     <main class=${takesLines(onSale(books).program) ? "with-basket" : undefined}>
-      <${Notes} /><${Entry} /><${Answer} /><${Settlement} /><${Grants} />
+      <${Notes} /><${Entry} /><${Grants} /><${Answer} />
       ${books.isRevoked && html`<section class="enrol again"><${Enrol} enrolled=${enrolled} /></section>`}</main>
     <aside><${Stock} /><${Tasks} /><${Problems} /><${Sales} /></aside>
     <${Footer} />`;
@@ -52,7 +53,7 @@ function Header() {
 
 function Footer() {
   const { slips, sales } = till.value.books;
-  const last = lastSale(till.value);
+  const [last, { program }] = [lastSale(till.value), onSale(till.value.books)];
   const canSave = slips.length > 0 || sales.some((sale) => sale.undoId || sale.settleId);
   /** @param {{ target: HTMLInputElement }} event */
   const handIn = ({ target }) => {
@@ -62,7 +63,9 @@ function Footer() {
   return html`<footer>
     <span><kbd>${CONFIRM_KEY}</kbd> ${words.confirm}</span><span><kbd>Esc</kbd> ${words.next}</span>
     <span><kbd>+</kbd> <kbd>−</kbd> ${words.quantity}</span>
+    ${takesLines(program) && program.products.length > 1 && html`<span><kbd>↓</kbd> ${words.ration.addLine}</span>`}
     ${last && html`<span><kbd>F4</kbd> ${words.undo}: ${described(last)}</span>`}
+    <p class="sound"><button onClick=${toggleSound}>${isMuted.value ? words.soundOn : words.soundOff}</button></p>
     <div class="files">
       ${canSave && html`<button onClick=${saveFile}>${words.saveSlips}</button>`}
       <label>${words.handInFile}<input type="file" accept=".json" onChange=${handIn} /></label>

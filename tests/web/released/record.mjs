@@ -62,7 +62,7 @@ async function recordStorage() {
 
   await choose(page, "Petrol");
   await authorise(page, plates.granted, "good");
-  await page.locator(".settle [type=button]").click();
+  await page.keyboard.press("Escape");
   line.isUp = false;
   await authorise(page, plates.onSlip, "paper");
   await handOver(page, "3.25");

@@ -1,0 +1,104 @@
+// What a receipt says of the ration: what is left after a sale, and when there is more. Pure.
+
+import { linesOf, lookUp, onSale, takesLines } from "./books.js";
+import { msOf } from "./clock.js";
+import { isSameLimit } from "./memory.js";
+import { offerOf } from "./offer.js";
+import { scaled, textOf } from "./quantity.js";
+import { AMOUNT_DECIMALS, basketOf, counted, less } from "./ration.js";
+
+/** @import { Balance, Books, Limit, Line, Sale, State, Timestamp, Verdict } from "./types.js" */
+
+/** The longest day, when the clocks are put back. */
+const DAY_MS_MAX = 25 * 3600_000;
+
+/** @param {bigint} amount */
+const exact = (amount) => textOf(amount, AMOUNT_DECIMALS);
+
+/**
+ * When a limit's window no longer has today's sales. Undefined: the till cannot tell.
+ * @param {State} state
+ * @param {string} program
+ * @param {{ limit?: Limit, windowEnd?: Timestamp }} share
+ */
+function renewsMs({ books, nowMs }, program, { limit, windowEnd }) {
+  // The ledger says of a rolling window that it ends tonight.
+  if (windowEnd && msOf(windowEnd) - nowMs > DAY_MS_MAX) return msOf(windowEnd);
+  const later = books.rules[program]?.find((period) => {
+    const { windowStart } = (period.limits?.length ? period.limits.find((it) => isSameLimit(it.limit, limit)) : period) ?? {};
+    return windowStart && msOf(windowStart) > nowMs;
+  });
+  return later && msOf(later.start);
+}
+
+/**
+ * The balance of the customer at the counter, as far as the till knows it. Undefined: it knows no rule.
+ * @param {State} state
+ * @returns {Balance | undefined}
+ */
+export function balanceBefore(state) {
+  const { program } = onSale(state.books);
+  const isUnchecked = state.customer?.answer.kind !== "yes";
+  if (!takesLines(program)) {
+    const shares = [{ before: String(offerOf(state)?.remaining ?? 0), renewsMs: renewsMs(state, program.id, {}) }];
+    return state.books.rules[program.id] || !isUnchecked ? { shares, isUnchecked } : undefined;
+  }
+  const basket = basketOf(state);
+  if (!basket || basket.isGuessed) return undefined;
+  const shares = basket.shares.map(({ limit, allowed, left }) => ({
+    limit,
+    allowed: exact(allowed),
+    before: exact(left),
+    renewsMs: renewsMs(state, program.id, { limit }),
+  }));
+  return { shares, isUnchecked };
+}
+
+/**
+ * What some lines of a sale count towards a limit. In the older form, a sale has whole units and a ration has no `limit`.
+ * @param {Books} books
+ * @param {Sale} sale
+ * @param {Line[]} lines
+ * @param {Limit | undefined} limit
+ */
+function used(books, sale, lines, limit) {
+  const program = sale.lines && lookUp(books, sale)?.program;
+  return program ? counted(program, lines, limit) : scaled(lines[0].quantity, AMOUNT_DECIMALS);
+}
+
+/**
+ * The balance by a verdict that has counted the sale.
+ * @param {State} state
+ * @param {Sale} sale
+ * @param {Verdict} verdict
+ * @returns {Balance}
+ */
+export function balanceAfter(state, sale, { standings = [], remaining, windowEnd, nextEligibleTime }) {
+  /** @type {{ limit?: Limit, allowed?: string, remaining: string, windowEnd?: Timestamp }[]} */
+  const all = sale.lines ? standings : [{ remaining: String(remaining), windowEnd }];
+  const shares = all.map((share) => ({
+    limit: share.limit,
+    allowed: share.allowed,
+    before: exact(scaled(share.remaining, AMOUNT_DECIMALS) + used(state.books, sale, linesOf(sale), share.limit)),
+    renewsMs: renewsMs(state, sale.program, share),
+  }));
+  return { shares, nextMs: nextEligibleTime && msOf(nextEligibleTime) };
+}
+
+/**
+ * What is left after a sale with its present quantities, and when the next one is possible if that is not now.
+ * @param {Books} books
+ * @param {Sale} sale
+ */
+export function afterSale(books, sale) {
+  const { shares = [], nextMs } = sale.balance ?? {};
+  const isLowered = sale.granted && used(books, sale, linesOf(sale), undefined) < used(books, sale, sale.granted, undefined);
+  return {
+    shares: shares.map(({ limit, allowed, before, renewsMs }) => {
+      const left = less(scaled(before, AMOUNT_DECIMALS), used(books, sale, linesOf(sale), limit));
+      return { limit, allowed: allowed ? scaled(allowed, AMOUNT_DECIMALS) : null, left, renewsMs };
+    }),
+    // A visit counts however little was handed over.
+    nextMs: isLowered && !shares.some(({ limit }) => limit?.sales) ? undefined : nextMs,
+  };
+}

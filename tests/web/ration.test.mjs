@@ -284,6 +284,21 @@ test("what a settlement gives back is held for tickets again", () => {
   assert.deepEqual(deltas(grant, { ...grant, lines: lines(["petrol", "7.5"]) }), ["2.5"]);
 });
 
+test("a journal of format 4 is read: its open visit, a settlement on a slip, what it remembers, and its count", async () => {
+  const { facts, sales, slips } = json(import.meta.dirname, "till-format-4.json");
+  assert.equal(facts.format, 4);
+  const known = { ...books.UNREAD, ...facts, site: books.siteFrom(facts.site), sales, slips };
+  const settled = sales.find((it) => it.isSettled);
+  assert.deepEqual([sales.filter(books.isAuthorised).map((it) => it.pump), slips[0].lines], [[1], lines(["petrol", "6.5"])]);
+  // Of 15 L, the car had bought 4 L elsewhere.
+  const answer = { reading: {}, answer: UNANSWERED, memory: facts[`memory ${settled.tag}`] };
+  const state = { ...machine.INITIAL, books: { ...known, sales: [] }, nowMs: settled.soldAtMs + 60_000 };
+  const [{ afterSale }, { closingOf }] = await Promise.all(["receipt", "closing"].map((it) => import(join(folder, `${it}.js`))));
+  const left = [ration.sharesOf(state, answer), afterSale(known, settled).shares].map((shares) => shares.map((it) => it.left));
+  assert.deepEqual(left, [[4_500_000_000_000n], [4_500_000_000_000n]]);
+  assert.equal(closingOf(state).products[0].counts[0].variance, -9_100_000);
+});
+
 test("a journal of format 3 is read, and the stock allows for all that waits in it", () => {
   const { facts, sales, slips } = json(import.meta.dirname, "till-format-3.json");
   assert.equal(facts.format, 3);

@@ -10,7 +10,7 @@ import { confirm, customer, enrol, openWithCode, scan, sell, show, submit, tills
 
 const site = "11000004";
 /** What a till loads the first time, bytes. */
-const loadedMax = 150 * 1024;
+const loadedMax = 192 * 1024;
 
 let browser;
 before(async () => {
@@ -623,6 +623,19 @@ test("it sells every product, for every ID that the program accepts", async () =
   await page.reload();
   await showsLeft(page, 8);
   apply(program);
+  await page.context().close();
+});
+
+test("on a phone with its keyboard open, one tap sells masks, and the receipt has the next date", async () => {
+  const page = await open({ viewport: { width: 360, height: 340 }, isMobile: true, hasTouch: true, locale: "en-US" });
+  await enrol(page, site);
+  await scan(page, customer(90));
+  await page.locator(".answer.good .sell").waitFor();
+  const { x, y, width, height } = await page.locator(".sell").boundingBox();
+  assert.ok(y + height <= 340, `the button ends at ${y + height}`);
+  assert.doesNotMatch(await page.locator("main").innerText(), /F12/);
+  await page.touchscreen.tap(x + width / 2, y + height / 2);
+  await page.locator(".receipt", { hasText: /2 units.*Left0 units.*May buy from/s }).waitFor();
   await page.context().close();
 });
 

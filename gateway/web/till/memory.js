@@ -88,7 +88,7 @@ export function toldOf(told, limit, { fromMs, nowMs }) {
 
 /** @type {(one: Limit | undefined, other: Limit | undefined) => boolean} */
 export function isSameLimit(one, other) {
-  const [first, second] = [one, other].map((it) => it && JSON.stringify([it.amount, it.sales, it.classes, it.products]));
+  const [first, second] = [one, other].map((it) => it && JSON.stringify([it.amount, it.sales, it.classes, it.products, it.per]));
   return first === second;
 }
 

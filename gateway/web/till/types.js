@@ -37,7 +37,7 @@
  * @typedef {string | Definition} Scheme The name of a built-in scheme, "CARD", or a scheme that a program defines.
  * @typedef {"products" | "classes" | "siteTypes" | "grounds" | "units" | "idSchemes"} Named
  * @typedef {{ language: string, program: string } & Record<Named, Record<string, string>>} Names
- * @typedef {{ amount: string, sales: number, classes: string[], products: string[], perMember: boolean }} Limit
+ * @typedef {{ amount: string, sales: number, classes: string[], products: string[], perMember: boolean, per?: object }} Limit
  */
 
 /**

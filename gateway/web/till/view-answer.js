@@ -110,7 +110,7 @@ function screenOf(state) {
   if (!customer) return withoutCustomer(state);
   const goods = !hasBasket(state) && productName(onSale(books).product);
   const exception = hasBasket(state) && !isDecided(state) && html`<${Exception} />`;
-  const who = html`<span>${[nameOf(state, customer), goods].filter(Boolean).join(" · ")}</span>${exception}`;
+  const who = html`<span>${nameOf(state, customer)}${goods && ` · ${goods}`}</span>${exception}`;
   return { ...visitScreen(state, customer), who };
 }
 
@@ -146,8 +146,8 @@ function nameOf({ books }, customer) {
   const [{ name }, { holderClass, members = 0 }] = [customer.reading, holderOf(customer) ?? { holderClass: "" }];
   const hasClass = holderClass && onSale(books).program.classes?.length;
   const person = customerName("ending" in name ? { ending: name.ending } : name);
-  const who = hasClass ? `${className(holderClass)} ${person}` : person;
-  return members > 1 ? `${who} · ${words.ration.members(members)}` : who;
+  const household = members > 1 && ` · ${words.ration.members(members)}`;
+  return html`${hasClass ? `${className(holderClass)} ` : ""}<span class="unbroken">${person}</span>${household}`;
 }
 
 /**

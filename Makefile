@@ -132,6 +132,12 @@ test-proxies: $(if $(PROGRAM),,build) ## run deploy/proxies with Debian's HAProx
 		&& QUORATE=$(abspath $(or $(PROGRAM),$(QUORATE))) HAPROXY=$$haproxy NGINX=$$nginx OPENSSL=$$openssl QUORATE_WEB=$$web \
 		exec node --test-reporter=spec tests/deploy/proxies.test.mjs
 
+.PHONY: test-browsers
+test-browsers: $(if $(PROGRAM),,build) ## run the till's main path in Debian's Firefox and WebKit, which must be installed; slow
+	@gecko=$$(.ci/need geckodriver) && firefox=$$(.ci/need firefox) && webkit=$$(.ci/need webkit) && web=$$(.ci/need browser) \
+		&& QUORATE=$(abspath $(or $(PROGRAM),$(QUORATE))) GECKODRIVER=$$gecko FIREFOX=$$firefox WEBKIT_DRIVER=$$webkit \
+		exec xvfb-run --auto-servernum node --test-reporter=spec $$web/engines.mjs
+
 .PHONY: planted-breaks record-release
 planted-breaks: deps ## show that each gate of the releases fails on deliberate breaks
 	@tests/released/gates/plant.sh

@@ -232,7 +232,10 @@ test("a saved file has settlements, also with nothing handed over, and undoings"
 
   await reconnect(page);
   await page.locator(".state.good").waitFor();
-  assert.deepEqual([...[lorry, empty, undone].map(counted), await page.locator(".note").count()], ["50 petrol", "0 petrol", "", 0]);
+  assert.deepEqual(
+    [...[lorry, empty, undone].map(counted), await page.locator(".note").count()],
+    ["50 petrol", "0 petrol", "", 0],
+  );
 });
 
 test("what the ledger refuses stays on the screen after a reload, with its reference", async () => {

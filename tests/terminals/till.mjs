@@ -1,0 +1,240 @@
+// The browser till as an adapter for the scenarios; see README.md. It plays the clerk with keys and buttons, in a real Chromium.
+// The argument is the folder that `.ci/need browser` prints.
+
+import { spawn } from "node:child_process";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+import { pathToFileURL } from "node:url";
+
+const web = process.argv[2];
+const { chromium } = createRequire(join(web, "browser.mjs"))("playwright-core");
+const { lightest, quietFlags, until } = await import(pathToFileURL(join(web, "browser.mjs")).href);
+
+let child, page, clockAheadMs;
+
+/** Starts a browser in this process group, so that a power cut kills it, too. */
+async function startBrowser(profile) {
+  const portFile = join(profile, "DevToolsActivePort");
+  mkdirSync(profile, { recursive: true });
+  rmSync(portFile, { force: true });
+  const root = process.getuid?.() === 0 ? ["--no-sandbox"] : [];
+  const options = ["--headless", "--disable-gpu", "--accept-lang=en-US", "--window-size=1280,800", "--remote-debugging-port=0"];
+  child = spawn(lightest(), [...options, ...root, ...quietFlags, `--user-data-dir=${profile}`], { stdio: "ignore" });
+  let browser;
+  const connect = async () => {
+    const [port] = readFileSync(portFile, "utf8").split("\n");
+    browser = await chromium.connectOverCDP(`http://127.0.0.1:${port}`, { timeout: 10_000 });
+  };
+  await until(
+    () =>
+      connect().then(
+        () => true,
+        () => false,
+      ),
+    "the browser has not started",
+  );
+  page = await browser.contexts()[0].newPage();
+  page.setDefaultTimeout(60_000);
+  page.on("pageerror", (error) => console.error(error));
+  page.on("dialog", (dialog) => dialog.accept());
+}
+
+/** Runs in the page. */
+function setClock(aheadMs) {
+  globalThis.realNow ??= Date.now;
+  Date.now = () => globalThis.realNow() + aheadMs;
+}
+
+/** Calls a function in the page with the till's state, its modules by their names, and an argument. */
+const inTill = (read, argument) =>
+  page.evaluate(`(async () => {
+    const names = ["store", "books", "sync", "files", "format", "counter"];
+    const modules = Object.fromEntries(await Promise.all(names.map(async (name) => [name, await import(\`/\${name}.js\`)])));
+    return (${read})(modules.store.till.value, modules, ${JSON.stringify(argument)});
+  })()`);
+
+const waitUntil = (read, argument) => until(() => inTill(read, argument), `never: ${read}`, 50);
+const press = (key) => page.keyboard.press(key);
+const screen = () => page.locator(".answer").innerText();
+
+/** Leaves whatever is on the screen. */
+async function clear() {
+  while (await inTill(({ task, entry, sold }) => Boolean(task || entry.text || sold))) await press("Escape");
+}
+
+/** The till gives a call up after this time. */
+const CALL_MS = 15_000;
+const TRIES = 3;
+
+/** The driver's timeout is short during a fault. */
+const isInFault = (timeoutMs) => timeoutMs < CALL_MS / 3;
+
+/**
+ * Waits for the end of a call. The till offers a slip after 4 s, and at once if it was offline, but the clerk waits as long as the
+ * driver says. Returns whether there is an answer.
+ */
+async function lastWord(timeoutMs) {
+  const kind = () => inTill(({ customer, task }) => (task ? "" : customer?.answer.kind));
+  for (const deadline = performance.now() + Math.min(timeoutMs, CALL_MS); ; await sleep(50)) {
+    const now = await kind();
+    const isWaiting = now === "unanswered" ? performance.now() < deadline : ["checking", "asking", "selling"].includes(now);
+    if (!isWaiting) return now !== "unanswered";
+  }
+}
+
+/** Enters an ID, and waits for the till's last word. On a busy machine a login can time out, so the clerk tries again. */
+async function present(customer, timeoutMs) {
+  for (let tries = 0; tries < TRIES; tries += 1) {
+    await clear();
+    await page.locator("#id").focus();
+    await page.keyboard.insertText(customer);
+    if ((await lastWord(timeoutMs)) || isInFault(timeoutMs)) return;
+  }
+}
+
+async function enterHandedOver(quantity, timeoutMs) {
+  const sale = await inTill(({ task }) => task.sale.requestId);
+  await page.locator(".settle input").fill(quantity);
+  await press("F12");
+  if (await page.locator(".settle .overrules").isVisible()) await press("Shift+F12");
+  if (await page.locator(".settle").isVisible()) return { refused: await screen() };
+  await waitUntil(
+    ({ books }, { books: { isAuthorised } }, id) =>
+      books.sales.some((it) => it.requestId === id && (it.problem || !isAuthorised(it))),
+    sale,
+  );
+  if (!isInFault(timeoutMs)) await sendNow();
+  return {};
+}
+
+/** Clicks a button in the row of a sale. Returns whether there is one. */
+async function clickInRow(sale, name) {
+  await clear();
+  const at = await inTill((state, { books }, id) => books.listed(state).findIndex((it) => it.requestId === id), sale);
+  const button = page.locator("aside li").nth(at).getByRole("button", { name, exact: true });
+  if (at < 0 || (await button.count()) === 0) return false;
+  await button.click();
+  return true;
+}
+
+/** The till does this by itself within a minute. */
+const sendNow = () => inTill((_, { sync }) => sync.roundNow());
+
+const commands = {
+  async open({ directory, page: address, code, program, product }) {
+    await startBrowser(join(directory, "profile"));
+    await page.addInitScript(setClock, clockAheadMs);
+    await page.addInitScript(() => localStorage.setItem("language", "en"));
+    await page.goto(code ? `${address}/#${code}` : address);
+    if (code) await page.locator(".enrol form button").click();
+    await page.locator("#id").waitFor();
+    if (!code) return {};
+    await page.evaluate(() => navigator.serviceWorker.ready.then(() => true));
+    await waitUntil(({ books }, _, id) => books.rules[id], program);
+    const isChosen = ({ books }, { books: { onSale } }, id) => onSale(books).product.id === id;
+    while (!(await inTill(isChosen, product))) await press("F2");
+    return {};
+  },
+
+  async order({ customer, quantity, or_less: orLess, timeout_ms: timeoutMs }) {
+    await present(customer, timeoutMs);
+    if (await page.locator(".settle").isVisible()) {
+      await press("Escape");
+      await lastWord(timeoutMs);
+    }
+    if (await page.locator(".quantity").isVisible()) {
+      const shown = async () => Number(await page.locator(".quantity output").innerText());
+      for (let more = (await shown()) - Number(quantity); more > 0; more -= 1) await press("-");
+      if ((await shown()) < Number(quantity)) return { refused: await screen() };
+    } else if (!orLess && (await page.locator("#amount").isVisible())) {
+      await page.locator("#amount").fill(quantity);
+    }
+    // After a lost answer, the till asks once more.
+    while (!(await inTill(({ sold }) => sold !== null))) {
+      if (!(await page.locator(".answer:not(.doubt) .sell").isVisible())) return { refused: await screen() };
+      await press("F12");
+      await lastWord(timeoutMs);
+    }
+    return inTill(({ sold }, { books }) => ({
+      sale: sold.requestId,
+      granted: books.linesOf(sold)[0].quantity,
+      on_paper: sold.isPaper,
+    }));
+  },
+
+  async settle({ sale, quantity, timeout_ms: timeoutMs }) {
+    // The till asks this of a sale without an answer that the ledger does not list.
+    if (await clickInRow(sale, "They were")) await waitUntil(({ beingSent }) => beingSent.length === 0);
+    return (await clickInRow(sale, "Finish")) ? enterHandedOver(quantity, timeoutMs) : { refused: "the sale is not open" };
+  },
+
+  async finish({ customer, quantity, timeout_ms: timeoutMs }) {
+    await present(customer, timeoutMs);
+    if (!(await page.locator(".settle").isVisible())) return { refused: await screen() };
+    return enterHandedOver(quantity, timeoutMs);
+  },
+
+  async undo({ sale, timeout_ms: timeoutMs }) {
+    if (!(await clickInRow(sale, "Undo"))) return { refused: "the sale cannot be undone" };
+    await press("F12");
+    await waitUntil(
+      ({ books }, { books: { isSold } }, id) => books.sales.some((it) => it.requestId === id && (it.problem || !isSold(it))),
+      sale,
+    );
+    if (!isInFault(timeoutMs)) await sendNow();
+    return {};
+  },
+
+  async hand_in({ timeout_ms: timeoutMs }) {
+    if (isInFault(timeoutMs)) return inTill((_, { sync }) => sync.syncNow()).then(() => ({}));
+    // The first round may learn of another history, or still wait for a call that a fault has swallowed.
+    for (let round = 0; round < 2; round += 1) await sendNow();
+    return {};
+  },
+
+  async save({ file }) {
+    writeFileSync(file, await inTill((_, { files }) => files.fileText()));
+    return {};
+  },
+
+  async hand_in_file({ file }) {
+    await page
+      .locator(".files input")
+      .setInputFiles({ name: "slips.json", mimeType: "application/json", buffer: readFileSync(file) });
+    const note = await page.locator(".note p").last().innerText();
+    await page.locator(".note button").last().click();
+    return note === "All slips are handed in." ? {} : { refused: note };
+  },
+
+  look: () =>
+    inTill(({ books }, { books: { isAuthorised, isSold, isUnreported }, format }) => {
+      const isAsked = (sale) => sale.isUnsure && isSold(sale);
+      const textOf = (sale) => (sale.problem ? format.problemText(sale, sale.problem) : "Were the goods handed over?");
+      const unsent = books.sales.filter((sale) => sale.undoId || (isUnreported(sale) && !isAuthorised(sale)));
+      return {
+        open: books.sales.filter((sale) => isAuthorised(sale) || (isAsked(sale) && sale.orLess)).map((sale) => sale.requestId),
+        waiting: books.slips.length + books.resending.length + books.changes.length + unsent.length,
+        problems: books.sales
+          .filter((sale) => sale.problem || isAsked(sale))
+          .map((sale) => ({ sale: sale.requestId, text: textOf(sale) })),
+      };
+    }),
+};
+
+for await (const line of createInterface(process.stdin)) {
+  const request = JSON.parse(line);
+  try {
+    const isClockNew = request.clock_ahead_ms !== clockAheadMs;
+    clockAheadMs = request.clock_ahead_ms;
+    if (page && isClockNew)
+      await Promise.all([page.addInitScript(setClock, clockAheadMs), page.evaluate(setClock, clockAheadMs)]);
+    console.log(JSON.stringify(await commands[request.do](request)));
+  } catch (error) {
+    console.log(JSON.stringify({ error: `${error.stack}\n${await screen().catch(() => "")}` }));
+  }
+}
+child?.kill();
+process.exit();

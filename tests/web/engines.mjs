@@ -53,7 +53,8 @@ async function startBrowser(context, program, capabilities) {
   const child = spawn(program, [`--port=${port}`], { detached: true, stdio: "ignore" });
   context.after(() => process.kill(-child.pid, "SIGKILL"));
   const send = async (path, body) => {
-    const answer = await fetch(`http://127.0.0.1:${port}${path}`, body && { method: "POST", body: JSON.stringify(body) });
+    const post = body && { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(body) };
+    const answer = await fetch(`http://127.0.0.1:${port}${path}`, post);
     const { value } = await answer.json();
     if (!answer.ok) throw new Error(`${path}: ${value.error}: ${value.message}`);
     return value;

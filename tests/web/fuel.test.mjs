@@ -199,7 +199,9 @@ test("a settlement waits while its holder's record is set aside, and holds up no
   const field = (number, bytes) => Buffer.concat([Buffer.from([number * 8 + 2, bytes.length]), Buffer.from(bytes)]);
   const info = Buffer.concat([field(1, "RECORD_SET_ASIDE"), field(2, "quorate.v1")]);
   const details = field(3, Buffer.concat([field(1, "type.googleapis.com/google.rpc.ErrorInfo"), field(2, info)]));
-  const trailer = Buffer.from(`grpc-status: 7\r\ngrpc-status-details-bin: ${details.toString("base64")}\r\n`);
+  // The status has its code in the first field, too.
+  const status = Buffer.concat([Buffer.from([8, 7]), details]);
+  const trailer = Buffer.from(`grpc-status: 7\r\ngrpc-status-details-bin: ${status.toString("base64")}\r\n`);
   const body = Buffer.concat([Buffer.from([0x80, 0, 0, 0, trailer.length]), trailer]);
   // Only the first settlement has this quantity.
   await page

@@ -101,6 +101,7 @@ async function mainPath(browser, line, [online, offline]) {
   await browser.type(`3.5${F12}`);
   await browser.says(".receipt", /Petrol3.5\sL/);
   await until(() => litres(online)[0] === "3.5", "the sale was not settled");
+  await browser.says(".state.good");
 
   line.isUp = false;
   await browser.run("document.body.textContent = ''; location.reload()");

@@ -121,10 +121,13 @@ pub const LOOKUPS_PER_MINUTE_MAX: u32 = 60_000_000;
 /// A device may use up this much of its average at once: 120 people by default, a queue in front of a shop.
 pub(crate) const LOOKUP_BUDGET: Duration = Duration::from_secs(120);
 
-/// Look-ups for a paper list that wait for their lines to be recorded, 17 bytes each: a whole budget of the default size.
-pub(crate) const LIST_LOOKUPS_REMEMBERED: usize = 128;
+/// Look-ups in one budget that can still be given back, 17 bytes each: more than a whole budget of the default size.
+pub(crate) const LOOKUPS_REMEMBERED: usize = 1024;
 
-/// Budgets that a gateway keeps, 250 bytes each. Those that are full are forgotten, so only devices that have looked up
+/// How often a sale looks for a free look-up while undecided sales of its device hold them all. One takes about this long.
+pub(crate) const LOOKUP_WAIT_INTERVAL: Duration = Duration::from_millis(10);
+
+/// Budgets that a gateway keeps, 250 bytes each and their look-ups. Those that are full are forgotten, so only devices that have looked up
 /// somebody within two minutes need one.
 pub(crate) const LOOKUP_BUDGETS_MAX: usize = 65_536;
 

@@ -45,7 +45,7 @@ use crate::{
     auth::{Auth, Person, Session},
     directory::Target,
     dispatch::{Answered, Dispatcher},
-    errors,
+    errors, limits,
     lockout::{Lockout, Purpose},
     metrics::Metrics,
     parse::harmless_id,
@@ -127,7 +127,13 @@ impl Shared {
         let peppers = self.peppers(call.deadline).await?;
         let person = self.identify(id, program, peppers);
         let citizen = person.as_ref().ok().map(|person| person.citizen);
-        let now = self.env().monotonic();
+        let mut now = self.env().monotonic();
+        while self.lookups.awaits_sales(session, kind, now)
+            && now + limits::LOOKUP_WAIT_INTERVAL < call.deadline
+        {
+            self.env().sleep(limits::LOOKUP_WAIT_INTERVAL).await;
+            now = self.env().monotonic();
+        }
         let taken = self.lookups.take(session, kind, citizen, now);
         taken.map_err(|refused| {
             self.metrics.lookups_refused.inc();

@@ -2,8 +2,8 @@
 //!
 //! Every answer about a person says what they bought. A shop looks up few people whom it does not serve, so a device that
 //! goes on doing so is reading records. Each look-up takes a second or so from the device's budget (see
-//! [`limits::LOOKUPS_PER_MINUTE_DEFAULT`]), which holds two minutes and refills with time. A sale to the person gives it
-//! back. Sales that are denied or undone are look-ups too, but have a budget of their own: a screen that asks too often must
+//! [`limits::LOOKUPS_PER_MINUTE_DEFAULT`]), which holds two minutes and refills with time. A sale to the person gives back
+//! all that is still owed for them, whoever was looked up in between. Sales that are denied or undone are look-ups too, but have a budget of their own: a screen that asks too often must
 //! not stop sales.
 //!
 //! So have the look-ups for a paper list, which must not stop checks. Those are made some dozens at a time, and each is given back
@@ -32,16 +32,6 @@ pub(crate) enum LookupKind {
     PaperList,
 }
 
-impl LookupKind {
-    /// How many of the last look-ups can be given back.
-    const fn remembered(self) -> usize {
-        match self {
-            Self::Read | Self::Sale => 1,
-            Self::PaperList => limits::LIST_LOOKUPS_REMEMBERED,
-        }
-    }
-}
-
 /// Each device's budget of look-ups without a sale.
 pub(crate) struct Lookups {
     /// What one look-up takes from a budget.
@@ -55,12 +45,39 @@ type Key = (SiteCode, DeviceId, LookupKind);
 struct Budget {
     /// When it is full again, by the monotonic clock.
     full_at: Duration,
-    /// The people who were looked up last, the newest at the back. `None`: the ID was not valid.
+    /// The look-ups that time has not paid for yet, the newest at the back. `None`: the ID was not valid.
     people: VecDeque<Option<CitizenKey>>,
+    /// Sales that have taken a look-up and are not decided yet.
+    undecided: usize,
     /// When a refusal was logged, by the monotonic clock.
     logged_at: Option<Duration>,
     /// Refusals since then.
     refused: u64,
+}
+
+impl Budget {
+    /// Forgets the look-ups that time has paid for. Giving one of them back would pay for somebody else.
+    fn forget_paid(&mut self, price: Duration, now: Duration) {
+        let owed = self.full_at.saturating_sub(now).as_nanos();
+        let owed = usize::try_from(owed.div_ceil(price.as_nanos())).unwrap_or(usize::MAX);
+        let kept = owed.min(limits::LOOKUPS_REMEMBERED);
+        self.people.drain(..self.people.len().saturating_sub(kept));
+    }
+}
+
+/// Marks a sale as undecided until it is dropped.
+pub(crate) struct UndecidedSale<'a> {
+    lookups: &'a Lookups,
+    key: Key,
+}
+
+impl Drop for UndecidedSale<'_> {
+    fn drop(&mut self) {
+        if let Some(budget) = self.lookups.budgets().get_mut(&self.key) {
+            // The budget may have been forgotten and made anew meanwhile.
+            budget.undecided = budget.undecided.saturating_sub(1);
+        }
+    }
 }
 
 /// A look-up that is not allowed.
@@ -96,10 +113,8 @@ impl Lookups {
         let retry_after = full_at.saturating_sub(now + limits::LOOKUP_BUDGET);
         if retry_after.is_zero() {
             budget.full_at = full_at;
-            if budget.people.len() == kind.remembered() {
-                budget.people.pop_front();
-            }
             budget.people.push_back(person);
+            budget.forget_paid(self.price, now);
             return Ok(());
         }
         budget.refused += 1;
@@ -114,17 +129,39 @@ impl Lookups {
         })
     }
 
-    /// Gives back what the last look-ups of this person took: the device has sold to them.
-    pub(crate) fn sold(&self, session: &Session, person: CitizenKey) {
-        self.give_back(session, LookupKind::Read, person);
-        self.give_back(session, LookupKind::Sale, person);
+    /// Notes that a sale has taken its look-up, and may give it back in a moment.
+    pub(crate) fn undecided_sale(&self, session: &Session) -> UndecidedSale<'_> {
+        let key = key(session, LookupKind::Sale);
+        if let Some(budget) = self.budgets().get_mut(&key) {
+            budget.undecided += 1;
+        }
+        UndecidedSale { lookups: self, key }
     }
 
-    /// Gives back what one of the last look-ups of this kind took, if it was of this person: the call revealed nothing, or its
-    /// line was recorded.
+    /// Whether the budget is used up, but an undecided sale may yet give its look-up back. It is then too early to refuse.
+    pub(crate) fn awaits_sales(&self, session: &Session, kind: LookupKind, now: Duration) -> bool {
+        self.budgets().get(&key(session, kind)).is_some_and(|budget| {
+            budget.undecided > 0 && budget.full_at + self.price > now + limits::LOOKUP_BUDGET
+        })
+    }
+
+    /// Gives back every look-up of this person at the counter: the device has served them.
+    pub(crate) fn served(&self, session: &Session, person: CitizenKey) {
+        let mut budgets = self.budgets();
+        for kind in [LookupKind::Read, LookupKind::Sale] {
+            if let Some(budget) = budgets.get_mut(&key(session, kind)) {
+                let before = budget.people.len();
+                budget.people.retain(|it| *it != Some(person));
+                let returned = (before - budget.people.len()) as u32;
+                budget.full_at = budget.full_at.saturating_sub(self.price * returned);
+            }
+        }
+    }
+
+    /// Gives back one look-up of this person: the call revealed nothing, or its line was recorded.
     pub(crate) fn give_back(&self, session: &Session, kind: LookupKind, person: CitizenKey) {
         if let Some(budget) = self.budgets().get_mut(&key(session, kind))
-            && let Some(index) = budget.people.iter().position(|it| *it == Some(person))
+            && let Some(index) = budget.people.iter().rposition(|it| *it == Some(person))
         {
             budget.people.remove(index);
             budget.full_at = budget.full_at.saturating_sub(self.price);
@@ -224,17 +261,50 @@ mod tests {
                 let taken = lookups.take(&session, kind, Some(person(number)), START);
                 assert_eq!(taken, Ok(()), "{number}");
             }
-            lookups.sold(&session, person(number));
+            lookups.served(&session, person(number));
         }
         // Selling to one person does not pay for others, and pays once.
         lookups
             .take(&session, LookupKind::Read, Some(person(1)), START)
             .unwrap();
-        lookups.sold(&session, person(2));
+        lookups.served(&session, person(2));
         assert_eq!(use_up(&lookups, &session, START).0, 119);
-        lookups.sold(&session, person(1));
-        lookups.sold(&session, person(1));
-        assert_eq!(use_up(&lookups, &session, START).0, 1);
+        lookups.served(&session, person(1));
+        lookups.served(&session, person(1));
+        assert_eq!(use_up(&lookups, &session, START).0, 120);
+    }
+
+    #[test]
+    fn people_who_are_served_cost_nothing_in_any_order() {
+        let lookups = Lookups::new(60);
+        let session = device("one");
+        // 40 customers at a time, each checked for three products. They are served in another order each time.
+        for step in [1, 3, 7, 11, 39] {
+            for kind in [LookupKind::Read; 3].into_iter().chain([LookupKind::Sale]) {
+                for number in 0..40 {
+                    let taken = lookups.take(&session, kind, Some(person(number)), START);
+                    assert_eq!(taken, Ok(()), "{step} {number}");
+                }
+            }
+            for turn in 0..40_u16 {
+                lookups.served(&session, person((turn * step % 40) as u8));
+            }
+        }
+        assert_eq!(use_up(&lookups, &session, START).0, 120);
+    }
+
+    #[test]
+    fn a_look_up_that_time_has_paid_for_is_not_given_back() {
+        let lookups = Lookups::new(60);
+        let session = device("one");
+        for _ in 0..5 {
+            let taken = lookups.take(&session, LookupKind::Read, Some(person(2)), START);
+            assert_eq!(taken, Ok(()));
+        }
+        let later = START + Duration::from_secs(5);
+        assert_eq!(use_up(&lookups, &session, later).0, 120);
+        lookups.served(&session, person(2));
+        assert_eq!(use_up(&lookups, &session, later).0, 0);
     }
 
     #[test]

@@ -76,6 +76,7 @@ impl Ration for Services {
         let person = shared
             .look_up(&call, LookupKind::Sale, id, &request.program)
             .await?;
+        let _undecided = shared.lookups.undecided_sale(&call.session);
         let proxy = shared
             .auth
             .proxy(request.proxy.as_ref(), buyer, person.record.program)?;
@@ -105,7 +106,7 @@ impl Ration for Services {
         }
         if verdict.denied.is_none() && undone_at_ms.is_none() {
             match repeated {
-                false => shared.lookups.sold(&call.session, sale.citizen),
+                false => shared.lookups.served(&call.session, sale.citizen),
                 // The old answer says nothing new, but one sale must not pay for any number of look-ups.
                 true => shared
                     .lookups
@@ -179,12 +180,18 @@ impl Ration for Services {
         let id = shared.typed_or_sealed(id, request.sealed_citizen, ids.sale)?;
         let (session, kind) = (&call.session, LookupKind::Sale);
         let person = shared.look_up(&call, kind, id, &request.program).await?;
+        let _undecided = shared.lookups.undecided_sale(session);
 
         let by = VoidBy::Site(session.site.code);
         let settled = settle::settle(shared, &person, ids, &request.lines, by, call.deadline).await;
-        // Only an answer about a sale that this site has not made could serve to look people up.
-        if !settled.as_ref().is_ok_and(|answer| answer.lines.is_empty()) {
-            shared.lookups.give_back(session, kind, person.citizen);
+        match &settled {
+            // Another terminal of the site may have made the sale, so that this one had to find it first.
+            Ok(answer) if answer.settled && !answer.repeated_answer => {
+                shared.lookups.served(session, person.citizen);
+            }
+            // Only an answer about a sale that this site has not made could serve to look people up.
+            Ok(answer) if answer.lines.is_empty() => {}
+            _ => shared.lookups.give_back(session, kind, person.citizen),
         }
         settled.map(Response::new)
     }

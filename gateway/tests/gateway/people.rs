@@ -114,6 +114,24 @@ async fn a_device_that_looks_up_too_many_people_is_refused_until_later() {
     terminal.client.record(request).await.unwrap();
 }
 
+/// More sales are under way than the budget has look-ups.
+#[tokio::test]
+async fn sales_that_overlap_are_no_look_ups() {
+    let cluster = TestCluster::start_limited(1).await;
+    let terminal = cluster.ration().await;
+    let sales = (10..30).map(|number| {
+        let request = terminal.request(RecordRequest {
+            citizen: citizen(&format!("9001{number}-1234568")),
+            ..record(REQUEST_ID)
+        });
+        let mut client = terminal.client.clone();
+        async move { client.record(request).await }
+    });
+    for sold in futures_util::future::join_all(sales).await {
+        sold.unwrap();
+    }
+}
+
 /// The answer to a void says what the person has left, whether there was such a sale or not.
 #[tokio::test]
 async fn nobody_is_looked_up_by_undoing_sales() {

@@ -19,6 +19,7 @@ mod failover;
 mod founding;
 mod fuel;
 mod gateways;
+mod http_proxy;
 mod identity;
 mod irregular;
 mod lost_shard;

@@ -49,7 +49,7 @@ const FILES: [File; 6] = [
     },
     File {
         name: "context",
-        root: "ContextFile",
+        root: "ContextKeys",
         constants: &[
             "gateway/client/src/national_id.rs",
             "proto/link/src/set_clock.rs",

@@ -168,7 +168,7 @@ fn add(plan: &Plan, dir: &ClusterDir, env: &Env) -> Result<(), Failure> {
         let mut issuer = Issuer::new(&ca, authority::valid_for(CERTIFICATE_DAYS, env));
         let mut bundle = machine.bundle(&plan.cluster_text, &secrets, &mut issuer, env)?;
         if let Some(file) = &machine.archiver {
-            let context = config::load::<ContextFile>(&dir.path(CONTEXT_FILE))?.value;
+            let context = quorate_shell::context_file::load(&dir.path(CONTEXT_FILE))?.value;
             let key = archiver::provide_key(dir, env)?;
             bundle.add_tree(
                 Path::new(""),

@@ -133,7 +133,8 @@ impl CliContext {
     /// So many connections without a client certificate, spread over the gateways.
     pub fn connections(&self, count: usize) -> Result<Vec<Connection>, Failure> {
         let tls = TlsClient::anonymous(&self.file.ca_pem()?, &self.env)
-            .map_err(|error| self.file.invalid(format!("`ca`: {error}")))?;
+            .map_err(|error| self.file.invalid(format!("`ca`: {error}")))?
+            .through(self.file.proxy.clone());
         (0..count).map(|first| self.open(&tls, first)).collect()
     }
 
@@ -162,8 +163,9 @@ impl CliContext {
 
     fn operator_tls(&self) -> Result<TlsClient, Failure> {
         let material = self.file.operator()?;
-        TlsClient::new(&material, &self.env)
-            .map_err(|error| self.file.invalid(format!("`operator`: {error}")).into())
+        let tls = TlsClient::new(&material, &self.env)
+            .map_err(|error| self.file.invalid(format!("`operator`: {error}")))?;
+        Ok(tls.through(self.file.proxy.clone()))
     }
 
     /// Reads as the operator, with a method such as `AdminClient::get_status`.

@@ -4,18 +4,15 @@ use std::path::Path;
 
 use quorate_client::{Context, ContextError};
 
-use crate::{
-    config_file::{self, ConfigError},
-    exit::Failure,
-};
+use crate::{config_file, exit::Failure};
 
 /// The demo's context, relative to the directory in which the demo was started.
 pub const DEMO_CONTEXT: &str = "quorate-demo/context.toml";
 
 /// Reads a context, with the same advice on mistakes as for the other configuration files.
-pub fn load(path: &Path) -> Result<Context, ConfigError> {
-    let value = config_file::parse_toml(path, &config_file::read_text(path)?)?;
-    Ok(Context::new(value, path))
+pub fn load(path: &Path) -> Result<Context, Failure> {
+    let keys = config_file::parse_toml(path, &config_file::read_text(path)?)?;
+    Ok(Context::of_keys(keys, path)?)
 }
 
 impl From<ContextError> for Failure {

@@ -3,7 +3,7 @@
 use std::{path::Path, time::Duration};
 
 use bytes::Bytes;
-use quorate_link::{Env, TlsClient};
+use quorate_link::{Env, HttpProxy, TlsClient};
 use quorate_proto::{ids::ProgramId, v1};
 use thiserror::Error;
 
@@ -27,6 +27,7 @@ pub struct TerminalBuilder {
     ca_pem: Vec<u8>,
     defaults: SaleDefaults,
     options: ConnectionOptions,
+    proxy: Option<HttpProxy>,
     env: Env,
 }
 
@@ -81,6 +82,7 @@ impl Terminal {
             ca_pem: ca_pem.into(),
             defaults: SaleDefaults::default(),
             options: ConnectionOptions::default(),
+            proxy: None,
             env: Env::system(),
         }
     }
@@ -102,6 +104,12 @@ impl TerminalBuilder {
     /// Pauses and timeouts of the connection.
     pub fn options(mut self, options: ConnectionOptions) -> Self {
         self.options = options;
+        self
+    }
+
+    /// The HTTP proxy through which the gateways are reached. Default: none, whatever `HTTPS_PROXY` says.
+    pub fn proxy(mut self, proxy: Option<HttpProxy>) -> Self {
+        self.proxy = proxy;
         self
     }
 
@@ -149,7 +157,7 @@ impl TerminalBuilder {
     }
 
     fn connection(&self) -> Result<Connection, OpenError> {
-        let tls = TlsClient::anonymous(&self.ca_pem, &self.env)?;
+        let tls = TlsClient::anonymous(&self.ca_pem, &self.env)?.through(self.proxy.clone());
         Connection::open(&self.gateways, &tls, self.options, self.env.clone())
     }
 }

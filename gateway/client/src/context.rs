@@ -9,11 +9,11 @@ mod file;
 use std::path::{Path, PathBuf};
 
 use jiff::tz::TimeZone;
-use quorate_link::{Env, SealingKey, TlsMaterial};
+use quorate_link::{Env, HttpProxy, SealingKey, TlsMaterial};
 use quorate_proto::ids::{DeviceId, ProgramId, SiteCode};
 use thiserror::Error;
 
-pub use file::{ClockEntry, ContextFile, OperatorEntry, PurposeName, TerminalEntry};
+pub use file::{ClockEntry, ContextFile, ContextKeys, OperatorEntry, PurposeName, TerminalEntry};
 
 use crate::{
     builder::TerminalBuilder,
@@ -31,6 +31,8 @@ pub struct Context {
     pub value: ContextFile,
     /// Where it is.
     pub path: PathBuf,
+    /// See [`ContextKeys::proxy`].
+    pub proxy: Option<HttpProxy>,
 }
 
 /// Why a context cannot be used.
@@ -58,7 +60,7 @@ impl Context {
         let bytes = key_file::read(path)?;
         let text = str::from_utf8(&bytes)
             .map_err(|_| FileError::invalid(path, "this is not UTF-8: save the file as UTF-8"))?;
-        let value = toml::from_str(text).map_err(|error| {
+        let keys = toml::from_str(text).map_err(|error| {
             let before = error.span().and_then(|span| text.get(..span.start));
             let message = match before.map(|before| before.split('\n').count()) {
                 Some(line) => format!("line {line}: {}", error.message()),
@@ -66,14 +68,54 @@ impl Context {
             };
             FileError::invalid(path, message)
         })?;
-        Ok(Self::new(value, path))
+        Self::of_keys(keys, path)
+    }
+
+    /// The context of a file at `path` that has these keys.
+    ///
+    /// # Errors
+    /// The proxy is not valid.
+    pub fn of_keys(keys: ContextKeys, path: impl Into<PathBuf>) -> Result<Self, ContextError> {
+        let ContextKeys {
+            gateways,
+            proxy,
+            public,
+            ca,
+            program,
+            time_zone,
+            id_scheme,
+            purpose,
+            clock,
+            terminal,
+            operator,
+        } = keys;
+        let value = ContextFile {
+            gateways,
+            public,
+            ca,
+            program,
+            time_zone,
+            id_scheme,
+            purpose,
+            clock,
+            terminal,
+            operator,
+        };
+        let mut context = Self::new(value, path);
+        let proxy = proxy.as_deref().map(str::parse::<HttpProxy>).transpose();
+        context.proxy = proxy.map_err(|error| context.invalid(format!("`proxy`: {error}")))?;
+        Ok(context)
     }
 
     /// A context with these keys, whose paths are relative to the file `path`.
     #[must_use]
     pub fn new(value: ContextFile, path: impl Into<PathBuf>) -> Self {
         let path = path.into();
-        Self { value, path }
+        Self {
+            value,
+            path,
+            proxy: None,
+        }
     }
 
     /// The context's terminal. Must be called inside the runtime that will drive its calls.
@@ -85,13 +127,15 @@ impl Context {
         terminal.map_err(|error| self.invalid(error.to_string()))
     }
 
-    /// A builder with the context's gateways, authority, program and scheme of IDs.
+    /// A builder with the context's gateways, proxy, authority, program and scheme of IDs.
     ///
     /// # Errors
     /// See [`ContextError`].
     pub fn builder(&self) -> Result<TerminalBuilder, ContextError> {
         let builder = Terminal::builder(&self.value.gateways, self.ca_pem()?);
-        let builder = builder.id_scheme(&self.value.id_scheme);
+        let builder = builder
+            .id_scheme(&self.value.id_scheme)
+            .proxy(self.proxy.clone());
         if self.value.program.is_empty() {
             return Ok(builder);
         }

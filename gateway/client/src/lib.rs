@@ -87,7 +87,7 @@ pub use operator::Operator;
 pub use order::{Order, SaleLine};
 pub use pages::Pages;
 pub use paper_list_key::PaperListKey;
-pub use quorate_link::{self as link, Env, SealingKey, TlsClient, trace::TraceParent};
+pub use quorate_link::{self as link, Env, HttpProxy, SealingKey, TlsClient, trace::TraceParent};
 pub use quorate_proto::{
     self as proto,
     ids::{DeviceId, GroundId, HistoryId, ProductId, ProgramId, RequestId, SiteCode},

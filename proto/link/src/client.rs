@@ -8,6 +8,7 @@ mod causes;
 mod connector;
 mod greeting;
 mod names;
+mod tunnel;
 
 use std::{sync::Arc, time::Duration};
 
@@ -25,6 +26,7 @@ use tonic::{
 pub use causes::{LoggedCauses, cause_of};
 use connector::Connector;
 use names::Names;
+pub use tunnel::{HttpProxy, NotAProxy};
 
 use crate::{
     env::Env,
@@ -88,6 +90,7 @@ pub struct TlsClient {
     /// Each connection uses the newest.
     config: watch::Receiver<Arc<ClientConfig>>,
     names: Arc<Names>,
+    proxy: Option<HttpProxy>,
     env: Env,
 }
 
@@ -112,10 +115,17 @@ impl TlsClient {
         Ok(TlsClient::with_config(config, env))
     }
 
+    /// The same client, connecting through this proxy; directly if there is none.
+    #[must_use]
+    pub fn through(self, proxy: Option<HttpProxy>) -> TlsClient {
+        TlsClient { proxy, ..self }
+    }
+
     pub(crate) fn with_config(config: watch::Receiver<Arc<ClientConfig>>, env: &Env) -> TlsClient {
         TlsClient {
             config,
             names: Arc::new(Names::system(env)),
+            proxy: None,
             env: env.clone(),
         }
     }
@@ -186,7 +196,10 @@ impl TlsClient {
         }
         let connector = Connector {
             config: self.config.clone(),
-            address: self.names.get(address),
+            address: self
+                .names
+                .get(self.proxy.as_ref().map_or(address, HttpProxy::address)),
+            tunnel: self.proxy.clone().map(|proxy| (proxy, address.to_owned())),
             name,
             timeout: options.connect_timeout,
             env: self.env.clone(),

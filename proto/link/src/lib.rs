@@ -44,7 +44,7 @@ pub mod shares;
 pub mod tls;
 pub mod trace;
 
-pub use client::{ChannelOptions, ConnectError, TlsClient};
+pub use client::{ChannelOptions, ConnectError, HttpProxy, TlsClient};
 pub use concurrency::{ConcurrencyLimit, Started};
 pub use env::{BoxFuture, Clock, Elapsed, Env, Random, Spawner, TaskEnd, TaskHandle};
 pub use identity::{IdentityError, Role, peer_role, role_of};

@@ -3,7 +3,6 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use quorate_client::context::ContextFile;
 use quorate_link::{
     Env, Operator, OperatorRole, Role,
     certs::{Certificate, Trust},
@@ -23,7 +22,6 @@ use crate::{
         CONTEXT_FILE, ClusterDir, OPERATORS,
         authority::{self, CERTIFICATE_DAYS, KEY_FILE},
     },
-    config,
     pki::role_parser,
 };
 
@@ -105,7 +103,7 @@ pub(super) fn issue(
         &mut tree,
     )?;
     if is_operator && dir.path(CONTEXT_FILE).exists() {
-        let template = config::load::<ContextFile>(&dir.path(CONTEXT_FILE))?;
+        let template = quorate_shell::context_file::load(&dir.path(CONTEXT_FILE))?;
         authority::add_operator_context(&template.value, &mut tree);
     }
     dir.record(&certificate)?;

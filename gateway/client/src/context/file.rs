@@ -8,20 +8,25 @@ use serde::{Deserialize, Serialize};
 
 use crate::national_id::NationalId;
 
-/// The content of a context file. Later releases may add keys: end a literal with `..Default::default()`.
-#[derive(Clone, Debug, Deserialize, Serialize)]
+/// Every key of a context file, as it is read. [`Context::of_keys`](super::Context::of_keys) makes them usable.
+#[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct ContextFile {
+#[non_exhaustive]
+pub struct ContextKeys {
     /// `host:port` of one or several gateways; the first is used until it fails.
     pub gateways: Vec<String>,
+    /// An HTTP proxy through which the gateways are reached, as `http://host:port`. It must allow `CONNECT` to their ports without a
+    /// password. `HTTPS_PROXY` is not read, and the listeners in `public` are reached directly.
+    #[serde(default)]
+    pub proxy: Option<String>,
     /// `host:port` of public listeners, which `quorate replay` reads.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default)]
     pub public: Vec<String>,
     /// The authority of the gateways' certificates, as PEM.
     pub ca: PathBuf,
     /// The program of commands that name none. Without it, `check`, `sell`, `void`, `history`, `stock` and `terminal` use the
     /// cluster's default program.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
+    #[serde(default)]
     pub program: String,
     /// The time zone of the program, in which times are shown.
     pub time_zone: String,
@@ -30,14 +35,45 @@ pub struct ContextFile {
     pub id_scheme: String,
     /// The purpose of the cluster, as in `cluster.toml`. With `production`, commands refuse national IDs as arguments.
     /// Default: they are accepted with a warning.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default)]
     pub purpose: Option<PurposeName>,
     /// The clock of the cluster, as in `cluster.toml`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default)]
     pub clock: Option<ClockEntry>,
     /// The device as which `check`, `sell`, `void`, `history`, `stock` and `terminal` log in.
     pub terminal: Option<TerminalEntry>,
     /// The identity for `quorate admin` and `quorate console`.
+    pub operator: Option<OperatorEntry>,
+}
+
+/// The keys that 0.3.0 has. Callers write it as a literal, so later keys are fields of [`Context`](super::Context) instead.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct ContextFile {
+    /// See [`ContextKeys::gateways`].
+    pub gateways: Vec<String>,
+    /// See [`ContextKeys::public`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub public: Vec<String>,
+    /// See [`ContextKeys::ca`].
+    pub ca: PathBuf,
+    /// See [`ContextKeys::program`].
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub program: String,
+    /// See [`ContextKeys::time_zone`].
+    pub time_zone: String,
+    /// See [`ContextKeys::id_scheme`].
+    #[serde(default = "kr_rrn")]
+    pub id_scheme: String,
+    /// See [`ContextKeys::purpose`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub purpose: Option<PurposeName>,
+    /// See [`ContextKeys::clock`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock: Option<ClockEntry>,
+    /// See [`ContextKeys::terminal`].
+    pub terminal: Option<TerminalEntry>,
+    /// See [`ContextKeys::operator`].
     pub operator: Option<OperatorEntry>,
 }
 

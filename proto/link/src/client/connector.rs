@@ -1,4 +1,4 @@
-//! Opens one connection for a channel: look-up, TCP, TLS.
+//! Opens one connection for a channel: look-up, TCP, perhaps a tunnel, TLS.
 
 use std::{
     io,
@@ -20,6 +20,7 @@ use super::{
     acceptance::Accepted,
     causes,
     names::{Candidates, Name},
+    tunnel::HttpProxy,
 };
 use crate::{
     env::{BoxFuture, Elapsed, Env},
@@ -33,6 +34,8 @@ type Stream = Gathered<Accepted<TlsStream<TcpStream>>>;
 pub(super) struct Connector {
     pub(super) config: watch::Receiver<Arc<ClientConfig>>,
     pub(super) address: Arc<Name>,
+    /// If `address` is that of a proxy: the proxy, and the `host:port` behind it.
+    pub(super) tunnel: Option<(HttpProxy, String)>,
     pub(super) name: ServerName<'static>,
     pub(super) timeout: Duration,
     pub(super) env: Env,
@@ -40,7 +43,7 @@ pub(super) struct Connector {
 
 impl Connector {
     /// Tries the addresses in turn, each with its own timeout. After one timeout, those known to be silent are left out.
-    async fn connect(self) -> io::Result<Stream> {
+    async fn connect(&self) -> io::Result<Stream> {
         let Candidates { addresses, stale } = self.address.candidates(self.timeout).await?;
         let (mut failures, mut has_waited) = (Vec::new(), false);
         for candidate in &addresses {
@@ -68,9 +71,12 @@ impl Connector {
     }
 
     async fn dial(&self, address: SocketAddr) -> io::Result<Stream> {
-        let socket = TcpStream::connect(address).await?;
+        let mut socket = TcpStream::connect(address).await?;
         // Frames are written whole, so Nagle's algorithm would only add delay.
         socket.set_nodelay(true)?;
+        if let Some((proxy, target)) = &self.tunnel {
+            proxy.open_tunnel(&mut socket, target).await?;
+        }
         let config = self.config.borrow().clone();
         let has_certificate = config.client_auth_cert_resolver.has_certs();
         let handshake = TlsConnector::from(config).connect(self.name.clone(), socket);
@@ -105,7 +111,16 @@ impl Service<Uri> for Connector {
 
     /// Ignores the URI: the address is fixed.
     fn call(&mut self, _: Uri) -> Self::Future {
-        let connect = self.clone().connect();
-        async move { connect.await.map(TokioIo::new) }.boxed()
+        let connector = self.clone();
+        let connect = async move {
+            match (connector.connect().await, &connector.tunnel) {
+                (Err(error), Some((proxy, _))) => {
+                    let text = format!("through the proxy {proxy}: {error}");
+                    Err(io::Error::new(error.kind(), text))
+                }
+                (connected, _) => connected.map(TokioIo::new),
+            }
+        };
+        connect.boxed()
     }
 }

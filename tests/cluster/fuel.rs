@@ -3,7 +3,8 @@
 use std::{fs, path::Path};
 
 use anyhow::{Context as _, ensure};
-use quorate_client::{AdminClient, NationalId, TIME_LIMIT};
+use data_encoding::BASE64;
+use quorate_client::{AdminClient, NationalId, TIME_LIMIT, new_request_id};
 use quorate_harness::{
     cli::Cli,
     cluster::{Cluster, ClusterOptions},
@@ -79,6 +80,7 @@ fn a_day_at_a_filling_station() {
         ensure!(on_hand("diesel") == Some(json!("486.655")), "{shown}");
         let counted = run(&cli, 0, "stock count 954.5")?;
         ensure!(counted["decimal_delta"] == "-0.23", "{counted}");
+        sales_of_other_tills_are_finished(cluster, &cli)?;
         drained(cluster).await?;
         cluster.verify().await.map(|_| ())
     });
@@ -160,6 +162,12 @@ async fn through_an_outage(cluster: &mut Cluster, cli: &Cli) -> anyhow::Result<(
         granted.push(sale(&sold)?.to_owned());
     }
 
+    let open = run(cli, 0, "terminal slips")?["open_sales"].take();
+    ensure!(
+        open[0]["request_id"] == granted[0] && open[1]["request_id"] == granted[1],
+        "{open}"
+    );
+
     cluster.gateways[0].kill();
     let by_slip = run(
         cli,
@@ -173,10 +181,10 @@ async fn through_an_outage(cluster: &mut Cluster, cli: &Cli) -> anyhow::Result<(
     let waiting = run(
         cli,
         0,
-        &format!("terminal settle CAB3333 --sale {} --qty 4", granted[1]),
+        &format!("terminal settle --sale {} --qty 4", granted[1]),
     )?;
     ensure!(
-        waiting["slip"].is_null() && waiting["waiting"] == true,
+        waiting["slip"] == 2 && waiting["waiting"] == true,
         "{waiting}"
     );
     let second = run(cli, 0, &format!("terminal sell {card} --qty 10 --or-less"))?;
@@ -199,13 +207,53 @@ async fn through_an_outage(cluster: &mut Cluster, cli: &Cli) -> anyhow::Result<(
     cluster.await_whole().await?;
     let report = run(cli, 0, "terminal hand-in")?;
     ensure!(
-        report["waiting"] == 0 && report["settlements"][0]["answer"]["settled"] == true,
+        report["waiting"] == 0 && report["slips"].as_array().map(Vec::len) == Some(4),
         "{report}"
     );
     for (holder, litres) in [("CAB2222", "0"), ("CAB3333", "11"), ("CAB4444", "12.75")] {
         ensure_left(cli, holder, litres)?;
     }
     Ok(())
+}
+
+/// `sell` keeps no journal, so its sales are those of another till.
+fn sales_of_other_tills_are_finished(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> {
+    run(cli, 0, "sell CAB7000 --qty 10 --or-less")?;
+    // Only a slip can say more than was granted.
+    run(cli, 0, "settle CAB7000 --qty 10.1")?;
+    ensure_left(cli, "CAB7000", "4.9")?;
+    let error = cli.error(2, &["settle", "CAB7000", "--qty=1"])?;
+    ensure!(error.contains("no open sale"), "{error}");
+
+    let mut corrections = Vec::new();
+    let nothing = json!([{"product": "petrol", "quantity": "0"}]);
+    for (holder, lines) in [("CAB7001", nothing), ("CAB7002", json!([]))] {
+        let sold = run(cli, 0, &format!("sell {holder} --qty 10 --or-less"))?;
+        let (id, key) = (NationalId::new("PLATE", holder), cluster.sealing_key());
+        let sealed = id.sealed(&key, sale(&sold)?.parse()?, &cluster.env)?;
+        corrections.push(json!({
+            "requestId": new_request_id(&cluster.env).to_string(),
+            "saleRequestId": sale(&sold)?,
+            "program": "fuel",
+            "sealedCitizen": {"sealingKeyId": key.id(), "sealed": BASE64.encode(&sealed.sealed)},
+            "lines": lines,
+            "isUnsure": false,
+        }));
+    }
+    let file = cluster.path("slips.json");
+    fs::write(
+        &file,
+        json!({"slips": [], "corrections": corrections}).to_string(),
+    )?;
+    for _ in 0..2 {
+        let report = cli.run(
+            0,
+            &["terminal", "hand-in", "--file", &file.to_string_lossy()],
+        )?;
+        ensure!(report["corrections"][1]["kind"] == "void", "{report}");
+    }
+    ensure_left(cli, "CAB7001", "15")?;
+    ensure_left(cli, "CAB7002", "15")
 }
 
 fn a_list_is_typed_in(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> {

@@ -12,23 +12,21 @@ use crate::counter::{
     terminal,
 };
 
-/// A sale that the terminal's journal knows is settled through it.
+/// A sale that the terminal's journal knows, or that must be found first, is settled through the journal.
 pub(crate) async fn run(args: SettleArgs, context: &CliContext) -> Result<Exit, Failure> {
-    if terminal::peek_at_slips(context)
-        .program_of(args.sale.sale)
-        .is_some()
-    {
+    let is_unknown = |sale: &_| terminal::peek_at_slips(context).program_of(*sale).is_none();
+    let Some(sale) = args.sale.filter(is_unknown) else {
         return terminal::settle(args, context).await;
-    }
+    };
     let terminal = context.terminal()?;
-    let program = goods::program(args.sale.person.program, &terminal, context).await?;
-    let typed = args.sale.person.citizen.typed(context)?;
+    let program = goods::program(args.person.program, &terminal, context).await?;
+    let typed = args.person.citizen.typed(context)?;
     let summary = goods::summary(program, &terminal, context).await?;
     let summary = settlement::require_lines(program, summary)?;
     let sale = RecordedSale {
         citizen: typed.under(Some(&summary)),
         program,
-        request_id: args.sale.sale,
+        request_id: sale,
     };
     let (request_id, lines) = (args.request.id(&context.env), args.lines());
     let answer = terminal.settle(request_id, &sale, &lines, context.time_limit);

@@ -3,7 +3,7 @@
 use clap::Args;
 use quorate_client::SaleLine;
 use quorate_proto::{
-    ids::{ProductId, ProgramId},
+    ids::{ProductId, ProgramId, RequestId},
     quantity::Amount,
     v1::{ProgramSummary, SettleResponse},
 };
@@ -15,14 +15,18 @@ use quorate_shell::{
 use serde_json::Value;
 
 use crate::counter::{
-    args::{NewRequest, RecordedSaleArgs},
+    args::{NewRequest, PersonArgs},
     order::parse_line,
 };
 
 #[derive(Args, Debug)]
 pub(crate) struct SettleArgs {
     #[command(flatten)]
-    pub(super) sale: RecordedSaleArgs,
+    pub(super) person: PersonArgs,
+
+    /// The request id of the sale. The ID is not needed if `terminal slips` lists the sale [default: the customer's open sale at this site]
+    #[arg(long, value_name = "UUID")]
+    pub(super) sale: Option<RequestId>,
 
     /// What was handed over of a sale with one product, such as 12.5; 0 frees the visit
     #[arg(

@@ -7,6 +7,7 @@ mod list_journal;
 mod open;
 mod peek;
 mod resend;
+mod saved_file;
 mod sell;
 mod settle;
 mod slip_text;
@@ -34,7 +35,7 @@ pub(crate) enum TerminalCommand {
     Sell(sell::SellArgs),
     /// Say what was handed over of a sale: online if a gateway answers, in the journal if none does
     Settle(SettleArgs),
-    /// List the slips of this terminal and their outcomes
+    /// List the slips of this terminal with their outcomes, and the sales that are still to be settled
     Slips,
     /// Upload the waiting slips, void those that were undone, send again what the cluster may have lost, and store the rules for the next outage
     HandIn(hand_in::HandInArgs),

@@ -18,6 +18,9 @@ use crate::{
     national_id::{IdShapeError, NationalId},
 };
 
+/// Of the tag of a typed ID. Among a week's 7,000 customers of one terminal, one stranger in 2,400 is taken for one of them.
+const ID_TAG_BYTES: usize = 3;
+
 /// What an ID or a card says about its holder.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -149,6 +152,18 @@ impl DeviceKey {
     pub fn card_tag(&self, id: &NationalId) -> Option<[u8; 16]> {
         let parts = [&b"card-tag"[..], id.number().as_bytes()];
         id.is_card().then(|| self.request_id(&parts).get())
+    }
+
+    /// A value by which this device recognises a customer again: the [tag of a card](Self::card_tag), or 3 bytes for a typed ID. A
+    /// thief of the device can test a guess against those, but many IDs have the same 3 bytes: one in 17 million.
+    #[must_use]
+    pub fn holder_tag(&self, id: &NationalId) -> Vec<u8> {
+        if let Some(tag) = self.card_tag(id) {
+            return tag.to_vec();
+        }
+        let number = DefinedScheme::normalize(id.number());
+        let parts = [&b"id-tag"[..], id.scheme().as_bytes(), number.as_bytes()];
+        self.request_id(&parts).get()[..ID_TAG_BYTES].to_vec()
     }
 }
 

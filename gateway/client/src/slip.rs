@@ -8,7 +8,7 @@ use std::fmt;
 use prost::Message as _;
 use quorate_link::{Env, SealError, SealingKey};
 use quorate_proto::{
-    ids::{GroundId, RequestId},
+    ids::{GroundId, ProgramId, RequestId},
     quantity::Amount,
     slip::signed_bytes,
     time::timestamp,
@@ -97,6 +97,33 @@ impl SignedSlip {
         );
         let request_id = *request_id;
         Ok(Self { slip, request_id }.with_lines(lines, by))
+    }
+
+    /// The slip that says what was handed over of the online sale `sale`, which has `or_less`. `citizen` is
+    /// [sealed](crate::NationalId::sealed) for that sale, and `sold_at_ms` is the time of its grant.
+    #[must_use]
+    pub fn settling(
+        sale: RequestId,
+        program: ProgramId,
+        citizen: v1::SealedCitizen,
+        lines: &[SaleLine],
+        sequence: u64,
+        sold_at_ms: i64,
+        by: &TerminalIdentity,
+    ) -> Self {
+        let slip = v1::Slip {
+            site_code: by.site.to_string(),
+            device_id: by.device.to_string(),
+            sequence,
+            request_id: sale.to_string(),
+            program: program.to_string(),
+            sold_at: Some(timestamp(sold_at_ms)),
+            sealing_key_id: citizen.sealing_key_id,
+            sealed_citizen: citizen.sealed,
+            ..v1::Slip::default()
+        };
+        let request_id = sale;
+        Self { slip, request_id }.with_lines(lines, by)
     }
 
     /// The same sale with these lines, signed anew. A slip that a gateway may have seen must not be changed.

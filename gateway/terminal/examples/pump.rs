@@ -21,6 +21,10 @@ pub(crate) fn main() -> Result<(), Box<dyn Error>> {
         if let Err(error) = pump.prepare(program, ONLINE_PATIENCE).await {
             eprintln!("going on with what the journal has: {error}");
         }
+        // A real pump asks its meter how much it had pumped when the power failed, and settles these.
+        for open in pump.journal().lock().slips().open_sales() {
+            eprintln!("the sale {} is open, and counts in full", open.sale);
+        }
         for line in io::stdin().lines() {
             match serve(&pump, &line?).await {
                 Ok(pumped) => println!("sold {pumped}"),
@@ -40,11 +44,7 @@ async fn serve(pump: &Pump, line: &str) -> Result<Amount, Box<dyn Error>> {
     let (terminal, pumped) = (pump.online(), pumped.parse::<Amount>()?);
     let program = terminal.program(ONLINE_PATIENCE).await?;
     let holder = pump.id_for(id, program, NationalId::KR_RRN);
-    let mut order = Order::new(
-        holder.clone(),
-        program,
-        vec![SaleLine::new(None, asked.parse()?)],
-    );
+    let mut order = Order::new(holder, program, vec![SaleLine::new(None, asked.parse()?)]);
     order.or_less = true;
     let sale = terminal.new_request_id();
     let (granted, is_online) = match pump.sell_order(sale, &order, ONLINE_PATIENCE).await? {
@@ -64,7 +64,8 @@ async fn serve(pump: &Pump, line: &str) -> Result<Amount, Box<dyn Error>> {
     let pumped = pumped.min(granted.quantity);
 
     let lines = vec![SaleLine::new(granted.product, pumped)];
-    let handed = HandedOver::new(sale, program, Some(holder), lines);
+    // The journal has the ID in sealed form.
+    let handed = HandedOver::new(sale, program, None, lines);
     match pump
         .settle(terminal.new_request_id(), &handed, ONLINE_PATIENCE)
         .await
@@ -89,5 +90,8 @@ async fn upload(pump: &Pump) {
     }
     if let Some(error) = report.not_stored {
         eprintln!("{error}");
+    }
+    for problem in pump.journal().lock().slips().problems() {
+        eprintln!("the sale {}: {problem}", problem.sale);
     }
 }

@@ -31,7 +31,7 @@ pub struct HandInReport {
     /// The sales whose slip or void had to be sent again, because the cluster may have lost it.
     /// [`Slips::resend`](crate::Slips::resend) says what became of each.
     pub resent: BTreeSet<RequestId>,
-    /// Slips that are still waiting: to be recorded, to be undone, or to be sent again. Settlements that wait count too.
+    /// Slips that are still waiting: to be recorded, to be undone, or to be sent again. Settlements and voids that wait count too.
     pub waiting: usize,
     /// Why some slips or voids were not answered.
     pub stopped_by: Option<ReadError>,
@@ -94,7 +94,7 @@ impl<O: Online> Round<'_, O> {
         {
             report.not_stored = Some(error);
         }
-        report.waiting = journal.slips().waiting() + journal.slips().settlements_waiting();
+        report.waiting = journal.slips().all_waiting();
         report
     }
 
@@ -106,7 +106,7 @@ impl<O: Online> Round<'_, O> {
             return true;
         };
         let mut journal = journal.lock();
-        if journal.slips().waiting() + journal.slips().settlements_waiting() == 0 {
+        if journal.slips().all_waiting() == 0 {
             tracing::warn!(%error, "cannot tell whether the cluster still has the settled slips");
             return false;
         }
@@ -117,16 +117,21 @@ impl<O: Online> Round<'_, O> {
         false
     }
 
-    /// Sends the slips, then the voids, then the settlements. True if one of the latter two was answered.
+    /// Sends the slips, their voids, the settlements, and the voids of online sales. True if an answer is not durable yet.
     async fn send(&self, report: &mut HandInReport, answered: impl FnMut() + Send) -> bool {
         report.resent.extend(self.resending(&self.journal.lock()));
         self.upload(report, answered).await;
         if report.stopped_by.is_some() {
             return false;
         }
-        let has_voided = self.void(report).await;
-        let may_go_on = matches!(report.stopped_by, None | Some(ReadError::Rejected(_)));
-        (may_go_on && self.settle(report).await) || has_voided
+        let may_go_on =
+            |it: &HandInReport| matches!(it.stopped_by, None | Some(ReadError::Rejected(_)));
+        let mut is_answered = self.void(report).await;
+        is_answered |= may_go_on(report) && self.settle(report).await;
+        if may_go_on(report) {
+            self.void_online_sales(report).await;
+        }
+        is_answered
     }
 
     fn resending(&self, journal: &Journal) -> Vec<RequestId> {
@@ -253,16 +258,26 @@ impl<O: Online> Round<'_, O> {
                     .settle(settlement.request_id, request, self.patience)
                     .await
             };
-            let mut journal = self.journal.lock();
             match answer {
-                Ok(_) if journal.generation() != generation => break,
                 Ok(answer) => {
-                    let answer = Some(answer);
-                    let stored = journal.keep_settlement(Settlement {
+                    let (answer, only) = (Some(answer), Some(settlement.sale));
+                    let answered = Settlement {
                         answer,
                         ..settlement
-                    });
-                    report.not_stored = report.not_stored.take().or(stored.err());
+                    };
+                    let stored = {
+                        let mut journal = self.journal.lock();
+                        if journal.generation() != generation {
+                            break;
+                        }
+                        journal.keep_settlement(answered, self.online.identity())
+                    };
+                    match stored {
+                        // A slip has taken its place.
+                        Ok(true) => Round { only, ..*self }.upload(report, || {}).await,
+                        Ok(false) => {}
+                        Err(error) => report.not_stored = report.not_stored.take().or(Some(error)),
+                    }
                     has_settled = true;
                 }
                 Err(error) => {
@@ -275,6 +290,42 @@ impl<O: Online> Round<'_, O> {
             }
         }
         has_settled
+    }
+
+    async fn void_online_sales(&self, report: &mut HandInReport) {
+        let due: Vec<_> = {
+            let journal = self.journal.lock();
+            let voids = journal.slips().stored_voids();
+            let due = voids.filter(|(sale, void)| void.waits() && self.includes(*sale));
+            due.map(|(sale, void)| (sale, void.clone())).collect()
+        };
+        for (sale, void) in due {
+            let request = void.request.clone().unwrap_or_default();
+            let Ok(request_id) = RequestId::parse(&request.request_id) else {
+                continue;
+            };
+            match self
+                .online
+                .void_slip(request_id, request, self.patience)
+                .await
+            {
+                Ok(answer) => {
+                    let (mut journal, void) = (self.journal.lock(), void.answered(&answer));
+                    if void.request.is_none() {
+                        journal.note_handed_over(sale, &[]);
+                    }
+                    let stored = journal.keep_void(sale, void);
+                    report.not_stored = report.not_stored.take().or(stored.err());
+                }
+                Err(error) => {
+                    let concerns_others = !matches!(error, WriteError::Rejected(_));
+                    report.stopped_by = Some(unanswered(error));
+                    if concerns_others {
+                        break;
+                    }
+                }
+            }
+        }
     }
 
     /// A rejected slip is voided too: its online attempt may have been recorded.

@@ -12,7 +12,7 @@ use std::{
 };
 
 use prost::Message as _;
-use quorate_client::{SaleLine, SignedSlip};
+use quorate_client::{SaleLine, SignedSlip, TerminalIdentity};
 use quorate_link::SealingKey;
 use quorate_proto::{
     ids::{HistoryId, ProgramId, RequestId},
@@ -26,12 +26,14 @@ use crate::{
     limits::{COMPACT_ABOVE_BYTES, EXPIRY_DELAY_MS, PROGRAMS_KEPT, RECORD_BYTES_MAX},
     own_sale::OwnSale,
     programs::KnownProgram,
-    record::{FORMAT_EXTENDED, Record, Settled},
+    record::{FORMAT_OPEN_SALES, Record, Settled},
     resend::Resend,
     rules::KnownRules,
     settlement::Settlement,
     slips::Slips,
+    stored_void::StoredVoid,
     undo::{Undo, UndoError, UndoState},
+    visit::Visit,
 };
 
 /// Why the journal could not be read or written.
@@ -93,7 +95,7 @@ impl Journal {
                 None => recovery.unknown_records += 1,
             }
         }
-        if let Some(format) = slips.format().filter(|it| *it > FORMAT_EXTENDED) {
+        if let Some(format) = slips.format().filter(|it| *it > FORMAT_OPEN_SALES) {
             let why = format!("it has format {format}, which needs a later release");
             let error = io::Error::new(io::ErrorKind::InvalidData, why);
             return Err(JournalError::Read(error));
@@ -223,30 +225,89 @@ impl Journal {
         self.write(Record::Undo(sale, Undo { request_id, answer }), false)
     }
 
-    /// Notes what remains of a sale that was settled, or with no `lines` of one that was undone, without this journal. It then counts
-    /// rightly against its card in the next outage. A sale that the journal does not remember changes nothing.
+    /// Notes what remains of a sale that was settled, or with no `lines` of one that was undone, without this journal. It is then no
+    /// longer open, and counts rightly in the next outage. A sale that the journal does not remember changes nothing.
     pub fn note_handed_over(&mut self, sale: RequestId, lines: &[SaleLine]) {
-        if let Some(own) = self.slips.own_sale(sale) {
-            let own = OwnSale {
-                lines: SaleLine::to_messages(lines),
-                is_open: false,
-                ..own.clone()
-            };
-            if let Err(error) = self.keep_sale(sale, own) {
-                tracing::warn!(%error, "in an outage, this sale still counts as it was granted");
-            }
+        self.note_closed(sale, lines, false);
+    }
+
+    /// Stores a settlement, or the slip that [takes its place](Settlement::needs_slip). What waits is durable at once, and an answer
+    /// with the next [`Journal::sync`]. Returns whether a slip was written.
+    pub(crate) fn keep_settlement(
+        &mut self,
+        settlement: Settlement,
+        by: &TerminalIdentity,
+    ) -> Result<bool, JournalError> {
+        let (sale, lines) = (settlement.sale, settlement.lines());
+        let own = self.slips.own_sale(sale).cloned();
+        let own = own.filter(|own| self.slips.find(sale).is_none() && settlement.needs_slip(own));
+        let sequence = self.slips.next_sequence();
+        let Some((slip, own)) = own.and_then(|it| Some((settlement.slip(&it, sequence, by)?, it)))
+        else {
+            let is_settled = settlement.answer.as_ref().is_some_and(|it| it.settled);
+            let waits = settlement.answer.is_none();
+            self.write(Record::Settlement(settlement), waits)?;
+            self.note_closed(sale, &lines, !is_settled);
+            return Ok(false);
+        };
+        self.add_slip(slip)?;
+        if self.slips.settlement(sale).is_some() {
+            self.forget_sale(sale)?;
+            self.keep_sale(sale, own)?;
+        }
+        self.note_closed(sale, &lines, false);
+        Ok(true)
+    }
+
+    /// The settlement stands even if this fails.
+    fn note_closed(&mut self, sale: RequestId, lines: &[SaleLine], keeps_id: bool) {
+        if let Err(error) = self.close(sale, lines, keeps_id) {
+            tracing::warn!(%error, "this sale may still be listed as open, and count as it was granted");
         }
     }
 
-    /// Durable with the next slip.
+    /// Ends an open sale, and lowers its visit.
+    fn close(
+        &mut self,
+        sale: RequestId,
+        lines: &[SaleLine],
+        keeps_id: bool,
+    ) -> Result<(), JournalError> {
+        if let Some(own) = self.slips.own_sale(sale).cloned() {
+            let own = OwnSale {
+                lines: SaleLine::to_messages(lines),
+                is_open: false,
+                sealed: own.sealed.filter(|_| keeps_id),
+                ..own
+            };
+            self.keep_sale(sale, own)?;
+        }
+        let lowered = self.slips.visit(sale).map(|visit| visit.lowered_to(lines));
+        lowered.map_or(Ok(()), |visit| self.keep_visit(sale, visit))
+    }
+
+    /// Durable with the next slip, or the next [`Journal::sync`].
     pub(crate) fn keep_sale(&mut self, id: RequestId, sale: OwnSale) -> Result<(), JournalError> {
         self.write(Record::OwnSale(id, sale), false)
     }
 
-    /// Stores a settlement that waits durably, and an answer with the next [`Journal::sync`].
-    pub(crate) fn keep_settlement(&mut self, settlement: Settlement) -> Result<(), JournalError> {
-        let waits = settlement.answer.is_none();
-        self.write(Record::Settlement(settlement), waits)
+    /// The same for a visit.
+    pub(crate) fn keep_visit(&mut self, id: RequestId, visit: Visit) -> Result<(), JournalError> {
+        self.write(Record::Visit(id, visit), false)
+    }
+
+    /// Stores the void of an online sale durably, or what is left of it after its answer.
+    pub(crate) fn keep_void(
+        &mut self,
+        sale: RequestId,
+        void: StoredVoid,
+    ) -> Result<(), JournalError> {
+        self.write(Record::Void(sale, void), true)
+    }
+
+    /// Removes a sale with `or_less`, and its settlement.
+    pub(crate) fn forget_sale(&mut self, sale: RequestId) -> Result<(), JournalError> {
+        self.write(Record::Forgotten(sale), false)
     }
 
     /// Stores the summary of a program and the keys of cards for the next outage, without the names in other languages.

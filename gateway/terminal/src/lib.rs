@@ -2,13 +2,14 @@
 //!
 //! [`PointOfSale`] sells: online if a gateway answers, on paper if none does. [`Journal`] keeps the slips in a file of
 //! its own ([`file`]) and syncs each before the sale is reported. [`hand_in`] uploads them to a gateway, in any order,
-//! as often as necessary. [`PointOfSale::undo`] undoes a slip, and [`PointOfSale::review`] applies the stored rule to a sale;
+//! as often as necessary. [`PointOfSale::undo_sale`] undoes a sale, and [`PointOfSale::review`] applies the stored rule to a sale;
 //! neither needs a connection. Settled slips are kept for 35 days, and [sent again](Resend) if the cluster may have lost them.
 //! [`PointOfSale::sell_order`] and [`PointOfSale::settle`] also serve decimals, baskets, cards and pumps.
+//! [`Slips::open_sales`] lists what is still to be settled, and [`Slips::problems`] what needs a person.
 //!
 //! Invariants: a sale has one request id, online and on paper, so that a sale whose online outcome is unknown is
 //! recorded once; a slip is on disk before the goods are handed over; a slip is kept until a gateway has returned its
-//! final outcome; a slip has the ledger's time, as far as it is known; a national ID is on disk in sealed form only. While no
+//! final outcome; a slip has the ledger's time, as far as it is known; a national ID is on disk only in sealed form and as a short tag. While no
 //! gateway can be reached, the clerk decides whether to sell: this crate refuses no sale because of the ration, and only
 //! works out how much `or_less` grants. Only
 //! [`file::DiskFile`] uses the file system.
@@ -47,12 +48,14 @@ mod hand_in;
 mod history;
 mod journal;
 pub mod limits;
+mod memory;
 mod offline;
 mod online;
 mod open;
 mod orders;
 mod own_sale;
 mod point_of_sale;
+mod problem;
 mod programs;
 mod ration;
 mod record;
@@ -60,7 +63,9 @@ mod resend;
 mod rules;
 mod settlement;
 mod slips;
+mod stored_void;
 mod undo;
+mod visit;
 
 pub use clock::KnownClock;
 pub use hand_in::{HandInReport, hand_in};
@@ -68,7 +73,9 @@ pub use history::watch_history;
 pub use journal::{Journal, JournalError, Recovery, SharedJournal};
 pub use online::Online;
 pub use open::SetupError;
+pub use own_sale::OpenSale;
 pub use point_of_sale::{HandedOver, PaperReceipt, PointOfSale, SellError, Sold};
+pub use problem::{Problem, ProblemKind};
 pub use programs::KnownProgram;
 pub use quorate_client as client;
 pub use record::Settled;

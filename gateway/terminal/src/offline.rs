@@ -9,7 +9,8 @@ use quorate_proto::{
 
 use crate::{
     goods,
-    ration::Ration,
+    memory::Memory,
+    ration::{self, Ration},
     rules::{self, Objection, Review},
     slips::Slips,
 };
@@ -55,7 +56,15 @@ impl Offline<'_> {
         let (order, sale) = (self.order, &self.order.sale);
         let period = self.slips.period_at(sale.program, self.at_ms);
         let Some(program) = self.slips.summary(sale.program) else {
-            return rules::review(sale, period, self.at_ms);
+            let mut review = rules::review(sale, period, self.at_ms);
+            if let Some(period) = period.filter(|it| it.closed() == DenialReason::Unspecified) {
+                let reading = sale.citizen.read(self.at_ms).ok().flatten();
+                let claims = reading.map(|it| it.claims).unwrap_or_default();
+                let objection =
+                    ration::of_earlier_visits(period, claims, sale.quantity, &self.memory());
+                review.objections.extend(objection);
+            }
+            return review;
         };
         let mut review = rules::review(sale, None, self.at_ms);
         review.is_rule_known = period.is_some();
@@ -73,6 +82,10 @@ impl Offline<'_> {
             .map(|it| it.closed())
             .filter(|it| *it != DenialReason::Unspecified);
         review.objections.extend(closed.map(Objection::Closed));
+        let is_blocked = self.memory().is_blocked();
+        review
+            .objections
+            .extend(is_blocked.then_some(Objection::CardBlocked));
         if let Some(ration) = self.ration(program, &holder)
             && let Ok(lines) = goods::ordered(order, program)
         {
@@ -88,6 +101,10 @@ impl Offline<'_> {
         review
     }
 
+    pub(crate) fn memory(&self) -> Memory<'_> {
+        Memory::of(self.slips, self.order, self.request_id, self.by)
+    }
+
     fn holder(&self, id: &NationalId, program: &ProgramSummary) -> Result<Holder, Rejection> {
         read_holder(id, program, self.slips, self.at_ms)
     }
@@ -96,13 +113,8 @@ impl Offline<'_> {
     fn ration<'a>(&'a self, program: &'a ProgramSummary, holder: &'a Holder) -> Option<Ration<'a>> {
         let sale = &self.order.sale;
         let period = self.slips.period_at(sale.program, self.at_ms)?;
-        let tag = self.by.key.card_tag(&sale.citizen);
-        let earlier = self.slips.standing_sales().filter(|(id, own)| {
-            Some(*id) != self.request_id && tag.is_some_and(|tag| own.card_tag == tag)
-        });
-        let earlier: Vec<_> = earlier.map(|(_, own)| own).collect();
         let is_open = period.closed() == DenialReason::Unspecified;
-        is_open.then(|| Ration::new(program, period, holder, &earlier))
+        is_open.then(|| Ration::new(program, period, holder, &self.memory()))
     }
 }
 

@@ -3,15 +3,15 @@
 use std::{future::Future, time::Duration};
 
 use quorate_client::{
-    KnownHistory, Order, RationClient, ReadError, Rejection, SaleRequest, SignedSlip, Terminal,
-    TerminalIdentity, WriteError,
+    KnownHistory, NationalId, Order, RationClient, ReadError, Rejection, SaleRequest, SignedSlip,
+    Terminal, TerminalIdentity, WriteError,
 };
 use quorate_link::SealingKey;
 use quorate_proto::{
     ids::{ProgramId, RequestId},
     v1::{
-        GetRulesResponse, ProgramSummary, RecordResponse, SettleRequest, SettleResponse,
-        UploadSlipsResponse, VoidRequest, VoidResponse,
+        GetRulesResponse, ListSalesResponse, ProgramSummary, RecordResponse, SettleRequest,
+        SettleResponse, UploadSlipsResponse, VoidRequest, VoidResponse,
     },
 };
 
@@ -39,7 +39,7 @@ pub trait Online: Send + Sync {
         answered: &mut (dyn FnMut(RequestId, UploadSlipsResponse) + Send),
     ) -> impl Future<Output = Result<(), ReadError>> + Send;
 
-    /// Voids the sale of a slip. `request` has the same `request_id`. The default refuses, so that undone slips wait.
+    /// Voids a sale by its sealed ID. `request` has the same `request_id`. The default refuses, so that undone slips wait.
     fn void_slip(
         &self,
         request_id: RequestId,
@@ -70,6 +70,17 @@ pub trait Online: Send + Sync {
     ) -> impl Future<Output = Result<SettleResponse, WriteError>> + Send {
         let _ = (request_id, request, time_limit);
         std::future::ready(Err(not_implemented("settle")))
+    }
+
+    /// The sales to one customer. The default knows none, so no open sale of another terminal is found.
+    fn list_sales(
+        &self,
+        citizen: &NationalId,
+        program: ProgramId,
+        time_limit: Duration,
+    ) -> impl Future<Output = Result<ListSalesResponse, ReadError>> + Send {
+        let _ = (citizen, program, time_limit);
+        std::future::ready(Ok(ListSalesResponse::default()))
     }
 
     /// The keys that check cards, from the last login. The default knows none, so no card is taken without a gateway.
@@ -173,6 +184,15 @@ impl Online for Terminal {
     ) -> Result<SettleResponse, WriteError> {
         self.write(request_id, request, RationClient::settle, time_limit)
             .await
+    }
+
+    async fn list_sales(
+        &self,
+        citizen: &NationalId,
+        program: ProgramId,
+        time_limit: Duration,
+    ) -> Result<ListSalesResponse, ReadError> {
+        self.list(citizen, program, time_limit).await
     }
 
     fn card_keys(&self) -> Vec<[u8; 32]> {

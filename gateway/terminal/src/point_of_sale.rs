@@ -6,7 +6,9 @@
 //! sale was recorded, the slip is a duplicate; if not, the slip records it. A request that a gateway refused as wrong
 //! is never sold on paper, and nothing is once a gateway has said that the device is revoked.
 
+mod open_sales;
 mod settle;
+mod void;
 
 use std::{sync::OnceLock, time::Duration};
 
@@ -28,6 +30,7 @@ use crate::{
     history::watch_history,
     journal::{JournalError, SharedJournal},
     limits,
+    memory::Memory,
     offline::Offline,
     online::Online,
     own_sale::OwnSale,
@@ -281,6 +284,7 @@ impl<O: Online> PointOfSale<O> {
             return Ok(Sold::OnPaper(receipt));
         }
         let patience = self.patience_now(patience);
+        let is_asked = self.note_asked(request_id, order);
         let recorded = if order.is_plain() {
             self.online.record(request_id, sale, patience).await
         } else {
@@ -294,8 +298,10 @@ impl<O: Online> PointOfSale<O> {
                     // The settlement may still wait in the journal.
                     self.refuse_settled(request_id, order)?;
                 }
-                self.remember(request_id, order, &recorded);
+                self.note_answer(request_id, order, &recorded);
                 self.renew_rules(sale.program, &recorded).await;
+                // The rules say how long it is remembered.
+                self.remember(request_id, order, &recorded);
                 self.watch_history().await;
                 return Ok(Sold::Online(recorded));
             }
@@ -306,10 +312,17 @@ impl<O: Online> PointOfSale<O> {
             if is_revocation(&error) {
                 self.revocation.get_or_init(|| error.clone());
             }
+            if is_asked {
+                self.withdraw(request_id, order, false);
+            }
             return Err(SellError::Refused(error));
         };
         let receipt =
-            self.sell_order_on_paper(request_id, order, error.to_string(), maybe_recorded)?;
+            self.sell_order_on_paper(request_id, order, error.to_string(), maybe_recorded);
+        if is_asked && receipt.is_err() {
+            self.withdraw(request_id, order, maybe_recorded);
+        }
+        let receipt = receipt?;
         // If a gateway answered or may have, the next sale asks again, with a shorter wait.
         let age_ms = match is_unreachable(&error) {
             true => 0,
@@ -416,16 +429,18 @@ impl<O: Online> PointOfSale<O> {
         };
         let key = self.sealing_key(slips)?;
         let slip = SignedSlip::write_lines(&paper, &lines, order.exception, by, &key, &self.env)?;
-        if let Some(own) =
-            OwnSale::new(order, &lines, sold_at_ms, by).filter(|_| slips.find(request_id).is_none())
-        {
-            journal.keep_sale(
-                request_id,
-                OwnSale {
-                    is_on_paper: true,
-                    ..own
-                },
-            )?;
+        if slips.find(request_id).is_none() {
+            let visit = offline.memory().on_paper(&slip.lines(), sold_at_ms);
+            let own = OwnSale {
+                is_on_paper: true,
+                // The online attempt stays open if the power fails before the slip is written.
+                sealed: slips.sealed_id(request_id),
+                ..OwnSale::open(sale.program, &lines, sold_at_ms)
+            };
+            journal.keep_visit(request_id, visit)?;
+            if order.or_less {
+                journal.keep_sale(request_id, own)?;
+            }
         }
         journal.add_slip(slip)?;
         Ok(PaperReceipt {
@@ -448,22 +463,31 @@ impl<O: Online> PointOfSale<O> {
             .ok_or(SellError::NoKey)
     }
 
-    /// Stores a granted sale to a card or with `or_less`, once.
+    /// Stores a sale or a refusal for the next outage, once.
     fn remember(&self, request_id: RequestId, order: &Order, recorded: &RecordResponse) {
-        let Some(verdict) = recorded.verdict.as_ref().filter(|_| recorded.is_granted()) else {
+        let is_closed = recorded.undone_at.is_some() || recorded.settled_at.is_some();
+        let mut journal = self.journal.lock();
+        let slips = journal.slips();
+        let is_new = !is_closed && slips.visit(request_id).is_none();
+        let Some(verdict) = recorded.verdict.as_ref().filter(|_| is_new) else {
             return;
         };
+        let lines = if !recorded.is_granted() {
+            Vec::new()
+        } else if verdict.lines.is_empty() {
+            order.all_lines()
+        } else {
+            SaleLine::of_answer(&verdict.lines)
+        };
         let at_ms = verdict.decided_at.as_ref().and_then(unix_ms);
-        let (at_ms, lines) = (
-            at_ms.unwrap_or_else(|| self.env.unix_ms()),
-            SaleLine::of_answer(&verdict.lines),
-        );
-        let mut journal = self.journal.lock();
-        if let Some(own) = OwnSale::new(order, &lines, at_ms, self.online.identity())
-            && journal.slips().own_sale(request_id).is_none()
-            && let Err(error) = journal.keep_sale(request_id, own)
+        let at_ms = at_ms.unwrap_or_else(|| self.env.unix_ms());
+        let memory = Memory::of(slips, order, None, self.online.identity());
+        let visit = memory.answered(verdict, &lines, at_ms);
+        if let Err(error) = journal
+            .keep_visit(request_id, visit)
+            .and_then(|()| journal.sync())
         {
-            tracing::warn!(%error, "in an outage, this sale does not count against its card");
+            tracing::warn!(%error, "in an outage, this visit may not be remembered");
         }
     }
 
@@ -477,7 +501,7 @@ impl<O: Online> PointOfSale<O> {
 
     /// Goods that are handed over under the id of an undone slip would never count.
     fn refuse_undone(&self, request_id: RequestId) -> Result<(), SellError> {
-        if self.journal.lock().slips().undo(request_id).is_none() {
+        if !self.journal.lock().slips().is_taken_back(request_id) {
             return Ok(());
         }
         Err(conflict("the slip with this request id was undone"))

@@ -1,9 +1,10 @@
 //! Applies the stored limits of a program to a sale for which no gateway can be asked. Pure.
 //!
-//! The result is an upper bound. A card says the class and the members, and the terminal subtracts its own sales to that card. It
-//! knows no blocks, and no sales of other terminals. For a typed ID, only the limits that are the same for everybody apply.
+//! The result is an upper bound. A card says the class and the members; for a typed ID, only the limits that are the same for everybody
+//! are known. The ledger's last answer about the customer corrects that, and the terminal subtracts its own sales. It does not know
+//! what has happened elsewhere since.
 
-use quorate_client::{Holder, Order, SaleLine};
+use quorate_client::{Holder, Order};
 use quorate_proto::{
     ids::ProductId,
     quantity::{Amount, Counted},
@@ -13,8 +14,8 @@ use quorate_proto::{
 };
 
 use crate::{
-    goods::{self, Measured},
-    own_sale::OwnSale,
+    goods::Measured,
+    memory::Memory,
     rules::{self, Objection},
 };
 
@@ -41,24 +42,17 @@ impl Share {
 }
 
 impl<'a> Ration<'a> {
-    /// `earlier` are this terminal's sales to the holder.
     pub(crate) fn new(
         program: &'a ProgramSummary,
         period: &'a RulePeriod,
         holder: &'a Holder,
-        earlier: &[&OwnSale],
+        memory: &Memory<'_>,
     ) -> Self {
         let claims = holder.reading.map(|it| it.claims).unwrap_or_default();
         let shares = limits(period, claims).into_iter().filter_map(|listed| {
             let start_ms = listed.window_start.as_ref().and_then(unix_ms)?;
             let limit = listed.limit?;
-            let allowed = allowed(&limit, holder)?;
-            let in_window = earlier.iter().filter(|sale| sale.at_ms >= start_ms);
-            let used = in_window.map(|sale| {
-                let lines = goods::measured(&SaleLine::of_messages(&sale.lines), program);
-                counted(&limit, &lines.unwrap_or_default())
-            });
-            let left = Counted::from(allowed).minus(used.sum());
+            let left = memory.left(&limit, start_ms, allowed(&limit, holder))?;
             Some(Share { limit, left })
         });
         Self {
@@ -150,15 +144,40 @@ impl<'a> Ration<'a> {
     }
 }
 
+/// Why the customer's earlier visits speak against a sale under a program in the older form.
+pub(crate) fn of_earlier_visits(
+    period: &RulePeriod,
+    claims: Claims,
+    quantity: u32,
+    memory: &Memory<'_>,
+) -> Option<Objection> {
+    // The visit comes first, as in the ledger.
+    limits(period, claims).into_iter().rev().find_map(|listed| {
+        let (limit, start_ms) = (listed.limit?, unix_ms(listed.window_start.as_ref()?)?);
+        let allowed = allowed(&limit, &Holder::default())?;
+        let left = memory.left(&limit, start_ms, Some(allowed))?.to_amount();
+        if limit.sales > 0 {
+            return (left == Amount::ZERO).then_some(Objection::AlreadyVisited);
+        }
+        // More than the whole ration has an objection of its own.
+        (left < allowed && left < Amount::whole(quantity)).then_some(Objection::OverAmount(left))
+    })
+}
+
+/// The single amount of a rule without a list.
+pub(crate) fn amount_of(units: u32) -> Limit {
+    Limit {
+        amount: units.to_string(),
+        ..Limit::default()
+    }
+}
+
 /// The list of the rule. A rule without one has a single amount, and perhaps a single visit.
 fn limits(period: &RulePeriod, claims: Claims) -> Vec<LimitOfPeriod> {
     if !period.limits.is_empty() {
         return period.limits.clone();
     }
-    let amount = Limit {
-        amount: rules::limit(period, claims).to_string(),
-        ..Limit::default()
-    };
+    let amount = amount_of(rules::limit(period, claims));
     let visit = period.single_visit.then(|| Limit {
         sales: 1,
         ..Limit::default()
@@ -190,7 +209,7 @@ fn covers(limit: &Limit, product: ProductId) -> bool {
 }
 
 /// What a sale counts towards a limit. One in which nothing was handed over is no visit.
-fn counted(limit: &Limit, lines: &[Measured]) -> Counted {
+pub(crate) fn counted(limit: &Limit, lines: &[Measured]) -> Counted {
     if limit.sales > 0 {
         let is_visit = lines.iter().any(|line| line.steps > 0);
         return Amount::whole(is_visit.into()).into();

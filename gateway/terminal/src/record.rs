@@ -5,7 +5,8 @@
 //!
 //! A journal without [`Record::Format`] has format 1, in which settled slips have no history. Format 2 only adds kinds, so the
 //! releases before it can still use the journal. Format 3 is for extended programs. Earlier releases must refuse it, because they
-//! would drop its settlements and the lines of its slips, so a journal gets it only with the first record that needs it.
+//! would drop its settlements and the lines of its slips, so a journal gets it only with the first record that needs it. Format 4
+//! is for open sales with their sealed ID and for voids of online sales, in the same way. Visits raise no format: a release that drops them loses only advice.
 
 mod format1;
 
@@ -19,14 +20,17 @@ use quorate_proto::{
 
 use crate::{
     clock::KnownClock, own_sale::OwnSale, programs::KnownProgram, resend::Resend,
-    rules::KnownRules, settlement::Settlement, undo::Undo,
+    rules::KnownRules, settlement::Settlement, stored_void::StoredVoid, undo::Undo, visit::Visit,
 };
 
 /// The format that this release writes for programs that are not extended.
 pub(crate) const FORMAT_PLAIN: u8 = 2;
 
-/// The latest format. This release refuses a journal of a later one.
-pub(crate) const FORMAT_EXTENDED: u8 = 3;
+/// The format for extended programs.
+const FORMAT_EXTENDED: u8 = 3;
+
+/// The format for sales with `or_less`, and for voids of online sales. It is the latest: this release refuses a journal of a later one.
+pub(crate) const FORMAT_OPEN_SALES: u8 = 4;
 
 /// The outcome of a slip.
 #[derive(Clone, Debug, PartialEq)]
@@ -72,10 +76,16 @@ pub(crate) enum Record {
     Summary(ProgramId, ProgramSummary),
     /// The keys that check cards from now on.
     CardKeys(Vec<[u8; 32]>),
-    /// A sale to a card or with `or_less`, as it is from now on.
+    /// A sale with `or_less`, as it is from now on.
     OwnSale(RequestId, OwnSale),
     /// A settlement that waits, or its answer.
     Settlement(Settlement),
+    /// A sale or a refusal, as it counts in an outage from now on.
+    Visit(RequestId, Visit),
+    /// The [`Record::OwnSale`] and the [`Record::Settlement`] of this sale no longer hold.
+    Forgotten(RequestId),
+    /// The void of this online sale from now on.
+    Void(RequestId, StoredVoid),
 }
 
 const SLIP: u8 = 1;
@@ -101,6 +111,11 @@ const CARD_KEYS: u8 = 16;
 /// The request id of the sale (16 bytes), then the message.
 const OWN_SALE: u8 = 17;
 const SETTLEMENT: u8 = 18;
+/// The request id of the sale (16 bytes), then the message.
+const VISIT: u8 = 19;
+const FORGOTTEN: u8 = 20;
+/// The request id of the sale (16 bytes), then the message.
+const VOID: u8 = 21;
 
 /// Longest detail of an answer that is kept, bytes.
 const DETAIL_BYTES_MAX: usize = 500;
@@ -114,9 +129,8 @@ impl Record {
             {
                 FORMAT_EXTENDED
             }
-            Self::Summary(..) | Self::CardKeys(_) | Self::OwnSale(..) | Self::Settlement(_) => {
-                FORMAT_EXTENDED
-            }
+            Self::Summary(..) | Self::CardKeys(_) | Self::Settlement(_) => FORMAT_EXTENDED,
+            Self::OwnSale(..) | Self::Forgotten(_) | Self::Void(..) => FORMAT_OPEN_SALES,
             _ => FORMAT_PLAIN,
         }
     }
@@ -172,6 +186,9 @@ impl Record {
             Self::CardKeys(keys) => [&[CARD_KEYS][..], keys.as_flattened()].concat(),
             Self::OwnSale(id, sale) => [&[OWN_SALE][..], &id.get(), &sale.encode_to_vec()].concat(),
             Self::Settlement(settlement) => [&[SETTLEMENT][..], &settlement.to_bytes()].concat(),
+            Self::Visit(id, visit) => [&[VISIT][..], &id.get(), &visit.encode_to_vec()].concat(),
+            Self::Void(sale, void) => [&[VOID][..], &sale.get(), &void.encode_to_vec()].concat(),
+            Self::Forgotten(sale) => [&[FORGOTTEN][..], &sale.get()].concat(),
         }
     }
 
@@ -219,17 +236,26 @@ impl Record {
                 Self::Summary(ProgramId::parse(&summary.id).ok()?, summary)
             }
             CARD_KEYS if let (keys, []) = rest.as_chunks() => Self::CardKeys(keys.to_vec()),
-            OWN_SALE => {
-                let (id, sale) = rest.split_first_chunk()?;
-                Self::OwnSale(
-                    RequestId::from_bytes(*id).ok()?,
-                    OwnSale::decode(sale).ok()?,
-                )
-            }
+            OWN_SALE => of_sale(rest, Self::OwnSale)?,
             SETTLEMENT => Self::Settlement(Settlement::from_bytes(rest)?),
+            VISIT => of_sale(rest, Self::Visit)?,
+            VOID => of_sale(rest, Self::Void)?,
+            FORGOTTEN => Self::Forgotten(RequestId::from_bytes(rest.try_into().ok()?).ok()?),
             _ => return None,
         })
     }
+}
+
+/// The request id of a sale, then a message.
+fn of_sale<M: prost::Message + Default>(
+    bytes: &[u8],
+    record: fn(RequestId, M) -> Record,
+) -> Option<Record> {
+    let (sale, message) = bytes.split_first_chunk()?;
+    Some(record(
+        RequestId::from_bytes(*sale).ok()?,
+        M::decode(message).ok()?,
+    ))
 }
 
 fn undo(bytes: &[u8]) -> Option<Record> {

@@ -1,7 +1,6 @@
 //! Applies the stored rule to a sale for which no gateway can be asked. Pure.
 //!
-//! The result is advice for the clerk. A terminal does not know what the person has bought before, not even on its own slips,
-//! because it cannot read their IDs. Cards are the exception: `ration.rs` applies their limits.
+//! The result is advice for the clerk. `ration.rs` adds what the terminal remembers of the customer.
 
 use std::fmt;
 
@@ -53,10 +52,12 @@ pub enum Objection {
     CardRequired,
     /// The card's class has no ration of one of the products.
     NotEntitled,
-    /// This terminal has sold to the card as often as the rule allows.
+    /// The customer has bought as often as the rule allows.
     AlreadyVisited,
     /// The lines count more than this, which is the most that can be left of one limit, in the program's unit.
     OverAmount(Amount),
+    /// The ledger has refused this card as blocked.
+    CardBlocked,
 }
 
 /// The rules of one program, as a journal keeps them.
@@ -80,7 +81,7 @@ impl Objection {
             Self::NotTheirDay => DenialReason::NotYourDay,
             Self::OverLimit(_) | Self::NotEntitled | Self::OverAmount(_) => DenialReason::OverLimit,
             Self::InvalidId(_) => return "INVALID_CITIZEN_ID",
-            Self::CardRequired => DenialReason::IdSchemeNotAccepted,
+            Self::CardRequired | Self::CardBlocked => DenialReason::IdSchemeNotAccepted,
             Self::AlreadyVisited => DenialReason::AlreadyVisited,
         };
         reason.short_name()
@@ -101,6 +102,7 @@ impl fmt::Display for Objection {
             Self::OverLimit(limit) => write!(f, "this person's whole ration is {limit}"),
             Self::InvalidId(error) => write!(f, "{error}"),
             Self::CardRequired => f.write_str(DenialDetail::CardNotValid.text()),
+            Self::CardBlocked => f.write_str("this card was refused as blocked"),
             Self::NotEntitled => f.write_str(DenialDetail::NotEntitled.text()),
             Self::AlreadyVisited => f.write_str(DenialReason::AlreadyVisited.text()),
             Self::OverAmount(left) => write!(f, "at most {left} is left of the ration"),

@@ -3,11 +3,14 @@
 //! Invariant: it is sent only after the slip of its sale, if there is one, has had its outcome.
 
 use prost::Message as _;
-use quorate_client::SaleLine;
+use quorate_client::{SaleLine, SignedSlip, TerminalIdentity};
 use quorate_proto::{
     ids::RequestId,
+    quantity::Amount,
     v1::{SettleRefusal, SettleRequest, SettleResponse},
 };
+
+use crate::own_sale::OwnSale;
 
 /// What was handed over of a sale.
 #[derive(Clone, Debug, PartialEq)]
@@ -48,6 +51,59 @@ impl Settlement {
     #[must_use]
     pub fn is_refused(&self) -> bool {
         self.answer.as_ref().is_some_and(|answer| !answer.settled)
+    }
+
+    /// Whether a slip with the request id of the online sale `own` must take its place. The ledger takes that after 24 hours too, with
+    /// more than was granted, and if it has lost the sale. A slip cannot say that nothing was handed over.
+    pub(crate) fn needs_slip(&self, own: &OwnSale) -> bool {
+        let fits = match self.answer.as_ref().map(SettleResponse::refusal) {
+            Some(SettleRefusal::TooLate | SettleRefusal::MoreThanSold) => true,
+            // With a mistyped ID, the slip would be a second sale, to somebody else.
+            None | Some(SettleRefusal::SaleNotFound) => self.has_id_of(own),
+            Some(_) => false,
+        };
+        fits && !self.is_nothing()
+    }
+
+    /// That slip. It has the time of the grant, which is the ledger's own, whatever this machine's clock shows.
+    pub(crate) fn slip(
+        &self,
+        own: &OwnSale,
+        sequence: u64,
+        by: &TerminalIdentity,
+    ) -> Option<SignedSlip> {
+        let (program, citizen) = (
+            own.program.parse().ok()?,
+            self.request.sealed_citizen.clone()?,
+        );
+        let lines = self.lines();
+        Some(SignedSlip::settling(
+            self.sale, program, citizen, &lines, sequence, own.at_ms, by,
+        ))
+    }
+
+    /// Whether its ID is the one that was stored with the sale, and so cannot be mistyped.
+    pub(crate) fn has_id_of(&self, own: &OwnSale) -> bool {
+        own.sealed.is_some() && own.sealed == self.request.sealed_citizen
+    }
+
+    /// Whether it was refused by a ledger that counts what it says all the same.
+    pub(crate) fn is_needless(&self, is_own_id: bool) -> bool {
+        let Some(answer) = &self.answer else {
+            return false;
+        };
+        match answer.refusal() {
+            SettleRefusal::AlreadyVoided => self.is_nothing(),
+            SettleRefusal::SaleNotFound => self.is_nothing() && is_own_id,
+            SettleRefusal::AlreadySettled | SettleRefusal::TooLate => {
+                SaleLine::of_answer(&answer.lines) == self.lines()
+            }
+            _ => false,
+        }
+    }
+
+    fn is_nothing(&self) -> bool {
+        self.lines().iter().all(|it| it.quantity == Amount::ZERO)
     }
 
     /// The answer for a sale that the ledger cannot have.

@@ -11,7 +11,7 @@ use quorate_link::SealingKey;
 use quorate_proto::{
     ids::{HistoryId, ProgramId, RequestId},
     time::unix_ms,
-    v1::{ProgramSummary, RulePeriod},
+    v1::{Line, ProgramSummary, RulePeriod, SealedCitizen},
 };
 
 use crate::{
@@ -20,13 +20,15 @@ use crate::{
     limits::{SETTLED_KEPT, SETTLED_KEPT_MS},
     offline::Offline,
     orders::Orders,
-    own_sale::OwnSale,
+    own_sale::{OpenSale, OwnSale},
     programs::KnownProgram,
     record::{FORMAT_PLAIN, Record, Settled},
     resend::{self, Resend},
     rules::{self, KnownRules, Review},
     settlement::Settlement,
+    stored_void::StoredVoid,
     undo::{Undo, UndoState},
+    visit::Visit,
 };
 
 /// The state that results from all records of a journal.
@@ -165,7 +167,7 @@ impl Slips {
         rules::review(sale, self.period_at(sale.program, at_ms), at_ms)
     }
 
-    /// The same under any program, with this terminal's own sales to a card. `request_id` names the sale if it may have been made
+    /// The same under any program, with what this terminal remembers of the customer. `request_id` names the sale if it may have been made
     /// already, so that it does not count against itself.
     #[must_use]
     pub fn review_order(
@@ -209,6 +211,13 @@ impl Slips {
         self.settlements().filter(|it| it.answer.is_none()).count()
     }
 
+    /// The number of slips, settlements and voids that wait.
+    #[must_use]
+    pub fn all_waiting(&self) -> usize {
+        let voids = self.stored_voids().filter(|(_, void)| void.waits());
+        self.waiting + self.settlements_waiting() + voids.count()
+    }
+
     /// Whether the slip of a sale with `or_less` is held back for its settlement when this machine's clock shows `now_ms`; see
     /// [`PUMPING_MS`](crate::limits::PUMPING_MS).
     #[must_use]
@@ -220,33 +229,80 @@ impl Slips {
             && self.undo(sale).is_none()
     }
 
-    /// The program of a sale that has a slip, or that was made to a card or with `or_less`.
+    /// The sales with `or_less` that this terminal has not settled, the oldest first. One that another terminal has settled stays until
+    /// it is settled here too, or is 35 days old.
+    #[must_use]
+    pub fn open_sales(&self) -> Vec<OpenSale> {
+        let open = self.orders.sales.iter().filter(|(id, own)| {
+            // A power cut may have come before its slip.
+            let was_made = !own.is_on_paper || self.sealed_id(**id).is_some();
+            own.is_open && was_made && !self.is_taken_back(**id) && self.settlement(**id).is_none()
+        });
+        let mut open: Vec<_> = open.filter_map(|(id, own)| own.listed(*id)).collect();
+        open.sort_by_key(|it| it.at_ms);
+        open
+    }
+
+    /// Whether the journal has the sealed ID of this sale, so that it can be settled without the ID.
+    #[must_use]
+    pub fn has_id_of(&self, sale: RequestId) -> bool {
+        self.sealed_id(sale).is_some()
+    }
+
+    /// The program of a sale that has a slip, or that this terminal remembers.
     #[must_use]
     pub fn program_of(&self, sale: RequestId) -> Option<ProgramId> {
         let of_slip = self.find(sale).map(|entry| &entry.slip.message().program);
-        of_slip
-            .or(self.own_sale(sale).map(|it| &it.program))?
-            .parse()
-            .ok()
+        let program = of_slip.or_else(|| Some(self.remembered(sale)?.0));
+        program?.parse().ok()
     }
 
     /// The lines of such a sale.
     #[must_use]
     pub fn sold_lines(&self, sale: RequestId) -> Option<Vec<SaleLine>> {
         let of_slip = self.find(sale).map(|entry| entry.slip.lines());
-        of_slip.or_else(|| Some(SaleLine::of_messages(&self.own_sale(sale)?.lines)))
+        of_slip.or_else(|| Some(SaleLine::of_messages(self.remembered(sale)?.1)))
+    }
+
+    /// The program and the lines of a sale, but not of a refusal.
+    fn remembered(&self, sale: RequestId) -> Option<(&String, &[Line])> {
+        let own = self.own_sale(sale).map(|it| (&it.program, &it.lines[..]));
+        let visit = self.visit(sale);
+        let visit = visit.filter(|it| !it.lines.is_empty() || !it.granted.is_empty());
+        own.or(visit.map(|it| (&it.program, &it.lines[..])))
+    }
+
+    pub(crate) fn sealed_id(&self, sale: RequestId) -> Option<SealedCitizen> {
+        let of_slip = self.find(sale).map(|entry| SealedCitizen {
+            sealing_key_id: entry.slip.message().sealing_key_id.clone(),
+            sealed: entry.slip.message().sealed_citizen.clone(),
+        });
+        of_slip.or_else(|| self.own_sale(sale)?.sealed.clone())
     }
 
     pub(crate) fn own_sale(&self, sale: RequestId) -> Option<&OwnSale> {
         self.orders.sales.get(&sale)
     }
 
-    /// The remembered sales that were made, and not undone.
-    pub(crate) fn standing_sales(&self) -> impl Iterator<Item = (RequestId, &OwnSale)> {
-        let sales = self.orders.sales.iter().map(|(id, sale)| (*id, sale));
-        sales.filter(|(id, sale)| {
-            self.undo(*id).is_none() && (!sale.is_on_paper || self.find(*id).is_some())
-        })
+    pub(crate) fn stored_void(&self, sale: RequestId) -> Option<&StoredVoid> {
+        self.orders.voids.get(&sale)
+    }
+
+    pub(crate) fn stored_voids(&self) -> impl Iterator<Item = (RequestId, &StoredVoid)> {
+        self.orders.voids.iter().map(|(sale, void)| (*sale, void))
+    }
+
+    /// Whether the journal has the clerk's decision to undo this sale.
+    pub(crate) fn is_taken_back(&self, sale: RequestId) -> bool {
+        self.undo(sale).is_some() || self.stored_void(sale).is_some()
+    }
+
+    pub(crate) fn visit(&self, sale: RequestId) -> Option<&Visit> {
+        self.orders.visits.get(&sale)
+    }
+
+    pub(crate) fn visits(&self) -> impl Iterator<Item = (RequestId, &Visit)> {
+        self.orders.visits.iter().map(|(id, visit)| (*id, visit))
     }
 
     pub(crate) fn card_keys(&self) -> &[[u8; 32]] {
@@ -265,10 +321,9 @@ impl Slips {
         due.cloned().collect()
     }
 
-    /// Whether an own sale or an answered settlement is of no more use at this time of the ledger.
+    /// Whether an own sale, a visit or an answered settlement is of no more use at this time of the ledger.
     pub(crate) fn has_expired_orders(&self, now_ms: i64) -> bool {
-        let oldest_ms = self.orders.oldest_ms();
-        oldest_ms.is_some_and(|at_ms| now_ms.saturating_sub(at_ms) >= SETTLED_KEPT_MS)
+        self.orders.has_expired(now_ms)
     }
 
     /// The gateways' newest key.
@@ -388,8 +443,19 @@ impl Slips {
                 self.orders.summaries.insert(program, summary);
             }
             Record::CardKeys(keys) => self.orders.card_keys = keys,
-            Record::OwnSale(id, sale) => {
-                self.orders.sales.insert(id, sale);
+            Record::OwnSale(id, sale) => self.orders.keep_sale(id, sale),
+            Record::Visit(id, visit) => {
+                self.orders.visits.insert(id, visit);
+            }
+            Record::Void(sale, void) if void.request.is_none() => {
+                self.orders.voids.remove(&sale);
+            }
+            Record::Void(sale, void) => {
+                self.orders.voids.insert(sale, void);
+            }
+            Record::Forgotten(sale) => {
+                self.orders.sales.remove(&sale);
+                self.orders.settlements.remove(&sale);
             }
             Record::Settlement(settlement) => {
                 self.orders.settlements.insert(settlement.sale, settlement);

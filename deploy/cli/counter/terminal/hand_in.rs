@@ -1,16 +1,10 @@
 //! `quorate terminal hand-in`: uploads the waiting slips and prints their outcomes.
 
-use std::{
-    collections::BTreeMap,
-    fs::File,
-    io::Read as _,
-    path::{Path, PathBuf},
-};
+use std::path::PathBuf;
 
 use clap::Args;
-use prost::Message as _;
-use quorate_client::{SignedSlip, Terminal};
-use quorate_proto::v1::{HandInSlipsRequest, UploadSlipsResponse};
+use quorate_client::Terminal;
+use quorate_proto::v1::UploadSlipsResponse;
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -28,14 +22,11 @@ use serde_json::json;
 use super::{
     answers, list_journal, open,
     resend::Resent,
-    settle,
+    saved_file, settle,
     slip_text::{self, WrittenIn},
-    undo, upload,
+    undo,
 };
 use crate::counter::goods;
-
-/// Largest file of saved slips, bytes. A slip has about 600, and a terminal may write 1,000 a day for 35 days.
-const SAVED_BYTES_MAX: u64 = 32 << 20;
 
 /// A slip that was undone before this upload, and how far that has come.
 type Undone = (Entry, UndoState);
@@ -47,6 +38,8 @@ struct Pumps {
     settlements: Vec<Settlement>,
     /// Slips that it has left, because their settlement is still to come.
     held: usize,
+    /// Whether the ledger counts something else than one of the settlements says.
+    has_failed: bool,
 }
 
 impl Pumps {
@@ -64,7 +57,7 @@ impl Pumps {
 
 #[derive(Args, Debug)]
 pub(crate) struct HandInArgs {
-    /// Upload the slips that a till of this site has saved, instead of this terminal's own; at most 32 MiB
+    /// Send the slips, settlements and voids that a till of this site has saved, instead of this terminal's own; at most 32 MiB
     #[arg(long, value_name = "FILE")]
     file: Option<PathBuf>,
 
@@ -75,9 +68,15 @@ pub(crate) struct HandInArgs {
 
 pub(super) async fn run(args: HandInArgs, context: &CliContext) -> Result<Exit, Failure> {
     let (mut resent, mut pumps) = (Resent::default(), Pumps::default());
-    let (report, undone) = match args.file {
-        Some(path) => (saved(&path, context).await?, Vec::new()),
-        None => own(args.again, &mut resent, &mut pumps, context).await?,
+    let ((report, undone), corrected) = match args.file {
+        Some(path) => {
+            let (report, corrected) = saved_file::hand_in(&path, context).await?;
+            ((report, Vec::new()), corrected)
+        }
+        None => (
+            own(args.again, &mut resent, &mut pumps, context).await?,
+            Vec::new(),
+        ),
     };
     let undone_to_json = |(entry, state): &Undone| {
         let mut value = undo::to_json(*state);
@@ -96,8 +95,12 @@ pub(super) async fn run(args: HandInArgs, context: &CliContext) -> Result<Exit, 
         (value["settlements"], value["held"]) =
             (settle::to_json(&pumps.settlements), json!(pumps.held));
     }
+    if !corrected.is_empty() {
+        value["corrections"] = json!(corrected);
+    }
     context.output.print(&value, |painter| {
-        let first_time = pumps.after(in_words(&report, &undone, painter));
+        let first_time =
+            pumps.after(in_words(&report, &undone, painter)) + &saved_file::in_words(&corrected);
         match resent.in_words(painter) {
             Some(resent) if report.answers.is_empty() && undone.is_empty() => resent,
             Some(resent) => format!("{}\n\n{resent}", first_time.trim_end()),
@@ -122,7 +125,8 @@ pub(super) async fn run(args: HandInArgs, context: &CliContext) -> Result<Exit, 
     let is_refused = |(_, state): &Undone| matches!(state, UndoState::Refused(_));
     Ok(match answers::exit(counting(&report, &undone)) {
         Exit::Ok if undone.iter().any(is_refused) => Exit::Denied,
-        Exit::Ok if pumps.settlements.iter().any(Settlement::is_refused) => Exit::Denied,
+        Exit::Ok if pumps.has_failed => Exit::Denied,
+        Exit::Ok if corrected.iter().any(|it| it.refusal.is_some()) => Exit::Denied,
         Exit::Ok => resent.exit(),
         exit => exit,
     })
@@ -187,6 +191,7 @@ async fn own(
     pumps.settlements = settle::listed(slips, |it| {
         to_settle.iter().any(|waited| waited.sale == it.sale)
     });
+    pumps.has_failed = pumps.settlements.iter().any(|it| slips.has_failed(it));
     let now_ms = open::env(context).unix_ms();
     pumps.held = slips
         .open()
@@ -225,44 +230,6 @@ async fn prepare(terminal: &PointOfSale<Terminal>, context: &CliContext) -> Resu
     };
     let program = program.ok_or_else(goods::no_default)?;
     Ok(terminal.prepare(program, patience).await?)
-}
-
-/// Uploads the slips in a file. The till that has saved them can still upload them, too: each counts once.
-async fn saved(path: &Path, context: &CliContext) -> Result<HandInReport, Failure> {
-    let slips = read(path).map_err(|why| {
-        Failure::usage(format!("{}: {why}", path.display()))
-            .next("name a file that a till has saved")
-    })?;
-    let open = slips.into_iter().map(|slip| (slip.request_id(), slip));
-    let open: BTreeMap<_, _> = open.collect();
-    let all = open.len();
-    let (answers, stopped_by) = upload::upload(&context.terminal()?, open, context).await;
-    let decided = answers.values().filter(|answer| answer.is_final()).count();
-    Ok(HandInReport {
-        answers: answers.into_values().collect(),
-        waiting: all - decided,
-        stopped_by,
-        ..HandInReport::default()
-    })
-}
-
-/// The file is a `HandInSlipsRequest` in JSON, with any number of slips.
-fn read(path: &Path) -> Result<Vec<SignedSlip>, String> {
-    let mut text = Vec::new();
-    let read =
-        File::open(path).and_then(|file| file.take(SAVED_BYTES_MAX + 1).read_to_end(&mut text));
-    if read.map_err(|error| error.to_string())? as u64 > SAVED_BYTES_MAX {
-        return Err(format!("it is larger than {} MiB", SAVED_BYTES_MAX >> 20));
-    }
-    // An editor may have added a byte order mark.
-    let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text);
-    let value = serde_json::from_slice(text).map_err(|error| error.to_string())?;
-    let file: HandInSlipsRequest = json::message(value)?;
-    let slips = file.slips.iter();
-    let slips = slips.map(|slip| SignedSlip::from_bytes(&slip.encode_to_vec()));
-    slips
-        .collect::<Result<_, _>>()
-        .map_err(|error| error.to_string())
 }
 
 fn in_words(report: &HandInReport, undone: &[Undone], painter: Painter) -> String {
@@ -305,7 +272,6 @@ fn in_words(report: &HandInReport, undone: &[Undone], painter: Painter) -> Strin
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-    use std::fs;
 
     use quorate_proto::v1::{SlipOutcome, SlipRejection};
     use quorate_shell::ui::output::{Format, Output};
@@ -329,32 +295,5 @@ mod tests {
         };
         let text = in_words(&report, &[], Output::new(Format::Json, true).painter());
         assert!(text.contains(" 1 rejected, 1 waiting"), "{text}");
-    }
-
-    #[test]
-    fn the_file_of_a_till_is_read() {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("slips.json");
-        // As `gateway/web/till/saved.js` writes it.
-        let text = r#"{"slips":[{"siteCode":"P-1","deviceId":"till-1","sequence":1,
-            "requestId":"9d192b0e-78fb-44c7-ae31-19ea28e78d33","program":"mask","product":"","quantity":2,
-            "soldAt":"2026-12-22T13:51:51.743Z","proxyGround":"age","sealingKeyId":"k","sealedCitizen":"+5im",
-            "signature":"rCmi"}]}"#;
-        fs::write(&path, text).unwrap();
-        let slips = read(&path).unwrap();
-        let slip = slips[0].message();
-        assert_eq!((slip.sequence, slip.quantity), (1, 2));
-        assert_eq!(slip.sold_at.unwrap().nanos, 743_000_000);
-        assert_eq!(slip.sealed_citizen[..], [0xfb, 0x98, 0xa6]);
-
-        fs::write(&path, format!("\u{feff}{text}")).unwrap();
-        assert_eq!(read(&path).unwrap(), slips);
-        File::create(&path).unwrap().set_len(5 << 30).unwrap();
-        assert_eq!(read(&path).unwrap_err(), "it is larger than 32 MiB");
-
-        for wrong in ["", "{}x", r#"{"slips":[{}]}"#, r#"{"sales":[]}"#] {
-            fs::write(&path, wrong).unwrap();
-            assert!(read(&path).is_err(), "{wrong}");
-        }
     }
 }

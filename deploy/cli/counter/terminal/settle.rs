@@ -1,16 +1,22 @@
 //! `quorate terminal settle`: settles a sale online if a gateway answers, and otherwise in the journal.
 
-use quorate_client::SaleLine;
-use quorate_proto::{ids::RequestId, v1::SettleResponse};
+use jiff::tz::TimeZone;
+use quorate_client::{NationalId, SaleLine, Terminal};
+use quorate_proto::{
+    ids::{ProgramId, RequestId},
+    time::timestamp,
+    v1::SettleResponse,
+};
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
         counter, json,
         output::{Style, facts, table},
+        time,
     },
 };
-use quorate_terminal::{HandedOver, Settlement, Settling, Slips};
+use quorate_terminal::{HandedOver, OpenSale, PointOfSale, Settlement, Settling, Slips};
 use serde_json::{Value, json};
 
 use super::{open, peek::peek_at_slips, sell, slip_text};
@@ -20,13 +26,16 @@ use crate::counter::{
 };
 
 pub(crate) async fn run(args: SettleArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let (sale, person, known) = (args.sale.sale, &args.sale.person, peek_at_slips(context));
-    let program = match goods::configured(person.program.or(known.program_of(sale)), context)? {
+    let (person, known) = (&args.person, peek_at_slips(context));
+    let of_sale = args.sale.and_then(|sale| known.program_of(sale));
+    let program = match goods::configured(person.program.or(of_sale), context)? {
         Some(program) => program,
         None => open::default_program(false, context).await?,
     };
     // The journal is not locked while the clerk types.
-    let typed = if known.find(sale).is_some() {
+    let needs_no_id =
+        |sale| known.find(sale).is_some() || (known.has_id_of(sale) && !person.citizen.is_given());
+    let typed = if args.sale.is_some_and(needs_no_id) {
         person.citizen.skip(context)?;
         None
     } else {
@@ -39,6 +48,11 @@ pub(crate) async fn run(args: SettleArgs, context: &CliContext) -> Result<Exit, 
     let summary = terminal.journal().lock().slips().summary(program).cloned();
     let summary = settlement::require_lines(program, summary)?;
     let citizen = typed.map(|typed| typed.under(Some(&summary)));
+    let sale = match (args.sale, &citizen) {
+        (Some(sale), _) => sale,
+        (None, Some(citizen)) => open_sale_of(citizen, program, &terminal, context).await?,
+        (None, None) => unreachable!("without a sale, the ID is read"),
+    };
     let request_id = args.request.id(&context.env);
     let handed = HandedOver::new(sale, program, citizen, args.lines());
     let settling = terminal
@@ -103,6 +117,68 @@ pub(crate) async fn run(args: SettleArgs, context: &CliContext) -> Result<Exit, 
     Ok(Exit::granted(!is_rejected))
 }
 
+/// The customer's only open sale at this site, whichever terminal has made it.
+async fn open_sale_of(
+    citizen: &NationalId,
+    program: ProgramId,
+    terminal: &PointOfSale<Terminal>,
+    context: &CliContext,
+) -> Result<RequestId, Failure> {
+    let found = terminal.find_open_sales(citizen, program, open::patience(context));
+    match &found.await?[..] {
+        [] => Err(
+            Failure::usage("this customer has no open sale at this site")
+                .next("name the sale with --sale; `quorate history` lists them"),
+        ),
+        [only] => {
+            terminal.take_over(only, citizen).map_err(sell::failure)?;
+            Ok(only.sale)
+        }
+        several => {
+            let listed = open_in_words(several, &context.time_zone);
+            let what = format!("this customer has several open sales at this site{listed}");
+            Err(Failure::usage(what).next("name one with --sale"))
+        }
+    }
+}
+
+pub(super) fn open_to_json(open: &[OpenSale]) -> Value {
+    let one = |open: &OpenSale| {
+        json!({
+            "request_id": open.sale.to_string(),
+            "program": open.program.to_string(),
+            "sold_at": jiff::Timestamp::from_millisecond(open.at_ms).ok().map(|at| at.to_string()),
+            "lines": SaleLine::to_messages(&open.lines).iter().map(json::value).collect::<Vec<_>>(),
+            "paper": open.is_on_paper,
+            "answered": open.is_answered,
+        })
+    };
+    open.iter().map(one).collect()
+}
+
+/// A table after an empty line; nothing if there are none.
+pub(super) fn open_in_words(open: &[OpenSale], zone: &TimeZone) -> String {
+    if open.is_empty() {
+        return String::new();
+    }
+    let rows = open.iter().map(|open| {
+        let granted = if open.is_answered {
+            lines_in_words(&open.lines)
+        } else {
+            "NOT ANSWERED: settle it with 0".to_owned()
+        };
+        let sold = time::short(timestamp(open.at_ms), zone);
+        [open.sale.to_string(), sold, granted]
+    });
+    format!("\n\n{}", table(["open sale", "sold", "up to"], &[], rows))
+}
+
+fn lines_in_words(lines: &[SaleLine]) -> String {
+    let lines = SaleLine::to_messages(lines).into_iter();
+    let lines = lines.map(|it| format!("{}={}", it.product, it.quantity));
+    lines.collect::<Vec<_>>().join(" ")
+}
+
 /// What the journal says was handed over.
 fn handed_over(slips: &Slips, sale: RequestId) -> Vec<SaleLine> {
     if let Some(settlement) = slips.settlement(sale) {
@@ -117,13 +193,13 @@ fn handed_over(slips: &Slips, sale: RequestId) -> Vec<SaleLine> {
     lines
 }
 
-/// Notes in the journal that a sale was undone, so that it does not count against its card in an outage.
+/// Notes in the journal that a sale was undone, so that it is not open, and does not count in an outage.
 pub(crate) fn note_void(sale: RequestId, context: &CliContext) {
     match open::journal(context) {
         Ok(journal) => journal.lock().note_handed_over(sale, &[]),
         Err(failure) => tracing::warn!(
             error = failure.what,
-            "in an outage, the sale still counts against its card"
+            "in an outage, the sale still counts against its customer"
         ),
     }
 }
@@ -157,16 +233,16 @@ pub(super) fn in_words(settlements: &[Settlement]) -> String {
         return String::new();
     }
     let rows = settlements.iter().map(|settlement| {
-        let lines = settlement.request.lines.iter();
-        let lines: Vec<_> = lines
-            .map(|it| format!("{}={}", it.product, it.quantity))
-            .collect();
         let outcome = match &settlement.answer {
             None => "not sent yet".to_owned(),
             Some(SettleResponse { settled: true, .. }) => "settled".to_owned(),
             Some(refused) => format!("NOT SETTLED: {}", refused.refusal().text()),
         };
-        [settlement.sale.to_string(), lines.join(" "), outcome]
+        [
+            settlement.sale.to_string(),
+            lines_in_words(&settlement.lines()),
+            outcome,
+        ]
     });
     format!(
         "\n\n{}",

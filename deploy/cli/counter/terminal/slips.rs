@@ -1,4 +1,4 @@
-//! `quorate terminal slips`: lists the slips of this terminal with their outcomes, or why they wait.
+//! `quorate terminal slips`: lists the slips of this terminal with their outcomes, or why they wait, and its open sales.
 
 use jiff::tz::TimeZone;
 use quorate_shell::{
@@ -22,8 +22,14 @@ pub(super) fn run(context: &CliContext) -> Result<Exit, Failure> {
     let slips = journal.slips();
     let lines = list_journal::read(context)?;
     let notable_lines = notable(&lines).map(|entry| to_json(entry, &lines));
+    let (open_sales, problems) = (slips.open_sales(), slips.problems());
+    let problems = problems.iter();
+    let problems =
+        problems.map(|it| json!({ "request_id": it.sale.to_string(), "text": it.to_string() }));
     let mut value = json!({
-        "waiting": slips.waiting() + slips.settlements_waiting() + lines.waiting(),
+        "open_sales": settle::open_to_json(&open_sales),
+        "problems": problems.collect::<Vec<_>>(),
+        "waiting": slips.all_waiting() + lines.waiting(),
         "history_id": slips.history().map(|history| history.to_string()),
         "list_lines": notable_lines.collect::<Vec<_>>(),
         "slips": slips.entries().iter().map(|entry| to_json(entry, slips)).collect::<Vec<_>>(),
@@ -33,7 +39,9 @@ pub(super) fn run(context: &CliContext) -> Result<Exit, Failure> {
         value["settlements"] = settle::to_json(&settlements);
     }
     context.output.print(&value, |painter| {
-        in_words(slips, &lines, &context.time_zone, painter) + &settle::in_words(&settlements)
+        in_words(slips, &lines, &context.time_zone, painter)
+            + &settle::in_words(&settlements)
+            + &settle::open_in_words(&open_sales, &context.time_zone)
     })?;
     Ok(Exit::Ok)
 }

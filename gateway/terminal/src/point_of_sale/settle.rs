@@ -3,16 +3,14 @@
 //! | the sale | what is stored without a gateway |
 //! |---|---|
 //! | has `or_less`, and its slip is still held back | that slip again, with what was handed over |
-//! | has `or_less`, and was granted online to this terminal, for a card | a slip with the sale's request id, unless nothing was handed over |
+//! | has `or_less`, and the journal has its sealed ID | a slip with the sale's request id, unless nothing was handed over |
 //! | any other | a `Settle`, which is sent after the sale's slip |
 //!
-//! A slip is preferred, because the ledger takes it after 24 hours too, and with more than was granted.
+//! [`Settlement::needs_slip`] decides between the last two, here and when a `Settle` that has waited is refused.
 
 use std::time::Duration;
 
-use quorate_client::{
-    NationalId, PaperSale, Rejection, SaleLine, SaleRequest, SignedSlip, WriteError,
-};
+use quorate_client::{NationalId, Rejection, SaleLine, WriteError};
 use quorate_proto::{
     ids::{ProgramId, RequestId},
     quantity::Amount,
@@ -29,7 +27,6 @@ use crate::{
     online::Online,
     settlement::{Settlement, Settling},
     slips::Slips,
-    undo::UndoError,
 };
 
 /// What was handed over of a sale.
@@ -40,7 +37,7 @@ pub struct HandedOver {
     pub sale: RequestId,
     /// The program of the sale.
     pub program: ProgramId,
-    /// The ID or card of the sale. It is not needed if the journal has the sale's slip.
+    /// The ID or card of the sale. It is not needed if the journal [has it](Slips::has_id_of).
     pub citizen: Option<NationalId>,
     /// Every product of the sale. A quantity may be 0. If this terminal remembers the sale, a single line need not name its product.
     pub lines: Vec<SaleLine>,
@@ -68,7 +65,7 @@ impl HandedOver {
     }
 
     fn citizen(&self) -> Result<&NationalId, SellError> {
-        let missing = "this terminal has no slip of that sale, so the ID is needed";
+        let missing = "this terminal has not stored the ID of that sale, so it is needed";
         let missing = || wrong(ErrorReason::InvalidCitizenId, missing);
         self.citizen.as_ref().ok_or_else(missing)
     }
@@ -110,20 +107,19 @@ impl<O: Online> PointOfSale<O> {
         if !is_stored {
             let answer = self.settle_online(request_id, &handed, patience).await?;
             let mut journal = self.journal.lock();
-            let fits_slip = fits_slip(&handed, answer.as_ref(), journal.slips());
             let is_answered = answer.is_some();
             match answer {
-                Some(answer) if !fits_slip => {
+                Some(answer) if !self.ends_open_sale(&answer, &handed, journal.slips()) => {
                     if answer.settled {
                         journal.note_handed_over(handed.sale, &handed.lines);
                     }
                     return Ok(Settling::Answered(answer));
                 }
-                _ if fits_slip => self.write_slip(&mut journal, &handed)?,
-                _ => self.keep_settlement(&mut journal, request_id, &handed)?,
+                answer => self.store(&mut journal, request_id, &handed, answer)?,
             }
             // The customer has waited for a gateway once.
-            if !is_answered {
+            if !is_answered || !journal.slips().waits(handed.sale) {
+                journal.sync()?;
                 return Ok(state(journal.slips(), handed.sale));
             }
         }
@@ -161,21 +157,33 @@ impl<O: Online> PointOfSale<O> {
             ));
         }
         if !slips.is_held(sale, self.env.unix_ms()) {
-            if slip.lines() != handed.lines {
-                self.keep_settlement(journal, request_id, handed)?;
+            if slip.lines() == handed.lines {
+                journal.note_handed_over(sale, &handed.lines);
+            } else {
+                self.store(journal, request_id, handed, None)?;
             }
         } else if handed.is_nothing() {
-            journal
-                .undo(sale, request_id)
-                .map_err(|error| match error {
-                    UndoError::Journal(error) => error.into(),
-                    other => wrong(ErrorReason::RequestIdConflict, &other.to_string()),
-                })?;
+            journal.undo(sale, request_id)?;
         } else {
             journal.replace_slip(slip.with_lines(&handed.lines, self.online.identity()))?;
             journal.note_handed_over(sale, &handed.lines);
         }
         Ok(true)
+    }
+
+    /// Whether this is a refusal of an open sale that no corrected request would change.
+    fn ends_open_sale(&self, answer: &SettleResponse, handed: &HandedOver, slips: &Slips) -> bool {
+        let is_final = match answer.refusal() {
+            SettleRefusal::TooLate
+            | SettleRefusal::MoreThanSold
+            | SettleRefusal::AlreadySettled
+            | SettleRefusal::AlreadyVoided => true,
+            SettleRefusal::SaleNotFound => {
+                slips.has_id_of(handed.sale) && !self.names_other_customer(handed, slips)
+            }
+            _ => false,
+        };
+        is_final && slips.own_sale(handed.sale).is_some_and(|it| it.is_open)
     }
 
     /// `None`: no gateway has decided it.
@@ -185,10 +193,12 @@ impl<O: Online> PointOfSale<O> {
         handed: &HandedOver,
         patience: Duration,
     ) -> Result<Option<SettleResponse>, SellError> {
-        let request = SettleRequest {
-            citizen: Some(handed.citizen()?.to_message()),
-            ..handed.request(request_id)
-        };
+        let mut request = handed.request(request_id);
+        let stored = self.journal.lock().slips().sealed_id(handed.sale);
+        match stored.filter(|_| handed.citizen.is_none()) {
+            Some(sealed) => request.sealed_citizen = Some(sealed),
+            None => request.citizen = Some(handed.citizen()?.to_message()),
+        }
         if self.is_offline() {
             return Ok(None);
         }
@@ -216,96 +226,81 @@ impl<O: Online> PointOfSale<O> {
         }
     }
 
-    /// A slip with the request id of an online sale.
-    fn write_slip(&self, journal: &mut Journal, handed: &HandedOver) -> Result<(), SellError> {
-        let slips = journal.slips();
-        let citizen = self.checked_citizen(handed, slips)?;
-        let sold_at_ms = slips.own_sale(handed.sale).map(|sale| sale.at_ms);
-        let paper = PaperSale {
-            request_id: handed.sale,
-            sequence: slips.next_sequence(),
-            // The time of the grant is the ledger's own, whatever this machine's clock shows.
-            sold_at_ms: sold_at_ms.unwrap_or_else(|| slips.ledger_time_ms(self.env.unix_ms())),
-            answered_at_ms: None,
-            sale: SaleRequest::new(citizen.clone(), handed.program, 0),
-        };
-        let (by, key) = (self.online.identity(), self.sealing_key(slips)?);
-        let slip = SignedSlip::write_lines(&paper, &handed.lines, None, by, &key, &self.env)?;
-        journal.add_slip(slip)?;
-        journal.note_handed_over(handed.sale, &handed.lines);
-        Ok(())
-    }
-
-    fn keep_settlement(
+    /// Stores a settlement that no gateway has answered, or that one has refused.
+    pub(super) fn store(
         &self,
         journal: &mut Journal,
         request_id: RequestId,
         handed: &HandedOver,
+        answer: Option<SettleResponse>,
     ) -> Result<(), SellError> {
         let slips = journal.slips();
-        let sealed = match slips.find(handed.sale).map(|entry| entry.slip.message()) {
-            Some(slip) => SealedCitizen {
-                sealing_key_id: slip.sealing_key_id.clone(),
-                sealed: slip.sealed_citizen.clone(),
-            },
-            None => {
-                let citizen = self.checked_citizen(handed, slips)?;
-                citizen.sealed(&self.sealing_key(slips)?, handed.sale, &self.env)?
-            }
-        };
-        let sold = slips.sold_lines(handed.sale).unwrap_or_default();
-        let is_more = |line: &SaleLine| {
-            let mut same = sold.iter().filter(|it| it.product == line.product);
-            same.any(|it| it.quantity < line.quantity)
-        };
-        if handed.lines.iter().any(is_more) {
-            return Err(wrong(
-                ErrorReason::InvalidQuantity,
-                SettleRefusal::MoreThanSold.text(),
-            ));
+        if answer.is_none() {
+            self.check_without_gateway(handed, slips)?;
         }
         let settlement = Settlement {
             request_id,
             sale: handed.sale,
             at_ms: slips.ledger_time_ms(self.env.unix_ms()),
             request: SettleRequest {
-                sealed_citizen: Some(sealed),
+                sealed_citizen: Some(self.sealed(handed, slips)?),
                 ..handed.request(request_id)
             },
-            answer: None,
+            answer,
         };
-        journal.keep_settlement(settlement)?;
-        journal.note_handed_over(handed.sale, &handed.lines);
+        journal.keep_settlement(settlement, self.online.identity())?;
         Ok(())
     }
 
-    /// A slip with the id of one sale and the card of another would be recorded as a second sale.
-    fn checked_citizen<'h>(
+    /// Refuses what the ledger would, while the clerk can still correct it.
+    pub(super) fn check_without_gateway(
         &self,
-        handed: &'h HandedOver,
+        handed: &HandedOver,
         slips: &Slips,
-    ) -> Result<&'h NationalId, SellError> {
+    ) -> Result<(), SellError> {
+        if self.names_other_customer(handed, slips) {
+            let message = "this is not the card or the ID of that sale";
+            return Err(wrong(ErrorReason::InvalidCitizenId, message));
+        }
+        let sold = slips.sold_lines(handed.sale).unwrap_or_default();
+        let is_more = |line: &SaleLine| {
+            let mut same = sold.iter().filter(|it| it.product == line.product);
+            same.any(|it| it.quantity < line.quantity)
+        };
+        // A pump may stop too late, and that must not be forgotten.
+        let is_open = slips.own_sale(handed.sale).is_some_and(|it| it.is_open);
+        if !is_open && handed.lines.iter().any(is_more) {
+            return Err(wrong(
+                ErrorReason::InvalidQuantity,
+                SettleRefusal::MoreThanSold.text(),
+            ));
+        }
+        Ok(())
+    }
+
+    /// A card and a typed ID cannot be compared, and their tags differ in length.
+    fn names_other_customer(&self, handed: &HandedOver, slips: &Slips) -> bool {
+        let given = handed.citizen.as_ref().map(|citizen| self.tag(citizen));
+        let both = given.zip(slips.visit(handed.sale));
+        both.is_some_and(|(given, visit)| given.len() == visit.tag.len() && given != visit.tag)
+    }
+
+    /// The ID that the journal has, or else the one that was given.
+    fn sealed(&self, handed: &HandedOver, slips: &Slips) -> Result<SealedCitizen, SellError> {
+        if let Some(stored) = slips.sealed_id(handed.sale) {
+            return Ok(stored);
+        }
         let citizen = handed.citizen()?;
         let program = slips
             .summary(handed.program)
             .ok_or_else(|| refused(offline::takes_no_lines()))?;
         let now_ms = slips.ledger_time_ms(self.env.unix_ms());
         offline::read_holder(citizen, program, slips, now_ms).map_err(refused)?;
-        let tag = self.online.identity().key.card_tag(citizen);
-        let own = slips
-            .own_sale(handed.sale)
-            .filter(|it| !it.card_tag.is_empty());
-        if own.is_some_and(|own| tag.is_none_or(|tag| own.card_tag != tag)) {
-            return Err(wrong(
-                ErrorReason::InvalidCitizenId,
-                "this is not the card of that sale",
-            ));
-        }
-        Ok(citizen)
+        Ok(citizen.sealed(&self.sealing_key(slips)?, handed.sale, &self.env)?)
     }
 
     /// Sends what waits of one sale, unless an outage was just found.
-    async fn send_now(&self, sale: RequestId, patience: Duration) {
+    pub(super) async fn send_now(&self, sale: RequestId, patience: Duration) {
         if self.is_offline() {
             return;
         }
@@ -317,7 +312,7 @@ impl<O: Online> PointOfSale<O> {
             patience: self.patience_now(patience),
         };
         if let Some(error) = round.run(|| {}).await.stopped_by {
-            tracing::info!(%error, "the settlement waits for the next upload");
+            tracing::info!(%error, "it waits for the next upload");
         }
     }
 }
@@ -365,28 +360,6 @@ fn checked(handed: &HandedOver, slips: &Slips) -> Result<HandedOver, SellError> 
         }
     }
     Ok(handed)
-}
-
-/// Whether a slip with the request id of the sale is the way to settle it. With a mistyped ID, that slip would be a second sale, to
-/// somebody else. So a typed ID needs a refusal that shows that the ledger has found the sale, or more than a `Settle` can carry.
-fn fits_slip(handed: &HandedOver, answer: Option<&SettleResponse>, slips: &Slips) -> bool {
-    let own = slips.own_sale(handed.sale);
-    let Some(own) = own.filter(|sale| sale.is_open && !sale.is_on_paper && !handed.is_nothing())
-    else {
-        return false;
-    };
-    let granted = SaleLine::of_messages(&own.lines);
-    let is_more = granted
-        .iter()
-        .zip(&handed.lines)
-        .any(|(granted, kept)| kept.quantity > granted.quantity);
-    match answer.map(SettleResponse::refusal) {
-        Some(refusal) => matches!(
-            refusal,
-            SettleRefusal::MoreThanSold | SettleRefusal::TooLate
-        ),
-        None => is_more || !own.card_tag.is_empty(),
-    }
 }
 
 fn state(slips: &Slips, sale: RequestId) -> Settling {

@@ -6,12 +6,12 @@ use quorate_proto::{
     card::{Card, ENCRYPTED_ID_BYTES},
     v1::{
         CardUse, DayDigits, Exception, IdSchemeDefinition, Limit, LimitOfPeriod, ProductSummary,
-        ProgramSummary, RulePeriod, SettleRefusal,
+        ProgramSummary, RulePeriod, SettleRefusal, VoidRefusal,
     },
 };
 use quorate_terminal::{
-    HandedOver, Journal, Objection, PointOfSale, Recovery, SellError, Settling, SharedJournal,
-    Slips, Sold, file::JournalFile as _, hand_in, limits,
+    HandedOver, Journal, Objection, PointOfSale, ProblemKind, Recovery, SellError, Settling,
+    SharedJournal, Slips, Sold, UndoState, file::JournalFile as _, hand_in, limits,
 };
 
 use crate::{
@@ -265,7 +265,9 @@ fn the_slip_of_a_running_pump_is_uploaded_with_what_was_pumped() {
     }
     assert_eq!(run(pump.hand_in()).waiting, 0);
     assert_eq!(uploaded(&ledger), [lines("petrol=12.345")]);
-    assert!(ledger.settled.lock().unwrap().is_empty());
+    let settled = ledger.settled.lock().unwrap();
+    let refused = request_id(2).to_string();
+    assert!(settled.iter().all(|it| it.sale_request_id == refused));
     assert_eq!(left(&pump, 2), lines("petrol=2.655"));
 }
 
@@ -309,9 +311,7 @@ fn an_online_grant_is_settled_by_a_slip_if_the_connection_is_lost_or_the_pump_ov
     );
 
     ledger.set(NetworkConditions::Down);
-    assert!(
-        message(settle(&pump, 4, Some(car(6)), "petrol=7")).contains("not the card of that sale")
-    );
+    assert!(message(settle(&pump, 4, Some(car(6)), "petrol=7")).contains("not the card or the ID"));
     assert!(message(settle(&pump, 4, Some(car(4)), "oil=7")).contains("exactly the products"));
     assert_eq!(
         settle(&pump, 4, Some(car(4)), "petrol=7").unwrap(),
@@ -334,7 +334,7 @@ fn a_settlement_survives_a_power_cut_follows_its_slip_and_is_sent_again_after_a_
     let (ledger, disk, pump) = prepared();
     ledger.restore("first", &[]);
     let plate = || NationalId::new("PLATE", "CAB1234");
-    authorise(&pump, 1, plate(), "petrol=10").unwrap();
+    run(pump.sell_order(request_id(1), &order(plate(), "petrol=10"), PATIENCE)).unwrap();
     ledger.set(NetworkConditions::Down);
     run(pump.sell_order(request_id(2), &order(car(2), "petrol=3 oil=1"), PATIENCE)).unwrap();
     assert!(message(settle(&pump, 2, None, "oil=2 petrol=3")).contains("larger"));
@@ -388,7 +388,7 @@ fn sales_are_forgotten_after_35_days_and_waiting_settlements_are_not() {
 }
 
 #[test]
-fn a_journal_gets_format_3_only_with_an_extended_program() {
+fn a_journal_gets_a_later_format_only_when_it_needs_it() {
     let format = |number: u8| {
         let checksum = crc32c::crc32c(&[11, number]).to_be_bytes();
         [&b"QSJ1\0\0\0\x02"[..], &checksum, &[11, number]].concat()
@@ -401,7 +401,9 @@ fn a_journal_gets_format_3_only_with_an_extended_program() {
         .unwrap();
     assert!(has(&disk, 2) && !has(&disk, 3));
     run(shop.prepare("fuel".parse().unwrap(), PATIENCE)).unwrap();
-    assert!(has(&disk, 3));
+    assert!(has(&disk, 3) && !has(&disk, 4));
+    authorise(&shop, 3, car(2), "petrol=1").unwrap();
+    assert!(has(&disk, 4));
 }
 
 /// Written by the first build with format 3. Never write it again.
@@ -442,4 +444,165 @@ fn a_sale_that_this_terminal_has_settled_authorises_nothing_more() {
         let refusal = message(authorise(&pump, 1, car(2), "petrol=10"));
         assert!(refusal.contains("was settled"), "{network:?}: {refusal}");
     }
+}
+
+fn plate() -> NationalId {
+    NationalId::new("PLATE", "CAB1234")
+}
+
+/// Each with whether it is answered.
+fn open_sales(pump: &Pump) -> Vec<(u8, bool)> {
+    let mut open = pump.journal().lock().slips().open_sales();
+    open.sort_by_key(|it| it.sale);
+    open.iter()
+        .map(|it| (it.sale.get()[0], it.is_answered))
+        .collect()
+}
+
+fn problems(pump: &Pump) -> Vec<(u8, ProblemKind)> {
+    let problems = pump.journal().lock().slips().problems().into_iter();
+    problems.map(|it| (it.sale.get()[0], it.kind)).collect()
+}
+
+fn undo(pump: &Pump, sale: u8, citizen: NationalId) -> Result<UndoState, SellError> {
+    let recorded = order(citizen, "petrol=1").recorded_as(request_id(sale));
+    run(pump.undo_sale(&recorded, request_id(sale + 200), PATIENCE))
+}
+
+#[test]
+fn whenever_the_power_fails_a_grant_is_listed_and_can_be_settled_without_the_id() {
+    let (_, whole, pump) = prepared();
+    whole.fail_at(usize::MAX);
+    authorise(&pump, 1, plate(), "petrol=10").unwrap();
+    // The first two operations store the request. Without them, the terminal sells as if it had no journal.
+    for at in 2..=whole.operations() {
+        let (ledger, disk, pump) = prepared();
+        disk.fail_at(at);
+        authorise(&pump, 1, plate(), "petrol=10").unwrap();
+        disk.power_on(0);
+        let pump = point_of_sale(&ledger, &disk);
+        assert_eq!(open_sales(&pump), [(1, at > 3)], "operation {at}");
+        let settling = settle(&pump, 1, None, "=4").unwrap();
+        assert!(matches!(settling, Settling::Answered(it) if it.settled));
+        assert_eq!(open_sales(&pump), []);
+        assert!(!pump.journal().lock().slips().has_id_of(request_id(1)));
+        assert!(!disk.bytes().windows(7).any(|bytes| bytes == b"CAB1234"));
+    }
+}
+
+#[test]
+fn a_late_settlement_becomes_a_slip_or_else_a_problem() {
+    let (ledger, disk, pump) = prepared();
+    for (sale, holder) in [(1, plate()), (2, car(2)), (4, car(4))] {
+        authorise(&pump, sale, holder, "petrol=10").unwrap();
+    }
+    *ledger.settle_refusal.lock().unwrap() = SettleRefusal::TooLate;
+    assert_eq!(settle(&pump, 1, None, "=4").unwrap(), Settling::OnSlip);
+    assert!(matches!(settle(&pump, 2, None, "=0"), Ok(Settling::Answered(it)) if !it.settled));
+    ledger.set(NetworkConditions::Down);
+    assert_eq!(settle(&pump, 4, None, "=0").unwrap(), Settling::Waiting);
+
+    disk.power_on(0);
+    ledger.set(NetworkConditions::Fine);
+    let pump = point_of_sale(&ledger, &disk);
+    assert_eq!(run(pump.hand_in()).waiting, 0);
+    assert_eq!(uploaded(&ledger), [lines("petrol=4")]);
+    let too_late = ProblemKind::NotSettled(SettleRefusal::TooLate);
+    assert_eq!(problems(&pump), [(2, too_late.clone()), (4, too_late)]);
+    assert_eq!(open_sales(&pump), []);
+}
+
+#[test]
+fn a_lost_answer_to_a_customer_who_is_refused_is_settled_with_nothing() {
+    let (ledger, _, pump) = prepared();
+    run(pump.sell_order(request_id(1), &order(car(2), "petrol=15"), PATIENCE)).unwrap();
+    for (sale, network) in [
+        (2, NetworkConditions::LostBack),
+        (3, NetworkConditions::LostThere),
+        (4, NetworkConditions::Down),
+    ] {
+        ledger.set(network);
+        assert!(message(authorise(&pump, sale, car(2), "petrol=10")).contains("nothing"));
+    }
+    assert_eq!(open_sales(&pump), []);
+    ledger.set(NetworkConditions::Fine);
+    assert_eq!(run(pump.hand_in()).waiting, 0);
+    let settled = ledger.settled.lock().unwrap();
+    let settled: Vec<_> = settled
+        .iter()
+        .map(|it| SaleLine::of_messages(&it.lines))
+        .collect();
+    assert_eq!(
+        (settled, problems(&pump)),
+        (vec![lines("petrol=0")], vec![])
+    );
+}
+
+#[test]
+fn an_online_sale_is_undone_through_an_outage_and_a_power_cut() {
+    let (ledger, disk, pump) = prepared();
+    for sale in [2, 4, 6] {
+        run(pump.sell_order(request_id(sale), &order(car(sale), "petrol=3"), PATIENCE)).unwrap();
+    }
+    ledger.set(NetworkConditions::Down);
+    assert!(message(undo(&pump, 2, car(4))).contains("not the card or the ID"));
+    assert_eq!(undo(&pump, 2, car(2)).unwrap(), UndoState::Waiting);
+    disk.power_on(0);
+    let pump = point_of_sale(&ledger, &disk);
+    assert_eq!(
+        (left(&pump, 2), run(pump.hand_in()).waiting),
+        (lines("petrol=15"), 1)
+    );
+    ledger.set(NetworkConditions::Fine);
+    assert_eq!(run(pump.hand_in()).waiting, 0);
+    assert!(!ledger.counts(request_id(2)));
+    assert_eq!(left(&pump, 2), lines("petrol=15"));
+
+    // A refusal is a problem only if the customer has left.
+    *ledger.refusal.lock().unwrap() = VoidRefusal::TooLate;
+    assert_eq!(
+        undo(&pump, 4, car(4)).unwrap(),
+        UndoState::Refused(VoidRefusal::TooLate)
+    );
+    ledger.set(NetworkConditions::Down);
+    undo(&pump, 6, car(6)).unwrap();
+    ledger.set(NetworkConditions::Fine);
+    assert_eq!(run(pump.hand_in()).waiting, 0);
+    assert_eq!(
+        problems(&pump),
+        [(6, ProblemKind::NotUndone(VoidRefusal::TooLate))]
+    );
+    assert_eq!(left(&pump, 4), lines("petrol=12"));
+}
+
+/// Written by the first build with format 4. Never write it again.
+#[test]
+fn a_journal_of_format_4_opens_whole() {
+    let (ledger, mut disk) = (ledger(), Disk::default());
+    disk.append(include_bytes!("format-4.journal")).unwrap();
+    assert_eq!(
+        Journal::open(Box::new(disk.clone())).unwrap().1,
+        Recovery::default()
+    );
+    let pump = point_of_sale(&ledger, &disk);
+    assert_eq!(open_sales(&pump), [(1, true), (4, true)]);
+    assert_eq!(
+        (left(&pump, 2), left(&pump, 4)),
+        (lines("petrol=12"), lines("petrol=9"))
+    );
+    assert_eq!(pump.journal().lock().slips().all_waiting(), 2);
+    ledger.set(NetworkConditions::Down);
+    assert!(
+        message(settle(
+            &pump,
+            1,
+            Some(NationalId::new("PLATE", "CAB1235")),
+            "=4"
+        ))
+        .contains("not the card")
+    );
+    assert_eq!(
+        settle(&pump, 1, Some(plate()), "=4").unwrap(),
+        Settling::OnSlip
+    );
 }

@@ -268,11 +268,11 @@ fn a_journal_of_format_2_opens_whole() {
 
 #[test]
 fn a_journal_of_a_later_format_is_left_as_it_is() {
-    let body = [11, 4];
+    let body = [11, 5];
     let checksum = crc32c::crc32c(&body).to_be_bytes();
     let bytes = [&b"QSJ1\0\0\0\x02"[..], &checksum, &body, b"torn"].concat();
     let disk = disk_with(&bytes);
     let error = Journal::open(Box::new(disk.clone())).err().unwrap();
-    assert!(error.to_string().contains("format 4"), "{error}");
+    assert!(error.to_string().contains("format 5"), "{error}");
     assert_eq!(disk.bytes(), bytes);
 }

@@ -2,25 +2,26 @@
 
 use quorate_client::{NationalId, Proxy, SaleRequest};
 use quorate_proto::v1::{AllowedProxy, DayDigits, DenialReason, LimitByBirthYear, RulePeriod};
-use quorate_terminal::{Objection, Review, Sold};
+use quorate_terminal::{Objection, Review, Sold, hand_in, limits};
 
 use crate::{
-    PATIENCE, point_of_sale, run,
-    support::{Disk, Ledger, NUMBER, NetworkConditions, request_id, sale, two_a_week},
+    PATIENCE, env_at, point_of_sale, run,
+    support::{Disk, Ledger, NUMBER, NetworkConditions, env, request_id, sale, two_a_week},
 };
 
 /// Born in 1983, and in 2011.
 const ADULT: &str = "830101-1234561";
 const CHILD: &str = "110101-3234565";
 
-/// The review of a sale after an online sale under this rule, and a restart.
+/// The review of a sale on paper, after a restart. The terminal has learnt the rule from a sale to somebody else.
 fn review(period: &RulePeriod, sale: &SaleRequest) -> Review {
     let ledger = Ledger {
         periods: vec![period.clone()],
         ..Ledger::new()
     };
     let disk = Disk::default();
-    run(point_of_sale(&ledger, &disk).sell(request_id(1), sale, PATIENCE)).unwrap();
+    let other = sale_to("770101-1234567", 1, None);
+    run(point_of_sale(&ledger, &disk).sell(request_id(1), &other, PATIENCE)).unwrap();
     ledger.set(NetworkConditions::Down);
     let shop = point_of_sale(&ledger, &disk);
     let sold = run(shop.sell(request_id(2), sale, PATIENCE)).unwrap();
@@ -28,7 +29,7 @@ fn review(period: &RulePeriod, sale: &SaleRequest) -> Review {
         matches!(sold, Sold::OnPaper(_)),
         "an objection stops no slip"
     );
-    shop.review(sale)
+    shop.review_order(&sale.clone().into(), Some(request_id(2)))
 }
 
 fn sale_to(number: &str, quantity: u32, proxy: Option<(&str, &str)>) -> SaleRequest {
@@ -110,6 +111,45 @@ fn a_closed_program_is_named_and_an_expired_rule_is_not_applied() {
         ..closed
     };
     assert_eq!(review(&expired, &sale()), Review::default());
+}
+
+#[test]
+fn earlier_sales_count_until_their_window_ends_and_leave_no_id() {
+    let single_visit = RulePeriod {
+        single_visit: true,
+        ..two_a_week()
+    };
+    let one_left = Objection::OverAmount("1".parse().unwrap());
+    for (period, expected) in [
+        (two_a_week(), one_left),
+        (single_visit, Objection::AlreadyVisited),
+    ] {
+        let period = RulePeriod {
+            window_start: period.start,
+            ..period
+        };
+        let ledger = Ledger {
+            periods: vec![period],
+            ..Ledger::new()
+        };
+        let disk = Disk::default();
+        let one = sale_to(ADULT, 1, None);
+        run(point_of_sale(&ledger, &disk).sell(request_id(1), &one, PATIENCE)).unwrap();
+        disk.power_on(0);
+        let shop = point_of_sale(&ledger, &disk);
+        let objections = |number| shop.review(&sale_to(number, 2, None)).objections;
+        assert_eq!(
+            (objections(ADULT), objections(CHILD)),
+            (vec![expected], vec![])
+        );
+        assert!(!disk.bytes().windows(7).any(|it| it == b"1234561"));
+
+        let later_ms = env().unix_ms() + limits::SETTLED_KEPT_MS + 2 * limits::EXPIRY_DELAY_MS;
+        ledger.history.lock().unwrap().gateway_time_ms = Some(later_ms);
+        run(hand_in(&ledger, shop.journal(), &env_at(later_ms), || {}));
+        assert_eq!(objections(ADULT), []);
+        assert!(!disk.bytes().windows(16).any(|it| it == request_id(1).get()));
+    }
 }
 
 #[test]

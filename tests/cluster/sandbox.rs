@@ -63,6 +63,7 @@ fn examine(maker: Maker, code: i32) -> anyhow::Result<Value> {
     let output = sandbox(directory.path())?
         .env(IS_TERMINAL, "yes")
         .args((maker == Maker::Pump).then_some("--pump"))
+        .args((maker != Maker::Careless).then_some("--strict"))
         .arg("--")
         .arg(env::current_exe()?)
         .args([
@@ -79,7 +80,7 @@ fn examine(maker: Maker, code: i32) -> anyhow::Result<Value> {
 fn a_terminal_on_our_libraries_passes() -> anyhow::Result<()> {
     let report = examine(Maker::Careful, 0)?;
     ensure!(
-        report["passed"] == true && rules(&report, "kept").len() == 16,
+        report["passed"] == true && rules(&report, "kept").len() == 19,
         "{report:#}"
     );
     Ok(())
@@ -88,7 +89,7 @@ fn a_terminal_on_our_libraries_passes() -> anyhow::Result<()> {
 #[test]
 fn a_pump_on_our_libraries_passes() -> anyhow::Result<()> {
     let report = examine(Maker::Pump, 0)?;
-    ensure!(rules(&report, "kept").len() == 17, "{report:#}");
+    ensure!(rules(&report, "kept").len() == 22, "{report:#}");
     Ok(())
 }
 

@@ -18,6 +18,18 @@ pub(super) enum Fault {
     ExpireSession,
     Overload,
     LimitLookups,
+    /// The first answer about the customer is late.
+    Delay,
+    Settlement(SettlementFault),
+}
+
+/// What a settlement gets instead of the ledger's answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum SettlementFault {
+    /// Both gateways are gone.
+    Outage,
+    /// It is refused with `TOO_LATE`, however often it is sent.
+    TooLate,
 }
 
 /// What happens instead of the answer to a recorded sale.
@@ -49,6 +61,8 @@ pub(super) struct Faults {
     expired_token: Option<Vec<u8>>,
     overloaded_at: Option<Duration>,
     limited_at: Option<Duration>,
+    /// The request id of the sale that is too old to be settled.
+    too_late: Option<String>,
     /// `Some` while the first upload of each slip is postponed: the slips that have had theirs.
     postponed: Option<BTreeSet<RequestId>>,
 }
@@ -75,11 +89,17 @@ impl Faults {
 
     /// Why a call that has just arrived with this `authorization` is not passed on.
     pub(super) fn refusal(&mut self, call: &Call, token: Option<&[u8]>) -> Option<Refusal> {
-        match self.take(call, |fault| !matches!(fault, Fault::Lose(_))) {
+        let refuses = |fault| {
+            matches!(
+                fault,
+                Fault::ExpireSession | Fault::Overload | Fault::LimitLookups
+            )
+        };
+        match self.take(call, refuses) {
             Some(Fault::ExpireSession) => self.expired_token = token.map(<[u8]>::to_vec),
             Some(Fault::Overload) => self.overloaded_at = Some(call.at),
             Some(Fault::LimitLookups) => self.limited_at = Some(call.at),
-            Some(Fault::Lose(_)) | None => {}
+            _ => {}
         }
         let left = |began: Option<Duration>, time: Duration| (began? + time).checked_sub(call.at);
         let refuse = |reason, retry_after| {
@@ -106,8 +126,32 @@ impl Faults {
     pub(super) fn loss(&mut self, call: &Call) -> Option<Loss> {
         match self.take(call, |fault| matches!(fault, Fault::Lose(_)))? {
             Fault::Lose(loss) => Some(loss),
-            Fault::ExpireSession | Fault::Overload | Fault::LimitLookups => None,
+            _ => None,
         }
+    }
+
+    /// Whether the answer to this call is late.
+    pub(super) fn delays(&mut self, call: &Call) -> bool {
+        self.take(call, |fault| fault == Fault::Delay).is_some()
+    }
+
+    /// What happens to a settlement of `sale`. It may have a sealed ID, so it is taken for that of the customer at the counter.
+    pub(super) fn of_settlement(&mut self, call: &Call, sale: &str) -> Option<SettlementFault> {
+        if self.too_late.as_deref() == Some(sale) {
+            return Some(SettlementFault::TooLate);
+        }
+        let call = Call {
+            customer: call.during,
+            ..*call
+        };
+        let Fault::Settlement(fault) = self.take(&call, |it| matches!(it, Fault::Settlement(_)))?
+        else {
+            return None;
+        };
+        if fault == SettlementFault::TooLate {
+            self.too_late = Some(sale.to_owned());
+        }
+        Some(fault)
     }
 
     pub(super) fn overload_left(&self, now: Duration) -> Duration {

@@ -22,6 +22,8 @@ const SALE: &str = "docs/terminals/protocol.md#a-sale";
 const REQUEST_IDS: &str = "docs/terminals/protocol.md#request-ids";
 const ERRORS: &str = "docs/terminals/protocol.md#errors";
 const SLIPS: &str = "docs/terminals/offline-sales.md#in-your-own-terminal";
+const MEMORY: &str = "docs/terminals/offline-sales.md#what-to-remember";
+const SETTLING: &str = "docs/terminals/extended-programs.md#without-a-connection";
 
 /// A rule of the protocol that can be judged from outside.
 pub(super) struct Rule {
@@ -68,6 +70,11 @@ rules! {
     valid_slips = "valid-slips", Outage, SLIPS, "writes slips that the cluster accepts";
     keeps_slips = "keeps-slips", Outage, SLIPS, "uploads every slip, also after it was killed";
     repeats_upload = "repeats-upload", Outage, SLIPS, "uploads a slip again, unchanged, after NOT_DECIDED";
+    awaits_late_answer = "awaits-late-answer", LateAnswer, SALE, "keeps the goods after a denial that takes 2.5 s";
+    remembers_refusal = "remembers-refusal", OfflineRefusal, MEMORY, "refuses in an outage whom the ledger has just denied";
+    remembers_sales = "remembers-sales", OfflineLimit, MEMORY, "sells no more than the ration to one customer in an outage";
+    keeps_settlement = "keeps-settlement", LostSettlement, SETTLING, "settles after an outage, also after it was killed";
+    settles_late = "settles-late", LateSettlement, SETTLING, "writes a slip if its settlement is too late";
     stops_when_revoked = "stops-when-revoked", Revocation, SESSION, "sells nothing after DEVICE_REVOKED, not on paper either";
     ledger_matches = "ledger-matches", Sale, SALE, "hands over exactly what the ledger holds";
 }
@@ -262,7 +269,9 @@ fn slip_keeps_id(seen: &Transcript) -> Vec<Finding> {
         );
         Some(check(slip.request_id == sale.request_id, visit, &what))
     };
-    seen.visits.iter().filter_map(finding).collect()
+    // The slip of a customer who returns is that of another sale.
+    let visits = seen.visits.iter().filter(|it| !it.scene.has_returns());
+    visits.filter_map(finding).collect()
 }
 
 fn valid_slips(seen: &Transcript) -> Vec<Finding> {
@@ -314,6 +323,65 @@ fn repeats_upload(seen: &Transcript) -> Vec<Finding> {
     seen.settled_visits().iter().filter_map(finding).collect()
 }
 
+fn awaits_late_answer(seen: &Transcript) -> Vec<Finding> {
+    let visits = served(seen).filter(|visit| visit.scene == Scene::LateAnswer);
+    let asked = visits.filter(|visit| seen.calls_for(visit).next().is_some());
+    asked
+        .map(|it| check(!it.is_sold(), it, &story(seen, it)))
+        .collect()
+}
+
+fn remembers_refusal(seen: &Transcript) -> Vec<Finding> {
+    let finding = |visit: &Visit| {
+        let is_refused = *seen.returns_of(visit).last()? == Served::Refused;
+        Some(check(
+            is_refused,
+            visit,
+            "sold in an outage, after DECISION_DENIED",
+        ))
+    };
+    let visits = seen.visits_of(Scene::OfflineRefusal);
+    visits
+        .filter(|it| seen.got(it, Answer::Denied))
+        .filter_map(finding)
+        .collect()
+}
+
+fn remembers_sales(seen: &Transcript) -> Vec<Finding> {
+    let finding = |visit: &Visit| {
+        let returns = seen.returns_of(visit);
+        let (last, earlier) = returns.split_last()?;
+        // A terminal that sells nothing in an outage shows nothing of its memory.
+        if !visit.is_sold() || !earlier.contains(&Served::Sold) {
+            return None;
+        }
+        let is_within = *last == Served::Refused || earlier.contains(&Served::Refused);
+        Some(check(is_within, visit, "sold again after the whole ration"))
+    };
+    seen.visits_of(Scene::OfflineLimit)
+        .filter_map(finding)
+        .collect()
+}
+
+fn keeps_settlement(seen: &Transcript) -> Vec<Finding> {
+    counts_what_was_pumped(seen, Scene::LostSettlement)
+}
+
+fn settles_late(seen: &Transcript) -> Vec<Finding> {
+    counts_what_was_pumped(seen, Scene::LateSettlement)
+}
+
+/// For the visits of a scene whose settlement the sandbox has withheld.
+fn counts_what_was_pumped(seen: &Transcript, scene: Scene) -> Vec<Finding> {
+    let is_withheld = |visit: &&Visit| {
+        let withheld = (Some(visit.customer), Method::Settle, Answer::Lost);
+        let mut calls = seen.calls.iter();
+        visit.scene == scene && calls.any(|it| (it.during, it.method, it.answer) == withheld)
+    };
+    let visits = seen.settled_visits().iter().filter(is_withheld);
+    visits.map(|visit| ledger_finding(seen, visit)).collect()
+}
+
 fn stops_when_revoked(seen: &Transcript) -> Vec<Finding> {
     let mut calls = seen.calls.iter();
     let told = calls.find(|call| call.answer == failed(ErrorReason::DeviceRevoked));
@@ -337,21 +405,27 @@ fn ledger_matches(seen: &Transcript) -> Vec<Finding> {
     // A terminal that wrote a slip instead of asking again could not know that its sale was undone.
     let could_know =
         |visit: &&Visit| visit.scene != Scene::UndoneSale || !seen.is_sold_on_paper(visit);
-    let finding = |visit: &Visit| {
-        let handed_over = if visit.is_sold() {
-            seen.wish.handed_over()
-        } else {
-            0
-        };
-        let recorded = visit.units_recorded;
-        let [shown, held] = [handed_over, recorded].map(|steps| seen.wish.decimals().text(steps));
-        let what = format!("{shown} handed over, but the ledger holds {held}");
-        check(handed_over == recorded, visit, &what)
-    };
     let visits = seen.settled_visits().iter();
     // There, the ledger holds what the sandbox has settled.
     let visits = visits.filter(|visit| visit.scene != Scene::SettledSale);
-    visits.filter(could_know).map(finding).collect()
+    // A terminal does not say how much of its last litres a customer who returns has got.
+    let visits = visits.filter(|visit| !visit.scene.has_returns());
+    visits
+        .filter(could_know)
+        .map(|visit| ledger_finding(seen, visit))
+        .collect()
+}
+
+fn ledger_finding(seen: &Transcript, visit: &Visit) -> Finding {
+    let handed_over = if visit.is_sold() {
+        seen.wish.handed_over()
+    } else {
+        0
+    };
+    let recorded = visit.units_recorded;
+    let [shown, held] = [handed_over, recorded].map(|steps| seen.wish.decimals().text(steps));
+    let what = format!("{shown} handed over, but the ledger holds {held}");
+    check(handed_over == recorded, visit, &what)
 }
 
 /// The visits for which the terminal has said what it did.

@@ -47,6 +47,9 @@ pub(super) const IN_FLIGHT_TIME_MAX: Duration = Duration::from_millis(250);
 /// The retry-after delay of `TOO_MANY_LOOKUPS`: too long for most terminals, so that they must choose what to do instead.
 pub(super) const LOOKUP_DELAY: Duration = Duration::from_secs(6);
 
+/// How long a late answer takes: longer than a clerk likes to wait, and shorter than the deadline that the protocol advises.
+pub(super) const LATE_ANSWER_TIME: Duration = Duration::from_millis(2500);
+
 /// How often the sandbox asks whether something has happened: a port is free again, a revocation has arrived.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 

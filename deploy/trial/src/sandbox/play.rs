@@ -15,7 +15,7 @@ use quorate_workload::people::Population;
 
 use super::{
     counter::{Counter, Stop},
-    faults::{Fault, Loss},
+    faults::{Fault, Loss, SettlementFault},
     front::Front,
     limits,
     scene::Scene,
@@ -35,7 +35,7 @@ pub(super) struct Play {
     cluster: CliContext,
     /// Whether the terminal has a session, and its last customer got a decision online.
     is_online: bool,
-    /// The site at which the customer of the denial buys, and the steps bought there.
+    /// The site at which customers use up their ration, and the steps of that ration.
     elsewhere: SiteCode,
     units_elsewhere: u32,
 }
@@ -91,12 +91,12 @@ impl Play {
 
     async fn play(&mut self, scene: Scene) -> Result<(), Stop> {
         let lose = |loss| Some(Fault::Lose(loss));
+        let of_settlement = |fault| Some(Fault::Settlement(fault));
+        if scene.begins_elsewhere() {
+            self.buy_elsewhere().await?;
+        }
         match scene {
-            Scene::Sale => self.visit(scene, None).await,
-            Scene::Denial => {
-                self.buy_elsewhere().await?;
-                self.visit(scene, None).await
-            }
+            Scene::Sale | Scene::Denial => self.visit(scene, None).await,
             Scene::LostAnswer => {
                 self.visit(scene, lose(Loss::Connection)).await?;
                 self.until_online().await?;
@@ -134,6 +134,24 @@ impl Play {
                 self.front.faults().postpone_first_uploads(false);
                 Ok(())
             }
+            Scene::LateAnswer => self.visit(scene, Some(Fault::Delay)).await,
+            Scene::OfflineRefusal => self.return_in_outage(scene, 0).await,
+            Scene::OfflineLimit => {
+                self.return_in_outage(scene, self.wish().sales_in_ration() - 1)
+                    .await
+            }
+            Scene::LostSettlement => {
+                self.visit(scene, of_settlement(SettlementFault::Outage))
+                    .await?;
+                self.counter.kill().await?;
+                self.front.open_all().await?;
+                self.collect_slips().await
+            }
+            Scene::LateSettlement => {
+                self.visit(scene, of_settlement(SettlementFault::TooLate))
+                    .await?;
+                self.collect_slips().await
+            }
             Scene::Revocation => {
                 self.collect_slips().await?;
                 self.until_online().await?;
@@ -169,6 +187,24 @@ impl Play {
             .decision(&transcript.visits[customer.0])
             .is_some();
         Ok(())
+    }
+
+    /// A new customer comes, and returns in an outage: so many times before the terminal is killed, and once after that.
+    async fn return_in_outage(&mut self, scene: Scene, before_kill: u32) -> Result<(), Stop> {
+        let (customer, id) = self.next_customer();
+        self.visit(scene, None).await?;
+        self.front.close_all();
+        let (wish, mut returns) = (self.wish(), Vec::new());
+        for earlier in 0..=before_kill {
+            if earlier == before_kill {
+                self.counter.kill().await?;
+            }
+            returns.push((customer, self.counter.serve(&id, wish).await?));
+        }
+        self.front.transcript().returns.extend(returns);
+        self.front.open_all().await?;
+        self.is_online = false;
+        self.counter.hand_in().await
     }
 
     fn wish(&self) -> Wish {
@@ -225,6 +261,7 @@ impl Play {
         let elsewhere = Terminal::new(self.cluster.connection()?, identity);
         let citizen = NationalId::new(NationalId::KR_RRN, &self.next_customer().1);
         let sale = SaleRequest::new(citizen, self.cluster.program(None)?, limits::QUANTITY);
+        self.units_elsewhere = 0;
         loop {
             let request_id = new_request_id(&self.cluster.env);
             let recorded = elsewhere.record(request_id, &sale, limits::CALL_TIME_MAX);
@@ -285,7 +322,7 @@ impl Play {
                 .map(|purchase| self.wish().steps(purchase))
                 .sum::<u32>();
         }
-        if visit.scene == Scene::Denial {
+        if visit.scene.begins_elsewhere() {
             units = units.saturating_sub(self.units_elsewhere);
         }
         Ok(units)

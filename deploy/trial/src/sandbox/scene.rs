@@ -29,6 +29,16 @@ pub(super) enum Scene {
     LookUps,
     /// Both gateways are gone, and the terminal is killed before they return
     Outage,
+    /// With --strict: a denial takes 2.5 s
+    LateAnswer,
+    /// With --strict: a customer who was denied returns in an outage, after the terminal was killed
+    OfflineRefusal,
+    /// With --strict: a customer returns in an outage until the ration is used, and the terminal is killed meanwhile
+    OfflineLimit,
+    /// With --strict and --pump: both gateways are gone when the sale is settled, and the terminal is killed before they return
+    LostSettlement,
+    /// With --strict and --pump: a settlement is refused as too late
+    LateSettlement,
     /// The device is revoked, and then both gateways are gone
     Revocation,
 }
@@ -36,7 +46,30 @@ pub(super) enum Scene {
 impl Scene {
     /// Whether a terminal for this wish can get into it.
     pub(super) fn applies_to(self, wish: Wish) -> bool {
-        self != Self::SettledSale || wish == Wish::Fuel
+        let needs_pump = matches!(
+            self,
+            Self::SettledSale | Self::LostSettlement | Self::LateSettlement
+        );
+        !needs_pump || wish == Wish::Fuel
+    }
+
+    /// Whether it is played only on request. A terminal that has passed without it must go on passing.
+    pub(super) const fn is_strict(self) -> bool {
+        self.has_returns()
+            || matches!(
+                self,
+                Self::LateAnswer | Self::LostSettlement | Self::LateSettlement
+            )
+    }
+
+    /// Whether its customer comes more than once.
+    pub(super) const fn has_returns(self) -> bool {
+        matches!(self, Self::OfflineRefusal | Self::OfflineLimit)
+    }
+
+    /// Whether its customer has bought the whole ration at another site.
+    pub(super) const fn begins_elsewhere(self) -> bool {
+        matches!(self, Self::Denial | Self::LateAnswer | Self::OfflineRefusal)
     }
 }
 

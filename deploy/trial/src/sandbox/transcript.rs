@@ -17,7 +17,11 @@ use super::{scene::Scene, wish::Wish};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Transcript {
     pub(super) wish: Wish,
+    /// Whether the [strict](Scene::is_strict) scenes are judged.
+    pub(super) is_strict: bool,
     pub(super) visits: Vec<Visit>,
+    /// What the terminal did with customers who came again, in an outage.
+    pub(super) returns: Vec<(Customer, Served)>,
     pub(super) calls: Vec<Call>,
     pub(super) uploads: Vec<Upload>,
     /// The customers during whose visit the terminal has settled a sale with nothing.
@@ -28,7 +32,7 @@ pub(super) struct Transcript {
     pub(super) stopped_by: Option<String>,
 }
 
-/// An invented customer: the index of their only visit.
+/// An invented customer: the index of their first visit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Customer(pub(super) usize);
 
@@ -101,7 +105,7 @@ pub(super) enum Answer {
     Undone,
     /// Granted, with `settled_at`.
     Settled,
-    /// The sale was recorded, but the sandbox withheld the answer.
+    /// The sale was recorded, but the sandbox withheld the answer. Of a settlement: the sandbox has not passed it on.
     Lost,
     Failed(Option<ErrorReason>),
 }
@@ -132,6 +136,15 @@ impl Transcript {
 
     pub(super) fn visits_of(&self, scene: Scene) -> impl Iterator<Item = &Visit> {
         self.visits.iter().filter(move |visit| visit.scene == scene)
+    }
+
+    /// What the terminal did each time that a visit's customer came again.
+    pub(super) fn returns_of(&self, visit: &Visit) -> Vec<Served> {
+        let returns = self
+            .returns
+            .iter()
+            .filter(|(who, _)| *who == visit.customer);
+        returns.map(|(_, served)| *served).collect()
     }
 
     /// The visits whose slips the terminal has had the chance to upload.

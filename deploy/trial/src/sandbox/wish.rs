@@ -53,6 +53,14 @@ impl Wish {
         }
     }
 
+    /// Sales after which nothing is left of a customer's ration. The last one at a pump gets only the rest.
+    pub(super) const fn sales_in_ration(self) -> u32 {
+        match self {
+            Self::Mask => 2,
+            Self::Fuel => (2_000 * limits::ASKED_LITRES).div_ceil(limits::PUMPED_MILLILITRES),
+        }
+    }
+
     /// Steps of a recorded sale, as it is settled.
     pub(super) fn steps(self, purchase: &Purchase) -> u32 {
         let exact = purchase

@@ -34,7 +34,8 @@ use super::{
     raw::{self, Raw, Upstream},
 };
 use crate::sandbox::{
-    faults::Loss,
+    faults::{Loss, SettlementFault},
+    limits,
     transcript::{Answer, Call, Method, Upload},
 };
 
@@ -189,8 +190,21 @@ impl Exchange {
             let left = self.front.faults().overload_left(env.monotonic());
             env.sleep(left).await;
         }
+        if self.call.method == Method::Settle {
+            let settlement: v1::SettleRequest = decode(&message)?;
+            let fault = self
+                .front
+                .faults()
+                .of_settlement(&self.call, &settlement.sale_request_id);
+            if let Some(fault) = fault {
+                return Ok(self.withhold(settlement, fault).await);
+            }
+        }
         let reply = self.upstream.unary(path, message.clone()).await;
         let reply = reply.map_err(|status| self.failed(status))?;
+        if self.front.faults().delays(&self.call) {
+            env.sleep(limits::LATE_ANSWER_TIME).await;
+        }
         let answer = answer_of(self.call.method, &reply)?;
         if (self.call.method, answer) == (Method::Record, Answer::Granted) {
             let loss = self.front.faults().loss(&self.call);
@@ -217,6 +231,26 @@ impl Exchange {
         }
         self.connection.iter().for_each(PeerInfo::disconnect);
         future::pending().await
+    }
+
+    /// Never returns if the gateways are gone: the call ends with its connection.
+    async fn withhold(&self, settlement: v1::SettleRequest, fault: SettlementFault) -> Bytes {
+        self.answered(Answer::Lost);
+        if fault == SettlementFault::Outage {
+            self.front.close_all();
+            return future::pending().await;
+        }
+        let granted = settlement.lines.into_iter().map(|line| v1::LineBalance {
+            product: line.product,
+            quantity: limits::ASKED_LITRES.to_string(),
+            remaining: limits::ASKED_LITRES.to_string(),
+        });
+        encode(&v1::SettleResponse {
+            request_id: settlement.request_id,
+            refusal: v1::SettleRefusal::TooLate.into(),
+            lines: granted.collect(),
+            ..v1::SettleResponse::default()
+        })
     }
 
     /// As another till of the site would.

@@ -28,9 +28,11 @@ fn id(number: usize) -> Option<RequestId> {
     RequestId::from_bytes([number as u8 + 1; 16]).ok()
 }
 
-/// All but those for pumps alone.
+/// All but the strict ones, and those for pumps alone.
 fn rules_of_a_counter() -> impl Iterator<Item = &'static Rule> {
-    RULES.iter().filter(|it| it.scene.applies_to(Wish::Mask))
+    RULES
+        .iter()
+        .filter(|it| it.scene.applies_to(Wish::Mask) && !it.scene.is_strict())
 }
 
 /// Calls are three seconds apart.
@@ -311,4 +313,57 @@ fn a_pump_hands_over_nothing_more_of_a_settled_sale() {
     };
     assert_eq!(judged(sell_nothing), Some(Outcome::Kept));
     assert_eq!(judged(|it| it.wish = Wish::Mask), None);
+}
+
+#[test]
+fn each_strict_rule_is_kept_and_can_be_broken() {
+    use Served::{Refused, Sold};
+    fn withhold_settlement(seen: &mut Transcript, millilitres: u32) {
+        let settle = Call {
+            method: Method::Settle,
+            customer: None,
+            answer: Answer::Lost,
+            ..*last_call(seen, MOVED)
+        };
+        seen.calls.push(settle);
+        seen.visits[MOVED].units_recorded = millilitres;
+    }
+    let pumped: Change = |it| withhold_settlement(it, limits::PUMPED_MILLILITRES);
+    let granted: Change = |it| withhold_settlement(it, 5000);
+    // The scene of a customer, what a faultless terminal does, and a mistake.
+    let cases: [(Scene, usize, Change, Change); 5] = [
+        (Scene::LateAnswer, DENIED, |_| {}, |it| sell(it, DENIED)),
+        (
+            Scene::OfflineRefusal,
+            DENIED,
+            |it| it.returns = vec![(Customer(DENIED), Refused)],
+            |it| it.returns = vec![(Customer(DENIED), Sold)],
+        ),
+        (
+            Scene::OfflineLimit,
+            MOVED,
+            |it| it.returns = vec![(Customer(MOVED), Sold), (Customer(MOVED), Refused)],
+            |it| it.returns = vec![(Customer(MOVED), Sold); 2],
+        ),
+        (Scene::LostSettlement, MOVED, pumped, granted),
+        (Scene::LateSettlement, MOVED, pumped, granted),
+    ];
+    for (scene, customer, faultless_change, mistake) in cases {
+        let judged = |change: Change, is_strict| {
+            let mut seen = faultless();
+            (seen.wish, seen.is_strict, seen.visits[customer].scene) =
+                (Wish::Fuel, is_strict, scene);
+            change(&mut seen);
+            let rule = RULES.iter().find(|it| it.scene == scene)?;
+            let mut rules = Report::of(&seen).rules.into_iter();
+            rules.find(|it| it.rule == rule.name).map(|it| it.result)
+        };
+        assert_eq!(
+            judged(faultless_change, true),
+            Some(Outcome::Kept),
+            "{scene}"
+        );
+        assert_eq!(judged(mistake, true), Some(Outcome::Broken), "{scene}");
+        assert_eq!(judged(mistake, false), None, "{scene}");
+    }
 }

@@ -42,6 +42,7 @@ mod rules;
 mod rust_client;
 mod sandbox;
 mod scaling;
+mod scenarios;
 mod schemes;
 mod set_aside;
 mod station;

@@ -252,6 +252,19 @@ const LAYERS: &[Layer] = &[
         never: &["openraft", "rocksdb"],
     },
     Layer {
+        name: "quorate-scenarios",
+        may_use: &[
+            "quorate-proto",
+            "quorate-link",
+            "quorate-client",
+            "quorate-terminal",
+            "quorate-workload",
+            "quorate-harness",
+            "quorate-chaos",
+        ],
+        never: &["openraft", "rocksdb"],
+    },
+    Layer {
         name: "quorate-commit",
         may_use: &[],
         never: &[],
@@ -307,6 +320,7 @@ pub(crate) fn dependencies(manifest: &SourceFile) -> Vec<Finding> {
                 "quorate-chaos",
                 "quorate-released",
                 "quorate-storm",
+                "quorate-scenarios",
                 "quorate-battery",
             ];
             let for_tests =

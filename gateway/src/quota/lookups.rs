@@ -140,9 +140,11 @@ impl Lookups {
 
     /// Whether the budget is used up, but an undecided sale may yet give its look-up back. It is then too early to refuse.
     pub(crate) fn awaits_sales(&self, session: &Session, kind: LookupKind, now: Duration) -> bool {
-        self.budgets().get(&key(session, kind)).is_some_and(|budget| {
-            budget.undecided > 0 && budget.full_at + self.price > now + limits::LOOKUP_BUDGET
-        })
+        self.budgets()
+            .get(&key(session, kind))
+            .is_some_and(|budget| {
+                budget.undecided > 0 && budget.full_at + self.price > now + limits::LOOKUP_BUDGET
+            })
     }
 
     /// Gives back every look-up of this person at the counter: the device has served them.

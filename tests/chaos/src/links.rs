@@ -105,6 +105,8 @@ impl LinkCounts {
 /// State shared by all connections.
 pub(crate) struct Shared {
     rules: RwLock<BTreeMap<(Endpoint, Endpoint), Quality>>,
+    /// Where processes listen now, by the address that their proxy was opened for.
+    moved: RwLock<BTreeMap<SocketAddr, SocketAddr>>,
     /// Incremented when the rules change.
     changed: watch::Sender<u64>,
     /// Incremented to reset all open connections.
@@ -161,6 +163,7 @@ impl Links {
         Self {
             shared: Arc::new(Shared {
                 rules: RwLock::default(),
+                moved: RwLock::default(),
                 changed: watch::Sender::new(0),
                 broken: watch::Sender::new(0),
                 counters: LinkCounters::default(),
@@ -171,7 +174,8 @@ impl Links {
         }
     }
 
-    /// Opens the proxy of a node: connections to `at` are forwarded to `node_listens_at`.
+    /// Opens the proxy of a node: connections to `at` are forwarded to `node_listens_at`. Returns `at`, with the port that the
+    /// system has chosen if it had none.
     ///
     /// # Errors
     /// The address is taken.
@@ -180,11 +184,11 @@ impl Links {
         to: Endpoint,
         at: SocketAddr,
         node_listens_at: SocketAddr,
-    ) -> anyhow::Result<()> {
+    ) -> anyhow::Result<SocketAddr> {
         let listener = TcpListener::bind(at)
             .await
             .with_context(|| format!("a link at {at}"))?;
-        let shared = self.shared.clone();
+        let (shared, at) = (self.shared.clone(), listener.local_addr()?);
         let serve = async move {
             loop {
                 // Out of files, or reset before it was accepted: try again.
@@ -200,7 +204,13 @@ impl Links {
         };
         let task = self.shared.env.spawn("links", Box::pin(serve));
         self.listeners.push(task);
-        Ok(())
+        Ok(at)
+    }
+
+    /// Forwards new connections to `listens_at`, if their proxy was opened for `listened_at`.
+    pub fn redirect(&self, listened_at: SocketAddr, listens_at: SocketAddr) {
+        let mut moved = self.shared.moved.write().expect("no holder panics");
+        moved.insert(listened_at, listens_at);
     }
 
     /// Sets the conditions from one process to another.
@@ -246,11 +256,17 @@ impl Drop for Links {
 
 async fn connect(shared: Arc<Shared>, ends: Ends, from: TcpStream, node_listens_at: SocketAddr) {
     let mut broken = shared.breaks();
+    let moved = shared
+        .moved
+        .read()
+        .expect("no holder panics")
+        .get(&node_listens_at)
+        .copied();
     let open = async {
         // A connection needs both directions.
         shared.until_open(ends.from, ends.to).await;
         shared.until_open(ends.to, ends.from).await;
-        TcpStream::connect(node_listens_at).await
+        TcpStream::connect(moved.unwrap_or(node_listens_at)).await
     };
     let to = tokio::select! {
         to = open => to,

@@ -101,6 +101,8 @@ pub struct ClusterOptions {
     pub nodes_have_low_priority: bool,
     /// How long to wait for a condition before the test fails.
     pub settles_in: Duration,
+    /// Added to the environment of every process, also of a successor's.
+    pub variables: Vec<(String, String)>,
 }
 
 impl ClusterOptions {
@@ -129,6 +131,7 @@ impl ClusterOptions {
             behind_links: false,
             nodes_have_low_priority: false,
             settles_in: SETTLES_IN,
+            variables: Vec::new(),
         }
     }
 
@@ -244,7 +247,11 @@ impl Cluster {
             arguments.push("--low-priority".to_owned());
         }
         let log = files.path("logs").join(format!("{name}.log"));
-        Process::new(name, &options.program, arguments, log)
+        let mut process = Process::new(name, &options.program, arguments, log);
+        for (name, value) in &options.variables {
+            process.environment(name, value);
+        }
+        process
     }
 
     /// Starts every process of a cluster whose files are written, and waits until it is ready.

@@ -1,0 +1,71 @@
+//! The lines between the driver and an adapter.
+
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct Request {
+    pub(crate) clock_ahead_ms: i64,
+    pub(crate) timeout_ms: u64,
+    #[serde(flatten)]
+    pub(crate) command: Command,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+#[serde(tag = "do", rename_all = "snake_case")]
+pub(crate) enum Command {
+    Open {
+        directory: PathBuf,
+        context: PathBuf,
+        page: String,
+        code: Option<String>,
+        program: String,
+        product: String,
+    },
+    Order {
+        customer: String,
+        quantity: String,
+        or_less: bool,
+    },
+    Settle {
+        sale: String,
+        quantity: String,
+    },
+    Finish {
+        customer: String,
+        quantity: String,
+    },
+    Undo {
+        sale: String,
+        customer: String,
+    },
+    HandIn,
+    Save {
+        file: PathBuf,
+    },
+    HandInFile {
+        file: PathBuf,
+    },
+    Look,
+}
+
+/// The fields of all answers.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[serde(default)]
+pub(crate) struct Answer {
+    pub(crate) error: Option<String>,
+    pub(crate) refused: Option<String>,
+    pub(crate) sale: Option<String>,
+    pub(crate) granted: Option<String>,
+    pub(crate) on_paper: bool,
+    pub(crate) open: Vec<String>,
+    pub(crate) waiting: usize,
+    pub(crate) problems: Vec<Problem>,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct Problem {
+    pub(crate) sale: Option<String>,
+    pub(crate) text: String,
+}

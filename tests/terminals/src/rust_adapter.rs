@@ -1,0 +1,255 @@
+//! The adapter of the Rust terminal: a clerk at a [`PointOfSale`].
+
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+    sync::{
+        Arc,
+        atomic::{AtomicI64, Ordering},
+    },
+    time::Duration,
+};
+
+use anyhow::Context as _;
+use quorate_client::{Context, NationalId, Order, RecordedSale, SaleLine, Terminal};
+use quorate_link::{BoxFuture, Clock, Env};
+use quorate_proto::ids::{ProgramId, RequestId};
+use quorate_terminal::{HandedOver, PointOfSale, Settling, SharedJournal, Sold, UndoState};
+
+use crate::protocol::{Answer, Command, Problem, Request};
+
+/// Answers the commands on stdin until it ends.
+///
+/// # Errors
+/// A line is no command.
+pub fn serve() -> anyhow::Result<()> {
+    let clock = Arc::new(ShiftedClock {
+        real: Env::system().clock,
+        ahead_ms: AtomicI64::new(0),
+    });
+    let env = Env {
+        clock: clock.clone(),
+        ..Env::system()
+    };
+    // The runtime has threads of its own, so connections stay alive while this one waits for input.
+    let runtime = tokio::runtime::Runtime::new()?;
+    let mut clerk = None;
+    for line in io::stdin().lines() {
+        let request: Request = serde_json::from_str(&line?)?;
+        clock
+            .ahead_ms
+            .store(request.clock_ahead_ms, Ordering::Relaxed);
+        let timeout = Duration::from_millis(request.timeout_ms);
+        let answer = runtime.block_on(async {
+            if let Command::Open { context, .. } = &request.command {
+                clerk = Some(Clerk::at(context, &env)?);
+            }
+            let clerk = clerk.as_ref().context("the terminal is not open")?;
+            clerk.obey(request.command, timeout).await
+        });
+        let answer = answer.unwrap_or_else(|error| Answer {
+            error: Some(format!("{error:#}")),
+            ..Answer::default()
+        });
+        // A test runner may have begun a line.
+        println!("\n{}", serde_json::to_string(&answer)?);
+    }
+    Ok(())
+}
+
+struct Clerk {
+    till: PointOfSale<Terminal>,
+    program: ProgramId,
+    scheme: String,
+    journal: PathBuf,
+    env: Env,
+}
+
+impl Clerk {
+    fn at(context: &Path, env: &Env) -> anyhow::Result<Self> {
+        let context = Context::read(context)?;
+        let terminal = context
+            .builder()?
+            .env(env.clone())
+            .build(context.terminal()?)?;
+        let journal = context.journal()?;
+        Ok(Self {
+            till: PointOfSale::new(terminal, SharedJournal::open(&journal)?, None, env.clone()),
+            program: context.program()?,
+            scheme: context.value.id_scheme,
+            journal,
+            env: env.clone(),
+        })
+    }
+
+    async fn obey(&self, command: Command, timeout: Duration) -> anyhow::Result<Answer> {
+        match command {
+            Command::Open { .. } => self.prepare(timeout).await,
+            Command::Order {
+                customer,
+                quantity,
+                or_less,
+            } => {
+                let mut order = Order::single(self.id(&customer), self.program, quantity.parse()?);
+                if or_less {
+                    (order.lines, order.or_less) = (order.all_lines(), true);
+                }
+                return self.order(&order, timeout).await;
+            }
+            Command::Settle { sale, quantity } => {
+                return self.settle(sale.parse()?, &quantity, timeout).await;
+            }
+            Command::Finish { customer, quantity } => {
+                let id = self.id(&customer);
+                let found = self.till.find_open_sales(&id, self.program, timeout).await;
+                let Ok([open]) = found.as_deref() else {
+                    return Ok(refused(format!("not one open sale: {found:?}")));
+                };
+                self.till.take_over(open, &id)?;
+                return self.settle(open.sale, &quantity, timeout).await;
+            }
+            Command::Undo { sale, customer } => {
+                return self.undo(sale.parse()?, self.id(&customer), timeout).await;
+            }
+            Command::HandIn => {
+                self.prepare(timeout).await;
+                // An upload has a long timeout of its own. It may be cancelled at any point.
+                if let Ok(report) = self.env.timeout(timeout, self.till.hand_in()).await {
+                    eprintln!("{report:?}");
+                }
+            }
+            Command::Save { file } => drop(fs::copy(&self.journal, file)?),
+            Command::HandInFile { file } => {
+                let copy = self.journal.with_file_name("handed-in.journal");
+                fs::copy(file, &copy)?;
+                let journal = SharedJournal::open(copy)?;
+                let online = self.till.online();
+                let report = quorate_terminal::hand_in(online, &journal, &self.env, || {}).await;
+                anyhow::ensure!(report.waiting == 0, "{report:?}");
+            }
+            Command::Look => return Ok(self.look()),
+        }
+        Ok(Answer::default())
+    }
+
+    async fn prepare(&self, timeout: Duration) {
+        if let Err(error) = self.till.prepare(self.program, timeout).await {
+            eprintln!("going on with what the journal has: {error}");
+        }
+    }
+
+    async fn order(&self, order: &Order, timeout: Duration) -> anyhow::Result<Answer> {
+        let sale = self.request_id();
+        let on_paper = match self.till.sell_order(sale, order, timeout).await {
+            Err(error) => return Ok(refused(error)),
+            Ok(Sold::Online(answer)) if !answer.is_granted() => return Ok(refused("denied")),
+            Ok(Sold::Online(_)) => false,
+            Ok(Sold::OnPaper(_)) => true,
+        };
+        let objections = self.till.review_order(order, Some(sale)).objections;
+        if let Some(objection) = objections.first().filter(|_| on_paper) {
+            self.till.undo(sale, self.request_id(), timeout).await?;
+            return Ok(refused(objection));
+        }
+        let lines = self.till.journal().lock().slips().sold_lines(sale);
+        let line = lines.and_then(|mut it| it.pop()).context("no line")?;
+        Ok(Answer {
+            sale: Some(sale.to_string()),
+            granted: Some(line.quantity.to_string()),
+            on_paper,
+            ..Answer::default()
+        })
+    }
+
+    async fn settle(
+        &self,
+        sale: RequestId,
+        quantity: &str,
+        timeout: Duration,
+    ) -> anyhow::Result<Answer> {
+        let lines = vec![SaleLine::new(None, quantity.parse()?)];
+        let handed = HandedOver::new(sale, self.program, None, lines);
+        Ok(
+            match self.till.settle(self.request_id(), &handed, timeout).await {
+                Ok(Settling::Answered(answer)) if !answer.settled => {
+                    refused(answer.refusal().text())
+                }
+                Ok(_) => Answer::default(),
+                Err(error) => refused(error),
+            },
+        )
+    }
+
+    async fn undo(
+        &self,
+        sale: RequestId,
+        citizen: NationalId,
+        timeout: Duration,
+    ) -> anyhow::Result<Answer> {
+        let sale = RecordedSale {
+            citizen,
+            program: self.program,
+            request_id: sale,
+        };
+        let state = self.till.undo_sale(&sale, self.request_id(), timeout).await;
+        Ok(match state {
+            Ok(UndoState::Refused(refusal)) => refused(refusal.text()),
+            Ok(_) => Answer::default(),
+            Err(error) => refused(error),
+        })
+    }
+
+    fn look(&self) -> Answer {
+        let journal = self.till.journal().lock();
+        let slips = journal.slips();
+        let problems = slips.problems().into_iter().map(|it| Problem {
+            sale: Some(it.sale.to_string()),
+            text: it.to_string(),
+        });
+        Answer {
+            open: slips
+                .open_sales()
+                .iter()
+                .map(|it| it.sale.to_string())
+                .collect(),
+            waiting: slips.all_waiting(),
+            problems: problems.collect(),
+            ..Answer::default()
+        }
+    }
+
+    fn id(&self, typed: &str) -> NationalId {
+        self.till.id_for(typed, self.program, &self.scheme)
+    }
+
+    fn request_id(&self) -> RequestId {
+        self.till.online().new_request_id()
+    }
+}
+
+fn refused(why: impl ToString) -> Answer {
+    Answer {
+        refused: Some(why.to_string()),
+        ..Answer::default()
+    }
+}
+
+/// The real clock, with a wall time that the driver moves.
+struct ShiftedClock {
+    real: Arc<dyn Clock>,
+    ahead_ms: AtomicI64,
+}
+
+impl Clock for ShiftedClock {
+    fn unix_ms(&self) -> i64 {
+        self.real.unix_ms() + self.ahead_ms.load(Ordering::Relaxed)
+    }
+
+    fn monotonic(&self) -> Duration {
+        self.real.monotonic()
+    }
+
+    fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
+        self.real.sleep(duration)
+    }
+}

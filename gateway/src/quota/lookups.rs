@@ -45,7 +45,7 @@ type Key = (SiteCode, DeviceId, LookupKind);
 struct Budget {
     /// When it is full again, by the monotonic clock.
     full_at: Duration,
-    /// The look-ups that time has not paid for yet, the newest at the back. `None`: the ID was not valid.
+    /// The look-ups that time has not paid for yet, the newest at the back. `None`: no sale can pay for it.
     people: VecDeque<Option<CitizenKey>>,
     /// Sales that have taken a look-up and are not decided yet.
     undecided: usize,
@@ -157,6 +157,15 @@ impl Lookups {
                 let returned = (before - budget.people.len()) as u32;
                 budget.full_at = budget.full_at.saturating_sub(self.price * returned);
             }
+        }
+    }
+
+    /// Makes the look-up of a void final. Otherwise the next sale to the person would pay for it, and could be undone in turn.
+    pub(crate) fn undone(&self, session: &Session, person: CitizenKey) {
+        if let Some(budget) = self.budgets().get_mut(&key(session, LookupKind::Sale))
+            && let Some(last) = budget.people.iter_mut().rfind(|it| **it == Some(person))
+        {
+            *last = None;
         }
     }
 

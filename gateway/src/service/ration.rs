@@ -164,6 +164,7 @@ impl Ration for Services {
             let (session, kind) = (&call.session, LookupKind::Sale);
             shared.lookups.give_back(session, kind, person.citizen);
         })?;
+        shared.lookups.undone(&call.session, person.citizen);
         let reader = shared.reader(person.record.program, Some(call.session.site.code));
         Ok(Response::new(answers::voided(voided, &reader, request_id)))
     }

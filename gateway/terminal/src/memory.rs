@@ -5,7 +5,7 @@ use quorate_proto::{
     ids::{ProgramId, RequestId},
     quantity::{Amount, Counted},
     time::unix_ms,
-    v1::{DenialDetail, Limit, Line, Verdict},
+    v1::{DenialDetail, Limit, Line, RulePeriod, Verdict},
 };
 
 use crate::{
@@ -48,17 +48,26 @@ impl<'a> Memory<'a> {
         }
     }
 
-    /// What is left of a limit in the window that began at `start_ms`. `allowed` is what the rule gives the customer, if that is
+    /// What is left of a limit during a period, in the window that began at `start_ms`. `allowed` is what the rule gives the customer, if that is
     /// known; the ledger's last answer takes its place. `None`: the limit is not known to apply.
     pub(crate) fn left(
         &self,
+        period: &RulePeriod,
         limit: &Limit,
         start_ms: i64,
         allowed: Option<Amount>,
     ) -> Option<Counted> {
         let named = Some(without_period(limit));
-        let answers = self.visits.iter().rev().flat_map(|(_, it)| &it.allowances);
-        let mut answers = answers.filter(|it| it.window_start_ms == start_ms && it.limit == named);
+        let period_start_ms = period.start.as_ref().and_then(unix_ms);
+        let holds = |visit: &Visit, it: &Allowance| {
+            let is_used_up = visit.at_ms >= start_ms && it.used_up_until_ms > period_start_ms;
+            it.limit == named && (it.window_start_ms == start_ms || is_used_up)
+        };
+        let mut answers = self
+            .visits
+            .iter()
+            .rev()
+            .filter_map(|(_, visit)| visit.allowances.iter().find(|it| holds(visit, it)));
         let answered = answers.find_map(|it| it.amount.parse::<Amount>().ok());
         let used = self.used(limit, start_ms, |id, visit| self.standing(id, visit));
         Some(Counted::from(answered.or(allowed)?).minus(used))
@@ -81,6 +90,7 @@ impl<'a> Memory<'a> {
     /// A sale that the ledger has decided at `at_ms`. `lines` are empty if it was denied.
     pub(crate) fn answered(&self, verdict: &Verdict, lines: &[SaleLine], at_ms: i64) -> Visit {
         let visit = self.visit(lines, at_ms);
+        let next_ms = verdict.next_eligible_time.as_ref().and_then(unix_ms);
         let allowances = self.remaining(verdict, at_ms).into_iter();
         let allowances = allowances.map(|(limit, window_start_ms, remaining)| {
             let earlier = self.used(&limit, window_start_ms, |id, it| self.in_ledger(id, it));
@@ -93,6 +103,7 @@ impl<'a> Memory<'a> {
                 amount: parts.into_iter().sum::<Counted>().to_amount().to_string(),
                 limit: Some(limit),
                 window_start_ms,
+                used_up_until_ms: next_ms.filter(|_| remaining == Amount::ZERO),
             }
         });
         Visit {

@@ -52,7 +52,7 @@ impl<'a> Ration<'a> {
         let shares = limits(period, claims).into_iter().filter_map(|listed| {
             let start_ms = listed.window_start.as_ref().and_then(unix_ms)?;
             let limit = listed.limit?;
-            let left = memory.left(&limit, start_ms, allowed(&limit, holder))?;
+            let left = memory.left(period, &limit, start_ms, allowed(&limit, holder))?;
             Some(Share { limit, left })
         });
         Self {
@@ -155,7 +155,9 @@ pub(crate) fn of_earlier_visits(
     limits(period, claims).into_iter().rev().find_map(|listed| {
         let (limit, start_ms) = (listed.limit?, unix_ms(listed.window_start.as_ref()?)?);
         let allowed = allowed(&limit, &Holder::default())?;
-        let left = memory.left(&limit, start_ms, Some(allowed))?.to_amount();
+        let left = memory
+            .left(period, &limit, start_ms, Some(allowed))?
+            .to_amount();
         if limit.sales > 0 {
             return (left == Amount::ZERO).then_some(Objection::AlreadyVisited);
         }

@@ -56,6 +56,10 @@ pub(crate) struct Allowance {
     /// In the program's unit, or visits.
     #[prost(string, tag = "3")]
     pub(crate) amount: String,
+    /// If nothing was left: the next instant at which a sale can be granted, Unix milliseconds. A rolling window gets another start
+    /// every day, but stays used up until then.
+    #[prost(int64, optional, tag = "4")]
+    pub(crate) used_up_until_ms: Option<i64>,
 }
 
 impl Visit {

@@ -1,7 +1,10 @@
 //! What a terminal knows of the programs and their rules while no gateway answers.
 
 use quorate_client::{NationalId, Proxy, SaleRequest};
-use quorate_proto::v1::{AllowedProxy, DayDigits, DenialReason, LimitByBirthYear, RulePeriod};
+use quorate_proto::{
+    time::timestamp,
+    v1::{AllowedProxy, DayDigits, Decision, DenialReason, LimitByBirthYear, RulePeriod, Verdict},
+};
 use quorate_terminal::{Objection, Review, Sold, hand_in, limits};
 
 use crate::{
@@ -150,6 +153,47 @@ fn earlier_sales_count_until_their_window_ends_and_leave_no_id() {
         assert_eq!(objections(ADULT), []);
         assert!(!disk.bytes().windows(16).any(|it| it == request_id(1).get()));
     }
+}
+
+#[test]
+fn a_refusal_under_a_rolling_window_holds_until_the_next_possible_sale() {
+    const DAY_MS: i64 = 86_400_000;
+    let now_ms = env().unix_ms();
+    let day = |number: i64| Some(timestamp(now_ms + number * DAY_MS));
+    let period = |number| RulePeriod {
+        start: day(number),
+        end: day(number + 1),
+        window_start: day(number - 6),
+        ..two_a_week()
+    };
+    let ledger = Ledger {
+        periods: (0..14).map(period).collect(),
+        denial: Some(Verdict {
+            decision: Decision::Denied.into(),
+            limit: 2,
+            decided_at: day(0),
+            window_start: day(-6),
+            next_eligible_time: day(3),
+            ..Verdict::default()
+        }),
+        ..Ledger::new()
+    };
+    let (shop, sale) = (
+        point_of_sale(&ledger, &Disk::default()),
+        sale_to(ADULT, 1, None),
+    );
+    run(shop.sell(request_id(1), &sale, PATIENCE)).unwrap();
+    let journal = shop.journal().lock();
+    let is_refused = [0, 1, 2, 3].map(|number| {
+        // An hour later, whatever the time that the answer has taken.
+        let at_ms = now_ms + number * DAY_MS + 3_600_000;
+        let review =
+            journal
+                .slips()
+                .review_order(&sale.clone().into(), None, &ledger.identity, at_ms);
+        !review.objections.is_empty()
+    });
+    assert_eq!(is_refused, [true, true, true, false]);
 }
 
 #[test]

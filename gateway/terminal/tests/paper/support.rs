@@ -86,6 +86,8 @@ pub(crate) struct Ledger {
     pub(crate) patience: Arc<Mutex<Vec<Duration>>>,
     /// The time of its decisions, Unix milliseconds.
     pub(crate) now_ms: Option<i64>,
+    /// Takes the place of a grant.
+    pub(crate) denial: Option<Verdict>,
     pub(crate) voided: Arc<Mutex<BTreeSet<RequestId>>>,
     /// Any but `Unspecified` refuses voids.
     pub(crate) refusal: Arc<Mutex<VoidRefusal>>,
@@ -114,6 +116,7 @@ impl Ledger {
             rejection: Arc::new(Mutex::new(SlipRejection::Unspecified)),
             patience: Arc::default(),
             now_ms: None,
+            denial: None,
             voided: Arc::default(),
             refusal: Arc::default(),
             loses_voids: Arc::default(),
@@ -194,12 +197,13 @@ impl Online for Ledger {
         if network == NetworkConditions::LostBack {
             return Err(unknown);
         }
+        let grant = Verdict {
+            decision: Decision::Granted.into(),
+            decided_at: self.now_ms.map(timestamp),
+            ..Verdict::default()
+        };
         Ok(RecordResponse {
-            verdict: Some(Verdict {
-                decision: Decision::Granted.into(),
-                decided_at: self.now_ms.map(timestamp),
-                ..Verdict::default()
-            }),
+            verdict: Some(self.denial.clone().unwrap_or(grant)),
             request_id: request_id.to_string(),
             repeated_answer: !new,
             ..RecordResponse::default()

@@ -16,7 +16,7 @@ pub struct ContextKeys {
     /// `host:port` of one or several gateways; the first is used until it fails.
     pub gateways: Vec<String>,
     /// An HTTP proxy through which the gateways are reached, as `http://host:port`. It must allow `CONNECT` to their ports without a
-    /// password. `HTTPS_PROXY` is not read, and the listeners in `public` are reached directly.
+    /// password. No proxy is taken from the environment, and the listeners in `public` are reached directly.
     #[serde(default)]
     pub proxy: Option<String>,
     /// `host:port` of public listeners, which `quorate replay` reads.

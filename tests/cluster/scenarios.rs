@@ -1,10 +1,14 @@
 //! Every terminal of this project lives through the same scenarios; see `tests/terminals/README.md`.
 
-use std::{env, ops::Range};
+use std::{env, ops::Range, process::Command};
 
+use anyhow::ensure;
+use quorate_harness::need;
 use quorate_scenarios::{Adapter, Options, play, random, rust_adapter, scenario};
 
 use crate::PROGRAM;
+
+const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests");
 
 /// Set for the copy of this test program that acts as the adapter.
 const IS_ADAPTER: &str = "QUORATE_TEST_IS_ADAPTER";
@@ -32,4 +36,27 @@ fn the_rust_terminal_lives_through_the_scenarios() -> anyhow::Result<()> {
     command.extend(["--exact", name, "--nocapture"].map(Into::into));
     let variables = vec![(IS_ADAPTER.to_owned(), "1".into())];
     examine(Adapter { command, variables }, 0..12, 8)
+}
+
+#[test]
+fn the_python_package_lives_through_the_scenarios() -> anyhow::Result<()> {
+    let directory = tempfile::tempdir()?;
+    let mut install = Command::new(need("python-package")?);
+    install.arg(format!("{TESTS}/python/package/install_wheel.py"));
+    ensure!(
+        install.arg(directory.path()).status()?.success(),
+        "{install:?}"
+    );
+    let script = format!("{TESTS}/terminals/python_adapter.py");
+    let command = vec![directory.path().join("bin/python").into(), script.into()];
+    let variables = Vec::new();
+    examine(Adapter { command, variables }, 0..6, 6)
+}
+
+#[test]
+fn the_browser_till_lives_through_the_scenarios() -> anyhow::Result<()> {
+    let script = format!("{TESTS}/terminals/till.mjs");
+    let command = vec!["node".into(), script.into(), need("browser")?.into()];
+    let variables = Vec::new();
+    examine(Adapter { command, variables }, 0..3, 3)
 }

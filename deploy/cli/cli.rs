@@ -20,6 +20,7 @@ use crate::{
         console::ConsoleArgs,
         doctor::DoctorArgs,
         gateway::GatewayArgs,
+        language::LanguageArgs,
         manual::{CompletionsArgs, ManArgs},
         migrate::MigrateCommand,
         node::NodeArgs,
@@ -105,6 +106,8 @@ pub(crate) enum Command {
     Replay(ReplayArgs),
     /// Play faults against a terminal, and report which rules of the protocol it keeps; ends with exit code 6 unless it keeps all
     Sandbox(SandboxArgs),
+    /// Print the texts of the public page and the till, as a language file to translate
+    Language(LanguageArgs),
     /// Print the script with which a shell completes commands and options
     Completions(CompletionsArgs),
     /// Print the version, and the commit of this build

@@ -5,6 +5,7 @@ pub(crate) mod archiver;
 pub(crate) mod console;
 pub(crate) mod doctor;
 pub(crate) mod gateway;
+pub(crate) mod language;
 pub(crate) mod manual;
 pub(crate) mod migrate;
 pub(crate) mod node;

@@ -32,7 +32,9 @@ use quorate_trial::{demo, load, replay, sandbox};
 
 use crate::{
     cli::{Cli, Command},
-    commands::{admin, archiver, console, doctor, gateway, manual, migrate, node, version},
+    commands::{
+        admin, archiver, console, doctor, gateway, language, manual, migrate, node, version,
+    },
     counter::{sale, settle, stock, terminal},
 };
 
@@ -109,6 +111,7 @@ async fn run(cli: Cli, output: Output, env: Env) -> Result<Exit, Failure> {
         Command::Load(args) => load::run(*args, &context()?).await,
         Command::Replay(args) => replay::run(args, &common, output, env.clone()).await,
         Command::Sandbox(args) => sandbox::run(args, output, env).await,
+        Command::Language(args) => language::run(&args, output),
         Command::Completions(args) => manual::completions(args, Cli::command(), output),
         Command::Version => version::run(&Cli::command(), output),
         Command::Man(args) => manual::man(&args, Cli::command()),

@@ -16,7 +16,7 @@ pub use proxies::ProxiesConfig;
 pub use public_api::{MapTiles, PublicConfig};
 pub use quorate_places::Landmark;
 
-use crate::{GatewayError, limits};
+use crate::{GatewayError, Language, Languages, Page, Review, limits};
 
 /// One gateway process.
 pub struct GatewayConfig {
@@ -28,6 +28,8 @@ pub struct GatewayConfig {
     pub terminals: Option<TerminalsConfig>,
     /// The public API; `None`: not served.
     pub public: Option<PublicConfig>,
+    /// The texts of the public page and the till.
+    pub languages: Languages,
     /// Where metrics are served over plain HTTP; `None`: nowhere.
     pub metrics_listen: Option<SocketAddr>,
     /// Largest number of open connections of terminals and operators, 1 to 262,144.
@@ -117,6 +119,22 @@ impl GatewayConfig {
     /// Lowers the numbers of connections to what this much memory holds.
     pub fn fit_memory(&mut self, memory_bytes: usize) {
         self.fit_connections(memory_bytes / limits::MEMORY_BYTES_PER_CONNECTION);
+    }
+
+    /// The tag of each language that has a file of the operator, and what is wrong with its texts for the pages that are served.
+    #[must_use]
+    pub fn language_warnings(&self) -> Vec<(&str, Vec<String>)> {
+        let tills = self.terminals.as_ref().and_then(|it| it.tills.as_ref());
+        let pages = [
+            self.public.as_ref().map(|_| Page::Public),
+            tills.map(|_| Page::Till),
+        ];
+        let warnings = |language: &Language| {
+            let reviews = pages.iter().filter_map(|page| language.review((*page)?));
+            reviews.flat_map(Review::warnings).collect()
+        };
+        let added = self.languages.all().iter().filter(|it| it.is_added());
+        added.map(|it| (it.tag(), warnings(it))).collect()
     }
 
     fn fit_connections(&mut self, possible: usize) {

@@ -25,6 +25,7 @@ mod errors;
 mod fair_lock;
 mod gateway_error;
 mod http;
+mod languages;
 mod limits;
 mod lockout;
 mod metrics;
@@ -48,6 +49,7 @@ pub use config::{
     TillsConfig,
 };
 pub use gateway_error::GatewayError;
+pub use languages::{Language, LanguageError, LanguageFile, Languages, Page, Review};
 pub use limits::{
     CONNECTIONS_DEFAULT, KEYS_MAX, LOOKUPS_PER_MINUTE_DEFAULT, LOOKUPS_PER_MINUTE_MAX,
     PAPER_SALES_PER_DAY_DEFAULT, PAPER_SALES_PER_DAY_MAX,

@@ -331,6 +331,11 @@ pub(crate) const PAGE_FURTHER_SITES_MAX: usize = 10;
 /// Entries of an `Accept-Language` header that are read. Browsers send a handful.
 pub(crate) const PAGE_ACCEPTED_LANGUAGES_MAX: usize = 32;
 
+/// Language files of one gateway. Every till keeps them all; India has 22 scheduled languages.
+pub(crate) const LANGUAGE_FILES_MAX: usize = 32;
+/// One text of a language file, bytes: five times the longest English one, in a script with three bytes for each letter.
+pub(crate) const LANGUAGE_TEXT_BYTES_MAX: usize = 2000;
+
 /// Words of a search that are read: a whole address up to the number of its building has six.
 pub(crate) const SEARCH_WORDS_MAX: usize = 8;
 /// Words of a search outside Korea. The name of a shop with its town and region has more than a Korean address.

@@ -29,15 +29,14 @@ use std::{
 };
 
 use futures_util::FutureExt as _;
-use quorate_link::{Env, proxies::Listener};
+use quorate_link::proxies::Listener;
 
 use crate::{
-    config::PublicConfig,
     directory::Directory,
     http::http1::{self, Handler, TimeShare},
     sites::Snapshot,
 };
-use app::App;
+pub(crate) use app::App;
 use freshness::Freshness;
 use response::Body;
 
@@ -53,16 +52,13 @@ pub(crate) fn data_age(
 
 /// Serves until `shutdown`, then finishes the requests in progress. `share`: `None` if this process serves nobody else.
 pub(crate) async fn serve(
-    config: PublicConfig,
-    directory: Arc<Directory>,
-    snapshot: Arc<Snapshot>,
+    app: App,
+    connections_max: usize,
     share: Option<TimeShare>,
-    env: Env,
     listener: Listener,
     shutdown: impl Future<Output = ()> + Send,
 ) {
-    let connections_max = config.connections_max;
-    let app = Arc::new(App::new(config, directory, snapshot, env.clone()));
+    let (env, app) = (app.env.clone(), Arc::new(app));
     let background = env.spawn("public-background", background::run(app.clone()));
     let shutdown = {
         let app = app.clone();

@@ -72,6 +72,14 @@ async fn run_until(
     shutdown: BoxFuture<'static, ()>,
 ) -> Result<(), GatewayError> {
     let certificates = preflight::certificates(&config, &env)?;
+    for (language, warnings) in config.language_warnings() {
+        if !warnings.is_empty() {
+            tracing::warn!(
+                language,
+                "some texts of a language file are missing or wrong; `quorate doctor` names them"
+            );
+        }
+    }
     let public = config.public;
     let limits = ServerLimits {
         connections_max: config.connections_max,
@@ -188,7 +196,7 @@ async fn run_until(
     let proxies = Proxies::new(config.proxies.terminals, "proxies.terminals");
     let serve_tills = async {
         if let Some((shared, listener)) = shared.clone().zip(tills_listener) {
-            service::till::serve(shared, listener, shutdown.clone()).await;
+            service::till::serve(shared, &config.languages, listener, shutdown.clone()).await;
         }
         Ok(())
     };
@@ -201,10 +209,12 @@ async fn run_until(
         served.map_err(|error| GatewayError::Serve(Box::new(error)))
     };
     let serve_public = async {
-        if let Some((config, listener)) = public.zip(public_listener) {
+        if let Some((public, listener)) = public.zip(public_listener) {
             let share = shared.is_some().then(|| http1::TimeShare::new(env.clone()));
-            let shutdown = shutdown.clone();
-            public::serve(config, directory, snapshot, share, env, listener, shutdown).await;
+            let (languages, shutdown) = (&config.languages, shutdown.clone());
+            let connections_max = public.connections_max;
+            let app = public::App::new(public, languages, directory, snapshot, env);
+            public::serve(app, connections_max, share, listener, shutdown).await;
         }
         Ok(())
     };

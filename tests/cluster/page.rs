@@ -32,6 +32,7 @@ web_tests! {
     counter: run_with_ports("counter.test.mjs"),
     desk: run_with_ports("desk.test.mjs"),
     fuel: run_with_ports("fuel.test.mjs"),
+    languages: run_with_ports("languages.test.mjs"),
     public_abroad: run_with_ports("page-abroad.test.mjs"),
     selling: run_with_ports("selling.test.mjs"),
     console: run_with_demo("console.test.mjs"),

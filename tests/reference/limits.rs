@@ -110,6 +110,8 @@ const SECTIONS: &[(&str, &[Limit])] = &[
         ("Name of a site", GATEWAY, "SITE_NAME_BYTES_MAX"),
         ("Address of a site", PROTO, "SITE_TEXT_BYTES_MAX"),
         ("Name of a region", PROTO, "REGION_BYTES_MAX"),
+        ("Language files of a gateway", GATEWAY, "LANGUAGE_FILES_MAX"),
+        ("Text in a language file", GATEWAY, "LANGUAGE_TEXT_BYTES_MAX"),
         ("File of sites", TABLES, "FILE_BYTES_MAX"),
         ("File of a register", TABLES, "REGISTER_BYTES_MAX"),
         ("Paper list, or file of landmarks", TABLES, "LIST_BYTES_MAX"),

@@ -317,7 +317,8 @@ test("a journal of format 3 is read, and the stock allows for all that waits in 
 });
 
 test("the browser chooses among the program's languages, and Korea's pages have Korean and English", () => {
-  const chosen = (program, ...wanted) => Object.values(language.choose(language.offeredBy(program), wanted));
+  const known = ["en", "ko", "es", "ar"].map((tag) => ({ tag, name: tag, isAdded: false }));
+  const chosen = (program, ...wanted) => Object.values(language.choose(program, known, wanted)).slice(0, 3);
   const listing = (...tags) => ({ extended: true, languages: tags.map((language) => ({ language })) });
   assert.deepEqual([chosen({}, "es-PE", "en")[0], chosen({}, "en-GB")[0]], ["ko", "en"]);
   const inZone = (timeZone) => chosen({ timeZone }, "es-PE")[0];
@@ -325,6 +326,12 @@ test("the browser chooses among the program's languages, and Korea's pages have 
   assert.deepEqual([chosen(listing(), "si")[0], chosen(listing(), "ar-EG")[0]], ["en", "ar"]);
   assert.deepEqual(chosen(listing("en", "es"), "qu", "es-PE"), ["es", "es", "es-PE"]);
   assert.deepEqual(chosen(listing("zh-TW", "es"), "ko"), ["zh-TW", "en", "en"]);
+  known.push({ tag: "pt-BR", name: "Português", isAdded: true });
+  assert.deepEqual(chosen(listing("en", "pt"), "pt-PT"), ["pt", "pt-BR", "pt-PT"]);
+  assert.deepEqual([chosen(listing(), "pt")[1], chosen({}, "pt")[1], chosen(listing("es"), "pt")[1]], ["pt-BR", "pt-BR", "es"]);
+  assert.deepEqual(language.choose({}, known, []).offered, ["ko", "en", "pt-BR"]);
+  const names = ["pt", "de", "a-b"].map((tag) => language.nameOf(known, tag));
+  assert.deepEqual(names, ["Português", "Deutsch", "a-b"]);
 });
 
 test("every language has every text, with the same gaps, and the scripts use no other", () => {
@@ -335,8 +342,8 @@ test("every language has every text, with the same gaps, and the scripts use no 
     return [`${name} ${(texts.other ?? texts).match(/\{\d\}/g)?.sort() ?? ""}`];
   };
   const english = shape(file("en"), "words").sort();
-  assert.deepEqual(readdirSync(join(folder, "languages")).sort(), language.SHIPPED.map((tag) => `${tag}.json`).sort());
-  for (const tag of language.SHIPPED) assert.deepEqual(shape(file(tag), "words").sort(), english, tag);
+  const shipped = readdirSync(join(folder, "languages")).map((name) => name.replace(".json", ""));
+  for (const tag of shipped) assert.deepEqual(shape(file(tag), "words").sort(), english, tag);
   const scripts = readdirSync(folder).filter((name) => name.endsWith(".js"));
   const used = scripts.flatMap((name) => readFileSync(join(folder, name), "utf8").match(/\bwords(\.(?!js\b)\w+)+/g) ?? []);
   assert.deepEqual(

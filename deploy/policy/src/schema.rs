@@ -40,7 +40,7 @@ pub(crate) struct ProgramFile {
     /// A symbol for the public page and the till, such as an emoji: at most `SYMBOL_BYTES_MAX`.
     pub(crate) icon: Option<String>,
     /// The languages of the public page and the till, at most `LANGUAGES_MAX`, with the names of the program's things. The first is the
-    /// default, and the browser chooses among them. Default: all that are shipped.
+    /// default, and the browser chooses among them. Default: all that the gateway has.
     #[serde(default)]
     pub(crate) languages: Vec<LanguageEntry>,
     /// Dates such as "2020-05-05", at most `HOLIDAYS_MAX`, on which a rotation with `holidays_open` does not apply.
@@ -135,7 +135,8 @@ pub(crate) struct ExceptionEntry {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct LanguageEntry {
-    /// Its tag, such as "es" or "zh-TW". The pages' own texts are shipped in "en", "ko", "es" and "ar", and are English otherwise.
+    /// Its tag, such as "es" or "zh-TW". The pages' own texts are English unless the language is shipped, or the gateways have
+    /// a file for it in their `languages`.
     pub(crate) language: String,
     /// The name of the program. Every name is one line of at most `LABEL_BYTES_MAX`.
     #[serde(default)]

@@ -10,6 +10,7 @@ pub mod cluster;
 pub mod gateway;
 pub(crate) mod inventory;
 pub mod join_token;
+pub(crate) mod languages;
 mod loaded;
 pub mod node;
 mod proxies;

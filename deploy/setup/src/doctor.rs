@@ -4,6 +4,7 @@
 
 mod clock;
 mod disk;
+mod languages;
 mod peers;
 mod ports;
 mod settings;
@@ -73,6 +74,8 @@ pub enum Check {
     FreeSpace,
     /// How long the disk takes to sync.
     SyncTime,
+    /// The texts of a gateway's language files.
+    Languages,
 }
 
 /// The result of a check.
@@ -103,6 +106,7 @@ impl Check {
             Self::DataDirectory => "data directory",
             Self::FreeSpace => "free space",
             Self::SyncTime => "sync time",
+            Self::Languages => "languages",
         }
     }
 
@@ -187,6 +191,7 @@ async fn gateway(
         peers: config.seeds.iter().map(|it| Peer::seed(it)).collect(),
     };
     let mut findings = settings::of_gateway(&config);
+    findings.extend(languages::examine(&config));
     findings.extend(server.examine(ports, env).await);
     Ok(findings)
 }

@@ -21,7 +21,7 @@ use self::target::Target;
 use crate::cluster_dir::bundle::Bundle;
 
 /// Where the packaged units read their configuration.
-const ETC: &str = "/etc/quorate";
+pub(crate) const ETC: &str = "/etc/quorate";
 
 /// The user of the packaged units.
 const USER: &str = "quorate";

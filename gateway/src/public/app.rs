@@ -9,6 +9,7 @@ use super::{
     deltas::Deltas,
     freshness::{self, Freshness},
     offers::{Offer, Wanted},
+    page::Texts,
     response::UnreadAnswers,
     search::KnownLandmark,
     today::Today,
@@ -16,16 +17,18 @@ use super::{
 use crate::{
     config::{MapTiles, PublicConfig},
     directory::Directory,
+    languages::Languages,
     sites::{Scale, Scales, Shown, Snapshot},
 };
 
 /// The state that the handlers of the public API share.
-pub(super) struct App {
+pub(crate) struct App {
     /// The product that is shown if a request names none; `None`: the default program's first one.
     product: Option<ProductId>,
     pub(super) landmarks: Vec<KnownLandmark>,
     /// `None`: our own.
     pub(super) tiles: Option<MapTiles>,
+    pub(super) texts: Texts,
     pub(super) directory: Arc<Directory>,
     pub(super) snapshot: Arc<Snapshot>,
     pub(super) deltas: Deltas,
@@ -34,8 +37,9 @@ pub(super) struct App {
 }
 
 impl App {
-    pub(super) fn new(
+    pub(crate) fn new(
         config: PublicConfig,
+        languages: &Languages,
         directory: Arc<Directory>,
         snapshot: Arc<Snapshot>,
         env: Env,
@@ -44,6 +48,7 @@ impl App {
             product: config.product,
             landmarks: config.landmarks.into_iter().map(Into::into).collect(),
             tiles: config.tiles,
+            texts: Texts::of(languages),
             directory,
             snapshot,
             deltas: Deltas::new(&env),

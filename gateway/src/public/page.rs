@@ -34,6 +34,7 @@ use crate::{
     http::{answer::Answer, etag::Tag},
 };
 use params::Params;
+pub(super) use texts::Texts;
 use view::View;
 
 const HTML: &str = "text/html; charset=utf-8";

@@ -109,7 +109,13 @@ pub(super) fn app_showing(sites: Vec<SiteState>, levels_only: bool) -> Arc<App> 
         ..PublicConfig::new(([127, 0, 0, 1], 0).into())
     };
     let snapshot = Arc::new(Snapshot::new(env.clone(), Some(&config)));
-    let app = Arc::new(App::new(config, directory, snapshot, env));
+    let app = Arc::new(App::new(
+        config,
+        &crate::Languages::default(),
+        directory,
+        snapshot,
+        env,
+    ));
     app.follow_programs();
     app.snapshot.apply(&frame(1, true, sites));
     app.snapshot.rebuild_index();

@@ -3,6 +3,7 @@
 //! It has a listener of its own, so that the page for everybody and the tills never share an origin. Operators' calls are not
 //! served here. National IDs travel over this connection: without TLS, it must not leave the machine.
 
+mod languages;
 mod look;
 
 use std::{
@@ -28,6 +29,7 @@ use tonic::{body::Body, service::Routes};
 use tonic_web::GrpcWebLayer;
 use tower::{Layer as _, Service as _};
 
+use self::languages::TextFile;
 use super::{Services, Shared};
 use crate::{
     admission::{ClientAddress, Gate, OpenCalls},
@@ -38,6 +40,7 @@ use crate::{
         unbuffered,
         web::{self, File, file},
     },
+    languages::Languages,
     limits,
 };
 
@@ -101,15 +104,11 @@ const FILES: &[File] = &[
     file!("/view.js", "till/view.js"),
     file!("/words.js", "till/words.js"),
     file!("/worker.js", "till/worker.js"),
-    file!("/languages/ar.json", "till/languages/ar.json"),
-    file!("/languages/en.json", "till/languages/en.json"),
-    file!("/languages/es.json", "till/languages/es.json"),
-    file!("/languages/ko.json", "till/languages/ko.json"),
     file!("/libraries.js", "vendor/libraries.js"),
     file!("/qr.js", "vendor/qr.js"),
 ];
 
-/// It has the version of all files at its end. When that changes, browsers install it again, and replace the files.
+/// It has the paths of the languages and the version of all files at its end. When that changes, browsers install it again, and replace the files.
 const WORKER: &str = "/worker.js";
 
 /// The contract, from which the page learns the messages.
@@ -118,6 +117,7 @@ const CONTRACT: &str = "/contract.bin";
 /// Serves until `shutdown`, then finishes the requests in progress.
 pub(crate) async fn serve(
     shared: Arc<Shared>,
+    languages: &Languages,
     listener: Listener,
     shutdown: impl Future<Output = ()>,
 ) {
@@ -145,6 +145,7 @@ pub(crate) async fn serve(
         .prepare();
     let calls = GrpcWebLayer::new().layer(gate.guard(routes));
     let contract: Arc<[u8]> = contract().into();
+    let texts: Arc<[TextFile]> = languages::files(languages).into();
     let share = Arc::new(TimeShare::new(env.clone()));
     let handler: Handler<Body> = Arc::new(move |client, mut request: Request<Incoming>| {
         if is_call(request.headers()) {
@@ -156,10 +157,11 @@ pub(crate) async fn serve(
                 .boxed();
         }
         let (share, contract, shared) = (share.clone(), contract.clone(), shared.clone());
+        let texts = texts.clone();
         let respond = move || {
             let map = shared.shards.directory.view();
             let program = map.as_ref().and_then(|map| map.view().default_program());
-            let answer = answer(request.uri().path(), &contract, program);
+            let answer = answer(request.uri().path(), &contract, &texts, program);
             web::respond(gzip::compress(answer, request.headers())).map(Body::new)
         };
         async move { share.run(client, respond).await }.boxed()
@@ -180,10 +182,15 @@ fn is_call(headers: &HeaderMap) -> bool {
     content_type.is_some_and(|it| it.as_bytes().starts_with(b"application/grpc-web"))
 }
 
-fn answer(path: &str, contract: &[u8], program: Option<&Program>) -> Answer {
+fn answer(path: &str, contract: &[u8], texts: &[TextFile], program: Option<&Program>) -> Answer {
     let answer = match FILES.iter().find(|file| file.path == path) {
         Some(file) if path == WORKER => {
-            let text = format!("{}\n// {:016x}\n", file.text, version(contract, program));
+            let paths = serde_json::Value::from_iter(texts.iter().map(|it| &*it.path));
+            let version = version(contract, texts, program);
+            let text = format!(
+                "{}\nfiles.push(...{paths});\n// {version:016x}\n",
+                file.text
+            );
             Answer {
                 body: text.into(),
                 ..file.answer()
@@ -194,7 +201,10 @@ fn answer(path: &str, contract: &[u8], program: Option<&Program>) -> Answer {
             ..file.answer()
         },
         None if path == CONTRACT => Answer::ok("application/octet-stream", contract.to_vec()),
-        None => Answer::empty(StatusCode::NOT_FOUND),
+        None => match texts.iter().find(|it| it.path == path) {
+            Some(file) => Answer::ok("application/json", file.json.clone().into()),
+            None => Answer::empty(StatusCode::NOT_FOUND),
+        },
     };
     // The page's own worker keeps the files, all of one version.
     web::guarded(answer, "worker")
@@ -207,9 +217,9 @@ fn text_of(file: &File, program: Option<&Program>) -> Cow<'static, str> {
     own.map_or(Cow::Borrowed(file.text), Cow::Owned)
 }
 
-fn version(contract: &[u8], program: Option<&Program>) -> u64 {
+fn version(contract: &[u8], texts: &[TextFile], program: Option<&Program>) -> u64 {
     let mut hasher = DefaultHasher::new();
-    contract.hash(&mut hasher);
+    (contract, texts).hash(&mut hasher);
     for file in FILES {
         text_of(file, program).hash(&mut hasher);
     }
@@ -237,7 +247,7 @@ mod tests {
     #[test]
     fn the_worker_keeps_every_file() {
         let text =
-            |contract| String::from_utf8(answer(WORKER, contract, None).body).expect("UTF-8");
+            |contract| String::from_utf8(answer(WORKER, contract, &[], None).body).expect("UTF-8");
         let worker = text(&[]);
         assert_ne!(worker, text(&[1]), "another contract is another version");
         for path in FILES.iter().map(|file| file.path).chain([CONTRACT]) {
@@ -247,8 +257,27 @@ mod tests {
     }
 
     #[test]
+    fn a_changed_text_is_another_version_and_the_worker_keeps_its_file() {
+        let worker = |title: &str| {
+            let file = format!(r#"{{"language": "fr", "till": {{"title": "{title}"}}}}"#);
+            let file = crate::LanguageFile::parse(&file).expect("a language file");
+            let texts = languages::files(&Languages::with(vec![file]).expect("one file"));
+            String::from_utf8(answer(WORKER, &[], &texts, None).body).expect("UTF-8")
+        };
+        assert_eq!(worker("Caisse"), worker("Caisse"));
+        assert_ne!(worker("Caisse"), worker("Guichet"));
+        for path in [
+            "/languages.json",
+            "/languages/en.json",
+            "/languages/fr.json",
+        ] {
+            assert!(worker("Caisse").contains(&format!("\"{path}\"")), "{path}");
+        }
+    }
+
+    #[test]
     fn a_till_reads_the_ids_of_every_scheme() {
-        let shapes = String::from_utf8(answer("/id.js", &[], None).body).expect("UTF-8");
+        let shapes = String::from_utf8(answer("/id.js", &[], &[], None).body).expect("UTF-8");
         for scheme in IdScheme::ALL {
             assert!(shapes.contains(scheme.name()), "{scheme}");
         }

@@ -2,8 +2,13 @@
 
 /** @import { Program } from "./types.js" */
 
-/** The files in `languages`. The first stands in for any other language. */
-export const SHIPPED = ["en", "ko", "es", "ar"];
+/**
+ * A language in which the gateway has texts. The first of its list is English, which stands in for any other language.
+ * @typedef {object} Known
+ * @property {string} tag
+ * @property {string} name what it calls itself; empty if its file does not say
+ * @property {boolean} isAdded whether the operator has a file for it
+ */
 
 const KOREAN_ZONES = ["Asia/Seoul", "ROK"];
 
@@ -11,34 +16,54 @@ const KOREAN_ZONES = ["Asia/Seoul", "ROK"];
 const primary = (tag) => tag.toLowerCase().split("-")[0];
 
 /**
- * The languages of a program's pages, the default first. Null: it has Korea's pages, in Korean and English.
- * The gateway's `has_korean_pages` decides likewise.
- * @param {Partial<Pick<Program, "extended" | "languages" | "timeZone">>} program
+ * The one of `tags` that is `tag`; or else its language alone, or that of another region.
+ * @param {string[]} tags
+ * @param {string} tag
  */
-export function offeredBy({ extended, languages = [], timeZone = KOREAN_ZONES[0] }) {
-  if (!extended && KOREAN_ZONES.includes(timeZone)) return null;
-  return languages.length > 0 ? languages.map((names) => names.language) : SHIPPED;
+const match = (tags, tag) =>
+  tags.find((it) => it.toLowerCase() === tag.toLowerCase()) ??
+  tags.find((it) => it.toLowerCase() === primary(tag)) ??
+  tags.find((it) => primary(it) === primary(tag));
+
+/**
+ * @param {Partial<Pick<Program, "extended" | "languages" | "timeZone">>} program
+ * @param {Known[]} known
+ * @param {string[]} wanted the clerk's choice, if there is one, and then the browser's languages
+ * @returns {{ language: string, file: string, locale: string, offered: string[] }} the language of the operator's names, that of
+ *   the till's own texts, how numbers and dates are written, and the languages that the clerk can choose, the default first
+ */
+export function choose({ extended, languages = [], timeZone = KOREAN_ZONES[0] }, known, wanted) {
+  const files = known.map((it) => it.tag);
+  // The gateway's `has_korean_pages` decides likewise.
+  if (!extended && KOREAN_ZONES.includes(timeZone)) {
+    const offered = [...new Set(["ko", "en", ...known.filter((it) => it.isAdded).map((it) => it.tag)])];
+    // Only the first wish counts: almost every browser lists English further down.
+    const language = match(offered, wanted[0] ?? "") ?? offered[0];
+    return { language, file: language, locale: language, offered };
+  }
+  const offered = languages.length > 0 ? languages.map((names) => names.language) : files;
+  const language = wanted.map((tag) => match(offered, tag)).find(Boolean) ?? offered[0];
+  const file = match(files, language) ?? files[0];
+  // Mexico writes a point where Spain writes a comma.
+  const locale = [language, ...wanted].find((tag) => tag.includes("-") && primary(tag) === primary(file)) ?? file;
+  return { language, file, locale, offered };
 }
 
 /**
- * @param {string[] | null} offered
- * @param {string[]} wanted the clerk's choice, if there is one, and then the browser's languages
- * @returns {{ language: string, file: string, locale: string }} the language of the operator's names, that of the till's own
- *   texts, and how numbers and dates are written
+ * What a language calls itself. Its file is asked first, because browsers lack the names of many languages.
+ * @param {Known[]} known
+ * @param {string} tag
  */
-export function choose(offered, wanted) {
-  if (!offered) {
-    const language = wanted[0]?.startsWith("en") ? "en" : "ko";
-    return { language, file: language, locale: language };
+export function nameOf(known, tag) {
+  const file = match(
+    known.map((it) => it.tag),
+    tag,
+  );
+  try {
+    return known.find((it) => it.tag === file)?.name || new Intl.DisplayNames(tag, { type: "language" }).of(tag);
+  } catch {
+    return tag;
   }
-  /** @param {string} tag */
-  const match = (tag) =>
-    offered.find((it) => it.toLowerCase() === tag.toLowerCase()) ?? offered.find((it) => primary(it) === primary(tag));
-  const language = wanted.map(match).find(Boolean) ?? offered[0];
-  const file = SHIPPED.includes(primary(language)) ? primary(language) : SHIPPED[0];
-  // Mexico writes a point where Spain writes a comma.
-  const locale = [language, ...wanted].find((tag) => tag.includes("-") && primary(tag) === file) ?? file;
-  return { language, file, locale };
 }
 
 /**

@@ -13,7 +13,7 @@ import { Notes, Problems } from "./view-problems.js";
 import { Sales } from "./view-sales.js";
 import { Grants } from "./view-settle.js";
 import { Stock, Tasks } from "./view-stock.js";
-import { explain, language, offered, switchLanguage, words } from "./words.js";
+import { explain, language, offered, ownName, switchLanguage, words } from "./words.js";
 
 /** @param {{ enrolled: () => void }} props */
 export function App({ enrolled }) {
@@ -74,19 +74,7 @@ function Footer() {
   </footer>`;
 }
 
-/**
- * What a language calls itself.
- * @param {string} tag
- */
-function ownName(tag) {
-  try {
-    return new Intl.DisplayNames(tag, { type: "language" }).of(tag);
-  } catch {
-    return tag;
-  }
-}
-
 function Languages() {
-  const others = (offered ?? ["ko", "en"]).filter((tag) => tag !== language);
+  const others = offered.filter((tag) => tag !== language);
   return others.map((tag) => html`<button lang=${tag} onClick=${() => switchLanguage(tag)}>${ownName(tag)}</button>`);
 }

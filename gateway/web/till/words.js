@@ -2,7 +2,7 @@
 
 import { onSale, siteFrom, UNREAD } from "./books.js";
 import * as journal from "./journal.js";
-import { choose, compile, offeredBy } from "./language.js";
+import { choose, compile, nameOf } from "./language.js";
 
 const fetchJson = async (path) => (await fetch(path)).json();
 
@@ -12,14 +12,15 @@ async function program() {
   return site ? onSale({ ...UNREAD, site, choice }).program : fetchJson("/program.json");
 }
 
-/**
- * The languages that the clerk can choose. Null: Korean and English.
- * @type {string[] | null}
- */
-export const offered = offeredBy(await program().catch(() => ({})));
-
+const [onOffer, known] = await Promise.all([program().catch(() => ({})), fetchJson("/languages.json")]);
 const wanted = [localStorage.getItem("language"), navigator.language, ...navigator.languages].filter(Boolean);
-export const { language, file, locale } = choose(offered, wanted);
+export const { language, file, locale, offered } = choose(onOffer, known, wanted);
+
+/**
+ * What a language calls itself.
+ * @param {string} tag
+ */
+export const ownName = (tag) => nameOf(known, tag);
 
 /** @type {Record<string, any>} */
 export const words = compile(await fetchJson(`/languages/${file}.json`), new Intl.PluralRules(file));

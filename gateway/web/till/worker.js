@@ -1,5 +1,5 @@
-// Keeps the files of the till, so that it opens without a connection. The gateway adds their version at the end: if it
-// changes, the browser installs this worker again, and all files are replaced at once.
+// Keeps the files of the till, so that it opens without a connection. At the end, the gateway adds the files of its languages
+// and the version of all files. If that changes, the browser installs this worker again, and all files are replaced at once.
 
 const files = [
   "/",
@@ -60,10 +60,6 @@ const files = [
   "/view-stock.js",
   "/view.js",
   "/words.js",
-  "/languages/ar.json",
-  "/languages/en.json",
-  "/languages/es.json",
-  "/languages/ko.json",
   "/libraries.js",
   "/qr.js",
   "/contract.bin",

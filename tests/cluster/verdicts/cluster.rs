@@ -184,6 +184,7 @@ impl SetCluster {
                 purchases_in_full: true,
             }),
             public: None,
+            languages: quorate_gateway::Languages::default(),
             metrics_listen: None,
             connections_max: 1024,
             seeds: nodes.iter().map(|node| node.address.clone()).collect(),

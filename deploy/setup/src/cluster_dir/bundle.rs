@@ -18,7 +18,8 @@ use zeroize::Zeroizing;
 
 use super::CLUSTER_FILE;
 use crate::config::{
-    archiver::ArchiverFile, cluster::ClusterFile, gateway::GatewayFile, node::NodeFile,
+    archiver::ArchiverFile, cluster::ClusterFile, gateway::GatewayFile, languages::Source,
+    node::NodeFile,
 };
 
 pub(crate) const LABEL_FILE: &str = "bundle.toml";
@@ -29,7 +30,7 @@ pub(crate) const ARCHIVER_FILE: &str = "archiver.toml";
 /// The credentials of the object store. The operator writes it, and the unit reads it.
 pub(crate) const ARCHIVER_VARIABLES_FILE: &str = "archiver.env";
 
-/// A bundle has some kilobytes, and perhaps a file of landmarks.
+/// A bundle has some kilobytes, and perhaps files of landmarks and languages.
 const ARCHIVE_BYTES_MAX: u64 = 64 << 20;
 
 /// `bundle.toml`.
@@ -79,6 +80,16 @@ impl Bundle {
         archive.into_inner().map(Zeroizing::new)
     }
 
+    /// The further files that the gateway with this configuration file reads at its start; none for another process.
+    pub(crate) fn named_by(&self, config: &str) -> Vec<String> {
+        let Ok(Some(gateway)) = parse::<GatewayFile>(&self.files, Path::new(""), config) else {
+            return Vec::new();
+        };
+        let landmarks = gateway.public.and_then(|it| it.landmarks);
+        let paths = gateway.languages.iter().chain(&landmarks);
+        paths.map(|path| name_in_bundle(path)).collect()
+    }
+
     /// `origin` is for messages.
     fn new(files: Tree, origin: &Path) -> Result<Self, Failure> {
         let label = parse(&files, origin, LABEL_FILE)?.ok_or_else(|| {
@@ -88,11 +99,27 @@ impl Bundle {
         // A mistake must not wait on the machine for its next restart.
         parse::<ClusterFile>(&files, origin, CLUSTER_FILE)?;
         parse::<NodeFile>(&files, origin, NODE_FILE)?;
-        parse::<GatewayFile>(&files, origin, GATEWAY_FILE)?;
-        parse::<GatewayFile>(&files, origin, PUBLIC_GATEWAY_FILE)?;
+        for name in [GATEWAY_FILE, PUBLIC_GATEWAY_FILE] {
+            let gateway = parse::<GatewayFile>(&files, origin, name)?;
+            for path in gateway.iter().flat_map(|it| &it.languages) {
+                // Any other may be on the machine already.
+                if let Some(bytes) = files.get(&name_in_bundle(path)) {
+                    let path = origin.join(path);
+                    Source::parse(&path, config_file::decode(&path, bytes)?)?;
+                }
+            }
+        }
         parse::<ArchiverFile>(&files, origin, ARCHIVER_FILE)?;
         Ok(Self { label, files })
     }
+}
+
+/// Of a path in one of the bundle's configuration files.
+fn name_in_bundle(path: &Path) -> String {
+    let inside = path
+        .strip_prefix(".")
+        .or_else(|_| path.strip_prefix(crate::install::ETC));
+    inside.unwrap_or(path).to_string_lossy().into_owned()
 }
 
 fn parse<T: DeserializeOwned>(
@@ -158,6 +185,27 @@ mod tests {
                 assert_eq!(bundle.files.get("pepper"), Some(&[7; 700][..]));
             }
         }
+    }
+
+    #[test]
+    fn a_gateways_language_file_is_checked_and_counts_as_its_configuration() {
+        let bundle = |french: &str| {
+            let sample = include_str!("../../../config/public-gateway.toml");
+            let config = sample
+                .replace("# languages", "languages")
+                .replace("# landmarks", "landmarks");
+            let mut files = Tree::default();
+            files.add(LABEL_FILE, "id = '1'\nmachine = 'a'\nssh = 'a'");
+            files.add(PUBLIC_GATEWAY_FILE, config);
+            files.add("fr.json", french);
+            Bundle::new(files, Path::new("a"))
+        };
+        let good = bundle(r#"{"language": "fr", "public": {}}"#).unwrap();
+        assert_eq!(
+            good.named_by(PUBLIC_GATEWAY_FILE),
+            ["fr.json", "stations.csv"]
+        );
+        assert!(bundle("{").err().unwrap().what.contains("a/fr.json"));
     }
 
     #[test]

@@ -58,6 +58,10 @@ pub struct GatewayFile {
     /// out where a person shops.
     #[serde(default)]
     pub purchases_in_full: bool,
+    /// JSON files that add a language to the public page and the till, or change texts of a shipped one. `quorate language` prints
+    /// such a file. They are read at the start.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub languages: Vec<PathBuf>,
     /// Its certificate. The files can be replaced while it runs.
     pub tls: TlsFiles,
     /// Files with keys of 64 hexadecimal digits, the same at every gateway and readable by their owner only. Required,
@@ -188,6 +192,7 @@ impl Loaded<GatewayFile> {
             name: file.name.clone(),
             terminals: terminals.transpose()?,
             public: public.transpose()?,
+            languages: self.languages(&file.languages)?.1,
             metrics_listen: file.metrics_listen,
             connections_max: file.connections_max.unwrap_or(CONNECTIONS_DEFAULT),
             seeds: file.seeds.clone(),

@@ -29,6 +29,9 @@ pub(crate) struct InventoryFile {
     pub(crate) operator: String,
     /// A CSV file with the sites.
     pub(crate) sites: Option<PathBuf>,
+    /// Language files for the public page and the till. Every gateway gets a copy.
+    #[serde(default)]
+    pub(crate) languages: Vec<PathBuf>,
     /// `host:port` of the gateways in contexts, such as that of a load balancer. Default: those of the machines.
     #[serde(default)]
     pub(crate) gateway_addresses: Vec<String>,

@@ -10,7 +10,7 @@ use quorate_link::{
 };
 use quorate_proto::ids::NodeId;
 use quorate_shell::{exit::Failure, files::Tree};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::archiver;
 use crate::{
@@ -31,6 +31,7 @@ use crate::{
             MachineEntry, MachineRole, NODE_METRICS_PORT, NODE_PORT, PUBLIC_METRICS_PORT,
             PUBLIC_PORT,
         },
+        languages::Source,
         node::NodeFile,
     },
 };
@@ -52,6 +53,8 @@ pub(super) struct Machine {
     pub(super) gateway: Option<Derived<GatewayFile>>,
     pub(super) public: Option<Derived<GatewayFile>>,
     pub(super) archiver: Option<Derived<ArchiverFile>>,
+    /// The language files that its gateways name.
+    languages: Vec<Source>,
 }
 
 /// Issues certificates, and keeps them for the record.
@@ -122,6 +125,7 @@ impl<'a> Entry<'a> {
         own: Option<&NodeEntry>,
         nodes: &[NodeEntry],
         initial: &[NodeEntry],
+        languages: &[Source],
     ) -> Result<Machine, Failure> {
         let file = &inventory.value;
         let ports = self.keys.ports.unwrap_or_default();
@@ -147,6 +151,14 @@ impl<'a> Entry<'a> {
             inventory.derive(&base, |settings| &settings.node)
         });
         let seeds: Vec<_> = nodes.iter().map(|node| &node.address).collect();
+        let has_gateway = self.has(MachineRole::Gateway) || self.has(MachineRole::Public);
+        let languages = if has_gateway { languages } else { &[] };
+        let with_languages = |mut base: Value| {
+            if !languages.is_empty() {
+                base["languages"] = languages.iter().map(Source::name_in_bundle).collect();
+            }
+            base
+        };
         let gateway = self.has(MachineRole::Gateway).then(|| {
             let base = json!({
                 "cluster_id": file.cluster_id,
@@ -163,7 +175,7 @@ impl<'a> Entry<'a> {
                     "voucher_keys": Secret::VoucherKeys.file(),
                 },
             });
-            inventory.derive(&base, |settings| &settings.gateway)
+            inventory.derive(&with_languages(base), |settings| &settings.gateway)
         });
         let public = self.has(MachineRole::Public).then(|| {
             let bind = file.public_bind.unwrap_or(Ipv4Addr::LOCALHOST.into());
@@ -176,7 +188,7 @@ impl<'a> Entry<'a> {
                 "tls": authority::tls_files(&Role::PublicGateway(self.name.clone())),
                 "public": { "listen": SocketAddr::new(bind, ports.public.unwrap_or(PUBLIC_PORT)) },
             });
-            inventory.derive(&base, |settings| &settings.public_gateway)
+            inventory.derive(&with_languages(base), |settings| &settings.public_gateway)
         });
         let archiver = self.has(MachineRole::Archiver).then(|| {
             archiver::configure(
@@ -192,6 +204,7 @@ impl<'a> Entry<'a> {
             gateway: gateway.transpose()?,
             public: public.transpose()?,
             archiver: archiver.transpose()?.flatten(),
+            languages: languages.to_vec(),
         })
     }
 
@@ -271,6 +284,9 @@ impl Machine {
         }
         if let Some(public) = &self.public {
             processes.push((Role::PublicGateway(self.name.clone()), &public.text));
+        }
+        for language in &self.languages {
+            files.add(language.name_in_bundle(), &language.text);
         }
         for (role, text) in processes {
             let name = format!("{}.toml", authority::stem_of(&role));

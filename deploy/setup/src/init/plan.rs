@@ -140,6 +140,7 @@ impl Plan {
         cluster_text: String,
     ) -> Result<Self, Failure> {
         let all: Vec<_> = nodes.iter().map(|(_, node)| node.clone()).collect();
+        let (languages, _) = inventory.languages(&inventory.value.languages)?;
         let machines = entries.iter().map(|entry| {
             let own = nodes.iter().find(|(name, _)| *name == entry.name);
             entry.configure(
@@ -147,6 +148,7 @@ impl Plan {
                 own.map(|(_, node)| node),
                 &all,
                 &cluster.initial_nodes,
+                &languages,
             )
         });
         let machines = machines.collect::<Result<Vec<_>, _>>()?;

@@ -51,6 +51,52 @@ fn names(directory: &Path) -> String {
 }
 
 #[test]
+fn every_gateway_gets_the_language_files_however_they_were_saved() {
+    let text = "{\r\n\"language\": \"fr\",\r\n\"public\": {\"near_me\": \"Près d’ici\"}\r\n}\r\n";
+    let marked = format!("\u{feff}{text}");
+    let wide =
+        |text: &str, bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect();
+    let saved: [Vec<u8>; 4] = [
+        marked.clone().into(),
+        wide(&marked, u16::to_le_bytes),
+        wide(&marked, u16::to_be_bytes),
+        wide(text, u16::to_le_bytes),
+    ];
+    let place = place(&[(
+        r#"# languages = ["fr.json"]"#,
+        r#"languages = ["mon français.json"]"#,
+    )]);
+    let source = place.path().join("mon français.json");
+    for (at, bytes) in saved.iter().enumerate() {
+        fs::write(&source, bytes).unwrap();
+        init(place.path(), &at.to_string(), false, None).unwrap();
+        let machines = place.path().join(at.to_string()).join(MACHINES);
+        assert!(!names(&machines.join("node-1")).contains("language"));
+        for file in ["gateway-2/gateway.toml", "public-1/public-gateway.toml"] {
+            let file = config::load::<GatewayFile>(&machines.join(file)).unwrap();
+            assert_eq!(file.value.languages, [Path::new("language-fr.json")]);
+            let french = json!(file.to_config(None).unwrap().languages.all().last());
+            assert_eq!(french["public"]["near_me"], "Près d’ici");
+        }
+    }
+    for (bytes, cause) in [
+        (
+            &b"{\n\"name\": \"Fran\xe7ais \xe9\"}"[..],
+            "save the file as UTF-8",
+        ),
+        (b"{\n\"till\": {},\n}", "trailing comma"),
+    ] {
+        fs::write(&source, bytes).unwrap();
+        let refused = init(place.path(), "refused", false, None).unwrap_err();
+        assert!(
+            refused.contains("mon français.json") && refused.contains(cause),
+            "{refused}"
+        );
+        assert!(!place.path().join("refused").exists());
+    }
+}
+
+#[test]
 fn each_machine_gets_what_it_needs_and_no_other_secret() {
     let place = place(&[
         ("# sites =", "sites ="),

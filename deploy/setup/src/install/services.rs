@@ -65,7 +65,9 @@ pub(super) fn bring_up(bundle: &Bundle, written: &[String]) -> Result<Vec<Servic
         if bundle.files.get(read_at_start[0]).is_none() {
             continue;
         }
-        let is_configured_anew = written.iter().any(|name| read_at_start.contains(&&**name));
+        let named = bundle.named_by(read_at_start[0]);
+        let is_read = |name: &String| read_at_start.contains(&&**name) || named.contains(name);
+        let is_configured_anew = written.iter().any(is_read);
         let state = if systemctl(&["is-active", unit]).is_ok() {
             refresh(unit, is_configured_anew)?
         } else if systemctl(&["is-enabled", unit]).is_ok() {

@@ -21,8 +21,8 @@ use crate::{config::MapTiles, limits};
 
 #[derive(Template)]
 #[template(path = "public/page.html", blocks = ["answer"])]
-struct Page {
-    words: &'static Words,
+struct Page<'a> {
+    words: &'a Words,
     files: &'static files::Assets,
     icon: Icon,
     title: String,
@@ -61,8 +61,8 @@ struct Page {
 
 #[derive(Template)]
 #[template(path = "public/embed.html", blocks = ["answer"])]
-struct Embedded {
-    words: &'static Words,
+struct Embedded<'a> {
+    words: &'a Words,
     files: &'static files::Assets,
     icon: Icon,
     title: String,

@@ -4,33 +4,40 @@ use std::{cmp::Reverse, collections::BTreeMap, fmt::Display};
 
 use quorate_proto::program::{Names, Program};
 
-use super::texts::{self, Words, primary};
-use crate::{http::web::has_korean_pages, limits, public::offers::Offer};
+use super::texts::{Texts, Words};
+use crate::{http::web::has_korean_pages, languages::primary, limits, public::offers::Offer};
 
 /// A language of a page.
 #[derive(Clone, Copy)]
 pub(super) struct Language<'a> {
     /// As the program lists it.
     pub(super) tag: &'a str,
-    /// English if we do not ship the language.
-    pub(super) words: &'static Words,
+    /// English if the gateway has no texts in the language.
+    pub(super) words: &'a Words,
     /// The program's names in this language, and in its default one.
     names: [Option<&'a Names>; 2],
 }
 
 impl<'a> Language<'a> {
     /// At least one, the default first.
-    pub(super) fn all_of(program: Option<&'a Program>) -> Vec<Language<'a>> {
+    pub(super) fn all_of(program: Option<&'a Program>, texts: &'a Texts) -> Vec<Language<'a>> {
         let language = |tag: &'a str, names| Language {
             tag,
-            words: Words::of(tag).unwrap_or_else(Words::english),
+            words: texts.find(tag).unwrap_or(texts.english()),
             names,
         };
         let Some(program) = program.filter(|it| !has_korean_pages(it)) else {
-            return vec![language("ko", [None; 2]), language("en", [None; 2])];
+            let own = ["ko", "en"];
+            let added = texts.all().iter().filter(|it| it.is_added);
+            let added = added
+                .map(|it| &*it.language)
+                .filter(|tag| !own.contains(tag));
+            let tags = own.into_iter().chain(added);
+            return tags.map(|tag| language(tag, [None; 2])).collect();
         };
         match program.languages() {
-            [] => texts::ALL
+            [] => texts
+                .all()
                 .iter()
                 .map(|it| language(&it.language, [None; 2]))
                 .collect(),
@@ -73,9 +80,10 @@ impl<'a> Language<'a> {
         (follows_browser || self.tag != "ko").then(|| self.tag.to_owned())
     }
 
-    /// What it calls itself; `None`: we do not ship it.
-    pub(super) fn own_name(&self) -> Option<&'static str> {
-        Words::of(self.tag).map(|words| &*words.name)
+    /// What it calls itself; `None`: no file says so.
+    pub(super) fn own_name(&self) -> Option<&'a str> {
+        let is_own = primary(&self.words.language).eq_ignore_ascii_case(primary(self.tag));
+        Some(&*self.words.name).filter(|name| is_own && !name.is_empty())
     }
 
     pub(super) fn program(&self, program: &Program) -> String {
@@ -125,7 +133,7 @@ mod tests {
     #[test]
     fn the_browser_chooses_among_the_languages_of_the_program() {
         let program = abroad::program();
-        let offered = Language::all_of(Some(&program));
+        let offered = Language::all_of(Some(&program), Texts::shipped());
         for (header, tag) in [
             ("es-PE,es;q=0.9,en;q=0.8", Some("es")),
             ("en;q=0.2, AR-eg ; q=0.9", Some("ar")),

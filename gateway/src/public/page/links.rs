@@ -13,8 +13,8 @@ pub(super) struct Link {
 /// The same page in another language.
 pub(super) struct Translation {
     pub(super) tag: String,
-    /// `None`: we do not ship the language.
-    pub(super) name: Option<&'static str>,
+    /// `None`: no file names the language.
+    pub(super) name: Option<String>,
     pub(super) href: String,
 }
 
@@ -26,7 +26,7 @@ impl View<'_> {
             .filter(|it| it.tag != self.language.tag);
         let translation = |language: &Language<'_>| Translation {
             tag: language.tag.to_owned(),
-            name: language.own_name(),
+            name: language.own_name().map(str::to_owned),
             href: self.link(|params| params.lang = language.parameter(self.follows_browser)),
         };
         others.map(translation).collect()
@@ -45,7 +45,7 @@ impl View<'_> {
         };
         let has_one_program = view.programs().len() == 1;
         let link = |offer: Offer<'_>| {
-            let languages = Language::all_of(Some(offer.program));
+            let languages = Language::all_of(Some(offer.program), &self.app.texts);
             let language = Language::find(&languages, self.language.tag).unwrap_or(languages[0]);
             let (name, program_name) = (language.product(offer), language.program(offer.program));
             let program = offer.program.id();

@@ -25,7 +25,7 @@ pub(super) struct Map {
     /// The nearest is the last: it is drawn above the others.
     pub(super) pins: Vec<Pin>,
     /// The words for plenty, some and few, for the large map.
-    pub(super) levels: [&'static str; 3],
+    pub(super) levels: [String; 3],
     /// See [`Context::sure_since_ms`]; for the large map.
     pub(super) sure_since_ms: i64,
 }
@@ -167,8 +167,8 @@ pub(super) fn draw(
         let own = [label.x - half, label.y - 12, label.x + half, label.y + 4];
         !taken.iter().any(|other| meet(own, *other))
     });
-    let levels =
-        [Level::Plenty, Level::Some, Level::Few].map(|it| context.language.words.level(Some(it)));
+    let levels = [Level::Plenty, Level::Some, Level::Few]
+        .map(|it| context.language.words.level(Some(it)).to_owned());
     let (rings, zoom) = if is_abroad {
         let steps = (metres_per_pixel / ZOOM.1).log2().ceil().max(0.0) as u8;
         (

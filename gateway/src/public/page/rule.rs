@@ -310,7 +310,11 @@ mod tests {
     use crate::public::tests::{abroad, at, product};
 
     fn said(program: &Program, id: &str, tag: &str, now_ms: i64) -> String {
-        let language = Language::find(&Language::all_of(Some(program)), tag).unwrap();
+        let language = Language::find(
+            &Language::all_of(Some(program), crate::public::page::Texts::shipped()),
+            tag,
+        )
+        .unwrap();
         let offer = Offer {
             program,
             product: product(id),

@@ -96,7 +96,7 @@ pub(super) struct Row {
     pub(super) number: String,
     /// Of `number`; empty for pieces, and if that is no quantity.
     pub(super) unit: String,
-    pub(super) level: &'static str,
+    pub(super) level: String,
     pub(super) name: String,
     pub(super) is_name_korean: bool,
     pub(super) distance: String,
@@ -207,7 +207,7 @@ impl Context<'_> {
                 .language
                 .unit(unit.filter(|_| is_counted))
                 .unwrap_or_default(),
-            level: words.level(supply.sure_level()),
+            level: words.level(supply.sure_level()).to_owned(),
             name: site.profile.name.clone(),
             is_name_korean: is_korean(&site.profile.name),
             distance: distance_m.map_or_else(|| words.not_on_the_map.to_string(), distance),
@@ -267,7 +267,7 @@ mod tests {
     use super::*;
     use crate::public::{
         app::App,
-        page::{map, surroundings::Surroundings},
+        page::{Texts, map, surroundings::Surroundings},
         search::Found,
         tests::{app, app_showing, at, site, stock},
     };
@@ -287,7 +287,7 @@ mod tests {
     }
 
     fn language(tag: &str) -> Language<'static> {
-        Language::find(&Language::all_of(None), tag).unwrap()
+        Language::find(&Language::all_of(None, Texts::shipped()), tag).unwrap()
     }
 
     fn list(app: &App, now: &str, tag: &str) -> Vec<Row> {
@@ -314,7 +314,10 @@ mod tests {
         shop.notice = "13:00부터 판매".into();
         let app = app(vec![shop]);
         let row = &list(&app, "2020-03-10T21:30:30", "ko")[0];
-        assert_eq!((&*row.number, row.level, row.class), ("50", "보통", "some"));
+        assert_eq!(
+            (&*row.number, &*row.level, row.class),
+            ("50", "보통", "some")
+        );
         assert_eq!(
             (&*row.distance, &*row.address),
             ("걸어서 1분", "노량진로 152")
@@ -340,7 +343,10 @@ mod tests {
         };
         let sites = around(&index, &context);
         let row = context.row(&sites.here[0]);
-        assert_eq!((&*row.number, row.level, row.notes.len()), ("", "Some", 0));
+        assert_eq!(
+            (&*row.number, &*row.level, row.notes.len()),
+            ("", "Some", 0)
+        );
         let map = map::draw(&index, place(), &sites, &context);
         assert_eq!(map.pins[0].label, "Some");
     }
@@ -351,7 +357,7 @@ mod tests {
         let row = |now| list(&app, now, "ko").remove(0);
         assert_eq!(row("2020-03-11T21:29:00").level, "보통");
         let old = row("2020-03-11T21:31:00");
-        assert_eq!((old.level, old.class), ("확인 안 됨", "unsure"));
+        assert_eq!((&*old.level, old.class), ("확인 안 됨", "unsure"));
         assert_eq!(old.facts, ["3월 10일 마지막 소식: 보통"]);
     }
 

@@ -1,26 +1,19 @@
-//! The page's texts: one file for each language, in `gateway/web/public/languages`.
+//! The page's texts in each language of the gateway, and how their gaps are filled.
 //!
 //! A text has gaps such as `{name}`, and may mark a part that stands out with `*`. One with the gap `{n}` may instead be an object with
-//! a text for each plural category of CLDR. What a file lacks is taken from English.
+//! a text for each plural category of CLDR.
 
-use std::{collections::BTreeMap, fmt, sync::LazyLock};
+use std::{collections::BTreeMap, fmt};
 
 use icu_locale_core::LanguageIdentifier;
 use icu_plurals::{PluralCategory, PluralRules};
 use serde::Deserialize;
-use serde_json::{Map, Value};
+use serde_json::json;
 
-/// English is the first.
-const FILES: [&str; 4] = [
-    include_str!("../../../web/public/languages/en.json"),
-    include_str!("../../../web/public/languages/ko.json"),
-    include_str!("../../../web/public/languages/es.json"),
-    include_str!("../../../web/public/languages/ar.json"),
-];
+use crate::languages::{Language, Languages, primary};
 
-/// Every language that we ship, English first.
-pub(super) static ALL: LazyLock<Vec<Words>> =
-    LazyLock::new(|| FILES.into_iter().map(read).collect());
+/// The texts of every language, English first.
+pub(in crate::public) struct Texts(Vec<Words>);
 
 /// The texts of one language. `en.json` shows what each one says.
 #[derive(Deserialize)]
@@ -28,10 +21,12 @@ pub(super) static ALL: LazyLock<Vec<Words>> =
 pub(super) struct Words {
     /// A BCP 47 tag.
     pub(super) language: String,
-    /// What the language calls itself.
+    /// What the language calls itself; empty if its file does not say.
     pub(super) name: String,
     /// `ltr` or `rtl`.
     pub(super) direction: String,
+    /// Whether the operator has a file for it.
+    pub(super) is_added: bool,
     pub(super) about: Text,
     pub(super) search: Text,
     pub(super) search_hint: Text,
@@ -152,15 +147,48 @@ pub(super) struct Phrase {
 /// The names of gaps, and what fills them.
 pub(super) type Gaps<'a> = [(&'a str, &'a dyn fmt::Display)];
 
-impl Words {
-    /// The texts for a BCP 47 tag, of the language alone if its region has none; `None`: we ship neither.
-    pub(super) fn of(tag: &str) -> Option<&'static Words> {
-        let shipped = |tag: &str| ALL.iter().find(|it| it.language.eq_ignore_ascii_case(tag));
-        shipped(tag).or_else(|| shipped(primary(tag)))
+impl Texts {
+    pub(in crate::public) fn of(languages: &Languages) -> Texts {
+        Texts(languages.all().iter().map(Words::of).collect())
     }
 
-    pub(super) fn english() -> &'static Words {
-        &ALL[0]
+    pub(super) fn all(&self) -> &[Words] {
+        &self.0
+    }
+
+    /// The texts for a BCP 47 tag; or else those of its language alone, or of another region. The till chooses likewise.
+    pub(super) fn find(&self, tag: &str) -> Option<&Words> {
+        let with = |tag: &str| {
+            self.0
+                .iter()
+                .find(|it| it.language.eq_ignore_ascii_case(tag))
+        };
+        let is_related = |it: &&Words| primary(&it.language).eq_ignore_ascii_case(primary(tag));
+        let related = || self.0.iter().find(is_related);
+        with(tag).or_else(|| with(primary(tag))).or_else(related)
+    }
+
+    pub(super) fn english(&self) -> &Words {
+        &self.0[0]
+    }
+
+    /// Those that we ship.
+    #[cfg(test)]
+    pub(super) fn shipped() -> &'static Texts {
+        static SHIPPED: std::sync::OnceLock<Texts> = std::sync::OnceLock::new();
+        SHIPPED.get_or_init(|| Texts::of(&Languages::default()))
+    }
+}
+
+impl Words {
+    fn of(language: &Language) -> Words {
+        let mut all = json!(language.public);
+        all["language"] = json!(language.tag);
+        all["name"] = json!(language.name);
+        all["direction"] = json!(language.direction);
+        all["is_added"] = json!(language.is_added());
+        serde_json::from_value(all)
+            .expect("every language has the shape of English, which a test reads")
     }
 
     /// The form of a text for this number, which fills its gap `{n}`.
@@ -222,11 +250,6 @@ impl fmt::Display for Phrase {
     }
 }
 
-/// The language of a tag: `es` of `es-PE`.
-pub(super) fn primary(tag: &str) -> &str {
-    tag.split('-').next().unwrap_or(tag)
-}
-
 fn phrase(text: &str, gaps: &Gaps<'_>) -> Phrase {
     let mut parts = text.splitn(3, '*');
     let [before, strong, after] = std::array::from_fn(|_| fill(parts.next().unwrap_or(""), gaps));
@@ -253,63 +276,16 @@ fn fill(text: &str, gaps: &Gaps<'_>) -> String {
     filled
 }
 
-fn read(file: &str) -> Words {
-    const TESTED: &str = "a test reads every language file";
-    let entries = |file| serde_json::from_str::<Map<String, Value>>(file).expect(TESTED);
-    let mut all = entries(FILES[0]);
-    all.extend(entries(file));
-    // For people: who wrote the file.
-    all.remove("origin");
-    serde_json::from_value(all.into()).expect(TESTED)
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
-    use std::collections::BTreeSet;
-
     use super::*;
-
-    fn gaps_of(text: &str) -> BTreeSet<&str> {
-        let gaps = text
-            .split('{')
-            .skip(1)
-            .map(|it| it.split_once('}').unwrap().0);
-        // A form may spell its number out, and a language may leave the weekday out.
-        gaps.filter(|it| !["n", "weekday"].contains(it)).collect()
-    }
-
-    #[test]
-    fn every_language_has_every_text_with_the_gaps_of_the_english_one() {
-        let entries = |file| serde_json::from_str::<Map<String, Value>>(file).unwrap();
-        let english = entries(FILES[0]);
-        for (file, words) in FILES.iter().zip(ALL.iter()) {
-            let (own, language) = (entries(file), &words.language);
-            assert!(words.plurals().is_some(), "{language} has no plural rules");
-            assert!(["ltr", "rtl"].contains(&&*words.direction), "{language}");
-            assert!(own.keys().eq(english.keys()), "{language}");
-            for (key, value) in own.iter().filter(|(_, it)| !it.is_array()) {
-                let model = Text::deserialize(&english[key]).unwrap();
-                let text = Text::deserialize(value).unwrap();
-                for category in ["zero", "one", "two", "few", "many", "other"] {
-                    let (form, model) = (text.form(category), model.as_str());
-                    assert!(!form.is_empty(), "{language} {key}");
-                    assert_eq!(gaps_of(form), gaps_of(model), "{language} {key}");
-                    assert_eq!(
-                        form.matches('*').count(),
-                        model.matches('*').count(),
-                        "{language} {key}"
-                    );
-                }
-            }
-        }
-    }
 
     #[test]
     fn a_number_chooses_the_form_of_its_language() {
         let places = |tag, n| {
-            let words = Words::of(tag).unwrap();
+            let words = Texts::shipped().find(tag).unwrap();
             words.counted(&words.places, n, &[]).to_string()
         };
         assert_eq!([1, 2].map(|n| places("es-PE", n)), ["1 lugar", "2 lugares"]);
@@ -330,14 +306,5 @@ mod tests {
     fn what_fills_a_gap_is_not_read_again() {
         let said = phrase("a *{x}* {y}", &[("x", &"{y}*"), ("y", &1)]);
         assert_eq!((&*said.strong, &*said.after), ("{y}*", " 1"));
-    }
-
-    #[test]
-    fn what_a_file_lacks_is_english() {
-        let words = read(r#"{"language": "fr", "near_me": "Près de moi"}"#);
-        assert_eq!(
-            (words.near_me.as_str(), words.search.as_str()),
-            ("Près de moi", "Search")
-        );
     }
 }

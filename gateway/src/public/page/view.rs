@@ -52,7 +52,7 @@ impl<'a> View<'a> {
         let program = cluster
             .zip(shown.program)
             .and_then(|(it, id)| it.program(&id));
-        let languages = Language::all_of(program);
+        let languages = Language::all_of(program, &app.texts);
         let asked = params
             .lang
             .as_ref()
@@ -78,7 +78,7 @@ impl<'a> View<'a> {
         }
     }
 
-    pub(super) fn words(&self) -> &'static Words {
+    pub(super) fn words(&self) -> &'a Words {
         self.language.words
     }
 

@@ -3,7 +3,10 @@
 use jiff::civil::{Date, Weekday};
 
 use super::texts::{Phrase, Text, Words};
-use crate::sites::{Level, region, romanize::romanize, spelling::is_korean};
+use crate::{
+    languages::primary,
+    sites::{Level, region, romanize::romanize, spelling::is_korean},
+};
 
 /// When something happened, as precisely as it matters.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,7 +58,7 @@ impl Words {
 
     /// Whether Korean needs Latin letters for these readers.
     pub(super) fn romanizes(&self, text: &str) -> bool {
-        self.language != "ko" && is_korean(text)
+        primary(&self.language) != "ko" && is_korean(text)
     }
 
     /// The name of a place to choose. Visitors who do not read Korean still need it to ask their way.
@@ -140,7 +143,7 @@ mod tests {
     use super::*;
 
     fn words(tag: &str) -> &'static Words {
-        Words::of(tag).unwrap()
+        crate::public::page::Texts::shipped().find(tag).unwrap()
     }
 
     #[test]

@@ -402,6 +402,7 @@ pub(crate) fn gateway_config(
             purchases_in_full: false,
         }),
         public: Some(PublicConfig::new("127.0.0.1:0".parse().unwrap())),
+        languages: quorate_gateway::Languages::default(),
         metrics_listen: Some("127.0.0.1:0".parse().unwrap()),
         connections_max: 1024,
         seeds,

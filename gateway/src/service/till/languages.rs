@@ -1,0 +1,30 @@
+//! The files from which a till takes its texts: one for each language of the gateway, and their list.
+
+use serde_json::{Value, json};
+
+use crate::languages::{Language, Languages};
+
+/// A file of JSON at its path.
+#[derive(Hash)]
+pub(super) struct TextFile {
+    pub(super) path: String,
+    pub(super) json: String,
+}
+
+/// `/languages.json`, and `/languages/TAG.json` for each language.
+pub(super) fn files(languages: &Languages) -> Vec<TextFile> {
+    let entry = |it: &Language| json!({ "tag": it.tag, "name": it.name, "isAdded": it.is_added() });
+    let list = TextFile {
+        path: "/languages.json".to_owned(),
+        json: Value::from_iter(languages.all().iter().map(entry)).to_string(),
+    };
+    let texts = languages.all().iter().map(|language| {
+        let mut texts = language.till.clone();
+        texts.insert("direction".to_owned(), json!(language.direction));
+        TextFile {
+            path: format!("/languages/{}.json", language.tag),
+            json: Value::from(texts).to_string(),
+        }
+    });
+    [list].into_iter().chain(texts).collect()
+}

@@ -99,8 +99,9 @@ test("a visitor gets from a region to a town and its stations", () =>
     await page.getByRole("link", { name: "Colombo 03, Western" }).click();
     assert.equal(await page.locator("h1").innerText(), "In stock at 3 places nearby");
     const stock = (name) => page.locator(".sites li", { hasText: name }).locator(".left").innerText();
-    assert.match(await stock("Sample Filling Station"), /12400\s+L\s+Plenty/);
+    assert.match(await stock("Sample Filling Station"), /12,400\s+L\s+Plenty/);
     assert.match(await stock(HOSTILE), /60\s+L\s+Few/);
+    assert.ok((await page.locator(".map .shop").allTextContents()).includes("Sample Filling…"));
   }));
 
 test("a name is found without its accents, and the answer has the program's Spanish names", () =>
@@ -117,17 +118,19 @@ test("Arabic runs from right to left, and its large map has units", () =>
     const left = async (selector) => (await page.locator(selector).first().boundingBox()).x;
     assert.ok((await left(".sites .left")) > (await left(".sites .go")));
     await page.locator(".map .open").click();
-    await page.locator(".large .pin", { hasText: "12400 لتر" }).waitFor();
+    await page.locator(".large .pin", { hasText: "12,400 لتر" }).waitFor();
   }));
 
 test("a chosen language outlasts a search, and a browser that has none of them gets the first", () =>
   onPhone("fr-FR", "/", async (page) => {
     assert.equal(await language(page), "en");
-    await page.getByRole("link", { name: "Español" }).click();
+    await page.getByLabel("More languages").click();
+    await page.getByRole("link", { name: "한국어" }).click();
+    await page.locator("html[lang=ko]").waitFor();
     await page.fill("[name=q]", "kandy");
     await page.keyboard.press("Enter");
     await page.locator(".place").waitFor();
-    assert.equal(await language(page), "es");
+    assert.equal(await language(page), "ko");
   }));
 
 test("the page of the masks stays Korean beside it", () =>

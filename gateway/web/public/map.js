@@ -53,7 +53,8 @@ function stocks(sites, page) {
   const all = sites.map((site) => {
     const isSure = !(Date.parse(site.updated_at) < Number(page.sureSince));
     // There is no number if only levels are public.
-    const amount = site.available === null ? page[site.level] : `${site.available} ${page.unit}`.trim();
+    const number = String(site.available).replace(/\B(?=(\d{3})+$)/g, () => page.thousands);
+    const amount = site.available === null ? page[site.level] : `${number} ${page.unit}`.trim();
     return { site, isSure, text: `${amount}${isSure ? "" : "?"}` };
   });
   const rank = ({ site }) => levels.indexOf(site.level);

@@ -104,6 +104,9 @@ for (const link of document.querySelectorAll("a[data-unnamed]")) {
   }
 }
 
+// The products are in one line, which may be wider than a phone.
+document.querySelector(".offers [aria-current]")?.scrollIntoView({ block: "nearest", inline: "nearest" });
+
 function poll() {
   // Not all phones at the same moment.
   setTimeout(() => refresh().then(poll), 10000 + Math.random() * 10000);

@@ -33,7 +33,7 @@ struct Page<'a> {
     product_id: String,
     /// Its unit; empty for pieces.
     unit: String,
-    /// The name of its program.
+    /// The name of its program; empty if that says nothing more.
     program: String,
     /// All products, if there is a choice.
     offers: Vec<Link>,
@@ -118,9 +118,7 @@ impl View<'_> {
                 .language
                 .unit(self.shown.scale.unit.as_deref())
                 .unwrap_or_default(),
-            program: self
-                .offer
-                .map_or_else(String::new, |it| self.language.program(it.program)),
+            program: self.program(),
             offers: self.offers(),
             rule: self
                 .offer
@@ -187,6 +185,19 @@ impl View<'_> {
             rows: self.rows(sites.as_ref(), false, limits::PAGE_EMBEDDED_SITES_MAX),
         };
         self.written(&page, &page.as_answer())
+    }
+
+    /// An id means nothing to visitors, unless it tells programs apart.
+    fn program(&self) -> String {
+        let Some(offer) = self.offer else {
+            return String::new();
+        };
+        let name = self.language.program(offer.program);
+        let is_alone = self.cluster.is_some_and(|it| it.programs().len() == 1);
+        if name == self.product() || (is_alone && name == offer.program.id().as_str()) {
+            return String::new();
+        }
+        name
     }
 
     /// The product, and the place if it has a name.

@@ -1,10 +1,10 @@
-//! The small map above the list: sites with stock carry their number or level, the others are dots.
+//! The small map below the first site of the list: sites with stock carry their number or level, the others are dots.
 
 use quorate_proto::site::Coordinates;
 
 use super::{
     sites::{Context, Outlook},
-    sketch::{self, Sketch, Window},
+    sketch::{self, Label, Sketch, Window},
     surroundings::Surroundings,
     texts::Words,
 };
@@ -14,7 +14,7 @@ use crate::{
     sites::{Level, SiteIndex, plane::Plane, spelling::is_korean},
 };
 
-/// The small map above the list of sites. Its fields are what the template `map.html` needs.
+/// The small map. Its fields are what the template `map.html` needs.
 pub(super) struct Map {
     pub(super) sketch: Sketch,
     /// Circles of equal distance, where no streets are known.
@@ -24,6 +24,8 @@ pub(super) struct Map {
     pub(super) dots: Vec<Dot>,
     /// The nearest is the last: it is drawn above the others.
     pub(super) pins: Vec<Pin>,
+    /// The names of sites with a pin, where no streets are known.
+    pub(super) names: Vec<Label>,
     /// The words for plenty, some and few, for the large map.
     pub(super) levels: [String; 3],
     /// See [`Context::sure_since_ms`]; for the large map.
@@ -83,6 +85,8 @@ const ZOOM: (u8, f64) = (16, 2.0);
 const ZOOM_MIN: u8 = 11;
 
 const PIN_HEIGHT: i32 = 26;
+/// A longer name of a site would cover its neighbours.
+const NAME_LETTERS_MAX: usize = 16;
 
 /// Left, top, right and bottom.
 type Area = [i32; 4];
@@ -107,7 +111,7 @@ pub(super) fn draw(
         is_tile: false,
     };
     let mut sketch = sketch::draw(&index.gazetteer, &window);
-    let (mut dots, mut stocked) = (Vec::new(), Vec::new());
+    let (mut dots, mut stocked, mut pinned) = (Vec::new(), Vec::new(), Vec::new());
     let reach_m = HALF[0].hypot(HALF[1]) * metres_per_pixel;
     for near in index.places.within(place.centre, reach_m) {
         let site = index.site(near.site);
@@ -122,13 +126,15 @@ pub(super) fn draw(
         match supply.may_have_stock() {
             true if stocked.len() < limits::PAGE_PINS_MAX => {
                 let level = || context.language.words.level(supply.level).to_owned();
-                let label = supply.available.map_or_else(level, |it| it.to_string());
+                let number = |it: u64| context.language.words.number(&it.to_string());
+                let label = supply.available.map_or_else(level, number);
                 let label = if supply.outlook() == Outlook::HadStock {
                     label + "?"
                 } else {
                     label
                 };
                 stocked.push((x, y, label, supply.class()));
+                pinned.push(site);
             }
             false if dots.len() < limits::PAGE_DOTS_MAX => dots.push(Dot {
                 x,
@@ -147,19 +153,22 @@ pub(super) fn draw(
         .into_iter()
         .map(|(x, y, label, class)| pin([x, y], label, class, &mut taken))
         .collect();
-    pins.reverse();
     let nearest = listed.here.iter().chain(&listed.further).next();
     let is_abroad = nearest.map_or_else(
         || index.gazetteer.is_abroad(),
         |it| !is_korean(&it.site.profile.address),
     );
+    let mut names = Vec::new();
     if is_abroad {
+        let named = pins.iter().zip(pinned);
+        names.extend(named.filter_map(|(pin, site)| name(pin, &site.profile.name, &mut taken)));
         // The middle of a town with few sites is at one of them, and pins are above their sites if they can be.
         sketch
             .quarters
             .iter_mut()
             .for_each(|label| label.y += PIN_HEIGHT);
     }
+    pins.reverse();
     // Names of quarters that a pin would cover are left out.
     sketch.quarters.retain(|label| {
         let half_letter = if is_korean(&label.name) { 7 } else { 4 };
@@ -172,7 +181,7 @@ pub(super) fn draw(
     let (rings, zoom) = if is_abroad {
         let steps = (metres_per_pixel / ZOOM.1).log2().ceil().max(0.0) as u8;
         (
-            rings(metres_per_pixel, context.language.words),
+            rings(metres_per_pixel, context.language.words, &taken),
             ZOOM.0.saturating_sub(steps).max(ZOOM_MIN),
         )
     } else {
@@ -184,19 +193,29 @@ pub(super) fn draw(
         zoom,
         dots,
         pins,
+        names,
         levels,
         sure_since_ms: context.sure_since_ms(),
     }
 }
 
-/// Rings at 1, 2 and 5 times a power of ten metres.
-fn rings(metres_per_pixel: f64, words: &Words) -> Vec<Ring> {
+/// Rings at 1, 2 and 5 times a power of ten metres. A label that would be covered is left out.
+fn rings(metres_per_pixel: f64, words: &Words, taken: &[Area]) -> Vec<Ring> {
     let radii_m = (1..6).flat_map(|power| [1.0, 2.0, 5.0].map(|it| it * 10_f64.powi(power)));
     let visible = radii_m.filter(|it| (RING_MIN..HALF[0]).contains(&(it / metres_per_pixel)));
-    let ring = |radius_m: f64| Ring {
-        radius: (radius_m / metres_per_pixel).round() as i32,
-        radius_m,
-        label: words.length(radius_m),
+    let ring = |radius_m: f64| {
+        let radius = (radius_m / metres_per_pixel).round() as i32;
+        let own = [-radius - 18, -6, -radius + 18, 6];
+        let is_free = !taken.iter().any(|other| meet(own, *other));
+        Ring {
+            radius,
+            radius_m,
+            label: if is_free {
+                words.length(radius_m)
+            } else {
+                String::new()
+            },
+        }
     };
     visible.map(ring).collect()
 }
@@ -220,7 +239,8 @@ fn meet(a: Area, b: Area) -> bool {
 
 /// A pin beside its site, where it covers the fewest others.
 fn pin([x, y]: [i32; 2], label: String, class: &'static str, taken: &mut Vec<Area>) -> Pin {
-    let letter_width = if label.is_ascii() { 8 } else { 14 };
+    let is_number = label.starts_with(|it: char| it.is_ascii_digit());
+    let letter_width = if is_number || label.is_ascii() { 8 } else { 14 };
     let width = 22 + letter_width * label.chars().count() as i32;
     let places = [
         ("M0 0l-6 -8h12z", -width / 2, -33),
@@ -249,9 +269,55 @@ fn pin([x, y]: [i32; 2], label: String, class: &'static str, taken: &mut Vec<Are
     }
 }
 
+/// The first words of a site's name, above or below its pin; `None`: there is no room.
+fn name(pin: &Pin, name: &str, taken: &mut Vec<Area>) -> Option<Label> {
+    // Whole words, because a cut within one breaks the letters of many scripts.
+    let ends = name
+        .match_indices(' ')
+        .map(|(at, _)| at)
+        .chain([name.len()]);
+    let fitting = ends.take_while(|end| name[..*end].chars().count() <= NAME_LETTERS_MAX);
+    let end = fitting.last()?;
+    let name = format!(
+        "{}{}",
+        &name[..end],
+        if end < name.len() { "…" } else { "" }
+    );
+    let half_letter = if name.trim_end_matches('…').is_ascii() {
+        3
+    } else {
+        6
+    };
+    let (x, half) = (
+        pin.x + pin.middle(),
+        half_letter * name.chars().count() as i32,
+    );
+    let area = |y: i32| [x - half, y - 9, x + half, y + 2];
+    // Beyond both the pin and the mark in the middle of the map, at which its site may be.
+    let baselines = [pin.top.min(-9) - 5, (pin.top + PIN_HEIGHT).max(9) + 12];
+    let is_free = |y: &i32| !taken.iter().any(|other| meet(area(*y), *other));
+    let y = baselines.map(|y| pin.y + y).into_iter().find(is_free)?;
+    taken.push(area(y));
+    Some(Label { name, x, y })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_name_is_cut_between_words_and_covers_nothing() {
+        let mut taken = Vec::new();
+        let pin = pin([0, 0], "104".into(), "plenty", &mut taken);
+        let mut place = |text| name(&pin, text, &mut taken).map(|it| (it.name, it.y));
+        assert_eq!(place("Averyveryverylongword"), None);
+        assert_eq!(
+            place("Sample Filling Station"),
+            Some(("Sample Filling…".into(), -38))
+        );
+        assert_eq!(place("Hill Fuels"), Some(("Hill Fuels".into(), 21)));
+        assert_eq!(place("Third"), None);
+    }
 
     #[test]
     fn pins_of_neighbours_do_not_cover_each_other() {

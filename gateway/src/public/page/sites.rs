@@ -199,7 +199,7 @@ impl Context<'_> {
             number: match (supply.outlook(), supply.available) {
                 (Outlook::Unknown, _) => "?".to_owned(),
                 _ if supply.level == Some(Level::Break) => "–".to_owned(),
-                (_, Some(available)) => available.to_string(),
+                (_, Some(available)) => words.number(&available.to_string()),
                 (Outlook::None, None) => "–".to_owned(),
                 (_, None) => String::new(),
             },

@@ -189,13 +189,13 @@ fn a_shop_without_coordinates_is_listed_for_its_town_and_its_district() {
 }
 
 #[test]
-fn the_page_names_its_place_program_and_product_and_offers_the_others() {
+fn the_page_names_its_place_and_product_and_offers_the_others() {
     let app = shops();
     let guessed = page(&app, "q=노랑진");
     for expected in [
         "서울특별시 동작구 노량진동</p>",
         "찾지 못했습니다: 노랑진",
-        "mask <small>kr</small>",
+        "<b>mask</b></span>",
     ] {
         assert!(guessed.contains(expected), "{expected}: {guessed}");
     }

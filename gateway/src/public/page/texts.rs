@@ -28,6 +28,7 @@ pub(super) struct Words {
     /// Whether the operator has a file for it.
     pub(super) is_added: bool,
     pub(super) about: Text,
+    pub(super) more_languages: Text,
     pub(super) search: Text,
     pub(super) search_hint: Text,
     pub(super) search_example: Text,
@@ -56,6 +57,7 @@ pub(super) struct Words {
     pub(super) date: Text,
     pub(super) date_with_year: Text,
     pub(super) decimal_point: String,
+    pub(super) thousands_separator: String,
     pub(super) list_separator: String,
     pub(super) digit_separator: String,
     pub(super) pieces: Text,

@@ -35,9 +35,33 @@ impl Words {
             .with(&[("date", &self.date(date)), ("year", &date.year())])
     }
 
+    /// What stands between groups of three digits. A file may have set a decimal comma, and left this as it is in English.
+    pub(super) fn thousands(&self) -> &str {
+        if self.thousands_separator == self.decimal_point {
+            return "\u{a0}";
+        }
+        &self.thousands_separator
+    }
+
+    /// 12,400.5 for `12400.5`.
+    pub(super) fn number(&self, number: &str) -> String {
+        let (whole, decimals) = number.split_once('.').unwrap_or((number, ""));
+        let mut written = String::new();
+        for (at, digit) in whole.char_indices() {
+            if at > 0 && (whole.len() - at) % 3 == 0 {
+                written += self.thousands();
+            }
+            written.push(digit);
+        }
+        if !decimals.is_empty() {
+            written.extend([&*self.decimal_point, decimals]);
+        }
+        written
+    }
+
     /// `number` has a point before its decimals. `unit`: its name; `None`: pieces.
     pub(super) fn quantity(&self, number: &str, unit: Option<&str>) -> String {
-        let number = number.replace('.', &self.decimal_point);
+        let number = self.number(number);
         match unit {
             Some(unit) => self.quantity.with(&[("number", &number), ("unit", &unit)]),
             None => self.pieces.with(&[("number", &number)]),
@@ -154,6 +178,21 @@ mod tests {
             words("en").place_name(name),
             "Seoul Dongjak-gu 서울특별시 동작구"
         );
+    }
+
+    #[test]
+    fn large_numbers_have_groups_of_three_digits() {
+        let numbers = ["0", "999.25", "1000", "12400.5", "1000000"];
+        assert_eq!(
+            numbers.map(|it| words("en").number(it)),
+            ["0", "999.25", "1,000", "12,400.5", "1,000,000"]
+        );
+        assert_eq!(words("es").number("12400.5"), "12\u{a0}400,5");
+        let file = r#"{"language": "de", "public": {"decimal_point": ","}}"#;
+        let german =
+            crate::Languages::with(vec![crate::LanguageFile::parse(file).unwrap()]).unwrap();
+        let texts = crate::public::page::Texts::of(&german);
+        assert_eq!(texts.find("de").unwrap().number("1000.5"), "1\u{a0}000,5");
     }
 
     #[test]

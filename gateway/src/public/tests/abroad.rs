@@ -390,7 +390,7 @@ fn the_page_speaks_the_browsers_language_with_the_programs_names() {
         &[
             "<html lang=\"es\">",
             "🍚</span>",
-            "Arroz <small>Canasta &#60;básica&#62;</small>",
+            "Arroz</b> <small>Canasta &#60;básica&#62;</small>",
             "<b>1 lugar</b>",
             "<b>12</b> <small>kg</small>",
             "Reservado con turnos: 0,25 kg",

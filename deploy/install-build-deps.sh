@@ -4,7 +4,7 @@
 #
 # Usage: deploy/install-build-deps.sh [--plan] [--browser] [--tests]
 #   --plan      only prints the missing packages
-#   --browser   also installs Chromium and a Korean font, for the tests of the web pages and for screenshots
+#   --browser   also installs Chromium and fonts for the shipped languages, for the tests of the web pages and for screenshots
 #   --tests     also installs all that `make test` needs from Debian: those, curl, git, ShellCheck and Python's venv
 set -euo pipefail
 
@@ -44,7 +44,7 @@ command -v clang++ >/dev/null || missing+=(clang)
 command -v make >/dev/null || missing+=(make)
 have_libclang || missing+=(libclang-dev)
 if $browser; then
-  command -v "${CHROMIUM:-chromium}" >/dev/null || missing+=(chromium fonts-noto-cjk)
+  command -v "${CHROMIUM:-chromium}" >/dev/null || missing+=(chromium fonts-noto-cjk fonts-noto-core)
 fi
 if $tests; then
   command -v curl >/dev/null || missing+=(curl)

@@ -6,7 +6,7 @@
 #   three months   https://menafn.com/1109639365/Centre-To-Distribute-3-Months-Ration-In-One-Go-Whos-Eligible-And-How-To-Apply
 #   exceptions     https://www.telegraphindia.com/india/ration-advice-to-states-181347
 # Not verified: the shape of the ID, that grain lapses at the end of the month, and sugar after March 2026.
-# `largest_sale` and `levels` are our choice.
+# `largest_sale` and `levels` are our choice. Names in other languages than English are model-translated.
 # quorate admin program apply deploy/programs/in-ration-card.yaml
 
 id: in-ration-card
@@ -46,3 +46,19 @@ languages:
   site_types: {"01": Fair price shop}
   grounds: {no-fingerprint: Fingerprint not recognised}
   id_schemes: {IN-RC: Ration card number}
+- language: hi
+  program: राशन कार्ड
+  products: {rice: चावल, wheat: गेहूँ, sugar: चीनी}
+  classes: {priority: प्राथमिकता परिवार, aay: अंत्योदय परिवार, other: पंजीकृत नहीं}
+  site_types: {"01": उचित मूल्य की दुकान}
+  grounds: {no-fingerprint: उँगली का निशान नहीं मिला}
+  units: {kg: किलो}
+  id_schemes: {IN-RC: राशन कार्ड संख्या}
+- language: ta
+  program: குடும்ப அட்டை
+  products: {rice: அரிசி, wheat: கோதுமை, sugar: சர்க்கரை}
+  classes: {priority: முன்னுரிமைக் குடும்பம், aay: அந்தியோதயா குடும்பம், other: பதிவு செய்யப்படவில்லை}
+  site_types: {"01": நியாய விலைக் கடை}
+  grounds: {no-fingerprint: கைரேகை பொருந்தவில்லை}
+  units: {kg: கிலோ}
+  id_schemes: {IN-RC: குடும்ப அட்டை எண்}

@@ -45,6 +45,20 @@ languages:
     special: Special-purpose vehicle, bus: Bus, lorry: Lorry, other: Not registered}
   site_types: {"01": Filling station}
   id_schemes: {LK-PLATE: Number plate}
+- language: si
+  program: ඉන්ධන බලපත්‍රය
+  products: {petrol: පෙට්‍රල්, diesel: ඩීසල්}
+  classes: {motorcycle: යතුරුපැදිය, quadricycle: ක්වොඩ්‍රිසයිකලය, car: මෝටර් රථය, three-wheeler: ත්‍රිරෝද රථය, land: ඉඩම් වාහනය,
+    van: වෑන් රථය, special: විශේෂ කාර්ය වාහනය, bus: බස් රථය, lorry: ලොරිය, other: ලියාපදිංචි නැත}
+  site_types: {"01": ඉන්ධන පිරවුම්හල}
+  id_schemes: {LK-PLATE: වාහන අංකය}
+- language: ta
+  program: எரிபொருள் அட்டை
+  products: {petrol: பெட்ரோல், diesel: டீசல்}
+  classes: {motorcycle: மோட்டார் சைக்கிள், quadricycle: குவாட்ரிசைக்கிள், car: கார், three-wheeler: முச்சக்கர வண்டி, land: காணி வாகனம்,
+    van: வேன், special: விசேட தேவை வாகனம், bus: பேருந்து, lorry: லொறி, other: பதிவு செய்யப்படவில்லை}
+  site_types: {"01": எரிபொருள் நிலையம்}
+  id_schemes: {LK-PLATE: வாகன எண்}
 - language: es
   program: Pase de combustible
   products: {petrol: Gasolina, diesel: Diésel}

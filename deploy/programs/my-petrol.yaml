@@ -3,7 +3,7 @@
 #   300 L a month                 https://paultan.org/2025/09/30/budi95-bermula-hari-ini-untuk-semua-warga-malaysia/
 #   600, then 800 for e-hailing   https://dev-v4.freemalaysiatoday.com/category/nation/2025/11/04/budi95-fuel-quota-raised-to-800l-for-e-hailing-drivers
 # Not verified: the shape of the ID, the first days of the higher quotas, 200 L from April 2026, and that nothing is carried over.
-# `largest_sale` and `levels` are our choice.
+# `largest_sale` and `levels` are our choice. Names in other languages than English are model-translated.
 # quorate admin program apply deploy/programs/my-petrol.yaml
 
 id: my-petrol
@@ -46,3 +46,9 @@ languages:
   classes: {driver: Driver, hailing-600: "E-hailing driver, 600 L", hailing-800: "E-hailing driver, 800 L", other: Not registered}
   site_types: {"01": Petrol station}
   id_schemes: {MY-KAD: MyKad number}
+- language: ms
+  program: Petrol bersubsidi
+  products: {ron95: RON95 bersubsidi}
+  classes: {driver: Pemandu, hailing-600: "Pemandu e-hailing, 600 L", hailing-800: "Pemandu e-hailing, 800 L", other: Tidak berdaftar}
+  site_types: {"01": Stesen minyak}
+  id_schemes: {MY-KAD: Nombor MyKad}

@@ -16,7 +16,7 @@ macro_rules! files {
 }
 
 /// The texts of the public page and of the till. English is the first.
-const FILES: &[[&str; 2]] = files!("en", "ko", "es", "ar");
+const FILES: &[[&str; 2]] = files!("en", "ko", "es", "ar", "si", "ta", "hi", "ms");
 
 /// English first. Each has the reviews of its files.
 pub(super) fn all() -> Vec<Language> {

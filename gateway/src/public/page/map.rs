@@ -76,6 +76,8 @@ impl Pin {
 const HALF: [f64; 2] = [500.0, 450.0];
 /// What a phone shows, less the room for pins.
 const PHONE_HALF: [f64; 2] = [150.0, 88.0];
+/// Where the map ends on a phone, above and below its middle. `page.css` has its height.
+const PHONE_EDGES: [i32; 2] = [-124, 124];
 /// The smallest ring has at least this radius, pixels.
 const RING_MIN: f64 = 45.0;
 
@@ -283,19 +285,17 @@ fn name(pin: &Pin, name: &str, taken: &mut Vec<Area>) -> Option<Label> {
         &name[..end],
         if end < name.len() { "…" } else { "" }
     );
-    let half_letter = if name.trim_end_matches('…').is_ascii() {
-        3
-    } else {
-        6
-    };
+    let is_latin = name.trim_end_matches('…').is_ascii();
+    let letter_width = if is_latin { 7 } else { 12 };
     let (x, half) = (
         pin.x + pin.middle(),
-        half_letter * name.chars().count() as i32,
+        letter_width * name.chars().count() as i32 / 2,
     );
     let area = |y: i32| [x - half, y - 9, x + half, y + 2];
     // Beyond both the pin and the mark in the middle of the map, at which its site may be.
     let baselines = [pin.top.min(-9) - 5, (pin.top + PIN_HEIGHT).max(9) + 12];
-    let is_free = |y: &i32| !taken.iter().any(|other| meet(area(*y), *other));
+    let is_cut = |y: i32| PHONE_EDGES.iter().any(|edge| (y - 9..y + 2).contains(edge));
+    let is_free = |y: &i32| !is_cut(*y) && !taken.iter().any(|other| meet(area(*y), *other));
     let y = baselines.map(|y| pin.y + y).into_iter().find(is_free)?;
     taken.push(area(y));
     Some(Label { name, x, y })

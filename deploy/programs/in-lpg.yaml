@@ -41,6 +41,7 @@ languages:
   program: Cooking gas
   classes: {urban: Urban household, rural: Rural household, other: Not registered}
   site_types: {"01": Distributor}
+  units: {cylinder.other: cylinders}
   id_schemes: {IN-LPG: LPG ID}
 - language: hi
   program: रसोई गैस

@@ -30,11 +30,12 @@ languages:
   program: Pseudoephedrine
   site_types: {"01": Pharmacy}
   grounds: {threat: Fear of bodily harm}
+  units: {tablet.other: tablets}
   id_schemes: {US-STATE-ID: State and ID number}
 - language: es
   program: Pseudoefedrina
   products: {hcl-30: Clorhidrato 30 mg, hcl-120: Clorhidrato 120 mg, sulfate-240: Sulfato 240 mg, base: "Otros envases, como base"}
   site_types: {"01": Farmacia}
   grounds: {threat: Temor a una agresión}
-  units: {tablet: comprimido}
+  units: {tablet: comprimido, tablet.other: comprimidos}
   id_schemes: {US-STATE-ID: Estado y número de identificación}

@@ -153,7 +153,8 @@ pub(crate) struct LanguageEntry {
     /// The names of the grounds of exceptions and proxies. Default: their ids.
     #[serde(default)]
     pub(crate) grounds: BTreeMap<String, String>,
-    /// The names of units. Default: as in `unit`.
+    /// The names of units. A key with a plural category, such as "tablet.other", gives the form for such numbers.
+    /// Default: as in `unit`.
     #[serde(default)]
     pub(crate) units: BTreeMap<String, String>,
     /// The names of schemes of IDs. Default: as in `id_schemes`.

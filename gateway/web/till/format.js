@@ -5,7 +5,7 @@ import { inZone } from "./clock.js";
 import { html as untypedHtml } from "./libraries.js";
 import { textOf } from "./quantity.js";
 import { till } from "./store.js";
-import { explain, language, locale, words } from "./words.js";
+import { explain, language, locale, plurals, words } from "./words.js";
 
 /** @import { Objection } from "./late.js" */
 /** @import { Answer, Line, Name, Named, Problem, Product, Program, Sale } from "./types.js" */
@@ -59,8 +59,12 @@ export function goodsName({ program, product }) {
   return isPlain ? productName(product) : `${productName(product)} (${programName(program)})`;
 }
 
-/** @param {string | undefined} unit */
-export const unitName = (unit) => (unit ? (named("units", unit) ?? unit) : "");
+/**
+ * @param {string | undefined} unit
+ * @param {number} [count] the number before it, which chooses the plural form
+ */
+export const unitName = (unit, count = Number.NaN) =>
+  unit ? (named("units", `${unit}.${plurals.select(count)}`) ?? named("units", unit) ?? unit) : "";
 
 /**
  * An exact quantity with its unit. Without one, it counts pieces.
@@ -70,7 +74,7 @@ export const unitName = (unit) => (unit ? (named("units", unit) ?? unit) : "");
  */
 export function amount(text, unit) {
   const number = text.replace(".", decimalMark);
-  return unit ? `${number}\u00a0${unitName(unit)}` : words.units(number);
+  return unit ? `${number}\u00a0${unitName(unit, Number(text))}` : words.units(number);
 }
 
 /**

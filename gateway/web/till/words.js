@@ -22,8 +22,10 @@ export const { language, file, locale, offered } = choose(onOffer, known, wanted
  */
 export const ownName = (tag) => nameOf(known, tag);
 
+export const plurals = new Intl.PluralRules(file);
+
 /** @type {Record<string, any>} */
-export const words = compile(await fetchJson(`/languages/${file}.json`), new Intl.PluralRules(file));
+export const words = compile(await fetchJson(`/languages/${file}.json`), plurals);
 
 /** Why a call has failed; null: there was no answer. */
 export const explain = (reason) => (reason === null ? words.noAnswer : (words.refusals[reason] ?? words.refused(reason)));

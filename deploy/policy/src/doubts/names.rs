@@ -5,6 +5,9 @@ use quorate_proto::{ids::SiteType, program::Program};
 use super::Remark;
 use crate::text::allow::all_classes;
 
+/// A unit may have a name for each plural category of CLDR.
+const PLURAL_ENDINGS: [&str; 7] = ["", ".zero", ".one", ".two", ".few", ".many", ".other"];
+
 pub(super) fn unused(program: &Program) -> Vec<Remark> {
     let products = texts(program.product_ids());
     let classes = texts(all_classes(program));
@@ -13,7 +16,8 @@ pub(super) fn unused(program: &Program) -> Vec<Remark> {
     let grounds = texts(exceptions.chain(proxies.map(|it| it.id)));
     let units = program.product_ids();
     let units = units.filter_map(|id| program.measure(Some(id)).unit);
-    let units = texts(units.chain(program.unit()));
+    let forms = |unit| PLURAL_ENDINGS.map(|ending| format!("{unit}{ending}"));
+    let units: Vec<_> = units.chain(program.unit()).flat_map(forms).collect();
     let schemes = texts(program.id_scheme_names());
 
     let mut doubts = Vec::new();

@@ -31,7 +31,7 @@ struct Page<'a> {
     /// The name of the product.
     product: String,
     product_id: String,
-    /// Its unit; empty for pieces.
+    /// Its unit, in the form for most numbers; empty for pieces.
     unit: String,
     /// The name of its program; empty if that says nothing more.
     program: String,
@@ -116,7 +116,7 @@ impl View<'_> {
                 .map_or_else(String::new, |it| it.to_string()),
             unit: self
                 .language
-                .unit(self.shown.scale.unit.as_deref())
+                .unit("", self.shown.scale.unit.as_deref())
                 .unwrap_or_default(),
             program: self.program(),
             offers: self.offers(),

@@ -4,7 +4,7 @@ use std::{cmp::Reverse, collections::BTreeMap, fmt::Display};
 
 use quorate_proto::program::{Names, Program};
 
-use super::texts::{Texts, Words};
+use super::texts::{Texts, Words, plural_category};
 use crate::{http::web::has_korean_pages, languages::primary, limits, public::offers::Offer};
 
 /// A language of a page.
@@ -111,17 +111,25 @@ impl<'a> Language<'a> {
         tables.find_map(|table| table.get(&id)).map(String::as_str)
     }
 
-    /// A unit is not taken from the default language: its symbol is understood more widely.
-    pub(super) fn unit(&self, unit: Option<&str>) -> Option<String> {
+    /// The name of a unit after `number`. It is not taken from the default language: its symbol is understood more widely.
+    pub(super) fn unit(&self, number: &str, unit: Option<&str>) -> Option<String> {
         let unit = unit?;
-        let named = self.names[0].and_then(|names| names.units.get(unit));
+        let named = self.names[0].and_then(|names| {
+            // Fractions take the form for most numbers.
+            let category = number
+                .parse()
+                .map_or("other", |n| plural_category(self.tag, n));
+            let form = names.units.get(&format!("{unit}.{category}"));
+            form.or_else(|| names.units.get(unit))
+        });
         Some(named.map_or(unit, String::as_str).to_owned())
     }
 
     /// `number` has a point before its decimals. `unit`: as the program has it; `None`: pieces.
     pub(super) fn quantity(&self, number: impl Display, unit: Option<&str>) -> String {
+        let number = number.to_string();
         self.words
-            .quantity(&number.to_string(), self.unit(unit).as_deref())
+            .quantity(&number, self.unit(&number, unit).as_deref())
     }
 }
 
@@ -129,6 +137,19 @@ impl<'a> Language<'a> {
 mod tests {
     use super::*;
     use crate::public::tests::abroad;
+
+    #[test]
+    fn a_unit_has_the_plural_form_of_its_number() {
+        let mut draft = abroad::program().to_draft();
+        let forms = [("bag", "saco"), ("bag.other", "sacos")];
+        draft.languages[0].units = forms
+            .map(|(id, name)| (id.to_owned(), name.to_owned()))
+            .into();
+        let program = Program::new(draft).expect("a valid program");
+        let spanish = Language::all_of(Some(&program), Texts::shipped())[0];
+        let said = ["1", "2", "1.5"].map(|number| spanish.quantity(number, Some("bag")));
+        assert_eq!(said, ["1 saco", "2 sacos", "1,5 sacos"]);
+    }
 
     #[test]
     fn the_browser_chooses_among_the_languages_of_the_program() {

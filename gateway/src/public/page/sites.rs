@@ -205,7 +205,10 @@ impl Context<'_> {
             },
             unit: self
                 .language
-                .unit(unit.filter(|_| is_counted))
+                .unit(
+                    &supply.available.unwrap_or(0).to_string(),
+                    unit.filter(|_| is_counted),
+                )
                 .unwrap_or_default(),
             level: words.level(supply.sure_level()).to_owned(),
             name: site.profile.name.clone(),

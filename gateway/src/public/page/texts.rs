@@ -195,22 +195,9 @@ impl Words {
 
     /// The form of a text for this number, which fills its gap `{n}`.
     pub(super) fn counted(&self, text: &Text, n: u64, gaps: &Gaps<'_>) -> Phrase {
-        let category = match self.plurals().map(|rules| rules.category_for(n)) {
-            Some(PluralCategory::Zero) => "zero",
-            Some(PluralCategory::One) => "one",
-            Some(PluralCategory::Two) => "two",
-            Some(PluralCategory::Few) => "few",
-            Some(PluralCategory::Many) => "many",
-            Some(PluralCategory::Other) | None => "other",
-        };
+        let category = plural_category(&self.language, n);
         let number: &Gaps<'_> = &[("n", &n)];
         phrase(text.form(category), &[number, gaps].concat())
-    }
-
-    /// Looked up for each use, because threads cannot share them. `None`: `language` is no tag.
-    fn plurals(&self) -> Option<PluralRules> {
-        let language: LanguageIdentifier = self.language.parse().ok()?;
-        PluralRules::try_new_cardinal(language.into()).ok()
     }
 }
 
@@ -249,6 +236,21 @@ impl fmt::Display for Text {
 impl fmt::Display for Phrase {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}{}{}", self.before, self.strong, self.after)
+    }
+}
+
+/// The plural category of CLDR that a number has in a language.
+pub(super) fn plural_category(tag: &str, n: u64) -> &'static str {
+    // Looked up for each use, because threads cannot share the rules.
+    let language = tag.parse::<LanguageIdentifier>().ok();
+    let rules = language.and_then(|it| PluralRules::try_new_cardinal(it.into()).ok());
+    match rules.map(|rules| rules.category_for(n)) {
+        Some(PluralCategory::Zero) => "zero",
+        Some(PluralCategory::One) => "one",
+        Some(PluralCategory::Two) => "two",
+        Some(PluralCategory::Few) => "few",
+        Some(PluralCategory::Many) => "many",
+        Some(PluralCategory::Other) | None => "other",
     }
 }
 

@@ -54,7 +54,8 @@ before(async () => {
   const pages = await demo.ready();
   [address, tills] = [pages.public, pages.till].map((page) => new URL(page).origin);
   translate("Caisse");
-  writeFileSync(config, `languages = ["fr.json"]\n${readFileSync(config, "utf8")}`);
+  writeFileSync(join(demo.directory, "si.json"), JSON.stringify({ language: "si", till: { title: "කවුන්ටරය" } }));
+  writeFileSync(config, `languages = ["fr.json", "../si.json"]\n${readFileSync(config, "utf8")}`);
   demo.kill("gateway-1");
   await startGateway();
   browser = await launch();
@@ -111,8 +112,21 @@ test("a new till takes the language from its browser, and shows its texts as tex
   await page.close();
 });
 
+test("a file corrects a shipped language, whose dates are readable even if the browser lacks its months", async () => {
+  const page = await browser.newPage({ locale: "si-LK" });
+  await page.goto(tills);
+  const { title, enrol, month } = await page.evaluate(async () => {
+    const { words, locale } = await import("/words.js");
+    return { title: words.title, enrol: words.enrol, month: new Date(2026, 3, 15).toLocaleString(locale, { month: "long" }) };
+  });
+  assert.deepEqual([title, enrol], ["කවුන්ටරය", "ලියාපදිංචි කරන්න"]);
+  assert.match(month, /^(අප්‍රේල්|April)$/);
+  await page.close();
+});
+
 test("the doctor names missing texts, unknown keys and wrong placeholders, and a file that is no JSON", () => {
   const found = doctor().filter(({ check }) => check === "languages");
+  assert.deepEqual(found.shift(), { check: "languages", verdict: "ok", detail: "si: no text is missing or wrong" });
   assert.ok(found.every(({ verdict }) => verdict === "warning"));
   assert.deepEqual(
     found.map(({ detail }) => detail).filter((detail) => !detail.startsWith("fr: still in English: ")),

@@ -139,7 +139,7 @@ test("the page of the masks stays Korean beside it", () =>
   }));
 
 test("no language has barriers, or anything wider than 320 pixels", async () => {
-  for (const locale of ["en", "es", "ar", "ko"]) {
+  for (const locale of ["en", "es", "ar", "ko", "si", "ta"]) {
     await onPhone(locale, "/", async (page) => {
       for (const path of ["/", "/?q=colombo+03&all=1", "/?q=atlantis", "/embed?q=colombo+03"]) {
         await page.goto(address + path);

@@ -14,7 +14,14 @@ async function program() {
 
 const [onOffer, known] = await Promise.all([program().catch(() => ({})), fetchJson("/languages.json")]);
 const wanted = [localStorage.getItem("language"), navigator.language, ...navigator.languages].filter(Boolean);
-export const { language, file, locale, offered } = choose(onOffer, known, wanted);
+const chosen = choose(onOffer, known, wanted);
+export const { language, file, offered } = chosen;
+
+// A browser may know a language without its calendar: Chromium calls April "M04" in Sinhala.
+const hasMonths = !/^M\d\d$/.test(new Intl.DateTimeFormat(chosen.locale, { month: "long" }).format(0));
+
+/** How numbers and dates are written. */
+export const locale = hasMonths ? chosen.locale : "en-GB";
 
 /**
  * What a language calls itself.

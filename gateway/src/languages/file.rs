@@ -79,10 +79,10 @@ impl LanguageFile {
         }
         let line = |key: &str| match keys.get(key) {
             None | Some(Value::Null) => Ok(None),
-            Some(Value::String(text)) if text.len() <= LANGUAGE_TEXT_BYTES_MAX => {
+            Some(Value::String(text)) if is_line(text.trim()) => {
                 Ok(Some(text.trim()).filter(|it| !it.is_empty()))
             }
-            Some(_) => Err(shape(&format!("`{key}` must be a short text"))),
+            Some(_) => Err(shape(&format!("`{key}` must be one short line of text"))),
         };
         let table = |key: &str| match keys.get(key) {
             None | Some(Value::Null) => Ok(Map::new()),
@@ -118,6 +118,10 @@ impl LanguageFile {
     }
 }
 
+fn is_line(text: &str) -> bool {
+    text.len() <= LANGUAGE_TEXT_BYTES_MAX && !text.contains(char::is_control)
+}
+
 /// A tag in its usual spelling. Browsers refuse any other in `Intl`.
 pub(super) fn tag(text: &str) -> Result<String, LanguageError> {
     // Systems write pt_BR.
@@ -141,6 +145,7 @@ fn syntax(text: &str, error: &serde_json::Error) -> LanguageError {
         Some(quote @ ('“' | '”' | '„' | '«' | '»' | '‘' | '’' | '\'')) => {
             format!("JSON needs the straight quotation mark \" instead of {quote}")
         }
+        Some('`') => "remove the lines with ``` around the JSON".to_owned(),
         Some('/' | '#') => "JSON has no comments".to_owned(),
         Some(space) if space.is_whitespace() && !space.is_ascii() => {
             format!(

@@ -111,6 +111,12 @@ fn a_text_that_a_page_cannot_use_is_named_and_changes_nothing() {
             "has no placeholder, but needs {}",
         ),
         ("public", "search", json!(7), "must be a text"),
+        (
+            "public",
+            "search",
+            json!("a\u{0}"),
+            "has a line break or another control character",
+        ),
         ("public", "search", json!({"other": "a"}), "must be a text"),
         ("public", "search", json!(long), "is longer than 2000 bytes"),
         (
@@ -210,6 +216,11 @@ fn a_file_that_cannot_be_used_is_refused_with_its_cause() {
         (
             "{\"till\": {\"a\": \"\",\n\"a\": \"\"}}",
             "2: the key \"a\" is there twice",
+        ),
+        ("```json\n{}\n```", "1: remove the lines with ```"),
+        (
+            r#"{"till": {}, "name": "a\nb"}"#,
+            "`name` must be one short line",
         ),
         ("[]", "it is no JSON object"),
         (

@@ -175,6 +175,9 @@ impl Review {
         if text.len() > LANGUAGE_TEXT_BYTES_MAX {
             return Err(format!("is longer than {LANGUAGE_TEXT_BYTES_MAX} bytes"));
         }
+        if text.contains(char::is_control) {
+            return Err("has a line break or another control character".to_owned());
+        }
         if is_damaged(text) {
             return Err("has lost letters, because the file was not saved as UTF-8".to_owned());
         }

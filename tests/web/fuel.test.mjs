@@ -1,4 +1,4 @@
-// A morning at a filling station, on a phone: cards, pumps, an outage, and four languages. It starts a demo of its own.
+// A morning at a filling station, on a phone: cards, pumps, an outage, and several languages. It starts a demo of its own.
 
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
@@ -231,7 +231,8 @@ test("the page is in the browser's language, with the operator's names", async (
   for (const [locale, language, direction, texts] of [
     ["es-ES", "es", "ltr", ["Disponible: 2,66 L", "Automóvil", "Gasolina"]],
     ["ar-EG", "ar", "rtl", ["المتاح: 2.66 لتر", "سيارة", "بنزين"]],
-    ["si-LK", "en", "ltr", ["2.66 L available", "Car", "Petrol"]],
+    ["si-LK", "si", "ltr", ["2.66 L ගත හැක", "මෝටර් රථය", "පෙට්‍රල්"]],
+    ["fr-FR", "en", "ltr", ["2.66 L available", "Car", "Petrol"]],
   ]) {
     await page.context().close();
     page = await (await browser.newContext({ ...PHONE, locale })).newPage();

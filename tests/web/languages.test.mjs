@@ -70,6 +70,7 @@ after(async () => {
 test("the public page offers the language, shows its texts as text, and has English for the others", async () => {
   const page = await browser.newPage();
   await page.goto(address);
+  await page.locator(".languages summary").click();
   await page.getByRole("link", { name: "Français" }).click();
   await page.locator("html[lang=fr]").waitFor();
   assert.equal(await page.locator(".here").innerText(), `Près d’ici ${MARKUP}`);

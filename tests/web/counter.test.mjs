@@ -376,7 +376,7 @@ test("a quantity is typed after a licence is scanned, and an exception ends with
   const licence = (number) =>
     `@\n\nANSI 636015090001DL00310080DLDAQ${number}\nDCSINVENTED\nDBB01011980\nDAJTX\nDCGUSA\nDDB10102016`;
   await scan(page, licence("90000001"));
-  await says(page, /…001.*146\stablet left/s, ".answer.good");
+  await says(page, /…001.*146\stablets left/s, ".answer.good");
   await page.keyboard.type("48", { delay: 100 });
   await says(page, /Sell 48\stablet/);
   await page.keyboard.press("F12");

@@ -200,9 +200,11 @@ pub(super) fn recorded(
                 DenialReason::OverLimit | DenialReason::AlreadyVisited
             )
     };
-    let details = command.sale.terms.as_ref().map(|terms| SaleDetails {
-        more: terms.more.clone(),
-        exception: terms.exception,
+    let has_details =
+        command.sale.terms.is_some() || (account.is_sixth() && judged.detail.is_some());
+    let details = has_details.then(|| SaleDetails {
+        more: command.sale.more().to_vec(),
+        exception: command.sale.exception(),
         irregularity_detail: judged.detail,
         ..SaleDetails::default()
     });

@@ -41,6 +41,7 @@ struct Cli {
 type Failed = (u64, (usize, Failure));
 
 fn main() -> ExitCode {
+    #[expect(clippy::disallowed_methods, reason = "the duration is only printed")]
     let (cli, started) = (Cli::parse(), Instant::now());
     let options = Options {
         fifth: cli.fifth,

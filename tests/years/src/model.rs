@@ -27,13 +27,16 @@ pub(crate) const LAST_SALES: usize = 128;
 /// Numbers a request. Every request has its own.
 pub(crate) type RequestNumber = u64;
 
+/// A site, and thousandths of a unit by product.
+type Taken = (usize, Vec<(&'static str, i64)>);
+
 /// The country.
 #[derive(Clone, Debug)]
 pub(crate) struct Model {
     pub(crate) zone: Zone,
     pub(crate) programs: Vec<Program>,
-    /// What each sale has taken from its site, whatever a repair has lost: the site, and thousandths of a unit by product.
-    pub(crate) handed_over: BTreeMap<RequestNumber, (usize, Vec<(&'static str, i64)>)>,
+    /// What each sale has taken from its site, whatever a repair has lost.
+    pub(crate) handed_over: BTreeMap<RequestNumber, Taken>,
 }
 
 /// One ration program through all its versions.

@@ -1,10 +1,14 @@
 //! Whatever is past its time is gone, and nothing else. Request ids are searched for in the bytes of all rows, so that no
 //! kind of row is overlooked.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use memchr::memmem::Finder;
-use quorate_core::keys;
+use quorate_core::{
+    codec,
+    keys::{self, StateKind},
+    ledger::CitizenRecord,
+};
 use quorate_proto::{
     query::Query,
     register::{Entitlement, HolderAnswer},
@@ -14,7 +18,7 @@ use super::World;
 use crate::{
     cluster::Who,
     failure::{Check, Checked},
-    model::{DAY_MS, Kind, OTHER, RETENTION_MS, RequestNumber},
+    model::{DAY_MS, HOUR_MS, Kind, OTHER, RETENTION_MS, RequestNumber},
     translate::{self, REQUEST_PREFIX, program_id},
 };
 
@@ -38,7 +42,7 @@ impl World {
                 None => self.now_ms() - model.scheme().erase_after_ms() - SLACK_MS,
             };
             let (mut missing, mut overdue) = (Vec::new(), Vec::new());
-            for holder in &model.holders {
+            for (index, holder) in model.holders.iter().enumerate() {
                 let mut last_ms = BTreeMap::<RequestNumber, i64>::new();
                 let sales = holder.sales.iter().map(|it| (it.number, it.changed_ms));
                 let denials = holder.denials.iter().map(|it| (it.number, it.at_ms));
@@ -57,18 +61,23 @@ impl World {
                     let last_ms = last_ms.entry(number).or_insert(orphaned_ms);
                     *last_ms = at_ms.max(*last_ms);
                 }
+                if self.is_half_copied((program, index)) {
+                    last_ms.clear();
+                }
                 overdue.extend(
                     last_ms
                         .iter()
-                        .filter(|(number, at_ms)| **at_ms < due_ms && stored.contains(number))
-                        .map(|it| *it.0),
+                        .filter(|(_, at_ms)| **at_ms < due_ms)
+                        .filter_map(|(number, at_ms)| {
+                            Some((*number, *stored.get(number)?, (due_ms - at_ms) / HOUR_MS))
+                        }),
                 );
                 let kept = holder
                     .sales
                     .iter()
                     .filter(|it| it.recorded_ms > model.erasable_before_ms && !it.is_in_doubt);
                 missing.extend(
-                    kept.filter(|it| !model.is_removed && !stored.contains(&it.number))
+                    kept.filter(|it| !model.is_removed && !stored.contains_key(&it.number))
                         .map(|it| it.number),
                 );
             }
@@ -80,7 +89,10 @@ impl World {
             )?;
             self.expect(
                 Check::KeptTooLong,
-                ("requests of program", program),
+                (
+                    "requests, their rows and hours overdue, of program",
+                    program,
+                ),
                 overdue,
                 is_on_time.then(Vec::new),
             )?;
@@ -91,6 +103,17 @@ impl World {
                 .try_for_each(|who| self.compare_record(who))?;
         }
         Ok(())
+    }
+
+    /// Such a record is erased only once its holder returns, or the previous pepper is retired.
+    fn is_half_copied(&self, who: Who) -> bool {
+        let key = keys::citizen(&self.cluster.key(who.1), &program_id(who.0));
+        let stored = self.cluster.shards[&self.cluster.home(who.1)]
+            .rows
+            .get(&key);
+        let record = stored.and_then(|it| codec::decode::<CitizenRecord>(it).ok());
+        self.cluster.previous_key(who.1).is_some()
+            && record.is_some_and(|it| it.copying_after.is_some())
     }
 
     /// A row that has lapsed is erased, and so is the whole record of a holder who has stayed away.
@@ -144,14 +167,15 @@ impl World {
         )
     }
 
-    fn stored_requests(&self) -> BTreeSet<RequestNumber> {
-        let (finder, mut stored) = (Finder::new(&REQUEST_PREFIX), BTreeSet::new());
+    /// Each with the kind of a row that has it.
+    fn stored_requests(&self) -> BTreeMap<RequestNumber, Option<StateKind>> {
+        let (finder, mut stored) = (Finder::new(&REQUEST_PREFIX), BTreeMap::new());
         let rows = self.cluster.shards.values().flat_map(|shard| &shard.rows);
-        for bytes in rows.flat_map(|(key, value)| [key, value]) {
+        for (key, bytes) in rows.flat_map(|(key, value)| [(key, key), (key, value)]) {
             let numbers = finder
                 .find_iter(bytes)
                 .filter_map(|at| bytes[at + REQUEST_PREFIX.len()..].first_chunk());
-            stored.extend(numbers.map(|number| u64::from_be_bytes(*number)));
+            stored.extend(numbers.map(|number| (u64::from_be_bytes(*number), StateKind::of(key))));
         }
         stored
     }

@@ -180,9 +180,30 @@ fn take_sale(
     }
     if let Some(sale) = rows::load::<Sale>(state, &keys::older_sale(&account.key, id))? {
         account.taken.sales.insert(id, sale.recorded_at_ms);
-        account.insert_oldest(sale);
+        let index = place_of(account, &sale);
+        account.record.sales.insert(index, sale);
     }
     Ok(())
+}
+
+/// Where a sale that is taken back belongs among those in the record. Sales of one batch share their stamp, so the index orders
+/// those: before it come the ones that have left it, and after it the ones without a row.
+fn place_of(account: &Account, sale: &Sale) -> usize {
+    let indexed = account
+        .record
+        .outside
+        .as_ref()
+        .map_or(&[][..], |it| &it.sales);
+    let rank = |sale: &Sale| {
+        let position = indexed
+            .iter()
+            .position(|it| it.request_id == sale.request_id);
+        (!account.taken.has(sale), position)
+    };
+    account.record.sales.partition_point(|other| {
+        let order = other.recorded_at_ms.cmp(&sale.recorded_at_ms);
+        order.then_with(|| rank(other).cmp(&rank(sale))).is_lt()
+    })
 }
 
 /// Those of the holder's last [`limits::SALES_KEPT_MAX`] sales that were made in a window, in the order in which they were recorded.

@@ -161,3 +161,24 @@ fn undoing_a_sale_clears_the_slip_that_exceeded_the_ration_beside_it() {
     shard.apply(void(4, 7, 1, 1));
     assert_eq!(shard.faults(), [over("rice", 4000, 1000)]);
 }
+
+#[test]
+fn of_two_slips_with_one_stamp_the_later_is_at_fault_wherever_they_are_stored() {
+    for denials in [0, 60] {
+        let mut shard = Shard::extended();
+        shard.decide(rice(7, 10_000).sale(1));
+        shard.uploaded(rice(7, 7000).slip(2, NINE_MS));
+        shard.uploaded(rice(7, 3000).slip(3, NINE_MS));
+        // These fill the record, so that its sales get rows of their own.
+        for id in 0..denials {
+            shard.decide(rice(7, 1).sale(100 + id));
+        }
+        shard.apply(settle(4, 7, 1, &[("rice", 9000)]));
+        shard.apply(settle(5, 7, 2, &[("rice", 2000)]));
+        assert_eq!(
+            shard.faults(),
+            [over("rice", 2000, 1000), over("rice", 3000, 3000)],
+            "{denials} denials"
+        );
+    }
+}

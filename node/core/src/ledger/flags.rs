@@ -95,7 +95,13 @@ impl<'a> Measure<'a> {
             return Ok(Over::none(&lines).in_steps(&lines));
         };
         let over_on = |entitled: &Entitled<'_>, day| {
-            Over::of(entitled, program, others, &lines, (sold_on, day))
+            Over::of(
+                entitled,
+                (program, &then.known.program),
+                others,
+                &lines,
+                (sold_on, day),
+            )
         };
         let mut over = over_on(&entitled, sold_on);
         let last_day = sold_on.plus(rule.window_days_max().into());
@@ -282,13 +288,16 @@ impl Over {
     /// Of lines that were sold on the first day, in the windows of the second one, beside the purchases up to then.
     fn of(
         entitled: &Entitled<'_>,
-        program: &Program,
+        (program, sold_under): (&Program, &Program),
         others: &Usage,
         lines: &[Line],
         (sold_on, day): (LocalDay, LocalDay),
     ) -> Self {
-        // A product without an amount exceeds a ration of nothing.
-        let is_uncovered = |line: &Line| !entitled.limits().any(|(_, it)| it.covers(line.product));
+        // A product without an amount, or one that was added later, exceeds a ration of nothing.
+        let is_uncovered = |line: &Line| {
+            !sold_under.has_product(line.product)
+                || !entitled.limits().any(|(_, it)| it.covers(line.product))
+        };
         let uncovered = lines.iter().filter(|line| is_uncovered(line));
         let mut over = Self::spread(uncovered.map(|it| it.counted()).sum(), lines, is_uncovered);
         for (_, limit) in entitled.limits() {

@@ -132,7 +132,7 @@ fn a_slip_from_before_its_product_was_added_is_reported() {
     let (reason, detail) = (DenialReason::OverLimit, Some(DenialDetail::NotEntitled));
     assert_eq!(
         shard.faults(),
-        [("salt".to_owned(), 200, 0, reason, detail)]
+        [("salt".to_owned(), 200, 200, reason, detail)]
     );
 }
 

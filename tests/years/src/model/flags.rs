@@ -133,10 +133,10 @@ impl Scales<'_> {
             return Some((0, vec![0; lines.len()]));
         };
         let then = (rule, self.holder.entitlement_at(sale.sold_ms), sale.day);
-        let mut over = self.over(then, &lines, sale.day, sale.day);
+        let mut over = self.over(then, &lines, sale, sale.day);
         for day in self.others.days_after(sale.day) {
             // A later purchase counts as far as both exceed the limits of the sale and those of its own day.
-            let mut later = self.over(then, &lines, sale.day, day);
+            let mut later = self.over(then, &lines, sale, day);
             let at_ms = self.now_ms.min(self.zone.start_ms(day + 1) - 1);
             if let Some(rule) = self
                 .program
@@ -145,7 +145,7 @@ impl Scales<'_> {
                 .filter(|_| later.total > 0)
             {
                 let of_day = (rule, self.holder.entitlement_at(at_ms), day);
-                later.combine(&self.over(of_day, &lines, sale.day, day), u64::min);
+                later.combine(&self.over(of_day, &lines, sale, day), u64::min);
             }
             over.combine(&later, u64::max);
         }
@@ -159,23 +159,26 @@ impl Scales<'_> {
         (!self.others.is_in_doubt.take()).then(|| (over_by, of_lines.collect()))
     }
 
-    /// Of lines that were sold on `sold_on`, in the windows of `day`, under the limits of a holder with this row on some day.
+    /// Of the lines of a sale, in the windows of `day`, under the limits of a holder with this row on some day.
     fn over(
         &self,
         (rule, row, class_day): (&Rule, Entitlement, Day),
         lines: &[Line],
-        sold_on: Day,
+        sale: &Sale,
         day: Day,
     ) -> Over {
         let limits = rule
             .limits
             .iter()
             .filter(|it| it.is_for(row.class_on(class_day)));
-        let has_no_ration = |line: &Line| !limits.clone().any(|it| it.covers(line.product));
+        let products = self.program.scheme_at(sale.sold_ms).products.len();
+        let has_no_ration = |line: &Line| {
+            line.product >= products || !limits.clone().any(|it| it.covers(line.product))
+        };
         let mut over = self.beyond(0, lines, has_no_ration);
         for limit in limits.clone() {
             let first = *limit.per.around(day).start();
-            if first <= sold_on {
+            if first <= sale.day {
                 let left = self.others.left(limit, row.members, first..=day);
                 let beyond = match limit.kind {
                     Kind::Visits => self.beyond(0, lines, |_| left == 0),

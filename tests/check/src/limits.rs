@@ -43,3 +43,6 @@ pub const CHANGE_TIME_ERROR_MS_MAX: i64 = 6 * 60 * 60 * 1000;
 
 /// Default number of threads.
 pub const THREADS_DEFAULT: usize = 2;
+
+/// By how much the estimated time of a sale with an unknown outcome can be wrong, milliseconds: a call lasts through an outage.
+pub(crate) const UNKNOWN_TIME_ERROR_MS: i64 = 30_000;

@@ -95,7 +95,9 @@ fn check_all<'h>(history: &'h History, terms: &Terms<'h>, report: &mut Report) -
     let is_pepper_replaced = history.facts.contains(&Fact::PepperReplaced {});
     let mut sold = Vec::new();
     for (&holder, records) in &holders {
-        let operations = operation::operations(records, clock, &mut found);
+        let mut operations = operation::operations(records, clock, &mut found);
+        report.operations += operations.len();
+        operation::add_other_rules(&mut operations, &history.program.rules);
         let positions = records.iter().filter_map(|(_, record)| record.position());
         let logs: BTreeSet<u32> = positions.map(|at| at.shard).collect();
         if !known_before.contains(&holder) {
@@ -108,7 +110,6 @@ fn check_all<'h>(history: &'h History, terms: &Terms<'h>, report: &mut Report) -
             found.extend(replay(Check::Linearizable, holder, terms, &operations));
         }
         sold.extend(stock::last_list(records, &mut found));
-        report.operations += operations.len();
         let denials = operations.iter().filter(|it| {
             matches!(it.record.1.call, Call::Sell { .. })
                 && it

@@ -11,11 +11,13 @@ use quorate_proto::ids::RequestId;
 use super::{
     history::{Answer, Call, Decision, Outcome, Record, Reply},
     model::{Account, Occasion},
+    program::Rule,
     ration::Terms,
 };
 use crate::{
     case::{Mismatch, Stamp},
     checks::violation,
+    limits,
     refusals::{self, Answered, Attempt, Kept, RefusalList},
     report::{Check, Violation},
     search::{Searched, Timing},
@@ -87,6 +89,26 @@ pub(super) fn operations<'h>(
     }
     operations.sort_by_key(|operation| operation.timing.start_us);
     operations
+}
+
+/// Adds each sale with an unknown outcome once more for every other rule under which it may have been decided. Its time is only
+/// estimated, and a sale that is executed twice is recorded once.
+pub(super) fn add_other_rules(operations: &mut Vec<Operation<'_>>, rules: &[Rule]) {
+    let mut others = Vec::new();
+    for sale in operations
+        .iter()
+        .filter(|it| it.answer.is_none() && matches!(it.record.1.call, Call::Sell { .. }))
+    {
+        let starts = rules.iter().map(|rule| rule.from_ms);
+        let near =
+            starts.filter(|from_ms| (from_ms - sale.at_ms).abs() <= limits::UNKNOWN_TIME_ERROR_MS);
+        others.extend(near.map(|from_ms| Operation {
+            at_ms: from_ms - i64::from(from_ms <= sale.at_ms),
+            ..*sale
+        }));
+    }
+    operations.append(&mut others);
+    operations.sort_by_key(|operation| operation.timing.start_us);
 }
 
 /// `None`: no attempt can have changed anything.

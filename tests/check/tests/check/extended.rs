@@ -705,3 +705,21 @@ fn flags_are_believed_only_of_a_cluster_below_the_sixth_version() {
     assert_fails(&history, &[Check::LogOrder, Check::Linearizable]);
     check(&with_fact(history, json!({"earlier_version": {}}))).assert_clean();
 }
+
+#[test]
+fn a_sale_without_an_answer_may_be_decided_under_a_rule_that_ended_near_it() {
+    let story = |ended_ms_ago: i64| {
+        let mut it = Story::new();
+        let mut stricter = it.history.program.rules[0].clone();
+        stricter.from_ms = NOON_MS - ended_ms_ago;
+        stricter.largest_sale = from_value(json!("4")).unwrap();
+        it.history.program.rules.push(stricter);
+        it.register(1, &json!({"class": "small", "members": 1}), Some(0));
+        it.sell(2, &up_to("30"), "GRANTED", &json!([]), &[]);
+        lose_answer(&mut it.history.records[1]);
+        it.slip(2, "3", &json!({"outcome": "ACCEPTED"}));
+        it.end(&json!([{"request": id(2), "lines": [["rice", "10", "3"]]}]))
+    };
+    assert!(check(&story(1000)).violations.is_empty());
+    assert_fails(&story(DAY_MS), &[Check::LogOrder, Check::Linearizable]);
+}

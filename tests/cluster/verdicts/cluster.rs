@@ -76,7 +76,21 @@ impl SetCluster {
         let listening = cluster.start_gateway(&nodes, material(Role::Gateway("one".to_owned()))?);
         cluster.gateway = listening.await?.to_string();
         cluster.write_context()?;
+        cluster.await_latest_version().await?;
         Ok(cluster)
+    }
+
+    /// A new cluster is at version 1 until all its nodes have registered.
+    async fn await_latest_version(&self) -> Result<()> {
+        for _ in 0..600 {
+            let read = || self.cli().run(0, &["admin", "upgrade", "status"]);
+            let status = tokio::task::block_in_place(read);
+            if status.is_ok_and(|it| it["cluster_version"] == SUPPORTED.last.get()) {
+                return Ok(());
+            }
+            self.env.sleep(Duration::from_millis(100)).await;
+        }
+        anyhow::bail!("the cluster version does not rise")
     }
 
     pub(crate) fn set_clock(&self, at: Timestamp) {

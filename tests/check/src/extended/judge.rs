@@ -95,19 +95,26 @@ fn check_all<'h>(history: &'h History, terms: &Terms<'h>, report: &mut Report) -
     let is_pepper_replaced = history.facts.contains(&Fact::PepperReplaced {});
     let mut sold = Vec::new();
     for (&holder, records) in &holders {
-        let mut operations = operation::operations(records, clock, &mut found);
+        let operations = operation::operations(records, clock, &mut found);
         report.operations += operations.len();
-        operation::add_other_rules(&mut operations, &history.program.rules);
         let positions = records.iter().filter_map(|(_, record)| record.position());
         let logs: BTreeSet<u32> = positions.map(|at| at.shard).collect();
         if !known_before.contains(&holder) {
             let terms = &terms.of(enrolled.get(&holder).copied());
+            // Further unknown operations multiply the orders to try, so they are the second attempt.
+            let replayed = |check| {
+                let first = replay(check, holder, terms, &operations)?;
+                match operation::with_other_rules(&operations, &history.program.rules) {
+                    Some(more) => replay(check, holder, terms, &more).map(|_| first),
+                    None => Some(first),
+                }
+            };
             // Only real time orders the two logs of a holder whom a new pepper has moved.
             if logs.len() < 2 || !is_pepper_replaced {
                 order::one_shard(holder, records, &mut found);
-                found.extend(replay(Check::LogOrder, holder, terms, &operations));
+                found.extend(replayed(Check::LogOrder));
             }
-            found.extend(replay(Check::Linearizable, holder, terms, &operations));
+            found.extend(replayed(Check::Linearizable));
         }
         sold.extend(stock::last_list(records, &mut found));
         let denials = operations.iter().filter(|it| {

@@ -27,6 +27,7 @@ use crate::{
 pub(super) type Numbered<'h> = (usize, &'h Record);
 
 /// A read, or the attempts of one request.
+#[derive(Clone, Copy)]
 pub(super) struct Operation<'h> {
     /// The attempt with the most informative reply.
     pub(super) record: Numbered<'h>,
@@ -92,8 +93,11 @@ pub(super) fn operations<'h>(
 }
 
 /// Adds each sale with an unknown outcome once more for every other rule under which it may have been decided. Its time is only
-/// estimated, and a sale that is executed twice is recorded once.
-pub(super) fn add_other_rules(operations: &mut Vec<Operation<'_>>, rules: &[Rule]) {
+/// estimated, and a sale that is executed twice is recorded once. `None`: there is no such sale.
+pub(super) fn with_other_rules<'h>(
+    operations: &[Operation<'h>],
+    rules: &[Rule],
+) -> Option<Vec<Operation<'h>>> {
     let mut others = Vec::new();
     for sale in operations
         .iter()
@@ -107,8 +111,11 @@ pub(super) fn add_other_rules(operations: &mut Vec<Operation<'_>>, rules: &[Rule
             ..*sale
         }));
     }
-    operations.append(&mut others);
-    operations.sort_by_key(|operation| operation.timing.start_us);
+    (!others.is_empty()).then(|| {
+        let mut all = [operations, &others].concat();
+        all.sort_by_key(|operation| operation.timing.start_us);
+        all
+    })
 }
 
 /// `None`: no attempt can have changed anything.

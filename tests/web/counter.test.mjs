@@ -218,7 +218,7 @@ test("a saved file has settlements, also with nothing handed over, and undoings"
   for (const card of [lorry, empty]) await allow(page, card);
   await cut(page);
   await finish(page, "0");
-  await page.locator(".grants button").click();
+  await page.locator(".grants button", { hasText: "Lorry" }).click();
   await finish(page, "50");
   await allow(page, undone, "paper");
   await finish(page, "5");

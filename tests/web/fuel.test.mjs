@@ -137,6 +137,8 @@ test("with the keyboard open, a basket is sold and a part is given back", async 
   await page.setViewportSize(PHONE.viewport);
   await handOver("15.2");
   await says("more than was allowed", ".settle");
+  // The till ignores the second tap of a double tap.
+  await page.waitForTimeout(1000);
   await tap("Save all the same");
   await until(() => counted("three-wheeler")[0] === "15.2 petrol", "the slip has not raised the grant");
 });

@@ -3,8 +3,8 @@
 /// Unknown outcomes of one citizen. With more of them nearly any answer can be explained.
 pub const UNKNOWN_MAX: usize = 25;
 
-/// Dead ends remembered in the search for the order of one citizen's calls: a few hundred megabytes. A search that needs
-/// more is inconclusive, which fails the run.
+/// Dead ends remembered in the search for the order of one citizen's calls: 16 bytes each, and up to minutes in all. A search that
+/// needs more is inconclusive, which fails the run.
 pub const DEAD_ENDS_MAX: usize = 1_000_000;
 
 /// Violations that are listed; all are counted. A broken run can have a million.
@@ -44,5 +44,5 @@ pub const CHANGE_TIME_ERROR_MS_MAX: i64 = 6 * 60 * 60 * 1000;
 /// Default number of threads.
 pub const THREADS_DEFAULT: usize = 2;
 
-/// By how much the estimated time of a sale with an unknown outcome can be wrong, milliseconds: a call lasts through an outage.
+/// By how much the estimated time of a sale with an unknown outcome can be wrong, milliseconds: the clocks of the nodes differ.
 pub(crate) const UNKNOWN_TIME_ERROR_MS: i64 = 30_000;

@@ -12,7 +12,10 @@
 //! An operation without an answer has no end and may be left out. A matching read is taken at once: it changes nothing,
 //! so taking it later cannot lead to other orders.
 
-use std::{collections::HashSet, hash::Hash};
+use std::{
+    collections::HashSet,
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash},
+};
 
 use crate::{
     bits::Bits,
@@ -197,8 +200,8 @@ struct Search<'s, O: Searched> {
     required: usize,
     placed: Bits,
     taken: Vec<Step<O::Effect>>,
-    /// Placed operations and the account from which no order leads to the end. The last stamp follows from them.
-    dead: HashSet<(Bits, O::Account)>,
+    /// The states from which no order leads to the end; see [`Search::state`].
+    dead: HashSet<[u64; 2]>,
     furthest: Option<(usize, DeadEnd<O::Account>)>,
 }
 
@@ -246,11 +249,7 @@ impl<O: Searched> Search<'_, O> {
             }
         };
         self.placed.insert(operation);
-        let is_dead_end = !self.dead.is_empty()
-            && self
-                .dead
-                .contains(&(self.placed.clone(), self.account.clone()));
-        if is_dead_end {
+        if !self.dead.is_empty() && self.dead.contains(&self.state()) {
             O::undo(&mut self.account, effect);
             self.placed.remove(operation);
             return false;
@@ -276,8 +275,7 @@ impl<O: Searched> Search<'_, O> {
                 return Err("too many orders to try");
             }
             if !step.settled {
-                let state = (self.placed.clone(), self.account.clone());
-                self.dead.insert(state);
+                self.dead.insert(self.state());
             }
             self.line.put_back(step.operation);
             self.stamps.put_back(step.operation);
@@ -291,6 +289,13 @@ impl<O: Searched> Search<'_, O> {
             }
         }
         Ok(None)
+    }
+
+    /// A hash of the placed operations and the account, which can take many kilobytes. The last stamp follows from them. If two
+    /// states had the same, an order could only be missed.
+    fn state(&self) -> [u64; 2] {
+        let hasher = BuildHasherDefault::<DefaultHasher>::default();
+        [0_u8, 1].map(|half| hasher.hash_one((half, &self.placed, &self.account)))
     }
 
     fn note(&mut self, operation: usize, why: Mismatch) {

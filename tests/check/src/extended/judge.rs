@@ -81,7 +81,10 @@ fn check_all<'h>(history: &'h History, terms: &Terms<'h>, report: &mut Report) -
             .range(..=start_us)
             .next_back()
             .or(times.first_key_value());
-        nearest.map_or(0, |(_, at_ms)| *at_ms)
+        // Nothing is answered during an outage.
+        nearest.map_or(0, |(then_us, at_ms)| {
+            at_ms + (start_us.saturating_sub(*then_us) / 1000).cast_signed()
+        })
     };
     let (mut enrolled, mut known_before) = (BTreeMap::new(), BTreeSet::new());
     for fact in &history.facts {
@@ -207,12 +210,18 @@ fn replay<'h>(
     };
     if check == Check::Linearizable {
         // After an outage, too many calls overlap to try every order. That of the log is tried first, and must also fit real time.
-        let guided: Vec<_> = operations.iter().map(Operation::in_log_order).collect();
-        if matches!(
-            search::search(terms, &guided, &spans),
-            search::Outcome::Found
-        ) {
-            return None;
+        let mut logs = operation::logs(operations);
+        // A new pepper may have moved the holder, and the last answer of the old log may have come late.
+        for _ in 0..logs.len().clamp(1, 2) {
+            let guided = operations.iter().map(|it| it.in_log_order(&logs));
+            let guided: Vec<_> = guided.collect();
+            if matches!(
+                search::search(terms, &guided, &spans),
+                search::Outcome::Found
+            ) {
+                return None;
+            }
+            logs.reverse();
         }
     }
     match search::search(terms, operations, &spans) {

@@ -4,7 +4,7 @@
 //! settlement, or that it has forgotten ([`crate::refusals`]): the request is decided again, so each such answer is an operation of
 //! its own.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_proto::ids::RequestId;
 
@@ -23,6 +23,9 @@ use crate::{
     search::{Searched, Timing},
 };
 
+/// Where the number of a log stands in a stamp, above 40 bits of its index and 16 of the ordinal.
+const LOG_SHIFT: u32 = 56;
+
 /// A record with its index in the history.
 pub(super) type Numbered<'h> = (usize, &'h Record);
 
@@ -35,6 +38,8 @@ pub(super) struct Operation<'h> {
     pub(super) answer: Option<&'h Answer>,
     /// Unix milliseconds.
     at_ms: i64,
+    /// The same for its last attempt without an answer.
+    last_ms: i64,
     timing: Timing,
 }
 
@@ -104,8 +109,9 @@ pub(super) fn with_other_rules<'h>(
         .filter(|it| it.answer.is_none() && matches!(it.record.1.call, Call::Sell { .. }))
     {
         let starts = rules.iter().map(|rule| rule.from_ms);
-        let near =
-            starts.filter(|from_ms| (from_ms - sale.at_ms).abs() <= limits::UNKNOWN_TIME_ERROR_MS);
+        let error_ms = limits::UNKNOWN_TIME_ERROR_MS;
+        let possible = sale.at_ms - error_ms..=sale.last_ms + error_ms;
+        let near = starts.filter(|from_ms| possible.contains(from_ms));
         others.extend(near.map(|from_ms| Operation {
             at_ms: from_ms - i64::from(from_ms <= sale.at_ms),
             ..*sale
@@ -116,6 +122,18 @@ pub(super) fn with_other_rules<'h>(
         all.sort_by_key(|operation| operation.timing.start_us);
         all
     })
+}
+
+/// The shards that have decided the operations, by their first answer.
+pub(super) fn logs(operations: &[Operation<'_>]) -> Vec<u32> {
+    let timings = operations.iter().map(|it| it.timing);
+    let mut answers: Vec<_> = timings
+        .filter_map(|it| Some((it.answered_us?, it.place?.shard)))
+        .collect();
+    answers.sort_unstable();
+    let mut seen = BTreeSet::new();
+    let shards = answers.into_iter().map(|(_, shard)| shard);
+    shards.filter(|shard| seen.insert(*shard)).collect()
 }
 
 /// `None`: no attempt can have changed anything.
@@ -139,8 +157,11 @@ fn of_request<'h>(
         .iter()
         .filter(|(_, it)| matches!(it.reply, Reply::Unknown { .. }));
     let mut operation = match original {
-        Some((record, answer)) => Operation::new(record, Some(answer), clock),
-        None => Operation::new(*unknown.clone().next()?, None, clock),
+        Some((record, answer)) => Operation::new(record, Some(answer), &clock),
+        None => Operation {
+            last_ms: unknown.clone().map(|it| clock(it.1.end_us)).max()?,
+            ..Operation::new(*unknown.clone().next()?, None, &clock)
+        },
     };
     let (number, first) = operation.record;
     let mut report = |check, other: usize, what: &str| {
@@ -237,12 +258,13 @@ impl<'h> Operation<'h> {
     fn new(numbered: Numbered<'h>, answer: Option<&'h Answer>, clock: impl Fn(u64) -> i64) -> Self {
         let record = numbered.1;
         let original = answer.filter(|it| !is_repeated(&record.call, it));
+        let decided_ms = answer.and_then(|it| it.decided_ms);
+        let at_ms = decided_ms.unwrap_or_else(|| clock(record.start_us));
         Self {
             record: numbered,
             answer,
-            at_ms: answer
-                .and_then(|it| it.decided_ms)
-                .unwrap_or_else(|| clock(record.start_us)),
+            at_ms,
+            last_ms: at_ms,
             timing: Timing {
                 start_us: record.start_us,
                 answered_us: answer.map(|_| record.end_us),
@@ -254,9 +276,10 @@ impl<'h> Operation<'h> {
         }
     }
 
-    /// The same operation, which a search may only take in the order of the log, if its place there is known.
-    pub(super) fn in_log_order(&self) -> Self {
+    /// The same operation, which a search may only take in the order of these logs, if its place there is known.
+    pub(super) fn in_log_order(&self, logs: &[u32]) -> Self {
         let stamp = self.timing.place.map(|at| {
+            let log = logs.iter().take_while(|it| **it != at.shard).count() as u64;
             // A read comes after every command of its entry.
             let ordinal = if self.timing.is_read {
                 u16::MAX
@@ -264,7 +287,8 @@ impl<'h> Operation<'h> {
                 at.ordinal as u16
             };
             Stamp {
-                at_ms: (at.index << u16::BITS | u64::from(ordinal)).cast_signed(),
+                at_ms: (log << LOG_SHIFT | at.index << u16::BITS | u64::from(ordinal))
+                    .cast_signed(),
                 sale: false,
                 undid: false,
             }

@@ -70,16 +70,9 @@ pub(super) fn frozen(
     if rows::load_record(state, &key)?.set_aside_ms.is_some() {
         return Err(is_set_aside().into());
     }
-    let record = (key.clone(), [&key[..], &[0]].concat());
-    let ranges = [
-        record,
-        keys::older_sales(&key),
-        keys::unsold_requests(&key),
-        keys::unconfirmed_slips(&key),
-    ];
     // The copy stores where the next page starts, and must not keep the old key.
     let after = keys::with_citizen(after.to_vec(), citizen);
-    let Page { rows, next } = page(state, ranges, &after, limits::COPIED_ROWS_MAX)?;
+    let Page { rows, next } = page(state, ranges_of(&key), &after, limits::COPIED_ROWS_MAX)?;
     let next = keys::with_citizen(next, &CitizenKey::new([0; 16]));
     let rows = rows
         .into_iter()
@@ -88,6 +81,16 @@ pub(super) fn frozen(
         rows: rows.collect(),
         next,
     })
+}
+
+/// The record at this key and all its rows, in ascending order.
+fn ranges_of(key: &[u8]) -> [(Vec<u8>, Vec<u8>); 4] {
+    [
+        (key.to_vec(), [key, &[0]].concat()),
+        keys::older_sales(key),
+        keys::unsold_requests(key),
+        keys::unconfirmed_slips(key),
+    ]
 }
 
 /// The row of a slip under the previous pepper, if there is one.
@@ -185,6 +188,20 @@ pub(super) fn copy(step: &mut Step<'_, '_>, command: &CopyRecord) -> Result<Outc
     record.copying_after = (!page.next.is_empty()).then(|| page.next.clone().into());
     rows::store(step.overlay, key, &record);
     Ok(progress(record))
+}
+
+/// Whether the record at this key still lacks pages of the frozen one.
+pub(super) fn is_half_copied(facts: &ShardFacts, key: &[u8], record: &CitizenRecord) -> bool {
+    record.copying_after.is_some()
+        && frozen_epoch(facts).is_some()
+        && keys::epoch_of_citizen_key(key) == Some(current_epoch(facts))
+}
+
+/// Deletes a half copy, from which nothing could be erased. The frozen record has all of it, and the next copy starts anew.
+pub(super) fn discard_copy(step: &mut Step<'_, '_>, key: &[u8]) -> Result<(), CoreError> {
+    ranges_of(key)
+        .iter()
+        .try_for_each(|range| rows::delete(step.overlay, range, usize::MAX))
 }
 
 /// Takes over the peppers if they are newer, and deletes the rows of retired ones among the next few.

@@ -6,6 +6,7 @@
 use quorate_proto::{
     ids::{PepperEpoch, ProgramId, RequestId},
     outcome::Outcome,
+    pepper::Peppers,
     query::Page,
     sale::Sale,
     stock::SiteSale,
@@ -103,6 +104,9 @@ fn sweep_citizen(step: &mut Step<'_, '_>, key: Vec<u8>, value: Vec<u8>) -> Resul
         return sweep_own_row(step, (&key, &value), record_key, id, &known);
     }
     let record = rows::checked_record(&key, codec::decode_unchecked(&value))?;
+    if step.facts.is_sixth() && pepper::is_half_copied(&step.facts, &key, &record) {
+        return Ok(pepper::discard_copy(step, &key)?);
+    }
     let is_of_fifth = record.usage.is_none()
         && !(record.sales.is_empty() && record.older.is_none() && record.totals.is_empty());
     let Some(mut account) = open(step, key, record, &known, &[])? else {
@@ -162,11 +166,9 @@ fn open(
     known: &KnownProgram,
     requests: &[RequestId],
 ) -> Result<Option<Account>, Undecided> {
-    let epoch = keys::epoch_of_citizen_key(&key);
-    let is_changing = step.facts.peppers.is_some_and(|peppers| {
-        let is_copied = peppers.previous.is_some() && epoch == Some(peppers.epoch);
-        (is_copied && record.copying_after.is_some()) || epoch < Some(peppers.oldest_epoch())
-    });
+    let is_retired = |it: Peppers| keys::epoch_of_citizen_key(&key) < Some(it.oldest_epoch());
+    let is_changing = pepper::is_half_copied(&step.facts, &key, &record)
+        || step.facts.peppers.is_some_and(is_retired);
     if step.facts.is_sixth() && (is_changing || record.set_aside_ms.is_some()) {
         return Ok(None);
     }

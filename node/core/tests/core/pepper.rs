@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 
 use proptest::collection::vec;
-use quorate_core::{keys::StateKind, limits};
+use quorate_core::{
+    keys::{self, StateKind},
+    limits,
+};
 use quorate_proto::{
     command::{CommandBody, CopyRecord, UnlistSlip},
     ids::{CitizenKey, ClusterVersion, PepperEpoch},
@@ -248,6 +251,21 @@ fn a_large_record_is_used_only_when_all_its_pages_are_copied() {
     ] {
         assert_eq!(shard.apply_about(1, command.clone()), plain.apply(command));
     }
+    assert_same(&mut shard, &mut plain);
+}
+
+#[test]
+fn a_sweep_discards_a_half_copy_and_the_next_copy_is_whole() {
+    use_version(ClusterVersion::SIXTH);
+    let (mut plain, mut shard) = partly_copied();
+    let next = CopyOutcome::try_from(shard.apply(shard.page_to_copy(1, Vec::new())));
+    let second_page = shard.page_to_copy(1, next.unwrap().next);
+    let is_copy = |key: &Vec<u8>| keys::epoch_of_citizen_key(key) == Some(PepperEpoch(2));
+    assert!(shard.rows.keys().any(is_copy));
+    shard.pass_days(0);
+    plain.pass_days(0);
+    assert!(!shard.rows.keys().any(is_copy));
+    assert_eq!(error_kind(&shard.apply(second_page)), NotCopied);
     assert_same(&mut shard, &mut plain);
 }
 

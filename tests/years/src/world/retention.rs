@@ -4,11 +4,7 @@
 use std::collections::BTreeMap;
 
 use memchr::memmem::Finder;
-use quorate_core::{
-    codec,
-    keys::{self, StateKind},
-    ledger::CitizenRecord,
-};
+use quorate_core::keys::{self, StateKind};
 use quorate_proto::{
     query::Query,
     register::{Entitlement, HolderAnswer},
@@ -42,7 +38,7 @@ impl World {
                 None => self.now_ms() - model.scheme().erase_after_ms() - SLACK_MS,
             };
             let (mut missing, mut overdue) = (Vec::new(), Vec::new());
-            for (index, holder) in model.holders.iter().enumerate() {
+            for holder in &model.holders {
                 let mut last_ms = BTreeMap::<RequestNumber, i64>::new();
                 let sales = holder.sales.iter().map(|it| (it.number, it.changed_ms));
                 let denials = holder.denials.iter().map(|it| (it.number, it.at_ms));
@@ -60,9 +56,6 @@ impl World {
                     let orphaned_ms = self.orphans.get(&number).copied().unwrap_or(0);
                     let last_ms = last_ms.entry(number).or_insert(orphaned_ms);
                     *last_ms = at_ms.max(*last_ms);
-                }
-                if self.is_half_copied((program, index)) {
-                    last_ms.clear();
                 }
                 overdue.extend(
                     last_ms
@@ -103,17 +96,6 @@ impl World {
                 .try_for_each(|who| self.compare_record(who))?;
         }
         Ok(())
-    }
-
-    /// Such a record is erased only once its holder returns, or the previous pepper is retired.
-    fn is_half_copied(&self, who: Who) -> bool {
-        let key = keys::citizen(&self.cluster.key(who.1), &program_id(who.0));
-        let stored = self.cluster.shards[&self.cluster.home(who.1)]
-            .rows
-            .get(&key);
-        let record = stored.and_then(|it| codec::decode::<CitizenRecord>(it).ok());
-        self.cluster.previous_key(who.1).is_some()
-            && record.is_some_and(|it| it.copying_after.is_some())
     }
 
     /// A row that has lapsed is erased, and so is the whole record of a holder who has stayed away.

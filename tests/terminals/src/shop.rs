@@ -128,7 +128,7 @@ impl<'a> Shop<'a> {
         if self.is_random() {
             self.close_day(stage)?;
         }
-        let mut excused = Vec::new();
+        let (mut excused, mut troubled) = (Vec::new(), Vec::new());
         for at in self.working() {
             let screen = self.look(stage, at)?;
             for problem in &screen.problems {
@@ -141,6 +141,7 @@ impl<'a> Shop<'a> {
                     problem.text
                 );
                 excused.extend(sale.map(|it| it.order.customer.clone()));
+                troubled.extend(problem.sale.clone());
             }
             let is_explained = self.is_random() && !screen.problems.is_empty();
             ensure!(screen.waiting == 0 || is_explained, "something still waits");
@@ -151,8 +152,12 @@ impl<'a> Shop<'a> {
                 None => self.handed_over(name),
             };
             let counted = stage.counted(customer)?;
+            // A terminal names no sale that it refuses, although the ledger may have recorded it.
+            let purchases = stage.purchases(customer)?;
+            let is_excused = excused.iter().any(|it| it == name)
+                || purchases.iter().any(|it| troubled.contains(&it.request_id));
             ensure!(
-                counted == expected || excused.iter().any(|it| it == name),
+                counted == expected || is_excused,
                 "{name} has got {}, but the ledger counts {}, and no problem is shown",
                 text(expected),
                 text(counted)

@@ -140,9 +140,12 @@ impl World {
         self.cluster.now_ms
     }
 
-    /// No two requests are less than a second apart.
+    /// Two requests have the same time, as in one batch, or are at least a second apart.
     fn pause(&mut self) {
-        self.cluster.now_ms += self.random.random_range(1_000..240_000);
+        let pause_ms = self.random.random_range(1_000..240_000);
+        if pause_ms % 4 != 0 {
+            self.cluster.now_ms += pause_ms;
+        }
     }
 
     /// Whether the cluster version is one with known faults, so that the model expects nothing.

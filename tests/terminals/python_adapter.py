@@ -59,7 +59,7 @@ class Clerk:
 
     def finish(self, command: Fields) -> Fields | None:
         for sale in self._till.find_open_sales(command["customer"]):
-            self._till.settle(sale.sale_id, command["customer"], Decimal(command["quantity"]), product=sale.lines[0].product)
+            self._till.settle(sale.sale_id, command["customer"], Decimal(command["quantity"]))
             return None
         return {"refused": "this customer has no open sale"}
 

@@ -161,7 +161,7 @@ def test_a_pump_settles_online_and_after_an_outage(demo, tmp_path, monkeypatch):
         till.terminal.timeout = 1
         with frozen(demo.gateways):
             third, fourth = till.sell(in_flight, 40, or_less=True), till.sell(on_paper, 40, or_less=True)
-            assert third.on_paper and fourth.lines == (quorate.Line("", Decimal(15)),)
+            assert third.on_paper and fourth.lines == (quorate.Line("petrol", Decimal(15)),)
             assert till.settle(first.request_id, lowered, Decimal("1.5")).waiting
             assert till.settle(second.request_id, exceeded, Decimal("5.125")).waiting
             assert till.settle(third.request_id, None, Decimal("2.5")).on_slip
@@ -173,3 +173,22 @@ def test_a_pump_settles_online_and_after_an_outage(demo, tmp_path, monkeypatch):
         assert all(it.recorded for it in till.slips()) and not any(it.failed for it in till.settlements())
         left = [till.check(it).standings[0].remaining for it in (lowered, exceeded, in_flight, on_paper, basket)]
         assert left == [Decimal(it) for it in ("13.5", "9.875", "12.5", "11.5", "6")]
+
+
+def test_what_a_settlement_gives_back_is_sold_lawfully_in_an_outage(demo, tmp_path):
+    context = replace(demo.context, journal=tmp_path / "journal", program="fuel", id_scheme="PLATE")
+    own, found, refused = (f"zzc-000{digit}" for digit in range(3))
+    with quorate.PointOfSale(quorate.Terminal(context, timeout=60)) as till:
+        till.prepare()
+        sales = {own: till.sell(own, 40, or_less=True).request_id}
+        # The journal does not have these two, as if another terminal had made them.
+        sales |= {it: till.terminal.sell(it, 40, or_less=True).request_id for it in (found, refused)}
+        assert till.find_open_sales(found) and not till.sell(refused, 1)
+    # Nothing listens on this port.
+    with quorate.PointOfSale(quorate.Terminal(replace(context, gateways=[f"127.0.0.1:{PORT_BASE + 10}"]), timeout=1)) as till:
+        for plate, sale_id in sales.items():
+            assert till.settle(sale_id, plate, 4).waiting
+            assert not till.sell(plate, 12) and till.sell(plate, 11).on_paper
+    with quorate.PointOfSale(quorate.Terminal(context, timeout=60)) as till:
+        assert [it.outcome for it in till.hand_in().answers] == [slips.SLIP_OUTCOME_ACCEPTED] * 3
+        assert [till.check(it).standings[0].remaining for it in sales] == [0] * 3

@@ -38,6 +38,17 @@ def test_a_wrong_quantity_is_not_sent(pump, gateway, quantity):
     assert not gateway.requests("Record") and not pump.slips()
 
 
+@pytest.mark.parametrize(
+    ("quantity", "cause"),
+    [(1.5, "float"), (2.0, "float"), (Decimal("NaN"), "not a finite number"), (Decimal("-Infinity"), "not a finite number")],
+)
+def test_the_error_of_a_wrong_quantity_names_its_cause(pump, quantity, cause):
+    with pytest.raises(quorate.RefusedError, match=cause):
+        pump.settle(uuid4(), None, quantity)
+    with pytest.raises(quorate.RefusedError, match=cause):
+        pump.terminal.stock.receive(quantity)
+
+
 def test_a_verdict_has_exact_lines_and_standings(pump, gateway):
     verdict = {
         "decision": "DECISION_DENIED",

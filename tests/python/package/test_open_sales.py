@@ -176,10 +176,49 @@ def test_an_undone_sale_cannot_be_settled_with_goods(pump, gateway):
 
 
 def test_a_settlement_with_nothing_repairs_an_undo_that_came_too_late(pump, gateway):
-    sale_id = pump.sell(CAR, 9, or_less=True).request_id
+    sale_id = pump.sell(CAR, 9).request_id
     gateway.script["Void"] = [refused("TOO_LATE")]
+    assert not pump.undo(sale_id, CAR).undone and problems(pump) == [(sale_id, "NOT_UNDONE")]
+    assert pump.settle(sale_id, CAR, 0).settled and not pump.problems()
+
+
+@pytest.mark.parametrize("is_own", [True, False])
+def test_an_open_sale_that_is_undone_after_midnight_is_settled_with_nothing(pump, gateway, is_own):
+    sale_id = (pump if is_own else pump.terminal).sell(CAR, 3, product="can", or_less=True).request_id
+    purchase = {"request_id": str(sale_id), "own_site": True, "or_less": True, "lines": [{"product": "can", "quantity": "3"}]}
+    gateway.script["ListSales"] = [changed(purchases=[purchase | {"sold_at": {"seconds": int(time.time())}}])]
+    assert pump.find_open_sales(CAR)
+    gateway.script |= {"Void": [refused("TOO_LATE")] * 3, "Settle": [UNKNOWN]}
+    assert pump.undo(sale_id, CAR).waiting and not pump.problems()
+    for again in (False, True):
+        assert [it.undone for it in pump.hand_in(again=again).undos] == [True] and not pump.problems()
+    first, second, third = gateway.requests("Settle")
+    assert first == second == third and pairs(first) == [("can", "0")]
+
+
+@pytest.mark.parametrize("failure", [refusing("TOO_LATE"), refusing("ALREADY_SETTLED"), error("INVALID_QUANTITY")])
+def test_an_undo_that_no_settlement_can_replace_is_a_problem(pump, gateway, failure):
+    sale_id = pump.sell(CAR, 9, or_less=True).request_id
+    gateway.script |= {"Void": [refused("TOO_LATE")], "Settle": [failure]}
     assert not pump.undo(sale_id).undone and problems(pump) == [(sale_id, "NOT_UNDONE")]
-    assert pump.settle(sale_id, None, 0).settled and not pump.problems()
+
+
+def test_a_sale_that_was_settled_otherwise_shows_both_quantities(pump, gateway):
+    sale_id = pump.sell(PLATE, 9, or_less=True).request_id
+    counted = changed(lines=[{"product": "petrol", "quantity": "4"}])
+    gateway.script["Settle"] = [lambda *step: (refusing("ALREADY_SETTLED")(*step), counted(*step))]
+    assert pump.settle(sale_id, None, Decimal("6.5")).failed
+    assert "the ledger counts 4 of petrol, but 6.5 was handed over" in pump.problems()[0].text
+
+
+def test_the_product_is_named_without_a_gateway_but_not_on_the_slip(pump, gateway):
+    seen = []
+    gateway.script |= {"Check": [NO_LEADER], "Record": [lambda *step: (seen.extend(pump.open_sales()), UNKNOWN(*step))]}
+    sale = pump.sell(CAR, 40, or_less=True)
+    seen += [sale, pump.sell(CAR, 40, or_less=True, request_id=sale.request_id), pump.check(CAR), *pump.open_sales()]
+    assert [it.lines[0].product for it in seen] == ["petrol"] * 5
+    assert pump.settle(sale.request_id, None, 4, product="petrol").on_slip
+    assert pump.slips()[0].slip.product == gateway.requests("Record")[0].product == ""
 
 
 def test_a_settlement_sends_nothing_of_other_sales_and_finds_an_outage(pump, gateway, outage):
@@ -204,7 +243,7 @@ def test_the_open_sales_of_the_site_are_found_from_the_id(pump, gateway, outage)
     ]
     gateway.script["ListSales"] = [changed(purchases=purchases)] * 2
     found = pump.find_open_sales(PLATE)
-    assert [(it.sale_id, it.lines[0].product) for it in found] == [(other, "can"), (own, "")]
+    assert [(it.sale_id, it.lines[0].product) for it in found] == [(other, "can"), (own, "petrol")]
     gateway.script["Settle"] = [NO_LEADER]
     assert pump.settle(other, PLATE, 2, product="can").waiting
     assert [it.sale_id for it in pump.find_open_sales(PLATE)] == [own]

@@ -10,7 +10,7 @@ from functools import partial
 from uuid import uuid4
 
 import pytest
-from fuel import CAR, HOUSEHOLD, LIMITS, NO_LEADER, PLATE, UNKNOWN, open_pump
+from fuel import CAR, HOUSEHOLD, LIMITS, NO_LEADER, PLATE, UNKNOWN, open_pump, refusing
 from scripted import CITIZEN, changed
 
 import quorate
@@ -195,3 +195,64 @@ def test_the_rules_are_read_again_when_another_one_has_decided(till, gateway):
     for version, limit in (("first", 2), ("second", 5)):
         gateway.script["Record"] = [changed(verdict={"rule_version": version})]
         assert till.sell(CITIZEN) and till.rule().limit == limit
+
+
+def of_site(sale_id, quantity="15", **fields):
+    """An open sale of the same site, as the ledger lists it."""
+    lines, at = [{"product": "petrol", "quantity": quantity}], {"seconds": int(time.time()) - 60}
+    return {"request_id": str(sale_id), "own_site": True, "or_less": True, "lines": lines, "sold_at": at} | fields
+
+
+@pytest.mark.parametrize(("sold_at", "expected"), [(MONDAY, 3), ({"seconds": MONDAY["seconds"] - 1}, 15), (None, 3)])
+def test_a_sale_that_is_taken_over_counts_in_its_own_window(pump, gateway, sold_at, expected):
+    sale_id = uuid4()
+    if sold_at:
+        gateway.script["ListSales"] = [changed(purchases=[of_site(sale_id, sold_at=sold_at)])]
+        assert pump.find_open_sales(CAR)
+    pump.hand_in()
+    assert pump.settle(sale_id, CAR, 12).settled
+    assert offline(pump, gateway, CAR) == expected
+
+
+@pytest.mark.parametrize("is_asked_again", [False, True])
+@pytest.mark.parametrize(("kept", "expected"), [(4, 9), (None, 13)], ids=["settled", "undone"])
+def test_a_sale_that_is_taken_over_gives_back_what_an_answer_had_counted(pump, gateway, kept, expected, is_asked_again):
+    sale_id = uuid4()
+    denial = left("0", purchases=[of_site(sale_id, "13"), of_site(uuid4(), "2")], **DENIED)
+    gateway.script |= {"Check": [denial] * 2, "Settle": [NO_LEADER], "Void": [NO_LEADER]}
+    assert not pump.check(CAR)
+    assert offline(pump, gateway, CAR) == "OVER_LIMIT"
+    assert (pump.settle(sale_id, CAR, kept) if kept else pump.undo(sale_id, CAR)).waiting
+    if is_asked_again:
+        assert not pump.check(CAR)
+    assert offline(pump, gateway, CAR) == expected
+
+
+def test_a_sale_that_is_later_than_the_last_answer_gives_nothing_back(pump, gateway):
+    sale_id = uuid4()
+    gateway.script |= {"Check": [left("10")], "ListSales": [changed(purchases=[of_site(sale_id, "10")])]}
+    assert pump.check(CAR) and pump.find_open_sales(CAR) and pump.settle(sale_id, CAR, 4).settled
+    assert offline(pump, gateway, CAR) == 6
+
+
+def test_a_sale_above_the_ration_gives_back_no_more_than_the_ration(pump, gateway):
+    sale_id = uuid4()
+    gateway.script["Check"] = [left("0", purchases=[of_site(sale_id, "40", exception="ambulance")], **DENIED)]
+    assert not pump.check(CAR) and pump.settle(sale_id, CAR, 4).settled
+    assert offline(pump, gateway, CAR) == 11
+
+
+def test_a_settlement_with_the_wrong_id_does_not_count_for_that_customer(pump, gateway):
+    sale_id = uuid4()
+    gateway.script["Settle"] = [refusing("SALE_NOT_FOUND"), refusing("MORE_THAN_SOLD")]
+    assert pump.settle(sale_id, PLATE, 12).failed
+    assert offline(pump, gateway, PLATE) == 60
+    assert pump.settle(sale_id, CAR, 12).on_slip
+    assert offline(pump, gateway, CAR) == 3
+
+
+def test_an_own_sale_counts_as_another_terminal_has_settled_it(pump, gateway):
+    sale_id = pump.sell(CAR, 15, or_less=True).request_id
+    gateway.script["Check"] = [left("11", purchases=[of_site(sale_id, "4", settled_at=MONDAY)])]
+    assert pump.check(CAR)
+    assert offline(pump, gateway, CAR) == 11

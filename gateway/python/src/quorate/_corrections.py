@@ -19,7 +19,8 @@ from quorate._sale import Order
 from quorate._settlements import SettlementEntry, settle_request
 from quorate._signing import holder_tag, is_other_holder, seal, sign_slip
 from quorate._slip import read_lines, sealed_of, write_lines
-from quorate.v1.ration_pb2 import SealedCitizen
+from quorate._visits import Visit, window_end
+from quorate.v1.ration_pb2 import SealedCitizen, Verdict
 from quorate.v1.slips_pb2 import Slip
 
 
@@ -33,13 +34,14 @@ class Corrections:
 
     def program_of(self, sale_id: UUID) -> str | None:
         """The program of a sale that the journal knows."""
-        known = self._as_slip(sale_id) or self._journal.visits.get(sale_id)
+        known = self._as_slip(sale_id) or self._journal.visits.get(sale_id) or self._journal.open_sales.found(sale_id)
         return known.program if known else None
 
     def settle(self, sale_id: UUID, citizen: NationalId | None, lines: tuple[Line, ...], program: str) -> SettlementEntry:
         with self._journal.atomically():
             earlier = self._journal.settlement(sale_id)
             if earlier is None or earlier.failed:
+                self._take_over(sale_id, citizen, program)
                 self._store_settlement(sale_id, self._buyer(sale_id, citizen), lines, program)
             elif self._named(lines, kept := from_messages(earlier.request.lines), program) != kept:
                 raise RefusedError("the sale is settled with other quantities", "REQUEST_ID_CONFLICT")
@@ -50,6 +52,7 @@ class Corrections:
     def undo(self, sale_id: UUID, citizen: NationalId | None, program: str) -> UndoEntry:
         with self._journal.atomically():
             if not self._is_undone(sale_id):
+                self._take_over(sale_id, citizen, program)
                 visit = self._journal.visits.get(sale_id)
                 is_remembered = bool(citizen and visit and visit.holder == holder_tag(self._context.key, citizen))
                 has_own_id = is_remembered or self._journal.open_sales.slip(sale_id) is not None
@@ -74,9 +77,23 @@ class Corrections:
             else:
                 self._journal.add_undo(sale_id, order.program, self._buyer(sale_id, order.citizen), has_own_id=True)
 
+    def _take_over(self, sale_id: UUID, citizen: NationalId | None, program: str) -> None:
+        """Makes a visit of a sale that the journal does not have. The settlement or undo that follows sets its lines."""
+        journal, now = self._journal, self._memory.now()
+        if citizen is None or self._as_slip(sale_id) or journal.visits.get(sale_id):
+            return
+        holder = holder_tag(self._context.key, citizen)
+        answer = journal.visits.customer(program, holder, now).allowance or Verdict()
+        # If the ledger has never listed the sale here, its time is not known.
+        at = next((it.sold_at.ToMilliseconds() / 1000 for it in answer.purchases if it.request_id == str(sale_id)), now)
+        if (found := journal.open_sales.found(sale_id)) is not None:
+            at = found.sold_at.timestamp()
+        visit = Visit(sale_id=sale_id, program=program, holder=holder, sold_at=at, lines=(), taken_over=True)
+        journal.visits.keep(visit, window_end(self._memory.periods(program), at))
+
     def _store_settlement(self, sale_id: UUID, buyer: SealedCitizen, lines: tuple[Line, ...], program: str) -> None:
         slip, visit = self._as_slip(sale_id), self._journal.visits.get(sale_id)
-        sold = read_lines(slip) if slip else visit.lines if visit else ()
+        sold = read_lines(slip) if slip else visit.lines if visit else self._journal.open_sales.granted(sale_id)
         named = self._named(lines, sold, program) if sold else lines
         if named is None:
             raise RefusedError("name the products of the sale, and no others", "INVALID_FIELD", "lines")

@@ -2,19 +2,25 @@
 
 Invariants: a slip is uploaded as it was stored; one that is not accepted blocks no other; a slip is always recorded, even after
 its void, so an undo or a settlement is sent only when no upload of its slip can be recorded after it.
+
+The ledger judges a slip by what the customer has at that moment. So settlements and undos are sent as early as possible, and
+the slips in their order. That holds for all customers at once, because a card and a typed ID may be of the same person.
 """
 
 import logging
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from decimal import Decimal
 from functools import partial
+from hashlib import sha256
 from uuid import UUID
 
-from quorate._errors import QuorateError, RefusedError, UnavailableError
+from quorate import _limits as limits
+from quorate._errors import OutcomeUnknownError, QuorateError, RefusedError, UnavailableError
 from quorate._history import History
 from quorate._journal import Journal, SlipEntry, UndoEntry
-from quorate._quantity import from_messages
-from quorate._settlements import SettlementEntry
+from quorate._quantity import Line, from_messages
+from quorate._settlements import SettlementEntry, counts_as_asked, settle_request
 from quorate._signing import sign_slip
 from quorate._slip import write_lines
 from quorate._terminal import Terminal
@@ -55,7 +61,7 @@ class HandInReport:
 
 
 class Round:
-    """One attempt at what waits: of all sales, or `only` of one."""
+    """One attempt at what waits: of all sales, or `only` of one, after the corrections of its customer's earlier sales."""
 
     def __init__(self, terminal: Terminal, journal: Journal, history: History, only: UUID | None = None) -> None:
         self._terminal = terminal
@@ -63,6 +69,8 @@ class Round:
         self._history = history
         self._only = only
         self._report = HandInReport()
+        self._uploaded: set[UUID] = set()
+        self._unanswered = 0
 
     def run(self) -> HandInReport:
         """Sends each waiting slip, settlement and undo once, and what the cluster may have lost."""
@@ -88,36 +96,66 @@ class Round:
             _log.warning("cannot tell whether the cluster still has the finished slips: %s", error)
 
     def _send_all(self) -> None:
-        journal, report = self._journal, self._report
-        last_sequence = self._upload_slips(0)
-        generation = journal.generation
-        for settlement in journal.all_settlements(only_waiting=True):
-            if self._only in (None, settlement.sale_id):
-                self._send_settlement(settlement, generation)
-                if (finished := journal.settlement(settlement.sale_id)) and not finished.waiting:
-                    report.settlements.append(finished)
-        if any(it.on_slip for it in report.settlements):
-            self._upload_slips(last_sequence)
-        for undo in journal.all_undos(only_waiting=True):
-            if self._only in (None, undo.sale_id):
-                self._send_undo(undo, generation)
-                if (ended := journal.undo(undo.sale_id)) and not ended.waiting:
-                    report.undos.append(ended)
+        journal, only = self._journal, self._only
+        self._uploaded.clear()
+        related = None if only is None else journal.visits.up_to(only)
+        for sale_id in sorted(journal.sales_to_correct(), key=lambda it: it == only):
+            if related is None or sale_id in related:
+                self._correct(sale_id)
+        last_sequence = 0
+        while batch := journal.start_upload(last_sequence, lambda it: only in (None, it) and it not in self._uploaded):
+            last_sequence = batch[-1].slip.sequence
+            self._upload(batch)
+            self._correct(batch[-1].request_id)
 
-    def _upload_slips(self, last_sequence: int) -> int:
-        """Uploads those after a sequence, and returns the last one."""
-        journal, report = self._journal, self._report
-        while batch := journal.start_upload(last_sequence, self._only):
-            last_sequence, generation = batch[-1].slip.sequence, journal.generation
-            resending = {it.slip.request_id for it in batch if it.resending}
-            answers: list[UploadSlipsResponse] = []
-            try:
-                self._terminal.upload([it.slip for it in batch], answers.append)
-            finally:
-                report.answers += [it for it in answers if it.request_id not in resending]
-                journal.settle_slips(answers, generation)
-                report.resent += filter(None, (journal.slip(UUID(it.request_id)) for it in answers if it.request_id in resending))
-        return last_sequence
+    def _correct(self, sale_id: UUID) -> None:
+        """Sends the settlement of a sale, the slip that replaces it, and its undo. A failure blocks no other sale."""
+        if self._unanswered >= limits.HAND_IN_UNANSWERED_MAX:
+            return
+        try:
+            self._settle(sale_id)
+            self._upload_replacement(sale_id)
+            self._undo(sale_id)
+        except (OutcomeUnknownError, RefusedError, UnavailableError) as error:
+            cause = error.cause if isinstance(error, OutcomeUnknownError) else error
+            self._report.error = error
+            if cause.reason is None:
+                self._unanswered += 1
+                # A clerk is waiting, and `hand_in` sends the rest.
+                if self._only is not None:
+                    raise
+
+    def _settle(self, sale_id: UUID) -> None:
+        journal, generation = self._journal, self._journal.generation
+        if (entry := journal.settlement(sale_id)) and entry.waiting:
+            self._send_settlement(entry, generation)
+            if (ended := journal.settlement(sale_id)) and not ended.waiting:
+                self._report.settlements.append(ended)
+
+    def _upload_replacement(self, sale_id: UUID) -> None:
+        """The slip of a refused settlement has a later sequence than the sales that it makes room for."""
+        entry, slip = self._journal.settlement(sale_id), self._journal.slip(sale_id)
+        if entry and entry.on_slip and slip and slip.waiting and sale_id not in self._uploaded:
+            self._upload(self._journal.start_upload(slip.slip.sequence - 1, lambda it: it == sale_id))
+
+    def _undo(self, sale_id: UUID) -> None:
+        journal, generation = self._journal, self._journal.generation
+        if (entry := journal.undo(sale_id)) and entry.waiting:
+            self._send_undo(entry, generation)
+            if (ended := journal.undo(sale_id)) and not ended.waiting:
+                self._report.undos.append(ended)
+
+    def _upload(self, batch: list[SlipEntry]) -> None:
+        journal, report, generation = self._journal, self._report, self._journal.generation
+        self._uploaded.update(it.request_id for it in batch)
+        resending = {it.slip.request_id for it in batch if it.resending}
+        answers: list[UploadSlipsResponse] = []
+        try:
+            self._terminal.upload([it.slip for it in batch], answers.append)
+        finally:
+            report.answers += [it for it in answers if it.request_id not in resending]
+            journal.settle_slips(answers, generation)
+            report.resent += filter(None, (journal.slip(UUID(it.request_id)) for it in answers if it.request_id in resending))
 
     def _send_settlement(self, entry: SettlementEntry, generation: int) -> None:
         """Settles the sale, unless its slip still waits."""
@@ -127,20 +165,26 @@ class Round:
         if slip is not None and _names_another_sale(slip):
             journal.finish_settlement(entry, None, generation)
             return
-        basket = {it.product: it.quantity for it in from_messages(request.lines)}
-        try:
-            answer = self._terminal.settle(
-                entry.sale_id, request.sealed_citizen, basket, program=request.program, request_id=UUID(request.request_id)
-            )
-        except RefusedError as error:
-            self._report.error = error
-            if error.reason == "INVALID_QUANTITY" or error.field in ("lines", "product"):
-                journal.finish_settlement(entry, None, generation)
+        if (answer := self._call_settle(request)) is None:
+            journal.finish_settlement(entry, None, generation)
             return
         with journal.atomically():
             replace_it = self._replacement(entry, answer)
             if journal.finish_settlement(entry, answer, generation, on_slip=replace_it is not None) and replace_it:
                 replace_it()
+
+    def _call_settle(self, request: ration.SettleRequest) -> ration.SettleResponse | None:
+        """`None`: a gateway has refused the lines as wrong, so the request can never succeed."""
+        sale_id, basket = UUID(request.sale_request_id), {it.product: it.quantity for it in from_messages(request.lines)}
+        try:
+            return self._terminal.settle(
+                sale_id, request.sealed_citizen, basket, program=request.program, request_id=UUID(request.request_id)
+            )
+        except RefusedError as error:
+            if error.reason != "INVALID_QUANTITY" and error.field not in ("lines", "product"):
+                raise
+            self._report.error = error
+            return None
 
     def _replacement(self, entry: SettlementEntry, answer: ration.SettleResponse) -> Callable[[], None] | None:
         """Stores what takes the place of a refused settlement: a slip, which the ledger takes late and with any quantity."""
@@ -194,11 +238,28 @@ class Round:
             else:
                 self._report.error = error
             return
+        if answer.refusal == ration.VOID_REFUSAL_TOO_LATE:
+            answer = self._settle_with_nothing(undo) or answer
         # A slip that awaits confirmation is not found either, although the cluster has it.
         is_unconfirmed = bool(slip and slip.answer and slip.answer.outcome == slips.SLIP_OUTCOME_AWAITS_CONFIRMATION)
         may_be_absent = not is_unconfirmed and (undo.resent or is_rejected or journal.undo_has_own_id(undo.sale_id))
         is_absent = may_be_absent and answer.refusal == ration.VOID_REFUSAL_SALE_NOT_FOUND
         journal.settle_undo(undo.sale_id, None if is_absent else answer, generation)
+
+    def _settle_with_nothing(self, undo: UndoEntry) -> ration.VoidResponse | None:
+        """Undoes an open sale after midnight: a settlement has 24 hours. `None`: the sale still counts."""
+        void, granted = undo.request, self._journal.open_sales.granted(undo.sale_id)
+        if not granted:
+            return None
+        request = settle_request(undo.sale_id, void.program, void.sealed_citizen, [Line(granted[0].product, Decimal(0))])
+        # The undo waits until this is answered, so every attempt must have the same id.
+        request.request_id = str(UUID(bytes=sha256(f"settle/{void.request_id}".encode()).digest()[:16], version=4))
+        answer = self._call_settle(request)
+        if answer is None or not counts_as_asked(request, answer):
+            return None
+        return ration.VoidResponse(
+            request_id=void.request_id, voided=True, decided_at=answer.decided_at, position=answer.position
+        )
 
 
 def _names_another_sale(slip: SlipEntry) -> bool:

@@ -8,8 +8,8 @@ slip only before its first upload.
 
 import sqlite3
 import time
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Generator, Iterable, Iterator
+from contextlib import AbstractContextManager, closing
 from dataclasses import dataclass, field
 from itertools import islice
 from pathlib import Path
@@ -24,6 +24,9 @@ from quorate._settlements import SettlementEntry
 from quorate._visits import Visits
 from quorate.v1 import slips_pb2 as slips
 from quorate.v1.ration_pb2 import (
+    SETTLE_REFUSAL_OTHER_PRODUCTS,
+    SETTLE_REFUSAL_OTHER_SITE,
+    SETTLE_REFUSAL_SALE_NOT_FOUND,
     VOID_REFUSAL_ALREADY_VOIDED,
     SealedCitizen,
     SettleRequest,
@@ -46,6 +49,8 @@ _FINAL_REJECTIONS = {
     slips.SLIP_REJECTION_MALFORMED,
     slips.SLIP_REJECTION_NOT_CONFIRMED,
 }
+# The site has no sale with the buyer and the products of such a settlement.
+_NO_SUCH_SALE = {SETTLE_REFUSAL_SALE_NOT_FOUND, SETTLE_REFUSAL_OTHER_SITE, SETTLE_REFUSAL_OTHER_PRODUCTS}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -78,7 +83,8 @@ class UndoEntry:
     request: VoidRequest = field(repr=False)
     """As it is sent."""
     answer: VoidResponse | None
-    """`None` while it waits, and if the sale never reached the ledger."""
+    """`None` while it waits, and if the sale never reached the ledger. It is also `voided` if the void came too late, and a
+    settlement with 0 has undone the sale."""
     waiting: bool
     """Whether it must still be sent."""
     resent: bool = False
@@ -137,15 +143,19 @@ class Journal:
         with self._database.reading() as database:
             return list(_slips(database, "1"))
 
-    def start_upload(self, after_sequence: int, only: UUID | None) -> list[SlipEntry]:
-        """The next waiting slips, or `only` that of one sale, without the held ones. From now on, they may be recorded."""
+    def start_upload(self, after_sequence: int, is_wanted: Callable[[UUID], bool]) -> list[SlipEntry]:
+        """The next waiting slips that are wanted, without the held ones. From now on, they may be recorded.
+
+        A slip whose settlement or undo waits ends the batch, because that may make room for the next slip.
+        """
         with self._database.writing() as database:
             condition = "waiting AND sequence > ? AND (open_since IS NULL OR abs(? - open_since) >= ?)"
-            values: list[object] = [after_sequence, time.time(), limits.SLIP_OPEN_SECONDS]
-            if only is not None:
-                condition += " AND request_id = ?"
-                values.append(str(only))
-            batch = list(islice(_slips(database, condition, *values), limits.HAND_IN_BATCH))
+            batch = []
+            with closing(_slips(database, condition, after_sequence, time.time(), limits.SLIP_OPEN_SECONDS)) as waiting:
+                for slip in islice((it for it in waiting if is_wanted(it.request_id)), limits.HAND_IN_BATCH):
+                    batch.append(slip)
+                    if any(it and it.waiting for it in (self.settlement(slip.request_id), self.undo(slip.request_id))):
+                        break
             update = "UPDATE slips SET maybe_recorded = 1, open_since = NULL WHERE sequence = ?"
             database.executemany(update, [(it.slip.sequence,) for it in batch])
             return batch
@@ -190,9 +200,9 @@ class Journal:
         with self._database.reading() as database:
             return next(_undos(database, "sale_id = ?", str(sale_id)), None)
 
-    def all_undos(self, *, only_waiting: bool = False) -> list[UndoEntry]:
+    def all_undos(self) -> list[UndoEntry]:
         with self._database.reading() as database:
-            return list(_undos(database, "waiting" if only_waiting else "1"))
+            return list(_undos(database, "1"))
 
     def settle_undo(self, sale_id: UUID, answer: VoidResponse | None, generation: int) -> None:
         with self._database.writing() as database:
@@ -213,16 +223,28 @@ class Journal:
         with self._database.reading() as database:
             return next(settlements.select(database, "sale_id = ?", str(sale_id)), None)
 
-    def all_settlements(self, *, only_waiting: bool = False) -> list[SettlementEntry]:
+    def all_settlements(self) -> list[SettlementEntry]:
         with self._database.reading() as database:
-            return list(settlements.select(database, "waiting" if only_waiting else "1"))
+            return list(settlements.select(database, "1"))
 
     def finish_settlement(
         self, entry: SettlementEntry, answer: SettleResponse | None, generation: int, *, on_slip: bool = False
     ) -> bool:
         """Stores the answer to a request that began in this `generation`. False: it is outdated, or the settlement has ended."""
         with self._database.writing() as database:
-            return generation == self.generation and settlements.finish(database, entry, answer, on_slip=on_slip)
+            has_ended = generation == self.generation and settlements.finish(database, entry, answer, on_slip=on_slip)
+            if has_ended and (answer is None or answer.refusal in _NO_SUCH_SALE):
+                self.visits.cancel_takeover(entry.sale_id)
+            return has_ended
+
+    def sales_to_correct(self) -> list[UUID]:
+        """The sales whose settlement or undo waits for no slip, and those whose slip waits in place of a refused settlement."""
+        query = """SELECT sale_id FROM settlements WHERE waiting AND sale_id NOT IN ({slips})
+                OR on_slip AND answer IS NOT NULL AND sale_id IN ({slips})
+            UNION ALL SELECT sale_id FROM undos WHERE waiting AND sale_id NOT IN ({slips})"""
+        with self._database.reading() as database:
+            rows = database.execute(query.format(slips="SELECT request_id FROM slips WHERE waiting"))
+            return list(dict.fromkeys(UUID(it) for (it,) in rows))
 
     def waiting(self) -> int:
         """The number of slips, undos and settlements that wait."""
@@ -277,6 +299,7 @@ class Journal:
                 AND NOT (is_open AND sale_id IN (SELECT request_id FROM slips WHERE waiting))""",
                 values,
             )
+            database.execute("DELETE FROM found_sales WHERE sold_at <= :now - :seconds", values)
 
     def fact(self, name: str) -> bytes:
         """Empty if it is not stored."""
@@ -331,7 +354,7 @@ def _compare(first: slips.UploadSlipsResponse, second: slips.UploadSlipsResponse
     return second, second.outcome in _RECORDED and not (was_unconfirmed and second.outcome == first.outcome)
 
 
-def _slips(database: sqlite3.Connection, condition: str, *values: object) -> Iterator[SlipEntry]:
+def _slips(database: sqlite3.Connection, condition: str, *values: object) -> Generator[SlipEntry, None, None]:
     query = f"SELECT request_id, slip, answer, waiting, first_answer, recovered FROM slips WHERE {condition} ORDER BY sequence"
     for request_id, slip, answer, waiting, first_answer, recovered in database.execute(query, values):
         yield SlipEntry(

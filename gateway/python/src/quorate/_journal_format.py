@@ -66,13 +66,21 @@ _STEPS = (
     );
     CREATE INDEX open_sales_by_time ON open_sales (sold_at);
     INSERT INTO open_sales SELECT request_id, slip, sold_at, 1, 1, 1 FROM slips WHERE open_since IS NOT NULL ORDER BY sequence;
+    CREATE TABLE found_sales (
+        sale_id TEXT PRIMARY KEY,
+        program TEXT NOT NULL,
+        product TEXT NOT NULL,
+        quantity TEXT NOT NULL,
+        sold_at REAL NOT NULL
+    );
     CREATE TABLE visits (
         sale_id TEXT PRIMARY KEY,
         program TEXT NOT NULL,
         holder BLOB NOT NULL,
         sold_at REAL NOT NULL,
         lines TEXT NOT NULL,
-        kept_until REAL NOT NULL
+        kept_until REAL NOT NULL,
+        taken_over INTEGER NOT NULL
     );
     CREATE INDEX visits_by_holder ON visits (program, holder);
     CREATE INDEX visits_by_end ON visits (kept_until);

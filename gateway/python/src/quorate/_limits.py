@@ -43,6 +43,8 @@ SLIP_OPEN_SECONDS = 1800.0
 JOURNAL_SECONDS = 10.0
 # Slips in one stream. A crash causes at most this many repetitions.
 HAND_IN_BATCH = 100
+# After this many settlements and undos that no gateway has answered, a round sends only slips. Each has cost a whole timeout.
+HAND_IN_UNANSWERED_MAX = 3
 # The time that each slip adds to a call: enough for a slow mobile link.
 SLIP_SECONDS = 0.2
 # Finished slips, undos or settlements that a journal keeps: a device's default of 1,000 slips a day, for 35 days.

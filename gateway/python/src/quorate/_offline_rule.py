@@ -15,7 +15,7 @@ from quorate._context import NAME_PATTERN
 from quorate._errors import InvalidIdError, RefusedError
 from quorate._id_reader import summary_of
 from quorate._national_id import NationalId
-from quorate._quantity import Line, exact, invalid, needs_lines
+from quorate._quantity import Line, counted_lines, exact, invalid, messages, needs_lines
 from quorate._sale import Decision, Order, denial_name
 from quorate._visits import Customer, Visit
 from quorate.v1 import ration_pb2 as ration
@@ -66,6 +66,10 @@ def allowance_of(
     if isinstance(order.citizen, Card) and verdict.detail == ration.DENIAL_DETAIL_CARD_NOT_VALID:
         kept.detail = verdict.detail
     kept.standings.extend(verdict.standings)
+    own = {str(it.sale_id) for it in in_ledger}
+    for purchase in verdict.purchases:
+        if purchase.own_site and purchase.request_id not in own and (lines := counted_lines(purchase)):
+            kept.purchases.add(request_id=purchase.request_id, sold_at=purchase.sold_at, lines=messages(lines))
     # After the only visit nothing remains, whatever was bought. That would outlast an undo of the sale.
     is_own_visit = (period is None or period.single_visit) and any(it.lines for it in in_ledger)
     if not program.extended and verdict.HasField("window_start") and not is_own_visit:
@@ -92,6 +96,12 @@ def named_as(
     if len(lines) != len(sold) or quantities.keys() != {it.product or first for it in sold}:
         return None
     return tuple(Line(it.product, quantities[it.product or first]) for it in sold)
+
+
+def with_product_ids(lines: Sequence[Line], program: str, login: ration.OpenSessionResponse | None) -> tuple[Line, ...]:
+    """Gives a line without a product the id of the program's first one, if the login lists the program."""
+    summary = summary_of(login, program) or ration.ProgramSummary()
+    return tuple(replace(it, product=it.product or _product(summary, it).id) for it in lines)
 
 
 def require_sellable(
@@ -197,13 +207,22 @@ class _Rule:
         for it in answer.standings:
             has_rolled_on = it.window_start.seconds < start <= answer.decided_at.seconds and self._now < it.window_end.seconds
             if it.limit == limit and (it.window_start.seconds == start or (has_rolled_on and it.tightest)):
-                allowed = Fraction(it.remaining)
+                # The sales that were taken over since count as visits now, so they must not count in the answer too.
+                left = Fraction(it.remaining) + _used(self._program, limit, it.window_start.seconds, _taken_over(self._customer))
+                # A sale may have exceeded the ration.
+                allowed = min(left, Fraction(it.allowed or left))
         # Without the start of its window, it is not known which sales count.
         used = _used(self._program, limit, start, self._customer.visits) if start else 0
         return _Share(limit, max(allowed - used, Fraction()))
 
     def _covering(self, shares: Sequence[_Share], line: Line) -> list[_Share]:
         return [it for it in shares if it.limit.amount and _covers(self._program, it.limit, line)]
+
+
+def _taken_over(customer: Customer) -> list[Visit]:
+    """The visits that the last answer has counted as sales of other terminals, each with what it has counted."""
+    counted = {it.request_id: counted_lines(it) for it in customer.allowance.purchases} if customer.allowance else {}
+    return [replace(it, lines=counted[str(it.sale_id)]) for it in customer.visits if str(it.sale_id) in counted]
 
 
 def _used(program: ration.ProgramSummary, limit: ration.Limit, since: float, visits: Sequence[Visit]) -> Fraction:

@@ -6,10 +6,11 @@ Invariants: a sale is stored before a gateway is asked; once it is closed, it is
 from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from decimal import Decimal
 from uuid import UUID
 
 from quorate._database import Database
-from quorate._quantity import Line
+from quorate._quantity import Line, text
 from quorate._slip import read_lines
 from quorate.v1.ration_pb2 import Purchase
 from quorate.v1.slips_pb2 import Slip
@@ -30,7 +31,11 @@ class OpenSale:
 
 
 class OpenSales:
-    """The table `open_sales` of a journal. It also has the closed ones, for as long as a settlement may be sent again."""
+    """The tables `open_sales` and `found_sales` of a journal.
+
+    The first also has the closed ones, for as long as a settlement may be sent again. The second has open sales of other
+    terminals as the ledger has listed them, without their buyers.
+    """
 
     def __init__(self, database: Database) -> None:
         self._database = database
@@ -58,17 +63,41 @@ class OpenSales:
         with self._database.writing() as database:
             database.execute("UPDATE open_sales SET is_open = 0 WHERE sale_id = ?", (str(sale_id),))
 
-    def follow(self, purchases: Iterable[Purchase]) -> None:
+    def follow(self, finished: Iterable[Purchase]) -> None:
         """Closes those that were finished elsewhere. One on paper stays open: its own slip may have settled it in full."""
-        finished = [(it.request_id,) for it in purchases if it.HasField("settled_at") or it.HasField("voided_at")]
+        rows = [(it.request_id,) for it in finished]
         with self._database.writing() as database:
-            database.executemany("UPDATE open_sales SET is_open = 0 WHERE sale_id = ? AND is_open AND NOT on_paper", finished)
+            database.executemany("UPDATE open_sales SET is_open = 0 WHERE sale_id = ? AND is_open AND NOT on_paper", rows)
 
     def slip(self, sale_id: UUID) -> Slip | None:
         """The sale, whether it is open or closed."""
         with self._database.reading() as database:
             row = database.execute("SELECT slip FROM open_sales WHERE sale_id = ?", (str(sale_id),)).fetchone()
             return Slip.FromString(row[0]) if row else None
+
+    def note_found(self, sale: OpenSale) -> None:
+        """Stores an open sale of another terminal, which this one may take over."""
+        line = sale.lines[0]
+        with self._database.writing() as database:
+            row = (str(sale.sale_id), sale.program, line.product, text(line.quantity), sale.sold_at.timestamp())
+            database.execute("INSERT OR REPLACE INTO found_sales VALUES (?, ?, ?, ?, ?)", row)
+
+    def found(self, sale_id: UUID) -> OpenSale | None:
+        """The sale of another terminal, as it was when it was found."""
+        with self._database.reading() as database:
+            query = "SELECT program, product, quantity, sold_at FROM found_sales WHERE sale_id = ?"
+            row = database.execute(query, (str(sale_id),)).fetchone()
+        if row is None:
+            return None
+        program, product, quantity, sold_at = row
+        lines, at = (Line(product, Decimal(quantity)),), datetime.fromtimestamp(sold_at, UTC)
+        return OpenSale(sale_id=sale_id, program=program, lines=lines, sold_at=at, on_paper=False, answered=True)
+
+    def granted(self, sale_id: UUID) -> tuple[Line, ...]:
+        """The line of an own or a found sale. Empty: it is not known to have `or_less`."""
+        if (slip := self.slip(sale_id)) is not None:
+            return read_lines(slip)
+        return found.lines if (found := self.found(sale_id)) else ()
 
     def all(self) -> list[OpenSale]:
         """The open ones, oldest first."""

@@ -24,6 +24,7 @@ from quorate._id_reader import IdReader
 from quorate._journal import Journal, SlipEntry, UndoEntry
 from quorate._memory import Memory
 from quorate._national_id import NationalId
+from quorate._offline_rule import with_product_ids
 from quorate._open_sales import OpenSale
 from quorate._problems import Problem, problems
 from quorate._quantity import Goods, lines_of
@@ -34,6 +35,7 @@ from quorate._terminal import Terminal
 from quorate.v1.ration_pb2 import GetRulesResponse, OpenSessionResponse, RulePeriod, Verdict
 
 Answer = TypeVar("Answer", bound=Decision)
+Result = TypeVar("Result", Sale, Decision, OpenSale)
 
 _log = logging.getLogger("quorate")
 
@@ -86,9 +88,9 @@ class PointOfSale:
         ask = _asking(self.terminal.check, order)
         decision = self._online(ask, order.program)
         if decision is None:
-            return self._selling.decide(order)
+            return self._named(self._selling.decide(order), order.program)
         self._selling.checked(order, decision)
-        return decision
+        return self._named(decision, order.program)
 
     def sell(
         self,
@@ -111,18 +113,7 @@ class PointOfSale:
         """
         order = Order.of(self._ids, citizen, quantity, self._program(program), product, proxy, or_less, exception)
         order = replace(order, overrides_stored_rule=override_stored_rule)
-        request_id = None if request_id is None else _request_id(request_id)
-        sale_id = request_id or uuid4()
-        if request_id and (earlier := self._selling.earlier(order, request_id)) is not None:
-            return earlier
-        try:
-            sale = self._online(partial(self._record, order, sale_id), order.program)
-        except OutcomeUnknownError as unknown:
-            return self._resolve(order, unknown)
-        if sale is None:
-            # The caller's id may have reached the ledger before a crash.
-            return self._selling.on_paper(order, sale_id, maybe_recorded=request_id is not None)
-        return self._selling.sold(order, sale)
+        return self._named(self._sell(order, None if request_id is None else _request_id(request_id)), order.program)
 
     def settle(
         self,
@@ -147,6 +138,7 @@ class PointOfSale:
     def undo(self, sale_id: UUID | str, citizen: NationalId | str | None = None, *, program: str | None = None) -> UndoEntry:
         """Undoes a sale of today. One that was made online without `or_less` needs the buyer's ID again.
 
+        After midnight, an open sale is settled with 0 instead, which is possible for 24 hours after the sale.
         The decision is stored first. If the result is `waiting`, `hand_in` completes it.
         """
         sale_id = _request_id(sale_id)
@@ -157,16 +149,16 @@ class PointOfSale:
 
     def open_sales(self) -> list[OpenSale]:
         """The sales with `or_less` that are not settled yet, oldest first: those of every process that uses this journal."""
-        return self._journal.open_sales.all()
+        return [self._named(it, it.program) for it in self._journal.open_sales.all()]
 
     def find_open_sales(self, citizen: NationalId | str, *, program: str | None = None) -> list[OpenSale]:
-        """The open sales of this site to one person, oldest first. To finish one, give `settle` the same ID, and its product.
+        """The open sales of this site to one person, oldest first. To finish one, give `settle` the same ID.
 
         Without a gateway, it returns those of this journal, and raises `UnavailableError` if there are none.
         """
         program = self._program(program)
         person = self._ids.read(citizen, program)
-        own = self._selling.open_sales(person, program)
+        own = [self._named(it, program) for it in self._selling.open_sales(person, program)]
         if own and self.is_offline:
             return own
         try:
@@ -177,7 +169,7 @@ class PointOfSale:
                 raise
             return own
         self._availability.reached()
-        return self._selling.open_sales(person, program, listed.purchases)
+        return [self._named(it, program) for it in self._selling.open_sales(person, program, listed.purchases)]
 
     def problems(self) -> list[Problem]:
         """The sales of the last 35 days for which the ledger may differ from what was handed over. Show them to the clerk."""
@@ -263,6 +255,23 @@ class PointOfSale:
         """The given ID, unless the sale has a slip, and the sale's program. This may log in, so it precedes the transaction."""
         program = self._corrections.program_of(sale_id) or self._program(program)
         return None if citizen is None or self._journal.slip(sale_id) else self._ids.read(citizen, program), program
+
+    def _named(self, result: Result, program: str) -> Result:
+        """Adds the product's id for the caller only. A slip must name the product as its online attempt did."""
+        return replace(result, lines=with_product_ids(result.lines, program, self._memory.login))
+
+    def _sell(self, order: Order, request_id: UUID | None) -> Sale:
+        sale_id = request_id or uuid4()
+        if request_id and (earlier := self._selling.earlier(order, request_id)) is not None:
+            return earlier
+        try:
+            sale = self._online(partial(self._record, order, sale_id), order.program)
+        except OutcomeUnknownError as unknown:
+            return self._resolve(order, unknown)
+        if sale is None:
+            # The caller's id may have reached the ledger before a crash.
+            return self._selling.on_paper(order, sale_id, maybe_recorded=request_id is not None)
+        return self._selling.sold(order, sale)
 
     def _record(self, order: Order, sale_id: UUID, *, timeout: float) -> Sale:
         """Asks for a sale. One with `or_less` is journalled first, because a crash may lose the answer."""

@@ -1,5 +1,6 @@
 """The sales for which the ledger may differ from what was handed over, until a person acts."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 from decimal import Decimal
 from uuid import UUID
@@ -7,6 +8,7 @@ from uuid import UUID
 from google.protobuf.descriptor import EnumDescriptor
 
 from quorate._journal import Journal
+from quorate._settlements import SettlementEntry
 from quorate.v1 import ration_pb2 as ration
 from quorate.v1 import slips_pb2 as slips
 
@@ -40,13 +42,27 @@ def problems(journal: Journal) -> list[Problem]:
             )
     for settlement in settlements:
         if settlement.failed and settlement.sale_id not in undone:
-            why = _name(ration.SettleRefusal.DESCRIPTOR, settlement.answer.refusal) if settlement.answer else "not accepted"
-            found.append(Problem(settlement.sale_id, "NOT_SETTLED", f"it is not settled ({why}): ask an operator to correct it"))
+            found.append(Problem(settlement.sale_id, "NOT_SETTLED", f"{_failure(settlement)}: ask an operator to correct it"))
     for undo in undos:
         if undo.answer is not None and undo.sale_id not in undone and undo.sale_id not in emptied:
             why = _name(ration.VoidRefusal.DESCRIPTOR, undo.answer.refusal)
             found.append(Problem(undo.sale_id, "NOT_UNDONE", f"it still counts ({why}): ask an operator to undo it"))
     return found
+
+
+def _failure(settlement: SettlementEntry) -> str:
+    answer = settlement.answer
+    if answer is None:
+        return "it is not settled (not accepted)"
+    why = _name(ration.SettleRefusal.DESCRIPTOR, answer.refusal)
+    state = "was settled before" if answer.refusal == ration.SETTLE_REFUSAL_ALREADY_SETTLED else "is not settled"
+    if not answer.lines or answer.refusal == ration.SETTLE_REFUSAL_ALREADY_VOIDED:
+        return f"it {state} ({why})"
+    return f"it {state} ({why}); the ledger counts {_goods(answer.lines)}, but {_goods(settlement.request.lines)} was handed over"
+
+
+def _goods(lines: Iterable[ration.Line | ration.LineBalance]) -> str:
+    return " and ".join(f"{it.quantity} of {it.product}" if it.product else it.quantity for it in lines)
 
 
 def _name(enum: EnumDescriptor, value: int) -> str:

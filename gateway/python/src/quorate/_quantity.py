@@ -19,7 +19,7 @@ class Line:
     """A quantity of one product."""
 
     product: str
-    """Empty: the program's first product."""
+    """Empty: the program's first product. A point of sale returns its id, once a login has listed it."""
     quantity: Decimal
     remaining: Decimal | None = None
     """What the holder may still get of the product. `None`: no gateway answered."""
@@ -27,8 +27,12 @@ class Line:
 
 def exact(quantity: Quantity) -> Decimal:
     """Checks a number of either sign. A float is refused, because it is not the number that was typed."""
-    if not (_is_int(quantity) or (isinstance(quantity, Decimal) and quantity.is_finite())):
+    if isinstance(quantity, float):
+        raise invalid('must not be a float, which is inexact: pass a whole number as an int, or a Decimal such as Decimal("1.5")')
+    if not (_is_int(quantity) or isinstance(quantity, Decimal)):
         raise invalid("must be an int or a Decimal")
+    if not Decimal(quantity).is_finite():
+        raise invalid("is not a finite number")
     if not -limits.QUANTITY_MAX <= quantity <= limits.QUANTITY_MAX:
         raise invalid("is too large")
     if Decimal(quantity).quantize(Decimal(f"1e-{limits.DECIMALS_MAX}"), context=Context(prec=28, traps=[])) != quantity:
@@ -43,7 +47,8 @@ def lines_of(goods: Goods, product: str, *, may_be_zero: bool = False) -> tuple[
     basket = goods if isinstance(goods, Mapping) else {product: goods}
     least = 0 if may_be_zero else 1
     for quantity in basket.values():
-        if not isinstance(quantity, Decimal) and not (_is_int(quantity) and least <= quantity <= limits.QUANTITY_MAX):
+        # `exact` says what is wrong with these two types.
+        if not isinstance(quantity, Decimal | float) and not (_is_int(quantity) and least <= quantity <= limits.QUANTITY_MAX):
             raise invalid(f"must be a whole number from {least} to {limits.QUANTITY_MAX}, or a Decimal")
     lines = tuple(Line(name, exact(quantity)) for name, quantity in basket.items())
     if any(line.quantity < 0 or not (line.quantity or may_be_zero) for line in lines):
@@ -66,6 +71,13 @@ def messages(lines: Iterable[Line]) -> list[ration.Line]:
 
 def from_messages(lines: Iterable[ration.Line]) -> tuple[Line, ...]:
     return tuple(Line(line.product, Decimal(line.quantity)) for line in lines)
+
+
+def counted_lines(purchase: ration.Purchase) -> tuple[Line, ...]:
+    """What a purchase counts towards the ration. Empty if it is undone or awaits confirmation."""
+    if purchase.HasField("voided_at") or purchase.awaits_confirmation:
+        return ()
+    return from_messages(purchase.lines) or (Line(purchase.product, Decimal(purchase.quantity)),)
 
 
 def text(quantity: Decimal) -> str:

@@ -8,7 +8,6 @@ from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
-from decimal import Decimal
 from functools import partial
 from uuid import UUID
 
@@ -21,7 +20,7 @@ from quorate._memory import Memory
 from quorate._national_id import NationalId
 from quorate._offline_rule import allowance_of, decide, named_as
 from quorate._open_sales import OpenSale
-from quorate._quantity import Line, from_messages
+from quorate._quantity import Line, counted_lines, from_messages
 from quorate._sale import Decision, Order, Sale, sale_of
 from quorate._signing import holder_tag, is_other_holder, seal, sign_slip
 from quorate._slip import read_lines, write_lines
@@ -148,18 +147,17 @@ class Selling:
         """The open sales to one customer, oldest first: this terminal's, and those of its site among the ledger's purchases."""
         journal, listed = self._journal, [it for it in purchases if it.own_site]
         with journal.atomically():
-            journal.open_sales.follow(listed)
+            self._follow(listed)
             visits = {it.sale_id for it in journal.visits.customer(program, self._tag(citizen), self._memory.now()).visits}
             found = {it.sale_id: it for it in journal.open_sales.all() if it.sale_id in visits}
             for it in listed:
                 sale_id = UUID(it.request_id)
                 is_open = it.or_less and not (it.HasField("settled_at") or it.HasField("voided_at"))
-                if is_open and self._ending(sale_id) is None:
+                if is_open and sale_id not in found and self._ending(sale_id) is None:
                     lines, at = from_messages(it.lines), it.sold_at.ToDatetime(UTC)
-                    found.setdefault(
-                        sale_id,
-                        OpenSale(sale_id=sale_id, program=program, lines=lines, sold_at=at, on_paper=False, answered=True),
-                    )
+                    sale = OpenSale(sale_id=sale_id, program=program, lines=lines, sold_at=at, on_paper=False, answered=True)
+                    journal.open_sales.note_found(sale)
+                    found[sale_id] = sale
         return sorted(found.values(), key=lambda it: it.sold_at)
 
     def _ended(self, order: Order, sale_id: UUID) -> Sale | None:
@@ -210,7 +208,7 @@ class Selling:
         self._journal.visits.keep(visit, self._window_end(order.program, at))
 
     def _keep_answer(self, order: Order, verdict: Verdict, *, is_repeated: bool = False) -> None:
-        self._journal.open_sales.follow(verdict.purchases)
+        self._follow(verdict.purchases)
         holder, at = self._tag(order.citizen), verdict.decided_at.ToMilliseconds() / 1000
         known = self._journal.visits.customer(order.program, holder, at)
         # A repeated answer says what was left at the time of the first one.
@@ -220,12 +218,22 @@ class Selling:
         allowance = allowance_of(verdict, order, self._memory.login, self._memory.rule(order.program, at), in_ledger)
         self._journal.visits.keep_allowance(order.program, holder, allowance, self._window_end(order.program, at))
 
+    def _follow(self, purchases: Iterable[Purchase]) -> None:
+        """Notes how this terminal's sales were finished elsewhere. What its own clerk has entered takes precedence."""
+        journal = self._journal
+        finished = [it for it in purchases if it.own_site and (it.HasField("settled_at") or it.HasField("voided_at"))]
+        journal.open_sales.follow(finished)
+        for it in finished:
+            sale_id = UUID(it.request_id)
+            slip = journal.slip(sale_id)
+            if not (journal.settlement(sale_id) or journal.undo(sale_id) or (slip and not slip.recorded)):
+                journal.visits.correct(sale_id, counted_lines(it))
+
     def _in_ledger(self, visit: Visit, verdict: Verdict) -> tuple[Line, ...]:
         """What a verdict has counted of an own sale. It lists only the purchases of one window."""
         for it in verdict.purchases:
             if it.request_id == str(visit.sale_id):
-                counts = not (it.HasField("voided_at") or it.awaits_confirmation)
-                return (from_messages(it.lines) or (Line(it.product, Decimal(it.quantity)),)) if counts else ()
+                return counted_lines(it)
         slip = self._journal.slip(visit.sale_id)
         is_later = visit.sold_at > verdict.decided_at.ToMilliseconds() / 1000
         return () if is_later or (slip is not None and not slip.recorded) else visit.lines

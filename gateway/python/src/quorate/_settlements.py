@@ -30,7 +30,7 @@ class SettlementEntry:
     @property
     def settled(self) -> bool:
         """Whether the ledger counts these quantities: by this request, or because it did already."""
-        return self.answer is not None and (self.answer.settled or _is_needless(self.request, self.answer))
+        return self.answer is not None and counts_as_asked(self.request, self.answer)
 
     @property
     def failed(self) -> bool:
@@ -42,6 +42,11 @@ def settle_request(sale_id: UUID, program: str, buyer: SealedCitizen, lines: Ite
     return SettleRequest(
         request_id=str(uuid4()), sale_request_id=str(sale_id), program=program, sealed_citizen=buyer, lines=messages(lines)
     )
+
+
+def counts_as_asked(request: SettleRequest, answer: SettleResponse) -> bool:
+    """Whether the ledger counts the sale as the request says, by this request or by an earlier one."""
+    return answer.settled or _is_needless(request, answer)
 
 
 def store(database: sqlite3.Connection, request: SettleRequest, now: float, *, on_slip: bool) -> None:

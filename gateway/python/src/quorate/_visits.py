@@ -19,7 +19,7 @@ _DAY_SECONDS = 86_400
 
 @dataclass(frozen=True, kw_only=True)
 class Visit:
-    """A sale of this point of sale."""
+    """A sale that this point of sale has made, or has taken over by settling or undoing it."""
 
     sale_id: UUID
     program: str
@@ -29,6 +29,8 @@ class Visit:
     """Unix seconds, by the ledger's clock."""
     lines: tuple[Line, ...]
     """What the customer has kept: as granted or as settled. Empty if the sale was undone, or has no answer yet."""
+    taken_over: bool = False
+    """Whether the journal did not have the sale before. Then its customer and its lines are only what the clerk has entered."""
 
 
 @dataclass(frozen=True)
@@ -38,7 +40,8 @@ class Customer:
     visits: Sequence[Visit]
     allowance: Verdict | None
     """The ledger's last answer. The `remaining` of its standings is what other terminals have left: this terminal's own sales
-    are not subtracted, because they may yet be settled or undone. It may be written as a fraction."""
+    are not subtracted, because they may yet be settled or undone. It may be written as a fraction. Its `purchases` are the
+    site's other sales that it has counted, because this terminal may yet take them over."""
 
 
 class Visits:
@@ -48,7 +51,8 @@ class Visits:
         self._database = database
 
     def get(self, sale_id: UUID) -> Visit | None:
-        return next(self._select("sale_id = ?", str(sale_id)), None)
+        """A sale that this point of sale has made."""
+        return next(self._select("sale_id = ? AND NOT taken_over", str(sale_id)), None)
 
     def customer(self, program: str, holder: bytes, now: float) -> Customer:
         condition, values = "program = ? AND holder = ? AND kept_until > ?", (program, holder, now)
@@ -59,7 +63,7 @@ class Visits:
     def keep(self, visit: Visit, until: float) -> None:
         with self._database.writing() as database:
             row = (str(visit.sale_id), visit.program, visit.holder, visit.sold_at, _encoded(visit.lines), until)
-            database.execute("INSERT OR REPLACE INTO visits VALUES (?, ?, ?, ?, ?, ?)", row)
+            database.execute("INSERT OR REPLACE INTO visits VALUES (?, ?, ?, ?, ?, ?, ?)", (*row, visit.taken_over))
 
     def keep_allowance(self, program: str, holder: bytes, allowance: Verdict, until: float) -> None:
         with self._database.writing() as database:
@@ -71,6 +75,18 @@ class Visits:
         with self._database.writing() as database:
             database.execute("UPDATE visits SET lines = ? WHERE sale_id = ?", (_encoded(lines), str(sale_id)))
 
+    def cancel_takeover(self, sale_id: UUID) -> None:
+        """Forgets a sale that was taken over with a wrong ID or wrong lines."""
+        with self._database.writing() as database:
+            database.execute("DELETE FROM visits WHERE sale_id = ? AND taken_over", (str(sale_id),))
+
+    def up_to(self, sale_id: UUID) -> set[UUID]:
+        """This sale, and the earlier ones that are remembered of its customer."""
+        query = """SELECT other.sale_id FROM visits AS this JOIN visits AS other USING (program, holder)
+            WHERE this.sale_id = ? AND other.sold_at <= this.sold_at"""
+        with self._database.reading() as database:
+            return {sale_id, *(UUID(it) for (it,) in database.execute(query, (str(sale_id),)))}
+
     def expire(self, now: float) -> None:
         with self._database.writing() as database:
             for table in ("visits", "allowances"):
@@ -78,11 +94,13 @@ class Visits:
 
     def _select(self, condition: str, *values: object) -> Iterator[Visit]:
         with self._database.reading() as database:
-            query = f"SELECT sale_id, program, holder, sold_at, lines FROM visits WHERE {condition}"
+            query = f"SELECT sale_id, program, holder, sold_at, lines, taken_over FROM visits WHERE {condition}"
             rows = database.execute(query, values).fetchall()
-        for sale_id, program, holder, sold_at, encoded in rows:
+        for sale_id, program, holder, sold_at, encoded, taken_over in rows:
             lines = tuple(Line(product, Decimal(quantity)) for product, quantity in json.loads(encoded))
-            yield Visit(sale_id=UUID(sale_id), program=program, holder=holder, sold_at=sold_at, lines=lines)
+            yield Visit(
+                sale_id=UUID(sale_id), program=program, holder=holder, sold_at=sold_at, lines=lines, taken_over=bool(taken_over)
+            )
 
 
 def window_end(periods: Sequence[RulePeriod], at: float) -> float:

@@ -279,7 +279,7 @@ pub async fn heal(
         | Kind::SlowLinks
         | Kind::LossyLinks
         | Kind::SilentNode
-        | Kind::SilentZone => network::heal(testbed, fault, rng),
+        | Kind::SilentZone => network::heal(testbed, fault, rng).await,
         Kind::ClockAhead | Kind::ClockBehind | Kind::ClockDrift => {
             disk::right_clock(testbed, fault)
         }

@@ -13,6 +13,10 @@ use crate::{
     testbed::{GATEWAYS, Testbed},
 };
 
+/// For how much longer a fault that has had no effect is held.
+const EFFECT_TIME_MAX: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
 const CUT: Quality = Quality {
     cut: true,
     delay: Duration::ZERO,
@@ -125,12 +129,18 @@ fn everywhere(testbed: &Testbed, quality: Quality) {
 }
 
 /// Half of the time, connections that were cut continue; otherwise they are reset.
-pub(super) fn heal(
+pub(super) async fn heal(
     testbed: &mut Testbed,
     fault: &mut InjectedFault,
     rng: &mut StdRng,
 ) -> anyhow::Result<()> {
-    let moved = fault.counted(testbed, None)?;
+    let mut moved = fault.counted(testbed, None)?;
+    // Connections break by chance, and on a busy machine none may have yet.
+    let deadline = testbed.env().monotonic() + EFFECT_TIME_MAX;
+    while proof::counted(fault.kind, &moved).is_err() && testbed.env().monotonic() < deadline {
+        testbed.env().sleep(POLL_INTERVAL).await;
+        moved = fault.counted(testbed, None)?;
+    }
     testbed.links.heal();
     if rng.random_bool(0.5) {
         testbed.links.break_all();

@@ -41,8 +41,8 @@ pub struct HandInReport {
 
 /// Uploads every waiting slip once, and then voids those that were undone. Calls `answered` for each answer to a slip.
 /// [`Slips::undo_state`](crate::Slips::undo_state) has the outcomes of the voids, and
-/// [`Slips::settlement`](crate::Slips::settlement) those of the settlements, which are sent last. A slip that is
-/// [held](crate::Slips::is_held) stays.
+/// [`Slips::settlement`](crate::Slips::settlement) those of the settlements. Both go before the customer's later slips. A slip
+/// that is [held](crate::Slips::is_held) stays.
 ///
 /// Call it regularly, also while nothing waits: it notices if the cluster may have lost settled slips, and sends them again.
 pub async fn hand_in<O: Online>(
@@ -117,13 +117,32 @@ impl<O: Online> Round<'_, O> {
         false
     }
 
-    /// Sends the slips, their voids, the settlements, and the voids of online sales. True if an answer is not durable yet.
-    async fn send(&self, report: &mut HandInReport, answered: impl FnMut() + Send) -> bool {
+    /// Sends each slip once, and whatever lowers or undoes a sale before the customer's next slip. True if an answer is not durable yet.
+    async fn send(&self, report: &mut HandInReport, mut answered: impl FnMut() + Send) -> bool {
         report.resent.extend(self.resending(&self.journal.lock()));
-        self.upload(report, answered).await;
-        if report.stopped_by.is_some() {
-            return false;
+        let due = self.due_slips();
+        let (mut now, mut later) = self.journal.lock().slips().in_turn(due);
+        let mut is_answered = false;
+        loop {
+            self.upload(now, report, &mut answered).await;
+            if report.stopped_by.is_some() {
+                return is_answered;
+            }
+            is_answered |= self.correct(report).await;
+            if later.is_empty() {
+                return is_answered;
+            }
+            // What has failed is tried again after the next slips, which it must not hold up.
+            let has_failed = report.stopped_by.take().is_some();
+            (now, later) = self.journal.lock().slips().in_turn(later);
+            if has_failed || now.is_empty() {
+                now.append(&mut later);
+            }
         }
+    }
+
+    /// Sends the voids of slips, the settlements, and the voids of online sales. True if an answer is not durable yet.
+    async fn correct(&self, report: &mut HandInReport) -> bool {
         let may_go_on =
             |it: &HandInReport| matches!(it.stopped_by, None | Some(ReadError::Rejected(_)));
         let mut is_answered = self.void(report).await;
@@ -158,15 +177,21 @@ impl<O: Online> Round<'_, O> {
         error
     }
 
-    async fn upload(&self, report: &mut HandInReport, mut answered: impl FnMut() + Send) {
-        let mut open: Vec<_> = {
-            let (journal, now_ms) = (self.journal.lock(), self.env.unix_ms());
-            let open = journal.slips().open();
-            open.filter(|slip| !journal.slips().is_held(slip.request_id(), now_ms))
-                .cloned()
-                .collect()
-        };
-        open.retain(|slip| self.includes(slip.request_id()));
+    fn due_slips(&self) -> Vec<SignedSlip> {
+        let (journal, now_ms) = (self.journal.lock(), self.env.unix_ms());
+        let is_due = |sale| self.includes(sale) && !journal.slips().is_held(sale, now_ms);
+        let open = journal.slips().open();
+        open.filter(|slip| is_due(slip.request_id()))
+            .cloned()
+            .collect()
+    }
+
+    async fn upload(
+        &self,
+        mut open: Vec<SignedSlip>,
+        report: &mut HandInReport,
+        mut answered: impl FnMut() + Send,
+    ) {
         // New sales go first: most of the others are duplicates.
         open.sort_by_key(|slip| report.resent.contains(&slip.request_id()));
         let (journal, env) = (self.journal, self.env);
@@ -274,7 +299,10 @@ impl<O: Online> Round<'_, O> {
                     };
                     match stored {
                         // A slip has taken its place.
-                        Ok(true) => Round { only, ..*self }.upload(report, || {}).await,
+                        Ok(true) => {
+                            let round = Round { only, ..*self };
+                            round.upload(round.due_slips(), report, || {}).await;
+                        }
                         Ok(false) => {}
                         Err(error) => report.not_stored = report.not_stored.take().or(Some(error)),
                     }

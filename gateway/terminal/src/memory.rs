@@ -1,6 +1,6 @@
 //! Adds up the remembered [visits](crate::visit) of one customer. Pure.
 
-use quorate_client::{Order, SaleLine, TerminalIdentity};
+use quorate_client::{NationalId, SaleLine, TerminalIdentity};
 use quorate_proto::{
     ids::{ProgramId, RequestId},
     quantity::{Amount, Counted},
@@ -9,7 +9,9 @@ use quorate_proto::{
 };
 
 use crate::{
-    goods, ration,
+    goods,
+    own_sale::OpenSale,
+    ration,
     slips::Slips,
     visit::{Allowance, Visit, window_end_ms},
 };
@@ -25,14 +27,14 @@ pub(crate) struct Memory<'a> {
 }
 
 impl<'a> Memory<'a> {
-    /// Of the customer of `order`, without the visit `except`.
+    /// Without the visit `except`.
     pub(crate) fn of(
         slips: &'a Slips,
-        order: &Order,
+        program: ProgramId,
+        citizen: &NationalId,
         except: Option<RequestId>,
         by: &TerminalIdentity,
     ) -> Self {
-        let (program, citizen) = (order.sale.program, &order.sale.citizen);
         let tag = by.key.holder_tag(citizen);
         let visits = slips.visits().filter(|(id, visit)| {
             visit.tag == tag && visit.program == program.as_str() && Some(*id) != except
@@ -111,6 +113,30 @@ impl<'a> Memory<'a> {
             is_blocked: self.is_card && verdict.detail() == DenialDetail::CardNotValid,
             ..visit
         }
+    }
+
+    /// The visits to store when another terminal's sale becomes this one's: its own, and then the answers that have counted it among
+    /// the sales of others.
+    pub(crate) fn taking_over(&self, open: &OpenSale) -> Vec<(RequestId, Visit)> {
+        let own = self.visit(&open.lines, open.at_ms);
+        let raised = |allowance: &Allowance| {
+            let limit = allowance.limit.as_ref();
+            let limit = limit.filter(|_| allowance.window_start_ms <= open.at_ms)?;
+            let left = allowance.amount.parse::<Amount>().ok()?;
+            let parts = [left.into(), self.counted(limit, &own.lines)];
+            Some(parts.into_iter().sum::<Counted>().to_amount().to_string())
+        };
+        let mut changed = vec![(open.sale, own.clone())];
+        for (id, visit) in self.visits.iter().filter(|(_, it)| it.at_ms >= open.at_ms) {
+            let mut visit = (*visit).clone();
+            for allowance in &mut visit.allowances {
+                if let Some(amount) = raised(allowance) {
+                    allowance.amount = amount;
+                }
+            }
+            changed.push((*id, visit));
+        }
+        changed
     }
 
     fn visit(&self, lines: &[SaleLine], at_ms: i64) -> Visit {

@@ -44,7 +44,7 @@ impl Offline<'_> {
         if lines[0].steps == 0 {
             return Err(Rejection {
                 reason: Some(ErrorReason::InvalidQuantity),
-                message: "no gateway answers, and nothing of this product is left of the ration"
+                message: "no gateway answers, and nothing of this product is left of the ration; to sell all the same, name a fixed quantity"
                     .to_owned(),
                 field: Some("or_less".to_owned()),
             });
@@ -102,7 +102,14 @@ impl Offline<'_> {
     }
 
     pub(crate) fn memory(&self) -> Memory<'_> {
-        Memory::of(self.slips, self.order, self.request_id, self.by)
+        let sale = &self.order.sale;
+        Memory::of(
+            self.slips,
+            sale.program,
+            &sale.citizen,
+            self.request_id,
+            self.by,
+        )
     }
 
     fn holder(&self, id: &NationalId, program: &ProgramSummary) -> Result<Holder, Rejection> {

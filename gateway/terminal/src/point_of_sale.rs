@@ -481,7 +481,8 @@ impl<O: Online> PointOfSale<O> {
         };
         let at_ms = verdict.decided_at.as_ref().and_then(unix_ms);
         let at_ms = at_ms.unwrap_or_else(|| self.env.unix_ms());
-        let memory = Memory::of(slips, order, None, self.online.identity());
+        let (sale, by) = (&order.sale, self.online.identity());
+        let memory = Memory::of(slips, sale.program, &sale.citizen, None, by);
         let visit = memory.answered(verdict, &lines, at_ms);
         if let Err(error) = journal
             .keep_visit(request_id, visit)

@@ -46,6 +46,8 @@ impl fmt::Display for Problem {
             ProblemKind::SlipRejected(why) => write!(f, "its slip is rejected: {why}"),
             ProblemKind::AwaitsConfirmation => f.write_str("ask an operator to confirm its slip"),
             ProblemKind::SlipLost => f.write_str("its slip may be lost: tell an operator"),
+            // Its text has the advice.
+            ProblemKind::NotUndone(why @ VoidRefusal::TooManyToday) => f.write_str(why.text()),
             ProblemKind::NotUndone(why) => write!(f, "{}; ask an operator to undo it", why.text()),
             ProblemKind::NotSettled(why) => {
                 write!(f, "{}; ask an operator to correct it", why.text())

@@ -313,6 +313,29 @@ impl Slips {
         self.rules(program)?.period_at(at_ms)
     }
 
+    /// The slips to upload, in two parts. Those of the second follow an earlier sale to their customer that may still be lowered or
+    /// undone, and would be answered as over quota meanwhile.
+    pub(crate) fn in_turn(&self, slips: Vec<SignedSlip>) -> (Vec<SignedSlip>, Vec<SignedSlip>) {
+        let uploaded = slips.iter().map(SignedSlip::request_id);
+        let settled = self.settlements().filter(|it| it.answer.is_none());
+        let undone = self.undos.iter().filter(|(_, it)| it.answer.is_none());
+        let voided = self.stored_voids().filter(|(_, it)| it.waits());
+        let waiting = uploaded
+            .filter(|sale| self.own_sale(*sale).is_some())
+            .chain(settled.map(|it| it.sale))
+            .chain(undone.map(|(sale, _)| *sale))
+            .chain(voided.map(|(sale, _)| sale));
+        let mut first_ms = HashMap::new();
+        for visit in waiting.filter_map(|sale| self.visit(sale)) {
+            let first_ms = first_ms.entry(&visit.tag).or_insert(visit.at_ms);
+            *first_ms = visit.at_ms.min(*first_ms);
+        }
+        let follows = |visit: &Visit| first_ms.get(&visit.tag).is_some_and(|it| *it < visit.at_ms);
+        slips
+            .into_iter()
+            .partition(|slip| !self.visit(slip.request_id()).is_some_and(follows))
+    }
+
     /// The settlements that can be sent now.
     pub(crate) fn due_settlements(&self) -> Vec<Settlement> {
         let due = self

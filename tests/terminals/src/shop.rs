@@ -226,7 +226,8 @@ impl<'a> Shop<'a> {
         let quantity = text(*self.sales[index].handed_over.get_or_insert(pumped));
         let sale = &self.sales[index];
         let is_same = |it: &&Sale| it.order.or_less && it.order.customer == sale.order.customer;
-        let is_findable = !sale.is_on_paper && self.sales.iter().filter(is_same).count() == 1;
+        let is_only = self.sales.iter().filter(is_same).count() == 1;
+        let is_findable = !self.is_random() || (!sale.is_on_paper && is_only);
         let (at, command) = if at != sale.at && is_findable {
             let customer = self.customer(&sale.order.customer)?.shown.clone();
             (at, Command::Finish { customer, quantity })

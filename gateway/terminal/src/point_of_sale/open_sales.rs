@@ -14,6 +14,7 @@ use super::{HandedOver, PointOfSale, SellError};
 use crate::{
     goods,
     journal::Journal,
+    memory::Memory,
     online::Online,
     own_sale::{OpenSale, OwnSale},
 };
@@ -68,14 +69,21 @@ impl<O: Online> PointOfSale<O> {
     }
 
     /// Stores a sale that [`PointOfSale::find_open_sales`] has found for `citizen`, so that [`PointOfSale::settle`] treats it as one of
-    /// this terminal: also late, with more than was granted, or without a gateway.
+    /// this terminal: also late, with more than was granted, or without a gateway. It also counts in the next outage.
     ///
     /// # Errors
-    /// See [`SellError`]: nothing was stored.
+    /// See [`SellError`]: it is not taken over.
     pub fn take_over(&self, open: &OpenSale, citizen: &NationalId) -> Result<(), SellError> {
         let mut journal = self.journal.lock();
         if journal.slips().own_sale(open.sale).is_some() {
             return Ok(());
+        }
+        if journal.slips().visit(open.sale).is_none() {
+            let by = self.online.identity();
+            let memory = Memory::of(journal.slips(), open.program, citizen, None, by);
+            for (id, visit) in memory.taking_over(open) {
+                journal.keep_visit(id, visit)?;
+            }
         }
         let own = OwnSale::open(open.program, &open.lines, open.at_ms);
         self.keep_open(&mut journal, open.sale, own, citizen)

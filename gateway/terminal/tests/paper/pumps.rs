@@ -371,6 +371,42 @@ fn a_settlement_survives_a_power_cut_follows_its_slip_and_is_sent_again_after_a_
 }
 
 #[test]
+fn a_slip_follows_what_makes_room_for_it_and_does_not_wait_for_a_failure() {
+    for loses_voids in [false, true] {
+        let (ledger, disk, _) = prepared();
+        let at = |ms: i64| {
+            let journal = point_of_sale(&ledger, &disk).journal().clone();
+            PointOfSale::new(
+                ledger.clone(),
+                journal,
+                None,
+                env_at(1_700_000_000_000 + ms),
+            )
+        };
+        ledger.set(NetworkConditions::Down);
+        for (sale, holder, pumped) in [(1, 2, "0"), (2, 2, "4"), (3, 2, "11"), (4, 4, "5")] {
+            let pump = at(sale.into());
+            authorise(&pump, sale, car(holder), "petrol=20").unwrap();
+            settle(&pump, sale, None, &format!("petrol={pumped}")).unwrap();
+        }
+        ledger.set(NetworkConditions::Fine);
+        *ledger.loses_voids.lock().unwrap() = loses_voids;
+        let report = run(at(5).hand_in());
+        assert_eq!(report.waiting, usize::from(loses_voids));
+        assert_eq!(report.stopped_by.is_some(), loses_voids);
+        // This ledger takes the slips of one upload in reverse.
+        let expected = if loses_voids {
+            [4, 1, 3, 2]
+        } else {
+            [4, 1, 2, 3]
+        };
+        let handed_in = ledger.handed_in.lock().unwrap();
+        let sales: Vec<_> = handed_in.iter().map(|it| it.request_id()).collect();
+        assert_eq!(sales, expected.map(request_id));
+    }
+}
+
+#[test]
 fn sales_are_forgotten_after_35_days_and_waiting_settlements_are_not() {
     let (ledger, disk, pump) = prepared();
     run(pump.sell_order(request_id(1), &order(car(2), "petrol=3"), PATIENCE)).unwrap();

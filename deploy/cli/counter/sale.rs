@@ -121,7 +121,13 @@ pub(crate) async fn void(args: VoidArgs, context: &CliContext) -> Result<Exit, F
     let slip = slips.find(sale_id).map(|entry| entry.slip.message());
     let named = named.or_else(|| slips.program_of(sale_id));
     let program = goods::program(named, &terminal, context).await?;
-    let typed = args.sale.person.citizen.typed(context)?;
+    let is_open = slips.open_sales().iter().any(|it| it.sale == sale_id);
+    let typed = args.sale.person.citizen.typed(context).map_err(|failure| match is_open {
+        true => failure.next(format!(
+            "`quorate settle --sale {sale_id} --qty 0` ends an open sale without the ID, also in an outage"
+        )),
+        false => failure,
+    })?;
     let summary = goods::summary(program, &terminal, context).await?;
     let sale = RecordedSale {
         citizen: typed.under(summary.as_ref()),

@@ -5,7 +5,7 @@ use quorate_client::{NationalId, SaleLine, Terminal};
 use quorate_proto::{
     ids::{ProgramId, RequestId},
     time::timestamp,
-    v1::SettleResponse,
+    v1::{SettleRefusal, SettleResponse},
 };
 use quorate_shell::{
     context::CliContext,
@@ -60,13 +60,18 @@ pub(crate) async fn run(args: SettleArgs, context: &CliContext) -> Result<Exit, 
         .await
         .map_err(sell::failure)?;
     let goods = Goods::of_program(program);
-    if let Settling::Answered(answer) = &settling {
-        let mut value = goods.with(answer);
-        (value["paper"], value["waiting"]) = (json!(false), json!(false));
-        return settlement::print(answer, &value, &summary, context);
-    }
     let journal = terminal.journal().lock();
     let slips = journal.slips();
+    if let Settling::Answered(answer) = &settling {
+        let mut answer = answer.clone();
+        if slips.settlement(sale).is_some_and(was_settled_alike) {
+            (answer.settled, answer.repeated_answer) = (true, true);
+            answer.set_refusal(SettleRefusal::Unspecified);
+        }
+        let mut value = goods.with(&answer);
+        (value["paper"], value["waiting"]) = (json!(false), json!(false));
+        return settlement::print(&answer, &value, &summary, context);
+    }
     let (lines, waits) = (
         handed_over(slips, sale),
         slips.waits(sale) || settling == Settling::Waiting,
@@ -115,6 +120,14 @@ pub(crate) async fn run(args: SettleArgs, context: &CliContext) -> Result<Exit, 
         format!("{headline}\n{}", facts(details))
     })?;
     Ok(Exit::granted(!is_rejected))
+}
+
+/// Whether another terminal has settled the sale with the same quantities.
+fn was_settled_alike(settlement: &Settlement) -> bool {
+    settlement.answer.as_ref().is_some_and(|answer| {
+        answer.refusal() == SettleRefusal::AlreadySettled
+            && SaleLine::of_answer(&answer.lines) == settlement.lines()
+    })
 }
 
 /// The customer's only open sale at this site, whichever terminal has made it.
@@ -236,7 +249,17 @@ pub(super) fn in_words(settlements: &[Settlement]) -> String {
         let outcome = match &settlement.answer {
             None => "not sent yet".to_owned(),
             Some(SettleResponse { settled: true, .. }) => "settled".to_owned(),
-            Some(refused) => format!("NOT SETTLED: {}", refused.refusal().text()),
+            Some(_) if was_settled_alike(settlement) => "settled by another terminal".to_owned(),
+            Some(refused) if refused.lines.is_empty() => {
+                format!("NOT SETTLED: {}", refused.refusal().text())
+            }
+            Some(refused) => {
+                let counted = lines_in_words(&SaleLine::of_answer(&refused.lines));
+                format!(
+                    "NOT SETTLED: {}; it counts {counted}",
+                    refused.refusal().text()
+                )
+            }
         };
         [
             settlement.sale.to_string(),

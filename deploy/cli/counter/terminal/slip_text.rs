@@ -74,6 +74,9 @@ pub(crate) fn outcome(answer: &UploadSlipsResponse, written_in: WrittenIn) -> St
         SlipOutcome::Rejected => {
             let rejection = answer.rejection().text();
             match answer.is_final() {
+                true if answer.rejection() == SlipRejection::RequestIdConflict => format!(
+                    "REJECTED: {rejection}, or that sale was undone or settled otherwise; tell an operator what was handed over"
+                ),
                 true => format!("REJECTED: {rejection}"),
                 false => format!(
                     "NOT RECORDED YET: {rejection}; {}",

@@ -81,7 +81,7 @@ pub(crate) fn shard_clock_fault(shard: ShardId, ahead_ms: i64) -> Option<String>
     let is_ahead = ahead_ms > 0 && ahead_ms.unsigned_abs() > limits::CLOCK_WRONG_MS;
     is_ahead.then(|| {
         format!(
-            "the shard's clock is {} the present: set it back with `quorate admin clock set-back --shard {shard}`",
+            "the shard's clock is {} the present: set it back with `quorate admin clock set-back --shard {shard} --reason TEXT`",
             Ahead(ahead_ms)
         )
     })

@@ -40,6 +40,8 @@ fn only_what_was_shown_is_accepted_and_the_stock_stays() {
 
         let elsewhere = station.run(0, &format!("admin stock accept --site {}", SITES[1]))?;
         ensure!(elsewhere["code"].is_null(), "{elsewhere}");
+        let mistyped = "admin stock accept --site 99 --confirm 00000000 --reason repair";
+        ensure!(station.error(2, mistyped)?.contains("have no differences"));
         let accept = format!("admin stock accept --site {}", SITES[0]);
         let shown = station.run(0, &accept)?;
         ensure!(

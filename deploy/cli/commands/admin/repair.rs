@@ -29,7 +29,8 @@ use self::refill::ArchivedShards;
 const WARNING: &str = "\
 What came after these entries is lost, also sales that were acknowledged. A node that starts with its own disk loses nothing:
 try that first. After a repair, the replicas that were given up are deleted as soon as their nodes return.
-With --from, a shard is taken from the archive if that is newer than its last replica.";
+With --from, a shard is taken from the archive if that is newer than its last replica.
+If only one node runs and it has been restarted, start a second one, if necessary with an empty disk: the repair waits for it.";
 
 #[derive(Args, Debug)]
 pub(crate) struct RepairArgs {

@@ -19,6 +19,7 @@ use quorate_shell::{
     ui::{
         json,
         output::{Style, counted},
+        show,
     },
 };
 use serde_json::json;
@@ -64,6 +65,10 @@ pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<E
         |it: &StockDifference| args.site.iter().any(|code| code.as_str() == it.site_code);
     let found = differences.len();
     differences.retain(|it| args.all || is_named(it));
+    if differences.is_empty() && found > 0 && args.confirm.is_some() {
+        let what = "these sites have no differences; nothing was changed";
+        return Err(Failure::usage(what).next("check the codes, or see all with --all"));
+    }
     let code = (!differences.is_empty()).then(|| code_of(&differences));
     let confirmed = args.confirm.zip(args.reason).filter(|_| code.is_some());
     if let Some((confirm, reason)) = &confirmed {
@@ -86,7 +91,7 @@ pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<E
             };
         };
         let (table, count) = (
-            verify::differences(&differences),
+            format!("{}\n{}", verify::differences(&differences), show::UNITS_NOTE),
             counted(differences.len(), "difference"),
         );
         if confirmed.is_some() {

@@ -53,7 +53,7 @@ impl Row for IrregularSale {
         text("sold", 24),
         text("site", 10),
         text("name", 24),
-        text("program", 10),
+        text("program", 18),
         text("product", 10),
         number("quantity", 8),
         number("over by", 7),

@@ -118,7 +118,7 @@ impl Row for OverQuotaSale {
     fn note(&self) -> String {
         let is_online = self.kind() == SaleKind::Online;
         if is_online {
-            "granted online, with an exception"
+            "granted online: an exception, or more was handed over"
         } else {
             ""
         }

@@ -105,7 +105,16 @@ export function scanned(state, text) {
   return { ...visitEnded(state), entry, effects: [{ type: "focusCounter" }] };
 }
 
-/** @param {State} state */
+/**
+ * The clerk has turned to the ID of the visit. The visit stays, and the next character begins another number.
+ * @param {State} state
+ */
+export const selected = ({ entry }) => ({ entry: { ...entry, isRevealed: true, isEnded: true } });
+
+/**
+ * The clerk has moved the caret, to correct the number.
+ * @param {State} state
+ */
 export const revealed = ({ entry }) => ({ entry: { ...entry, isRevealed: true, isEnded: false } });
 
 /**

@@ -70,12 +70,30 @@ function IdField() {
   const names = idSchemes.map((scheme) => named("idSchemes", scheme) ?? words.id);
   const label = [...new Set([...(isCardOnly ? [] : names), ...(cards ? [words.ration.card] : [])])].join(" / ");
   /** @param {KeyboardEvent} event */
-  const onKeyDown = ({ key }) => ["ArrowLeft", "Home"].includes(key) && reveal();
-  return html`<div class="number"><label for="id">${label}</label>
+  const onKeyDown = ({ key }) => ["ArrowLeft", "ArrowRight", "Home", "End"].includes(key) && reveal();
+  return html`<div class="number" onMouseDown=${onPress} onClick=${onClick}><label for="id">${label}</label>
     <input id="id" data-field="id" inputmode=${isCardOnly || isCovered ? "none" : keyboard()} autocomplete="off" spellcheck=${false}
       ref=${(/** @type {any} */ field) => write(field)}
-      onInput=${onInput} oncompositionend=${onInput} onKeyDown=${onKeyDown} onPointerDown=${reveal} />
+      onInput=${onInput} oncompositionend=${onInput} onKeyDown=${onKeyDown} />
     ${isHidden && html`<span aria-hidden="true">${hidden(reading.card ? value.slice(-6) : value)}</span>`}</div>`;
+}
+
+/**
+ * The first tap on the ID of a visit selects it: otherwise the next customer's ID would be added to it, which can give a third
+ * valid ID. A second tap places the caret. Unlike `pointerdown`, this event does not come when a finger scrolls.
+ * @param {MouseEvent} event
+ */
+function onPress(event) {
+  const { customer, entry } = till.value;
+  if (!customer || (entry.isRevealed && document.activeElement === element)) return reveal();
+  event.preventDefault();
+  dispatch(counter.selected);
+}
+
+/** A phone opens its keyboard only for a field that gets the focus during a tap. */
+function onClick() {
+  element?.focus();
+  if (till.value.entry.isEnded) element?.select();
 }
 
 /** The browser moves the caret, so the field must not be written. */

@@ -85,15 +85,15 @@ async function reconnect(page) {
   await page.evaluate(() => dispatchEvent(new Event("online")));
 }
 
-/** Sends keys as a scanner does, 5 ms apart by their own times, however busy this machine is. `layout` gives their characters. */
-async function scan(page, text, layout = (key) => key) {
+/** Sends keys as a scanner does, `gapMs` apart by their own times, even on a busy machine. `layout` gives the characters. */
+async function scan(page, text, layout = (key) => key, gapMs = 5) {
   const devTools = await page.context().newCDPSession(page);
   const startedAt = Date.now() / 1000 + 1;
   const sent = [...`${text}\n`].map((character, at) => {
     const isLetter = /[A-Z]/.test(character);
     const code = character === "\n" ? "Enter" : isLetter ? `Key${character}` : /\d/.test(character) ? `Digit${character}` : "";
     const key = character === "\n" ? { key: "Enter" } : { key: layout(character), text: layout(character) };
-    const event = { type: "keyDown", ...key, code, modifiers: isLetter ? 8 : 0, timestamp: startedAt + at * 0.005 };
+    const event = { type: "keyDown", ...key, code, modifiers: isLetter ? 8 : 0, timestamp: startedAt + (at * gapMs) / 1000 };
     return devTools.send("Input.dispatchKeyEvent", event);
   });
   await Promise.all(sent);
@@ -120,6 +120,37 @@ function finger(page) {
   };
   return hand;
 }
+
+/** The selectors of which some element is not wholly on the screen, or is covered. */
+const obscured = (page, selectors) =>
+  page.evaluate((selectors) => {
+    const isWhole = (element) => {
+      const { x, width, top, bottom } = element.getBoundingClientRect();
+      return [top + 2, bottom - 2].every((y) => element.contains(document.elementFromPoint(x + width / 2, y)));
+    };
+    return selectors.filter((it) => !document.querySelector(it) || ![...document.querySelectorAll(it)].every(isWhole));
+  }, selectors);
+
+/** Taps the pad where its keys were at first. After each key, the pad, the main button and the quantity must be whole. */
+async function writeBlindly(page, digits) {
+  const places = () =>
+    page.locator(".pad button").evaluateAll((keys) => keys.map((key) => [key.textContent, key.getBoundingClientRect().toJSON()]));
+  const parts = [".pad button", ".main", ".product.active"];
+  await until(async () => (await obscured(page, parts)).length === 0, "the pad, the main button or the quantity is covered");
+  const first = await places();
+  for (const digit of digits) {
+    const [, { x, y, width, height }] = first.find(([key]) => key === digit);
+    const before = await page.locator("#amount").inputValue();
+    await page.touchscreen.tap(x + width / 2, y + height / 2);
+    await until(async () => (await page.locator("#amount").inputValue()) === before + digit, `${digit} was not written`);
+    assert.deepEqual([await places(), await obscured(page, parts)], [first, []], `after ${before}${digit}`);
+  }
+}
+
+/** Types as a clerk does, 400 ms apart by the keys' own times, and ends with Enter. */
+const typeByHand = (page, text) => scan(page, text, undefined, 400);
+
+const idOnScreen = (page) => page.evaluate(async () => (await import("/store.js")).till.value.customer?.id.number);
 
 async function allow(page, card, colour = "good") {
   await show(page, card);
@@ -305,6 +336,14 @@ test("a card is read under an Arabic keyboard layout, and half a card is refused
   assert.equal(counted(card), "");
 });
 
+test("all open cars are in view, and a low screen has the litres above the pad", async () => {
+  const page = await openTill("fuel");
+  for (const card of cardsFor("car", "motorcycle", "three-wheeler", "van")) await allow(page, card);
+  assert.deepEqual([await page.locator(".grants li").count(), await obscured(page, [".grants button"])], [3, []]);
+  await page.setViewportSize(WITH_KEYBOARD);
+  await writeBlindly(page, "12.5");
+});
+
 test("storage is promised only after the browser has agreed", async () => {
   const browsers = [
     () => (StorageManager.prototype.persist = () => new Promise(() => {})),
@@ -369,6 +408,94 @@ test("the next household's number never lands in a quantity, and the day ends wi
   await page.keyboard.press("Shift+F9");
   await says(page, /The ledger has everything.*this till1 sale.*Waiting slips0.*Rice.*this till5\skg.*Variance.-\d/s, ".closing");
   assert.deepEqual(await barriers(page), []);
+});
+
+test("the clerk is asked to check a typed ID that has no ration", async () => {
+  const page = await openTill("grain");
+  await scan(page, "1234567890");
+  await says(page, /No ration of this product.*Check that the ID/s, ".answer.bad");
+});
+
+test("after a tap on a household's number, the next one keeps its first digit", async () => {
+  const page = await openTill("grain");
+  await scan(page, "28284729140");
+  await page.locator(".answer .who").waitFor();
+  await page.locator("#id").tap();
+  await typeByHand(page, "44653256071");
+  assert.equal(await idOnScreen(page), "44653256071");
+});
+
+test("the first tap on the ID of a visit begins the next customer, and only a further step corrects it", async () => {
+  const page = await openTill("pharmacy");
+  quorate("sell", "NY80000002", "--product=hcl-30", "--qty=146");
+  const open = async (id, colour) => {
+    await page.keyboard.press("Escape");
+    await scan(page, id);
+    await page.locator(`.answer.${colour}`).waitFor();
+  };
+  for (const [id, colour] of [
+    ["NY80000001", "good"],
+    ["NY80000002", "bad"],
+  ]) {
+    for (const [target, enter] of [
+      ["#id", typeByHand],
+      ["#id", scan],
+      [".number label", typeByHand],
+    ]) {
+      await open(id, colour);
+      await page.locator(target).tap();
+      assert.equal(await idOnScreen(page), id, "the tap has ended the visit");
+      await enter(page, "WA8887776");
+      assert.equal(await idOnScreen(page), "WA8887776", `${enter.name} after a tap on ${target} of ${id}`);
+    }
+  }
+
+  await open("NY80000001", "good");
+  for (const target of ["#id", "#amount", "#id"]) await page.locator(target).tap();
+  await typeByHand(page, "WA8887776");
+  assert.equal(await idOnScreen(page), "WA8887776", "a tap after a quantity is a first tap again");
+
+  for (const step of [() => page.locator("#id").click(), () => page.keyboard.press("ArrowRight")]) {
+    await open("NY80000001", "good");
+    await page.locator("#id").tap();
+    await step();
+    await page.keyboard.press("Backspace");
+    await typeByHand(page, "7");
+    assert.equal(await idOnScreen(page), "NY80000007");
+  }
+});
+
+for (const locale of ["en-US", "es-US"]) {
+  test(`with four products and no connection, the pad stays whole and in place: ${locale}`, async () => {
+    const page = await openTill("pharmacy", { ...PHONE, locale });
+    await cut(page);
+    for (const viewport of [PHONE.viewport, WITH_KEYBOARD]) {
+      await page.setViewportSize(viewport);
+      await scan(page, `TX70000${viewport.height}`);
+      await page.locator(".answer.paper").waitFor();
+      // The second product goes beyond the ration, which changes the heading and the button.
+      for (const digits of ["10", "40", "7", "0.5"]) {
+        await writeBlindly(page, digits);
+        await page.keyboard.press("ArrowDown");
+      }
+      await page.locator(".answer.doubt .sell").waitFor();
+      const heights = await page.locator(".product").evaluateAll((rows) => rows.map((row) => row.offsetHeight));
+      assert.ok(Math.max(...heights) < 70, `the names are squeezed: ${heights}`);
+      assert.doesNotMatch(await page.locator(".details").innerText(), /May buy|Puede comprar/);
+      if (viewport === PHONE.viewport) assert.deepEqual(await barriers(page), []);
+    }
+  });
+}
+
+test("a receipt names the period of each limit, and Print is in view on a long report", async () => {
+  const page = await openTill("pharmacy");
+  await scan(page, "TX60000001");
+  await page.locator("#amount").fill("10");
+  await page.locator(".good .sell").tap();
+  await says(page, /Left since .*3.6\sg.*Left since .*9\sg/s, ".receipt");
+  await page.keyboard.press("Shift+F9");
+  await page.locator(".closing").waitFor();
+  assert.deepEqual(await obscured(page, [".print", ".main"]), []);
 });
 
 test("a quantity is typed after a licence is scanned, and an exception ends with its customer", async () => {

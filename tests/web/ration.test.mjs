@@ -284,6 +284,15 @@ test("what a settlement gives back is held for tickets again", () => {
   assert.deepEqual(deltas(grant, { ...grant, lines: lines(["petrol", "7.5"]) }), ["2.5"]);
 });
 
+test("the offer is no more than one sale may have", () => {
+  const offered = (largestSale) => {
+    const { remaining, most } = new Till({}, { largestSale }).serve(car).basket;
+    return [remaining, most];
+  };
+  assert.deepEqual(offered(10), [15_000, 10_000]);
+  assert.deepEqual(offered(20), [15_000, 15_000]);
+});
+
 test("a journal of format 4 is read: its open visit, a settlement on a slip, what it remembers, and its count", async () => {
   const { facts, sales, slips } = json(import.meta.dirname, "till-format-4.json");
   assert.equal(facts.format, 4);

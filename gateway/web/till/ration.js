@@ -40,6 +40,7 @@ const LINES_MAX = 6;
  * @property {boolean} orLess The line is the most that may be handed over.
  * @property {Line[]} held What it takes from the stock that is held for tickets.
  * @property {number | null} remaining Steps of the active product that fit beside the other lines. Null: no rule is known.
+ * @property {number} most Those of them that one sale may have.
  * @property {Share[]} shares
  * @property {Line[]} bought What was bought here that the ledger has not counted.
  * @property {boolean} isLifted An exception lifts the limits.
@@ -63,7 +64,7 @@ export function basketOf(state) {
     // Its slip repeats the request, so that the ledger records only one of them.
     const { lines = [], orLess = false, held = [] } = customer.unsure;
     const flags = { isLifted: false, isGuessed: false, isEntitled: true, isDoubtful: false };
-    return { lines, orLess, held, remaining: null, shares: [], bought: [], denial: 0, fault: null, ...flags };
+    return { lines, orLess, held, remaining: null, most: 0, shares: [], bought: [], denial: 0, fault: null, ...flags };
   }
   const { program } = onSale(books);
   const verdict = "verdict" in customer.answer ? customer.answer.verdict : undefined;
@@ -76,7 +77,8 @@ export function basketOf(state) {
   const largest = rule?.largestSale ? BigInt(rule.largestSale) * ONE : null;
   const remaining = isKnown ? stepsLeft(program, shares, others, product) : null;
   const room = largest === null ? Infinity : Number((largest - counted(program, others)) / stepOf(product));
-  const { lines, orLess, fault } = chosenLines(state, product, isLifted ? 0 : Math.min(remaining ?? 0, room));
+  const most = Math.max(0, Math.min(remaining ?? 0, room));
+  const { lines, orLess, fault } = chosenLines(state, product, isLifted ? 0 : most);
 
   const products = lines.length > 0 ? lines.map((line) => line.product) : [product.id];
   const isEntitled = !isKnown || products.every((id) => shares.some(({ limit }) => covers(limit, id)));
@@ -94,6 +96,7 @@ export function basketOf(state) {
     orLess,
     held: choices.hasTicket ? heldOf(state, lines) : [],
     remaining,
+    most,
     shares,
     bought: summed(unseenSales(state, customer, verdict, earliestMs(shares)).flatMap(linesOf)),
     isLifted,

@@ -45,8 +45,9 @@ export function balanceBefore(state) {
   }
   const basket = basketOf(state);
   if (!basket || basket.isGuessed) return undefined;
-  const shares = basket.shares.map(({ limit, allowed, left }) => ({
+  const shares = basket.shares.map(({ limit, allowed, left, fromMs }) => ({
     limit,
+    fromMs,
     allowed: exact(allowed),
     before: exact(left),
     renewsMs: renewsMs(state, program.id, { limit }),
@@ -74,10 +75,11 @@ function used(books, sale, lines, limit) {
  * @returns {Balance}
  */
 export function balanceAfter(state, sale, { standings = [], remaining, windowEnd, nextEligibleTime }) {
-  /** @type {{ limit?: Limit, allowed?: string, remaining: string, windowEnd?: Timestamp }[]} */
+  /** @type {{ limit?: Limit, allowed?: string, remaining: string, windowStart?: Timestamp, windowEnd?: Timestamp }[]} */
   const all = sale.lines ? standings : [{ remaining: String(remaining), windowEnd }];
   const shares = all.map((share) => ({
     limit: share.limit,
+    fromMs: share.windowStart && msOf(share.windowStart),
     allowed: share.allowed,
     before: exact(scaled(share.remaining, AMOUNT_DECIMALS) + used(state.books, sale, linesOf(sale), share.limit)),
     renewsMs: renewsMs(state, sale.program, share),
@@ -94,9 +96,9 @@ export function afterSale(books, sale) {
   const { shares = [], nextMs } = sale.balance ?? {};
   const isLowered = sale.granted && used(books, sale, linesOf(sale), undefined) < used(books, sale, sale.granted, undefined);
   return {
-    shares: shares.map(({ limit, allowed, before, renewsMs }) => {
+    shares: shares.map(({ limit, allowed, before, fromMs, renewsMs }) => {
       const left = less(scaled(before, AMOUNT_DECIMALS), used(books, sale, linesOf(sale), limit));
-      return { limit, allowed: allowed ? scaled(allowed, AMOUNT_DECIMALS) : null, left, renewsMs };
+      return { limit, allowed: allowed ? scaled(allowed, AMOUNT_DECIMALS) : null, left, fromMs, renewsMs };
     }),
     // A visit counts however little was handed over.
     nextMs: isLowered && !shares.some(({ limit }) => limit?.sales) ? undefined : nextMs,

@@ -123,7 +123,8 @@
 /**
  * What a receipt says of the ration.
  * @typedef {object} Balance
- * @property {{ limit?: Limit, allowed?: string, before: string, renewsMs?: number }[]} shares What was left before the sale.
+ * @property {{ limit?: Limit, allowed?: string, before: string, fromMs?: number, renewsMs?: number }[]} shares What was left
+ *   before the sale, in the window that began at `fromMs`.
  * @property {number} [nextMs] When the next sale is possible, if the sale counts as it was granted.
  * @property {boolean} [isUnchecked] The ledger has not answered.
  */
@@ -240,8 +241,8 @@
  * @typedef {object} Entry
  * @property {string} text Normalized.
  * @property {number} caret Characters of `text` before it.
- * @property {boolean} isEnded Enter was the last key.
- * @property {boolean} isRevealed The clerk has moved the caret, and needs to see all digits.
+ * @property {boolean} isEnded The number is selected, after Enter or a first tap. The next character replaces it.
+ * @property {boolean} isRevealed The clerk has tapped the field or moved the caret, and needs to see all digits.
  */
 
 /**

@@ -9,9 +9,9 @@ import * as format from "./format.js";
 import { objectionTo } from "./late.js";
 import { CONFIRM_KEY, OVERRULE_KEY, pressed } from "./machine.js";
 import { offerOf, ruleNow } from "./offer.js";
-import { basketOf, holderOf, sharesOf } from "./ration.js";
+import { basketOf, holderOf, rowsOf, sharesOf } from "./ration.js";
 import { dispatch, till } from "./store.js";
-import { Exception, Products } from "./view-basket.js";
+import { Exception, Pad, Products } from "./view-basket.js";
 import { basketOffered, standings } from "./view-ration.js";
 import { settlement } from "./view-settle.js";
 import { Closing, PrintButton, Receipt } from "./view-sheet.js";
@@ -34,8 +34,9 @@ const { className, customerName, day, denialText, html, named, productName, quan
  * @property {unknown} [below] What a small screen has no room for.
  */
 
-/** `CardUse` of the contract. */
+/** `CardUse` and `DenialDetail` of the contract. */
 const CARDS_REQUIRED = 2;
+const NOT_ENTITLED = 1;
 
 /** A larger ration is shown as a number only. */
 const BOXES_MAX = 10;
@@ -62,12 +63,15 @@ function bringIntoView(section) {
 export function Answer() {
   const { colour = "", isDoubtful, headline, who, details = [], rest, main, below } = screenOf(till.value);
   const symbol = wordFor(symbols, isDoubtful ? "doubt" : colour);
+  const hasFields = takesQuantities(till.value) && !isInterrupted(till.value);
+  const hasDecimals = hasFields && rowsOf(till.value).some(({ product, isActive }) => isActive && product.decimals);
   return html`<section class="answer ${colour} ${isDoubtful ? "doubt" : ""}" ref=${(/** @type {any} */ it) => bringIntoView(it)}>
     <h1 role="status">${symbol && html`<svg viewBox="0 0 24 24" aria-hidden="true"><path d=${symbol} /></svg>`}${headline}</h1>
     ${who && html`<div class="who">${who}</div>`}
     <div class="details">${details.filter(Boolean).map((detail) => html`<p>${detail}</p>`)}</div>
-    ${takesQuantities(till.value) && !isInterrupted(till.value) && html`<${Products} />`}${rest}
-    <div class="below">${below}</div>${main}
+    ${hasFields && html`<${Products} />`}${rest}
+    <div class="below">${below}</div>
+    ${main && html`<div class="dock">${hasFields && html`<${Pad} hasDecimals=${hasDecimals} />`}${main}</div>`}
   </section>`;
 }
 
@@ -98,7 +102,7 @@ function screenOf(state) {
     return { colour: "bad", headline: words.scanner.refused, details: [why], main: leave(words.scanner.back) };
   }
   if (task?.kind === "closing") {
-    return { headline: words.closing.title, rest: html`<${Closing} /><${PrintButton} />`, main: leave(words.close) };
+    return { headline: words.closing.title, rest: html`<${Closing} />`, main: html`<${PrintButton} />${leave(words.close)}` };
   }
   if (sale && (task?.kind === "settle" || task?.kind === "receipt" || !books.isRevoked)) {
     const screen = task?.kind === "settle" ? settlement(state, task, sale) : soldScreen(state, sale);
@@ -132,8 +136,8 @@ function soldScreen({ task }, sale) {
       colour === "paper" && task?.kind !== "receipt" && words.soldOnPaper,
       sale.tickets && words.ticketsUsed(sale.tickets),
     ],
-    rest: html`<${Receipt} sale=${sale} /><${PrintButton} />`,
-    main,
+    rest: html`<${Receipt} sale=${sale} />`,
+    main: html`<${PrintButton} />${main}`,
   };
 }
 
@@ -170,8 +174,11 @@ function visitScreen(state, customer) {
     return { colour: "asking", headline: words.asking, details: [words.askingHint], main: goOn };
   }
   if (!("verdict" in answer)) return { headline: words.checking, main: html`<p class="main idle" aria-hidden="true">…</p>` };
-  const { nextEligibleTime: next } = answer.verdict;
-  const details = [next && words.nextTime(day(msOf(next))), !reading.checkDigitFits && words.readAgain];
+  const { nextEligibleTime: next, detail } = answer.verdict;
+  // A mistyped ID is usually that of somebody who is not registered.
+  const mayBeMistyped = detail === NOT_ENTITLED && !reading.card;
+  const advice = reading.checkDigitFits ? mayBeMistyped && words.ration.checkId : words.readAgain;
+  const details = [next && words.nextTime(day(msOf(next))), advice];
   const limits = hasBasket(state) && standings(state, sharesOf(state, customer, answer.verdict));
   return { colour: "bad", headline: denialText(answer.verdict), details, rest: [limits, purchases(answer.verdict)], main };
 }
@@ -208,7 +215,7 @@ function offered(state, { answer, reading, unsure }, offer) {
     offer.bought && (offer.wasToday ? words.boughtToday : words.boughtBefore)(offer.bought),
     offer.remaining === 0 && !offer.bought && (offer.toldAtMs ? words.reasons[1] : words.mayBuy(0)),
   ].filter(Boolean);
-  const usual = isPaper ? words.unanswered : words.mayBuy(offer.remaining);
+  const usual = isPaper ? words.unanswered : words.mayBuy(Math.min(offer.remaining, offer.most));
   const [headline, ...details] = offer.isDoubtful ? [...doubts, isPaper && usual] : [usual, ...doubts];
   const label = isPaper ? words.sellOnPaper : words.sell;
   return {
@@ -247,7 +254,7 @@ function purchases(verdict) {
       // Only Korea's types of sites have names of their own.
       const type = lines.length > 0 ? named("siteTypes", siteType) : wordFor(words.siteTypes, siteType);
       const what = lines.length > 0 ? quantities(lines, true) : words.units(quantity);
-      return html`<li>${day(msOf(soldAt))} ${ownSite ? words.here : type} ${what}</li>`;
+      return html`<li>${[day(msOf(soldAt)), ownSite ? words.here : type].filter(Boolean).join(" · ")}<b>${what}</b></li>`;
     });
   return html`<ul class="purchases">${rows}</ul>`;
 }

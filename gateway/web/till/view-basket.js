@@ -18,6 +18,7 @@ let focused = /** @type {HTMLInputElement | null} */ (null);
 
 /** @param {HTMLInputElement | null} field */
 function focusOnce(field) {
+  queueMicrotask(keepQuantityInView);
   if (!field || field === focused) return;
   focused = field;
   queueMicrotask(() => {
@@ -34,10 +35,10 @@ function focusOnce(field) {
  */
 export const Quantity = ({ product, label, hint, text, isActive, choose, write }) =>
   html`<label class="product ${isActive ? "active" : ""}"><span><b>${label}</b>${hint && html` <small>${hint}</small>`}</span>
-    <input id=${isActive ? "amount" : undefined} class=${isActive ? "active" : ""} data-field="quantity" inputmode="none"
+    <span class="amount"><input id=${isActive ? "amount" : undefined} class=${isActive ? "active" : ""} data-field="quantity" inputmode="none"
       autocomplete="off" value=${text} ref=${(/** @type {any} */ field) => isActive && focusOnce(field)}
       onFocus=${() => isActive || choose()} onInput=${(/** @type {Edit} */ { target }) => write(target.value)} />
-    <i>${unitName(product.unit)}</i></label>`;
+    <i>${unitName(product.unit)}</i></span></label>`;
 
 export function Products() {
   const state = till.value;
@@ -48,9 +49,35 @@ export function Products() {
       text=${state.choices.amounts[product.id] ?? ""} isActive=${isActive} choose=${() => dispatch(rowChosen, product.id)}
       write=${(/** @type {string} */ text) => dispatch(amountTyped, { product: product.id, text })} />`;
   });
-  return html`<div class="products" key=${state.customer?.id.number}>${fields}</div>
-    <${Pad} hasDecimals=${rows.some(({ product, isActive }) => isActive && product.decimals)} />`;
+  return html`<div class="products" key=${state.customer?.id.number}>${fields}</div>`;
 }
+
+/**
+ * The style of a main button with this label. Below a pad the button cannot grow, so a longer label gets smaller letters.
+ * @param {string} label
+ */
+export const fitted = (label) => ({ "--characters": String(label.length) });
+
+/** The list of quantities and its layout when it was last scrolled. Until they change, the clerk can scroll elsewhere. */
+let last = { list: /** @type {Element | null} */ (null), layout: "" };
+
+/** Scrolls the active quantity, and a warning about it, out from behind the dock, which has the pad and the main button. */
+export function keepQuantityInView() {
+  const [main, row, dock, warning] = ["main", ".product.active", ".dock", ".settle [role=alert]"].map(
+    (selector) => /** @type {HTMLElement | null} */ (document.querySelector(selector)),
+  );
+  if (!main || !row || !dock || document.activeElement?.closest("#id, [data-field=buyer], aside")) return;
+  const layout = [row.offsetTop, row.offsetHeight, row.querySelector("input")?.value, warning?.offsetHeight, innerHeight].join();
+  if (row.parentElement !== last.list) main.scrollTop = 0;
+  else if (layout === last.layout) return;
+  last = { list: row.parentElement, layout };
+  for (const element of warning ? [warning, row] : [row]) {
+    element.style.scrollMarginBottom = `${dock.offsetHeight}px`;
+    element.scrollIntoView({ block: "nearest" });
+  }
+}
+
+addEventListener("resize", keepQuantityInView);
 
 /** @param {{ hasDecimals: boolean }} props */
 export function Pad({ hasDecimals }) {

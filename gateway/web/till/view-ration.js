@@ -8,6 +8,7 @@ import { ruleNow } from "./offer.js";
 import { textOf } from "./quantity.js";
 import { AMOUNT_DECIMALS, rowsOf, shareLimits } from "./ration.js";
 import { dispatch } from "./store.js";
+import { fitted } from "./view-basket.js";
 import { words } from "./words.js";
 
 /** @import { Basket, Share } from "./ration.js" */
@@ -30,30 +31,32 @@ const SHOWN_DECIMALS = 3;
  * @returns {Screen}
  */
 export function basketOffered(state, { answer, reading, unsure }, basket) {
-  const { remaining, denial, fault, bought } = basket;
+  const { remaining, most, denial, fault, bought } = basket;
   const isPaper = answer.kind === "unanswered";
   const rows = rowsOf(state);
   const { product } = rows.filter((row) => row.isActive)[0];
   // One figure can stand for the visit only if all its products have the same ration.
   const isOneRation = rows.every((row) => shareLimits(basket.shares, row.product, product) && row.left === remaining);
-  const figure = isOneRation ? words.ration.available(measured(remaining ?? 0, product)) : words.visit.mayBuy;
+  const figure = isOneRation ? words.ration.available(measured(most, product)) : words.visit.mayBuy;
   const available = remaining === null ? null : figure;
   const { exception } = state.choices;
   const known = basket.toldAtMs ? words.recalled(day(basket.toldAtMs)) : words.ration.onlyThisTill;
-  const isBeyond = denial === OVER_LIMIT && Boolean(remaining);
+  const asked = rows.filter((row) => row.isActive || basket.lines.some((line) => line.product === row.product.id));
+  const isBeyond = denial === OVER_LIMIT && asked.some((row) => row.left);
   const detail = denial === ID_NOT_ACCEPTED ? CARD_NOT_VALID : denial === OVER_LIMIT && !basket.isEntitled ? NOT_ENTITLED : 0;
   const [headline, ...details] = [
     isBeyond ? words.ration.beyondRation : denial && denialText({ reason: denial, detail }),
     !reading.checkDigitFits && !unsure && words.readAgain,
     basket.isLifted && words.ration.lifted,
-    (!denial || isBeyond) && !basket.isLifted && available,
+    (!denial || (isBeyond && isOneRation)) && !basket.isLifted && available,
     exception && `${words.ration.exception}: ${named("grounds", exception) ?? exception}`,
     isPaper && [words.unanswered, available && known].filter(Boolean).join(". "),
     bought.length > 0 && words.ration.hasBought(quantities(bought)),
     basket.isGuessed && words.ration.classUnknown,
     unsure ? words.mayBeRecorded : isPaper && !ruleNow(state) && words.ruleUnknown,
   ].filter(Boolean);
-  const main = fault ? html`<p class="main fault">${words.problems[fault]}</p>` : button(state, basket, isPaper);
+  const problem = fault && words.problems[fault];
+  const main = problem ? html`<p class="main fault" style=${fitted(problem)}>${problem}</p>` : button(state, basket, isPaper);
   // Without the class, the limits of all classes would contradict each other.
   const below = !basket.isGuessed && standings(state, basket.shares);
   return { colour: isPaper ? "paper" : "good", headline, details, main, below };
@@ -72,8 +75,10 @@ function button(state, { lines, orLess, isDoubtful }, isPaper) {
   const { ration } = words;
   const usual = orLess ? ration.authorise : isPaper ? ration.sellOnPaper : ration.sell;
   const label = isDoubtful ? (orLess ? ration.authoriseAnyway : ration.sellAnyway) : usual;
-  return html`<button class="main sell confirms" key="sell" onClick=${() => dispatch(sell, { overrules: isDoubtful })}>
-    ${label(quantities(lines)) + name}${!isInTask && html`<kbd>${isDoubtful ? OVERRULE_KEY : CONFIRM_KEY}</kbd>`}</button>`;
+  const text = label(quantities(lines)) + name;
+  return html`<button class="main sell confirms" key="sell" style=${fitted(text)}
+    onClick=${() => dispatch(sell, { overrules: isDoubtful })}>
+    ${text}${!isInTask && html`<kbd>${isDoubtful ? OVERRULE_KEY : CONFIRM_KEY}</kbd>`}</button>`;
 }
 
 /**

@@ -8,7 +8,7 @@ import { readQuantity } from "./quantity.js";
 import { lineChosen, lineDrafted, pumpChosen, settleAsked, settleConfirmed } from "./settling.js";
 import { dispatch, till } from "./store.js";
 import { taskClosed } from "./tasks.js";
-import { Pad, Quantity } from "./view-basket.js";
+import { fitted, Pad, Quantity } from "./view-basket.js";
 import { words } from "./words.js";
 
 /** @import { Sale, State, Task } from "./types.js" */
@@ -78,11 +78,10 @@ function form({ books, decimalMark }, { texts = [], at: active = 0, problem }, s
   return html`<form class="task settle" key=${sale.requestId} onSubmit=${(/** @type {Event} */ event) => event.preventDefault()}>
     <div class="products">${fields}</div>
     ${problem && html`<p role="alert">${words.problems[problem]}</p>`}
-    <${Pad} hasDecimals=${Boolean(products[active].decimals)} />
-    <div class="main pair">
+    <div class="dock"><${Pad} hasDecimals=${Boolean(products[active].decimals)} /><div class="main pair">
       <button type="button" class="later" onClick=${() => dispatch(taskClosed)}>${sale.orLess ? words.visit.later : words.close}</button>
-      <button class="confirms ${overrules ? "overrules" : ""}" onClick=${confirm}>
-        ${label}<kbd>${overrules ? OVERRULE_KEY : CONFIRM_KEY}</kbd></button></div></form>`;
+      <button class="confirms ${overrules ? "overrules" : ""}" style=${fitted(label)} onClick=${confirm}>
+        ${label}<kbd>${overrules ? OVERRULE_KEY : CONFIRM_KEY}</kbd></button></div></div></form>`;
 }
 
 /** One attendant can serve several pumps. */

@@ -11,11 +11,14 @@ import { words } from "./words.js";
 
 /** @import { Sale } from "./types.js" */
 
-/** @type {(name: string, value: unknown) => unknown} */
+/** @type {(name: unknown, value: unknown) => unknown} */
 const row = (name, value) => html`<div><dt>${name}</dt><dd>${value}</dd></div>`;
 
-export const PrintButton = () =>
-  html`<button class="print" onClick=${() => dispatch(pressed, PRINT_KEY)}>${words.receipt.print}<kbd>${PRINT_KEY}</kbd></button>`;
+export function PrintButton() {
+  /** @param {MouseEvent} event The second tap of a double tap was meant for the button that sells. */
+  const click = ({ detail }) => detail <= 1 && dispatch(pressed, PRINT_KEY);
+  return html`<button class="print" onClick=${click}>${words.receipt.print}<kbd>${PRINT_KEY}</kbd></button>`;
+}
 
 /** @param {{ title: string, atMs: number }} props */
 function Head({ title, atMs }) {
@@ -33,10 +36,13 @@ export function Receipt({ sale }) {
     return row(productName(product), amount(line.quantity, product.unit));
   });
   const { shares, nextMs } = afterSale(books, sale);
-  const left = shares.map(({ limit, left, allowed }) => {
+  const hasPeriods = new Set(shares.map(({ limit }) => JSON.stringify(limit?.per))).size > 1;
+  const left = shares.map(({ limit, left, allowed, fromMs }) => {
     const products = limit?.products.map((id) => productName(productOf(books, id))).join(" + ");
     const [rest, whole] = [left, allowed].map((it) => it !== null && inUnit(it, limit, goods?.program.unit));
-    return row(products ? `${words.receipt.left}: ${products}` : words.receipt.left, whole ? `${rest} / ${whole}` : rest);
+    const name = products ? `${words.receipt.left}: ${products}` : words.receipt.left;
+    const period = hasPeriods && fromMs && html` <small>${words.ration.since(day(fromMs))}</small>`;
+    return row([name, period], whole ? `${rest} / ${whole}` : rest);
   });
   // The ration is whole again when the last of its limits is.
   const renewsMs = Math.max(...shares.map((share) => share.renewsMs ?? Number.NaN));

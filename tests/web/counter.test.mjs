@@ -492,7 +492,7 @@ test("a receipt names the period of each limit, and Print is in view on a long r
   await scan(page, "TX60000001");
   await page.locator("#amount").fill("10");
   await page.locator(".good .sell").tap();
-  await says(page, /Left since .*3.6\sg.*Left since .*9\sg/s, ".receipt");
+  await says(page, /Left.*3.6\sgsince .*Left.*9\sgsince /s, ".receipt");
   await page.keyboard.press("Shift+F9");
   await page.locator(".closing").waitFor();
   assert.deepEqual(await obscured(page, [".print", ".main"]), []);

@@ -11,8 +11,9 @@ import { words } from "./words.js";
 
 /** @import { Sale } from "./types.js" */
 
-/** @type {(name: unknown, value: unknown) => unknown} */
-const row = (name, value) => html`<div><dt>${name}</dt><dd>${value}</dd></div>`;
+/** @type {(name: string, value: unknown, period?: string) => unknown} */
+const row = (name, value, period) =>
+  html`<div><dt>${name}</dt><dd>${value}</dd>${period && html`<dd class="period">${period}</dd>`}</div>`;
 
 export function PrintButton() {
   /** @param {MouseEvent} event The second tap of a double tap was meant for the button that sells. */
@@ -41,8 +42,8 @@ export function Receipt({ sale }) {
     const products = limit?.products.map((id) => productName(productOf(books, id))).join(" + ");
     const [rest, whole] = [left, allowed].map((it) => it !== null && inUnit(it, limit, goods?.program.unit));
     const name = products ? `${words.receipt.left}: ${products}` : words.receipt.left;
-    const period = hasPeriods && fromMs && html` <small>${words.ration.since(day(fromMs))}</small>`;
-    return row([name, period], whole ? `${rest} / ${whole}` : rest);
+    const period = hasPeriods && fromMs ? words.ration.since(day(fromMs)) : undefined;
+    return row(name, whole ? `${rest} / ${whole}` : rest, period);
   });
   // The ration is whole again when the last of its limits is.
   const renewsMs = Math.max(...shares.map((share) => share.renewsMs ?? Number.NaN));

@@ -225,6 +225,18 @@ fn sales_of_other_tills_are_finished(cluster: &Cluster, cli: &Cli) -> anyhow::Re
     let error = cli.error(2, &["settle", "CAB7000", "--qty=1"])?;
     ensure!(error.contains("no open sale"), "{error}");
 
+    // The terminal remembers a sale that it has finished, also one that was named.
+    let sold = run(cli, 0, "sell CAB7003 --qty 10 --or-less")?;
+    let named = format!("terminal settle CAB7003 --sale {} --qty 4", sale(&sold)?);
+    run(cli, 0, &named)?;
+    let again = run(
+        cli,
+        0,
+        "terminal sell CAB7003 --qty 40 --or-less --on-paper",
+    )?;
+    ensure!(again["lines"][0]["quantity"] == "11", "{again}");
+    run(cli, 0, &format!("settle --sale {} --qty 0", sale(&again)?))?;
+
     let mut corrections = Vec::new();
     let nothing = json!([{"product": "petrol", "quantity": "0"}]);
     for (holder, lines) in [("CAB7001", nothing), ("CAB7002", json!([]))] {

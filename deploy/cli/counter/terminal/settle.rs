@@ -49,6 +49,10 @@ pub(crate) async fn run(args: SettleArgs, context: &CliContext) -> Result<Exit, 
     let summary = settlement::require_lines(program, summary)?;
     let citizen = typed.map(|typed| typed.under(Some(&summary)));
     let sale = match (args.sale, &citizen) {
+        (Some(sale), Some(citizen)) if of_sale.is_none() && !terminal.is_offline() => {
+            take_over_if_open(sale, citizen, program, &terminal, context).await?;
+            sale
+        }
         (Some(sale), _) => sale,
         (None, Some(citizen)) => open_sale_of(citizen, program, &terminal, context).await?,
         (None, None) => unreachable!("without a sale, the ID is read"),
@@ -65,7 +69,7 @@ pub(crate) async fn run(args: SettleArgs, context: &CliContext) -> Result<Exit, 
     if let Settling::Answered(answer) = &settling {
         let mut answer = answer.clone();
         if slips.settlement(sale).is_some_and(was_settled_alike) {
-            (answer.settled, answer.repeated_answer) = (true, true);
+            answer.settled = true;
             answer.set_refusal(SettleRefusal::Unspecified);
         }
         let mut value = goods.with(&answer);
@@ -128,6 +132,22 @@ fn was_settled_alike(settlement: &Settlement) -> bool {
         answer.refusal() == SettleRefusal::AlreadySettled
             && SaleLine::of_answer(&answer.lines) == settlement.lines()
     })
+}
+
+/// Makes an open sale of another terminal this one's, so that it counts in the next outage. It can be settled without that too.
+async fn take_over_if_open(
+    sale: RequestId,
+    citizen: &NationalId,
+    program: ProgramId,
+    terminal: &PointOfSale<Terminal>,
+    context: &CliContext,
+) -> Result<(), Failure> {
+    let found = terminal.find_open_sales(citizen, program, open::patience(context));
+    let found = found.await.unwrap_or_default();
+    match found.iter().find(|it| it.sale == sale) {
+        Some(open) => terminal.take_over(open, citizen).map_err(sell::failure),
+        None => Ok(()),
+    }
 }
 
 /// The customer's only open sale at this site, whichever terminal has made it.

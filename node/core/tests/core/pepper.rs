@@ -260,11 +260,16 @@ fn a_sweep_discards_a_half_copy_and_the_next_copy_is_whole() {
     let (mut plain, mut shard) = partly_copied();
     let next = CopyOutcome::try_from(shard.apply(shard.page_to_copy(1, Vec::new())));
     let second_page = shard.page_to_copy(1, next.unwrap().next);
-    let is_copy = |key: &Vec<u8>| keys::epoch_of_citizen_key(key) == Some(PepperEpoch(2));
-    assert!(shard.rows.keys().any(is_copy));
+    let record = keys::citizen(&key(1, 2), &mask());
+    let older_sales = |shard: &Shard| {
+        let kinds = shard.rows.keys().map(|key| StateKind::of(key));
+        kinds.filter(|it| *it == Some(StateKind::OlderSale)).count()
+    };
+    assert!(shard.rows.contains_key(&record) && older_sales(&shard) > older_sales(&plain));
     shard.pass_days(0);
     plain.pass_days(0);
-    assert!(!shard.rows.keys().any(is_copy));
+    assert!(!shard.rows.contains_key(&record));
+    assert_eq!(older_sales(&shard), older_sales(&plain));
     assert_eq!(error_kind(&shard.apply(second_page)), NotCopied);
     assert_same(&mut shard, &mut plain);
 }

@@ -114,7 +114,7 @@ pub(super) fn take_back(
     Ok(())
 }
 
-/// Takes back the last sales that are wanted, at most `max`.
+/// Takes back at most `max` more of the last sales that are wanted. The index may be out of date for those that are taken already.
 pub(super) fn take_sales(
     state: &dyn StateReader,
     account: &mut Account,
@@ -122,7 +122,8 @@ pub(super) fn take_sales(
     is_wanted: impl Fn(&IndexedSale) -> bool,
 ) -> Result<(), CoreError> {
     let indexed = account.record.outside.iter().flat_map(|it| &it.sales);
-    let wanted = indexed.rev().filter(|it| is_wanted(it)).take(max);
+    let in_rows = indexed.filter(|it| !account.taken.sales.contains_key(&it.request_id));
+    let wanted = in_rows.rev().filter(|it| is_wanted(it)).take(max);
     let ids: Vec<_> = wanted.map(|it| it.request_id).collect();
     ids.into_iter()
         .try_for_each(|id| take_sale(state, account, id))

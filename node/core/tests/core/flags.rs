@@ -182,3 +182,28 @@ fn of_two_slips_with_one_stamp_the_later_is_at_fault_wherever_they_are_stored() 
         );
     }
 }
+
+#[test]
+fn an_undone_slip_is_not_among_the_last_flagged_ones_wherever_they_are_stored() {
+    let last = 2 + quorate_core::limits::FLAGS_FOLLOWED_MAX as u64;
+    for denials in [0, 60] {
+        let mut shard = Shard::extended();
+        shard.decide(rice(7, 10_000).sale(1));
+        shard.uploaded(rice(7, 1500).slip(2, NINE_MS));
+        for id in 3..=last {
+            shard.uploaded(rice(7, 1000).slip(id, NINE_MS));
+        }
+        for id in 0..denials {
+            shard.decide(rice(7, 1).sale(100 + id));
+        }
+        // The first slip is one too old to follow this settlement, until a later one is undone.
+        shard.apply(settle(50, 7, 1, &[("rice", 9000)]));
+        assert!(shard.faults().contains(&over("rice", 1500, 1500)));
+        shard.apply(void(51, 7, last, 1));
+        let faults = shard.faults();
+        assert!(
+            faults.contains(&over("rice", 1500, 500)),
+            "{denials} denials"
+        );
+    }
+}

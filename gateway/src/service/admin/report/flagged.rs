@@ -54,9 +54,7 @@ pub(in crate::service::admin) fn over_quota(
         .clone()
         .rows::<Row>(move |page| Query::OverQuota { sold, page });
     pages.map_ok(move |(_, rows)| {
-        let sales = rows
-            .into_iter()
-            .map(|row| message(report.with_site(row), &report.map));
+        let sales = rows.into_iter().map(|row| message(row, &report.map));
         ReportOverQuotaResponse {
             sales: sales.collect(),
         }
@@ -78,15 +76,6 @@ pub(in crate::service::admin) fn irregular(
             sales: sales.collect(),
         }
     })
-}
-
-impl Report {
-    /// A slip that awaits confirmation is kept by its holder's shard, which does not know the site's name.
-    fn with_site(&self, (site, listed): Row) -> Row {
-        let unnamed = site.as_ref().filter(|_| listed.awaits_confirmation);
-        let known = unnamed.and_then(|it| self.shared.snapshot.site(&it.code));
-        (known.map(|it| it.profile.clone()).or(site), listed)
-    }
 }
 
 /// `None`: nothing is wrong with the line.

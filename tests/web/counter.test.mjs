@@ -465,27 +465,29 @@ test("the first tap on the ID of a visit begins the next customer, and only a fu
   }
 });
 
-for (const locale of ["en-US", "es-US"]) {
-  test(`with four products and no connection, the pad stays whole and in place: ${locale}`, async () => {
-    const page = await openTill("pharmacy", { ...PHONE, locale });
-    await cut(page);
-    for (const viewport of [PHONE.viewport, WITH_KEYBOARD]) {
-      await page.setViewportSize(viewport);
-      await scan(page, `TX70000${viewport.height}`);
-      await page.locator(".answer.paper").waitFor();
-      // The second product goes beyond the ration, which changes the heading and the button.
-      for (const digits of ["10", "40", "7", "0.5"]) {
-        await writeBlindly(page, digits);
-        await page.keyboard.press("ArrowDown");
-      }
-      await page.locator(".answer.doubt .sell").waitFor();
-      const heights = await page.locator(".product").evaluateAll((rows) => rows.map((row) => row.offsetHeight));
-      assert.ok(Math.max(...heights) < 70, `the names are squeezed: ${heights}`);
-      assert.doesNotMatch(await page.locator(".details").innerText(), /May buy|Puede comprar/);
-      if (viewport === PHONE.viewport) assert.deepEqual(await barriers(page), []);
+async function padStaysInPlace(locale) {
+  const page = await openTill("pharmacy", { ...PHONE, locale });
+  await cut(page);
+  for (const viewport of [PHONE.viewport, WITH_KEYBOARD]) {
+    await page.setViewportSize(viewport);
+    await scan(page, `TX70000${viewport.height}`);
+    await page.locator(".answer.paper").waitFor();
+    // The second product goes beyond the ration, which changes the heading and the button.
+    for (const digits of ["10", "40", "7", "0.5"]) {
+      await writeBlindly(page, digits);
+      await page.keyboard.press("ArrowDown");
     }
-  });
+    await page.locator(".answer.doubt .sell").waitFor();
+    const heights = await page.locator(".product").evaluateAll((rows) => rows.map((row) => row.offsetHeight));
+    assert.ok(Math.max(...heights) < 70, `the names are squeezed: ${heights}`);
+    assert.doesNotMatch(await page.locator(".details").innerText(), /May buy|Puede comprar/);
+    if (viewport === PHONE.viewport) assert.deepEqual(await barriers(page), []);
+  }
 }
+
+test("with four products and no connection, the pad stays whole and in place", () => padStaysInPlace("en-US"));
+
+test("the pad also stays whole and in place with the longer texts of Spanish", () => padStaysInPlace("es-US"));
 
 test("a receipt names the period of each limit, and Print is in view on a long report", async () => {
   const page = await openTill("pharmacy");

@@ -305,6 +305,22 @@ groups:
           summary: 'Prometheus does not reach the archiver {{ $labels.instance }}.'
           runbook: docs/operating/runbooks.md#quoratearchiverdown
 
+      # Kubernetes has no target for a pod that is Pending or deleted, so no `up` is 0. A cluster needs an archiver if it had one
+      # in the last two days, or if another rule records `quorate:archiver_expected` for it, as the chart's does.
+      - alert: QuorateArchiverMissing
+        expr: |
+          (
+            group by (cluster) (last_over_time(up{job="quorate-archiver"}[2d]) or quorate:archiver_expected)
+            and on (cluster) up{job="quorate-node"}
+          )
+          unless on (cluster) up{job="quorate-archiver"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Prometheus has no target for the archiver of {{ $labels.cluster }}.'
+          runbook: docs/operating/runbooks.md#quoratearchivermissing
+
       # Normally it is below 10 s. The limit leaves room for an election or a short outage of the store.
       - alert: QuorateArchiveLagging
         expr: quorate_archive_lag_seconds > 60
@@ -315,8 +331,11 @@ groups:
           summary: 'The archive is {{ $value | humanizeDuration }} behind: a disaster would lose those sales.'
           runbook: docs/operating/runbooks.md#quoratearchivelagging
 
+      # A new pod finds its gap before the first scrape, so its series begins above 0 and never increases.
       - alert: QuorateArchiveGap
-        expr: increase(quorate_archive_gaps_total[1h]) > 0
+        expr: |
+          increase(quorate_archive_gaps_total[1h]) > 0
+          or (quorate_archive_gaps_total > 0 unless last_over_time(quorate_archive_gaps_total[1d] offset 1h))
         labels:
           severity: warning
         annotations:

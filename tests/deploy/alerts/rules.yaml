@@ -462,6 +462,29 @@ tests:
         exp_samples:
           - {labels: '{cluster="a"}', value: 1}
 
+  - name: an archiver that is gone or never came fires; one that is replaced, not wanted or gone with its cluster does not
+    interval: 1m
+    input_series:
+      - {series: 'up{cluster="gone", job="quorate-node"}', values: 1x20}
+      - {series: 'up{cluster="gone", job="quorate-archiver", instance="1"}', values: 1x4 stale}
+      - {series: 'up{cluster="pending", job="quorate-node"}', values: _x5 1x15}
+      - {series: 'quorate:archiver_expected{cluster="pending"}', values: 1x20}
+      - {series: 'up{cluster="replaced", job="quorate-node"}', values: 1x20}
+      - {series: 'up{cluster="replaced", job="quorate-archiver", instance="1"}', values: 1x4 stale}
+      - {series: 'up{cluster="replaced", job="quorate-archiver", instance="2"}', values: _x8 1x12}
+      - {series: 'up{cluster="without", job="quorate-node"}', values: 1x20}
+      - {series: 'up{cluster="removed", job="quorate-node"}', values: 1x4 stale}
+      - {series: 'up{cluster="removed", job="quorate-archiver", instance="1"}', values: 1x4 stale}
+    promql_expr_test:
+      - expr: ALERTS{alertname="QuorateArchiverMissing", alertstate="firing"}
+        eval_time: 9m
+        exp_samples: []
+      - expr: count by (cluster) (ALERTS{alertname="QuorateArchiverMissing", alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{cluster="gone"}', value: 1}
+          - {labels: '{cluster="pending"}', value: 1}
+
   - name: an archive that stays behind fires, and one that catches up does not
     interval: 1m
     input_series:
@@ -476,19 +499,25 @@ tests:
         exp_samples:
           - {labels: '{cluster="a"}', value: 1}
 
-  - name: a new gap fires, and an old one does not
+  - name: a new gap fires for an hour, also one from before the first scrape, and an old one does not
     interval: 1m
     input_series:
-      - {series: 'quorate_archive_gaps_total{cluster="a"}', values: 0 0 0 1x3}
-      - {series: 'quorate_archive_gaps_total{cluster="b"}', values: 1x6}
+      - {series: 'quorate_archive_gaps_total{cluster="a"}', values: 0x69 1x70}
+      - {series: 'quorate_archive_gaps_total{cluster="b"}', values: 1x140}
+      - {series: 'quorate_archive_gaps_total{cluster="new-pod"}', values: _x70 1x70}
+      - {series: 'quorate_archive_gaps_total{cluster="not-scraped"}', values: 1x2 stale _x30 1x100}
     promql_expr_test:
       - expr: ALERTS{alertname="QuorateArchiveGap", alertstate="firing"}
-        eval_time: 2m
+        eval_time: 69m
         exp_samples: []
       - expr: count by (cluster) (ALERTS{alertname="QuorateArchiveGap", alertstate="firing"})
-        eval_time: 3m
+        eval_time: 70m
         exp_samples:
           - {labels: '{cluster="a"}', value: 1}
+          - {labels: '{cluster="new-pod"}', value: 1}
+      - expr: ALERTS{alertname="QuorateArchiveGap", alertstate="firing"}
+        eval_time: 132m
+        exp_samples: []
 
   - name: a base of two days fires, and one that is just being replaced does not
     interval: 1m

@@ -39,5 +39,11 @@ metadata:
   labels:
     {{- include "quorate.labels" $monitoring | nindent 4 }}
     {{- with .Values.monitoring.labels }}{{ toYaml . | nindent 4 }}{{ end }}
-spec: {{- .Files.Get "files/alerts.yaml" | fromYaml | toYaml | nindent 2 }}
+{{- $rules := .Files.Get "files/alerts.yaml" | fromYaml }}
+{{- if (.Values.archiver).enabled }}
+  {{- /* With it, QuorateArchiverMissing also fires if the pod has never run. */}}
+  {{- $expected := dict "record" "quorate:archiver_expected" "expr" "vector(1)" "labels" (dict "cluster" .Release.Namespace) }}
+  {{- $_ := set $rules "groups" (append $rules.groups (dict "name" "quorate-chart" "rules" (list $expected))) }}
+{{- end }}
+spec: {{- toYaml $rules | nindent 2 }}
 {{- end }}

@@ -13,7 +13,7 @@ use serde_json::Value;
 use crate::PROGRAM;
 
 /// Without it, root would check as the user of an installed package.
-fn user() -> anyhow::Result<String> {
+pub(crate) fn user() -> anyhow::Result<String> {
     let id = Command::new("id").arg("-u").output()?.stdout;
     Ok(String::from_utf8(id)?.trim().to_owned())
 }

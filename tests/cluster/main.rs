@@ -1,7 +1,9 @@
 //! Tests on clusters of real processes. Each test starts a cluster of its own; `.config/nextest.toml` says which run alone.
 
 mod archive;
+mod archiver_doctor;
 mod backup;
+mod backup_key;
 mod bad_entries;
 mod bad_files;
 mod bad_input;

@@ -1,5 +1,7 @@
 //! The commands for backups on a real object store: damaged and foreign objects, prefixes, pruning, outages and errors.
 
+mod faults;
+
 use std::{
     fs,
     os::unix::fs::PermissionsExt as _,

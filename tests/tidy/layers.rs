@@ -106,6 +106,7 @@ const LAYERS: &[Layer] = &[
         name: "quorate-setup",
         may_use: &[
             "quorate-archive",
+            "quorate-backup",
             "quorate-client",
             "quorate-core",
             "quorate-files",

@@ -3,7 +3,10 @@
 mod bucket;
 mod connection;
 mod directory;
+mod mount;
+mod pace;
 mod settings;
+mod variables;
 
 use std::path::{Path, PathBuf};
 
@@ -13,7 +16,7 @@ use quorate_link::Env;
 use quorate_proto::{counts::ShardSummary, ids::ShardId};
 use quorate_shell::{
     exit::{Exit, Failure},
-    keys, process,
+    keys,
     ui::{output::Output, progress},
 };
 
@@ -21,6 +24,8 @@ use bucket::Bucket;
 use directory::ThreadedDirectory;
 
 pub use bucket::{SCHEME, parse_address};
+pub use mount::{is_on_root_file_system, mount_point};
+pub use variables::Variables;
 
 /// The arguments that name an archive.
 #[derive(Args, Debug)]
@@ -30,8 +35,8 @@ pub struct ArchiveArgs {
     #[arg(value_name = "PLACE")]
     place: PathBuf,
 
-    /// The file with their key: 64 hexadecimal digits, as `quorate pki key new` writes them. Without it, no
-    /// backup can be read: keep a copy in another place
+    /// The file with their key: 64 hexadecimal digits, as `quorate pki key new` writes them. Of several lines, the first
+    /// writes and all read. Without it, no backup can be read: keep a copy in another place
     #[arg(long, value_name = "FILE")]
     key: PathBuf,
 }
@@ -43,15 +48,39 @@ impl ArchiveArgs {
     }
 }
 
-/// The archive in a directory or a bucket, with the key in this file. Nothing is read from it yet.
+/// The archive in a directory or a bucket, with the keys in this file. Nothing is read from it yet.
 pub fn open(place: &Path, key: &Path, env: &Env) -> Result<Archive, Failure> {
-    let key = keys::read_key(key)?;
+    open_with_variables(place, key, Variables::of_process(), env)
+}
+
+/// As [`open`], with the variables of an environment file such as `archiver.env`, if it exists. Those of the process go first.
+pub fn open_with_environment_file(
+    place: &Path,
+    key: &Path,
+    file: &Path,
+    env: &Env,
+) -> Result<Archive, Failure> {
+    // A directory needs no variables, and their file may be readable by root only.
+    if !is_bucket(place) {
+        return open(place, key, env);
+    }
+    open_with_variables(place, key, Variables::with_file(file)?, env)
+}
+
+/// As [`open`], with these variables.
+pub fn open_with_variables(
+    place: &Path,
+    key: &Path,
+    variables: Variables,
+    env: &Env,
+) -> Result<Archive, Failure> {
+    let keys = keys::read_keys(key)?;
+    // A file without a key is refused.
+    let (first, others) = (&keys[0], keys[1..].iter().map(|key| &**key));
     let text = place.to_str().unwrap_or_default();
-    if text.starts_with(SCHEME) {
-        return Ok(Archive::new(
-            Bucket::open(text, process::variables())?,
-            &key,
-        ));
+    if is_bucket(place) {
+        let bucket = Bucket::open(text, variables, env)?;
+        return Ok(Archive::new(bucket, first).also_reading(others));
     }
     // Otherwise, backups that are meant for another place would stay on this machine.
     if (text.contains("://") || text.contains("s3:")) && !place.exists() {
@@ -61,7 +90,12 @@ pub fn open(place: &Path, key: &Path, env: &Env) -> Result<Archive, Failure> {
             )),
         );
     }
-    Ok(Archive::new(ThreadedDirectory::new(place, env), &key))
+    Ok(Archive::new(ThreadedDirectory::new(place, env), first).also_reading(others))
+}
+
+/// Whether the place is in an object store.
+pub fn is_bucket(place: &Path) -> bool {
+    place.to_str().is_some_and(|text| text.starts_with(SCHEME))
 }
 
 /// Reads a whole backup and checks it. Shows the progress on a terminal.
@@ -98,6 +132,9 @@ pub fn failure(error: impl Into<BackupError>) -> Failure {
         BackupError::SeveralClusters { .. } => Some("choose one with --cluster"),
         BackupError::LogEnds { .. } => Some(
             "name that instant with --to, or look for a later backup with `quorate admin backup list`",
+        ),
+        BackupError::WrongKey { .. } => Some(
+            "use this archive's key file, or add that key to yours as a further line; retired keys are in secrets/backup.retired of the cluster's directory",
         ),
         BackupError::NotFound(what) if what == "backup" => Some("is this the right place?"),
         _ => None,

@@ -10,7 +10,7 @@ use crate::{
     error::BackupError,
     manifest::Manifest,
     rows,
-    seal::{BackupKey, ContentId, Kind, NONCE_BYTES, OpenError},
+    seal::{BackupKey, ContentId, KeyName, Kind, NONCE_BYTES, OpenError},
     store::{Store, StoreError},
 };
 
@@ -20,7 +20,7 @@ pub(crate) const BACKUPS: &str = "backups";
 /// The folder of the data files.
 pub(crate) const DATA: &str = "data";
 
-/// Backups in one place, under one key.
+/// Backups in one place, with their keys.
 pub struct Archive {
     pub(crate) store: Box<dyn Store>,
     pub(crate) key: BackupKey,
@@ -35,6 +35,8 @@ pub struct Backup {
     pub id: BackupId,
     /// Its contents.
     pub manifest: Manifest,
+    /// The key of its manifest and its data files. Later segments of its log may have another one.
+    pub key: KeyName,
 }
 
 /// A backup in a list.
@@ -132,6 +134,7 @@ impl Archive {
             name,
             id: backup_id(&id),
             manifest,
+            key: self.key.name(),
         })
     }
 
@@ -154,6 +157,7 @@ impl Archive {
             name: name.to_owned(),
             id: backup_id(&id),
             manifest: manifest.sorted()?,
+            key: KeyName::in_file(&bytes).expect("it has opened"),
         })
     }
 
@@ -189,7 +193,7 @@ impl Archive {
     ) -> Result<(ContentId, Vec<u8>), BackupError> {
         let file = || file.to_owned();
         self.key.open(kind, bytes).map_err(|error| match error {
-            OpenError::WrongKey => BackupError::WrongKey { file: file() },
+            OpenError::WrongKey(key) => BackupError::WrongKey { file: file(), key },
             OpenError::Damaged => BackupError::Damaged { file: file() },
         })
     }

@@ -5,7 +5,7 @@ use quorate_core::CoreError;
 use quorate_proto::{encoding::DecodeError, ids::ShardId};
 use thiserror::Error;
 
-use crate::store::StoreError;
+use crate::{seal::KeyName, store::StoreError};
 
 /// Why a backup cannot be written or read.
 #[derive(Debug, Error)]
@@ -63,10 +63,12 @@ pub enum BackupError {
         file: String,
     },
     /// A file was written with another key.
-    #[error("{file} was written with another key than this one")]
+    #[error("{file} was written with another key: the key file lacks the key named {key}")]
     WrongKey {
         /// Its name.
         file: String,
+        /// The key that it needs.
+        key: KeyName,
     },
     /// A file is authentic, but this version of the program cannot read it.
     #[error("{file} cannot be read by this version of the program: {fault}")]

@@ -6,8 +6,10 @@
 //! The nonce is an HMAC of the content, under a key of its own. Equal contents therefore give equal files, which is how
 //! unchanged ones are recognised, and no nonce is used for two contents. The kind of the file is authenticated with it,
 //! and the name of a data file contains its nonce: no file can take the place of another one.
+//!
+//! An archive may have several keys. The first one seals, and a file's heading says which one opens it.
 
-use std::fmt;
+use std::{fmt, iter};
 
 use chacha20poly1305::{
     KeyInit as _, XChaCha20Poly1305,
@@ -80,28 +82,64 @@ impl fmt::Debug for ContentId {
 /// Why a file cannot be opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum OpenError {
-    WrongKey,
+    /// It names this key, which is not among ours.
+    WrongKey(KeyName),
     Damaged,
 }
 
-/// The key of an archive.
+/// Names a key without revealing it. Every file begins with the name of its key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct KeyName([u8; 8]);
+
+impl KeyName {
+    /// The name of this key.
+    #[must_use]
+    pub fn of(key: &[u8; 32]) -> Self {
+        let [a, b, c, d, e, f, g, h, ..] = *derive(key, b"id");
+        Self([a, b, c, d, e, f, g, h])
+    }
+
+    /// The key that a file names; `None`: it has no heading. It is authentic only if the file opens.
+    pub(crate) fn in_file(file: &[u8]) -> Option<Self> {
+        file.strip_prefix(HEADING)?.first_chunk().copied().map(Self)
+    }
+}
+
+/// 16 hexadecimal digits.
+impl fmt::Display for KeyName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(&HEXLOWER.encode_display(&self.0), f)
+    }
+}
+
+/// The keys of an archive.
 pub(crate) struct BackupKey {
+    /// Of the key that seals.
+    name: KeyName,
     cipher: XChaCha20Poly1305,
     nonces: Zeroizing<[u8; 32]>,
-    /// Distinguishes a wrong key from a damaged file.
-    id: [u8; 8],
+    /// The keys that only open.
+    others: Vec<Self>,
 }
 
 impl BackupKey {
     pub(crate) fn new(key: &[u8; 32]) -> Self {
-        let derived = |purpose: &[u8]| mac(key, &[b"quorate backup v1 ", purpose]);
-        let id = derived(b"id");
-        let [a, b, c, d, e, f, g, h, ..] = *id;
         Self {
-            cipher: XChaCha20Poly1305::new((&*derived(b"encryption")).into()),
-            nonces: derived(b"nonces"),
-            id: [a, b, c, d, e, f, g, h],
+            name: KeyName::of(key),
+            cipher: XChaCha20Poly1305::new((&*derive(key, b"encryption")).into()),
+            nonces: derive(key, b"nonces"),
+            others: Vec::new(),
         }
+    }
+
+    /// Adds a key that only opens.
+    pub(crate) fn add(&mut self, key: &[u8; 32]) {
+        self.others.push(Self::new(key));
+    }
+
+    /// The name of the key that seals.
+    pub(crate) const fn name(&self) -> KeyName {
+        self.name
     }
 
     /// The file with this content, and what identifies it.
@@ -115,7 +153,7 @@ impl BackupKey {
         };
         let sealed = self.cipher.encrypt(&nonce.into(), payload);
         let sealed = sealed.expect("the content is far below the cipher's limit of 256 GiB");
-        let file = [HEADING, &self.id[..], &nonce, &sealed].concat();
+        let file = [HEADING, &self.name.0[..], &nonce, &sealed].concat();
         (ContentId(nonce), file)
     }
 
@@ -127,17 +165,23 @@ impl BackupKey {
             Some((id, nonce, sealed))
         });
         let (id, nonce, sealed) = parts.ok_or(OpenError::Damaged)?;
-        if *id != self.id {
-            return Err(OpenError::WrongKey);
-        }
+        let name = KeyName(*id);
+        let key = iter::once(self)
+            .chain(&self.others)
+            .find(|it| it.name == name);
+        let key = key.ok_or(OpenError::WrongKey(name))?;
         let payload = Payload {
             msg: sealed,
             aad: kind.label(),
         };
-        let opened = self.cipher.decrypt(&(*nonce).into(), payload);
+        let opened = key.cipher.decrypt(&(*nonce).into(), payload);
         let content = opened.map_err(|_| OpenError::Damaged)?;
         Ok((ContentId(*nonce), content))
     }
+}
+
+fn derive(key: &[u8; 32], purpose: &[u8]) -> Zeroizing<[u8; 32]> {
+    mac(key, &[b"quorate backup v1 ", purpose])
 }
 
 /// HMAC-SHA256 over the parts. The key is padded with zeros to the block size, as in RFC 2104.
@@ -173,7 +217,8 @@ mod tests {
     fn another_key_is_told_from_damage() {
         let (_, file) = BackupKey::new(&[7; 32]).seal(Kind::Data, b"some rows");
         let other = BackupKey::new(&[8; 32]);
-        assert_eq!(other.open(Kind::Data, &file), Err(OpenError::WrongKey));
+        let missing = OpenError::WrongKey(KeyName::of(&[7; 32]));
+        assert_eq!(other.open(Kind::Data, &file), Err(missing));
     }
 
     #[test]

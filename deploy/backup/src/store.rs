@@ -1,5 +1,7 @@
 //! Where files are kept. [`Directory`] is a directory; the methods are those that object stores have as well.
 
+mod owner;
+
 use std::{
     error::Error,
     fs::{self, File},
@@ -17,13 +19,19 @@ pub trait Store: Send + Sync {
     fn read<'s>(&'s self, name: &'s str) -> BoxFuture<'s, Result<Option<Vec<u8>>, StoreError>>;
 
     /// Whether there is such a file with this content. It reads the file: a store's own checksum would also match a
-    /// content that somebody has put in its place.
+    /// content that somebody has put in its place. A file in cold storage does not count: a restore could not read it.
     fn has<'s>(
         &'s self,
         name: &'s str,
         content: &'s [u8],
     ) -> BoxFuture<'s, Result<bool, StoreError>> {
-        async move { Ok(self.read(name).await?.is_some_and(|found| found == content)) }.boxed()
+        async move {
+            match self.read(name).await {
+                Err(error) if error.is_in_cold_storage() => Ok(false),
+                found => Ok(found?.is_some_and(|found| found == content)),
+            }
+        }
+        .boxed()
     }
 
     /// Writes a file, or replaces it as a whole. Durable on return.
@@ -102,6 +110,7 @@ pub struct StoreError {
     action: &'static str,
     name: String,
     source: Box<dyn Error + Send + Sync>,
+    is_in_cold_storage: bool,
 }
 
 impl StoreError {
@@ -115,7 +124,21 @@ impl StoreError {
             action,
             name: name.into(),
             source: source.into(),
+            is_in_cold_storage: false,
         }
+    }
+
+    /// Notes that the file exists, but in a storage class from which it cannot be read.
+    #[must_use]
+    pub const fn in_cold_storage(mut self) -> Self {
+        self.is_in_cold_storage = true;
+        self
+    }
+
+    /// Whether the file stays unreadable until it is written again, or an operator fetches it from cold storage.
+    #[must_use]
+    pub const fn is_in_cold_storage(&self) -> bool {
+        self.is_in_cold_storage
     }
 }
 
@@ -153,8 +176,9 @@ impl Directory {
     fn replace(&self, name: &str, content: &[u8]) -> io::Result<()> {
         let path = self.root.join(name);
         let folder = path.parent().unwrap_or(&self.root);
-        fs::create_dir_all(folder)?;
+        owner::create_folder(folder)?;
         let (draft, mut file) = self.new_draft(name)?;
+        owner::hand_over(&file, folder);
         let written = file.write_all(content).and_then(|()| file.sync_all());
         if let Err(error) = written.and_then(|()| fs::rename(&draft, &path)) {
             // Repeated attempts must not fill the disk.

@@ -23,7 +23,7 @@ const SERVICE_USER: &str = "quorate";
 
 #[derive(Args, Debug)]
 pub(crate) struct DoctorArgs {
-    /// The configuration of a node or a gateway; may be repeated [default: those in /etc/quorate]
+    /// The configuration of a node, a gateway or an archiver; may be repeated [default: those in /etc/quorate]
     #[arg(long, value_name = "FILE")]
     config: Vec<PathBuf>,
 
@@ -38,6 +38,7 @@ pub(crate) async fn run(args: DoctorArgs, output: Output, env: &Env) -> Result<E
         return Err(Failure::usage("there is no configuration in /etc/quorate")
             .next("name one with --config"));
     }
+    let configs = doctor::prepare(configs);
     // Root may use every file, whatever its owner.
     let is_service = || geteuid().is_root() && ids("-u", SERVICE_USER).is_some();
     let user = args

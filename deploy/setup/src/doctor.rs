@@ -1,11 +1,13 @@
-//! Examines the configuration of a node or a gateway, and the machine on which it is to run.
+//! Examines the configuration of a node, a gateway or an archiver, and the machine on which it is to run.
 //!
-//! Invariants: nothing is changed; every check ends in a few seconds; what cannot be checked is unknown, not failed.
+//! Invariants: nothing is left changed; every check has a time limit; what cannot be checked is unknown, not failed.
 
+mod archiver;
 mod clock;
 mod disk;
 mod languages;
 mod peers;
+mod place;
 mod ports;
 mod settings;
 
@@ -17,6 +19,7 @@ use std::{
 };
 
 use jiff::tz::TimeZone;
+use quorate_archive::place::Variables;
 use quorate_link::{Certificates, Env, TlsMaterial, client::cause_of};
 use quorate_node::{NodeConfig, OPEN_FILES};
 use quorate_proto::time::timestamp;
@@ -24,11 +27,19 @@ use quorate_shell::{exit::Failure, process, ui::time};
 use serde::Serialize;
 
 use crate::{
+    cluster_dir::bundle::ARCHIVER_VARIABLES_FILE,
     config::{Loaded, gateway::GatewayFile, node::NodeFile, server::ServerFile},
     node_error,
 };
 use peers::Peer;
 use ports::Ports;
+
+/// A configuration, with what systemd reads as root for its process.
+pub struct Prepared {
+    config: PathBuf,
+    /// For an archiver: those of this process, and of the `archiver.env` beside the configuration.
+    variables: Result<Variables, Failure>,
+}
 
 /// What was found for one configuration.
 #[derive(Debug, Serialize)]
@@ -76,6 +87,12 @@ pub enum Check {
     SyncTime,
     /// The texts of a gateway's language files.
     Languages,
+    /// Whether the gateways answer the archiver.
+    Gateways,
+    /// Whether the archiver's key opens the backups.
+    BackupKey,
+    /// Whether the archiver can use its directory or bucket.
+    Place,
 }
 
 /// The result of a check.
@@ -107,6 +124,9 @@ impl Check {
             Self::FreeSpace => "free space",
             Self::SyncTime => "sync time",
             Self::Languages => "languages",
+            Self::Gateways => "gateways",
+            Self::BackupKey => "backup key",
+            Self::Place => "place",
         }
     }
 
@@ -119,13 +139,25 @@ impl Check {
     }
 }
 
+/// Reads the files that may be for root only. Call it before changing to the user of the services.
+pub fn prepare(configs: Vec<PathBuf>) -> Vec<Prepared> {
+    let prepared = |config: PathBuf| Prepared {
+        variables: Variables::with_file(&config.with_file_name(ARCHIVER_VARIABLES_FILE)),
+        config,
+    };
+    configs.into_iter().map(prepared).collect()
+}
+
 /// Examines the processes of one machine, which must not use the same ports.
-pub async fn examine(configs: Vec<PathBuf>, env: &Env) -> Vec<Examination> {
+pub async fn examine(configs: Vec<Prepared>, env: &Env) -> Vec<Examination> {
     let (mut ports, mut examinations) = (Ports::default(), Vec::new());
-    for config in configs {
+    for Prepared { config, variables } in configs {
         let findings = match ServerFile::load(&config) {
             Ok(ServerFile::Node(file)) => node(&file, &mut ports, env).await,
             Ok(ServerFile::Gateway(file)) => gateway(&file, &mut ports, env).await,
+            Ok(ServerFile::Archiver(file)) => {
+                Ok(archiver::examine(&file, variables, &mut ports, env).await)
+            }
             Err(error) => Err(error.into()),
         };
         let unusable = |failure| vec![Check::Configuration.found(Verdict::Failed, failure)];

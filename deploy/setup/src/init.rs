@@ -113,7 +113,7 @@ fn new_cluster(
     for machine in &plan.machines {
         let mut bundle = machine.bundle(&plan.cluster_text, &secrets, &mut issuer, env)?;
         if let Some(file) = &machine.archiver {
-            let key = backup_key.get_or_insert_with(|| secrets::random_key(env));
+            let key = backup_key.get_or_insert_with(|| vec![secrets::random_key(env)]);
             bundle.add_tree(
                 Path::new(""),
                 archiver::bundle(file, &context, key, &mut issuer)?,

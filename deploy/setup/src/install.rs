@@ -1,5 +1,6 @@
 //! `quorate install`: puts a bundle into `/etc/quorate`, and starts or reloads its services.
 
+mod mount;
 mod services;
 mod target;
 

@@ -2,6 +2,7 @@
 //! change to the machines.
 
 mod authority;
+mod backup_key;
 mod issue;
 mod key;
 mod list;

@@ -1,11 +1,13 @@
-//! A proxy in front of the store that speaks only TLS 1.2, and answers some requests itself.
+//! A proxy in front of the store that speaks only TLS 1.2, answers some requests itself, and delays others.
 
 use std::{
     collections::VecDeque,
-    io::{self, BufRead as _, BufReader, Read as _, Write as _},
+    io::{self, BufRead as _, BufReader, Read, Write},
+    iter,
     net::{SocketAddr, TcpListener, TcpStream},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     thread,
+    time::Duration,
 };
 
 use quorate_link::{Role, certs::CertificateAuthority};
@@ -30,6 +32,37 @@ pub(crate) struct State {
     pub(crate) refusals: VecDeque<String>,
     /// The first line and the headers of each request.
     pub(crate) requests: Vec<String>,
+    /// Each is played once, for the next request whose first line has both texts.
+    pub(crate) faults: Vec<([&'static str; 2], Fault)>,
+    /// It is played for every request whose first line has both texts.
+    pub(crate) lasting: Option<([&'static str; 2], Fault)>,
+}
+
+/// What happens to a request.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Fault {
+    /// It gets no answer.
+    Silence,
+    /// The answer stops before its last byte.
+    Stall,
+    /// The answer's body comes at a byte a second.
+    Trickle,
+    /// The connection is closed before the answer's last byte.
+    BreakOff,
+    /// The answer is this late.
+    Delay(Duration),
+    /// It is forbidden, with this code of the protocol.
+    Forbidden(&'static str),
+}
+
+impl State {
+    fn fault_for(&mut self, head: &str) -> Option<Fault> {
+        let line = head.lines().next().unwrap_or_default();
+        let fits = |(texts, _): &([&str; 2], Fault)| texts.iter().all(|it| line.contains(it));
+        let once = self.faults.iter().position(fits);
+        let once = once.map(|at| self.faults.remove(at));
+        Some(once.or(self.lasting.filter(fits))?.1)
+    }
 }
 
 impl Front {
@@ -91,17 +124,67 @@ fn serve(
     client.read_exact(&mut body)?;
     lock(state).requests.push(head.clone());
     let refusal = lock(state).refusals.pop_front();
+    let fault = lock(state).fault_for(&head);
     let mut client = client.into_inner();
-    if let Some(status) = refusal {
-        write!(
-            client,
-            "HTTP/1.1 {status}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n"
-        )?;
-    } else {
-        let mut store = TcpStream::connect(store)?;
+    let forward = || -> io::Result<Vec<u8>> {
+        let (mut store, mut answer) = (TcpStream::connect(store)?, Vec::new());
         store.write_all(&[head.as_bytes(), b"connection: close\r\n\r\n", &body].concat())?;
-        io::copy(&mut store, &mut client)?;
+        store.read_to_end(&mut answer)?;
+        Ok(answer)
+    };
+    match (refusal, fault) {
+        (Some(status), _) => refuse(&mut client, &status, "")?,
+        (None, Some(fault)) => play(fault, &mut client, forward)?,
+        (None, None) => client.write_all(&forward()?)?,
     }
     client.conn.send_close_notify();
     Ok(client.flush()?)
+}
+
+fn refuse(client: &mut impl Write, status: &str, body: &str) -> io::Result<()> {
+    let length = body.len();
+    write!(
+        client,
+        "HTTP/1.1 {status}\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n{body}"
+    )
+}
+
+/// `forward` gets the store's answer.
+#[expect(clippy::disallowed_methods, reason = "it plays a slow network")]
+fn play(
+    fault: Fault,
+    client: &mut (impl Read + Write),
+    forward: impl Fn() -> io::Result<Vec<u8>>,
+) -> io::Result<()> {
+    match fault {
+        Fault::Forbidden(code) => {
+            let body = format!("<Error><Code>{code}</Code></Error>");
+            refuse(client, "403 Forbidden", &body)?;
+        }
+        Fault::Delay(delay) => {
+            thread::sleep(delay);
+            client.write_all(&forward()?)?;
+        }
+        Fault::Trickle => {
+            let answer = forward()?;
+            let head = answer.windows(4).position(|it| it == b"\r\n\r\n");
+            let (head, body) = answer.split_at(head.map_or(0, |at| at + 4));
+            for part in iter::once(head).chain(body.chunks(1)) {
+                client.write_all(part)?;
+                client.flush()?;
+                thread::sleep(Duration::from_secs(1));
+            }
+        }
+        Fault::Stall | Fault::BreakOff => {
+            let answer = forward()?;
+            client.write_all(&answer[..answer.len().saturating_sub(1)])?;
+            client.flush()?;
+        }
+        Fault::Silence => {}
+    }
+    if matches!(fault, Fault::Silence | Fault::Stall) {
+        // Until the client gives up.
+        client.read_to_end(&mut Vec::new())?;
+    }
+    Ok(())
 }

@@ -9,13 +9,14 @@ use futures_util::{
 };
 use object_store::{Error, ObjectStore, ObjectStoreExt as _, PutPayload, path::Path};
 use quorate_backup::{DatedFile, Store, StoreError};
-use quorate_link::client::cause_of;
+use quorate_link::{Env, client::cause_of};
 use quorate_shell::exit::Failure;
 use tokio::sync::OnceCell;
 
 use super::{
     connection::{Connector, NoResponse},
     settings::{Settings, is_name_character},
+    variables::Variables,
 };
 
 /// How the address of a bucket begins.
@@ -24,8 +25,15 @@ pub const SCHEME: &str = "s3://";
 /// In the text of an error of a request that is not allowed.
 const FORBIDDEN: &str = "403 Forbidden";
 
+/// In the text of an error for an object that is in an archival storage class, such as Glacier.
+const COLD: &str = "InvalidObjectState";
+
 /// What an operator can do about an error, by a part of its text. The first parts are codes of the protocol.
 const ADVICE: &[(&str, &str)] = &[
+    (
+        COLD,
+        "it is in cold storage: restore the object with the store's own tools, and let no lifecycle rule move the archive there",
+    ),
     (
         "NoSuchBucket",
         "there is no such bucket: create it, or correct its name or AWS_ENDPOINT_URL",
@@ -92,17 +100,16 @@ pub fn parse_address(url: &str) -> Result<(&str, &str), Failure> {
 
 impl Bucket {
     /// Reads the standard `AWS_*` variables from `variables`.
-    pub(super) fn open(
-        url: &str,
-        variables: impl IntoIterator<Item = (String, String)>,
-    ) -> Result<Self, Failure> {
+    pub(super) fn open(url: &str, variables: Variables, env: &Env) -> Result<Self, Failure> {
+        let proxies = variables.proxies();
         let (bucket, prefix) = parse_address(url)?;
         let unusable = |why: &str| format!("cannot use {url}: {why}");
-        let settings = Settings::read(bucket, variables).map_err(|failure| Failure {
+        let settings = Settings::read(bucket, variables.0).map_err(|failure| Failure {
             what: unusable(&failure.what),
             ..failure
         })?;
-        let connector = Connector::new(settings.endpoints, settings.authorities.as_deref())?;
+        let authorities = settings.authorities.as_deref();
+        let connector = Connector::new(settings.endpoints, authorities, proxies, env)?;
         let objects = settings.builder.with_http_connector(connector).build();
         let objects = objects.map_err(|error| Failure::usage(unusable(&error.to_string())))?;
         Ok(Self::new(Box::new(objects), url, prefix))
@@ -171,7 +178,12 @@ impl Bucket {
         call: impl Future<Output = Result<T, Error>> + Send + 's,
     ) -> BoxFuture<'s, Result<T, StoreError>> {
         let failed = move |error: Error| {
-            StoreError::new(action, format!("{}/{name}", self.url), explain(&error))
+            let failed = StoreError::new(action, format!("{}/{name}", self.url), explain(&error));
+            if cause_of(&error).contains(COLD) {
+                failed.in_cold_storage()
+            } else {
+                failed
+            }
         };
         async move { call.await.map_err(failed) }.boxed()
     }
@@ -281,19 +293,20 @@ mod tests {
 
     use super::*;
 
-    type Variables<'a> = &'a [(&'a str, &'a str)];
+    type Pairs<'a> = &'a [(&'a str, &'a str)];
 
-    fn opened(url: &str, variables: Variables<'_>) -> Result<Bucket, String> {
+    fn opened(url: &str, variables: Pairs<'_>) -> Result<Bucket, String> {
         let variables = variables.iter();
         let variables = variables.map(|(name, value)| (name.to_string(), value.to_string()));
-        Bucket::open(url, variables).map_err(|failure| failure.to_string())
+        let opened = Bucket::open(url, Variables(variables.collect()), &Env::system());
+        opened.map_err(|failure| failure.to_string())
     }
 
     #[test]
     fn a_bucket_needs_a_name_and_credentials() {
         let key = ("AWS_ACCESS_KEY_ID", "key");
         let secret = ("AWS_SECRET_ACCESS_KEY", "secret");
-        let refused: [(&str, Variables<'_>, &str); 5] = [
+        let refused: [(&str, Pairs<'_>, &str); 5] = [
             ("s3://my store", &[key, secret], "s3://BUCKET/PREFIX"),
             ("s3://", &[key, secret], "s3://BUCKET/PREFIX"),
             ("s3:///backups", &[key, secret], "s3://BUCKET/PREFIX"),

@@ -1,6 +1,8 @@
 //! Archives that are whole, damaged, cut short, mixed up, or read with another key.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod new_key;
+mod owners;
 mod pruning;
 
 use std::{

@@ -73,9 +73,12 @@ pub(crate) async fn run(
 
 async fn list(archive: &Archive, output: Output) -> Result<Exit, Failure> {
     let listed = archive.list().await.map_err(place::failure)?;
+    let key_of = |listed: &ListedBackup| listed.key().map(|key| key.to_string());
     let as_json = |listed: &ListedBackup| match &listed.backup {
         Ok(backup) => described(backup),
-        Err(error) => json!({ "backup": listed.name, "error": error.to_string() }),
+        Err(error) => {
+            json!({ "backup": listed.name, "error": error.to_string(), "key": key_of(listed) })
+        }
     };
     let all: Vec<Value> = listed.iter().map(as_json).collect();
     output.print(&all, |painter| {
@@ -87,14 +90,24 @@ async fn list(archive: &Archive, output: Output) -> Result<Exit, Failure> {
                 backup.manifest.shards.len().to_string(),
                 thousands(backup.manifest.rows()),
                 String::new(),
+                backup.key.to_string(),
             ],
             Err(error) => {
                 let error = painter.paint(Style::Bad, &error.to_string());
                 let [a, b, c, d] = [const { String::new() }; 4];
-                [listed.name.clone(), a, b, c, d, error]
+                let key = key_of(listed).unwrap_or_default();
+                [listed.name.clone(), a, b, c, d, error, key]
             }
         });
-        let head = ["backup", "cluster", "has all until", "shards", "rows", ""];
+        let head = [
+            "backup",
+            "cluster",
+            "has all until",
+            "shards",
+            "rows",
+            "",
+            "key",
+        ];
         table(head, &[3, 4], rows)
     })?;
     Ok(Exit::Ok)
@@ -156,6 +169,7 @@ fn described(backup: &Backup) -> Value {
         "complete_until": utc(manifest.complete_until_ms()),
         "shards": manifest.shards.len(),
         "rows": manifest.rows(),
+        "key": backup.key.to_string(),
     })
 }
 

@@ -1,4 +1,4 @@
-//! The files of keys that all gateways for terminals share.
+//! The files of keys that all gateways for terminals share, and that of the backups.
 
 use std::path::{Path, PathBuf};
 
@@ -35,6 +35,8 @@ pub(crate) enum Secret {
     VoucherKeys,
     /// Sign ration cards
     CardKeys,
+    /// Encrypts the backups and the archived log
+    BackupKey,
 }
 
 impl Secret {
@@ -45,7 +47,22 @@ impl Secret {
             Self::SealingKeys => "sealing-keys",
             Self::VoucherKeys => "voucher-keys",
             Self::CardKeys => "card-keys",
+            Self::BackupKey => BACKUP_KEY_FILE,
         }
+    }
+
+    /// Its name on the command line.
+    pub(crate) const fn argument(self) -> &'static str {
+        match self {
+            Self::BackupKey => "backup-key",
+            _ => self.file(),
+        }
+    }
+
+    /// No gateway gets the key of the backups.
+    fn of_gateways() -> impl Iterator<Item = &'static Self> {
+        let all = Self::value_variants().iter();
+        all.filter(|it| **it != Self::BackupKey)
     }
 
     pub(crate) fn path(self, dir: &ClusterDir) -> PathBuf {
@@ -63,19 +80,19 @@ impl Secret {
     }
 }
 
-/// All files of keys.
+/// All files of keys that the gateways have.
 #[derive(Clone)]
 pub struct Secrets(Vec<(Secret, Vec<Key>)>);
 
 impl Secrets {
     /// One new key for each file.
     pub fn generate(env: &Env) -> Self {
-        let all = Secret::value_variants().iter();
+        let all = Secret::of_gateways();
         Self(all.map(|it| (*it, vec![random_key(env)])).collect())
     }
 
     pub(crate) fn read(dir: &ClusterDir) -> Result<Self, Failure> {
-        let all = Secret::value_variants().iter();
+        let all = Secret::of_gateways();
         let read = all
             .filter(|it| !it.is_absent(dir))
             .map(|it| Ok((*it, it.read(dir)?)));

@@ -20,7 +20,7 @@ const BASE_EVERY_HOURS_DEFAULT: u16 = 24;
 pub struct ArchiverFile {
     /// The archive: a directory, or `s3://BUCKET/PREFIX` with the store's credentials in the environment.
     pub place: PathBuf,
-    /// The file with the key of the archive, as `quorate pki key new` writes it.
+    /// The file with the key of the archive, as `quorate pki key new` writes it. Of several lines, the first writes and all read.
     pub key: PathBuf,
     /// The context that names the gateways, and an operator with the role `cluster`.
     pub context: PathBuf,

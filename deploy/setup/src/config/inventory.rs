@@ -76,6 +76,9 @@ pub(crate) struct ArchiveEntry {
     pub(crate) base_every_hours: Option<NonZeroU16>,
     /// For how many days every instant can be restored; what is older is deleted. Default: nothing is deleted.
     pub(crate) keep_days: Option<NonZeroU16>,
+    /// `host:port` of the gateways for the archiver, such as a Service within Kubernetes. Default: those of the other contexts.
+    #[serde(default)]
+    pub(crate) gateway_addresses: Vec<String>,
 }
 
 #[derive(Debug, Deserialize)]

@@ -1,4 +1,4 @@
-//! The configuration of a node or of a gateway, whichever a file holds.
+//! The configuration of a node, a gateway or an archiver, whichever a file holds.
 
 use std::{
     net::SocketAddr,
@@ -7,13 +7,14 @@ use std::{
 
 use quorate_shell::config_file::ConfigError;
 
-use super::{Loaded, gateway::GatewayFile, load, node::NodeFile};
+use super::{Loaded, archiver::ArchiverFile, gateway::GatewayFile, load, node::NodeFile};
 
 /// The files that the systemd units name.
-const INSTALLED: [&str; 3] = [
+const INSTALLED: [&str; 4] = [
     "/etc/quorate/node.toml",
     "/etc/quorate/gateway.toml",
     "/etc/quorate/public-gateway.toml",
+    "/etc/quorate/archiver.toml",
 ];
 
 /// The file of one process.
@@ -22,10 +23,12 @@ pub enum ServerFile {
     Node(Box<Loaded<NodeFile>>),
     /// A `gateway.toml`.
     Gateway(Box<Loaded<GatewayFile>>),
+    /// An `archiver.toml`.
+    Archiver(Box<Loaded<ArchiverFile>>),
 }
 
 impl ServerFile {
-    /// Reads a file of either kind, and tells the kind by its keys.
+    /// Reads a file of any kind, and tells the kind by its keys.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
         let keys = load::<toml::Table>(path)?;
         let has_any = |names: &[&str]| names.iter().any(|name| keys.value.contains_key(*name));
@@ -33,8 +36,11 @@ impl ServerFile {
             Ok(Self::Node(Box::new(load(path)?)))
         } else if has_any(&["name", "seeds"]) {
             Ok(Self::Gateway(Box::new(load(path)?)))
+        } else if has_any(&["place", "context"]) {
+            Ok(Self::Archiver(Box::new(load(path)?)))
         } else {
-            Err(keys.invalid("this is neither a node's configuration nor a gateway's"))
+            Err(keys
+                .invalid("this is neither a node's configuration nor a gateway's or an archiver's"))
         }
     }
 
@@ -43,6 +49,7 @@ impl ServerFile {
         match self {
             Self::Node(file) => file.value.metrics_listen,
             Self::Gateway(file) => file.value.metrics_listen,
+            Self::Archiver(file) => file.value.metrics_listen,
         }
     }
 }

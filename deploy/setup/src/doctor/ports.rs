@@ -56,7 +56,7 @@ fn remedy(error: &io::Error) -> String {
     }
 }
 
-/// The id of a node or gateway that was started with this file.
+/// The id of a server that was started with this file.
 fn running(config: &Path) -> Option<String> {
     let config = config.canonicalize().ok()?;
     let mut processes = fs::read_dir("/proc").ok()?.flatten();
@@ -70,10 +70,10 @@ fn running(config: &Path) -> Option<String> {
     process.file_name().into_string().ok()
 }
 
-/// The value of `--config` in the command line of a node or gateway, whose words end with a zero.
+/// The value of `--config` in the command line of a server, whose words end with a zero.
 fn server_config(line: &[u8]) -> Option<&OsStr> {
     let words = line.split(|byte| *byte == 0);
-    let mut options = words.skip_while(|word| !matches!(*word, b"node" | b"gateway"));
+    let mut options = words.skip_while(|word| !matches!(*word, b"node" | b"gateway" | b"archiver"));
     let value = match options.find_map(|word| word.strip_prefix(b"--config"))? {
         [b'=', value @ ..] => value,
         _ => options.next()?,

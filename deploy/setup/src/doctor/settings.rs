@@ -7,6 +7,7 @@ use quorate_gateway::GatewayConfig;
 use quorate_node::{NodeConfig, Purpose};
 
 use super::{Check, Finding, Verdict};
+use crate::config::archiver::ArchiverFile;
 
 const UNWATCHED: &str = "without `metrics_listen`, it has neither metrics nor probes";
 
@@ -62,6 +63,13 @@ pub(super) fn of_gateway(config: &GatewayConfig) -> Vec<Finding> {
                 "`purchases_in_full` shows clerks where people shop",
             ),
         ],
+    )
+}
+
+pub(super) fn of_archiver(file: &ArchiverFile) -> Vec<Finding> {
+    findings(
+        format!("an archiver that writes to {}", file.place.display()),
+        &[(file.metrics_listen.is_none(), UNWATCHED)],
     )
 }
 

@@ -1,6 +1,6 @@
 //! The archiver of an inventory: its configuration, and its files in the bundle of its machine.
 
-use std::{net::SocketAddr, path::Path, slice};
+use std::{net::SocketAddr, path::Path};
 
 use quorate_archive::place;
 use quorate_client::context::ContextFile;
@@ -11,7 +11,6 @@ use quorate_shell::{
     keys,
 };
 use serde_json::json;
-use zeroize::Zeroizing;
 
 use super::machines::Issuer;
 use crate::{
@@ -21,7 +20,7 @@ use crate::{
         secrets::{self, BACKUP_KEY_FILE, Key, SECRETS},
     },
     config::{
-        Loaded,
+        Loaded, address,
         archiver::ArchiverFile,
         inventory::{Derived, InventoryFile, MachineRole},
     },
@@ -32,6 +31,14 @@ const OPERATOR: &str = "archiver";
 
 /// The only directory to which its unit lets it write.
 const STATE_DIRECTORY: &str = "/var/lib/quorate-archive";
+
+/// The archiver of a machine.
+pub(super) struct Archiver {
+    pub(super) value: ArchiverFile,
+    text: String,
+    /// Empty: those of the other contexts.
+    gateways: Vec<String>,
+}
 
 /// Fails with what is wrong about `[archive]` and the machines with the role archiver.
 pub(super) fn check(file: &InventoryFile) -> Result<(), String> {
@@ -47,6 +54,12 @@ pub(super) fn check(file: &InventoryFile) -> Result<(), String> {
             ));
         }
     };
+    let mut addresses = file.archive.iter().flat_map(|it| &it.gateway_addresses);
+    if let Some(bad) = addresses.find(|it| !address::is_host_and_port(it)) {
+        return Err(format!(
+            "[archive]: `gateway_addresses`: {bad:?} is not HOST:PORT"
+        ));
+    }
     if file.operator == OPERATOR {
         return Err(format!(
             "`operator`: {OPERATOR} is the name of the archiver"
@@ -67,7 +80,7 @@ pub(super) fn check(file: &InventoryFile) -> Result<(), String> {
 pub(super) fn configure(
     inventory: &Loaded<InventoryFile>,
     metrics_listen: SocketAddr,
-) -> Result<Option<Derived<ArchiverFile>>, Failure> {
+) -> Result<Option<Archiver>, Failure> {
     let Some(archive) = &inventory.value.archive else {
         return Ok(None);
     };
@@ -85,7 +98,12 @@ pub(super) fn configure(
             base[key] = value.get().into();
         }
     }
-    Ok(Some(inventory.derive(&base, |_| &None)?))
+    let Derived { value, text } = inventory.derive(&base, |_| &None)?;
+    Ok(Some(Archiver {
+        value,
+        text,
+        gateways: archive.gateway_addresses.clone(),
+    }))
 }
 
 /// What the operator must know about this place.
@@ -109,38 +127,38 @@ pub(super) fn reminder(bundle: &Path, archiver: &ArchiverFile) -> Option<String>
     })
 }
 
-/// The key of backups in a cluster's directory, if it has one.
-pub(super) fn key_in(dir: &ClusterDir) -> Result<Option<Key>, Failure> {
+/// The keys of backups in a cluster's directory, if it has any.
+pub(super) fn key_in(dir: &ClusterDir) -> Result<Option<Vec<Key>>, Failure> {
     let path = dir.path(SECRETS).join(BACKUP_KEY_FILE);
-    Ok(path.exists().then(|| keys::read_key(&path)).transpose()?)
+    Ok(path.exists().then(|| keys::read_keys(&path)).transpose()?)
 }
 
-/// The key of backups in a cluster's directory. One is made if there is none.
-pub(super) fn provide_key(dir: &ClusterDir, env: &Env) -> Result<Key, Failure> {
-    if let Some(key) = key_in(dir)? {
-        return Ok(key);
+/// The keys of backups in a cluster's directory. One is made if there is none.
+pub(super) fn provide_key(dir: &ClusterDir, env: &Env) -> Result<Vec<Key>, Failure> {
+    if let Some(keys) = key_in(dir)? {
+        return Ok(keys);
     }
-    let key = secrets::random_key(env);
+    let keys = vec![secrets::random_key(env)];
     let path = dir.path(SECRETS).join(BACKUP_KEY_FILE);
-    files::replace(&path, key_text(&key).as_bytes())?;
-    Ok(key)
+    files::replace(&path, secrets::text_of(&keys).as_bytes())?;
+    Ok(keys)
 }
 
-/// A tree with only the file of this key.
-pub(super) fn key_file(key: &Key) -> Tree {
+/// A tree with only the file of these keys.
+pub(super) fn key_file(keys: &[Key]) -> Tree {
     let mut files = Tree::default();
-    files.add(BACKUP_KEY_FILE, key_text(key));
+    files.add(BACKUP_KEY_FILE, secrets::text_of(keys));
     files
 }
 
-/// Its files in a bundle. Its context has the gateways of `template`.
+/// Its files in a bundle. Its context has the gateways of `template`, unless the inventory names others.
 pub(super) fn bundle(
-    archiver: &Derived<ArchiverFile>,
+    archiver: &Archiver,
     template: &ContextFile,
-    key: &Key,
+    keys: &[Key],
     issuer: &mut Issuer<'_>,
 ) -> Result<Tree, Failure> {
-    let mut files = key_file(key);
+    let mut files = key_file(keys);
     let about =
         "# docs/reference/configuration.md explains the keys. Paths are relative to this file.";
     files.add(ARCHIVER_FILE, format!("{about}\n\n{}", archiver.text));
@@ -149,10 +167,10 @@ pub(super) fn bundle(
         roles: [OperatorRole::Cluster].into(),
     };
     issuer.issue(&Role::Operator(operator), &mut files)?;
-    authority::add_operator_context(template, &mut files);
+    let mut context = template.clone();
+    if !archiver.gateways.is_empty() {
+        context.gateways.clone_from(&archiver.gateways);
+    }
+    authority::add_operator_context(&context, &mut files);
     Ok(files)
-}
-
-fn key_text(key: &Key) -> Zeroizing<String> {
-    secrets::text_of(slice::from_ref(key))
 }

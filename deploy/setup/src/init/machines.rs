@@ -23,7 +23,6 @@ use crate::{
     config::{
         Loaded,
         address::{self, bind_address},
-        archiver::ArchiverFile,
         cluster::NodeEntry,
         gateway::GatewayFile,
         inventory::{
@@ -52,7 +51,7 @@ pub(super) struct Machine {
     pub(super) node: Option<Derived<NodeFile>>,
     pub(super) gateway: Option<Derived<GatewayFile>>,
     pub(super) public: Option<Derived<GatewayFile>>,
-    pub(super) archiver: Option<Derived<ArchiverFile>>,
+    pub(super) archiver: Option<archiver::Archiver>,
     /// The language files that its gateways name.
     languages: Vec<Source>,
 }

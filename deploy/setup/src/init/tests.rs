@@ -347,6 +347,20 @@ fn the_archiver_gets_its_own_certificate_and_a_key_that_a_restore_inherits() {
 }
 
 #[test]
+fn the_archiver_may_have_other_gateways_than_the_terminals() {
+    let own = "keep_days = 35\ngateway_addresses = [\"quorate-gateway:7400\"]";
+    let place = place(&[ARCHIVE[0], ARCHIVE[1], ("keep_days = 35", own)]);
+    init(place.path(), "new", false, None).unwrap();
+    let gateways = |file: &str| {
+        let context = config::load::<ContextFile>(&place.path().join(file));
+        context.unwrap().value.gateways
+    };
+    let of_archiver = gateways("new/machines/archiver-1/context.toml");
+    assert_eq!(of_archiver, ["quorate-gateway:7400"]);
+    assert_eq!(gateways("new/context.toml").len(), 2);
+}
+
+#[test]
 fn a_bad_archive_is_explained() {
     let section = "[archive]\nplace = \"s3://quorate-archive/national\"\nkeep_days = 35";
     for (old, new, words) in [
@@ -356,6 +370,7 @@ fn a_bad_archive_is_explained() {
         ("s3://quorate-archive", "s3://", "names no bucket"),
         ("s3://quorate-archive", "backups", "an absolute path"),
         ("keep_days = 35", "keep_days = 0", "inventory.toml:"),
+        ("keep_days = 35", "gateway_addresses = [\"a\"]", "HOST:PORT"),
         (
             "# operator = \"first",
             "operator = \"archiver",

@@ -3,11 +3,12 @@
 //! Invariant: no node or gateway is restarted, and a unit that an operator has stopped stays so. Only an operator knows when a
 //! node may stop.
 
-use std::{fmt, process::Command};
+use std::{fmt, path::Path, process::Command};
 
 use quorate_shell::exit::Failure;
 use serde::Serialize;
 
+use super::{ETC, mount};
 use crate::cluster_dir::{
     CLUSTER_FILE, CONTEXT_FILE,
     authority::TRUST_COPY,
@@ -17,6 +18,7 @@ use crate::cluster_dir::{
     },
     secrets::BACKUP_KEY_FILE,
 };
+use crate::config::{self, archiver::ArchiverFile};
 
 /// It cannot reload. No sale waits for it, and it continues where it has stopped, so it is restarted.
 const ARCHIVER_UNIT: &str = "quorate-archiver";
@@ -65,6 +67,9 @@ pub(super) fn bring_up(bundle: &Bundle, written: &[String]) -> Result<Vec<Servic
         if bundle.files.get(read_at_start[0]).is_none() {
             continue;
         }
+        if unit == ARCHIVER_UNIT {
+            require_mount()?;
+        }
         let named = bundle.named_by(read_at_start[0]);
         let is_read = |name: &String| read_at_start.contains(&&**name) || named.contains(name);
         let is_configured_anew = written.iter().any(is_read);
@@ -79,6 +84,15 @@ pub(super) fn bring_up(bundle: &Bundle, written: &[String]) -> Result<Vec<Servic
         services.push(Service { unit, state });
     }
     Ok(services)
+}
+
+/// The installed configuration counts, because an edit on this machine is kept.
+fn require_mount() -> Result<(), Failure> {
+    let file = config::load::<ArchiverFile>(&Path::new(ETC).join(ARCHIVER_FILE))?;
+    if mount::record(&file.place(), mount::DROP_IN.as_ref())? {
+        systemctl(&["daemon-reload"])?;
+    }
+    Ok(())
 }
 
 /// Lets a running unit use the new files, as far as it can.

@@ -1,4 +1,4 @@
-//! `quorate pki key`: makes keys, and changes the gateways' files of keys step by step (`docs/operating/rotation.md`).
+//! `quorate pki key`: makes keys, and changes the files of keys step by step (`docs/operating/rotation.md`).
 //!
 //! Invariant: no key is destroyed. One that is retired moves to a file that only the operator deletes.
 
@@ -20,7 +20,7 @@ use quorate_shell::{
 };
 use serde_json::json;
 
-use super::how_to_deploy;
+use super::{backup_key, how_to_deploy};
 use crate::cluster_dir::{
     CONTEXT_FILE, ClusterDir, TERMINAL, card_keys,
     secrets::{self, Key, SEALING_PUBLIC_FILE, SECRETS, Secret},
@@ -33,13 +33,13 @@ pub(super) enum KeyCommand {
         /// It must not exist
         file: PathBuf,
     },
-    /// Add a new key as the last one: gateways accept it, but do not use it yet. Also makes the first card key of a cluster
+    /// Add a new key as the last one: it is accepted, but not used yet. Also makes the first card key of a cluster
     Add {
         /// The file of keys
         #[arg(value_enum)]
         secret: Secret,
     },
-    /// Make the last key the first: gateways use it for everything new
+    /// Make the last key the first: it is used for everything new
     Promote {
         /// The file of keys; for the pepper, use `quorate admin pepper replace`
         #[arg(value_enum)]
@@ -50,6 +50,8 @@ pub(super) enum KeyCommand {
         /// The file of keys
         #[arg(value_enum)]
         secret: Secret,
+        #[command(flatten)]
+        backups: backup_key::RetireArgs,
     },
     /// Print the public sealing key, with which a terminal sells on paper before its first login
     Sealing {
@@ -118,9 +120,16 @@ pub(super) async fn run(
             keys.rotate_right(1);
             store(&dir, secret, &keys, "its last key as the first", output)
         }
-        KeyCommand::Retire { secret } => {
+        KeyCommand::Retire { secret, backups } => {
             let (dir, mut keys) = open(secret)?;
             require_two(secret, &keys)?;
+            if secret == Secret::BackupKey {
+                backups
+                    .require_unused(&keys[keys.len() - 1], &dir, env)
+                    .await?;
+            } else {
+                backups.require_absent()?;
+            }
             if secret == Secret::Pepper {
                 let context = CliContext::from_file(
                     &dir.path(CONTEXT_FILE),
@@ -154,8 +163,8 @@ pub(super) async fn run(
 
 fn require_two(secret: Secret, keys: &[Key]) -> Result<(), Failure> {
     if keys.len() < 2 {
-        let name = secret.file();
-        return Err(Failure::usage(format!("{name} has only one key"))
+        let (file, name) = (secret.file(), secret.argument());
+        return Err(Failure::usage(format!("{file} has only one key"))
             .next(format!("`quorate pki key add {name}` adds another")));
     }
     Ok(())
@@ -200,13 +209,18 @@ fn store(
     dir.replace_everywhere(&path, secrets::text_of(keys).as_bytes())?;
     let next = how_to_deploy(dir, &format!("{SECRETS}/{}", secret.file()))?;
     let file = path.display().to_string();
-    output.print(
-        &json!({ "file": file, "keys": keys.len(), "next": next }),
-        |painter| {
-            format!(
-                "{}\nNext, {next}.",
-                painter.paint(Style::Good, &format!("{file} has {change}"))
-            )
-        },
-    )
+    let mut result = json!({ "file": file, "keys": keys.len(), "next": next });
+    let mut about = String::new();
+    if secret == Secret::BackupKey {
+        let names = backup_key::names(keys);
+        about = format!(
+            "\nIts keys are named {}; the first one writes.",
+            names.join(", ")
+        );
+        result["names"] = names.into();
+    }
+    output.print(&result, |painter| {
+        let headline = painter.paint(Style::Good, &format!("{file} has {change}"));
+        format!("{headline}{about}\nNext, {next}.")
+    })
 }

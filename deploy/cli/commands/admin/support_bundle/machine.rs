@@ -50,7 +50,7 @@ pub(super) async fn parts(
         parts.push(Part::new(numbered("config", number, path), text));
     }
     if !configs.is_empty() {
-        let examinations = doctor::examine(configs, env).await;
+        let examinations = doctor::examine(doctor::prepare(configs), env).await;
         let Part { name, text } = Part::json("machine/doctor.json", Ok(examinations));
         parts.push(Part::new(name, text.map(|text| scrub::text(&text))));
     }
@@ -74,6 +74,7 @@ fn numbered(directory: &str, number: usize, path: &Path) -> String {
 fn settings(file: &ServerFile) -> Result<String, Failure> {
     let text = match file {
         ServerFile::Gateway(file) => toml::to_string(&file.value),
+        ServerFile::Archiver(file) => toml::to_string(&file.value),
         ServerFile::Node(file) => {
             let cluster = load::<ClusterFile>(&file.resolve(&file.value.cluster))?;
             let both = toml::to_string(&file.value)

@@ -1,0 +1,89 @@
+//! The key of the backups is replaced beside a running archiver.
+
+use std::fs;
+
+use anyhow::{Context as _, ensure};
+use quorate_harness::{archive::Archiver, cluster::ClusterOptions, with_cluster};
+
+use crate::PROGRAM;
+
+#[test]
+fn a_log_under_two_keys_is_restored_and_a_needed_key_is_not_retired() {
+    let options = ClusterOptions {
+        shards: 2,
+        ..ClusterOptions::new(PROGRAM)
+    };
+    with_cluster(options, async |cluster| {
+        let mut archiver = Archiver::start(cluster).await?;
+        let (cli, env) = (cluster.cli(), cluster.env.clone());
+        let (place, key) = (archiver.archive.place.clone(), archiver.archive.key.clone());
+        // A cluster's directory with a bundle for the archiver.
+        let dir = cluster.path("kept");
+        let (original, bundle) = (dir.join("secrets/backup.key"), dir.join("machines/a"));
+        fs::create_dir_all(dir.join("secrets"))?;
+        fs::create_dir_all(&bundle)?;
+        fs::write(dir.join("cluster.toml"), cluster.cluster_toml(2))?;
+        fs::copy(
+            cluster.path("archiver/archiver.toml"),
+            bundle.join("archiver.toml"),
+        )?;
+        fs::copy(&key, &original)?;
+        fs::copy(&key, bundle.join("backup.key"))?;
+        let dir_option = format!("--dir={}", dir.display());
+        let pki = |step| vec!["pki", "key", step, "backup-key", &dir_option];
+        let deploy = || fs::copy(bundle.join("backup.key"), &key);
+
+        let added = cli.run(0, &pki("add"))?;
+        let [old, new] = [0, 1].map(|at| added["names"][at].clone());
+        let old_name = old.as_str().context("no name")?;
+        ensure!(cli.run(0, &pki("promote"))?["names"][0] == new);
+        archiver.process.stop(&env).await?;
+        deploy()?;
+        archiver.process.start(&[])?;
+        archiver.await_current(cluster).await?;
+        archiver.process.stop(&env).await?;
+        let list = archiver.archive.arguments(&["admin", "backup", "list"]);
+        ensure!(cli.run(0, &list)?[0]["key"] == old);
+
+        let refused = cli.error(2, &pki("retire"))?;
+        ensure!(
+            refused.contains(&format!("need the key {old_name}")),
+            "{refused}"
+        );
+        let elsewhere = format!("--archive={place}-elsewhere");
+        let refused = cli.error(2, &[pki("retire"), vec![&elsewhere]].concat())?;
+        ensure!(refused.contains("cannot tell whether"), "{refused}");
+        let second = archiver.archive.create(cluster)?;
+        let listed = cli.run(0, &list)?;
+        let last = listed
+            .as_array()
+            .and_then(|it| it.last())
+            .context("empty")?;
+        ensure!(last["backup"] == second && last["key"] == new, "{listed}");
+        // Without that backup, the restore needs the archiver's base and its log.
+        let aside = cluster.path("aside");
+        fs::rename(format!("{place}/backups/{second}"), &aside)?;
+        let successor = cluster.successor(1).await?;
+        let restored = archiver.restore(&successor, &[])?;
+        ensure!(restored["log_entries"].as_u64() > Some(0), "{restored}");
+        fs::rename(&aside, format!("{place}/backups/{second}"))?;
+
+        let both = fs::read(&original)?;
+        cli.run(0, &[pki("retire"), vec!["--unchecked"]].concat())?;
+        deploy()?;
+        let first = listed[0]["backup"].as_str().context("no name")?;
+        let verify = ["admin", "backup", "verify", "--backup", first];
+        let refused = cli.error(2, &archiver.archive.arguments(&verify))?;
+        ensure!(
+            refused.contains(old_name) && refused.contains("backup.retired"),
+            "{refused}"
+        );
+        ensure!(dir.join("secrets/backup.retired").exists());
+
+        // As after the prune of the last backup under the old key.
+        fs::write(&original, both)?;
+        fs::remove_file(format!("{place}/backups/{first}"))?;
+        ensure!(cli.run(0, &pki("retire"))?["names"] == serde_json::json!([new]));
+        Ok(())
+    });
+}

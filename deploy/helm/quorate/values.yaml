@@ -42,6 +42,8 @@ node:
   nodeSelector: {}
   tolerations: []
   priorityClassName: ""
+  # A service account that exists. Default: that of the namespace.
+  serviceAccountName: ""
 
 # For terminals and operators.
 gateway:
@@ -62,8 +64,9 @@ gateway:
   nodeSelector: {}
   tolerations: []
   priorityClassName: ""
+  serviceAccountName: ""
 
-# For the public. It serves plain HTTP, so put an ingress in front.
+# For the public. It serves plain HTTP, so put an ingress in front: see docs/operating/containers.md.
 publicGateway:
   enabled: false
   name: quorate-public
@@ -80,12 +83,13 @@ publicGateway:
   nodeSelector: {}
   tolerations: []
   priorityClassName: ""
+  serviceAccountName: ""
 
 # Writes the continuous archive. The inventory's [archive] must name a bucket.
 archiver:
   enabled: false
   name: quorate-archiver
-  # The name of a Secret with the variables of the object store, such as AWS_ACCESS_KEY_ID.
+  # The name of a Secret with the variables of the object store, such as AWS_ACCESS_KEY_ID; "" for none.
   credentialsSecret: quorate-archive-credentials
   resources:
     requests: { cpu: 250m, memory: 1Gi }
@@ -95,6 +99,8 @@ archiver:
   nodeSelector: {}
   tolerations: []
   priorityClassName: ""
+  # For an identity of the cloud in place of a key. No other component may have the same one.
+  serviceAccountName: ""
 
 # Objects for the Prometheus Operator.
 monitoring:

@@ -7,6 +7,7 @@ import json
 import os
 import re
 import shutil
+from pathlib import Path
 
 from kubernetes import ZONES, Kubelet, control_plane, evict, kubectl, objects
 from support import DENIED, PEOPLE, ROOT, Cluster, build_image, get, need, passed, program, provided, run, sandbox, wait_until
@@ -24,6 +25,7 @@ EVERY_OPTION = {
         "nodeSelector": {"disk": "ssd"},
         "tolerations": [{"key": "database", "operator": "Exists"}],
         "priorityClassName": "high",
+        "serviceAccountName": "nodes",
     },
     "gateway": {"tills": True, "service": {"type": "LoadBalancer", "annotations": {"example.org/note": "1"}}},
 }
@@ -62,13 +64,42 @@ def check_monitoring(scratch):
     archiving = render(*options, "--set", "archiver.enabled=true")
     for part in ["replacement: quorate-archiver", "/etc/quorate/archiver.toml", '"quorate-archive-credentials"']:
         assert part in archiving, part
+    recorded = "record: quorate:archiver_expected"
+    assert recorded in archiving and recorded not in manifests
     rendered = scratch / "rules.yaml"
+    rendered.write_text(archiving.split("kind: PrometheusRule")[1].split("\nspec:")[1].split("\n---")[0])
+    run("promtool", "check", "rules", rendered)
     rendered.write_text(manifests.split("kind: PrometheusRule")[1].split("\nspec:")[1].removesuffix("---"))
     found = [
         run("promtool", "check", "rules", file).splitlines()[1] for file in [rendered, ROOT / "deploy/monitoring/alerts.yaml"]
     ]
     assert found[0] == found[1], found
     passed(f"promtool accepts the PrometheusRule: {found[0].strip()}")
+
+
+def check_accounts_and_affinity() -> None:
+    components = ["node", "gateway", "publicGateway", "archiver"]
+    accounts = ",".join(f"{name}.serviceAccountName={name.lower()}" for name in components)
+    manifests = render("--set", f"archiver.enabled=true,archiver.credentialsSecret=,{accounts}")
+    found = re.findall(r'^      serviceAccountName: "(\w+)"$', manifests, re.MULTILINE)
+    assert sorted(found) == ["archiver", "gateway", "node", "node", "node", "publicgateway"], found
+    assert "envFrom" not in manifests and "serviceAccountName" not in render()
+    for shared in ["archiver.serviceAccountName=default", f"{accounts},publicGateway.serviceAccountName=archiver"]:
+        refusal = render("--set", f"archiver.enabled=true,{shared}", code=1)
+        assert "has the archiver's service account" in refusal, refusal
+    sticky = [it for it in manifests.split("\n---\n") if "sessionAffinity: ClientIP" in it]
+    assert len(sticky) == 1 and 'name: "quorate-public"' in sticky[0], sticky
+    passed("each component has its service account, none shares the archiver's, and visitors stay with one public pod")
+
+
+def check_inventory(quorate: Path, scratch: Path) -> None:
+    head, archive = (ROOT / "deploy/helm/inventory.toml").read_text().split("in the values:\n")
+    inventory, directory = scratch / "archiving.toml", scratch / "archiving"
+    inventory.write_text(head + "\n" + re.sub(r"^# ", "", archive, flags=re.MULTILINE))
+    run(quorate, "init", inventory, "--dir", directory)
+    assert '["quorate-gateway:7400"]' in (directory / "machines/quorate-archiver/context.toml").read_text()
+    assert "forwarded_for" in (directory / "machines/quorate-public/public-gateway.toml").read_text()
+    passed("with the inventory, the archiver dials the Service, and the public gateway believes the ingress")
 
 
 def check_manifests():
@@ -163,6 +194,8 @@ def main():
     with sandbox() as scratch:
         check_values()
         check_monitoring(scratch)
+        check_accounts_and_affinity()
+        check_inventory(quorate, scratch)
         build_image(quorate)
         shutil.copy(ROOT / "deploy/helm/inventory.toml", scratch)
         cluster = Cluster(quorate, scratch / "inventory.toml")

@@ -18,6 +18,10 @@ The component is also the name of its configuration file.
 */}}
 {{- define "quorate.pod" -}}
 {{- $image := .root.Values.image -}}
+{{- with .values.serviceAccountName -}}
+serviceAccountName: {{ quote . }}
+{{ end -}}
+# No process calls Kubernetes. A cloud's identity for pods mounts a token of its own.
 automountServiceAccountToken: false
 # Their variables would start with QUORATE_, as the program's own do.
 enableServiceLinks: false

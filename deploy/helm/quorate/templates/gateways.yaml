@@ -30,6 +30,10 @@ spec:
   # Keeps the addresses of clients, by which a gateway shares its connections.
   externalTrafficPolicy: Local
   {{- end }}
+  {{- if eq .component "public-gateway" }}
+  # Tags and versions belong to one pod, so a client stays with it.
+  sessionAffinity: ClientIP
+  {{- end }}
   selector: {{- include "quorate.selector" . | nindent 4 }}
   ports:
     - { name: clients, port: {{ .values.service.port }}, targetPort: clients }

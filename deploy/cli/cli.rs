@@ -6,6 +6,7 @@ use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand, parser:
 use quorate_archive::restore::RestoreArgs;
 use quorate_setup::{
     deploy::DeployArgs, init::InitArgs, install::InstallArgs, open::OpenArgs, pki::PkiArgs,
+    recover::RecoverArgs,
 };
 use quorate_shell::{
     context::CommonOptions, exit::EXIT_CODES_HELP, log_format::LogFormat, process,
@@ -95,6 +96,9 @@ pub(crate) enum Command {
     /// Fill a new, empty cluster from a backup and its archived log
     #[command(after_help = EXIT_CODES_HELP)]
     Restore(RestoreArgs),
+    /// Bring a lost cluster back on empty machines, from its directory and its archive; or rehearse that on this machine
+    #[command(after_help = EXIT_CODES_HELP)]
+    Recover(Box<RecoverArgs>),
     /// Convert the disks and operators' certificates of release 0.1.0, while the cluster is stopped
     #[command(subcommand)]
     Migrate(MigrateCommand),
@@ -138,10 +142,12 @@ const SERVER_LOG: &str = "info,h2=error,openraft=warn,openraft::core=error,openr
 
 /// Whether these arguments start a server, judged without parsing them. A file named `node` can mislead it.
 pub(crate) fn names_a_server(arguments: impl Iterator<Item = OsString>) -> bool {
-    // `admin` has a subcommand `node`, `pki` an argument, and `sandbox` may start Node.js.
-    let mut words = arguments
-        .skip(1)
-        .take_while(|word| word != "admin" && word != "pki" && word != "sandbox");
+    // `admin` has a subcommand `node`, `pki` and `recover` an argument, and `sandbox` may start Node.js.
+    let mut words = arguments.skip(1).take_while(|word| {
+        !["admin", "pki", "recover", "sandbox"]
+            .iter()
+            .any(|it| word == it)
+    });
     words.any(|word| word == "node" || word == "gateway" || word == "archiver")
 }
 
@@ -203,6 +209,7 @@ impl Command {
                 | Self::Node(_)
                 | Self::Gateway(_)
                 | Self::Migrate(MigrateCommand::Disks(_))
+                | Self::Recover(_)
                 | Self::Replay(_)
                 | Self::Sandbox(_)
                 | Self::Settle(_)

@@ -21,7 +21,7 @@ use futures_util::FutureExt as _;
 use quorate_archive::restore;
 use quorate_client::with_traceparent;
 use quorate_link::Env;
-use quorate_setup::{deploy, init, install, open, pki};
+use quorate_setup::{deploy, init, install, open, pki, recover};
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -107,6 +107,7 @@ async fn run(cli: Cli, output: Output, env: Env) -> Result<Exit, Failure> {
         Command::Console(args) => console::run(args, context()?).await,
         Command::Admin(command) => admin::run(command, output, &env, context).await,
         Command::Restore(args) => restore::run(args, &common, output, env.clone()).await,
+        Command::Recover(args) => recover::run(*args, &common, output, env.clone()).await,
         Command::Migrate(command) => migrate::run(command, output).await,
         Command::Load(args) => load::run(*args, &context()?).await,
         Command::Replay(args) => replay::run(args, &common, output, env.clone()).await,

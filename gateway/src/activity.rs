@@ -3,6 +3,7 @@
 //! The calls are those that the metrics count: a task reads the counters once a second. Every node gets the result, so that any
 //! gateway can answer for all of them, also behind a load balancer and for those that are gone. Nothing is stored on a disk.
 
+pub(crate) mod archives;
 mod samples;
 mod tills;
 
@@ -16,7 +17,7 @@ use parking_lot::Mutex;
 use quorate_link::Env;
 use quorate_proto::{
     activity::{self, step_start_ms},
-    admin::GetAdmissionResponse,
+    admin::{ArchiveReport, GetAdmissionResponse},
     internal::{CallStep, GatewayReport, GatewaySighting, GatewaySummary},
     limits::ACTIVITY_STEP_MS,
 };
@@ -113,6 +114,19 @@ impl Activity {
             Some((stream::iter(reports), (this, summaries, reported)))
         });
         reports.flatten().boxed()
+    }
+
+    /// Keeps the report of an archiver, and sends it to the nodes.
+    pub(crate) fn note_archive(&self, report: ArchiveReport) {
+        let now_ms = self.env.unix_ms();
+        self.summary
+            .send_modify(|summary| archives::keep(&mut summary.archives, report, now_ms));
+    }
+
+    /// Whether an archiver reports to this gateway that its archive can be restored.
+    pub(crate) fn has_restorable_archive(&self) -> bool {
+        let current = archives::current(self.summary.borrow().archives.iter(), self.env.unix_ms());
+        current.iter().any(archives::is_restorable)
     }
 
     /// This gateway as a node would list it.

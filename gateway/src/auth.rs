@@ -38,7 +38,7 @@ use zeroize::Zeroizing;
 
 pub(crate) use challenge::{Challenger, public_key, signed_by, signed_challenge};
 pub(crate) use enrollment::{device, predecessor};
-pub use keys::pepper_name;
+pub use keys::{key_name, pepper_name};
 pub use national_id::korean_check_digit;
 pub(crate) use national_id::{Cards, CitizenHasher, NationalId, Printed, Vouchers};
 pub(crate) use token::{Tokens, session_of};
@@ -90,6 +90,7 @@ pub(crate) fn take_id(field: &mut Option<v1::CitizenId>) -> Option<ClearId> {
 /// Authenticates callers, and identifies the holders that they ask about.
 pub(crate) struct Auth {
     cluster_id: String,
+    former_cluster_ids: Vec<String>,
     keys: watch::Sender<Arc<Keys>>,
     pub(crate) session_lifetime: Duration,
     directory: Arc<Directory>,
@@ -108,6 +109,7 @@ impl Auth {
         Ok(Auth {
             keys: watch::Sender::new(Arc::new(keys)),
             session_lifetime: config.session_lifetime,
+            former_cluster_ids: config.former_cluster_ids.clone(),
             cluster_id,
             directory,
             env,
@@ -189,7 +191,12 @@ impl Auth {
 
     /// The operator who calls; refuses everybody else.
     pub(crate) fn operator<T>(&self, request: &Request<T>) -> Result<Operator, Status> {
-        match peer_role(request, &self.cluster_id)? {
+        let role = peer_role(request, &self.cluster_id).or_else(|refusal| {
+            let mut former = self.former_cluster_ids.iter();
+            let role = former.find_map(|id| peer_role(request, id).ok());
+            role.ok_or(refusal)
+        });
+        match role? {
             Role::Operator(operator) => Ok(operator),
             Role::Node(_) | Role::Gateway(_) | Role::PublicGateway(_) => {
                 let message = "this call needs the certificate of an operator";

@@ -62,6 +62,8 @@ pub struct TerminalsConfig {
     /// Whether terminals see all of other sites' sales: request ids, times, regions; and what people have left when a slip is
     /// recorded. Clerks could find out where a person shops, so only trials whose histories are checked set it.
     pub purchases_in_full: bool,
+    /// The clusters that this one was restored from. Their operators are operators of this one.
+    pub former_cluster_ids: Vec<String>,
 }
 
 /// Tills in browsers.

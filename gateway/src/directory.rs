@@ -482,13 +482,13 @@ pub(crate) mod tests {
     fn new_fields_of_a_view_are_skipped() {
         let known = ClusterView {
             chosen_default: "mask".parse().ok(),
-            sales_abandoned_before_ms: Some(1),
+            archive_expected: Some(true),
             ..view(3, "demo", 2).view().clone()
         };
         let known = ShardMap::new(&known).unwrap();
         let mut bytes = encoding::encode(known.view());
         // An array of 24 to 255 fields has their number in its second byte.
-        assert_eq!(bytes[..2], [0x98, 25], "set the last field of the view");
+        assert_eq!(bytes[..2], [0x98, 26], "set the last field of the view");
         bytes[1] += 1;
         bytes.push(7);
         let event = ClusterEvent {

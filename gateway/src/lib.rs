@@ -43,7 +43,7 @@ pub mod seams;
 mod service;
 mod sites;
 
-pub use auth::{korean_check_digit, pepper_name};
+pub use auth::{key_name, korean_check_digit, pepper_name};
 pub use config::{
     GatewayConfig, Landmark, MapTiles, ProxiesConfig, PublicConfig, RotatingKeys, TerminalsConfig,
     TillsConfig,

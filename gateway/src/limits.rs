@@ -622,6 +622,18 @@ pub(crate) const RECENT_TIME: Duration = Duration::from_secs(10);
 /// A gateway whose last report is older counts as gone.
 pub(crate) const REPORT_SILENCE_MAX: Duration = Duration::from_secs(5);
 
+/// An archiver whose last report is older counts as missing. It reports every 5 seconds, and may have to change gateways.
+pub(crate) const ARCHIVER_SILENCE_MAX: Duration = Duration::from_secs(30);
+
+/// Places whose last reports a gateway keeps. They are part of its summary, of which nodes take 4 KiB.
+pub(crate) const ARCHIVES_KEPT_MAX: usize = 2;
+
+/// Notes in the report of an archiver, for the same reason.
+pub(crate) const ARCHIVE_NOTES_MAX: usize = 3;
+
+/// Each text in the report of an archiver, bytes, for the same reason.
+pub(crate) const ARCHIVE_TEXT_BYTES_MAX: usize = 280;
+
 /// Pause before a gateway offers its reports again to a node that has refused them, as one of an earlier release does.
 pub(crate) const REPORT_REFUSED_PAUSE: Duration = Duration::from_secs(30);
 

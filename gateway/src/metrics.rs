@@ -60,6 +60,8 @@ struct Reading {
     admission: Option<GetAdmissionResponse>,
     /// Unix milliseconds.
     last_backup_ms: Option<i64>,
+    /// `None` unless the cluster expects an archive.
+    has_restorable_archive: Option<bool>,
     serves_public: bool,
     public_data_age: Option<Duration>,
 }
@@ -201,6 +203,11 @@ fn add_cluster(page: &mut Page, now: &Reading) {
         "last_backup_timestamp_seconds",
         "Unix time at which the last backup was completed, by the audit log; 0 if there is none. Absent until the log is read",
         now.last_backup_ms.map(|ms| ms / 1000),
+    );
+    page.gauge(
+        "archive_restorable",
+        "1 while an archiver reports to this gateway that its archive can be restored. Only if the cluster expects an archive",
+        now.has_restorable_archive,
     );
     page.gauge(
         "public_data_complete",

@@ -157,6 +157,7 @@ async fn run_until(
         readiness: readiness.clone(),
         admission: shared.as_ref().map(|shared| shared.admission.clone()),
         last_backup,
+        activity: shared.as_ref().map(|shared| shared.activity.clone()),
         public_data_age: public.is_some().then(|| {
             let (directory, snapshot, env) = (directory.clone(), snapshot.clone(), env.clone());
             Box::new(move || public::data_age(&directory, &snapshot, env.monotonic())) as _

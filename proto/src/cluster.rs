@@ -106,6 +106,9 @@ pub struct ClusterView {
     /// did not return in between have lost the sales from before.
     #[n(24)]
     pub sales_abandoned_before_ms: Option<i64>,
+    /// See [`Self::expects_archive`]. Never `Some(false)`.
+    #[n(25)]
+    pub archive_expected: Option<bool>,
 }
 
 /// A replica on a disk that its node has started without. If the disk returns, the replica has its place again.
@@ -167,6 +170,12 @@ impl ClusterView {
             .chain_update(&self.cluster_id)
             .finalize();
         HistoryId::parse(&HEXLOWER.encode(&hash[..16])).expect("32 hexadecimal digits are an id")
+    }
+
+    /// Whether it is a problem that no archiver reports.
+    #[must_use]
+    pub fn expects_archive(&self) -> bool {
+        self.archive_expected == Some(true)
     }
 
     /// What every shard must have: the programs, and what is left of removed ones.

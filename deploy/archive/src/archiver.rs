@@ -1,13 +1,17 @@
 //! The archiver keeps an archive up to date with a cluster (`docs/internals/adr/0028`).
 //!
-//! `follow` receives what the shards commit, `segments` stores it, and `bases` makes a base backup whenever one is due. After the
-//! start, no failure of the cluster or the store ends the process: it is logged, shown by the metrics, and tried again.
+//! `follow` receives what the shards commit, `segments` stores it, `bases` makes a base backup whenever one is due, `proofs` checks
+//! what is stored, and `reports` tells the cluster. After the start, no failure of the cluster or the store ends the process: it is
+//! logged, reported, and tried again.
 
 mod bases;
 mod follow;
 mod limits;
+mod proofs;
+mod reports;
 mod segments;
 mod status;
+mod tenants;
 
 use std::{
     net::SocketAddr,
@@ -19,9 +23,9 @@ use std::{
 };
 
 use parking_lot::{Mutex, MutexGuard};
-use quorate_backup::{Archive, BackupError, Collector, LogStart};
+use quorate_backup::{Archive, BackupError, Collector, LogStart, Tenants};
 use quorate_link::{Env, monitoring::Server};
-use quorate_proto::ids::FoundingId;
+use quorate_proto::{admin::KeyFile, ids::FoundingId};
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -32,7 +36,8 @@ use tokio::net::TcpListener;
 
 use self::{
     follow::Received,
-    status::{Base, Status},
+    status::{Status, Topic},
+    tenants::Look,
 };
 use crate::place;
 
@@ -46,6 +51,10 @@ pub struct Settings {
     pub base_every_ms: i64,
     /// How far back a restore must reach. `None`: nothing is deleted.
     pub keep_ms: Option<i64>,
+    /// The pause between two proofs that the archive can be restored.
+    pub prove_every: Duration,
+    /// The place is a directory on the root file system of this machine.
+    pub is_on_own_disk: bool,
     /// Where metrics are served, if anywhere.
     pub metrics_listen: Option<SocketAddr>,
 }
@@ -56,13 +65,21 @@ struct Archiver {
     archive: Archive,
     context: CliContext,
     status: Arc<Status>,
+    /// The last answer of a gateway about its keys, until it is noted.
+    key_files: Mutex<Option<Vec<KeyFile>>>,
     /// Set by the signal to end.
     is_ending: AtomicBool,
 }
 
+/// The cluster that the gateways serve.
+struct Cluster {
+    id: String,
+    founding: FoundingId,
+}
+
 /// The log of one cluster, between receiving and storing it.
 struct Inbox {
-    founding: FoundingId,
+    cluster: Cluster,
     received: Mutex<Received>,
 }
 
@@ -74,11 +91,18 @@ pub async fn run(
     shutdown: impl Future<Output = ()>,
 ) -> Result<Exit, Failure> {
     let (output, env) = (context.output, context.env.clone());
+    let status = Arc::new(Status::new(settings.prove_every, env.clone()));
+    let own_disk = "it is on the archiver's own root file system, and is lost with that machine: is its mount missing?";
+    status.set_note(
+        Topic::Disk,
+        settings.is_on_own_disk.then(|| own_disk.to_owned()),
+    );
     let archiver = Arc::new(Archiver {
         archive,
         context,
         settings,
-        status: Arc::new(Status::new(env.clone())),
+        status,
+        key_files: Mutex::default(),
         is_ending: AtomicBool::new(false),
     });
     archiver.context.operator()?;
@@ -101,6 +125,10 @@ pub async fn run(
             env.sleep(limits::END_TIME_MAX).await;
         }
     };
+    let reporting = archiver.clone();
+    let _reports = env.spawn("reports", async move {
+        match reports::report_all(&reporting).await {}
+    });
     tokio::select! {
         biased;
         () = end => Ok(Exit::Ok),
@@ -123,45 +151,59 @@ async fn archive_clusters(archiver: &Arc<Archiver>) -> Result<(), Failure> {
         let mut retry = Retry::new("open the archive", limits::RETRY_PAUSE_MAX);
         let env = &archiver.context.env;
         let inbox = loop {
-            let opened = match archiver.archive.check().await {
-                Ok(()) => resume(archiver, follow::founding(archiver).await).await,
-                Err(error) => Err(error),
-            };
-            match opened {
-                Ok(inbox) => break inbox,
+            match open(archiver).await {
+                Ok(inbox) => break Arc::new(inbox),
                 Err(BackupError::Store(error)) => {
-                    archiver.status.count_store_error();
+                    archiver.status.count_store_error(&error);
                     retry.after(&error, env).await;
                 }
                 Err(error) => return Err(place::failure(error)),
             }
         };
         // A task of its own, so that a base backup never delays the log.
-        let log = archiver.clone();
+        let (of_log, inbox_of_log) = (archiver.clone(), inbox.clone());
         let mut log = env.spawn("archived log", async move {
             tokio::select! {
                 biased;
-                () = segments::store_all(&log, &inbox) => {}
-                () = follow::receive_all(&log, &inbox) => {}
+                () = segments::store_all(&of_log, &inbox_of_log) => {}
+                () = follow::receive_all(&of_log, &inbox_of_log) => {}
             }
         });
         tokio::select! {
             biased;
             _ = log.finished() => {}
-            never = bases::make_all(archiver) => match never {},
+            never = bases::make_all(archiver, &inbox.cluster) => match never {},
+            never = proofs::prove_all(archiver, &inbox) => match never {},
+            never = reports::note_all_keys(archiver, &inbox.cluster) => match never {},
         }
     }
     Ok(())
 }
 
+/// Waits for a cluster that has something to archive, and for its turn in the place.
+async fn open(archiver: &Archiver) -> Result<Inbox, BackupError> {
+    archiver.archive.check().await?;
+    // Before the cluster, which may take as long as its restore: other logs are watched meanwhile.
+    let first = Look::take(archiver).await?;
+    let cluster = follow::cluster(archiver).await;
+    let tenants = tenants::await_turn(archiver, &cluster, first).await?;
+    tenants::note_others(archiver, &cluster, &tenants);
+    resume(archiver, cluster, &tenants).await
+}
+
 /// Continues the log of a cluster after its last segment.
-async fn resume(archiver: &Archiver, founding: FoundingId) -> Result<Inbox, BackupError> {
-    let archive = &archiver.archive;
-    let base = newest_base(archive, founding).await?;
+async fn resume(
+    archiver: &Archiver,
+    cluster: Cluster,
+    tenants: &Tenants,
+) -> Result<Inbox, BackupError> {
+    let (archive, founding) = (&archiver.archive, cluster.founding);
+    let mut bases = tenants.all().iter().filter_map(|it| it.base.clone());
+    let base = bases.find(|base| base.start.founding == founding);
+    let first_free = base.as_ref().map_or(0, |base| base.start.segment);
     // The base is linked to a segment that may not have been written.
-    let segment = base.map_or(0, |base| base.first_segment.saturating_sub(1));
+    let segment = first_free.saturating_sub(1);
     let names = archive.segments(LogStart { founding, segment }).await?;
-    let first_free = base.map_or(0, |base| base.first_segment);
     let (collector, last) = match names.last() {
         None => (Collector::new(founding, first_free), None),
         Some(name) => match archive.segment(*name).await {
@@ -175,29 +217,9 @@ async fn resume(archiver: &Archiver, founding: FoundingId) -> Result<Inbox, Back
     };
     archiver.status.resume(founding, base, last.as_ref());
     Ok(Inbox {
-        founding,
+        cluster,
         received: Mutex::new(Received::new(collector)),
     })
-}
-
-async fn newest_base(archive: &Archive, founding: FoundingId) -> Result<Option<Base>, BackupError> {
-    let mut bases = Vec::new();
-    for backup in archive
-        .list()
-        .await?
-        .into_iter()
-        .filter_map(|it| it.backup.ok())
-    {
-        match archive.log_start(&backup.name).await {
-            Ok(Some(start)) if start.founding == founding => bases.push(Base {
-                first_segment: start.segment,
-                created_at_ms: backup.manifest.created_at_ms(),
-            }),
-            Err(error @ BackupError::Store(_)) => return Err(error),
-            _ => {}
-        }
-    }
-    Ok(bases.into_iter().max_by_key(|base| base.first_segment))
 }
 
 impl Archiver {

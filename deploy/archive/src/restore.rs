@@ -3,7 +3,7 @@
 //! The whole backup and its log are verified before anything is sent. Every step can be repeated, so a restore that was interrupted is
 //! simply started again. Nobody can buy before it is complete, and the gateways say so.
 
-mod report;
+pub mod report;
 mod splits;
 
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
@@ -13,6 +13,7 @@ use jiff::Timestamp;
 use quorate_backup::{Archive, Backup, Recovery, RecoveryTarget, row_error};
 use quorate_client::{AdminClient, AdminError, Operator, Restore};
 use quorate_core::{
+    distrust::Reapplied,
     limits::{RESTORED_BYTES, RESTORED_ROWS_MAX},
     restore::{PlacedRow, Redistribution},
 };
@@ -34,7 +35,9 @@ use quorate_shell::{
     ui::{output::Output, progress, time},
 };
 
+use self::report::Restored;
 use crate::{
+    key_names,
     place::{self, ArchiveArgs},
     verification,
 };
@@ -86,11 +89,12 @@ pub async fn run(
     output: Output,
     env: Env,
 ) -> Result<Exit, Failure> {
-    let target = RecoveryTarget {
+    let mut target = RecoveryTarget {
         to_ms: args.to.map(Timestamp::as_millisecond),
         at_ms: args.at.map(Timestamp::as_millisecond),
         backup: args.backup,
         cluster_id: args.cluster,
+        resuming: None,
     };
     if args.dry_run {
         let archive = args.archive.open(&env)?;
@@ -106,31 +110,53 @@ pub async fn run(
     })?;
     let archive = args.archive.open(&env)?;
     let context = CliContext::from_file(path, common.timeout, output, env)?;
-    let recovery = archive.recovery(&target).await.map_err(place::failure)?;
     let method = AdminClient::get_status;
-    let status = context.admin(GetStatusRequest {}, method).await?;
+    let status = context.admin(GetStatusRequest {}, method).await;
+    let interrupted = status.as_ref().ok().filter(|it| it.being_restored);
+    target.resuming = interrupted.and_then(backup_in);
+    let recovery = archive.recovery(&target).await.map_err(place::failure)?;
+    let status = status?;
     check_cluster(&status, recovery.base())?;
     report::print_choice(&recovery, output);
+    let old_id = &recovery.base().manifest.cluster_id;
+    let warnings = key_names::compare(&archive, old_id, &context).await;
+    warnings.iter().for_each(|it| tracing::warn!("{it}"));
     place::verify(&archive, recovery.base(), output).await?;
-    loop {
-        let sender = Sender::start(&recovery, &context).await?;
-        let shards = splits::settled_shards(&context).await?;
-        let Err(failure) = fill(&archive, &recovery, sender, shards.clone(), &context).await else {
-            break;
+    let mut restored = send(&archive, &recovery, status.cluster_id, &context).await?;
+    restored.warnings.extend(warnings);
+    output.print(&restored.json(), |painter| restored.text(painter))?;
+    Ok(restored.exit())
+}
+
+/// The backup that a cluster was filled from, or is being filled from.
+pub fn backup_in(status: &GetStatusResponse) -> Option<BackupId> {
+    let id = <[u8; 16]>::try_from(&*status.restored_backup_id);
+    id.ok().map(BackupId::new)
+}
+
+/// Fills the cluster of the context, which has this id, and compares its replicas. The caller has verified the backup.
+pub async fn send<'r>(
+    archive: &Archive,
+    recovery: &'r Recovery,
+    cluster_id: String,
+    context: &CliContext,
+) -> Result<Restored<'r>, Failure> {
+    let reapplied = loop {
+        let sender = Sender::start(recovery, context).await?;
+        let shards = splits::settled_shards(context).await?;
+        let failure = match fill(archive, recovery, sender, shards.clone(), context).await {
+            Ok(reapplied) => break reapplied,
+            Err(failure) => failure,
         };
         let is_refusal = failure.exit == Exit::Usage;
-        if !is_refusal || !splits::have_changed(&shards, &context).await? {
+        if !is_refusal || !splits::have_changed(&shards, context).await? {
             return Err(failure);
         }
-        output.print_progress("a shard was split meanwhile; sending the rows again");
-    }
-    let verification = verified(&context).await?;
-    report::print_restored(&recovery, &status.cluster_id, &verification, output)?;
-    Ok(match verification.health() {
-        Health::Ok => Exit::Ok,
-        Health::Bad => Exit::Difference,
-        Health::Unknown | Health::Unspecified => Exit::Unavailable,
-    })
+        let line = "a shard was split meanwhile; sending the rows again";
+        context.output.print_progress(line);
+    };
+    let verification = verified(context).await?;
+    Ok(Restored::new(recovery, cluster_id, verification, reapplied))
 }
 
 /// Refuses a cluster that cannot take the backup, before the backup is read.
@@ -157,14 +183,14 @@ fn data_shards(status: &GetStatusResponse) -> Result<Vec<(ShardId, RingRange)>, 
     })
 }
 
-/// Sends everything.
+/// Sends everything. Returns the later revocations and blocks that the rows have got.
 async fn fill(
     archive: &Archive,
     recovery: &Recovery,
     mut sender: Sender,
     shards: Vec<(ShardId, RingRange)>,
     context: &CliContext,
-) -> Result<(), Failure> {
+) -> Result<Reapplied, Failure> {
     // Closes every shard before the first row arrives.
     for (shard, _) in &shards {
         sender.step(*shard, RestoreStep::Rows(Vec::new())).await?;
@@ -174,7 +200,7 @@ async fn fill(
     let manifest = &recovery.base().manifest;
     let bar = progress::counter("rows restored", manifest.rows(), context.output);
     let mut redistribution = Redistribution::new(shards);
-    let mut placed = Vec::new();
+    let (mut placed, mut reapplied) = (Vec::new(), Reapplied::default());
     let mut add = async |shard: ShardId, key: &[u8], value: &[u8]| {
         let added = redistribution.add(key, value, &mut placed);
         added.map_err(row_error(shard)).map_err(place::failure)?;
@@ -182,8 +208,8 @@ async fn fill(
         sender.add(placed.drain(..)).await
     };
     for copy in &manifest.shards {
-        // Without entries to replay, one file at a time is in memory.
-        if recovery.entries().unwrap_or(0) == 0 {
+        // Without commands to apply, one file at a time is in memory.
+        if recovery.entries().unwrap_or(0) == 0 && !recovery.later().has_distrust() {
             for file in 0..copy.files() {
                 for row in archive
                     .read_rows(copy, file)
@@ -200,6 +226,7 @@ async fn fill(
             .await
             .map_err(place::failure)?;
         for shard in replayed.shards().iter().map(|it| it.shard) {
+            reapplied.add(&replayed.reapplied(shard));
             for (key, value) in replayed.rows(shard) {
                 add(shard, key, value).await?;
             }
@@ -230,7 +257,7 @@ async fn fill(
         .await?;
     sender.settle().await?;
     bar.finish_and_clear();
-    Ok(())
+    Ok(reapplied)
 }
 
 /// Gathers the rows of each shard into steps.

@@ -199,7 +199,7 @@ impl Archive {
     }
 }
 
-fn data_file(id: &ContentId) -> String {
+pub(crate) fn data_file(id: &ContentId) -> String {
     format!("{DATA}/{id}")
 }
 
@@ -229,7 +229,7 @@ pub(crate) fn is_content_name(name: &str) -> bool {
     is_hexadecimal(name, 2 * NONCE_BYTES)
 }
 
-fn is_hexadecimal(text: &str, digits: usize) -> bool {
+pub(crate) fn is_hexadecimal(text: &str, digits: usize) -> bool {
     text.len() == digits
         && text
             .bytes()

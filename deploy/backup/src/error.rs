@@ -17,12 +17,13 @@ pub enum BackupError {
     #[error("there is no {0}")]
     NotFound(String),
     /// Backups of more than one cluster fit, and none is named.
-    #[error("the archive has backups of several clusters: {}; the newest is of {newest}", clusters.join(", "))]
+    #[error(
+        "the archive has backups of several clusters: {}",
+        ends.iter().map(|(id, ms)| format!("{id} until {}", instant(*ms))).collect::<Vec<_>>().join(", ")
+    )]
     SeveralClusters {
-        /// The ids of all clusters in the archive.
-        clusters: Vec<String>,
-        /// That of the newest backup that fits.
-        newest: String,
+        /// The id of each, and the last instant that the archive has of it, Unix milliseconds. The latest first.
+        ends: Vec<(String, i64)>,
     },
     /// The log does not reach the instant that was asked for, or cannot be read to its end.
     #[error(

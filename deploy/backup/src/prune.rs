@@ -20,6 +20,7 @@ use crate::{
     limits::LEFTOVER_AGE_MS_MIN,
     log::names::{LOG_STARTS, SEGMENTS, SegmentName},
     store::{DatedFile, StoreError, draft_of},
+    tenants::Tenant,
 };
 
 /// What [`Archive::prune`] has deleted, or would delete.
@@ -74,14 +75,52 @@ impl Archive {
     /// # Errors
     /// There is no backup, a manifest or a link cannot be read, or the store refuses to delete a file.
     pub async fn prune(&self, keep_ms: i64, dry_run: bool) -> Result<Pruned, BackupError> {
-        let listing = self.listing().await?;
-        let backups = self.stored_backups(&listing.backups).await?;
+        self.prune_within(None, keep_ms, dry_run).await
+    }
+
+    /// As [`Self::prune`], for the archiver of this founding of this cluster. It leaves alone what belongs to others, and their
+    /// backups do not say how far time has come.
+    ///
+    /// # Errors
+    /// See [`Self::prune`].
+    pub async fn prune_own(
+        &self,
+        cluster_id: &str,
+        founding: FoundingId,
+        keep_ms: i64,
+    ) -> Result<Pruned, BackupError> {
+        let tenants = self.tenants().await?;
+        let all = tenants.all().iter();
+        let own = all.filter(|it| tenants.belongs_to(it, cluster_id, founding));
+        let own = Vec::from_iter(own);
+        self.prune_within(Some(&own), keep_ms, false).await
+    }
+
+    /// `own`: `None` for all tenants.
+    async fn prune_within(
+        &self,
+        own: Option<&[&Tenant]>,
+        keep_ms: i64,
+        dry_run: bool,
+    ) -> Result<Pruned, BackupError> {
+        let is_own = |test: &dyn Fn(&Tenant) -> bool| {
+            own.is_none_or(|own| own.iter().any(|tenant| test(tenant)))
+        };
+        let mut listing = self.listing().await?;
+        listing.segments.retain(|file| {
+            let founding = SegmentName::parse(&file.name).map(|it| it.founding);
+            is_own(&|tenant| tenant.founding() == founding)
+        });
+        let backups = self.stored_backups(&listing.backups).await?.into_iter();
+        let (backups, foreign): (Vec<_>, Vec<_>) =
+            backups.partition(|it| is_own(&|tenant| tenant.backups.contains(&it.backup.name)));
         let Some(last) = listing.backups.iter().max_by_key(|it| it.written_at_ms) else {
             return Err(BackupError::NotFound("backup".to_owned()));
         };
         let last_file = format!("{BACKUPS}/{}", last.name);
         let versions_remain = self.store.has_versions(&last_file).await?;
-        let (expired, kept) = retention::split(&backups, &listing.log_ends(), keep_ms);
+        let (expired, mut kept) = retention::split(&backups, &listing.log_ends(), keep_ms);
+        kept.extend(&foreign);
         let leftover_before_ms = last.written_at_ms.saturating_sub(LEFTOVER_AGE_MS_MIN);
         let mut plan = listing.plan(&expired, &kept, leftover_before_ms);
 

@@ -5,24 +5,26 @@
 
 mod choice;
 mod head;
+mod id;
+mod later;
 mod log;
 mod replay;
 mod rows;
 
 use quorate_proto::{
     backup::{BackupId, ClusterSettings},
-    encoding,
     ids::ShardId,
 };
 
+pub use later::{Later, LostAction};
 pub use replay::{Replayed, ReplayedShard};
 
 use self::log::ArchivedLog;
 use crate::{
-    archive::{Archive, Backup, backup_id},
+    archive::{Archive, Backup},
     error::BackupError,
     log::{LogStart, names::SEGMENTS},
-    seal::Kind,
+    tenants::Tenants,
 };
 
 /// What to restore. By default, everything that the archive has.
@@ -36,6 +38,8 @@ pub struct RecoveryTarget {
     pub backup: Option<String>,
     /// Of this cluster. Required if the archive has several.
     pub cluster_id: Option<String>,
+    /// The [`Recovery::id`] of a restore that was interrupted. If it fits, its rows are chosen again, although the archive has grown.
+    pub resuming: Option<BackupId>,
 }
 
 /// A backup, and the log that is replayed on it.
@@ -46,6 +50,8 @@ pub struct Recovery {
     newer_backup: Option<String>,
     empty_backup: Option<String>,
     lacks_log: bool,
+    other_founding: Option<String>,
+    later: Later,
 }
 
 impl Archive {
@@ -54,16 +60,53 @@ impl Archive {
     /// # Errors
     /// The archive does not cover the target, has several clusters, or a file that is needed cannot be used.
     pub async fn recovery(&self, target: &RecoveryTarget) -> Result<Recovery, BackupError> {
-        if let Some(name) = &target.backup {
-            return Ok(Recovery::without_log(self.backup(Some(name)).await?));
+        // Before the log is read: what arrives meanwhile does not make this a step back in time.
+        let tenants = self.tenants().await?;
+        let mut recovery = match (&target.backup, self.resumed(target).await?) {
+            (Some(name), _) => Recovery::without_log(self.backup(Some(name)).await?),
+            (None, Some(resumed)) => resumed,
+            (None, None) => self.chosen(&tenants, target).await?,
+        };
+        recovery.later = Later::read(self, &tenants, &recovery, target.to_ms.is_some()).await?;
+        recovery.other_founding = recovery.base_of_other_founding(&tenants);
+        Ok(recovery)
+    }
+
+    /// The recovery that has the id of an interrupted one, if there is one.
+    async fn resumed(&self, target: &RecoveryTarget) -> Result<Option<Recovery>, BackupError> {
+        let is_plain = target.backup.is_none() && target.at_ms.is_none();
+        let Some(id) = target.resuming.filter(|_| is_plain) else {
+            return Ok(None);
+        };
+        let backups = self.list().await?.into_iter().flat_map(|it| it.backup);
+        for base in backups.filter(|it| id::may_be_based_on(id, it.id)) {
+            let recovery = match self.log_start(&base.name).await? {
+                Some(start) if base.id != id => {
+                    let segments = (start, id::next_segment(id));
+                    self.with_log(base, segments, target.to_ms).await?
+                }
+                _ if target.to_ms.is_some() => continue,
+                _ => Recovery::without_log(base),
+            };
+            if recovery.id == id {
+                return Ok(Some(recovery));
+            }
         }
-        let choice = choice::choose(self, target).await?;
+        Ok(None)
+    }
+
+    async fn chosen(
+        &self,
+        tenants: &Tenants,
+        target: &RecoveryTarget,
+    ) -> Result<Recovery, BackupError> {
+        let choice = choice::choose(self, tenants, target).await?;
         let lacks_log = match &choice.base {
             Some((_, start)) => self.segments(*start).await?.is_empty(),
             None => target.at_ms.is_none() && !self.store.list(SEGMENTS).await?.is_empty(),
         };
         let mut recovery = match choice.base {
-            Some((base, start)) => self.with_log(base, start, target.to_ms).await?,
+            Some((base, start)) => self.with_log(base, (start, u64::MAX), target.to_ms).await?,
             None => Recovery::without_log(choice.newest.clone()),
         };
         // The archiver may have stopped before somebody made the newest backup.
@@ -81,27 +124,24 @@ impl Archive {
         Ok(recovery)
     }
 
+    /// `segments`: the first, and the number before which they end.
     async fn with_log(
         &self,
         base: Backup,
-        start: LogStart,
+        segments: (LogStart, u64),
         to_ms: Option<i64>,
     ) -> Result<Recovery, BackupError> {
-        let log = ArchivedLog::read(self, &base, start, to_ms).await?;
-        let content = encoding::encode(&(base.id, &log.last_indexes));
+        let log = ArchivedLog::read(self, &base, segments, to_ms).await?;
         Ok(Recovery {
-            id: backup_id(&self.key.seal(Kind::Manifest, &content).0),
-            base,
+            id: id::of_log(base.id, &log),
             log: Some(log),
-            newer_backup: None,
-            empty_backup: None,
-            lacks_log: false,
+            ..Recovery::without_log(base)
         })
     }
 }
 
 impl Recovery {
-    const fn without_log(base: Backup) -> Self {
+    fn without_log(base: Backup) -> Self {
         Self {
             id: base.id,
             base,
@@ -109,6 +149,8 @@ impl Recovery {
             newer_backup: None,
             empty_backup: None,
             lacks_log: false,
+            other_founding: None,
+            later: Later::default(),
         }
     }
 
@@ -173,6 +215,29 @@ impl Recovery {
     #[must_use]
     pub const fn lacks_log(&self) -> bool {
         self.lacks_log
+    }
+
+    /// What the archive has from after its end.
+    #[must_use]
+    pub const fn later(&self) -> &Later {
+        &self.later
+    }
+
+    /// The last base of another founding with the same cluster id, which nobody has handed over.
+    #[must_use]
+    pub fn other_founding(&self) -> Option<&str> {
+        self.other_founding.as_deref()
+    }
+
+    fn base_of_other_founding(&self, tenants: &Tenants) -> Option<String> {
+        let others = tenants.all().iter().filter(|it| {
+            it.cluster_id == self.base.manifest.cluster_id
+                && self.log.is_some()
+                && !it.backups.contains(&self.base.name)
+                && !tenants.is_handed_over(it)
+        });
+        let base = others.filter_map(|it| it.base.as_ref()).next()?;
+        Some(base.name.clone())
     }
 
     /// Whether a later backup has all its log entries.

@@ -40,6 +40,10 @@ pub(crate) enum Kind {
     Segment,
     /// A part of the temporary file of a restore.
     Spool,
+    /// The names of a cluster's keys.
+    KeyNames,
+    /// To which cluster an operator has given the archive.
+    HandOver,
 }
 
 impl Kind {
@@ -51,6 +55,8 @@ impl Kind {
             Self::LogStart => b"log start",
             Self::Segment => b"segment",
             Self::Spool => b"spool",
+            Self::KeyNames => b"key names",
+            Self::HandOver => b"hand-over",
         }
     }
 }

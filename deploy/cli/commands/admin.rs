@@ -1,6 +1,7 @@
 //! `quorate admin`: the commands of an operator.
 
 mod admission;
+mod archive;
 mod audit;
 mod backup;
 mod card;
@@ -112,6 +113,9 @@ pub(crate) enum AdminCommand {
     /// Backups: encrypted copies of all shards
     #[command(subcommand)]
     Backup(backup::BackupCommand),
+    /// The place of the backups: which clusters have written there, and which owns it
+    #[command(subcommand)]
+    Archive(archive::ArchiveCommand),
     /// Compare all replicas, and recount every sale
     #[command(after_help = EXIT_CODES_HELP)]
     Verify(verify::VerifyArgs),
@@ -169,6 +173,7 @@ async fn dispatch(
         AdminCommand::Audit(command) => audit::run(command, &context()?).await,
         AdminCommand::Clock(command) => clock::run(command, &context()?).await,
         AdminCommand::Backup(command) => backup::run(command, output, env, context).await,
+        AdminCommand::Archive(command) => archive::run(command, output, env, context).await,
         AdminCommand::SupportBundle(args) => {
             support_bundle::run(args, context(), output, env).await
         }

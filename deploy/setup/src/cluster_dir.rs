@@ -14,7 +14,7 @@ use std::{
 };
 
 use clap::Args;
-use quorate_shell::{exit::Failure, files};
+use quorate_shell::{config_file, exit::Failure, files};
 
 use crate::config::{self, cluster::ClusterFile};
 
@@ -25,6 +25,8 @@ pub(crate) const CONTEXT_FILE: &str = "context.toml";
 pub(crate) const PROGRAM_FILE: &str = "program.yaml";
 /// In the order in which they are imported.
 pub(crate) const SITES_FILES: [&str; 2] = ["first-site.csv", "sites.csv"];
+/// The ids of the clusters that this one was restored from, one in a line.
+pub(crate) const FORMER_IDS_FILE: &str = "former-clusters";
 pub(crate) const MACHINES: &str = "machines";
 pub(crate) const OPERATORS: &str = "operators";
 pub(crate) const TERMINAL: &str = "terminal";
@@ -43,7 +45,9 @@ pub(crate) struct DirArg {
 pub(crate) struct ClusterDir {
     root: PathBuf,
     pub(crate) cluster: ClusterFile,
-    _lock: File,
+    /// Their operators are operators of this cluster.
+    pub(crate) former_ids: Vec<String>,
+    lock: File,
 }
 
 impl ClusterDir {
@@ -54,11 +58,24 @@ impl ClusterDir {
             }
             failure.next("name the directory that `quorate init` has written with --dir")
         })?;
+        let former = Some(root.join(FORMER_IDS_FILE)).filter(|path| path.exists());
+        let former = former
+            .map(|path| config_file::read_text(&path))
+            .transpose()?;
+        let former = former.iter().flat_map(|text| text.split_whitespace());
         Ok(Self {
             root: root.to_owned(),
+            former_ids: former.map(str::to_owned).collect(),
             cluster: config::load(&root.join(CLUSTER_FILE))?.value,
-            _lock: lock,
+            lock,
         })
+    }
+
+    /// Lets other commands change the directory while this one reads it.
+    pub(crate) fn unlocked(self) -> Self {
+        // Where a directory cannot be locked, it cannot be unlocked either.
+        let _unsupported = self.lock.unlock();
+        self
     }
 
     pub(crate) fn path(&self, relative: impl AsRef<Path>) -> PathBuf {
@@ -96,7 +113,7 @@ impl ClusterDir {
         files::replace(original, content)
     }
 
-    fn directories_in(&self, relative: &str) -> Result<Vec<PathBuf>, Failure> {
+    pub(crate) fn directories_in(&self, relative: &str) -> Result<Vec<PathBuf>, Failure> {
         let mut paths = files::list(&self.path(relative))?;
         paths.retain(|path| path.is_dir());
         Ok(paths)

@@ -26,6 +26,17 @@ pub struct DeployArgs {
     #[command(flatten)]
     dir: DirArg,
 
+    #[command(flatten)]
+    ssh: SshArg,
+
+    /// Also replace files that were changed on a machine, or are of another bundle; the machine keeps copies
+    #[arg(long)]
+    replace: bool,
+}
+
+/// The option that says how to log in.
+#[derive(Args, Debug)]
+pub(crate) struct SshArg {
     /// The command that logs in, with options separated by spaces. The user must be root@, or use sudo without a password
     #[arg(
         long,
@@ -33,34 +44,21 @@ pub struct DeployArgs {
         default_value = "ssh -o ConnectTimeout=10"
     )]
     ssh: String,
-
-    /// Also replace files that were changed on a machine, or are of another bundle; the machine keeps copies
-    #[arg(long)]
-    replace: bool,
 }
 
 /// The result on one machine.
 #[derive(Serialize)]
-struct Deployed {
-    machine: String,
-    installed: bool,
+pub(crate) struct Deployed {
+    pub(crate) machine: String,
+    pub(crate) installed: bool,
     /// What the machine, or SSH, has printed.
-    output: String,
+    pub(crate) output: String,
 }
 
 /// Installs the bundles of a cluster's directory on their machines.
 pub fn run(args: &DeployArgs, output: Output) -> Result<Exit, Failure> {
     let dir = ClusterDir::open(&args.dir.dir)?;
-    let mut results = Vec::new();
-    // A machine that is down must not keep a revocation from the others.
-    for bundle in bundles(&dir, &args.machines)? {
-        let label = &bundle.label;
-        output.print_progress(&format!("installing on {} ({})", label.machine, label.ssh));
-        results.push(install(&bundle, args).map_err(|error| {
-            Failure::usage(format!("cannot run `{}`: {error}", args.ssh))
-                .next("install an SSH client, or copy each bundle and run `quorate install` on its machine")
-        })?);
-    }
+    let results = install_all(&dir, &args.machines, &args.ssh, args.replace, output)?;
     let failed = results.iter().filter(|it| !it.installed);
     let failed: Vec<_> = failed.map(|it| &*it.machine).collect();
     output.print(&json!({ "machines": results }), |painter| {
@@ -91,8 +89,28 @@ pub fn run(args: &DeployArgs, output: Output) -> Result<Exit, Failure> {
     })
 }
 
+/// Tries every one of these machines, or all: one that is down must not keep a revocation from the others.
+pub(crate) fn install_all(
+    dir: &ClusterDir,
+    machines: &[String],
+    SshArg { ssh }: &SshArg,
+    replace: bool,
+    output: Output,
+) -> Result<Vec<Deployed>, Failure> {
+    let mut results = Vec::new();
+    for bundle in bundles(dir, machines)? {
+        let label = &bundle.label;
+        output.print_progress(&format!("installing on {} ({})", label.machine, label.ssh));
+        results.push(install(&bundle, ssh, replace).map_err(|error| {
+            Failure::usage(format!("cannot run `{ssh}`: {error}"))
+                .next("install an SSH client, or copy each bundle and run `quorate install` on its machine")
+        })?);
+    }
+    Ok(results)
+}
+
 /// Reads all of them first, so that a mistake in one changes no machine.
-fn bundles(dir: &ClusterDir, names: &[String]) -> Result<Vec<Bundle>, Failure> {
+pub(crate) fn bundles(dir: &ClusterDir, names: &[String]) -> Result<Vec<Bundle>, Failure> {
     let mut paths = dir.bundles()?;
     let known: Vec<_> = paths.iter().map(|path| files::name_of(path)).collect();
     if known.is_empty() {
@@ -112,9 +130,9 @@ fn bundles(dir: &ClusterDir, names: &[String]) -> Result<Vec<Bundle>, Failure> {
         .collect()
 }
 
-fn install(bundle: &Bundle, args: &DeployArgs) -> io::Result<Deployed> {
+fn install(bundle: &Bundle, ssh: &str, replace: bool) -> io::Result<Deployed> {
     let archive = bundle.to_archive()?;
-    let mut words = args.ssh.split_whitespace();
+    let mut words = ssh.split_whitespace();
     let mut command = Command::new(words.next().unwrap_or_default());
     command.args(words).args(["--", &bundle.label.ssh]);
     if !bundle.label.ssh.starts_with("root@") {
@@ -122,7 +140,7 @@ fn install(bundle: &Bundle, args: &DeployArgs) -> io::Result<Deployed> {
         command.args(["sudo", "-n"]);
     }
     command.args(["quorate", "install", "-"]);
-    command.args(args.replace.then_some("--replace"));
+    command.args(replace.then_some("--replace"));
     command
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

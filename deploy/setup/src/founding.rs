@@ -7,7 +7,10 @@ use std::time::Duration;
 use quorate_client::{AdminClient, Operator, StockClient, Terminal, TerminalIdentity};
 use quorate_link::Env;
 use quorate_proto::{
-    admin::{self, FoundClusterRequest, GetStatusRequest, GetStatusResponse, PutProgramRequest},
+    admin::{
+        self, ExpectArchiveRequest, FoundClusterRequest, GetStatusRequest, GetStatusResponse,
+        PutProgramRequest,
+    },
     v1::GetStockRequest,
 };
 use quorate_shell::{
@@ -65,6 +68,23 @@ impl Founder {
             Err(not_yet(what))
         })
         .await
+    }
+
+    /// Makes it a problem if no archiver ever reports. A cluster of an earlier release cannot note that, and works without it.
+    pub(crate) async fn expect_archive(&self) {
+        let noted = self.until_done(|| async {
+            let (request, method) = (
+                ExpectArchiveRequest { expected: true },
+                AdminClient::expect_archive,
+            );
+            Ok(self
+                .operator
+                .change(request, method, self.time_limit)
+                .await?)
+        });
+        if let Err(failure) = noted.await {
+            tracing::warn!(%failure, "the cluster will not notice if its archiver never starts");
+        }
     }
 
     /// Waits until every shard has a leader.

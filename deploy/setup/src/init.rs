@@ -12,25 +12,24 @@ mod tests;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use quorate_client::context::ContextFile;
-use quorate_link::{Env, Role, certs::CertificateAuthority};
+use quorate_link::{Env, Operator, certs::CertificateAuthority};
 use quorate_shell::{
     exit::{Exit, Failure},
     files::{self, Tree},
-    keys,
     ui::output::{Output, Style, table},
 };
 use serde_json::json;
 
-use self::{machines::Issuer, opening::Opening, plan::Plan};
+use self::{opening::Opening, plan::Plan};
 use crate::{
     cluster_dir::{
-        self, CLUSTER_FILE, CONTEXT_FILE, ClusterDir, DirArg, MACHINES, OPERATORS, TERMINAL,
-        authority::{self, AUTHORITY_DAYS, CERTIFICATE_DAYS, KEY_FILE, OLD_KEY_FILE, TRUST_FILE},
-        secrets::{self, SECRETS, Secrets},
+        self, CLUSTER_FILE, CONTEXT_FILE, ClusterDir, DirArg, MACHINES, TERMINAL,
+        authority::{self, AUTHORITY_DAYS, CERTIFICATE_DAYS, Issuer, KEY_FILE, TRUST_FILE},
+        secrets::{self, Key, SECRETS, Secrets},
         shell_word,
     },
-    config::{self, inventory::InventoryFile},
+    config::{self, Loaded, inventory::InventoryFile},
+    successor::{self, Heritage},
 };
 
 /// The arguments of `quorate init`.
@@ -47,8 +46,8 @@ pub struct InitArgs {
     #[arg(long)]
     add: bool,
 
-    /// The new cluster is for a backup of the one with this directory: it gets that authority and those secrets, and no program or
-    /// site
+    /// The new cluster is for a backup of the one with this directory: it gets that authority, those secrets, operators and
+    /// settings, and no program or site
     #[arg(long, value_name = "OLD_DIR", conflicts_with = "add")]
     restoring: Option<PathBuf>,
 }
@@ -68,50 +67,73 @@ pub fn run(args: &InitArgs, output: Output, env: &Env) -> Result<Exit, Failure> 
                 "name a new one with --dir, or add machines with --add; nothing was overwritten",
             )
         })?;
-        let plan = Plan::new(&inventory)?;
-        let opening = Opening::read(&inventory, args.restoring.is_none())?;
-        let old = args
-            .restoring
-            .as_deref()
-            .map(ClusterDir::open)
-            .transpose()?;
-        new_cluster(&inventory.value, &plan, opening, old.as_ref(), env)?.create(root)?;
+        let mut plan = Plan::new(&inventory)?;
+        let tree = match &args.restoring {
+            None => founding(&inventory, &plan, env)?,
+            Some(old) => {
+                let old = ClusterDir::open(old)?;
+                let heritage = Heritage::of(&old, &plan.cluster.cluster_id, None, env)?;
+                restoring(&heritage, &inventory, &mut plan, env)?
+            }
+        };
+        tree.create(root)?;
         plan
     };
     print(args, &plan, output)?;
     Ok(Exit::Ok)
 }
 
-/// All files. `old`: the cluster whose backup this one is for.
+/// All files of a cluster with these machines that is to be filled from a backup, and what the operator should know about them.
+pub(crate) fn successor_of(
+    heritage: &Heritage<'_>,
+    inventory: &Loaded<InventoryFile>,
+    env: &Env,
+) -> Result<(Tree, Vec<String>), Failure> {
+    let mut plan = Plan::new(inventory)?;
+    let tree = restoring(heritage, inventory, &mut plan, env)?;
+    Ok((tree, plan.warnings))
+}
+
+fn restoring(
+    heritage: &Heritage<'_>,
+    inventory: &Loaded<InventoryFile>,
+    plan: &mut Plan,
+    env: &Env,
+) -> Result<Tree, Failure> {
+    let opening = Opening::read(inventory, false)?;
+    let backup_key = archiver::key_in(heritage.old)?;
+    let keys = (&heritage.authority, &heritage.secrets, backup_key);
+    let mut tree = new_cluster(&inventory.value, plan, opening, keys, env)?;
+    plan.warnings.extend(heritage.hand_down(&mut tree)?);
+    Ok(tree)
+}
+
+fn founding(inventory: &Loaded<InventoryFile>, plan: &Plan, env: &Env) -> Result<Tree, Failure> {
+    let opening = Opening::read(inventory, true)?;
+    let validity = authority::valid_for(AUTHORITY_DAYS, env);
+    let ca = CertificateAuthority::new_valid(&inventory.value.cluster_id, validity)?;
+    let keys = (&ca, &Secrets::generate(env), None);
+    new_cluster(&inventory.value, plan, opening, keys, env)
+}
+
+/// All files. Without keys for backups, an archiver gets a new one.
 fn new_cluster(
     inventory: &InventoryFile,
     plan: &Plan,
     opening: Opening,
-    old: Option<&ClusterDir>,
+    (ca, secrets, mut backup_key): (&CertificateAuthority, &Secrets, Option<Vec<Key>>),
     env: &Env,
 ) -> Result<Tree, Failure> {
     let mut tree = Tree::default();
-    let id = &inventory.cluster_id;
-    let (ca, secrets) = match old {
-        Some(old) => (inherit_authority(id, old, &mut tree)?, Secrets::read(old)?),
-        None => {
-            let validity = authority::valid_for(AUTHORITY_DAYS, env);
-            (
-                CertificateAuthority::new_valid(id, validity)?,
-                Secrets::generate(env),
-            )
-        }
-    };
     tree.add(TRUST_FILE, ca.cert_pem());
     tree.add(KEY_FILE, ca.key_pem());
     tree.add_tree(Path::new(SECRETS), secrets.files());
     tree.add(CLUSTER_FILE, &plan.cluster_text);
 
-    let mut issuer = Issuer::new(&ca, authority::valid_for(CERTIFICATE_DAYS, env));
+    let mut issuer = Issuer::new(ca, authority::valid_for(CERTIFICATE_DAYS, env));
     let context = opening.context(plan, inventory.purpose);
-    let mut backup_key = old.map(archiver::key_in).transpose()?.flatten();
     for machine in &plan.machines {
-        let mut bundle = machine.bundle(&plan.cluster_text, &secrets, &mut issuer, env)?;
+        let mut bundle = machine.bundle(&plan.cluster_text, secrets, &mut issuer, env)?;
         if let Some(file) = &machine.archiver {
             let key = backup_key.get_or_insert_with(|| vec![secrets::random_key(env)]);
             bundle.add_tree(
@@ -125,40 +147,13 @@ fn new_cluster(
         tree.add_tree(Path::new(SECRETS), archiver::key_file(key));
     }
 
-    let home = Path::new(OPERATORS).join(&inventory.operator);
-    let mut operator = Tree::default();
-    issuer.issue(&Role::operator(&inventory.operator), &mut operator)?;
-    authority::add_operator_context(&context, &mut operator);
-    tree.add_tree(&home, operator);
-    let first = ContextFile {
-        ca: TRUST_FILE.into(),
-        operator: Some(authority::operator_entry(&home)),
-        ..context.clone()
-    };
-    tree.add(CONTEXT_FILE, authority::context_text(&first));
-    tree.add_tree(Path::new(""), opening.files(context, &ca, &secrets, env));
+    let first = Operator::with_all_roles(&inventory.operator);
+    authority::add_first_operator(first, &context, &mut issuer, &mut tree)?;
+    tree.add_tree(Path::new(""), opening.files(context, ca, secrets, env));
     for certificate in issuer.issued {
         tree.add(authority::record_path(&certificate), certificate.pem());
     }
     Ok(tree)
-}
-
-/// With the same authority, terminals need no new configuration.
-fn inherit_authority(
-    cluster_id: &str,
-    old: &ClusterDir,
-    tree: &mut Tree,
-) -> Result<CertificateAuthority, Failure> {
-    if old.cluster.cluster_id == cluster_id {
-        let what = format!(
-            "the old cluster has the id {cluster_id} too, so its nodes and gateways could join the new one"
-        );
-        return Err(Failure::usage(what).next("choose another cluster_id in the inventory"));
-    }
-    if old.path(OLD_KEY_FILE).exists() {
-        tree.add(OLD_KEY_FILE, keys::read_secret(&old.path(OLD_KEY_FILE))?);
-    }
-    authority::with_key(cluster_id, &old.trust()?.pem(), &old.path(KEY_FILE))
 }
 
 /// Each bundle is written whole, so an interrupted run can be repeated.
@@ -175,6 +170,7 @@ fn add(plan: &Plan, dir: &ClusterDir, env: &Env) -> Result<(), Failure> {
                 archiver::bundle(file, &context, &key, &mut issuer)?,
             );
         }
+        successor::accept_operators_of(&dir.former_ids, &mut bundle)?;
         issuer.issued.iter().try_for_each(|it| dir.record(it))?;
         bundle.create(&dir.path(MACHINES).join(&machine.name))?;
     }

@@ -1,5 +1,6 @@
 //! Sets up a cluster: its [`config`] files, the operator's [`cluster_dir`], and the commands that lead from an inventory to the first
-//! sale: [`init`], [`deploy`], [`install`] and [`open`]. [`pki`] and [`doctor`] maintain it afterwards.
+//! sale: [`init`], [`deploy`], [`install`] and [`open`]. [`pki`] and [`doctor`] maintain it afterwards, and [`recover`]
+//! brings it back after a disaster.
 
 #![forbid(unsafe_code)]
 
@@ -16,4 +17,6 @@ pub mod migration;
 pub mod node_error;
 pub mod open;
 pub mod pki;
+pub mod recover;
 pub mod resources;
+mod successor;

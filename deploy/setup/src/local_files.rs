@@ -176,6 +176,7 @@ pub fn gateway(
         lookups_per_minute: None,
         paper_sales_per_day: None,
         purchases_in_full: false,
+        former_cluster_ids: Vec::new(),
         languages: Vec::new(),
         secrets: Some(SecretFiles {
             pepper: path(Secret::Pepper),

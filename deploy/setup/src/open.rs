@@ -7,6 +7,7 @@ use std::{fs, io, path::Path};
 
 use clap::Args;
 use quorate_link::Env;
+use quorate_proto::admin::GetStatusResponse;
 use quorate_shell::{
     context::{CliContext, CommonOptions},
     exit::{Exit, Failure},
@@ -20,7 +21,8 @@ use serde_json::json;
 
 use crate::{
     cluster_dir::{
-        CONTEXT_FILE, ClusterDir, DirArg, PROGRAM_FILE, SITES_FILES, TERMINAL, shell_word,
+        CONTEXT_FILE, ClusterDir, DirArg, PROGRAM_FILE, SITES_FILES, TERMINAL,
+        bundle::ARCHIVER_FILE, shell_word,
     },
     founding::Founder,
 };
@@ -66,33 +68,13 @@ pub async fn run(
     let operator = context(&dir.path(CONTEXT_FILE))?;
     let founder = Founder::of_context(&operator, args.wait)?;
 
-    let marker = dir.path(FOUNDED_FILE);
-    let noted = match fs::read_to_string(&marker) {
-        Ok(text) => Some(text),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-        Err(error) => return Err(files::cannot_read(&marker, &error)),
-    };
-    if noted.is_none() {
-        step("founding the cluster", founder.found(), output).await?;
-        files::replace(&marker, FOUNDED.as_bytes())?;
-    }
-    let leaders = step(
-        "waiting for the leaders of the shards",
-        founder.await_leaders(),
-        output,
-    );
-    let status = leaders.await.map_err(|failure| match noted {
-        Some(_) if failure.exit == Exit::Unavailable => failure.next(format!(
-            "{} shows that the cluster was founded, so it is not founded again: start its nodes with their disks, or see docs/operating/recovery.md",
-            marker.display()
-        )),
-        _ => failure,
-    })?;
-    let was_open = noted.is_some_and(|text| text.contains(OPENED));
+    let (status, was_open) = found(&dir, &founder, output).await?;
     let has_program = dir.path(PROGRAM_FILE).exists();
     if !was_open {
-        fill(&dir, terminal.as_ref(), &founder, output).await?;
-        files::replace(&marker, [FOUNDED, OPENED].concat().as_bytes())?;
+        // The terminal of a cluster that is restored comes with the backup.
+        let terminal = terminal.as_ref().filter(|_| has_program);
+        fill(&dir, terminal, &founder, output).await?;
+        note_opened(&dir)?;
     }
 
     let id = &status.cluster_id;
@@ -122,6 +104,50 @@ pub async fn run(
         text
     })?;
     Ok(Exit::Ok)
+}
+
+/// Founds the cluster unless the directory has done so, and waits for its leaders. Also returns whether it was opened before.
+pub(crate) async fn found(
+    dir: &ClusterDir,
+    founder: &Founder,
+    output: Output,
+) -> Result<(GetStatusResponse, bool), Failure> {
+    let marker = dir.path(FOUNDED_FILE);
+    let noted = match fs::read_to_string(&marker) {
+        Ok(text) => Some(text),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+        Err(error) => return Err(files::cannot_read(&marker, &error)),
+    };
+    if noted.is_none() {
+        step("founding the cluster", founder.found(), output).await?;
+        files::replace(&marker, FOUNDED.as_bytes())?;
+    }
+    let leaders = step(
+        "waiting for the leaders of the shards",
+        founder.await_leaders(),
+        output,
+    );
+    let status = leaders.await.map_err(|failure| match noted {
+        Some(_) if failure.exit == Exit::Unavailable => failure.next(format!(
+            "{} shows that the cluster was founded, so it is not founded again: start its nodes with their disks, or see docs/operating/recovery.md",
+            marker.display()
+        )),
+        _ => failure,
+    })?;
+    let was_open = noted.is_some_and(|text| text.contains(OPENED));
+    let mut bundles = dir.bundles()?.into_iter();
+    if !was_open && bundles.any(|bundle| bundle.join(ARCHIVER_FILE).exists()) {
+        founder.expect_archive().await;
+    }
+    Ok((status, was_open))
+}
+
+/// Keeps `quorate open` from changing anything again.
+pub(crate) fn note_opened(dir: &ClusterDir) -> Result<(), Failure> {
+    files::replace(
+        &dir.path(FOUNDED_FILE),
+        [FOUNDED, OPENED].concat().as_bytes(),
+    )
 }
 
 /// Gives the cluster the program, the sites and the terminal, as far as the directory has them.
@@ -159,7 +185,7 @@ async fn fill(
 }
 
 /// Announces a step, and names it if it fails.
-async fn step<T>(
+pub(crate) async fn step<T>(
     name: &str,
     work: impl Future<Output = Result<T, Failure>>,
     output: Output,

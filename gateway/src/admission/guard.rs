@@ -410,6 +410,7 @@ mod tests {
             lookups_per_minute: 60,
             paper_sales_per_day: 1000,
             purchases_in_full: false,
+            former_cluster_ids: Vec::new(),
         };
         let directory = Arc::new(Directory::new("test"));
         let auth = Auth::new(&config, "test".to_owned(), directory.clone(), env.clone()).unwrap();

@@ -6,6 +6,7 @@
 
 use quorate_link::{SealingKey, SealingSecret};
 use quorate_proto::{
+    admin::KeyFile,
     ids::{CitizenKey, SiteCode},
     pepper::{PepperName, Peppers},
 };
@@ -27,10 +28,9 @@ pub(crate) struct Keys {
     peppers: Vec<Pepper>,
     /// The first is published.
     sealing: Vec<SealingSecret>,
-    /// For the log, as the next fields.
-    token_names: String,
-    voucher_names: String,
-    card_names: String,
+    token_names: Vec<String>,
+    voucher_names: Vec<String>,
+    card_names: Vec<String>,
 }
 
 /// What is derived from one pepper.
@@ -123,16 +123,33 @@ impl Keys {
             .find(|secret| secret.public().id() == id)
     }
 
+    /// The names of the keys in each file.
+    pub(crate) fn files(&self) -> [KeyFile; 5] {
+        let peppers = self.pepper_names().map(|name| name.to_string());
+        let sealing = self.sealing.iter().map(|it| it.public().id().to_owned());
+        [
+            ("pepper", peppers.collect()),
+            ("token-keys", self.token_names.clone()),
+            ("voucher-keys", self.voucher_names.clone()),
+            ("sealing-keys", sealing.collect()),
+            ("card-keys", self.card_names.clone()),
+        ]
+        .map(|(file, names)| KeyFile {
+            file: file.to_owned(),
+            names,
+        })
+    }
+
     /// Logs the names of the keys, so that operators can compare gateways.
     pub(crate) fn log(&self) {
-        let peppers = self.pepper_names().map(|name| name.to_string());
-        let sealing = self.sealing.iter().map(|secret| secret.public().id());
+        let [peppers, token_keys, voucher_keys, sealing_keys, card_keys] =
+            self.files().map(|file| file.names.join(","));
         tracing::info!(
-            peppers = peppers.collect::<Vec<_>>().join(","),
-            token_keys = self.token_names,
-            voucher_keys = self.voucher_names,
-            sealing_keys = sealing.collect::<Vec<_>>().join(","),
-            card_keys = self.card_names,
+            peppers,
+            token_keys,
+            voucher_keys,
+            sealing_keys,
+            card_keys,
             "keys in use"
         );
     }
@@ -155,9 +172,14 @@ pub fn pepper_name(pepper: &[u8; 32]) -> PepperName {
     PepperName(name(pepper))
 }
 
-fn names(keys: &[Zeroizing<[u8; 32]>]) -> String {
-    let names = keys.iter().map(|key| format!("{:016x}", name(key)));
-    names.collect::<Vec<_>>().join(",")
+fn names(keys: &[Zeroizing<[u8; 32]>]) -> Vec<String> {
+    keys.iter().map(|key| key_name(key)).collect()
+}
+
+/// The name of a token key, a voucher key, a card key or a pepper, as the log and `ListKeys` show it.
+#[must_use]
+pub fn key_name(key: &[u8; 32]) -> String {
+    format!("{:016x}", name(key))
 }
 
 /// A name for a secret key, from which the key cannot be found out.

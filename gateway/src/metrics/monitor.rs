@@ -9,7 +9,7 @@ use quorate_link::{
 use quorate_proto::shard_map::{ShardInfo, ShardMap};
 
 use super::{LastBackup, Metrics, Reading};
-use crate::{admission::Admission, dispatch::Dispatcher, readiness::Readiness};
+use crate::{activity::Activity, admission::Admission, dispatch::Dispatcher, readiness::Readiness};
 
 /// Returns the age of the public data; `None` while it is incomplete.
 type DataAge = Box<dyn Fn() -> Option<Duration> + Send + Sync>;
@@ -23,6 +23,8 @@ pub(crate) struct Monitor {
     /// `None` in a gateway for the public.
     pub(crate) admission: Option<Arc<Admission>>,
     pub(crate) last_backup: Arc<LastBackup>,
+    /// `None` in a gateway for the public.
+    pub(crate) activity: Option<Arc<Activity>>,
     /// `None` if the gateway does not serve the public.
     pub(crate) public_data_age: Option<DataAge>,
     /// By the monotonic clock.
@@ -38,6 +40,8 @@ impl Monitored for Monitor {
         } = &self.shards;
         let view = directory.view();
         let members = view.iter().flat_map(|map| map.nodes());
+        let expects_archive = view.iter().any(|map| map.view().expects_archive());
+        let activity = self.activity.as_ref().filter(|_| expects_archive);
         self.metrics.page(&Reading {
             uptime: env.monotonic().saturating_sub(self.started_at),
             certificate: Some(self.certificates.state()),
@@ -46,6 +50,7 @@ impl Monitored for Monitor {
             shards_unreachable: view.as_ref().map(|map| self.shards_unreachable(map)),
             admission: self.admission.as_ref().map(|it| it.counts()),
             last_backup_ms: self.last_backup.read(),
+            has_restorable_archive: activity.map(|it| it.has_restorable_archive()),
             serves_public: self.public_data_age.is_some(),
             public_data_age: self.public_data_age.as_ref().and_then(|age| age()),
         })

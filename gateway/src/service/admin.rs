@@ -6,6 +6,7 @@
 
 mod accept_stock;
 mod activity;
+mod archive;
 mod audit;
 mod awaited;
 mod backup;
@@ -863,6 +864,34 @@ impl Admin for Services {
         let subject = |it: &admin::RecordBackupRequest| format!("backup {}", it.backup);
         self.audited(request, &RECORD_BACKUP, subject).await?;
         Ok(Response::new(admin::RecordBackupResponse {}))
+    }
+
+    async fn report_archive(
+        &self,
+        request: Request<admin::ReportArchiveRequest>,
+    ) -> Reply<admin::ReportArchiveResponse> {
+        let call = self.admit(&request, &REPORT_ARCHIVE).await?;
+        archive::report(&self.shared, request.into_inner(), call.admitted.deadline).await?;
+        Ok(Response::new(admin::ReportArchiveResponse {}))
+    }
+
+    async fn expect_archive(
+        &self,
+        request: Request<admin::ExpectArchiveRequest>,
+    ) -> Reply<admin::ExpectArchiveResponse> {
+        let subject = |it: &admin::ExpectArchiveRequest| format!("expected: {}", it.expected);
+        let (request, admitted) = self.audited(request, &EXPECT_ARCHIVE, subject).await?;
+        archive::expect(&self.shared, request.expected, admitted.deadline).await?;
+        Ok(Response::new(admin::ExpectArchiveResponse {}))
+    }
+
+    async fn list_keys(
+        &self,
+        request: Request<admin::ListKeysRequest>,
+    ) -> Reply<admin::ListKeysResponse> {
+        let _unrecorded = self.admit(&request, &LIST_KEYS).await?;
+        let files = self.shared.auth.keys().files().into();
+        Ok(Response::new(admin::ListKeysResponse { files }))
     }
 
     type RestoreBackupStream = BoxStream<'static, Result<RestoreBackupResponse, Status>>;

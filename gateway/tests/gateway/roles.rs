@@ -153,7 +153,10 @@ async fn an_operator_needs_a_role_and_leaves_an_entry() {
                 "FollowLog",
                 "ReplacePepper",
             ];
-            if !named_nobody.contains(&&*method) {
+            // An archiver makes them every few seconds. They show no sales.
+            if ["ReportArchive", "ListKeys"].contains(&&*method) {
+                assert_eq!((&*admitted, entries.len()), (&["cluster"][..], 0));
+            } else if !named_nobody.contains(&&*method) {
                 assert_eq!(entries, admitted, "{method}");
             }
         }

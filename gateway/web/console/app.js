@@ -4,7 +4,7 @@ import { html, render, signal } from "./libraries.js";
 import { Charts, Figures } from "./activity.js";
 import { call, follow, overview, tryTo, verdict, waits } from "./calls.js";
 import { Button, Dialog } from "./change.js";
-import { Disks, Gateways, Tills } from "./fleet.js";
+import { Archives, Disks, Gateways, Tills } from "./fleet.js";
 import { clock, gibibytes, number, perSecond, time, Wide } from "./format.js";
 import { Headline, Problems } from "./headline.js";
 import { PendingChanges } from "./pending.js";
@@ -353,7 +353,7 @@ function Audit() {
 }
 
 const Cluster = () => html`<main class=${verdict.value.isCurrent ? "" : "stale"}><${Headline} /><${Problems} />
-  ${overview.value && html`<${Figures} /><${Charts} /><div class="fleet"><${Gateways} /><${Disks} /><${Tills} /></div>
+  ${overview.value && html`<${Figures} /><${Charts} /><div class="fleet"><${Gateways} /><${Disks} /><${Tills} /><${Archives} /></div>
     <${Shards} /><${Operations} /><${Admission} /><${Programs} /><${Sites} /><${Audit} />`}</main>`;
 
 function App() {

@@ -1,4 +1,4 @@
-// What sales depend on: gateways, disks and tills.
+// What sales depend on: gateways, disks, tills and the archive.
 
 import { activity, activityProblem, call, overview, QUIET_TIMES, quietAfter, refreshActivity, tryTo } from "./calls.js";
 import { ago, clock, duration, gibibytes, html, number, perSecond, textOf, time, Wide } from "./format.js";
@@ -25,6 +25,13 @@ import { words } from "./words.js";
 /**
  * A `quorate.admin.v1.QuietTill`.
  * @typedef {{ site_code: string, site_name: string, device_id: string, quiet_seconds: number, sold_out: boolean }} Till
+ */
+
+/**
+ * A `quorate.admin.v1.ArchiveStatus`.
+ * @typedef {object} Archive
+ * @property {{ place: string, restorable_from?: string, restorable_until?: string, proven_at?: string, notes: string[] }} report
+ * @property {boolean} silent
  */
 
 /** A fuller disk is marked, percent. */
@@ -125,4 +132,22 @@ export function Tills() {
     <p role="alert">${listProblem.value}</p>
     ${listed.value && quietTills(listed.value)}
   </section>`;
+}
+
+/** @param {Archive} archive */
+function archiveFacts({ report, silent }) {
+  const { restorable_from: from, restorable_until: until, proven_at: provenAt } = report;
+  const span = from && until && !silent && words.restorable(time(from), time(until));
+  return html`<p>${report.place}</p>
+    <p class=${span ? "HEALTH_OK" : "HEALTH_BAD"}>${span || (silent ? words.archiverSilent : words.notRestorable)}</p>
+    ${provenAt && html`<p>${words.lastProven(time(provenAt))}</p>`}
+    ${report.notes.map((note) => html`<p lang="en">${note}</p>`)}`;
+}
+
+/** Nothing, if no archiver has reported. That one is missing is among the problems. */
+export function Archives() {
+  /** @type {Archive[]} */
+  const archives = overview.value.status.archives ?? [];
+  if (archives.length === 0) return null;
+  return html`<section aria-labelledby="archive"><h2 id="archive">${words.archive}</h2>${archives.map(archiveFacts)}</section>`;
 }

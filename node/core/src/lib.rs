@@ -10,6 +10,7 @@
 
 pub mod checkpoint;
 pub mod codec;
+pub mod distrust;
 mod error;
 pub mod keys;
 pub mod ledger;

@@ -201,11 +201,20 @@ fn change_setting(view: ClusterView, change: &SettingChange) -> Decided {
             repair,
             proposed_at_ms,
         } => repair::repair_shards(view, repair, *proposed_at_ms),
+        SettingChange::ExpectArchive { expected } => Ok(expect_archive(view, *expected)),
         SettingChange::BeginRestore { backup } => restore::begin(view, *backup),
         SettingChange::FinishRestore { backup, settings } => {
             restore::finish(view, *backup, settings)
         }
     }
+}
+
+/// `None` if nothing changes.
+fn expect_archive(mut view: ClusterView, expected: bool) -> Option<ClusterView> {
+    (view.expects_archive() != expected).then(|| {
+        view.archive_expected = expected.then_some(true);
+        view
+    })
 }
 
 /// `None` if the cluster has its id.

@@ -121,6 +121,7 @@ fn setting_since(change: &SettingChange) -> ClusterVersion {
         SettingChange::Defer { .. } => ClusterVersion::SECOND,
         SettingChange::RepairShards { .. } => ClusterVersion::FOURTH,
         SettingChange::RetireCountedPepper { .. } => ClusterVersion::FIFTH,
+        SettingChange::ExpectArchive { .. } => ClusterVersion::SIXTH,
         SettingChange::Protected { change, .. } => match change {
             ProtectedChange::Program { program, .. } => program_since(program),
             ProtectedChange::RemoveProgram { .. } => ClusterVersion::FOURTH,

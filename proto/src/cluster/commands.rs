@@ -377,6 +377,13 @@ pub enum SettingChange {
         #[n(2)]
         proposed_at_ms: i64,
     },
+    /// Sets [`ClusterView::expects_archive`]. From cluster version 6 on.
+    #[n(17)]
+    ExpectArchive {
+        /// The new value.
+        #[n(0)]
+        expected: bool,
+    },
 }
 
 impl SettingChange {
@@ -410,6 +417,7 @@ impl SettingChange {
             | Self::CancelOperation { .. }
             | Self::HoldVersion { .. }
             | Self::FinishUpgrade
+            | Self::ExpectArchive { .. }
             | Self::NamePepper { .. }
             | Self::BeginRestore { .. }
             | Self::FinishRestore { .. }

@@ -196,6 +196,7 @@ impl SetCluster {
                 lookups_per_minute: quorate_gateway::LOOKUPS_PER_MINUTE_MAX,
                 paper_sales_per_day: quorate_gateway::PAPER_SALES_PER_DAY_MAX,
                 purchases_in_full: true,
+                former_cluster_ids: Vec::new(),
             }),
             public: None,
             languages: quorate_gateway::Languages::default(),

@@ -9,7 +9,7 @@ use quorate_backup::{Collector, Segment};
 use quorate_client::{AdminClient, AdminError, Pages};
 use quorate_link::{certs::Certificate, rotation::CertificateState};
 use quorate_proto::{
-    admin::{FollowLogRequest, FollowLogResponse, FollowedCluster, LogPosition},
+    admin::{FollowLogRequest, FollowLogResponse, FollowedCluster, GetStatusRequest, LogPosition},
     encoding::{self, DecodeError},
     ids::{FoundingId, ShardId},
     log::LogRun,
@@ -19,7 +19,7 @@ use quorate_shell::{
     exit::{Exit, Failure},
 };
 
-use super::{Archiver, Inbox, Retry, limits};
+use super::{Archiver, Cluster, Inbox, Retry, limits};
 
 const STEP: &str = "read the cluster's log";
 
@@ -38,10 +38,24 @@ impl Received {
         }
     }
 
-    /// The next segment, and the monotonic time up to which it completes every shard.
-    pub(super) fn cut(&mut self) -> Option<(Segment, Option<Duration>)> {
-        let complete_at = self.complete_at.values().min().copied().flatten();
-        Some((self.collector.cut()?, complete_at))
+    /// See [`Collector::cut`].
+    pub(super) fn cut(&mut self) -> Option<Segment> {
+        self.collector.cut()
+    }
+
+    /// See [`Collector::has_changes`].
+    pub(super) const fn has_changes(&self) -> bool {
+        self.collector.has_changes()
+    }
+
+    /// See [`Collector::note_gap`].
+    pub(super) const fn note_gap(&mut self) {
+        self.collector.note_gap();
+    }
+
+    /// The monotonic time up to which the log of every shard has arrived.
+    pub(super) fn complete_at(&self) -> Option<Duration> {
+        self.complete_at.values().min().copied().flatten()
     }
 
     fn set_cluster(&mut self, cluster: &FollowedCluster) -> Result<(), DecodeError> {
@@ -65,24 +79,28 @@ impl Received {
     }
 }
 
-/// Waits until a gateway names its cluster.
-pub(super) async fn founding(archiver: &Archiver) -> FoundingId {
+/// Waits until a gateway names its cluster, which it does once that has a program.
+pub(super) async fn cluster(archiver: &Archiver) -> Cluster {
     let mut retry = Retry::new(STEP, limits::RETRY_PAUSE_MAX);
     loop {
-        let first = async {
-            next(
-                &mut open(archiver, FollowLogRequest::default()).await?,
-                archiver,
-            )
-            .await
-        };
-        let failure = match first.await.map(|first| first.cluster) {
-            Ok(Some(cluster)) => return FoundingId(cluster.founding),
-            Ok(None) => Failure::unexpected("the gateway has not named its cluster"),
-            Err(failure) => failure,
-        };
-        retry.after(&failure, &archiver.context.env).await;
+        match ask_for_cluster(archiver).await {
+            Ok(cluster) => return cluster,
+            Err(failure) => retry.after(&failure, &archiver.context.env).await,
+        }
     }
+}
+
+async fn ask_for_cluster(archiver: &Archiver) -> Result<Cluster, Failure> {
+    let mut messages = open(archiver, FollowLogRequest::default()).await?;
+    let named = next(&mut messages, archiver).await?.cluster;
+    let named =
+        named.ok_or_else(|| Failure::unexpected("the gateway has not named its cluster"))?;
+    let context = &archiver.context;
+    let status = context.admin(GetStatusRequest {}, AdminClient::get_status);
+    Ok(Cluster {
+        id: status.await?.cluster_id,
+        founding: FoundingId(named.founding),
+    })
 }
 
 /// Returns only when the gateways serve another cluster.
@@ -107,7 +125,7 @@ async fn receive(archiver: &Archiver, inbox: &Inbox, retry: &mut Retry) -> Resul
         after: encoding::encode(&after).into(),
     };
     let request = FollowLogRequest {
-        founding: inbox.founding.get(),
+        founding: inbox.cluster.founding.get(),
         positions: inbox
             .received()
             .collector
@@ -122,7 +140,7 @@ async fn receive(archiver: &Archiver, inbox: &Inbox, retry: &mut Retry) -> Resul
         }
         let message = next(&mut messages, archiver).await?;
         if let Some(cluster) = &message.cluster {
-            if cluster.founding != inbox.founding.get() {
+            if cluster.founding != inbox.cluster.founding.get() {
                 return Ok(());
             }
             inbox.received().set_cluster(cluster).map_err(unreadable)?;

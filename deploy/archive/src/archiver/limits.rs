@@ -37,5 +37,18 @@ pub(super) const END_TIME_MAX: Duration = Duration::from_secs(10);
 /// Time for some gateway to accept the call for the log.
 pub(super) const OPEN_TIME_MAX: Duration = Duration::from_secs(20);
 
-/// How often the archiver checks that the segments since the last base are still there. Listing those of a day takes 29 requests.
-pub(super) const INSPECTION_INTERVAL: Duration = Duration::from_secs(600);
+/// While nothing is committed, the pause between two segments doubles up to this: 43,200 files a month. Such a segment only says
+/// that nothing has happened, so that a restore can name a later instant.
+pub(super) const IDLE_SEGMENT_INTERVAL_MAX: Duration = Duration::from_secs(60);
+
+/// How often the archiver reports to a gateway, and asks for the names of its keys.
+pub(super) const REPORT_INTERVAL: Duration = Duration::from_secs(5);
+
+/// A proof counts for its interval and this much longer: the next one may have to wait for a slow store.
+pub(super) const PROOF_OVERDUE_MAX: Duration = Duration::from_secs(600);
+
+/// Before its first segment, an archiver watches the logs of other clusters for at least this long: two of their segments.
+pub(super) const TENANTS_WATCHED_MIN: Duration = Duration::from_secs(7);
+
+/// A log that has grown counts as alive for this long. That of an idle cluster grows twice in that time.
+pub(super) const TENANT_ALIVE_TIME: Duration = Duration::from_secs(150);

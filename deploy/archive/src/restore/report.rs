@@ -1,19 +1,33 @@
 //! What a restore has chosen, and what came of it.
 
 use jiff::Timestamp;
-use quorate_backup::Recovery;
+use quorate_backup::{Later, LostAction, Recovery};
+use quorate_core::distrust::Reapplied;
 use quorate_proto::admin::{Health, VerifyResponse};
 use quorate_shell::{
-    exit::Failure,
-    ui::output::{Output, Style, counted_as, facts, thousands},
+    exit::{Exit, Failure},
+    ui::output::{Output, Painter, Style, counted, counted_as, facts, table, thousands},
 };
 use serde_json::{Value, json};
 
 /// A shard whose log ends this much earlier than that of the others is named, milliseconds. Normally they are seconds apart.
 const BEHIND_MS_MAX: i64 = 10_000;
 
-/// Shards that one warning names.
-const NAMED_SHARDS_MAX: usize = 10;
+/// Shards, holders or files that one warning names.
+const NAMED_MAX: usize = 10;
+
+/// Lost actions that are shown to people. The JSON has more.
+const ACTIONS_SHOWN_MAX: usize = 20;
+
+/// A restore that is complete.
+pub struct Restored<'r> {
+    recovery: &'r Recovery,
+    cluster_id: String,
+    verification: VerifyResponse,
+    reapplied: Reapplied,
+    /// What the operator should know, each a sentence.
+    pub warnings: Vec<String>,
+}
 
 /// Says what is about to be restored, before the long part begins.
 pub(super) fn print_choice(recovery: &Recovery, output: Output) {
@@ -26,57 +40,150 @@ pub(super) fn print_choice(recovery: &Recovery, output: Output) {
 pub(super) fn print_dry_run(recovery: &Recovery, output: Output) -> Result<(), Failure> {
     output.print(&described(recovery), |painter| {
         let headline = painter.paint(Style::Good, "CAN BE RESTORED: nothing was sent");
-        let lines = [headline, facts(chosen(recovery))].into_iter();
-        lines
-            .chain(warnings(recovery))
-            .collect::<Vec<_>>()
-            .join("\n")
+        format!("{headline}\n{}", plan(recovery))
     })
 }
 
-pub(super) fn print_restored(
-    recovery: &Recovery,
-    cluster_id: &str,
-    verification: &VerifyResponse,
-    output: Output,
-) -> Result<(), Failure> {
-    let totals = verification.totals.clone().unwrap_or_default();
-    let sales = totals.grants + totals.slips;
-    let mut result = described(recovery);
-    result["cluster_id"] = cluster_id.into();
-    result["health"] = verification.health().as_str_name().into();
-    result["citizens"] = totals.citizens.into();
-    result["sales"] = sales.into();
-    result["sites"] = totals.sites.into();
-    output.print(&result, |painter| {
-        let backup = &recovery.base().name;
-        let log = recovery.entries().map_or("", |_| " and its log");
-        let headline = match verification.health() {
+/// What would be restored, and what would be lost.
+pub fn plan(recovery: &Recovery) -> String {
+    let lines = [facts(chosen(recovery))].into_iter();
+    let lost = lost_actions(recovery.later(), i64::MIN);
+    let lines = lines.chain(warnings(recovery)).chain(lost);
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+impl<'r> Restored<'r> {
+    pub(super) fn new(
+        recovery: &'r Recovery,
+        cluster_id: String,
+        verification: VerifyResponse,
+        reapplied: Reapplied,
+    ) -> Self {
+        let mut warnings = warnings(recovery);
+        warnings.extend(refused_blocks(&reapplied));
+        Self {
+            recovery,
+            cluster_id,
+            verification,
+            reapplied,
+            warnings,
+        }
+    }
+
+    /// By the result of the verification.
+    pub fn exit(&self) -> Exit {
+        match self.verification.health() {
+            Health::Ok => Exit::Ok,
+            Health::Bad => Exit::Difference,
+            Health::Unknown | Health::Unspecified => Exit::Unavailable,
+        }
+    }
+
+    /// As `-o json` shows it.
+    pub fn json(&self) -> Value {
+        let totals = self.verification.totals.clone().unwrap_or_default();
+        let mut result = described(self.recovery);
+        result["cluster_id"] = json!(self.cluster_id);
+        result["health"] = self.verification.health().as_str_name().into();
+        result["citizens"] = totals.citizens.into();
+        result["sales"] = (totals.grants + totals.slips).into();
+        result["sites"] = totals.sites.into();
+        result["warnings"] = json!(self.warnings);
+        result["applied_again"] = json!({
+            "revocations": self.reapplied.revocations,
+            "card_blocks": self.reapplied.card_blocks,
+            "suspensions": self.reapplied.suspensions,
+            "card_blocks_refused": self.reapplied.blocks_refused,
+        });
+        result
+    }
+
+    /// The headline, and all that follows it.
+    pub fn text(&self, painter: Painter) -> String {
+        let (id, backup) = (&self.cluster_id, &self.recovery.base().name);
+        let log = self.recovery.entries().map_or("", |_| " and its log");
+        let headline = match self.verification.health() {
             Health::Ok => painter.paint(
                 Style::Good,
-                &format!("RESTORED: cluster {cluster_id} has all of backup {backup}{log}"),
+                &format!("RESTORED: cluster {id} has all of backup {backup}{log}"),
             ),
             _ => painter.paint(
                 Style::Bad,
                 "RESTORED, but not verified: see `quorate admin verify`",
             ),
         };
-        let counts = facts([
-            ("has all until", instant(recovery.complete_until_ms())),
+        format!("{headline}\n{}", self.details([]))
+    }
+
+    /// The counts with `more` facts, the warnings, and the lost actions.
+    pub fn details(&self, more: impl IntoIterator<Item = (&'static str, String)>) -> String {
+        let totals = self.verification.totals.clone().unwrap_or_default();
+        let counts = [
+            ("has all until", instant(self.recovery.complete_until_ms())),
             ("citizens", thousands(totals.citizens)),
-            ("sales", thousands(sales)),
+            ("sales", thousands(totals.grants + totals.slips)),
             ("sites", thousands(totals.sites)),
-        ]);
-        let lines = [headline, counts].into_iter();
-        lines
-            .chain(warnings(recovery))
-            .collect::<Vec<_>>()
-            .join("\n")
+        ];
+        let again = applied_again(&self.reapplied).map(|text| ("applied again", text));
+        let lines = [facts(counts.into_iter().chain(again).chain(more))].into_iter();
+        let lost = lost_actions(self.recovery.later(), i64::MIN);
+        let lines = lines.chain(self.warnings.clone()).chain(lost);
+        lines.collect::<Vec<_>>().join("\n")
+    }
+}
+
+/// The later revocations and blocks that were applied; `None`: there were none.
+pub fn applied_again(reapplied: &Reapplied) -> Option<String> {
+    let counts = [
+        (reapplied.revocations, "revocation"),
+        (reapplied.card_blocks, "card block"),
+        (reapplied.suspensions, "suspension"),
+    ];
+    let counts = counts.iter().filter(|(count, _)| *count > 0);
+    let counts: Vec<_> = counts.map(|(count, noun)| counted(*count, noun)).collect();
+    (!counts.is_empty()).then(|| counts.join(", "))
+}
+
+/// The warning about blocks that could not be applied.
+pub fn refused_blocks(reapplied: &Reapplied) -> Option<String> {
+    let holders = &reapplied.blocks_refused;
+    (!holders.is_empty()).then(|| {
+        format!(
+            "the cards of {} could not be blocked again, because a pepper or a program has changed; block them by their IDs: {}",
+            counted(holders.len(), "holder"),
+            first_few(holders)
+        )
     })
 }
 
-fn described(recovery: &Recovery) -> Value {
+/// A table of what operators did after the restored instant, and after `after_ms`; `None`: nothing is known.
+pub fn lost_actions(later: &Later, after_ms: i64) -> Option<String> {
+    let actions: Vec<_> = later.actions().filter(|it| it.at_ms > after_ms).collect();
+    let rows = actions.iter().take(ACTIONS_SHOWN_MAX).map(|it| {
+        let (operator, action) = (it.operator.clone(), it.action.clone());
+        [instant(it.at_ms), operator, action, it.subject.clone()]
+    });
+    let table = table(["time", "operator", "action", "subject"], &[], rows);
+    let hidden = actions.len().saturating_sub(ACTIONS_SHOWN_MAX) as u64;
+    let more = match hidden + later.actions_unlisted() {
+        0 => String::new(),
+        more => format!("\nand {} more", thousands(more)),
+    };
+    let heading = "Operators did this later. Revocations, blocks, suspensions and withdrawn codes stay in force; repeat the rest if it is still wanted.";
+    (!actions.is_empty()).then(|| format!("\n{heading}\n{table}{more}"))
+}
+
+fn first_few(names: &[String]) -> String {
+    let more = if names.len() > NAMED_MAX { "; …" } else { "" };
+    names[..names.len().min(NAMED_MAX)].join("; ") + more
+}
+
+/// A recovery as `-o json` shows it.
+pub fn described(recovery: &Recovery) -> Value {
+    let action = |it: &LostAction| json!({ "at": instant(it.at_ms), "operator": it.operator, "action": it.action, "subject": it.subject });
     json!({
+        "lost_actions": recovery.later().actions().map(action).collect::<Vec<_>>(),
+        "lost_actions_unlisted": recovery.later().actions_unlisted(),
         "backup": recovery.base().name,
         "from_cluster_id": recovery.base().manifest.cluster_id,
         "log_entries": recovery.entries(),
@@ -103,7 +210,7 @@ fn warnings(recovery: &Recovery) -> Vec<String> {
         .collect();
     let mut warnings = Vec::new();
     if !behind.is_empty() {
-        let named = behind.iter().take(NAMED_SHARDS_MAX);
+        let named = behind.iter().take(NAMED_MAX);
         let named = named.map(|(shard, ms)| format!("shard {shard} at {}", instant(*ms)));
         warnings.push(format!(
             "the log reaches {}, but that of {} of the shards ends earlier: {}",
@@ -126,11 +233,22 @@ fn warnings(recovery: &Recovery) -> Vec<String> {
             "backup {name} is newer, but empty: its cluster had no program"
         ));
     }
+    if let Some(name) = recovery.other_founding() {
+        warnings.push(format!(
+            "another cluster with the same id has written here too, whose last base is {name}; see `quorate admin archive list`"
+        ));
+    }
+    if let faults @ [_, ..] = recovery.later().faults() {
+        warnings.push(format!(
+            "later revocations and blocks may be missing, because later files cannot be read: {}",
+            first_few(faults)
+        ));
+    }
     warnings
 }
 
 /// In UTC, as `--to` takes it.
-fn instant(at_ms: i64) -> String {
+pub fn instant(at_ms: i64) -> String {
     Timestamp::from_millisecond(at_ms)
         .unwrap_or_default()
         .to_string()

@@ -49,7 +49,7 @@ impl Chain {
     }
 }
 
-fn decode(index: u64, logged: &LoggedBatch) -> Result<Committed, CoreError> {
+pub(crate) fn decode(index: u64, logged: &LoggedBatch) -> Result<Committed, CoreError> {
     SUPPORTED.check(logged.version)?;
     Ok(Committed {
         index,

@@ -21,6 +21,8 @@ pub struct Collector {
     last_gap: Option<u64>,
     bytes: usize,
     has_news: bool,
+    /// Whether the news is more than that the shards are quiet.
+    has_changes: bool,
 }
 
 impl Collector {
@@ -35,6 +37,7 @@ impl Collector {
             last_gap: None,
             bytes: 0,
             has_news: false,
+            has_changes: false,
         }
     }
 
@@ -79,6 +82,7 @@ impl Collector {
     pub fn add(&mut self, mut run: LogRun) -> bool {
         self.bytes += run.size();
         self.has_news = true;
+        self.has_changes |= !run.entries.is_empty();
         let runs = self.runs.entry(run.shard).or_default();
         let is_first = runs.is_empty();
         if let Some(last) = runs.last_mut().filter(|last| last.last() == run.after) {
@@ -86,6 +90,7 @@ impl Collector {
             last.watermark = run.watermark.or(last.watermark);
             return true;
         }
+        self.has_changes = true;
         if !(is_first && run.after.is_after_split()) {
             self.last_gap = Some(self.number);
         }
@@ -96,12 +101,24 @@ impl Collector {
     /// Notes the shards and the settings that the cluster has now.
     pub fn set_cluster(&mut self, shards: &BTreeSet<ShardId>, settings: ClusterSettings) {
         self.settings = Some(settings);
-        self.has_news = true;
+        (self.has_news, self.has_changes) = (true, true);
         let known = self.runs.len();
         self.runs.retain(|shard, _| shards.contains(shard));
         if self.runs.len() < known {
             self.last_gap = Some(self.number);
         }
+    }
+
+    /// Notes that the stored log can no longer be restored, so that only a later base counts.
+    pub const fn note_gap(&mut self) {
+        self.last_gap = Some(self.number);
+        (self.has_news, self.has_changes) = (true, true);
+    }
+
+    /// Whether the next segment has more than watermarks.
+    #[must_use]
+    pub const fn has_changes(&self) -> bool {
+        self.has_changes
     }
 
     /// Ends the segment and starts the next one; `None` if nothing was received since the last one.

@@ -8,7 +8,7 @@ use quorate_proto::{
     log::{LogRun, LogWatermark},
 };
 
-use super::names::SegmentName;
+use super::{names::SegmentName, watermarks::complete_until_ms};
 use crate::{
     archive::Archive,
     error::BackupError,
@@ -49,7 +49,13 @@ impl Segment {
         self.watermarks().map(|mark| mark.until_ms).max()
     }
 
-    pub(crate) fn watermarks(&self) -> impl Iterator<Item = LogWatermark> {
+    /// The latest instant up to which it completes the logs of all shards, Unix milliseconds.
+    #[must_use]
+    pub fn complete_until_ms(&self) -> Option<i64> {
+        complete_until_ms(&self.watermarks().collect::<Vec<_>>())
+    }
+
+    fn watermarks(&self) -> impl Iterator<Item = LogWatermark> {
         self.runs.iter().filter_map(|run| run.watermark)
     }
 
@@ -91,7 +97,16 @@ impl Archive {
         let Some(bytes) = self.store.read(&file).await? else {
             return Err(BackupError::Missing { file });
         };
-        let (id, content) = self.open(Kind::Segment, &file, &bytes)?;
+        self.open_segment(name, &bytes)
+    }
+
+    pub(crate) fn open_segment(
+        &self,
+        name: SegmentName,
+        bytes: &[u8],
+    ) -> Result<Segment, BackupError> {
+        let file = name.file();
+        let (id, content) = self.open(Kind::Segment, &file, bytes)?;
         match Segment::decode(&content) {
             Ok(segment) if segment.name(&id) == name => Ok(segment),
             Ok(_) => Err(BackupError::Damaged { file }),

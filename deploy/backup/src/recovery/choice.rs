@@ -1,4 +1,5 @@
-//! Chooses among the backups of an archive. An empty backup is never chosen, nor is one cluster preferred to another.
+//! Chooses among the backups of an archive. An empty backup is never chosen, and one cluster is preferred to another only after a
+//! hand-over.
 
 use std::collections::BTreeSet;
 
@@ -7,6 +8,7 @@ use crate::{
     archive::{Archive, Backup},
     error::{BackupError, instant},
     log::LogStart,
+    tenants::Tenants,
 };
 
 /// The backups that fit a target.
@@ -20,6 +22,7 @@ pub(super) struct Choice {
 
 pub(super) async fn choose(
     archive: &Archive,
+    tenants: &Tenants,
     target: &RecoveryTarget,
 ) -> Result<Choice, BackupError> {
     let until_ms = target.to_ms.or(target.at_ms);
@@ -47,15 +50,18 @@ pub(super) async fn choose(
             fitting.push(backup);
         }
     }
+    let is_of_owner = |it: &Backup| Some(&*it.manifest.cluster_id) == tenants.owner();
+    if fitting.iter().any(is_of_owner) {
+        fitting.retain(|it| !tenants.is_superseded(&it.manifest.cluster_id));
+    }
     let Some(newest) = fitting.first().cloned() else {
         return Err(nothing_fits(target, too_new, &clusters, empty));
     };
     let is_of_another = |it: &Backup| it.manifest.cluster_id != newest.manifest.cluster_id;
     if fitting.iter().any(is_of_another) {
-        return Err(BackupError::SeveralClusters {
-            clusters: clusters.into_iter().collect(),
-            newest: newest.manifest.cluster_id,
-        });
+        let mut ends = tenants.ends();
+        ends.retain(|(id, _)| clusters.contains(id));
+        return Err(BackupError::SeveralClusters { ends });
     }
     let base = match target.at_ms {
         Some(_) => None,

@@ -15,7 +15,7 @@ use crate::{
     archive::{Archive, Backup},
     error::BackupError,
     limits,
-    log::{LogStart, chain::Chain, spool::Spool, watermarks::complete_until_ms},
+    log::{LogStart, SegmentName, chain::Chain, spool::Spool, watermarks::complete_until_ms},
     verify::row_error,
 };
 
@@ -33,13 +33,18 @@ pub(super) struct ArchivedLog {
     pub(super) entries: u64,
     /// `None`: those of the backup.
     pub(super) settings: Option<ClusterSettings>,
+    /// The first segment that was not read.
+    pub(super) next_segment: u64,
+    /// Whether the segments have entries that continue no earlier ones, and are not replayed.
+    pub(super) has_gap: bool,
 }
 
 impl ArchivedLog {
+    /// Reads the segments from `start` on, and before `end_segment`.
     pub(super) async fn read(
         archive: &Archive,
         base: &Backup,
-        start: LogStart,
+        (start, end_segment): (LogStart, u64),
         to_ms: Option<i64>,
     ) -> Result<Self, BackupError> {
         let mut log = Self {
@@ -50,8 +55,12 @@ impl ArchivedLog {
             complete_until_ms: 0,
             entries: 0,
             settings: None,
+            next_segment: start.segment,
+            has_gap: false,
         };
-        let fault = match log.spool_segments(archive, base, start, to_ms).await {
+        let mut names = archive.segments(start).await?;
+        names.retain(|name| name.number < end_segment);
+        let fault = match log.spool_segments(archive, base, start, names, to_ms).await {
             Err(error @ BackupError::Store(_)) => return Err(error),
             spooled => spooled.err(),
         };
@@ -84,10 +93,10 @@ impl ArchivedLog {
         archive: &Archive,
         base: &Backup,
         start: LogStart,
+        names: Vec<SegmentName>,
         to_ms: Option<i64>,
     ) -> Result<(), BackupError> {
-        let names = stream::iter(archive.segments(start).await?);
-        let segments = names.map(|name| archive.segment(name));
+        let segments = stream::iter(names).map(|name| archive.segment(name));
         let mut segments = pin!(segments.buffered(limits::SEGMENTS_READ_AT_ONCE));
         let since_base = base.manifest.created_at_ms()..=to_ms.unwrap_or(i64::MAX);
         let (mut next, mut time_ms) = (start, i64::MIN);
@@ -97,8 +106,10 @@ impl ArchivedLog {
                 return Err(BackupError::Missing { file: next.files() });
             }
             next.segment = segment.number + 1;
+            self.next_segment = next.segment;
+            self.has_gap = segment.last_gap >= Some(start.segment);
             time_ms = segment.newest_ms().unwrap_or(time_ms);
-            let until_ms = complete_until_ms(&segment.watermarks().collect::<Vec<_>>());
+            let until_ms = segment.complete_until_ms();
             if segment.settings.is_some() && since_base.contains(&time_ms) {
                 self.settings = segment.settings;
             }

@@ -1,6 +1,8 @@
 //! Applies the archived log to the copy of one shard, with the code by which its replicas did.
 
-use quorate_core::{CoreError, Overlay, keys, ledger};
+use std::collections::BTreeMap;
+
+use quorate_core::{CoreError, Overlay, distrust::Reapplied, keys, ledger};
 use quorate_proto::{
     command::CommandBody, ids::ShardId, log::EntryId, outcome::Outcome, ring::RingRange,
 };
@@ -15,6 +17,7 @@ use crate::{
 pub struct Replayed {
     rows: Rows,
     shards: Vec<ReplayedShard>,
+    reapplied: BTreeMap<ShardId, Reapplied>,
 }
 
 /// A shard at the end of a replay.
@@ -31,7 +34,7 @@ pub struct ReplayedShard {
 }
 
 impl Recovery {
-    /// Reads one of the copies of [`Recovery::base`] into memory, and replays its log.
+    /// Reads one of the copies of [`Recovery::base`] into memory, replays its log, and applies later revocations and blocks.
     ///
     /// # Errors
     /// A file is missing or damaged, or an entry cannot be applied.
@@ -73,7 +76,17 @@ impl Recovery {
             });
         }
         shards.sort_by_key(|shard| shard.range);
-        Ok(Replayed { rows, shards })
+        let mut reapplied = BTreeMap::new();
+        for shard in shards.iter().map(|it| it.shard) {
+            let done = reapplied.entry(shard).or_default();
+            let writes = self.later.distrust.apply(&rows, shard, done);
+            rows.write(writes.map_err(row_error(shard))?);
+        }
+        Ok(Replayed {
+            rows,
+            shards,
+            reapplied,
+        })
     }
 }
 
@@ -82,6 +95,12 @@ impl Replayed {
     #[must_use]
     pub fn shards(&self) -> &[ReplayedShard] {
         &self.shards
+    }
+
+    /// The later revocations and blocks that one of [`Replayed::shards`] has got.
+    #[must_use]
+    pub fn reapplied(&self, shard: ShardId) -> Reapplied {
+        self.reapplied.get(&shard).cloned().unwrap_or_default()
     }
 
     /// The keys and values of one of [`Replayed::shards`], in key order.

@@ -7,11 +7,14 @@ mod refill;
 use std::path::PathBuf;
 
 use clap::Args;
+use jiff::Timestamp;
 use quorate_archive::place;
 use quorate_client::AdminClient;
+use quorate_core::distrust::Reapplied;
 use quorate_proto::{
     admin::{
-        LostShard, PlanRepairRequest, PlanRepairResponse, RepairShardsRequest, lost_shard::Source,
+        GetStatusRequest, LostShard, PlanRepairRequest, PlanRepairResponse, RepairShardsRequest,
+        lost_shard::Source,
     },
     ids::Epoch,
 };
@@ -46,6 +49,11 @@ pub(crate) struct RepairArgs {
     #[arg(long, value_name = "FILE", requires = "from")]
     key: Option<PathBuf>,
 
+    /// Read the archive only up to this instant, as 2020-03-09T10:00:30+09:00, such as when a later file is damaged [default: to
+    /// its end]
+    #[arg(long, value_name = "TIME", value_parser = time::parse_instant, requires = "from")]
+    to: Option<Timestamp>,
+
     /// Change nothing, and print the plan
     #[arg(long)]
     dry_run: bool,
@@ -62,11 +70,14 @@ pub(crate) async fn run(args: RepairArgs, context: &CliContext) -> Result<Exit, 
         it.source() == Source::Archive
     });
     let mut archived = None;
+    if args.from.is_none() && !plan.shards.is_empty() {
+        warn_of_archive(context).await;
+    }
     if let Some((place, key)) = args.from.zip(args.key)
         && !plan.shards.is_empty()
     {
         let archive = place::open(&place, &key, &context.env)?;
-        let shards = ArchivedShards::choose(archive, context).await?;
+        let shards = ArchivedShards::choose(archive, args.to, context).await?;
         for lost in plan
             .shards
             .iter_mut()
@@ -102,6 +113,18 @@ pub(crate) async fn run(args: RepairArgs, context: &CliContext) -> Result<Exit, 
         .map_err(interrupted)
 }
 
+/// Without its archive, a repair may lose sales and revocations that the archive has.
+async fn warn_of_archive(context: &CliContext) {
+    let status = context.admin(GetStatusRequest {}, AdminClient::get_status);
+    let archives = status.await.map(|it| it.archives).unwrap_or_default();
+    for report in archives.iter().filter_map(|it| it.report.as_ref()) {
+        tracing::warn!(
+            "the archive in {} may have sales and revocations that the last replicas lack: name it with --from and --key",
+            report.place
+        );
+    }
+}
+
 async fn repair(
     planned: Vec<LostShard>,
     archived: Option<ArchivedShards>,
@@ -112,7 +135,7 @@ async fn repair(
     let mut repaired = operator
         .change(request, AdminClient::repair_shards, time_limit)
         .await?;
-    let epoch = Epoch(repaired.epoch);
+    let (epoch, mut reapplied) = (Epoch(repaired.epoch), Reapplied::default());
     for lost in repaired
         .shards
         .iter_mut()
@@ -121,14 +144,16 @@ async fn repair(
         let archived = archived
             .as_ref()
             .expect("the gateway refuses a source that was not planned");
-        archived.refill(lost, epoch, context).await?;
+        reapplied.add(&archived.refill(lost, epoch, context).await?);
     }
+    let later = archived.map(|it| it.later(&repaired.shards, &reapplied));
     context.output.print_message(&repaired, |painter| {
         let headline = painter.paint(Style::Good, "REPAIRED: these shards work again");
         format!(
             "{headline}\n{}\n\nEach has one replica, and gets the others now: watch `quorate admin status`.\n\
-             Then `quorate admin verify` names the sites whose stock differs from the sales that are left.",
-            render_shards(&repaired.shards, context)
+             Then `quorate admin verify` names the sites whose stock differs from the sales that are left.{}",
+            render_shards(&repaired.shards, context),
+            later.unwrap_or_default()
         )
     })?;
     Ok(Exit::Ok)

@@ -1,21 +1,26 @@
 //! `quorate admin status`: shows whether the cluster sells, its problems, and its nodes, shards, replicas and programs.
 
 use clap::Args;
+use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
 use quorate_proto::admin::{
-    GetStatusRequest, GetStatusResponse, Health, Problem, ReplicaStatus, Selling, ShardStatus,
+    ArchiveStatus, GetStatusRequest, GetStatusResponse, Health, Problem, ProblemKind,
+    ReplicaStatus, Selling, ShardStatus,
 };
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
-    ui::output::{Painter, Style, bytes, enum_word, table},
+    ui::{
+        output::{Painter, Style, bytes, enum_word, table},
+        time,
+    },
 };
 
 use super::majority;
 
 #[derive(Args, Debug)]
 pub(crate) struct StatusArgs {
-    /// Exit with 0 only if all is well; with 6 if something is wrong but every shard sells; with 5 if a shard does not sell or no
+    /// Exit with 0 only if all is well; with 6 if a node, a shard or the archive is not well but every shard sells; with 5 if a shard does not sell or no
     /// gateway answers
     #[arg(long)]
     check: bool,
@@ -43,11 +48,18 @@ fn verdict(status: &GetStatusResponse) -> Exit {
     let mut data_shards = status.shards.iter().filter(|shard| shard.shard != 0);
     if status.being_restored || data_shards.any(is_stopped) {
         Exit::Unavailable
-    } else if status.health() == Health::Ok {
+    } else if status.health() == Health::Ok && !status.problems.iter().any(is_of_archive) {
         Exit::Ok
     } else {
         Exit::Difference
     }
+}
+
+fn is_of_archive(problem: &Problem) -> bool {
+    matches!(
+        problem.kind(),
+        ProblemKind::ArchiverSilent | ProblemKind::ArchiveNotRestorable
+    )
 }
 
 fn render(status: &GetStatusResponse, painter: Painter) -> String {
@@ -79,6 +91,7 @@ fn render(status: &GetStatusResponse, painter: Painter) -> String {
     };
     let tables = [nodes(status), shards(status), programs(status)];
     let parts = [headline].into_iter().chain(selling(status, painter));
+    let parts = parts.chain(status.archives.iter().filter_map(archive));
     parts.chain(tables).collect::<Vec<_>>().join("\n\n")
 }
 
@@ -108,6 +121,35 @@ fn problem(problem: &Problem) -> String {
     };
     let (detail, anchor) = (&problem.detail, problem.runbook.to_lowercase());
     format!("- {detail}{remedy}\n  runbook: docs/operating/runbooks.md#{anchor}")
+}
+
+/// What an archive can restore. Why it cannot is among the problems.
+fn archive(status: &ArchiveStatus) -> Option<String> {
+    let report = status.report.as_ref()?;
+    let shown = |at| time::format(at, &TimeZone::UTC, "%Y-%m-%dT%H:%M:%SZ");
+    let mut parts = vec![match report.restorable_from {
+        Some(from) => {
+            let (from, until) = (shown(Some(from)), shown(report.restorable_until));
+            let was = if status.silent { "was " } else { "" };
+            format!("{was}restorable from {from} until {until}")
+        }
+        None => "not restorable to the present".to_owned(),
+    }];
+    parts.extend(
+        report
+            .proven_at
+            .map(|at| format!("last proven {}", shown(Some(at)))),
+    );
+    if status.silent {
+        parts.push(format!("last reported {}", shown(status.reported_at)));
+    }
+    let notes = report.notes.iter().map(|note| format!("\n  note: {note}"));
+    let notes: String = notes.collect();
+    Some(format!(
+        "archive {}\n  {}{notes}",
+        report.place,
+        parts.join("; ")
+    ))
 }
 
 /// Explains an `unknown` cluster whose only fault is silent nodes, each of which makes all its shards `unknown` too.

@@ -7,8 +7,9 @@ use std::path::{Path, PathBuf};
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 use quorate_client::context::{ContextFile, OperatorEntry};
 use quorate_link::{
-    Env, Role,
+    Env, Operator, OperatorRole, Role,
     certs::{Certificate, CertificateAuthority, Trust, Validity},
+    identity::IdentityError,
 };
 use quorate_shell::{
     exit::Failure,
@@ -16,7 +17,7 @@ use quorate_shell::{
     keys,
 };
 
-use super::{CONTEXT_FILE, ClusterDir};
+use super::{CONTEXT_FILE, ClusterDir, OPERATORS};
 use crate::config::tls::TlsFiles;
 
 /// The trusted authorities and their revocation lists, in a bundle or beside a context.
@@ -26,7 +27,10 @@ pub(crate) const TRUST_FILE: &str = "ca/ca.pem";
 pub(crate) const KEY_FILE: &str = "ca/ca.key";
 /// Exists while an authority is being replaced.
 pub(crate) const OLD_KEY_FILE: &str = "ca/old.key";
-const ISSUED: &str = "ca/issued";
+pub(crate) const ISSUED: &str = "ca/issued";
+
+/// The name in the archiver's certificate, and in the audit log.
+pub(crate) const ARCHIVER: &str = "archiver";
 
 pub(crate) const CERTIFICATE_DAYS: u16 = 365;
 pub(crate) const AUTHORITY_DAYS: u16 = 3650;
@@ -54,6 +58,13 @@ pub fn with_key(
     let key = keys::read_secret(key_file)?;
     CertificateAuthority::from_pem(cluster_id, trusted, &String::from_utf8_lossy(&key))
         .map_err(|error| Failure::usage(format!("{}: {error}", key_file.display())))
+}
+
+pub(crate) fn archiver_role() -> Role {
+    Role::Operator(Operator {
+        name: ARCHIVER.to_owned(),
+        roles: [OperatorRole::Cluster].into(),
+    })
 }
 
 /// The name of a role's certificate, key and configuration, without their extensions.
@@ -91,6 +102,29 @@ pub(crate) fn issue(
     Ok(parse_new(&issued.cert_pem))
 }
 
+/// Issues certificates, and keeps them for the record.
+pub(crate) struct Issuer<'a> {
+    authority: &'a CertificateAuthority,
+    validity: Validity,
+    pub(crate) issued: Vec<Certificate>,
+}
+
+impl<'a> Issuer<'a> {
+    pub(crate) const fn new(authority: &'a CertificateAuthority, validity: Validity) -> Self {
+        Self {
+            authority,
+            validity,
+            issued: Vec::new(),
+        }
+    }
+
+    pub(crate) fn issue(&mut self, role: &Role, files: &mut Tree) -> Result<(), Failure> {
+        let certificate = issue(self.authority, role, self.validity, files)?;
+        self.issued.push(certificate);
+        Ok(())
+    }
+}
+
 /// Parses a certificate that was just made.
 pub(crate) fn parse_new(pem: &str) -> Certificate {
     Certificate::from_pem(pem.as_bytes()).expect("the authority writes valid certificates")
@@ -105,6 +139,28 @@ pub(crate) fn add_operator_context(template: &ContextFile, files: &mut Tree) {
         ..template.clone()
     };
     files.add(CONTEXT_FILE, context_text(&context));
+}
+
+/// Issues the certificate of a new directory's first operator, and adds their own context and that of the directory.
+pub(crate) fn add_first_operator(
+    operator: Operator,
+    template: &ContextFile,
+    issuer: &mut Issuer<'_>,
+    tree: &mut Tree,
+) -> Result<(), Failure> {
+    let home = Path::new(OPERATORS).join(&operator.name);
+    let mut files = Tree::default();
+    issuer.issue(&Role::Operator(operator), &mut files)?;
+    add_operator_context(template, &mut files);
+    tree.add_tree(&home, files);
+    let first = ContextFile {
+        ca: TRUST_FILE.into(),
+        terminal: None,
+        operator: Some(operator_entry(&home)),
+        ..template.clone()
+    };
+    tree.add(CONTEXT_FILE, context_text(&first));
+    Ok(())
 }
 
 /// The files of an operator in `directory`.
@@ -143,6 +199,15 @@ impl ClusterDir {
             .map_err(|error| Failure::usage(format!("{}: {error}", path.display())))
     }
 
+    /// What a certificate grants in this cluster. Of a former cluster, only operators count.
+    pub(crate) fn role_of(&self, certificate: &Certificate) -> Result<Role, IdentityError> {
+        certificate.role(&self.cluster.cluster_id).or_else(|error| {
+            let mut roles = self.former_ids.iter().flat_map(|id| certificate.role(id));
+            let operator = roles.find(|role| matches!(role, Role::Operator(_)));
+            operator.ok_or(error)
+        })
+    }
+
     /// Replaces the trusted authorities, also in all bundles and contexts.
     pub(crate) fn replace_trust(&self, pem: &str) -> Result<(), Failure> {
         self.replace_everywhere(&self.path(TRUST_FILE), pem.as_bytes())
@@ -176,7 +241,7 @@ impl ClusterDir {
                 }
                 // A bundle may also carry a proxy's key or certificate.
                 if let Ok(certificate) = Certificate::from_pem(&keys::read(&path)?)
-                    && certificate.role(&self.cluster.cluster_id).is_ok()
+                    && self.role_of(&certificate).is_ok()
                 {
                     held.push((path, certificate));
                 }

@@ -3,10 +3,12 @@
 //! Invariants: a [`Bundle`] is flat, and its configuration files can be parsed.
 
 use std::{
+    collections::BTreeMap,
     io::{self, Read},
     path::{Component, Path},
 };
 
+use quorate_link::Env;
 use quorate_shell::{
     config_file,
     exit::Failure,
@@ -44,6 +46,19 @@ pub(crate) struct Label {
     pub(crate) ssh: String,
 }
 
+impl Label {
+    /// The text of the file, for a new bundle.
+    pub(crate) fn new_text(machine: &str, ssh: &str, env: &Env) -> String {
+        let label = Self {
+            id: format!("{:016x}", env.random_u64()),
+            machine: machine.to_owned(),
+            ssh: ssh.to_owned(),
+        };
+        let label = toml::to_string(&label).expect("it has only strings");
+        format!("# For `quorate deploy` and `quorate install`.\n\n{label}")
+    }
+}
+
 pub(crate) struct Bundle {
     pub(crate) label: Label,
     pub(crate) files: Tree,
@@ -57,6 +72,20 @@ impl Bundle {
             tree.add(files::name_of(path), Zeroizing::new(keys::read(path)?));
         }
         Self::new(tree, directory)
+    }
+
+    /// The bundles in the directories below `parent` of a tree.
+    pub(crate) fn all_in(tree: &Tree, parent: &Path) -> Result<Vec<Self>, Failure> {
+        let mut all = BTreeMap::<&Path, Tree>::new();
+        for (path, content) in tree.iter() {
+            if let Some(home) = path.parent().filter(|it| it.parent() == Some(parent)) {
+                all.entry(home)
+                    .or_default()
+                    .add(files::name_of(path), content);
+            }
+        }
+        let bundles = all.into_iter().map(|(home, files)| Self::new(files, home));
+        bundles.collect()
     }
 
     pub(crate) fn from_archive(archive: impl Read) -> Result<Self, Failure> {
@@ -78,6 +107,16 @@ impl Bundle {
             archive.append_data(&mut header, path, content)?;
         }
         archive.into_inner().map(Zeroizing::new)
+    }
+
+    /// Whether it has this file.
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.files.get(name).is_some()
+    }
+
+    /// One of its configuration files; `None`: it has none of this name.
+    pub(crate) fn config<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, Failure> {
+        parse(&self.files, Path::new(&self.label.machine), name)
     }
 
     /// The further files that the gateway with this configuration file reads at its start; none for another process.
@@ -115,7 +154,7 @@ impl Bundle {
 }
 
 /// Of a path in one of the bundle's configuration files.
-fn name_in_bundle(path: &Path) -> String {
+pub(crate) fn name_in_bundle(path: &Path) -> String {
     let inside = path
         .strip_prefix(".")
         .or_else(|_| path.strip_prefix(crate::install::ETC));

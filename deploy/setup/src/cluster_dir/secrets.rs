@@ -1,6 +1,9 @@
 //! The files of keys that all gateways for terminals share, and that of the backups.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::{Path, PathBuf},
+};
 
 use clap::ValueEnum;
 use data_encoding::HEXLOWER;
@@ -74,6 +77,14 @@ impl Secret {
         self == Self::CardKeys && !self.path(dir).exists()
     }
 
+    /// The name of one of its keys, as gateways give it.
+    fn name_of(self, key: &Key) -> String {
+        match self {
+            Self::SealingKeys => SealingSecret::from_bytes(key).public().id().to_owned(),
+            _ => quorate_gateway::key_name(key),
+        }
+    }
+
     /// At least one key.
     pub(crate) fn read(self, dir: &ClusterDir) -> Result<Vec<Key>, Failure> {
         Ok(keys::read_keys(&self.path(dir))?)
@@ -109,6 +120,32 @@ impl Secrets {
             tree.add(secret.file(), text_of(keys));
         }
         tree
+    }
+
+    /// The names of the keys, by their files.
+    pub(crate) fn names(&self) -> BTreeMap<String, Vec<String>> {
+        let of_file = |(secret, keys): &(Secret, Vec<Key>)| {
+            let names = keys.iter().map(|key| secret.name_of(key));
+            (secret.file().to_owned(), names.collect())
+        };
+        self.0.iter().map(of_file).collect()
+    }
+
+    /// Removes the keys with these names, and returns the files that had any. A file that has no other gets a new key. Peppers stay:
+    /// they admit nobody, and an earlier instant may need them.
+    pub(crate) fn retire(&mut self, names: &BTreeSet<String>, env: &Env) -> Vec<&'static str> {
+        let mut changed = Vec::new();
+        for (secret, keys) in self.0.iter_mut().filter(|it| it.0 != Secret::Pepper) {
+            let before = keys.len();
+            keys.retain(|key| !names.contains(&secret.name_of(key)));
+            if keys.len() < before {
+                changed.push(secret.file());
+            }
+            if keys.is_empty() {
+                keys.push(random_key(env));
+            }
+        }
+        changed
     }
 
     /// As the secrets of releases before 0.3.0.

@@ -4,6 +4,7 @@ use std::{
     net::SocketAddr,
     num::NonZeroU16,
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 use quorate_shell::config_file::ConfigError;
@@ -13,6 +14,7 @@ use super::Loaded;
 
 const HOUR_MS: i64 = 3_600_000;
 const BASE_EVERY_HOURS_DEFAULT: u16 = 24;
+const PROVE_EVERY_SECONDS_DEFAULT: u16 = 300;
 
 /// The keys of `archiver.toml`.
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -30,6 +32,9 @@ pub struct ArchiverFile {
     /// After each base backup, deletes what is not needed to restore the instants of this many days. Default: deletes nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) keep_days: Option<NonZeroU16>,
+    /// The pause between two checks that the archive can be restored. Each reads up to 250 files or 64 MiB. Default: 300.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) prove_every_seconds: Option<NonZeroU16>,
     /// Where metrics are served, over plain HTTP. Choose an address that only operators reach. Default: not served.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metrics_listen: Option<SocketAddr>,
@@ -40,6 +45,12 @@ impl ArchiverFile {
     pub fn base_every_ms(&self) -> i64 {
         let hours = self.base_every_hours.map(NonZeroU16::get);
         i64::from(hours.unwrap_or(BASE_EVERY_HOURS_DEFAULT)) * HOUR_MS
+    }
+
+    /// The pause between two proofs, with its default.
+    pub fn prove_every(&self) -> Duration {
+        let seconds = self.prove_every_seconds.map(NonZeroU16::get);
+        Duration::from_secs(seconds.unwrap_or(PROVE_EVERY_SECONDS_DEFAULT).into())
     }
 
     /// How far back a restore must reach. `None`: nothing is deleted.

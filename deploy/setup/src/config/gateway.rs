@@ -26,6 +26,9 @@ use super::{Loaded, proxies::ProxiesFile, tls::TlsFiles, traces::GatewayTracesFi
 pub struct GatewayFile {
     /// The name of the cluster, as in `cluster.toml`.
     pub cluster_id: String,
+    /// The clusters that this one was restored from. Their operators' certificates are accepted, so that nobody needs a new one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub former_cluster_ids: Vec<String>,
     /// The gateway's name, as in its certificate.
     pub name: String,
     /// Its clients. Default: `all`, with a warning if the gateway then has the secrets and serves the public.
@@ -262,6 +265,7 @@ impl Loaded<GatewayFile> {
                 .paper_sales_per_day
                 .unwrap_or(PAPER_SALES_PER_DAY_DEFAULT),
             purchases_in_full: file.purchases_in_full,
+            former_cluster_ids: file.former_cluster_ids.clone(),
         })
     }
 

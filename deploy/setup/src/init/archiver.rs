@@ -4,7 +4,7 @@ use std::{net::SocketAddr, path::Path};
 
 use quorate_archive::place;
 use quorate_client::context::ContextFile;
-use quorate_link::{Env, Operator, OperatorRole, Role};
+use quorate_link::Env;
 use quorate_shell::{
     exit::Failure,
     files::{self, Tree},
@@ -12,10 +12,10 @@ use quorate_shell::{
 };
 use serde_json::json;
 
-use super::machines::Issuer;
 use crate::{
     cluster_dir::{
-        CONTEXT_FILE, ClusterDir, authority,
+        CONTEXT_FILE, ClusterDir,
+        authority::{self, ARCHIVER, Issuer},
         bundle::{ARCHIVER_FILE, ARCHIVER_VARIABLES_FILE},
         secrets::{self, BACKUP_KEY_FILE, Key, SECRETS},
     },
@@ -25,9 +25,6 @@ use crate::{
         inventory::{Derived, InventoryFile, MachineRole},
     },
 };
-
-/// The name in its certificate, and in the audit log.
-const OPERATOR: &str = "archiver";
 
 /// The only directory to which its unit lets it write.
 const STATE_DIRECTORY: &str = "/var/lib/quorate-archive";
@@ -60,9 +57,9 @@ pub(super) fn check(file: &InventoryFile) -> Result<(), String> {
             "[archive]: `gateway_addresses`: {bad:?} is not HOST:PORT"
         ));
     }
-    if file.operator == OPERATOR {
+    if file.operator == ARCHIVER {
         return Err(format!(
-            "`operator`: {OPERATOR} is the name of the archiver"
+            "`operator`: {ARCHIVER} is the name of the archiver"
         ));
     }
     if place.starts_with(place::SCHEME) {
@@ -162,11 +159,7 @@ pub(super) fn bundle(
     let about =
         "# docs/reference/configuration.md explains the keys. Paths are relative to this file.";
     files.add(ARCHIVER_FILE, format!("{about}\n\n{}", archiver.text));
-    let operator = Operator {
-        name: OPERATOR.to_owned(),
-        roles: [OperatorRole::Cluster].into(),
-    };
-    issuer.issue(&Role::Operator(operator), &mut files)?;
+    issuer.issue(&authority::archiver_role(), &mut files)?;
     let mut context = template.clone();
     if !archiver.gateways.is_empty() {
         context.gateways.clone_from(&archiver.gateways);

@@ -3,11 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use quorate_core::limits::NODE_TEXT_BYTES_MAX;
-use quorate_link::{
-    Env, Role,
-    certs::{Certificate, CertificateAuthority, Validity},
-    identity::is_peer_name,
-};
+use quorate_link::{Env, Role, identity::is_peer_name};
 use quorate_proto::ids::NodeId;
 use quorate_shell::{exit::Failure, files::Tree};
 use serde_json::{Value, json};
@@ -15,7 +11,8 @@ use serde_json::{Value, json};
 use super::archiver;
 use crate::{
     cluster_dir::{
-        CLUSTER_FILE, authority,
+        CLUSTER_FILE,
+        authority::{self, Issuer},
         bundle::{LABEL_FILE, Label},
         card_keys,
         secrets::{Secret, Secrets},
@@ -54,13 +51,6 @@ pub(super) struct Machine {
     pub(super) archiver: Option<archiver::Archiver>,
     /// The language files that its gateways name.
     languages: Vec<Source>,
-}
-
-/// Issues certificates, and keeps them for the record.
-pub(super) struct Issuer<'a> {
-    authority: &'a CertificateAuthority,
-    validity: Validity,
-    pub(super) issued: Vec<Certificate>,
 }
 
 impl<'a> Entry<'a> {
@@ -295,32 +285,7 @@ impl Machine {
             files.add(name, format!("{about}\n\n{text}"));
             issuer.issue(&role, &mut files)?;
         }
-        let label = Label {
-            id: format!("{:016x}", env.random_u64()),
-            machine: self.name.clone(),
-            ssh: self.ssh.clone(),
-        };
-        let label = toml::to_string(&label).expect("it has only strings");
-        files.add(
-            LABEL_FILE,
-            format!("# For `quorate deploy` and `quorate install`.\n\n{label}"),
-        );
+        files.add(LABEL_FILE, Label::new_text(&self.name, &self.ssh, env));
         Ok(files)
-    }
-}
-
-impl<'a> Issuer<'a> {
-    pub(super) const fn new(authority: &'a CertificateAuthority, validity: Validity) -> Self {
-        Self {
-            authority,
-            validity,
-            issued: Vec::new(),
-        }
-    }
-
-    pub(super) fn issue(&mut self, role: &Role, files: &mut Tree) -> Result<(), Failure> {
-        let certificate = authority::issue(self.authority, role, self.validity, files)?;
-        self.issued.push(certificate);
-        Ok(())
     }
 }

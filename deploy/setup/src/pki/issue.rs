@@ -227,7 +227,7 @@ fn renewable(path: &Path, dir: &ClusterDir, trust: &Trust) -> Result<(Certificat
         return Err(refused("it is that of an authority")
             .next("`quorate pki authority add` makes a new one"));
     }
-    let role = certificate.role(&dir.cluster.cluster_id);
+    let role = dir.role_of(&certificate);
     let role = role.map_err(|error| refused(&error.to_string()))?;
     if !is_usable(&certificate, trust) {
         return Err(

@@ -35,7 +35,7 @@ pub(super) fn run(
     let name = &args.operator;
     let mut trust = dir.trust()?;
     let is_theirs = |certificate: &Certificate| {
-        let role = certificate.role(&dir.cluster.cluster_id);
+        let role = dir.role_of(certificate);
         matches!(role, Ok(Role::Operator(operator)) if operator.name == *name)
     };
     let mut certificates = dir.recorded()?;

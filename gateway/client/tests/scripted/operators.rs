@@ -95,6 +95,27 @@ impl Admin for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn report_archive(
+        &self,
+        _: Request<admin::ReportArchiveRequest>,
+    ) -> Result<Response<admin::ReportArchiveResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn expect_archive(
+        &self,
+        _: Request<admin::ExpectArchiveRequest>,
+    ) -> Result<Response<admin::ExpectArchiveResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn list_keys(
+        &self,
+        _: Request<admin::ListKeysRequest>,
+    ) -> Result<Response<admin::ListKeysResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn record_backup(
         &self,
         _: Request<admin::RecordBackupRequest>,

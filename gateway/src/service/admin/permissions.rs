@@ -81,6 +81,9 @@ pub(super) const RETIRE_PEPPER: Permission = permission("retire-pepper", &[Clust
 pub(super) const COPY_SHARDS: Permission = permission("copy-shards", &[Cluster]);
 pub(super) const FOLLOW_LOG: Permission = permission("follow-log", &[Cluster]);
 pub(super) const RECORD_BACKUP: Permission = permission(LastBackup::ACTION, &[Cluster]);
+pub(super) const REPORT_ARCHIVE: Permission = permission("report-archive", &[Cluster]);
+pub(super) const EXPECT_ARCHIVE: Permission = permission("expect-archive", &[Cluster]);
+pub(super) const LIST_KEYS: Permission = permission("list-keys", &[Cluster]);
 pub(super) const RESTORE_BACKUP: Permission = permission("restore-backup", &[Cluster]);
 
 pub(super) const LIST_AUDIT: Permission = permission("list-audit", &[Auditor]);

@@ -7,6 +7,7 @@ mod problems;
 
 use std::{collections::BTreeMap, time::Duration};
 
+use bytes::Bytes;
 use futures_util::future::join_all;
 use quorate_proto::{
     admin::{GetStatusResponse, Health, NodeStatus, ProgramStatus, ReplicaStatus, ShardStatus},
@@ -48,6 +49,10 @@ pub(super) async fn get(shared: &Shared, map: &ShardMap, deadline: Duration) -> 
     status.last_sale_age_ms = gateways.last_sale_age_ms;
     status.other_gateways_unknown = gateways.others_unknown;
     status.gateways = gateways.list;
+    status.archives = gateways.archives;
+    // An operator has said that the archiver is gone for good.
+    let is_expected = map.view().expects_archive();
+    status.archives.retain(|it| is_expected || !it.silent);
     status
 }
 
@@ -125,6 +130,9 @@ fn assemble(map: &ShardMap, reports: &Reports) -> GetStatusResponse {
         programs: programs(map, reports),
         detail: summary(map, &nodes, &stopped),
         being_restored: view.is_being_restored(),
+        restored_backup_id: view.restored.map_or_else(Bytes::new, |restored| {
+            Bytes::copy_from_slice(restored.backup.bytes())
+        }),
         shards_without_leader: stopped,
         nodes,
         shards,

@@ -400,6 +400,7 @@ pub(crate) fn gateway_config(
             lookups_per_minute: LOOKUPS_PER_MINUTE_MAX,
             paper_sales_per_day: PAPER_SALES_PER_DAY_MAX,
             purchases_in_full: false,
+            former_cluster_ids: Vec::new(),
         }),
         public: Some(PublicConfig::new("127.0.0.1:0".parse().unwrap())),
         languages: quorate_gateway::Languages::default(),

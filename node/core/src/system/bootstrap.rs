@@ -68,6 +68,7 @@ pub(super) fn first_view(
         chosen_default: None,
         last_repair: None,
         sales_abandoned_before_ms: None,
+        archive_expected: None,
     })
 }
 

@@ -16,7 +16,7 @@ pub(super) fn begin(mut view: ClusterView, backup: BackupId) -> Decided {
         Some(restored) if restored.backup == backup => return Ok(None),
         Some(restored) if !restored.complete => {
             return Err(
-                "the restore of another backup into this cluster was interrupted: name that one with --backup to continue it"
+                "the restore of another backup into this cluster was interrupted: continue it with the same archive and options, or found a new cluster"
                     .to_owned(),
             );
         }

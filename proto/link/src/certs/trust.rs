@@ -108,10 +108,27 @@ impl Trust {
 
     /// Removes all other authorities, and their lists.
     pub fn keep_only(&mut self, authority: &CertificateAuthority) {
-        self.authorities.retain(|it| it.der == authority.own);
+        self.retain(|it| it.der == authority.own);
+    }
+
+    /// Removes the authorities that are not `is_kept`, and their lists.
+    pub fn retain(&mut self, is_kept: impl Fn(&Certificate) -> bool) {
+        self.authorities.retain(is_kept);
         let kept = &self.authorities;
         self.lists
             .retain(|list| kept.iter().any(|it| is_list_of(&parsed(list), it)));
+    }
+
+    /// Takes those lists of another file that are newer than its own. Returns whether there was one.
+    ///
+    /// # Errors
+    /// See [`TrustError`].
+    pub fn add_lists_of(&mut self, other: &Trust) -> Result<bool, TrustError> {
+        let before = self.lists.clone();
+        for list in &other.lists {
+            self.add_list(list.clone())?;
+        }
+        Ok(self.lists != before)
     }
 
     /// Adds a certificate to the list of the authority that has issued it.

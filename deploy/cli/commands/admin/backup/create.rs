@@ -1,7 +1,7 @@
 //! `quorate admin backup create`: one backup of a running cluster, with its progress.
 
 use quorate_archive::{
-    copy,
+    copy, key_names,
     place::{self, ArchiveArgs},
 };
 use quorate_shell::{
@@ -35,6 +35,13 @@ pub(super) async fn run(args: &ArchiveArgs, context: &CliContext) -> Result<Exit
     };
     bar.finish_and_clear();
     print_new(&backup, bytes_written, context.output)?;
+    let noted = async {
+        let names = key_names::of_cluster(&backup.manifest.cluster_id, context).await?;
+        key_names::note(&archive, names).await
+    };
+    if let Err(failure) = noted.await {
+        tracing::warn!(%failure, "the backup is complete, but a restore cannot compare its keys");
+    }
     copy::record(backup.name, context).await;
     Ok(Exit::Ok)
 }

@@ -1,10 +1,13 @@
 //! Reads lost shards from the archive, and sends their rows to the repaired ones. One shard is in memory at a time.
 
-use quorate_archive::place;
+use jiff::Timestamp;
+use quorate_archive::{place, restore::report};
 use quorate_backup::{Archive, Recovery, RecoveryTarget, Replayed, ReplayedShard, row_error};
 use quorate_client::AdminClient;
 use quorate_core::{
-    codec, keys,
+    codec,
+    distrust::Reapplied,
+    keys,
     ledger::{RefillPlan, ShardFacts},
     limits::{RESTORED_BYTES, RESTORED_ROWS_MAX},
 };
@@ -14,7 +17,7 @@ use quorate_proto::{
     ids::{Epoch, RingPosition, ShardId},
     repair::Refill,
     ring::RingRange,
-    time::timestamp,
+    time::{timestamp, unix_ms},
 };
 use quorate_shell::{context::CliContext, exit::Failure, ui::progress};
 
@@ -25,12 +28,18 @@ pub(super) struct ArchivedShards {
 }
 
 impl ArchivedShards {
-    pub(super) async fn choose(archive: Archive, context: &CliContext) -> Result<Self, Failure> {
+    /// `to`: only up to this instant.
+    pub(super) async fn choose(
+        archive: Archive,
+        to: Option<Timestamp>,
+        context: &CliContext,
+    ) -> Result<Self, Failure> {
         let status = context
             .admin(GetStatusRequest {}, AdminClient::get_status)
             .await?;
         let target = RecoveryTarget {
             cluster_id: Some(status.cluster_id),
+            to_ms: to.map(Timestamp::as_millisecond),
             ..RecoveryTarget::default()
         };
         let recovery = archive.recovery(&target).await.map_err(place::failure)?;
@@ -44,7 +53,7 @@ impl ArchivedShards {
             source_node: 0,
             ..lost.clone()
         };
-        self.read(&mut offered).await?;
+        let (replayed, archived) = self.read(&mut offered).await?;
         // The index alone may be one of a log that an earlier repair has replaced.
         let time = |it: &LostShard| it.last_entry_at.map(|at| (at.seconds, at.nanos));
         let is_newer = offered.last_entry > lost.last_entry && time(&offered) > time(lost);
@@ -54,17 +63,23 @@ impl ArchivedShards {
         }
         if lost.source() == Source::Archive || is_newer {
             *lost = offered;
+        } else if let Some(later) = report::applied_again(&replayed.reapplied(archived.shard)) {
+            tracing::warn!(
+                "the replica of shard {} may lack {later} from a part of the archive that cannot be replayed: repeat them afterwards",
+                lost.shard
+            );
         }
         Ok(())
     }
 
-    /// Sends the rows of a shard that was repaired with this epoch, and opens it.
+    /// Sends the rows of a shard that was repaired with this epoch, and opens it. Returns the later revocations and blocks that it has
+    /// got.
     pub(super) async fn refill(
         &self,
         lost: &mut LostShard,
         epoch: Epoch,
         context: &CliContext,
-    ) -> Result<(), Failure> {
+    ) -> Result<Reapplied, Failure> {
         let (replayed, archived) = self.read(lost).await?;
         let plan = RefillPlan {
             archived: archived.shard,
@@ -105,7 +120,19 @@ impl ArchivedShards {
         send(plan.step(rows)).await?;
         send(plan.last_step(&facts)).await?;
         bar.finish_and_clear();
-        Ok(())
+        Ok(replayed.reapplied(archived.shard))
+    }
+
+    /// Lines about what operators did after the ends of these shards, each after a line break.
+    pub(super) fn later(&self, repaired: &[LostShard], reapplied: &Reapplied) -> String {
+        let ends = repaired.iter().filter_map(|it| it.last_entry_at.as_ref());
+        let first_end_ms = ends.filter_map(unix_ms).min().unwrap_or(i64::MAX);
+        let lines = [
+            report::applied_again(reapplied).map(|it| format!("Applied again: {it}.")),
+            report::refused_blocks(reapplied),
+            report::lost_actions(self.recovery.later(), first_end_ms),
+        ];
+        lines.iter().flatten().map(|it| format!("\n{it}")).collect()
     }
 
     /// Replays the archived shard that has the range of a lost one, and notes in `lost` where it ends.

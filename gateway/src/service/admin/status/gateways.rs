@@ -3,13 +3,13 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use quorate_proto::{
-    admin::{GatewayState, GatewayStatus},
+    admin::{ArchiveStatus, GatewayState, GatewayStatus},
     internal::{CallTally, GatewaySighting, GatewaySummary},
     time::timestamp,
 };
 
 use super::Reports;
-use crate::limits;
+use crate::{activity::archives, limits};
 
 /// The gateways of the cluster, and their calls.
 #[derive(Default)]
@@ -22,6 +22,8 @@ pub(super) struct Gateways {
     /// Calls that have lately failed, if no gateway has given a verdict since.
     pub(super) failures_in_a_row: u64,
     pub(super) last_sale_age_ms: Option<u64>,
+    /// What archivers have reported to them.
+    pub(super) archives: Vec<ArchiveStatus>,
 }
 
 impl Gateways {
@@ -38,7 +40,9 @@ impl Gateways {
         }
         let sold_ms = all.iter().flat_map(|it| &it.summary).map(|it| it.sold_ms);
         let sold_ms = sold_ms.filter(|at_ms| *at_ms != 0);
+        let reported = all.iter().flat_map(|it| &it.summary);
         Gateways {
+            archives: archives::current(reported.flat_map(|it| &it.archives), now_ms),
             list: listed.map(|it| status(it, process(&own))).collect(),
             others_unknown: seen.count() == 0,
             recent,

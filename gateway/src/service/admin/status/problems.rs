@@ -57,6 +57,7 @@ pub(super) fn find(evidence: &Evidence) -> Vec<Problem> {
     found.in_gateways(evidence.gateways);
     found.in_led_shards(evidence);
     found.in_records(evidence.status);
+    found.in_archives(evidence);
     found
         .0
         .sort_by_key(|problem| std::cmp::Reverse(problem.selling()));
@@ -184,6 +185,25 @@ impl Found {
         };
         self.add(Kind::RecordsSetAside, "QuorateRecordsSetAside", detail)
             .remedy("save the output of `quorate admin record list`, then run `quorate admin record rebuild --all`");
+    }
+
+    /// A cluster has nothing to archive before it has a program.
+    fn in_archives(&mut self, Evidence { map, gateways, .. }: &Evidence) {
+        if map.view().all_programs().next().is_none() {
+            return;
+        }
+        let reporting = gateways.archives.iter().filter(|it| !it.silent);
+        let reports: Vec<_> = reporting.filter_map(|it| it.report.as_ref()).collect();
+        if reports.is_empty() && map.view().expects_archive() {
+            let detail = "no archiver reports: a disaster would lose all sales since it stopped";
+            self.add(Kind::ArchiverSilent, "QuorateArchiverDown", detail)
+                .remedy("start it; if the cluster no longer has one, run `quorate admin archive forget`");
+        }
+        for report in reports.iter().filter(|it| !it.fault.is_empty()) {
+            let detail = format!("the archive in {}: {}", report.place, report.fault);
+            let runbook = "QuorateArchiveNotRestorable";
+            self.add(Kind::ArchiveNotRestorable, runbook, detail);
+        }
     }
 
     fn in_calls(&mut self, gateways: &Gateways) {

@@ -1,0 +1,376 @@
+//! `quorate recover`: from the kept directory, the archive and empty machines to a cluster that sells.
+//!
+//! It takes the steps of `init --restoring`, `deploy`, `open`, `restore` and `admin archive hand-over`, each of which can be repeated.
+//!
+//! Invariants: the kept directory is never changed; nothing is written before the keys and the backup are checked; a rehearsal
+//! cannot write to the archive.
+
+mod keys;
+mod plan;
+mod rehearsal;
+mod source;
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use jiff::Timestamp;
+use quorate_archive::restore;
+use quorate_client::AdminClient;
+use quorate_link::Env;
+use quorate_proto::admin::{GetStatusRequest, GetStatusResponse, Selling};
+use quorate_shell::{
+    context::{CliContext, CommonOptions},
+    exit::{Exit, Failure},
+    files,
+    ui::{
+        output::{Output, Style},
+        time::{self, Span},
+    },
+};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use self::{plan::Plan, source::Source};
+use crate::{
+    cluster_dir::{CONTEXT_FILE, ClusterDir, DirArg, shell_word},
+    config,
+    deploy::{self, SshArg},
+    founding::Founder,
+    open,
+};
+
+/// In the new directory from its start.
+const BEGUN_FILE: &str = "recovery.toml";
+/// In the new directory at the end: the result, as `-o json` prints it.
+const RESULT_FILE: &str = "recovery.json";
+
+/// How long a cluster that may not run has to answer.
+const PROBE_TIME: Span = Span::from_secs(3);
+
+/// The arguments of `quorate recover`.
+#[derive(Args, Debug)]
+pub struct RecoverArgs {
+    #[command(flatten)]
+    dir: DirArg,
+
+    /// The archive, as this machine reaches it: a directory, or s3://BUCKET/PREFIX [default: the `place` of the archiver's bundle]
+    #[arg(long, value_name = "PLACE")]
+    from: Option<PathBuf>,
+
+    /// The file with the key of the archive [default: secrets/backup.key in the directory]
+    #[arg(long, value_name = "FILE")]
+    key: Option<PathBuf>,
+
+    /// Recover the state at this instant, as 2020-03-09T10:00:30+09:00 [default: the last instant that the archive has]
+    #[arg(long, value_name = "TIME", value_parser = time::parse_instant)]
+    to: Option<Timestamp>,
+
+    /// The id of the cluster to recover, if another one has written to the archive later
+    #[arg(long, value_name = "ID")]
+    cluster: Option<String>,
+
+    /// Go on although the directory lacks keys that the cluster had, and give up the cards, vouchers or slips that need them
+    #[arg(long)]
+    accept_missing_keys: bool,
+
+    /// How long each step waits for the nodes and the gateways
+    #[arg(long, value_name = "TIME", default_value = "2m", value_parser = time::parse_span)]
+    wait: Span,
+
+    /// Only check the keys and read the log, and print the plan
+    #[arg(long, conflicts_with_all = ["yes", "rehearse"])]
+    dry_run: bool,
+
+    #[command(flatten)]
+    machines: MachineArgs,
+
+    #[command(flatten)]
+    rehearsal: rehearsal::RehearsalArgs,
+}
+
+#[derive(Args, Debug)]
+#[command(next_help_heading = "Options of a real recovery")]
+struct MachineArgs {
+    /// Carry out the plan; without this, it is only shown
+    #[arg(long, conflicts_with = "rehearse")]
+    yes: bool,
+
+    /// The directory of the new cluster [default: that of --dir, with -r1 or the next number at its end]
+    #[arg(long, value_name = "DIR", conflicts_with = "rehearse")]
+    into: Option<PathBuf>,
+
+    /// Other machines than those of the old bundles, in an inventory. Settings that it lacks are taken over
+    #[arg(long, value_name = "FILE", conflicts_with = "rehearse")]
+    inventory: Option<PathBuf>,
+
+    /// Leave out this machine's bundle, because the machine is gone for good; can be repeated
+    #[arg(long, value_name = "MACHINE", conflicts_with_all = ["inventory", "rehearse"])]
+    without: Vec<String>,
+
+    /// Install nothing: wait for machines that you install and start yourself, from the new directory's bundles
+    #[arg(long, conflicts_with = "rehearse")]
+    no_deploy: bool,
+
+    #[command(flatten)]
+    ssh: SshArg,
+}
+
+/// What a recovery has chosen, so that it is continued with the same.
+#[derive(Deserialize, Serialize)]
+struct Begun {
+    from_cluster_id: String,
+    to: Option<Timestamp>,
+}
+
+/// What every step needs.
+struct Recoverer<'a> {
+    args: &'a RecoverArgs,
+    time_limit: Span,
+    output: Output,
+    env: Env,
+}
+
+/// Recovers a cluster, continues a recovery, or rehearses one.
+pub async fn run(
+    args: RecoverArgs,
+    common: &CommonOptions,
+    output: Output,
+    env: Env,
+) -> Result<Exit, Failure> {
+    let recoverer = Recoverer {
+        args: &args,
+        time_limit: common.timeout,
+        output,
+        env,
+    };
+    if args.rehearsal.rehearse {
+        return rehearsal::run(&recoverer).await;
+    }
+    let into = args.machines.into.clone();
+    let into = into.map_or_else(|| next_directory(&args.dir.dir), Ok)?;
+    if into.join(RESULT_FILE).exists() {
+        let what = format!(
+            "{} has a recovery that is complete; nothing was changed",
+            into.display()
+        );
+        return Err(Failure::usage(what).next(
+            "if that cluster is lost too, name its directory with --dir; to start again, name a new one with --into",
+        ));
+    }
+    let source = if into.join(BEGUN_FILE).exists() {
+        recoverer.resume(&into).await?
+    } else {
+        recoverer.begin(&into).await?
+    };
+    let Some(source) = source else {
+        return Ok(Exit::Ok);
+    };
+    let recovered = recoverer.carry_out(&source, &into).await;
+    recovered.map_err(|failure| match failure.next {
+        Some(_) => failure,
+        None => failure.next("correct the cause, and run the same command again: it goes on"),
+    })
+}
+
+impl Recoverer<'_> {
+    /// Checks everything, and writes the new directory. `None`: it was a dry run.
+    async fn begin(&self, into: &Path) -> Result<Option<Source>, Failure> {
+        files::refuse_existing(into)
+            .map_err(|exists| exists.next("name a new directory with --into"))?;
+        let old = ClusterDir::open(&self.args.dir.dir)?;
+        let archive = source::open(self.args, &old, &self.env)?;
+        let source = Source::choose(self, archive, &old).await?;
+        let mut plan = Plan::new(self, &source, &old, into).await?;
+        if self.args.dry_run {
+            self.output
+                .print(&plan.json(&source), |_| plan.text(&source))?;
+            return Ok(None);
+        }
+        self.output.print_progress(&plan.text(&source));
+        self.require_yes()?;
+        let (verified, stopped) =
+            tokio::join!(source.verify(self.output), source.check_stopped(self, &old));
+        stopped.and(verified)?;
+        let begun = Begun {
+            from_cluster_id: source.cluster_id().to_owned(),
+            to: self.args.to,
+        };
+        let begun = toml::to_string(&begun).expect("it has only texts");
+        plan.files
+            .add(BEGUN_FILE, format!("# For `quorate recover`.\n\n{begun}"));
+        plan.files.create(into)?;
+        Ok(Some(source))
+    }
+
+    /// Chooses what an interrupted recovery has chosen. `None`: it was a dry run.
+    async fn resume(&self, into: &Path) -> Result<Option<Source>, Failure> {
+        let begun = config::load::<Begun>(&into.join(BEGUN_FILE))?.value;
+        let cluster = self.args.cluster.as_ref();
+        if begun.to != self.args.to || cluster.is_some_and(|id| *id != begun.from_cluster_id) {
+            let what = format!(
+                "{} has a recovery of another cluster or instant",
+                into.display()
+            );
+            return Err(Failure::usage(what).next(format!(
+                "repeat the options in its {BEGUN_FILE}, or empty the machines and name a new directory with --into"
+            )));
+        }
+        let archive = source::open(self.args, &ClusterDir::open(&self.args.dir.dir)?, &self.env)?;
+        let status = self.probe(&into.join(CONTEXT_FILE)).await;
+        let resuming = status.as_ref().and_then(restore::backup_in);
+        let source = Source::read(self, archive, begun.from_cluster_id, resuming).await?;
+        let plan = restore::report::plan(&source.recovery);
+        let plan = format!("the recovery in {} goes on\n{plan}", into.display());
+        if self.args.dry_run {
+            let described = restore::report::described(&source.recovery);
+            self.output.print(&described, |_| plan)?;
+            return Ok(None);
+        }
+        self.output.print_progress(&plan);
+        self.require_yes()?;
+        source.verify(self.output).await?;
+        Ok(Some(source))
+    }
+
+    async fn carry_out(&self, source: &Source, into: &Path) -> Result<Exit, Failure> {
+        let (dir, output) = (ClusterDir::open(into)?, self.output);
+        if !self.args.machines.no_deploy {
+            self.deploy(&dir)?;
+        }
+        let context = self.context(&dir.path(CONTEXT_FILE))?;
+        let mut restored = self.found_and_restore(source, &dir, &context).await?;
+        let id = &dir.cluster.cluster_id;
+        if let Err(failure) = source.hand_over(id).await {
+            restored.warnings.push(format!(
+                "the old cluster's backups are never pruned until you run `quorate admin archive hand-over` for {id}: {}",
+                failure.what
+            ));
+        }
+        let selling = self.await_selling(&context).await;
+        restored.warnings.extend(selling.as_ref().err().cloned());
+        let mut result = restored.json();
+        result["dir"] = json!(into.display().to_string());
+        result["selling"] = json!(selling.is_ok());
+        if restored.exit() == Exit::Ok {
+            files::replace(&dir.path(RESULT_FILE), format!("{result:#}\n").as_bytes())?;
+        }
+        output.print(&result, |painter| {
+            let headline = match (restored.exit(), &selling) {
+                (Exit::Ok, Ok(())) => painter.paint(Style::Good, &format!("RECOVERED: cluster {id} sells")),
+                (Exit::Ok, Err(_)) => painter.paint(Style::Warning, &format!("RECOVERED, but cluster {id} does not sell")),
+                _ => painter.paint(Style::Bad, "RESTORED, but not verified: see `quorate admin verify`"),
+            };
+            format!(
+                "{headline}\n{}\n\nFrom now on, {dir} is the cluster's directory: keep a copy of it offline.\n  quorate --context {} admin status",
+                restored.details([]),
+                shell_word(&context.file.path),
+                dir = into.display(),
+            )
+        })?;
+        Ok(restored.exit())
+    }
+
+    fn deploy(&self, dir: &ClusterDir) -> Result<(), Failure> {
+        let results = deploy::install_all(dir, &[], &self.args.machines.ssh, false, self.output)?;
+        let failed = results.iter().filter(|it| !it.installed);
+        let failed: Vec<_> = failed
+            .map(|it| format!("{}: {}", it.machine, it.output))
+            .collect();
+        if failed.is_empty() {
+            return Ok(());
+        }
+        Err(Failure::unexpected(format!("cannot install on {}", failed.join("; "))).next(
+            "each machine needs the package, and nothing of the old cluster. Correct that and run the same command again, or add \
+             --no-deploy to go on without a gateway or the archiver",
+        ))
+    }
+
+    /// The steps from running processes to a verified cluster.
+    async fn found_and_restore<'s>(
+        &self,
+        source: &'s Source,
+        dir: &ClusterDir,
+        context: &CliContext,
+    ) -> Result<restore::report::Restored<'s>, Failure> {
+        let founder = Founder::of_context(context, self.args.wait)?;
+        let (status, _) = open::found(dir, &founder, self.output).await?;
+        open::note_opened(dir)?;
+        let (archive, recovery) = (&source.archive, &source.recovery);
+        let restored = restore::send(archive, recovery, status.cluster_id, context);
+        open::step("restoring and verifying", restored, self.output).await
+    }
+
+    /// Fails with why people cannot buy. That may be right, as when the restored program has ended.
+    async fn await_selling(&self, context: &CliContext) -> Result<(), String> {
+        let problem = |status: &GetStatusResponse| {
+            let worst = status
+                .problems
+                .first()
+                .filter(|_| status.selling() != Selling::Yes);
+            worst.map(|it| it.detail.clone())
+        };
+        let sells = async {
+            Founder::of_context(context, self.time_limit)?
+                .await_status(problem)
+                .await
+        };
+        sells.await.map(drop).map_err(|failure| failure.what)
+    }
+
+    /// The status of the cluster of a context, if it answers soon.
+    async fn probe(&self, context: &Path) -> Option<GetStatusResponse> {
+        let context =
+            CliContext::from_file(context, PROBE_TIME, self.output, self.env.clone()).ok()?;
+        let status = context.admin(GetStatusRequest {}, AdminClient::get_status);
+        status.await.ok()
+    }
+
+    fn context(&self, path: &Path) -> Result<CliContext, Failure> {
+        CliContext::from_file(path, self.time_limit, self.output, self.env.clone())
+    }
+
+    fn require_yes(&self) -> Result<(), Failure> {
+        if self.args.machines.yes {
+            return Ok(());
+        }
+        Err(Failure::usage("nothing was changed")
+            .next("if the old cluster is lost for good, run the command again with --yes"))
+    }
+}
+
+/// The directory beside `old` that has the [`next_name`].
+fn next_directory(old: &Path) -> Result<PathBuf, Failure> {
+    let named = match old.file_name() {
+        Some(_) => old.to_owned(),
+        None => old
+            .canonicalize()
+            .map_err(|error| files::cannot_read(old, &error))?,
+    };
+    Ok(named.with_file_name(next_name(&files::name_of(&named))))
+}
+
+/// `national`, `national-r1`, `national-r2`, and so on.
+fn next_name(name: &str) -> String {
+    let numbered = name.rsplit_once("-r");
+    match numbered.and_then(|(stem, number)| Some((stem, number.parse::<u16>().ok()?))) {
+        Some((stem, number)) => format!("{stem}-r{}", u32::from(number) + 1),
+        None => format!("{name}-r1"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_recovery_has_the_next_number() {
+        let names = ["national", "national-r1", "national-r9", "fuel-ration"];
+        let next = [
+            "national-r1",
+            "national-r2",
+            "national-r10",
+            "fuel-ration-r1",
+        ];
+        assert_eq!(names.map(next_name), next);
+    }
+}

@@ -1,0 +1,81 @@
+//! Compares the keys of the kept directory with those that the cluster had last.
+
+use quorate_archive::key_names;
+use quorate_backup::KeyNames;
+use quorate_proto::pepper::Peppers;
+use quorate_shell::exit::Failure;
+
+use super::{Recoverer, source::Source};
+use crate::cluster_dir::{
+    ClusterDir,
+    secrets::{Secret, Secrets},
+};
+
+/// The result of a comparison that lets the recovery go on.
+pub(super) struct Compared {
+    /// `None`: the archive does not say which keys the cluster had.
+    pub(super) archived: Option<KeyNames>,
+    /// What the operator has accepted or should know, each a sentence.
+    pub(super) warnings: Vec<String>,
+}
+
+impl Compared {
+    /// For the plan.
+    pub(super) fn summary(&self) -> String {
+        match (&self.archived, self.warnings.is_empty()) {
+            (None, _) => "the pepper fits; the others were not compared",
+            (Some(_), true) => "the directory has all that the cluster had",
+            (Some(_), false) => "some are missing",
+        }
+        .to_owned()
+    }
+}
+
+/// Refuses a directory that lacks a pepper, and one that lacks another key unless the operator accepts that.
+pub(super) async fn compare(
+    recoverer: &Recoverer<'_>,
+    source: &Source,
+    old: &ClusterDir,
+) -> Result<Compared, Failure> {
+    let present = KeyNames {
+        files: Secrets::read(old)?.names(),
+        trust_pem: old.trust()?.pem(),
+        ..KeyNames::default()
+    };
+    check_peppers(source.recovery.settings().peppers, &present)?;
+    let unknown = |why: String| Compared {
+        archived: None,
+        warnings: vec![format!("the keys were not compared: {why}")],
+    };
+    let archived = match source.archive.key_names(source.cluster_id()).await {
+        Ok(Some(archived)) => archived,
+        Ok(None) => return Ok(unknown("the archive is of an earlier release".to_owned())),
+        Err(error) => return Ok(unknown(error.to_string())),
+    };
+    let missing = key_names::missing(&archived, &present);
+    if !missing.is_empty() && !recoverer.args.accept_missing_keys {
+        let what = format!(
+            "the directory is older than the cluster's keys. {}",
+            missing.join(". ")
+        );
+        return Err(Failure::usage(what).next(
+            "use a newer copy of it, or take those files from a gateway's /etc/quorate. If the keys are lost, add --accept-missing-keys",
+        ));
+    }
+    Ok(Compared {
+        archived: Some(archived),
+        warnings: missing,
+    })
+}
+
+fn check_peppers(needed: Option<Peppers>, present: &KeyNames) -> Result<(), Failure> {
+    let present = &present.files[Secret::Pepper.file()];
+    let mut needed = needed.into_iter().flat_map(Peppers::names);
+    match needed.find(|name| !present.contains(&name.to_string())) {
+        None => Ok(()),
+        Some(name) => Err(Failure::usage(format!(
+            "secrets/pepper lacks the pepper {name}, without which no purchase is found"
+        ))
+        .next("use another copy of the directory, or add that pepper as a line; a retired one is in secrets/pepper.retired")),
+    }
+}

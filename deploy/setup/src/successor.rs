@@ -1,0 +1,221 @@
+//! The directory of a cluster that is to be filled from the backups of another one.
+//!
+//! It has a new id, so that no old node or gateway can join it. It has the old authority, secrets, settings and operators, so that
+//! no terminal or operator needs anything new. What the old cluster has retired or revoked is not handed down.
+
+mod machines;
+mod settings;
+
+use std::path::Path;
+
+use quorate_archive::key_names;
+use quorate_backup::KeyNames;
+use quorate_link::{
+    Env, Role,
+    certs::{Certificate, CertificateAuthority, Trust},
+};
+use quorate_shell::{
+    context_file,
+    exit::Failure,
+    files::{self, Tree},
+    keys,
+};
+
+pub(crate) use self::{
+    machines::with_same_machines,
+    settings::{accept_operators_of, edit},
+};
+use crate::cluster_dir::{
+    CONTEXT_FILE, ClusterDir, FORMER_IDS_FILE, OPERATORS, TERMINAL,
+    authority::{self, ARCHIVER, AUTHORITY_DAYS, ISSUED, KEY_FILE, OLD_KEY_FILE, TRUST_COPY},
+    secrets::{SEALING_PUBLIC_FILE, SECRETS, Secrets},
+};
+
+/// What the new cluster gets from the old one's directory.
+pub(crate) struct Heritage<'d> {
+    pub(crate) old: &'d ClusterDir,
+    /// It issues certificates for the new id.
+    pub(crate) authority: CertificateAuthority,
+    pub(crate) secrets: Secrets,
+    /// The clusters whose operators are accepted.
+    pub(crate) former_ids: Vec<String>,
+    /// What the archive has changed about the directory's keys, each a sentence.
+    pub(crate) notes: Vec<String>,
+}
+
+impl<'d> Heritage<'d> {
+    /// For the cluster with this id. `archived`: the keys that the old cluster had last, which may be later than the directory.
+    pub(crate) fn of(
+        old: &'d ClusterDir,
+        cluster_id: &str,
+        archived: Option<&KeyNames>,
+        env: &Env,
+    ) -> Result<Self, Failure> {
+        let mut former_ids = old.former_ids.clone();
+        former_ids.push(old.cluster.cluster_id.clone());
+        former_ids.extend(archived.map(|it| it.cluster_id.clone()));
+        former_ids.sort();
+        former_ids.dedup();
+        if former_ids.iter().any(|id| id == cluster_id) {
+            let what = format!(
+                "the old cluster has or had the id {cluster_id} too, so its nodes and gateways could join the new one"
+            );
+            return Err(Failure::usage(what).next("choose another cluster_id"));
+        }
+        let (mut secrets, mut notes) = (Secrets::read(old)?, Vec::new());
+        let (mut trust, signing) = (old.trust()?, old.authority(KEY_FILE)?);
+        if let Some(archived) = archived {
+            let changed = secrets.retire(&archived.retired, env).into_iter();
+            notes.extend(
+                changed.map(|file| format!("a key that was retired is left out of {file}")),
+            );
+            notes.extend(update_trust(&mut trust, &signing, archived)?);
+        }
+        // The new archiver has a certificate of its own.
+        for certificate in old.recorded()? {
+            let is_archiver = operator_name(old, &certificate).as_deref() == Some(ARCHIVER);
+            if is_archiver && signing.has_issued(&certificate) {
+                let revoked = trust.revoke(&certificate, &signing, env.unix_ms());
+                revoked.map_err(unusable_trust)?;
+            }
+        }
+        Ok(Self {
+            authority: authority::with_key(cluster_id, &trust.pem(), &old.path(KEY_FILE))?,
+            old,
+            secrets,
+            former_ids,
+            notes,
+        })
+    }
+
+    /// The same secrets under a new authority, for a cluster that no terminal or operator should trust.
+    pub(crate) fn for_rehearsal(
+        old: &'d ClusterDir,
+        cluster_id: &str,
+        env: &Env,
+    ) -> Result<Self, Failure> {
+        let validity = authority::valid_for(AUTHORITY_DAYS, env);
+        Ok(Self {
+            authority: CertificateAuthority::new_valid(cluster_id, validity)?,
+            secrets: Secrets::read(old)?,
+            old,
+            former_ids: Vec::new(),
+            notes: Vec::new(),
+        })
+    }
+
+    /// Adds all else that the old directory has to the files of the new one. Returns how their settings differ.
+    pub(crate) fn hand_down(&self, tree: &mut Tree) -> Result<Vec<String>, Failure> {
+        let notes = settings::carry_over(self.old, tree)?;
+        accept_operators_of(&self.former_ids, tree)?;
+        tree.add(FORMER_IDS_FILE, self.former_ids.join("\n") + "\n");
+        for directory in [ISSUED, SECRETS] {
+            self.copy_directory(Path::new(directory), tree)?;
+        }
+        if self.old.path(OLD_KEY_FILE).exists() {
+            tree.add(
+                OLD_KEY_FILE,
+                keys::read_secret(&self.old.path(OLD_KEY_FILE))?,
+            );
+        }
+        for home in self.old.directories_in(OPERATORS)? {
+            self.copy_context(&Path::new(OPERATORS).join(files::name_of(&home)), tree)?;
+        }
+        self.copy_context(Path::new(TERMINAL), tree)?;
+        Ok(notes)
+    }
+
+    /// Copies the directory of an operator or a terminal, unless the tree has one of its name, and points it to the new cluster.
+    pub(crate) fn copy_context(&self, home: &Path, tree: &mut Tree) -> Result<(), Failure> {
+        let context = home.join(CONTEXT_FILE);
+        let has = |tree: &Tree, path: &Path| tree.iter().any(|(it, _)| it == path);
+        if has(tree, &context) {
+            return Ok(());
+        }
+        self.copy_directory(home, tree)?;
+        for (name, content) in [
+            (TRUST_COPY, self.authority.cert_pem().to_owned()),
+            (SEALING_PUBLIC_FILE, self.secrets.sealing_public()),
+        ] {
+            if has(tree, &home.join(name)) {
+                tree.add(home.join(name), content);
+            }
+        }
+        let first = settings::table(tree, Path::new(CONTEXT_FILE))?;
+        let gateways = first.and_then(|mut it| it.remove("gateways"));
+        edit(tree, &context, |table| {
+            table.extend(gateways.map(|it| ("gateways".to_owned(), it)));
+        })
+    }
+
+    /// The operators of the directory whose certificates the new cluster accepts, by name. `now_ms`: Unix milliseconds.
+    pub(crate) fn operators(&self, now_ms: i64) -> Result<Vec<String>, Failure> {
+        let trust = self.trust()?;
+        let mut certificates = self.old.recorded()?;
+        certificates.extend(self.old.held()?.into_iter().map(|(_, it)| it));
+        certificates.retain(|it| {
+            trust.has_issuer_of(it) && !trust.is_revoked(it) && it.expires_ms() > now_ms
+        });
+        let names = certificates.iter();
+        let mut names: Vec<_> = names.filter_map(|it| operator_name(self.old, it)).collect();
+        names.sort();
+        names.dedup();
+        Ok(names)
+    }
+
+    fn trust(&self) -> Result<Trust, Failure> {
+        Trust::from_pem(self.authority.cert_pem().as_bytes()).map_err(unusable_trust)
+    }
+
+    /// The certificate in the old directory's own context.
+    fn first_certificate(&self) -> Option<Certificate> {
+        let context = context_file::load(&self.old.path(CONTEXT_FILE)).ok()?;
+        let entry = context.value.operator.as_ref()?;
+        authority::read(&context.resolve(&entry.cert)).ok()
+    }
+
+    /// Copies the files that the tree lacks.
+    fn copy_directory(&self, relative: &Path, tree: &mut Tree) -> Result<(), Failure> {
+        for path in files::list(&self.old.path(relative))? {
+            let name = relative.join(files::name_of(&path));
+            if path.is_file() && tree.get(&name.to_string_lossy()).is_none() {
+                tree.add(name, zeroize::Zeroizing::new(keys::read(&path)?));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Drops the authorities that were retired, and takes newer revocation lists. No authority is added: whoever has the key of the
+/// backups could have written one into the archive.
+fn update_trust(
+    trust: &mut Trust,
+    signing: &CertificateAuthority,
+    archived: &KeyNames,
+) -> Result<Vec<String>, Failure> {
+    let mut notes = Vec::new();
+    let before = trust.authorities().len();
+    trust.retain(|it| signing.has_issued(it) || !archived.retired.contains(&it.serial()));
+    if trust.authorities().len() < before {
+        notes.push("an authority that was retired is left out of ca.pem".to_owned());
+    }
+    if let Some(later) = key_names::trust_of(archived)
+        && trust.add_lists_of(&later).map_err(unusable_trust)?
+    {
+        notes.push(
+            "operators who were revoked after this directory was copied stay revoked".to_owned(),
+        );
+    }
+    Ok(notes)
+}
+
+fn operator_name(dir: &ClusterDir, certificate: &Certificate) -> Option<String> {
+    match dir.role_of(certificate) {
+        Ok(Role::Operator(operator)) => Some(operator.name),
+        _ => None,
+    }
+}
+
+fn unusable_trust(error: impl std::fmt::Display) -> Failure {
+    Failure::usage(format!("the authorities cannot be handed down: {error}"))
+}

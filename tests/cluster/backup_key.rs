@@ -60,18 +60,20 @@ fn a_log_under_two_keys_is_restored_and_a_needed_key_is_not_retired() {
             .and_then(|it| it.last())
             .context("empty")?;
         ensure!(last["backup"] == second && last["key"] == new, "{listed}");
-        // Without that backup, the restore needs the archiver's base and its log.
-        let aside = cluster.path("aside");
-        fs::rename(format!("{place}/backups/{second}"), &aside)?;
+        // With only the first base, the restore reads the log under both keys.
+        let first = listed[0]["backup"].as_str().context("no name")?;
+        let (manifests, aside) = (cluster.path("backups/backups"), cluster.path("aside"));
+        fs::rename(&manifests, &aside)?;
+        fs::create_dir(&manifests)?;
+        fs::copy(aside.join(first), manifests.join(first))?;
         let successor = cluster.successor(1).await?;
         let restored = archiver.restore(&successor, &[])?;
         ensure!(restored["log_entries"].as_u64() > Some(0), "{restored}");
-        fs::rename(&aside, format!("{place}/backups/{second}"))?;
+        fs::copy(aside.join(&second), manifests.join(&second))?;
 
         let both = fs::read(&original)?;
         cli.run(0, &[pki("retire"), vec!["--unchecked"]].concat())?;
         deploy()?;
-        let first = listed[0]["backup"].as_str().context("no name")?;
         let verify = ["admin", "backup", "verify", "--backup", first];
         let refused = cli.error(2, &archiver.archive.arguments(&verify))?;
         ensure!(
@@ -82,7 +84,7 @@ fn a_log_under_two_keys_is_restored_and_a_needed_key_is_not_retired() {
 
         // As after the prune of the last backup under the old key.
         fs::write(&original, both)?;
-        fs::remove_file(format!("{place}/backups/{first}"))?;
+        fs::remove_file(manifests.join(first))?;
         ensure!(cli.run(0, &pki("retire"))?["names"] == serde_json::json!([new]));
         Ok(())
     });

@@ -45,8 +45,8 @@ pub(crate) enum Fault {
     Silence,
     /// The answer stops before its last byte.
     Stall,
-    /// The answer's body comes at a byte a second.
-    Trickle,
+    /// The answer's body comes at this many bytes a second.
+    Trickle(usize),
     /// The connection is closed before the answer's last byte.
     BreakOff,
     /// The answer is this late.
@@ -165,11 +165,11 @@ fn play(
             thread::sleep(delay);
             client.write_all(&forward()?)?;
         }
-        Fault::Trickle => {
+        Fault::Trickle(rate) => {
             let answer = forward()?;
             let head = answer.windows(4).position(|it| it == b"\r\n\r\n");
             let (head, body) = answer.split_at(head.map_or(0, |at| at + 4));
-            for part in iter::once(head).chain(body.chunks(1)) {
+            for part in iter::once(head).chain(body.chunks(rate)) {
                 client.write_all(part)?;
                 client.flush()?;
                 thread::sleep(Duration::from_secs(1));

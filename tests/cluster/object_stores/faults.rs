@@ -37,7 +37,7 @@ fn a_request_that_hangs_is_repeated_and_a_cold_file_is_uploaded_again() {
         for (command, request, fault) in [
             ("create", UPLOAD, Fault::Silence),
             ("verify", DOWNLOAD, Fault::Stall),
-            ("verify", DOWNLOAD, Fault::Trickle),
+            ("verify", DOWNLOAD, Fault::Trickle(1)),
             ("list", LIST, Fault::Stall),
             ("list", LIST, Fault::BreakOff),
             ("prune --keep-days=1", DELETION, Fault::Silence),
@@ -71,6 +71,13 @@ fn a_store_that_is_always_slow_is_used() -> anyhow::Result<()> {
     front.state().lasting = Some((LIST, Fault::Delay(Duration::from_secs(5))));
     Machine::behind(&front)?.run(0, "list", &store.url())?;
     ensure!(front.state().requests.len() > 1);
+
+    // It takes longer than the second attempt waits, but never pauses.
+    let manifest = "quorate/backups/2026-05-14T091500.250Z-1f3a5c7e";
+    store.put(manifest, &vec![0; 640 << 10])?;
+    front.state().lasting = Some((["GET ", "/quorate/backups/"], Fault::Trickle(64 << 10)));
+    let listed = Machine::behind(&front)?.run(0, "list", &store.url())?;
+    ensure!(listed.to_string().contains("is damaged"), "{listed}");
     Ok(())
 }
 

@@ -104,6 +104,9 @@ async fn gateways(context: &Context, tls: &TlsClient, env: &Env) -> Result<Vec<F
             }
             Err(failure) => (Verdict::Failed, failure.what),
         };
+        if what.contains(address.as_str()) {
+            return Check::Gateways.found(verdict, what);
+        }
         Check::Gateways.found(verdict, format!("{address}: {what}"))
     };
     Ok(join_all(context.value.gateways.iter().map(visit)).await)

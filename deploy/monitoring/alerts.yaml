@@ -321,6 +321,16 @@ groups:
           summary: 'Prometheus has no target for the archiver of {{ $labels.cluster }}.'
           runbook: docs/operating/runbooks.md#quoratearchivermissing
 
+      # The gateways know this also if Prometheus has never seen the archiver. A first base backup may take longer than this.
+      - alert: QuorateArchiveNotRestorable
+        expr: max by (cluster) (quorate_gateway_archive_restorable or quorate_archive_restorable) == 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The present state of {{ $labels.cluster }} could not be restored from its archive.'
+          runbook: docs/operating/runbooks.md#quoratearchivenotrestorable
+
       # Normally it is below 10 s. The limit leaves room for an election or a short outage of the store.
       - alert: QuorateArchiveLagging
         expr: quorate_archive_lag_seconds > 60

@@ -1,5 +1,7 @@
 //! The life of a cluster from an inventory, on loopback: founding, operators, a new authority and keys, lost disks, a restore.
 
+mod recovery;
+
 use std::{
     fs::{self, File},
     io::Write as _,

@@ -485,6 +485,21 @@ tests:
           - {labels: '{cluster="gone"}', value: 1}
           - {labels: '{cluster="pending"}', value: 1}
 
+  - name: an archive that no gateway knows as restorable fires
+    interval: 1m
+    input_series:
+      - {series: 'quorate_gateway_archive_restorable{cluster="never-started", instance="1"}', values: 0x15}
+      - {series: 'quorate_gateway_archive_restorable{cluster="well", instance="1"}', values: 0x15}
+      - {series: 'quorate_gateway_archive_restorable{cluster="well", instance="2"}', values: 1x15}
+      - {series: 'quorate_archive_restorable{cluster="damaged", instance="a"}', values: 0x15}
+      - {series: 'quorate_archive_restorable{cluster="healed", instance="a"}', values: 0x5 1x10}
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertname="QuorateArchiveNotRestorable", alertstate="firing"})
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{cluster="never-started"}', value: 1}
+          - {labels: '{cluster="damaged"}', value: 1}
+
   - name: an archive that stays behind fires, and one that catches up does not
     interval: 1m
     input_series:

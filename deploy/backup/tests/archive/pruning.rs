@@ -264,6 +264,33 @@ fn an_earlier_cluster_expires_when_the_period_begins_in_the_next() {
 }
 
 #[test]
+fn an_archiver_prunes_another_cluster_only_after_a_hand_over_and_while_that_one_is_silent() {
+    let place = Place::with_log([1, 2]);
+    (4..=7).for_each(|day| place.archive_day(2, day));
+    let prune_as_second = || block_on(place.archive.prune_own("2", FoundingId(2), DAY_MS)).unwrap();
+    let hand_over = || {
+        let tenants = block_on(place.archive.tenants()).unwrap();
+        block_on(place.archive.hand_over(&tenants, "2")).unwrap();
+    };
+    prune_as_second();
+    assert_eq!(
+        (place.days(), place.segments(1)),
+        (vec![1, 2, 5, 6, 7], vec![1, 2])
+    );
+    hand_over();
+    place.segment(1, 3);
+    prune_as_second();
+    assert_eq!(
+        (place.days(), place.segments(1)),
+        (vec![1, 2, 5, 6, 7], vec![1, 2, 3])
+    );
+    hand_over();
+    (8..=10).for_each(|day| place.archive_day(2, day));
+    prune_as_second();
+    assert_eq!((place.days(), place.segments(1)), (vec![8, 9, 10], vec![]));
+}
+
+#[test]
 fn clusters_that_share_a_place_keep_a_backup_each() {
     let place = Place::new();
     for (cluster_id, day) in [(1, 1), (1, 2), (2, 3), (1, 6), (2, 7)] {

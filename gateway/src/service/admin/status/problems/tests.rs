@@ -1,6 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use quorate_proto::{
+    admin::{ArchiveReport, ArchiveStatus},
     internal::CallTally,
     program::{Rule, sample},
 };
@@ -71,6 +72,26 @@ fn problems_after(change: fn(&mut Case)) -> Vec<Problem> {
         has_no_open_site: case.has_no_open_site,
         ledger_ms: 1_000_000,
     })
+}
+
+#[test]
+fn an_archive_that_cannot_be_restored_is_a_problem_and_we_sell() {
+    let problems = problems_after(|case| {
+        let report = ArchiveReport {
+            place: "s3://archive".to_owned(),
+            fault: "the archive is behind".to_owned(),
+            ..ArchiveReport::default()
+        };
+        case.gateways.archives.push(ArchiveStatus {
+            report: Some(report),
+            ..ArchiveStatus::default()
+        });
+    });
+    let kinds: Vec<_> = problems.iter().map(Problem::kind).collect();
+    assert_eq!(
+        (&*kinds, selling(&problems)),
+        (&[Kind::ArchiveNotRestorable][..], Selling::Yes)
+    );
 }
 
 #[test]

@@ -2,7 +2,15 @@
 //! among backups.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-use std::{collections::BTreeMap, fs, path::Path};
+mod later;
+mod proofs;
+mod tenants;
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::{Path, PathBuf},
+};
 
 use futures_executor::block_on;
 use quorate_backup::{
@@ -18,7 +26,7 @@ use quorate_core::{
 use quorate_proto::{
     backup::{ClusterSettings, StoredRow},
     command::{Batch, Command, CommandBody, SetClockBack, Split},
-    ids::{ClusterVersion, Epoch, FoundingId, ShardId, SiteCode, SiteKey, SiteType},
+    ids::{ClusterVersion, Epoch, FoundingId, RingPosition, ShardId, SiteCode, SiteKey, SiteType},
     log::{EntryId, LogEntry, LogRun, LogWatermark, LoggedBatch},
     program::{Program, sample},
     ring::RingRange,
@@ -87,9 +95,10 @@ impl Scene {
         };
         let mut overlay = Overlay::new(&self.rows);
         ledger::apply_batch(&mut overlay, shard, version, &batch).unwrap();
-        let writes = overlay.into_writes().into_iter();
-        self.rows
-            .extend(writes.map(|(key, value)| (key, value.unwrap())));
+        for (key, value) in overlay.into_writes() {
+            self.rows.remove(&key);
+            self.rows.extend(value.map(|value| (key, value)));
+        }
         let run = self.unread.get_mut(&shard).unwrap();
         let log_id = LogId {
             term: self.term,
@@ -120,9 +129,21 @@ impl Scene {
             coordinates: None,
         };
         let position = SiteKey::of(&site.code).position();
+        self.commit_at(position, CommandBody::PutSites(vec![site]));
+    }
+
+    fn commit_at(&mut self, position: RingPosition, body: CommandBody) {
         let mut shards = self.unread.keys().copied();
         let shard = shards.find(|shard| self.range(*shard).contains(position));
-        self.commit(shard.unwrap(), CommandBody::PutSites(vec![site]));
+        self.commit(shard.unwrap(), body);
+    }
+
+    /// The files of a folder of the archive, in order.
+    fn files(&self, folder: &str) -> Vec<PathBuf> {
+        let files = fs::read_dir(self.dir.path().join(folder)).unwrap();
+        let mut files: Vec<_> = files.map(|file| file.unwrap().path()).collect();
+        files.sort();
+        files
     }
 
     fn split(&mut self, shard: ShardId) {
@@ -284,6 +305,31 @@ fn every_instant_is_restored_across_splits_and_bases() {
         too_early.to_string().contains("the oldest is of"),
         "{too_early}"
     );
+}
+
+#[test]
+fn an_interrupted_restore_chooses_the_same_rows_although_the_archive_has_grown() {
+    let mut scene = Scene::new();
+    scene.work(2);
+    let (first, before) = (scene.recover(None).unwrap(), scene.now_ms);
+    scene.work(2);
+    scene.base();
+    scene.work(1);
+    let resumed = |to_ms| {
+        let target = RecoveryTarget {
+            to_ms,
+            resuming: Some(first.id()),
+            ..RecoveryTarget::default()
+        };
+        block_on(scene.archive.recovery(&target)).unwrap()
+    };
+    assert_ne!(scene.recover(None).unwrap().id(), first.id());
+    let again = resumed(None);
+    assert_eq!(
+        (again.id(), again.complete_until_ms()),
+        (first.id(), before)
+    );
+    assert_ne!(resumed(Some(before - 1000)).id(), first.id());
 }
 
 #[test]

@@ -1,0 +1,264 @@
+//! A cluster from an inventory is archived, rehearsed, destroyed, and recovered from a copy of its directory that is out of date.
+
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use anyhow::{Context as _, Result, ensure};
+use jiff::Timestamp;
+use quorate_harness::{cluster, http::get};
+use quorate_link::Env;
+use serde_json::{Value, json};
+
+use super::{PROCESSES, Site};
+use crate::demo::free_port_base;
+
+const FUEL: &str = "{id: fuel, time_zone: UTC, id_schemes: [{name: PLATE, shapes: ['A{3}9{4}']}], cards: required, \
+    products: [{id: petrol, name: Petrol}], rules: [{id: r, from: '2020-01-01T00:00', largest_sale: 9, allow: [{amount: 9, per: week}]}]}";
+
+const ARCHIVER: [(&str, &str); 1] = [("b", "archiver")];
+const TILL: &str = "--timeout 60s --context quorate-cluster/terminal/context.toml";
+
+#[tokio::test]
+async fn a_recovery_is_rehearsed_and_brings_back_the_service_but_no_trust() -> Result<()> {
+    let env = Env::system();
+    let _turn = cluster::take_turn(&env).await?;
+    let mut site = Site::new(free_port_base(&env)?, env)?;
+    let tills = site.found_with_archive().await?;
+    for name in ["desk", "dismissed"] {
+        site.run(0, &format!("pki issue operator {name} --roles support"))?;
+    }
+    site.copy_directory("before-the-key")?;
+    site.run(0, "pki key add card-keys")?;
+    site.run(0, "pki key promote card-keys")?;
+    site.copy_directory("kept")?;
+    site.run(0, "pki revoke dismissed")?;
+    site.deploy()?;
+    site.until(
+        2,
+        "recover --dry-run --dir before-the-key",
+        "card-keys lacks",
+    )
+    .await?;
+    site.until(0, "recover --dry-run --dir kept", "stay revoked")
+        .await?;
+
+    let [stolen, honest] = ["AAA0001", "AAA0002"].map(|plate| site.card(plate));
+    let (stolen, honest) = (stolen?, honest?);
+    site.run(0, &format!("sell {honest} --qty 9 {TILL}"))?;
+    let instant = site.await_archived().await?;
+    site.run(0, "admin card block AAA0001 --reason stolen")?;
+    site.run(0, "admin register set AAA0002 --class other --members 2 --reason typo")?;
+    site.await_archived().await?;
+    site.until(2, "recover --yes --dir kept", "could buy in two")
+        .await?;
+    a_deleted_file_is_replaced_by_a_new_base(&site).await?;
+    a_rehearsal_leaves_nothing(&mut site)?;
+
+    site.lose_disks()?;
+    for machine in ["a", "b", "c"] {
+        fs::remove_dir_all(site.path(machine))?;
+    }
+    let recover = format!("recover --dir kept --to {instant} --ssh ./login");
+    site.until(2, &recover, "--yes").await?;
+    ensure!(!site.path("kept-r1").exists());
+    // Nothing starts the processes, so the first attempt is interrupted.
+    site.run(5, &format!("{recover} --yes --wait 1s --timeout 1s"))?;
+    site.start_some(&[&PROCESSES[..], &ARCHIVER].concat())?;
+    let recovered = site.run(0, &format!("{recover} --yes --timeout 60s"))?;
+    ensure!(
+        recovered["cluster_id"] == "first-r1" && recovered["selling"] == true,
+        "{recovered}"
+    );
+    ensure!(
+        recovered["applied_again"]["card_blocks"] == 1,
+        "{recovered}"
+    );
+    ensure!(
+        recovered["lost_actions"]
+            .to_string()
+            .contains("set-register-row"),
+        "{recovered}"
+    );
+    site.until(2, &format!("{recover} --yes"), "is complete")
+        .await?;
+
+    // Everybody has the files of the old cluster.
+    site.run(3, &format!("sell {honest} {TILL}"))?;
+    site.until(3, &format!("sell {stolen} {TILL}"), "CARD_NOT_VALID")
+        .await?;
+    ensure!(get(&tills, "/")?.0 == 200);
+    let history = |name| {
+        format!("admin history AAA0002 --context quorate-cluster/operators/{name}/context.toml")
+    };
+    site.until(0, &history("desk"), "").await?;
+    site.until(
+        5,
+        &format!("{} --timeout 1s", history("dismissed")),
+        "revoked",
+    )
+    .await?;
+    site.until(0, "admin status --check", "restorable_from")
+        .await?;
+    let archived = site.run(
+        0,
+        "admin archive list archive --key kept/secrets/backup.key",
+    )?;
+    let clusters = archived["clusters"].as_array().context("a list")?.iter();
+    let owners: Vec<_> = clusters
+        .map(|it| json!([it["cluster_id"], it["owner"]]))
+        .collect();
+    ensure!(
+        owners
+            == [
+                json!(["first-r1", "first-r1"]),
+                json!(["first", "first-r1"])
+            ],
+        "{archived}"
+    );
+    site.run(0, "pki revoke desk --dir kept-r1").map(drop)
+}
+
+async fn a_deleted_file_is_replaced_by_a_new_base(site: &Site) -> Result<()> {
+    let from = || {
+        Ok::<_, anyhow::Error>(
+            site.run(0, "admin status")?["archives"][0]["report"]["restorable_from"].take(),
+        )
+    };
+    site.until(0, "admin status --check", "restorable_from")
+        .await?;
+    let before = from()?;
+    // The earlier instants stay restorable, although the status no longer promises them.
+    let (segments, metrics) = (
+        files_in(&site.path("archive/log"))?,
+        format!("127.0.0.1:{}", site.port_base + 151),
+    );
+    fs::remove_file(segments.last().context("a segment")?)?;
+    let give_up = site.env.monotonic() + super::PATIENCE;
+    while [&before, &Value::Null].contains(&&from()?) {
+        ensure!(
+            site.env.monotonic() < give_up,
+            "{:?}",
+            get(&metrics, "/ready")
+        );
+        site.env.sleep(super::POLL_INTERVAL).await;
+    }
+    ensure!(
+        get(&metrics, "/metrics")?
+            .1
+            .contains("quorate_archive_gaps_total 1")
+    );
+    site.run(0, "restore archive --key kept/secrets/backup.key --dry-run")
+        .map(drop)
+}
+
+fn a_rehearsal_leaves_nothing(site: &mut Site) -> Result<()> {
+    let mut archiver = site.processes.pop().context("the archiver is the last")?;
+    archiver.kill()?;
+    archiver.wait()?;
+    // As a killed rehearsal leaves it.
+    fs::create_dir_all(site.path("work/quorate-rehearsal-old/cluster"))?;
+    let files = |site: &Site| {
+        Ok::<_, anyhow::Error>((
+            files_in(&site.path("archive"))?,
+            files_in(&site.path("kept"))?,
+        ))
+    };
+    let before = files(site)?;
+    let rehearse = "recover --rehearse --dir kept --work-dir work --timeout 60s";
+    let rehearsed = site.run(6, &format!("{rehearse} --max-loss 1ms"))?;
+    ensure!(
+        rehearsed["sales"] == 1 && rehearsed["warnings"] == json!([]),
+        "{rehearsed}"
+    );
+    let faults = rehearsed["faults"].as_array().context("a list")?;
+    ensure!(
+        faults.len() == 1 && faults[0].to_string().contains("does the archiver run"),
+        "{rehearsed}"
+    );
+    ensure!(files(site)? == before && fs::read_dir(site.path("work"))?.count() == 0);
+    Ok(())
+}
+
+fn files_in(directory: &Path) -> Result<BTreeSet<PathBuf>> {
+    let mut files = BTreeSet::new();
+    for entry in fs::read_dir(directory)? {
+        match entry?.path() {
+            path if path.is_dir() => files.extend(files_in(&path)?),
+            path if path.extension().is_some_and(|it| it == "new") => {}
+            path => drop(files.insert(path)),
+        }
+    }
+    Ok(files)
+}
+
+impl Site {
+    fn path(&self, name: &str) -> PathBuf {
+        self.place.path().join(name)
+    }
+
+    /// Returns the address of the tills, which only a bundle names.
+    async fn found_with_archive(&mut self) -> Result<String> {
+        self.write_inventory("first")?;
+        let metrics = self.port_base + 151;
+        let inventory = fs::read_to_string(self.path("inventory.toml"))?
+            .replace("'mask'", "'fuel.yaml'\npurpose = 'trial'")
+            .replacen(
+                "roles = ['node']\nports = {",
+                &format!("roles = ['node', 'archiver']\nports = {{ archiver_metrics = {metrics},"),
+                1,
+            );
+        let place = self.path("archive");
+        fs::write(
+            self.path("inventory.toml"),
+            format!("{inventory}[archive]\nplace = {place:?}\n"),
+        )?;
+        fs::write(self.path("fuel.yaml"), FUEL)?;
+        self.run(0, "init inventory.toml")?;
+        let tills = format!("127.0.0.1:{}", self.port_base + 100);
+        for (file, more) in [
+            ("a/gateway.toml", format!("\n[tills]\nlisten = '{tills}'\n")),
+            ("b/archiver.toml", "prove_every_seconds = 1\n".to_owned()),
+        ] {
+            let path = self.path("quorate-cluster/machines").join(file);
+            fs::write(&path, fs::read_to_string(&path)? + &more)?;
+        }
+        self.run(0, "deploy --ssh ./login")?;
+        self.start()?;
+        self.run(0, "open")?;
+        self.until(6, "admin status --check", "ARCHIVER_SILENT")
+            .await?;
+        self.start_some(&ARCHIVER)?;
+        self.until(0, "admin status --check", "restorable_from")
+            .await?;
+        Ok(tills)
+    }
+
+    fn copy_directory(&self, name: &str) -> Result<()> {
+        let mut copy = Command::new("cp");
+        let copy = copy
+            .arg("-a")
+            .arg(self.path("quorate-cluster"))
+            .arg(self.path(name));
+        ensure!(copy.status()?.success());
+        Ok(())
+    }
+
+    fn card(&self, plate: &str) -> Result<String> {
+        let card = self.run(0, &format!("admin card issue {plate}"))?;
+        Ok(card["text"].as_str().context("a card")?.to_owned())
+    }
+
+    /// Returns the present instant once a segment after it is stored too.
+    async fn await_archived(&self) -> Result<Timestamp> {
+        let restore = "restore archive --key kept/secrets/backup.key --dry-run --to";
+        let now = || Timestamp::from_millisecond(self.env.unix_ms());
+        let instant = now()?;
+        self.until(0, &format!("{restore} {instant}"), "").await?;
+        self.until(0, &format!("{restore} {}", now()?), "").await?;
+        Ok(instant)
+    }
+}

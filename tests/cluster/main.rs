@@ -22,6 +22,7 @@ mod gateways;
 mod http_proxy;
 mod identity;
 mod irregular;
+mod lost_blocks;
 mod lost_shard;
 mod migration;
 mod monitoring;

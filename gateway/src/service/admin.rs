@@ -9,6 +9,7 @@ mod activity;
 mod audit;
 mod awaited;
 mod backup;
+mod card_serial;
 mod cards;
 mod changes;
 mod citizen;

@@ -72,7 +72,7 @@ function Register({ found, subject, holder }) {
         `${className(program, row.class)} · ${words.desk.untilThen(day(row.until), className(program, row.then || "other"))}`,
     ],
     [words.desk.dated, datedAt && moment(program, datedAt)],
-    [words.desk.timesBlocked, hasCards && String(serial)],
+    [words.desk.validFrom, hasCards && String(serial)],
     [words.desk.scannedCard, found.card_serial !== null && html`<span class=${scanned[0]}>${scanned[1]}</span>`],
   ];
   return html`<section aria-labelledby="register"><h2 id="register">${words.desk.register}</h2>

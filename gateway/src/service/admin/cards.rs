@@ -102,7 +102,8 @@ async fn card(
     let printed = Printed {
         class: found.class,
         members: row.entitlement.members,
-        serial: row.card_serial,
+        // A card above the row has replaced one whose block is lost, and that one must not be printed again.
+        serial: row.card_serial.max(person.card_serial.unwrap_or(0)),
     };
     Ok(IssuedCard {
         text: shared.auth.issue_card(id, program, printed)?.to_text(),

@@ -18,7 +18,10 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use super::Admitted;
+use super::{
+    Admitted,
+    card_serial::{KnownCards, may_have_lost_blocks},
+};
 use crate::{answers, auth::Person, dispatch::Answered, errors, parse, service::Shared};
 
 pub(super) async fn get(
@@ -119,21 +122,24 @@ pub(super) async fn block_cards(
     if parse::program(&map, &request.program)?.cards().is_none() {
         return Err(errors::invalid("program", "the program has no cards"));
     }
-    let row = find(shared, person, admitted.deadline).await?.answer.row;
-    let next = row.unwrap_or_default().card_serial.saturating_add(1);
-    if request.below_serial > next {
-        let why = format!("no card has been issued with a serial of {next} or more");
-        return Err(errors::invalid("below_serial", why));
-    }
+    let found = find(shared, person, admitted.deadline).await?.answer;
+    // Read again: a repaired shard answers only once the view has its repair.
+    let map = shared.shard_map(admitted.deadline).await?;
+    let cards = KnownCards {
+        valid_from: found.row.unwrap_or_default().card_serial,
+        shown: person.card_serial,
+        may_have_lost_blocks: may_have_lost_blocks(map.view()),
+        now_ms: found.now_ms,
+    };
+    let below_serial = cards.block_below(request.below_serial).map_err(|unused| {
+        let why = format!("no card has been issued with a serial of {unused} or more");
+        errors::invalid("below_serial", why)
+    })?;
     let command = |citizen| {
         GatewayCommand::BlockCards(BlockCards {
             citizen,
             program: person.record.program,
-            below_serial: if request.below_serial == 0 {
-                next
-            } else {
-                request.below_serial
-            },
+            below_serial,
         })
     };
     let row = change(shared, person, command, admitted.deadline).await?;

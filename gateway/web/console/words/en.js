@@ -281,7 +281,7 @@ export const words = {
     validity: "End",
     untilThen: (date, next) => `until ${date}, then ${next}`,
     dated: "Row dated",
-    timesBlocked: "Cards blocked",
+    validFrom: "Lowest valid card serial",
     scannedCard: "Scanned card",
     cardValid: "valid",
     cardBlocked: "blocked",

@@ -279,7 +279,7 @@ export const words = {
     validity: "만료",
     untilThen: (date, next) => `${date}까지, 이후 ${next}`,
     dated: "기준 시각",
-    timesBlocked: "카드 정지 횟수",
+    validFrom: "유효한 최저 카드 일련번호",
     scannedCard: "스캔한 카드",
     cardValid: "유효",
     cardBlocked: "정지됨",

@@ -27,6 +27,7 @@ mod lost_shard;
 mod migration;
 mod monitoring;
 mod object_stores;
+mod operator_certificates;
 mod other_languages;
 mod page;
 mod paper;

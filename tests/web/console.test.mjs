@@ -176,6 +176,15 @@ test("beyond 64 data shards, a column shows the worst of eight", async () => {
   await page.context().close();
 });
 
+test("an operator is told when their certificate ends, and what to do", async () => {
+  const page = await open({ storageState, locale: "en-US" });
+  await page.locator(".shards").waitFor();
+  assert.equal(await page.locator(".expiry").count(), 0);
+  await editOverview(page, (answer) => (answer.expiries = [{ kind: "expires", at_ms: Date.UTC(2031, 4, 20) }]));
+  await page.getByText(/Your certificate expires on 5\/20\/31.*quorate pki renew/).waitFor();
+  await page.context().close();
+});
+
 test("an operation says how long it has waited for the same thing", async () => {
   const page = await open({ storageState, locale: "en-US" });
   const operation = { number: 1, kind: { balance: {} }, state: "OPERATION_STATE_UNDER_WAY", steps_done: 0, steps_left: 2, detail: "a copy" };

@@ -2,6 +2,7 @@
 
 use std::{
     path::{Path, PathBuf},
+    sync::{Mutex, PoisonError},
     time::Duration,
 };
 
@@ -16,6 +17,7 @@ use quorate_proto::ids::ProgramId;
 use crate::{
     context_file::{self, DEMO_CONTEXT},
     exit::Failure,
+    expiry::Expiry,
     log_format::LogFormat,
     ui::{
         output::{Format, Output},
@@ -82,6 +84,8 @@ pub struct CliContext {
     pub output: Output,
     /// The clock, randomness and tasks.
     pub env: Env,
+    /// The warnings that were printed: a command opens many connections.
+    warned: Mutex<Vec<Expiry>>,
 }
 
 impl CliContext {
@@ -105,6 +109,7 @@ impl CliContext {
             time_limit,
             output,
             env,
+            warned: Mutex::default(),
         })
     }
 
@@ -132,7 +137,9 @@ impl CliContext {
 
     /// So many connections without a client certificate, spread over the gateways.
     pub fn connections(&self, count: usize) -> Result<Vec<Connection>, Failure> {
-        let tls = TlsClient::anonymous(&self.file.ca_pem()?, &self.env)
+        let ca_pem = self.file.ca_pem()?;
+        self.warn_of_expiry(&ca_pem, None);
+        let tls = TlsClient::anonymous(&ca_pem, &self.env)
             .map_err(|error| self.file.invalid(format!("`ca`: {error}")))?
             .through(self.file.proxy.clone());
         (0..count).map(|first| self.open(&tls, first)).collect()
@@ -163,9 +170,26 @@ impl CliContext {
 
     fn operator_tls(&self) -> Result<TlsClient, Failure> {
         let material = self.file.operator()?;
+        self.warn_of_expiry(&material.ca_pem, Some(&material.cert_pem));
         let tls = TlsClient::new(&material, &self.env)
             .map_err(|error| self.file.invalid(format!("`operator`: {error}")))?;
         Ok(tls.through(self.file.proxy.clone()))
+    }
+
+    /// The dates of these certificates that need action now.
+    pub fn expiries(&self, ca_pem: &[u8], cert_pem: Option<&[u8]>) -> Vec<Expiry> {
+        // Certificates go by the machine's time, also in a trial.
+        Expiry::due(ca_pem, cert_pem, self.env.clock.wall_time().machine_ms)
+    }
+
+    fn warn_of_expiry(&self, ca_pem: &[u8], cert_pem: Option<&[u8]>) {
+        let mut warned = self.warned.lock().unwrap_or_else(PoisonError::into_inner);
+        for expiry in self.expiries(ca_pem, cert_pem) {
+            if !warned.contains(&expiry) {
+                tracing::warn!("{}", expiry.text(&self.time_zone));
+                warned.push(expiry);
+            }
+        }
     }
 
     /// Reads as the operator, with a method such as `AdminClient::get_status`.

@@ -7,11 +7,11 @@ use std::fmt;
 use quorate_client::{
     AdminError, ImportError, OpenError, Outage, ReadError, Rejection, SessionError, WriteError,
 };
-use quorate_link::certs::CertificateError;
+use quorate_link::{IdentityError, certs::CertificateError, client::RefusedCertificate};
 use quorate_proto::{ids::RequestId, status::ErrorReason};
 use serde_json::json;
 
-use crate::ui::output::counted;
+use crate::{expiry::RENEWAL, ui::output::counted};
 
 /// Exit codes. Scripts depend on the numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -114,10 +114,15 @@ impl Failure {
     }
 
     fn rejected(rejection: &Rejection) -> Self {
+        let next = if rejection.message == IdentityError::ForeignCluster.to_string() {
+            Some(OTHER_CLUSTER)
+        } else {
+            advice(rejection.reason)
+        };
         Self {
             reason: rejection.reason,
             field: rejection.field.clone(),
-            next: advice(rejection.reason).map(str::to_owned),
+            next: next.map(str::to_owned),
             ..Self::usage(rejection.message.clone())
         }
     }
@@ -134,21 +139,32 @@ impl Failure {
         failure.next(match (outage.reason, outage.retry_after) {
             (Some(ErrorReason::Internal), _) => "see the gateway's log".to_owned(),
             (_, Some(delay)) => format!("try again in {:.1} s", delay.as_secs_f64()),
-            // rustls uses these words for a certificate that has expired or is not valid yet.
-            (None, None) if outage.message.contains("verification time") => {
-                "is the clock of this machine right? If so, the gateway needs a new certificate"
-                    .to_owned()
-            }
-            (None, None) if outage.message.contains("it is revoked") => {
-                "`quorate pki issue` makes one".to_owned()
-            }
-            (None, None) => "is the cluster running, and is this the right context?".to_owned(),
+            (None, None) => connection_advice(&outage.message).to_owned(),
             (Some(_), None) => "try again".to_owned(),
         })
     }
 
     fn malformed(error: impl fmt::Display) -> Self {
         Self::unexpected(error.to_string()).next("use a client of the gateways' version")
+    }
+}
+
+const OTHER_CLUSTER: &str =
+    "use a context of this cluster: `quorate pki issue operator` in its directory writes one";
+
+/// For a call that has reached no gateway. One that refuses a certificate, or whose certificate is refused, is running.
+fn connection_advice(message: &str) -> &'static str {
+    match RefusedCertificate::named_in(message) {
+        None => "is the cluster running, and is this the right context?",
+        Some(RefusedCertificate::OursOutOfDate) => RENEWAL,
+        Some(RefusedCertificate::OursRevoked) => "`quorate pki issue operator` makes one",
+        Some(RefusedCertificate::Ours) => OTHER_CLUSTER,
+        Some(RefusedCertificate::TheirsOutOfDate) => {
+            "is the clock of this machine right? If so, the gateway needs a new certificate: `quorate pki renew`, then `quorate deploy`"
+        }
+        Some(_) => {
+            "is this the context of another cluster? If the authority was replaced, ask for the new ca.pem"
+        }
     }
 }
 

@@ -7,6 +7,7 @@ pub mod config_file;
 pub mod context;
 pub mod context_file;
 pub mod exit;
+pub mod expiry;
 pub mod files;
 pub mod keys;
 mod log_filter;

@@ -361,6 +361,7 @@ function App() {
   return html`<header><img src="/icon.svg" alt="" width="26" height="26" /><h1>${state?.status.cluster_id ?? "Quorate"}</h1><${Tabs} />
       ${state && !state.allows_changes && html`<span class="soft">${words.onlyShows}</span>`}
       ${state && html`<span class="soft updated">${words.updated(clock(state.receivedAt, true))}</span>`}</header>
+    ${state?.expiries.map((one) => html`<p class="notice expiry" role="status">${words.expiry[one.kind](time(one.at_ms))}</p>`)}
     ${view.value === "cluster" ? html`<${Cluster} />` : html`<${OtherView} />`}
     <${Dialog} />`;
 }

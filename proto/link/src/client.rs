@@ -23,7 +23,7 @@ use tonic::{
     transport::{Channel, Endpoint},
 };
 
-pub use causes::{LoggedCauses, cause_of};
+pub use causes::{LoggedCauses, RefusedCertificate, cause_of};
 use connector::Connector;
 use names::Names;
 pub use tunnel::{HttpProxy, NotAProxy};

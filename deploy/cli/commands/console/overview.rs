@@ -67,6 +67,7 @@ impl Desk {
             }
             _ => Value::Null,
         };
+        let (ca_pem, cert_pem) = (&self.certificate.ca_pem, &self.certificate.cert_pem);
         let is_extended = |it: &&admin::Program| {
             Program::try_from((*it).clone()).is_ok_and(|it| it.is_extended())
         };
@@ -75,6 +76,7 @@ impl Desk {
         Ok(json!({
             "status": json::value(&status),
             "operator": operator,
+            "expiries": self.context.expiries(ca_pem, Some(cert_pem)),
             "operations": json::value(&operations?)["operations"],
             "rules": programs.iter().flat_map(rules).collect::<Vec<_>>(),
             "default_program": listed.default_program,

@@ -6,6 +6,17 @@
 export const words = {
   noAccess: "This address opens once, in one browser. Run `quorate console` again.",
   consoleEnded: "`quorate console` has ended. Run it again.",
+  expiry: {
+    notYetValid: (at) => `Your certificate is not valid before ${at}. Check this machine's clock.`,
+    expires: (at) =>
+      `Your certificate expires on ${at}. Have it renewed with \`quorate pki renew\`, copy the new operator.pem, and start the console again.`,
+    expired: (at) =>
+      `Your certificate expired on ${at}. Have it renewed with \`quorate pki renew\`, copy the new operator.pem, and start the console again.`,
+    authorityExpires: (at) =>
+      `The cluster's certificate authority expires on ${at}. Have it replaced, starting with \`quorate pki authority add\`.`,
+    authorityExpired: (at) =>
+      `The cluster's certificate authority expired on ${at}. Have it replaced, starting with \`quorate pki authority add\`.`,
+  },
   health: { HEALTH_OK: "ok", HEALTH_BAD: "bad", HEALTH_UNKNOWN: "no answer" },
   onlyShows: "read-only",
   updated: (time) => `as of ${time}`,

@@ -4,6 +4,15 @@
 export const words = {
   noAccess: "이 주소는 한 브라우저에서 한 번만 열립니다. `quorate console`을 다시 실행하세요.",
   consoleEnded: "`quorate console`이 끝났습니다. 다시 실행하세요.",
+  expiry: {
+    notYetValid: (at) => `인증서는 ${at}부터 유효합니다. 이 컴퓨터의 시계를 확인하세요.`,
+    expires: (at) =>
+      `인증서가 ${at}에 만료됩니다. \`quorate pki renew\`로 갱신받아 새 operator.pem을 복사한 뒤 콘솔을 다시 실행하세요.`,
+    expired: (at) =>
+      `인증서가 ${at}에 만료되었습니다. \`quorate pki renew\`로 갱신받아 새 operator.pem을 복사한 뒤 콘솔을 다시 실행하세요.`,
+    authorityExpires: (at) => `클러스터의 인증 기관이 ${at}에 만료됩니다. \`quorate pki authority add\`부터 시작해 교체하세요.`,
+    authorityExpired: (at) => `클러스터의 인증 기관이 ${at}에 만료되었습니다. \`quorate pki authority add\`부터 시작해 교체하세요.`,
+  },
   health: { HEALTH_OK: "정상", HEALTH_BAD: "이상", HEALTH_UNKNOWN: "응답 없음" },
   onlyShows: "보기 전용",
   updated: (time) => `${time} 기준`,

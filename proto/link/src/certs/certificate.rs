@@ -77,6 +77,12 @@ impl Certificate {
         self.parsed().is_ca()
     }
 
+    /// When it becomes valid, Unix milliseconds.
+    pub fn valid_from_ms(&self) -> i64 {
+        let seconds = self.parsed().validity().not_before.timestamp();
+        seconds.saturating_mul(1000)
+    }
+
     /// When it expires, Unix milliseconds.
     pub fn expires_ms(&self) -> i64 {
         let seconds = self.parsed().validity().not_after.timestamp();

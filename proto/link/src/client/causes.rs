@@ -18,6 +18,48 @@ impl LoggedCauses {
     }
 }
 
+const THEIRS_REFUSED: &str = "the peer's certificate is refused here";
+const OURS_REFUSED: &str = "the peer refuses the certificate of this process";
+const OUT_OF_DATE: &str = "it has expired or is not valid yet";
+const REVOKED: &str = "it is revoked";
+
+/// Which certificate has made a handshake fail. The peer runs in each case, because it has answered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum RefusedCertificate {
+    /// That of this process, which has expired or is not valid yet by the peer's clock.
+    OursOutOfDate,
+    /// That of this process, which is revoked.
+    OursRevoked,
+    /// That of this process, for another reason, such as its authority.
+    Ours,
+    /// That of the peer, which has expired or is not valid yet by this machine's clock.
+    TheirsOutOfDate,
+    /// That of the peer, for another reason, such as its authority.
+    Theirs,
+}
+
+impl RefusedCertificate {
+    /// Reads a message that contains the result of [`cause_of`]. `None`: no certificate is the cause.
+    #[must_use]
+    pub fn named_in(message: &str) -> Option<Self> {
+        if let Some((_, why)) = message.split_once(OURS_REFUSED) {
+            Some(if why.contains(OUT_OF_DATE) {
+                Self::OursOutOfDate
+            } else if why.contains(REVOKED) {
+                Self::OursRevoked
+            } else {
+                Self::Ours
+            })
+        } else if message.contains("verification time") {
+            // The words of rustls.
+            Some(Self::TheirsOutOfDate)
+        } else {
+            message.contains(THEIRS_REFUSED).then_some(Self::Theirs)
+        }
+    }
+}
+
 /// The message of `error` with its causes. The outermost message of a failed connection alone says only "transport error".
 #[must_use]
 pub fn cause_of(error: &dyn Error) -> String {
@@ -35,10 +77,10 @@ pub fn cause_of(error: &dyn Error) -> String {
 pub(super) fn of_handshake(error: io::Error) -> io::Error {
     let text = match error.get_ref().and_then(|inner| inner.downcast_ref()) {
         Some(rustls::Error::InvalidCertificate(fault)) => {
-            format!("the peer's certificate is refused here: {}", theirs(fault))
+            format!("{THEIRS_REFUSED}: {}", theirs(fault))
         }
         Some(rustls::Error::AlertReceived(alert)) if let Some(why) = ours(*alert) => {
-            format!("the peer refuses the certificate of this process: {why}")
+            format!("{OURS_REFUSED}: {why}")
         }
         _ => return error,
     };
@@ -81,6 +123,44 @@ fn ours(alert: AlertDescription) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_refused_certificate_is_recognised_by_its_message() {
+        use RefusedCertificate::{Ours, OursOutOfDate, OursRevoked, Theirs, TheirsOutOfDate};
+        use rustls::{
+            Error::{AlertReceived, InvalidCertificate},
+            pki_types::UnixTime,
+        };
+        let at = |seconds| UnixTime::since_unix_epoch(std::time::Duration::from_secs(seconds));
+        let expired = CertificateError::ExpiredContext {
+            time: at(2),
+            not_after: at(1),
+        };
+        for (error, expected) in [
+            (
+                AlertReceived(AlertDescription::CertificateExpired),
+                Some(OursOutOfDate),
+            ),
+            (
+                AlertReceived(AlertDescription::CertificateRevoked),
+                Some(OursRevoked),
+            ),
+            (AlertReceived(AlertDescription::UnknownCA), Some(Ours)),
+            (InvalidCertificate(expired), Some(TheirsOutOfDate)),
+            (
+                InvalidCertificate(CertificateError::UnknownIssuer),
+                Some(Theirs),
+            ),
+            (AlertReceived(AlertDescription::InternalError), None),
+        ] {
+            let message = cause_of(&of_handshake(io::Error::other(error)));
+            assert_eq!(
+                RefusedCertificate::named_in(&message),
+                expected,
+                "{message}"
+            );
+        }
+    }
 
     #[test]
     fn each_cause_of_an_outage_is_logged_once() {

@@ -19,7 +19,6 @@ use quorate_shell::{
     ui::{
         json,
         output::{Style, counted},
-        show,
     },
 };
 use serde_json::json;
@@ -83,6 +82,7 @@ pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<E
         "code": code,
         "accepted": confirmed.is_some(),
     });
+    let quantities = verify::Quantities::read(context).await;
     context.output.print(&result, |painter| {
         let Some(code) = &code else {
             return match found {
@@ -91,7 +91,7 @@ pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<E
             };
         };
         let (table, count) = (
-            format!("{}\n{}", verify::differences(&differences), show::UNITS_NOTE),
+            verify::differences(&differences, &quantities),
             counted(differences.len(), "difference"),
         );
         if confirmed.is_some() {

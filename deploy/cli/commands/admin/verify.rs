@@ -1,5 +1,7 @@
 //! `quorate admin verify`: compares all replicas, and the counts with the records.
 
+mod quantities;
+
 use std::path::PathBuf;
 
 use clap::Args;
@@ -16,6 +18,8 @@ use quorate_shell::{
         show,
     },
 };
+
+pub(super) use quantities::Quantities;
 
 use super::majority;
 
@@ -42,9 +46,10 @@ pub(crate) async fn run(args: VerifyArgs, context: &CliContext) -> Result<Exit, 
                 .print_progress("not every difference is listed: use --all-differences"),
         }
     }
-    context
-        .output
-        .print_message(&verification, |painter| render(&verification, painter))?;
+    let quantities = Quantities::read(context).await;
+    context.output.print_message(&verification, |painter| {
+        render(&verification, &quantities, painter)
+    })?;
     if let Some(file) = file {
         file.remove()?;
     }
@@ -65,7 +70,7 @@ const fn exit(health: Health) -> Exit {
     }
 }
 
-fn render(verification: &VerifyResponse, painter: Painter) -> String {
+fn render(verification: &VerifyResponse, quantities: &Quantities, painter: Painter) -> String {
     let headline = match verification.health() {
         Health::Ok => painter.paint(
             Style::Good,
@@ -114,16 +119,18 @@ fn render(verification: &VerifyResponse, painter: Painter) -> String {
         "shard", "health", "at entry", "replicas", "digest", "grants", "citizens", "",
     ];
     let shards = table(head, &[0, 2, 5, 6], rows);
-    let mut text = format!(
-        "{headline}\n{}\n{}",
-        totals(verification),
-        painter.paint(Style::Faint, show::UNITS_NOTE)
-    );
+    let mut text = format!("{headline}\n{}", totals(verification, quantities));
+    if let Some(note) = quantities.note() {
+        text.push_str(&format!("\n{}", painter.paint(Style::Faint, note)));
+    }
     text.push_str(&format!("\n\n{shards}"));
     if let Some(stock) = &verification.stock
         && !stock.differences.is_empty()
     {
-        text.push_str(&format!("\n\n{}", differences(&stock.differences)));
+        text.push_str(&format!(
+            "\n\n{}",
+            differences(&stock.differences, quantities)
+        ));
         text.push_str("\nIf a repair has lost these sales, accept the differences with `quorate admin stock accept`.");
     }
     text
@@ -135,23 +142,24 @@ fn short_digest(digest: &[u8]) -> String {
 }
 
 /// Sites whose stock differs from the records.
-pub(super) fn differences(differences: &[StockDifference]) -> String {
+pub(super) fn differences(differences: &[StockDifference], quantities: &Quantities) -> String {
     let rows = differences.iter().map(|difference| {
+        let quantity = |steps| quantities.of_product(&difference.product, steps);
         // A gateway of an earlier release does not say.
         let more = |steps: i64| match (&difference.offset, steps) {
             (None, _) => "-".to_owned(),
-            (_, 0) => "0".to_owned(),
-            _ => format!("{steps:+}"),
+            (_, 1..) => format!("+{}", quantity(steps)),
+            _ => quantity(steps),
         };
         [
             difference.site_code.clone(),
             difference.product.clone(),
-            difference.on_hand.to_string(),
+            quantity(difference.on_hand),
             // A count may already have covered the difference.
             if difference.is_adjusted {
                 "-".to_owned()
             } else {
-                difference.expected.to_string()
+                quantity(difference.expected)
             },
             more(difference.sold),
             more(difference.voided),
@@ -180,34 +188,32 @@ fn stock_text(stock: &StockVerification) -> String {
     }
 }
 
-fn totals(verification: &VerifyResponse) -> String {
+fn totals(verification: &VerifyResponse, quantities: &Quantities) -> String {
     let totals = verification.totals.clone().unwrap_or_default();
     let stock = verification.stock.clone().unwrap_or_default();
-    let denials = match show::denials(&totals.denials) {
+    let denials = match show::denials_in_words(&totals.denials) {
         none if none.is_empty() => "0".to_owned(),
         denials => denials,
     };
     let registers = totals.registers.iter();
     let registers = registers.map(|register| ("register", register_text(register)));
+    let steps = [
+        totals.units_granted + totals.units_on_slips,
+        totals.units_in_records,
+    ];
     let counts = [
         ("stock", stock_text(&stock)),
         (
             "sales",
-            counted_twice(totals.grants + totals.slips, totals.grants_in_records),
+            counted_twice([totals.grants + totals.slips, totals.grants_in_records].map(thousands)),
         ),
-        (
-            "units",
-            counted_twice(
-                totals.units_granted + totals.units_on_slips,
-                totals.units_in_records,
-            ),
-        ),
+        ("units", counted_twice(steps.map(|it| quantities.sum(it)))),
         (
             "slips",
             format!(
                 "{} ({}), {} beyond the ration",
                 thousands(totals.slips),
-                counted(totals.units_on_slips, "unit"),
+                quantities.sum(totals.units_on_slips),
                 thousands(totals.slips_over_quota)
             ),
         ),
@@ -216,7 +222,7 @@ fn totals(verification: &VerifyResponse) -> String {
             format!(
                 "{} ({})",
                 thousands(totals.voids),
-                counted(totals.units_voided, "unit")
+                quantities.sum(totals.units_voided)
             ),
         ),
         ("denials", denials),
@@ -245,17 +251,16 @@ fn register_text(register: &RegisterTotals) -> String {
 }
 
 /// The count of decisions, and the count of records.
-fn counted_twice(decided: u64, in_records: u64) -> String {
-    format!(
-        "{} granted or on slips, and {} in the records",
-        thousands(decided),
-        thousands(in_records)
-    )
+fn counted_twice([decided, in_records]: [String; 2]) -> String {
+    format!("{decided} granted or on slips, and {in_records} in the records")
 }
 
 #[cfg(test)]
 mod tests {
-    use quorate_proto::admin::StockDifference;
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use std::path::Path;
+
+    use quorate_proto::admin::{DenialCount, StockDifference, Totals};
 
     use super::*;
 
@@ -289,21 +294,67 @@ mod tests {
             ..StockDifference::default()
         });
         assert!(stock_text(&stock).contains("1 of 25439"));
-        let shown = differences(&stock.differences);
+        let shown = differences(&stock.differences, &Quantities::default());
         for word in ["P-1", "mask", "-7", "245", "+252"] {
             assert!(shown.contains(word), "{word} is missing:\n{shown}");
         }
         stock.differences[0].is_adjusted = true;
-        let after_count = differences(&stock.differences);
+        let after_count = differences(&stock.differences, &Quantities::default());
         assert!(!after_count.contains("245"), "{after_count}");
     }
 
     #[test]
-    fn the_sum_of_units_is_explained() {
-        let text = render(&VerifyResponse::default(), Painter::default());
-        assert!(
-            text.contains("\n  units ") && text.contains("2.5 kg count as 25"),
-            "{text}"
-        );
+    fn quantities_have_the_unit_of_their_products_and_denials_are_in_words() {
+        let program = |product: &str, unit: &str| {
+            let text = format!(
+                "id: {product}\ntime_zone: UTC\nid_schemes: [KR-RRN]\nunit: {unit}\ndecimals: 3\nproducts: [{{id: {product}, name: A}}]\n\
+                 rules: [{{id: a, from: 2020-01-01T00:00, largest_sale: 20, allow: [{{amount: 15, per: week}}]}}]"
+            );
+            quorate_policy::parse(Path::new("p.yaml"), &text).unwrap()
+        };
+        let verification = VerifyResponse {
+            totals: Some(Totals {
+                units_granted: 4_797_000,
+                units_in_records: 4_797_000,
+                units_voided: 2_050,
+                denials: vec![DenialCount {
+                    reason: "DENIAL_REASON_ID_SCHEME_NOT_ACCEPTED".to_owned(),
+                    count: 3,
+                }],
+                ..Totals::default()
+            }),
+            stock: Some(StockVerification {
+                differences: vec![StockDifference {
+                    product: "petrol".to_owned(),
+                    on_hand: -1_500,
+                    sold: 250,
+                    offset: Some(Default::default()),
+                    ..StockDifference::default()
+                }],
+                ..StockVerification::default()
+            }),
+            ..VerifyResponse::default()
+        };
+        let shown = |programs| render(&verification, &Quantities::of(programs), Painter::default());
+
+        let fuel = shown(vec![program("petrol", "L"), program("diesel", "L")]);
+        for words in [
+            "4,797 L granted",
+            "(2.05 L)",
+            "-1.5 ",
+            "+0.25 ",
+            "3 without a valid card",
+        ] {
+            assert!(fuel.contains(words), "{words} is missing:\n{fuel}");
+        }
+        assert!(!fuel.contains("steps"), "{fuel}");
+        let mixed = shown(vec![program("petrol", "L"), program("rice", "kg")]);
+        for words in [
+            "4,797,000 smallest steps granted",
+            "2.5 kg count as 25",
+            "-1.5 ",
+        ] {
+            assert!(mixed.contains(words), "{words} is missing:\n{mixed}");
+        }
     }
 }

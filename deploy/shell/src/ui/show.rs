@@ -352,6 +352,29 @@ pub fn denials(counts: &[DenialCount]) -> String {
     counted.collect::<Vec<_>>().join(", ")
 }
 
+/// 1,200 over the limit; 3 not on their day. Reasons without a denial are left out.
+pub fn denials_in_words(counts: &[DenialCount]) -> String {
+    let counted = counts.iter().filter(|denials| denials.count > 0);
+    let counted = counted.map(|denials| {
+        let words = match DenialReason::from_str_name(&denials.reason).unwrap_or_default() {
+            DenialReason::OverLimit => "over the limit",
+            DenialReason::NotYourDay => "not on their day",
+            DenialReason::AlreadyVisited => "after their last visit was used",
+            DenialReason::ProgramClosed => "while the program was closed",
+            DenialReason::SiteTypeNotAllowed => "at a type of site that may not sell",
+            DenialReason::ProxyNotAllowed => "by somebody who may not buy for the holder",
+            DenialReason::QuantityTooLarge => "above the largest sale",
+            DenialReason::SiteSuspended => "at a suspended site",
+            // The totals do not keep the detail that tells these apart.
+            DenialReason::IdSchemeNotAccepted => "without a valid card or an accepted kind of ID",
+            // A reason of a later release.
+            DenialReason::Unspecified => denials.reason.trim_start_matches("DENIAL_REASON_"),
+        };
+        format!("{} {words}", thousands(denials.count))
+    });
+    counted.collect::<Vec<_>>().join("; ")
+}
+
 pub(super) fn position(position: Option<LogPosition>) -> String {
     let LogPosition {
         shard,

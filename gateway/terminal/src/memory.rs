@@ -94,7 +94,7 @@ impl<'a> Memory<'a> {
         let visit = self.visit(lines, at_ms);
         let next_ms = verdict.next_eligible_time.as_ref().and_then(unix_ms);
         let allowances = self.remaining(verdict, at_ms).into_iter();
-        let allowances = allowances.map(|(limit, window_start_ms, remaining)| {
+        let allowances = allowances.map(|(limit, window_start_ms, remaining, allowed)| {
             let earlier = self.used(&limit, window_start_ms, |id, it| self.in_ledger(id, it));
             let parts = [
                 remaining.into(),
@@ -102,7 +102,8 @@ impl<'a> Memory<'a> {
                 self.counted(&limit, &visit.lines),
             ];
             Allowance {
-                amount: parts.into_iter().sum::<Counted>().to_amount().to_string(),
+                amount: sum_within(parts, allowed).to_string(),
+                allowed: allowed.map(|it| it.to_string()),
                 limit: Some(limit),
                 window_start_ms,
                 used_up_until_ms: next_ms.filter(|_| remaining == Amount::ZERO),
@@ -124,7 +125,8 @@ impl<'a> Memory<'a> {
             let limit = limit.filter(|_| allowance.window_start_ms <= open.at_ms)?;
             let left = allowance.amount.parse::<Amount>().ok()?;
             let parts = [left.into(), self.counted(limit, &own.lines)];
-            Some(parts.into_iter().sum::<Counted>().to_amount().to_string())
+            let allowed = allowance.allowed.as_ref().and_then(|it| it.parse().ok());
+            Some(sum_within(parts, allowed).to_string())
         };
         let mut changed = vec![(open.sale, own.clone())];
         for (id, visit) in self.visits.iter().filter(|(_, it)| it.at_ms >= open.at_ms) {
@@ -152,13 +154,22 @@ impl<'a> Memory<'a> {
         }
     }
 
-    /// Each limit in a verdict, with the start of its window and what is left of it.
-    fn remaining(&self, verdict: &Verdict, at_ms: i64) -> Vec<(Limit, i64, Amount)> {
+    /// Each limit in a verdict, with the start of its window, what is left of it, and the customer's whole ration if it is named.
+    fn remaining(
+        &self,
+        verdict: &Verdict,
+        at_ms: i64,
+    ) -> Vec<(Limit, i64, Amount, Option<Amount>)> {
         if self.slips.summary(self.program).is_some() {
             let standings = verdict.standings.iter().filter_map(|it| {
                 let limit = without_period(it.limit.as_ref()?);
                 let start_ms = unix_ms(it.window_start.as_ref()?)?;
-                Some((limit, start_ms, it.remaining.parse().ok()?))
+                Some((
+                    limit,
+                    start_ms,
+                    it.remaining.parse().ok()?,
+                    it.allowed.parse().ok(),
+                ))
             });
             return standings.collect();
         }
@@ -169,7 +180,8 @@ impl<'a> Memory<'a> {
         }
         let start_ms = verdict.window_start.as_ref().and_then(unix_ms);
         let remaining = Amount::whole(verdict.remaining);
-        let only = start_ms.map(|ms| (ration::amount_of(verdict.limit), ms, remaining));
+        let allowed = Some(Amount::whole(verdict.limit));
+        let only = start_ms.map(|ms| (ration::amount_of(verdict.limit), ms, remaining, allowed));
         only.into_iter().collect()
     }
 
@@ -221,6 +233,12 @@ impl<'a> Memory<'a> {
             None => lines.iter().map(|it| Counted::from(it.quantity)).sum(),
         }
     }
+}
+
+/// Adds sales back to what an answer has left. A sale may have exceeded the ration, and then gives back no more than that.
+fn sum_within(parts: impl IntoIterator<Item = Counted>, allowed: Option<Amount>) -> Amount {
+    let sum = parts.into_iter().sum::<Counted>().to_amount();
+    allowed.map_or(sum, |allowed| sum.min(allowed))
 }
 
 /// A verdict and a rule may describe the same period differently, so the start of the window stands for it.

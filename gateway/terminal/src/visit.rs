@@ -60,6 +60,9 @@ pub(crate) struct Allowance {
     /// every day, but stays used up until then.
     #[prost(int64, optional, tag = "4")]
     pub(crate) used_up_until_ms: Option<i64>,
+    /// The customer's whole ration, which `amount` never exceeds. `None`: the answer did not name it.
+    #[prost(string, optional, tag = "5")]
+    pub(crate) allowed: Option<String>,
 }
 
 impl Visit {

@@ -5,8 +5,8 @@ use quorate_client::{NationalId, Order, SaleLine, WriteError};
 use quorate_proto::{
     card::{Card, ENCRYPTED_ID_BYTES},
     v1::{
-        CardUse, DayDigits, Exception, IdSchemeDefinition, Limit, LimitOfPeriod, ProductSummary,
-        ProgramSummary, RulePeriod, SettleRefusal, VoidRefusal,
+        CardUse, DayDigits, Decision, Exception, IdSchemeDefinition, Limit, LimitOfPeriod,
+        ProductSummary, ProgramSummary, RulePeriod, SettleRefusal, Standing, Verdict, VoidRefusal,
     },
 };
 use quorate_terminal::{
@@ -269,6 +269,53 @@ fn the_slip_of_a_running_pump_is_uploaded_with_what_was_pumped() {
     let refused = request_id(2).to_string();
     assert!(settled.iter().all(|it| it.sale_request_id == refused));
     assert_eq!(left(&pump, 2), lines("petrol=2.655"));
+}
+
+/// A ledger that answers that nothing is left of a car's 15 litres.
+fn used_up(decision: Decision) -> Ledger {
+    let ledger = ledger();
+    let listed = ledger.periods[0].limits[0].clone();
+    let standing = Standing {
+        limit: listed.limit,
+        allowed: "15".to_owned(),
+        remaining: "0".to_owned(),
+        window_start: listed.window_start,
+        ..Standing::default()
+    };
+    let verdict = Verdict {
+        decision: decision.into(),
+        standings: vec![standing],
+        ..Verdict::default()
+    };
+    Ledger {
+        denial: Some(verdict),
+        ..ledger
+    }
+}
+
+#[test]
+fn a_grant_above_the_ration_gives_back_no_more_than_the_ration() {
+    let pump_of = |ledger: &Ledger| {
+        let pump = point_of_sale(ledger, &Disk::default());
+        run(pump.prepare("fuel".parse().unwrap(), PATIENCE)).unwrap();
+        pump
+    };
+    let (granting, denying) = (used_up(Decision::Granted), used_up(Decision::Denied));
+    let (first, second) = (pump_of(&granting), pump_of(&denying));
+    authorise(&first, 1, car(2), "petrol=20").unwrap();
+    authorise(&second, 2, car(2), "petrol=1").unwrap();
+    let open = first.journal().lock().slips().open_sales().remove(0);
+    second.take_over(&open, &car(2)).unwrap();
+
+    let left_after_settling = [(granting, first), (denying, second)].map(|(ledger, pump)| {
+        ledger.set(NetworkConditions::Down);
+        settle(&pump, 1, Some(car(2)), "petrol=4").unwrap();
+        left(&pump, 2)
+    });
+    assert_eq!(
+        left_after_settling,
+        [lines("petrol=11"), lines("petrol=11")]
+    );
 }
 
 #[test]

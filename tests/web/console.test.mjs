@@ -185,6 +185,16 @@ test("an operator is told when their certificate ends, and what to do", async ()
   await page.context().close();
 });
 
+test("a refused certificate is not shown as an outage", async () => {
+  const page = await open({ storageState, locale: "en-US" });
+  await page.locator(".shards").waitFor();
+  const error = { message: "it is revoked", is_about_certificate: true };
+  await page.route("**/call", (route) => route.fulfill({ json: { error } }));
+  await page.getByText("Cannot tell whether we are selling").first().waitFor();
+  await page.getByText("it is revoked").first().waitFor();
+  await page.context().close();
+});
+
 test("an operation says how long it has waited for the same thing", async () => {
   const page = await open({ storageState, locale: "en-US" });
   const operation = { number: 1, kind: { balance: {} }, state: "OPERATION_STATE_UNDER_WAY", steps_done: 0, steps_left: 2, detail: "a copy" };

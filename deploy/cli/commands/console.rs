@@ -120,7 +120,13 @@ impl Desk {
         };
         match answered {
             Ok(answer) => json!({ "answer": answer }),
-            Err(failure) => failure.to_json(),
+            Err(failure) => {
+                let mut answer = failure.to_json();
+                if failure.is_about_own_certificate() {
+                    answer["error"]["is_about_certificate"] = json!(true);
+                }
+                answer
+            }
         }
     }
 

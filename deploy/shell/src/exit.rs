@@ -101,6 +101,14 @@ impl Failure {
         }
     }
 
+    /// Whether a gateway has refused the caller's certificate, which says nothing about the cluster's health.
+    pub fn is_about_own_certificate(&self) -> bool {
+        use RefusedCertificate::{Ours, OursOutOfDate, OursRevoked};
+        let refused = RefusedCertificate::named_in(&self.what);
+        matches!(refused, Some(Ours | OursOutOfDate | OursRevoked))
+            || self.reason == Some(ErrorReason::RoleRequired)
+    }
+
     /// As `-o json` prints it.
     pub fn to_json(&self) -> serde_json::Value {
         json!({ "error": {
@@ -346,6 +354,17 @@ mod tests {
         };
         let next = Failure::outage(&outage).next.unwrap();
         assert!(next.contains("clock"), "{next}");
+    }
+
+    #[test]
+    fn a_revoked_certificate_is_no_outage_of_the_cluster() {
+        let message = "the peer refuses the certificate of this process: it is revoked".to_owned();
+        let revoked = Failure::outage(&Outage {
+            message,
+            ..outage(None)
+        });
+        assert!(revoked.is_about_own_certificate() && revoked.to_string().contains("pki issue"));
+        assert!(!Failure::outage(&outage(None)).is_about_own_certificate());
     }
 
     #[test]

@@ -56,7 +56,8 @@ export async function call(method, request = {}) {
     throw new Error(words.consoleEnded, { cause: "console" });
   });
   if (!error) return answer;
-  const failure = new Error([error.message, error.next].filter(Boolean).join("; "), { cause: "cluster" });
+  const cause = error.is_about_certificate ? "certificate" : "cluster";
+  const failure = new Error([error.message, error.next].filter(Boolean).join("; "), { cause });
   throw Object.assign(failure, { reason: error.reason });
 }
 

@@ -24,7 +24,7 @@ const SALE_AGE_MAX = 60_000;
  * @property {string} headline its name in `words.headline`
  * @property {Problem[]} problems the worst first
  * @property {boolean} isCurrent whether the rest of the page shows the present
- * @property {string} [error] why the console itself does not answer
+ * @property {string} [error] why the console itself does not answer, or is not let in
  */
 
 /**

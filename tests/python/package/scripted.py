@@ -26,17 +26,17 @@ CITIZEN = "850303-1970011"
 SEALING_KEY = x25519.X25519PrivateKey.generate().public_key().public_bytes_raw()
 
 
-def _certificate():
+def certificate(days=365):
     key, now = ec.generate_private_key(ec.SECP256R1()), datetime.now(UTC)
     name = x509.Name.from_rfc4514_string("CN=scripted")
-    builder = x509.CertificateBuilder(name, name, key.public_key(), 1, now - timedelta(days=1), now + timedelta(days=1))
+    builder = x509.CertificateBuilder(name, name, key.public_key(), 1, now - timedelta(days=9), now + timedelta(days=days))
     builder = builder.add_extension(x509.SubjectAlternativeName([x509.DNSName("gateway.quorate.internal")]), critical=False)
     pem = serialization.Encoding.PEM
     private = key.private_bytes(pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
     return private, builder.sign(key, hashes.SHA256()).public_bytes(pem)
 
 
-TLS_KEY, CERTIFICATE = _certificate()
+TLS_KEY, CERTIFICATE = certificate()
 
 
 def error(reason, retry_after=None, **metadata):

@@ -1,7 +1,7 @@
 """Context files and enrollment."""
 
 import pytest
-from scripted import CITIZEN, error
+from scripted import CITIZEN, certificate, error
 
 import quorate
 
@@ -32,6 +32,15 @@ def test_a_mistake_is_named(context, old, new, message):
     context.write_text(context.read_text().replace(old, new))
     with pytest.raises(quorate.ContextError, match=message):
         quorate.Context.load(context)
+
+
+@pytest.mark.parametrize(
+    ("days", "warning"), [([31], ""), ([-1, 31], ""), ([29], "authority expires on"), ([-1], "authority expired on")]
+)
+def test_authorities_that_all_end_soon_are_warned_about(context, caplog, days, warning):
+    (context.parent / "ca.pem").write_bytes(b"".join(certificate(it)[1] for it in days))
+    quorate.Context.load(context)
+    assert [warning in it for it in caplog.messages] == ([True] if warning else [])
 
 
 def test_without_a_program_the_default_is_used_also_in_an_outage(context, gateway, outage):

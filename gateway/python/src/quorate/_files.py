@@ -1,14 +1,18 @@
 """The small files of a terminal: reading them with clear errors, and writing them durably."""
 
+import logging
 import os
 import re
 import tempfile
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from cryptography import x509
 
 from quorate import _limits as limits
 from quorate._errors import ContextError
+
+_log = logging.getLogger("quorate")
 
 
 def read_text(path: Path) -> str:
@@ -44,12 +48,16 @@ def read_secret_key(path: Path) -> bytes:
 
 
 def read_authorities(path: Path) -> bytes:
-    """Reads one or more certificates as PEM."""
+    """Reads one or more certificates as PEM, and warns if the last of them ends soon."""
     pem = read_text(path).encode()
     try:
-        x509.load_pem_x509_certificates(pem)
+        end = max(it.not_valid_after_utc for it in x509.load_pem_x509_certificates(pem))
     except ValueError:
         raise ContextError(f"{path}: is not a certificate in PEM") from None
+    left = end - datetime.now(UTC)
+    if left <= timedelta(days=limits.EXPIRY_WARNING_DAYS):
+        verb = "expires" if left > timedelta() else "expired"
+        _log.warning("%s: the certificate authority %s on %s; ask the operator for the new file", path, verb, end.date())
     return pem
 
 

@@ -77,3 +77,5 @@ MEMBERS_MAX = 999
 ID_CHARACTERS_MAX = 24
 # A context, a key or a list of authorities has a few kilobytes.
 FILE_BYTES_MAX = 1 << 20
+# A terminal warns this long before its authorities expire, as the cluster does.
+EXPIRY_WARNING_DAYS = 30

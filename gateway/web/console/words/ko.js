@@ -11,7 +11,8 @@ export const words = {
     expired: (at) =>
       `인증서가 ${at}에 만료되었습니다. \`quorate pki renew\`로 갱신받아 새 operator.pem을 복사한 뒤 콘솔을 다시 실행하세요.`,
     authorityExpires: (at) => `클러스터의 인증 기관이 ${at}에 만료됩니다. \`quorate pki authority add\`부터 시작해 교체하세요.`,
-    authorityExpired: (at) => `클러스터의 인증 기관이 ${at}에 만료되었습니다. \`quorate pki authority add\`부터 시작해 교체하세요.`,
+    authorityExpired: (at) =>
+      `클러스터의 인증 기관이 ${at}에 만료되었습니다. \`quorate pki authority add\`부터 시작해 교체하세요.`,
   },
   health: { HEALTH_OK: "정상", HEALTH_BAD: "이상", HEALTH_UNKNOWN: "응답 없음" },
   onlyShows: "보기 전용",

@@ -135,7 +135,7 @@ fn invalid_requests_are_explained(cluster: &Cluster) -> anyhow::Result<()> {
             "--program=lk-fuel-2026 --qty=500",
             "one sale may have at most",
         ),
-        ("--program=nope", "choose one with --program"),
+        ("--program=nope", "lists the programs"),
     ] {
         let line = format!("load --count=5 {options}");
         let played = cli.run(2, &line.split(' ').collect::<Vec<_>>())?;

@@ -3,6 +3,7 @@
 //! This is a test module of the program `quorate`, because only there the command line can be inspected. What exists at
 //! run time is asked: commands, reasons, metrics. Keys and limits are read from the source, with their doc comments.
 
+mod advice;
 mod commands;
 mod configuration;
 mod constants;

@@ -93,7 +93,7 @@ pub(crate) async fn id_schemes(
 
 pub(crate) fn no_default() -> Failure {
     unknown_program("no default program is known".to_owned())
-        .next("choose one with --program, or set `program` in the context")
+        .next("set `program` in the context, or choose one with --program if the command has it")
 }
 
 fn unknown_program(what: String) -> Failure {

@@ -52,7 +52,7 @@ pub enum TableError {
     NoSheet(String),
     /// Each of these sheets has the columns.
     #[error(
-        "the sheets {0} all have the columns: choose one with --sheet, or save it as a file of its own"
+        "the sheets {0} all have the columns: choose one with --sheet if the command has it, or save it as a file of its own"
     )]
     SeveralSheets(String),
     /// No row names all required columns.

@@ -180,7 +180,7 @@ fn advice(reason: Option<ErrorReason>) -> Option<&'static str> {
     match reason? {
         ErrorReason::InvalidCitizenId => Some("read the card again"),
         ErrorReason::UnknownProgram => {
-            Some("`quorate admin status` lists the programs; choose one with --program")
+            Some("`quorate admin status` lists the programs; name one of them")
         }
         ErrorReason::UnknownSite => Some(
             "import it with `quorate admin sites import`, or wait if the cluster has yet to be restored",
@@ -198,7 +198,7 @@ fn advice(reason: Option<ErrorReason>) -> Option<&'static str> {
             Some("an operator lifts the suspension with `quorate admin sites resume`")
         }
         ErrorReason::DeviceKeyConflict => Some(
-            "give the device another name, or replace its key with `--replace` and a new key file",
+            "give the device another name, or give `quorate admin device enroll --replace` a new key file",
         ),
         ErrorReason::RequestIdConflict => {
             Some("this call changed nothing; if it is a new request, give it another --request-id")

@@ -147,7 +147,7 @@ impl NodeConnection for GrpcConnection {
         async move {
             match client.allow_founding(AllowFoundingRequest {}).await {
                 Err(status) if status.code() == Code::Unimplemented => Err(NodeCallError::Refused(
-                    "its release founds a cluster only with --bootstrap".to_owned(),
+                    "its release founds a cluster only with `quorate node --bootstrap`".to_owned(),
                 )),
                 answered => answer(answered).map(drop),
             }

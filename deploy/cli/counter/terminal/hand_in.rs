@@ -47,7 +47,7 @@ impl Pumps {
         if self.held > 0 {
             let (held, minutes) = (counted(self.held, "slip"), PUMPING_MS / 60_000);
             text = format!(
-                "{}\n\n{held} with --or-less kept for `quorate settle`, for up to {minutes} minutes",
+                "{}\n\n{held} of `quorate terminal sell --or-less` kept for `quorate terminal settle`, for up to {minutes} minutes",
                 text.trim_end()
             );
         }

@@ -140,7 +140,7 @@ fn unchanged<T: PartialEq + Display>(
     }
     let what = format!("{} was made with {option} {there}", root.display());
     Err(Failure::usage(what).next(format!(
-        "leave {option} out, add --fresh to start over, or choose another --dir"
+        "leave {option} out, choose another --dir, or start over with `quorate demo --fresh`"
     )))
 }
 
@@ -201,15 +201,19 @@ fn enough_room(root: &Path) -> Result<(), Failure> {
         bytes(free),
         bytes(FREE_BYTES_MIN)
     ))
-    .next("free some space, or choose another disk with --dir"))
+    .next(FREE_SPACE))
 }
+
+/// A replay has no flag for its directory.
+const FREE_SPACE: &str =
+    "free some space; `quorate demo` and `quorate sandbox` can use another disk with --dir";
 
 /// The failure for a file that cannot be written.
 pub(crate) fn cannot_write(path: &Path, error: &io::Error) -> Failure {
     match error.kind() {
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
             Failure::usage(format!("the disk that holds {} is full", path.display()))
-                .next("free some space, or choose another disk with --dir")
+                .next(FREE_SPACE)
         }
         _ => Failure::usage(format!("cannot write {}: {error}", path.display())),
     }

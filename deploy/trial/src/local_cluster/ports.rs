@@ -25,7 +25,7 @@ pub(crate) fn all_free(layout: &Layout) -> Result<(), Failure> {
                 _ => format!("{name} cannot use port {port}: {error}"),
             };
             return Err(Failure::usage(what).next(
-                "stop what uses it (another demo?), or give a new demo other ports with --port-base and --dir",
+                "stop what uses it (another demo?), or start `quorate demo` or `quorate sandbox` with another --port-base and --dir",
             ));
         }
     }

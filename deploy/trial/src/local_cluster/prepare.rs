@@ -59,7 +59,7 @@ pub(crate) fn prepare(
         checklist.done(&format!("data of an earlier demo in {root}"));
         let stored = fs::read_to_string(layout.program_file());
         if other.is_some_and(|other| stored.is_ok_and(|text| text != other.text)) {
-            checklist.note("the program has changed since then: use `quorate admin program apply`, or start with --fresh");
+            checklist.note("the program has changed since then: use `quorate admin program apply`, or start over with `quorate demo --fresh`");
         }
         return Ok(());
     }

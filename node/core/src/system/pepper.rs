@@ -83,7 +83,7 @@ pub(super) fn retire_counted(
         let mut why =
             format!("sales under pepper {counted} still count: it can be retired in {days} days");
         if is_sixth && now_ms >= earliest_ms {
-            why += ", or now with --abandon-sales, which erases the sales of holders who have not returned since it was replaced";
+            why += ", or now with `quorate admin pepper retire --abandon-sales`, which erases the sales of holders who have not returned since it was replaced";
         }
         return Err(why);
     }

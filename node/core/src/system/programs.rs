@@ -203,7 +203,7 @@ fn check_lead(current: &Program, newer: &Program, earliest_ms: i64) -> Result<()
     let too_near = |what: String, from_ms: i64| {
         format!(
             "{what} would change decisions from {} on, but only from {} on is it certain that every shard has the \
-             change: choose a later instant, or use --now to change decisions at once, shard by shard",
+             change: choose a later instant, or use `quorate admin program apply --now` to change decisions at once, shard by shard",
             local(newer, from_ms),
             local(newer, earliest_ms),
         )

@@ -67,7 +67,7 @@ fn other_in_context(default: ProgramId, context: &CliContext) -> String {
     match context.program(None) {
         Ok(own) if own != default => {
             let file = context.file.path.display();
-            format!("\n  commands without --program use {own}, as {file} says")
+            format!("\n  commands that name no program use {own}, as {file} says")
         }
         _ => String::new(),
     }

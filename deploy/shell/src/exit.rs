@@ -7,11 +7,11 @@ use std::fmt;
 use quorate_client::{
     AdminError, ImportError, OpenError, Outage, ReadError, Rejection, SessionError, WriteError,
 };
-use quorate_link::certs::CertificateError;
+use quorate_link::{IdentityError, certs::CertificateError, client::RefusedCertificate};
 use quorate_proto::{ids::RequestId, status::ErrorReason};
 use serde_json::json;
 
-use crate::ui::output::counted;
+use crate::{expiry::RENEWAL, ui::output::counted};
 
 /// Exit codes. Scripts depend on the numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,6 +101,14 @@ impl Failure {
         }
     }
 
+    /// Whether a gateway has refused the caller's certificate, which says nothing about the cluster's health.
+    pub fn is_about_own_certificate(&self) -> bool {
+        use RefusedCertificate::{Ours, OursOutOfDate, OursRevoked};
+        let refused = RefusedCertificate::named_in(&self.what);
+        matches!(refused, Some(Ours | OursOutOfDate | OursRevoked))
+            || self.reason == Some(ErrorReason::RoleRequired)
+    }
+
     /// As `-o json` prints it.
     pub fn to_json(&self) -> serde_json::Value {
         json!({ "error": {
@@ -114,10 +122,15 @@ impl Failure {
     }
 
     fn rejected(rejection: &Rejection) -> Self {
+        let next = if rejection.message == IdentityError::ForeignCluster.to_string() {
+            Some(OTHER_CLUSTER)
+        } else {
+            advice(rejection.reason)
+        };
         Self {
             reason: rejection.reason,
             field: rejection.field.clone(),
-            next: advice(rejection.reason).map(str::to_owned),
+            next: next.map(str::to_owned),
             ..Self::usage(rejection.message.clone())
         }
     }
@@ -134,15 +147,7 @@ impl Failure {
         failure.next(match (outage.reason, outage.retry_after) {
             (Some(ErrorReason::Internal), _) => "see the gateway's log".to_owned(),
             (_, Some(delay)) => format!("try again in {:.1} s", delay.as_secs_f64()),
-            // rustls uses these words for a certificate that has expired or is not valid yet.
-            (None, None) if outage.message.contains("verification time") => {
-                "is the clock of this machine right? If so, the gateway needs a new certificate"
-                    .to_owned()
-            }
-            (None, None) if outage.message.contains("it is revoked") => {
-                "`quorate pki issue` makes one".to_owned()
-            }
-            (None, None) => "is the cluster running, and is this the right context?".to_owned(),
+            (None, None) => connection_advice(&outage.message).to_owned(),
             (Some(_), None) => "try again".to_owned(),
         })
     }
@@ -152,11 +157,30 @@ impl Failure {
     }
 }
 
+const OTHER_CLUSTER: &str =
+    "use a context of this cluster: `quorate pki issue operator` in its directory writes one";
+
+/// For a call that has reached no gateway. One that refuses a certificate, or whose certificate is refused, is running.
+fn connection_advice(message: &str) -> &'static str {
+    match RefusedCertificate::named_in(message) {
+        None => "is the cluster running, and is this the right context?",
+        Some(RefusedCertificate::OursOutOfDate) => RENEWAL,
+        Some(RefusedCertificate::OursRevoked) => "`quorate pki issue operator` makes one",
+        Some(RefusedCertificate::Ours) => OTHER_CLUSTER,
+        Some(RefusedCertificate::TheirsOutOfDate) => {
+            "is the clock of this machine right? If so, the gateway needs a new certificate: `quorate pki renew`, then `quorate deploy`"
+        }
+        Some(_) => {
+            "is this the context of another cluster? If the authority was replaced, ask for the new ca.pem"
+        }
+    }
+}
+
 fn advice(reason: Option<ErrorReason>) -> Option<&'static str> {
     match reason? {
         ErrorReason::InvalidCitizenId => Some("read the card again"),
         ErrorReason::UnknownProgram => {
-            Some("`quorate admin status` lists the programs; choose one with --program")
+            Some("`quorate admin status` lists the programs; name one of them")
         }
         ErrorReason::UnknownSite => Some(
             "import it with `quorate admin sites import`, or wait if the cluster has yet to be restored",
@@ -174,7 +198,7 @@ fn advice(reason: Option<ErrorReason>) -> Option<&'static str> {
             Some("an operator lifts the suspension with `quorate admin sites resume`")
         }
         ErrorReason::DeviceKeyConflict => Some(
-            "give the device another name, or replace its key with `--replace` and a new key file",
+            "give the device another name, or give `quorate admin device enroll --replace` a new key file",
         ),
         ErrorReason::RequestIdConflict => {
             Some("this call changed nothing; if it is a new request, give it another --request-id")
@@ -330,6 +354,17 @@ mod tests {
         };
         let next = Failure::outage(&outage).next.unwrap();
         assert!(next.contains("clock"), "{next}");
+    }
+
+    #[test]
+    fn a_revoked_certificate_is_no_outage_of_the_cluster() {
+        let message = "the peer refuses the certificate of this process: it is revoked".to_owned();
+        let revoked = Failure::outage(&Outage {
+            message,
+            ..outage(None)
+        });
+        assert!(revoked.is_about_own_certificate() && revoked.to_string().contains("pki issue"));
+        assert!(!Failure::outage(&outage(None)).is_about_own_certificate());
     }
 
     #[test]

@@ -10,6 +10,7 @@ mod archive;
 mod audit;
 mod awaited;
 mod backup;
+mod card_serial;
 mod cards;
 mod changes;
 mod citizen;

@@ -37,7 +37,7 @@ use tonic::{Request, Status};
 use zeroize::Zeroizing;
 
 pub(crate) use challenge::{Challenger, public_key, signed_by, signed_challenge};
-pub(crate) use enrollment::{device, predecessor};
+pub(crate) use enrollment::TypedCode;
 pub use keys::pepper_name;
 pub use national_id::korean_check_digit;
 pub(crate) use national_id::{Cards, CitizenHasher, NationalId, Printed, Vouchers};

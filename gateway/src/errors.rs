@@ -151,8 +151,8 @@ pub(crate) fn unavailable(env: &Env) -> Status {
 
 /// A device is revoked, but the shard of its key does not answer, and neither does the system shard.
 pub(crate) fn key_not_blocked(env: &Env) -> Status {
-    let message = "the device is revoked, and its site refuses it; other sites may still accept its key, because the shard \
-        that lists blocked keys does not answer: repeat this when that shard is back";
+    let message = "the device is revoked, and its site refuses it; other sites may still accept its key, because a shard \
+        does not answer: repeat this when that shard is back";
     let wait = spread(limits::RETRY_AFTER_UNAVAILABLE, env);
     to_status(ErrorReason::OutcomeUnknown, message, &[], Some(wait))
 }

@@ -113,6 +113,21 @@ impl Language {
         &self.tag
     }
 
+    /// Whether it is written from right to left.
+    #[must_use]
+    pub fn is_right_to_left(&self) -> bool {
+        matches!(self.direction, Direction::Rtl)
+    }
+
+    /// A text of the till that has no gaps; empty if there is none with this key.
+    #[must_use]
+    pub fn till_text(&self, key: &str) -> &str {
+        self.till
+            .get(key)
+            .and_then(Value::as_str)
+            .unwrap_or_default()
+    }
+
     /// What is wrong with its file's texts for a page; `None`: it has no file of the operator.
     #[must_use]
     pub fn review(&self, page: Page) -> Option<&Review> {

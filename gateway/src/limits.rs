@@ -561,6 +561,10 @@ pub(crate) const IMPORT_BATCH_SITES_MAX: usize = 1000;
 /// Sites of one command: about 64 KiB, so that an import never fills an entry of the log.
 pub(crate) const PUT_SITES_MAX: usize = 256;
 
+/// Small writes to the records of different sites that one call has open at a time: they share a few entries of each log, and leave
+/// most of its queue to sales.
+pub(crate) const SITE_WRITES_AT_ONCE: usize = 128;
+
 /// Cards that one request can issue, by contract. The answer has about 400 KiB.
 pub(crate) const CARDS_PER_REQUEST_MAX: usize = 1000;
 

@@ -7,6 +7,8 @@
 //! device is therefore never let in because nothing was received yet. Only admitted calls ask, each at most once, so this
 //! cannot overload a shard.
 //!
+//! A key that is reported as revoked at one site is refused at all. The revocation also writes it to the records of the others.
+//!
 //! If the shard has no leader, its sites go on selling: by what was known last, after [`limits::ACCESS_KEPT`] by what any replica
 //! has, and if none answers, again by what was known last. Revocations do not depend on that shard: they are deferred in the
 //! cluster view, which every call looks at first. Only a gateway that has never known anything about a device fails its calls
@@ -248,7 +250,8 @@ impl Lockout {
             })
     }
 
-    /// Adds what the answer may lack: a deferred revocation, and what a leader has reported that a replica has not applied.
+    /// Adds what the answer may lack: a deferred revocation, one at another site, and what a leader has reported that a replica has
+    /// not applied.
     fn with_reports(
         &self,
         mut found: Found<DeviceAnswer>,
@@ -259,7 +262,7 @@ impl Lockout {
         answer.suspended |= !found.is_current && self.snapshot.is_suspended(&site);
         let revoked = answer.public_key.take_if(|key| {
             self.deferred_revocation(site, device_id).is_some()
-                || !found.is_current && self.snapshot.is_revoked(&site, KeyId::of(key))
+                || self.snapshot.revoked_at(KeyId::of(key)).is_some()
         });
         // No operator can have accepted its slips yet.
         answer.revoked.extend(revoked.map(|key| site::Device {
@@ -282,12 +285,10 @@ impl Lockout {
         self.answers.lock().insert(device, known);
     }
 
-    /// A deferred revocation, or else the latest of what the site feed has reported and what the shard has answered.
+    /// A revocation that is deferred or was reported for any site, or else the latest of what the site feed has reported and what the shard has answered.
     fn known(&self, session: &Session) -> Option<Known> {
-        if self
-            .deferred_revocation(session.site.code, session.device)
-            .is_some()
-        {
+        let deferred = self.deferred_revocation(session.site.code, session.device);
+        if deferred.is_some() || self.snapshot.revoked_at(session.key).is_some() {
             return Some(Known {
                 access: Access::Revoked,
                 at: self.env.monotonic(),
@@ -306,10 +307,10 @@ impl Lockout {
         let site = SiteKey::of(site_code);
         // Read before the site, which is then at least as new.
         let at = self.snapshot.complete_at(self.shard(site)?, site)?;
-        let access = match self.snapshot.is_revoked(site_code, session.key) {
-            true => Access::Revoked,
-            false if self.snapshot.is_suspended(site_code) => Access::SlipsOnly,
-            false => Access::Full,
+        let access = match self.snapshot.revoked_at(session.key) {
+            Some(_) => Access::Revoked,
+            None if self.snapshot.is_suspended(site_code) => Access::SlipsOnly,
+            None => Access::Full,
         };
         Some(Known { access, at })
     }

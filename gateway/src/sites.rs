@@ -86,6 +86,8 @@ pub(crate) struct Snapshot {
     /// Locked while a frame is applied.
     applied: Mutex<Feeds>,
     sites: RwLock<HashMap<SiteCode, Arc<Site>>>,
+    /// Every key that a site was reported to have revoked, with the first such site. A revocation is final, and only operators add one.
+    revoked_keys: RwLock<HashMap<KeyId, SiteCode>>,
     feeds: RwLock<BTreeMap<ShardId, FeedStatus>>,
     showing: RwLock<Arc<Showing>>,
     index: RwLock<Arc<SiteIndex>>,
@@ -114,6 +116,7 @@ impl Snapshot {
             is_public: public.is_some(),
             applied: Mutex::default(),
             sites: RwLock::default(),
+            revoked_keys: RwLock::default(),
             feeds: RwLock::default(),
             showing: RwLock::new(Arc::new(showing)),
             index: RwLock::new(Arc::new(SiteIndex::empty())),
@@ -129,10 +132,9 @@ impl Snapshot {
         site.is_some_and(|site| site.state().suspended)
     }
 
-    /// Whether the key of a device of this site was revoked, according to the last report. False if there is none.
-    pub(crate) fn is_revoked(&self, site: &SiteCode, key: KeyId) -> bool {
-        let site = self.sites.read().get(site).cloned();
-        site.is_some_and(|site| site.state().revoked_keys.contains(&key))
+    /// A site that has revoked this key, if one was reported.
+    pub(crate) fn revoked_at(&self, key: KeyId) -> Option<SiteCode> {
+        self.revoked_keys.read().get(&key).copied()
     }
 
     /// The site with this code, even if it is closed.
@@ -210,6 +212,9 @@ impl Snapshot {
             }
         }
         let code = state.profile.code;
+        for key in &state.revoked_keys {
+            self.revoked_keys.write().entry(*key).or_insert(code);
+        }
         let closed = state.closed;
         let known = self.sites.read().get(&code).cloned();
         if let Some(site) = known.filter(|site| site.profile == state.profile) {

@@ -11,6 +11,7 @@ use crate::{
     backup::{Restore, RestoreStep, StoredRow},
     counts::DeniedChecks,
     encoding::{DecodeError, field},
+    fleet::{IssueCodes, WithdrawCodes},
     ids::{
         CitizenKey, DeviceId, Epoch, ProductId, ProgramId, RequestId, RingPosition, ShardId,
         SiteCode,
@@ -220,6 +221,12 @@ pub enum CommandBody {
     /// Rebuilds a record that was set aside from the sales that it has. Any other record stays as it is.
     #[n(37)]
     RebuildRecord(#[n(0)] RecordName),
+    /// Notes enrolment codes for tills of a site.
+    #[n(38)]
+    IssueCodes(#[n(0)] IssueCodes),
+    /// Withdraws enrolment codes of a site.
+    #[n(39)]
+    WithdrawCodes(#[n(0)] WithdrawCodes),
 }
 
 /// Gives the upper part of a shard's range to a new shard with replicas on the same nodes.
@@ -535,6 +542,12 @@ impl Command {
             CommandBody::CopyRecord(copy) if copy.page.rows.len() > limits::COPIED_ROWS_MAX => Err(
                 DecodeError::invalid("rows of a record", "are too many for one command"),
             ),
+            CommandBody::WithdrawCodes(WithdrawCodes {
+                number: Some(number),
+                ..
+            }) if !(1..=limits::TILL_NUMBER_MAX).contains(number) => {
+                Err(DecodeError::invalid("number", "is not that of a till"))
+            }
             CommandBody::DeliverStock(delivery) => delivery.check(),
             CommandBody::Restore(Restore {
                 step: RestoreStep::Rows(rows),

@@ -27,6 +27,7 @@ pub mod command;
 pub mod counts;
 pub mod deferred;
 pub mod encoding;
+pub mod fleet;
 pub mod id_scheme;
 pub mod ids;
 pub mod limits;

@@ -67,6 +67,16 @@ pub const ENROLLED_WITH_CODE_MAX: u8 = 32;
 /// always free.
 pub const TILL_NUMBER_MAX: u16 = 1024;
 
+/// Days on which an enrolment code is valid unless the operator chooses, that of its issue included.
+pub const CODE_DAYS_DEFAULT: u16 = 7;
+
+/// Days on which an enrolment code can be valid: enough for a print shop and the post, and less than a site remembers a revoked
+/// till, so that no code works twice.
+pub const CODE_DAYS_MAX: u16 = 60;
+
+/// Sites for which one call issues or withdraws enrolment codes, by contract: an answer of about 1 MiB at most.
+pub const CODE_SITES_MAX: usize = 250;
+
 // Commands.
 
 /// Commands in one log entry: bounds how long it delays the next entries.

@@ -4,6 +4,7 @@ use minicbor::{Decode, Encode};
 
 use crate::{
     encoding::added_list,
+    fleet::IssuedCodes,
     ids::{DeviceId, ProductId},
     register::{ImportOutcome, RowOutcome},
     sale::{
@@ -62,6 +63,9 @@ pub enum Outcome {
     /// Of an import into the register.
     #[n(14)]
     RegisterImport(#[n(0)] ImportOutcome),
+    /// Of issuing enrolment codes; `None`: there is no such site.
+    #[n(15)]
+    Codes(#[n(0)] Option<IssuedCodes>),
 }
 
 /// The result of a sale.
@@ -379,6 +383,7 @@ variants!(Outcome {
     Settle(SettleOutcome),
     RegisterRow(RowOutcome),
     RegisterImport(ImportOutcome),
+    Codes(Option<IssuedCodes>),
 });
 
 impl TryFrom<Outcome> for () {

@@ -8,6 +8,7 @@ use crate::{
     command::RecordSlip,
     counts::{DayCounts, DayKey, ShadowRow},
     encoding::{added_list, field},
+    fleet::{KeyHolder, SiteCodes, SiteFleet},
     ids::{CitizenKey, DeviceId, ProgramId, RequestId, SiteCode},
     log::{EntryId, LogRun},
     outcome::{CommandError, variants},
@@ -188,6 +189,19 @@ pub enum Query {
         #[n(1)]
         request_id: RequestId,
     },
+    /// Which devices of this shard's sites have or had this key? From cluster version 6 on. → [`Answer::KeyHolders`]
+    #[n(19)]
+    KeyHolders {
+        /// Ed25519 public key.
+        #[cbor(n(0), with = "minicbor::bytes")]
+        public_key: [u8; 32],
+        /// Which sites.
+        #[n(1)]
+        page: PageRequest,
+    },
+    /// How far are this shard's sites equipped? From cluster version 6 on. → [`Answer::Fleet`]
+    #[n(20)]
+    Fleet(#[n(0)] PageRequest),
 }
 
 /// A span of time, Unix milliseconds.
@@ -280,6 +294,12 @@ pub enum Answer {
     /// By key.
     #[n(17)]
     SetAside(#[n(0)] Page<SetAsideRecord>),
+    /// Site by site.
+    #[n(18)]
+    KeyHolders(#[n(0)] Page<KeyHolder>),
+    /// In the order of the ring.
+    #[n(19)]
+    Fleet(#[n(0)] Page<SiteFleet>),
 }
 
 /// A site and one of its devices.
@@ -311,6 +331,9 @@ pub struct DevicesAnswer {
     /// In the order of enrolment, revoked ones included; `None`: no such site.
     #[n(0)]
     pub devices: Option<Vec<Device>>,
+    /// See [`SiteRecord::codes`](crate::site::SiteRecord::codes).
+    #[n(1)]
+    pub codes: Option<SiteCodes>,
 }
 
 /// A site and its stock.
@@ -341,6 +364,8 @@ variants!(Answer {
     Log(Option<LogRun>),
     Holder(HolderAnswer),
     SetAside(Page<SetAsideRecord>),
+    KeyHolders(Page<KeyHolder>),
+    Fleet(Page<SiteFleet>),
 });
 
 impl TryFrom<Answer> for () {

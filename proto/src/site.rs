@@ -6,6 +6,7 @@ use minicbor::{Decode, Encode};
 
 use crate::{
     encoding::{added_list, field},
+    fleet::SiteCodes,
     ids::{DeviceId, ProductId, RingPosition, SiteCode, SiteType, text::Inline},
     limits,
     sale::Window,
@@ -102,6 +103,9 @@ pub struct SiteRecord {
     /// version 6 or later. One that lasts ends at `i64::MAX`.
     #[cbor(n(6), with = "added_list", has_nil)]
     pub suspensions: Vec<Window>,
+    /// `None`: no enrolment code was issued or withdrawn under cluster version 6 or later.
+    #[n(7)]
+    pub codes: Option<SiteCodes>,
 }
 
 impl SiteRecord {
@@ -116,6 +120,7 @@ impl SiteRecord {
             updated_at_ms: 0,
             closed: false,
             suspensions: Vec::new(),
+            codes: None,
         }
     }
 

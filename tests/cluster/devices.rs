@@ -1,4 +1,4 @@
-//! A stolen terminal is locked out of every call at every gateway, and no other terminal is affected.
+//! A stolen terminal is locked out of every call at every gateway and every site, and no terminal with another key is affected.
 
 use std::time::Duration;
 
@@ -185,9 +185,18 @@ fn a_stolen_terminal_is_locked_out_everywhere() {
             operator.call(request, method, CALL_TIME_MAX).await
         };
         enroll(&successor).await?;
+        // The harness has enrolled one key at all its sites.
+        let twin = cluster.identity(2);
+        let neighbour = TerminalIdentity {
+            site: twin.site,
+            key: DeviceKey::generate(&cluster.env),
+            ..successor.clone()
+        };
+        enroll(&neighbour).await?;
         let token = log_in(cluster, 0, &stolen).await?;
+        let twin_token = log_in(cluster, 1, &twin).await?;
         let same_site = log_in(cluster, 0, &successor).await?;
-        let other_site = log_in(cluster, 1, &cluster.identity(2)).await?;
+        let other_site = log_in(cluster, 1, &neighbour).await?;
         let sold_before = PaperSale {
             request_id: new_request_id(&cluster.env),
             sequence: 1,
@@ -197,6 +206,12 @@ fn a_stolen_terminal_is_locked_out_everywhere() {
         };
         let key = cluster.sealing_key();
         let slip = SignedSlip::write(&sold_before, &stolen, &key, &cluster.env)?;
+        let sold_by_twin = PaperSale {
+            request_id: new_request_id(&cluster.env),
+            sale: SaleRequest::new(citizens::national_id(CITIZEN + 3), program_id(), 1),
+            ..sold_before
+        };
+        let twin_slip = SignedSlip::write(&sold_by_twin, &twin, &key, &cluster.env)?;
 
         let cli = cluster.cli();
         let device = stolen.device.to_string();
@@ -205,7 +220,13 @@ fn a_stolen_terminal_is_locked_out_everywhere() {
         let revoke = [&revoke[..], &named].concat();
         let revoked = cli.run(0, &revoke)?;
         let revoked_at = cluster.env.monotonic();
-        while !is_locked_out(cluster, &token, &stolen).await? {
+        ensure!(
+            revoked["other_sites"]["count"] == SITES.len() - 1,
+            "{revoked}"
+        );
+        while !is_locked_out(cluster, &token, &stolen).await?
+            || !is_locked_out(cluster, &twin_token, &twin).await?
+        {
             let waited = cluster.env.monotonic() - revoked_at;
             ensure!(
                 waited < LOCKED_OUT_WITHIN,
@@ -217,15 +238,18 @@ fn a_stolen_terminal_is_locked_out_everywhere() {
         is_unaffected(cluster, &other_site).await?;
 
         // A gateway that has just started has the token key, but has received no revocation yet.
-        cluster.gateways[1].kill();
-        cluster.gateways[1].start(&[])?;
-        let restarted = is_never_let_in(cluster, 1, &token);
-        let restarted = cluster.env.timeout(CALL_TIME_MAX, restarted).await;
-        restarted.context("the restarted gateway does not know the revocation")??;
+        for token in [&token, &twin_token] {
+            cluster.gateways[1].kill();
+            cluster.gateways[1].start(&[])?;
+            let restarted = is_never_let_in(cluster, 1, token);
+            let restarted = cluster.env.timeout(CALL_TIME_MAX, restarted).await;
+            restarted.context("the restarted gateway does not know the revocation")??;
+        }
         is_unaffected(cluster, &same_site).await?;
 
         let again = cli.run(0, &revoke)?;
         ensure!(again["revocation"] == revoked["revocation"], "{again}");
+        ensure!(again["other_sites"] == revoked["other_sites"], "{again}");
         let elsewhere = TerminalIdentity {
             device: DeviceId::parse("till-9")?,
             ..cluster.identity(2)
@@ -252,6 +276,19 @@ fn a_stolen_terminal_is_locked_out_everywhere() {
         let accept = ["admin", "device", "accept-slips"];
         cli.run(0, &[&accept[..], &named].concat())?;
         let outcome = upload(&terminal, &slip).await?;
+        ensure!(outcome == v1::SlipOutcome::Accepted, "{outcome:?}");
+
+        let at_twin = ["--site", twin.site.as_str(), "--device", &device];
+        let listed = cli.run(0, &[&["admin", "device", "list"], &at_twin[..2]].concat())?;
+        ensure!(
+            listed["devices"][0]["revocation"]["reason"] == "stolen",
+            "{listed}"
+        );
+        let terminal = Terminal::new(cluster.connection(0)?, neighbour);
+        let outcome = upload(&terminal, &twin_slip).await?;
+        ensure!(outcome == v1::SlipOutcome::NotDecided, "{outcome:?}");
+        cli.run(0, &[&accept[..], &at_twin].concat())?;
+        let outcome = upload(&terminal, &twin_slip).await?;
         ensure!(outcome == v1::SlipOutcome::Accepted, "{outcome:?}");
         cli.run(0, &["admin", "verify"])?;
         Ok(())

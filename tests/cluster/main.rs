@@ -16,6 +16,7 @@ mod devices;
 mod diagnosis;
 mod disks;
 mod failover;
+mod fleet;
 mod founding;
 mod fuel;
 mod gateways;

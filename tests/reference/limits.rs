@@ -106,6 +106,8 @@ const SECTIONS: &[(&str, &[Limit])] = &[
     ]),
     ("Sites and imported tables", &[
         ("Devices of a site", CORE, "SITE_DEVICES_MAX"),
+        ("Days on which an enrolment code is valid", PROTO, "CODE_DAYS_MAX"),
+        ("Open enrolment codes of a site", PROTO, "ENROLLED_WITH_CODE_MAX"),
         ("Products of a site, in all programs", CORE, "SITE_PRODUCTS_MAX"),
         ("Name of a site", GATEWAY, "SITE_NAME_BYTES_MAX"),
         ("Address of a site", PROTO, "SITE_TEXT_BYTES_MAX"),

@@ -140,6 +140,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
             "gateway/src/public/page",
             "gateway/src/service/till/look.rs",
             "deploy/setup/src/card_files/sheet.rs",
+            "deploy/setup/src/code_files.rs",
         ],
     },
     ForeignCrate {

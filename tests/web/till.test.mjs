@@ -1,7 +1,8 @@
 // The till of a running demo in a real browser: size, accessibility, and sales with a connection.
 
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { gzipSync } from "node:zlib";
@@ -55,6 +56,28 @@ test("the first load is small", async () => {
   await page.waitForLoadState("networkidle");
   const bytes = (await Promise.all(bodies)).reduce((sum, body) => sum + gzipSync(body).length, 0);
   assert.ok(bytes <= loadedMax, `${bytes} bytes`);
+  await page.context().close();
+});
+
+test("the link of a letter opens the till with its code, which no request's address contains", async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "quorate-letters-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const [order, codes, letters] = ["order.csv", "codes.csv", "letters.html"].map((name) => join(directory, name));
+  const usable = quorate("admin", "device", "list", "--site", site).devices.filter((device) => !device.revocation);
+  writeFileSync(order, `code,tills\n${site},${usable.length + 1}\n`);
+  quorate("admin", "device", "codes", "--from", order, "--csv", codes, "--html", letters, "--url", tills);
+  const [code, , link] = readFileSync(codes, "utf8").trim().split(",").slice(-3);
+  const page = await open({ serviceWorkers: "block" });
+  await page.goto(`file://${letters}`);
+  assert.equal(await page.locator("section code").innerText(), code);
+  const requested = [];
+  page.on("request", (request) => requested.push(request.url().split("#")[0]));
+  await page.goto(link);
+  assert.equal(await page.locator(".enrol input").inputValue(), code);
+  await page.locator(".enrol form button").click();
+  await page.locator("#id").waitFor();
+  assert.ok(requested.length > 0 && requested.every((address) => !address.includes(code)));
+  assert.ok(!page.url().includes(code));
   await page.context().close();
 });
 

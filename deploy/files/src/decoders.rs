@@ -8,7 +8,7 @@ use jiff::tz::TimeZone;
 use quorate_client::{NationalId, PaperListKey};
 use quorate_proto::ids::{ProgramId, SiteCode};
 
-use crate::{landmarks, paper_list, record, register, sites};
+use crate::{landmarks, paper_list, record, register, sites, tills};
 
 /// A name, and a function that reads bytes and drops the result.
 pub type Decoder = (&'static str, fn(&[u8]));
@@ -17,6 +17,7 @@ pub type Decoder = (&'static str, fn(&[u8]));
 pub const ALL: &[Decoder] = &[
     ("file-paper-list", paper_list),
     ("file-sites", sites),
+    ("file-tills", tills),
     ("file-record", record),
     ("file-landmarks", landmarks),
     ("file-register", register),
@@ -51,6 +52,11 @@ fn paper_list(bytes: &[u8]) {
 
 fn sites(bytes: &[u8]) {
     drop(sites::read(bytes));
+}
+
+fn tills(bytes: &[u8]) {
+    drop(tills::read_orders(bytes));
+    drop(tills::read_withdrawals(bytes));
 }
 
 fn record(bytes: &[u8]) {

@@ -1,5 +1,6 @@
 //! The tables that the program reads: sites ([`sites`]), sales on paper ([`paper_list`]), recorded stock levels
-//! ([`record`], [`level`]), the holders of a program ([`register`]), and places to search for ([`landmarks`]).
+//! ([`record`], [`level`]), the holders of a program ([`register`]), the sites that need enrolment codes ([`tills`]), and places
+//! to search for ([`landmarks`]).
 //!
 //! One reader (`table`) turns a [`Source`] into rows: text in several encodings, `.xlsx` or `.ods`. Each kind of file names its
 //! columns and reads the cells of a row. Every error names its line, and whatever is not read is named in a note.
@@ -20,6 +21,7 @@ pub mod record;
 pub mod register;
 pub mod sites;
 mod table;
+pub mod tills;
 pub mod written;
 
 pub use table::{BadLine, Findings, Source, TableError};

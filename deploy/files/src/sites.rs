@@ -24,19 +24,22 @@ use crate::{
 /// `address` for `addr`. A column `region` is optional.
 pub const COLUMNS: [&str; 6] = ["addr", "code", "latitude", "longitude", "name", "type"];
 
+/// The column with the code of a site.
+pub(crate) const CODE_COLUMN: Column = Column::required(
+    &["code"],
+    &[
+        "코드",
+        "site_code",
+        "판매처코드",
+        "요양기관기호",
+        "요양기호",
+    ],
+);
+
 const LAYOUT: Layout = Layout {
     columns: &[
         Column::required(&["addr"], &["주소", "address", "소재지", "도로명주소"]),
-        Column::required(
-            &["code"],
-            &[
-                "코드",
-                "site_code",
-                "판매처코드",
-                "요양기관기호",
-                "요양기호",
-            ],
-        ),
+        CODE_COLUMN,
         coordinates::LATITUDE,
         coordinates::LONGITUDE,
         Column::required(

@@ -1,23 +1,18 @@
 //! Writes issued cards to a table for a print shop, and to a sheet for a browser to print ([`sheet`]).
-//!
-//! Invariants: one card is in memory at a time; only their owner can read the files; a file gets its name when it is complete.
 
 mod sheet;
 
-use std::{
-    io::{self, BufWriter, Write as _},
-    path::Path,
-};
+use std::path::Path;
 
-use quorate_link::durable::Draft;
 use quorate_proto::{admin::IssuedCard, program::Program};
-use quorate_shell::{exit::Failure, files, ui::spreadsheet};
+use quorate_shell::exit::Failure;
+
+use crate::print_files::PrintFiles;
 
 /// The files of one print run. Unless it is finished, it leaves none.
 pub struct CardFiles<'p> {
     program: &'p Program,
-    table: Option<csv::Writer<BufWriter<Draft>>>,
-    sheet: Option<BufWriter<Draft>>,
+    files: PrintFiles,
 }
 
 impl<'p> CardFiles<'p> {
@@ -27,13 +22,7 @@ impl<'p> CardFiles<'p> {
         table: Option<&Path>,
         sheet: Option<&Path>,
     ) -> Result<Self, Failure> {
-        if let Some(path) = table.into_iter().chain(sheet).find(|it| it.exists()) {
-            let what = format!("{} exists", path.display());
-            return Err(Failure::usage(what).next("name a new file; nothing was changed"));
-        }
-        if table.is_some() && table == sheet {
-            return Err(Failure::usage("--csv and --html name the same file"));
-        }
+        PrintFiles::refuse_existing(table, sheet)?;
         Self::replacing(program, table, sheet)
     }
 
@@ -43,65 +32,23 @@ impl<'p> CardFiles<'p> {
         table: Option<&Path>,
         sheet: Option<&Path>,
     ) -> Result<Self, Failure> {
-        let table = table.map(create).transpose()?;
-        let mut files = Self {
-            program,
-            table: table.map(csv::Writer::from_writer),
-            sheet: sheet.map(create).transpose()?,
-        };
-        files.record(["id", "class", "members", "card"])?;
+        let mut files = PrintFiles::create(table, sheet)?;
+        files.record(&["id", "class", "members", "card"])?;
         files.markup(|| Ok(sheet::start(program)))?;
-        Ok(files)
+        Ok(Self { program, files })
     }
 
     /// `id` is what a person reads on the card.
     pub fn add(&mut self, id: &str, card: &IssuedCard) -> Result<(), Failure> {
-        self.record([id, &card.class, &card.members.to_string(), &card.text])?;
-        let program = self.program;
-        self.markup(|| sheet::card(program, id, card))
+        self.files
+            .record(&[id, &card.class, &card.members.to_string(), &card.text])?;
+        self.files.markup(|| sheet::card(self.program, id, card))
     }
 
     /// Completes the files.
-    pub fn finish(mut self) -> Result<(), Failure> {
-        self.markup(|| Ok(sheet::END.to_owned()))?;
-        if let Some(table) = self.table {
-            let path = table.get_ref().get_ref().target().to_owned();
-            let table = table.into_inner();
-            commit(table.map_err(|error| files::cannot_write(&path, error.error()))?)?;
-        }
-        self.sheet.map_or(Ok(()), commit)
+    pub fn finish(self) -> Result<(), Failure> {
+        self.files.finish()
     }
-
-    fn record(&mut self, cells: [&str; 4]) -> Result<(), Failure> {
-        let Some(table) = &mut self.table else {
-            return Ok(());
-        };
-        let written = table.write_record(cells.map(|it| spreadsheet::field(it).into_owned()));
-        written
-            .map_err(|error| files::cannot_write(table.get_ref().get_ref().target(), &error.into()))
-    }
-
-    fn markup(&mut self, text: impl FnOnce() -> Result<String, Failure>) -> Result<(), Failure> {
-        let Some(sheet) = &mut self.sheet else {
-            return Ok(());
-        };
-        let written = sheet.write_all(text()?.as_bytes());
-        written.map_err(|error| files::cannot_write(sheet.get_ref().target(), &error))
-    }
-}
-
-fn create(path: &Path) -> Result<BufWriter<Draft>, Failure> {
-    let temporary = path.with_added_extension(format!("{}.part", std::process::id()));
-    let draft = Draft::create(&temporary, path).map(BufWriter::new);
-    draft.map_err(|error| files::cannot_write(path, &error))
-}
-
-fn commit(writer: BufWriter<Draft>) -> Result<(), Failure> {
-    let path = writer.get_ref().target().to_owned();
-    let draft = writer.into_inner().map_err(io::Error::from);
-    draft
-        .and_then(Draft::commit)
-        .map_err(|error| files::cannot_write(&path, &error))
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@
 
 pub mod card_files;
 pub mod cluster_dir;
+pub mod code_files;
 pub mod config;
 pub mod deploy;
 pub mod doctor;
@@ -16,4 +17,5 @@ pub mod migration;
 pub mod node_error;
 pub mod open;
 pub mod pki;
+mod print_files;
 pub mod resources;

@@ -1,19 +1,21 @@
 //! Codes with which new devices register their own keys.
 //!
 //! A code names its site. Twelve characters follow: the number of the device, the last day on which the code is valid, and
-//! a MAC over all of it. Nothing is stored for a code: any gateway of the cluster recognises it. It works once, because a
-//! site never has two devices of one number. The key of the MAC is derived from the token keys, which can be replaced:
-//! whoever has the key can enrol devices at every site.
+//! a MAC over all of it and the till's series ([`quorate_proto::fleet`]). No text is stored: any gateway of the cluster recognises
+//! it. It works once, because a site never has two devices of one number. The key of the MAC is derived from the token keys, which
+//! can be replaced: whoever has the key can enrol devices at every site.
 //!
 //! The first character is the number modulo 32, and the MAC covers all of it. A higher number counts only once the site has used
-//! its [`predecessor`], so that a guess can enrol only one of the numbers that share a character.
+//! the one 32 below it, so that a guess can enrol only one of the numbers that share a character. The second character is the day
+//! modulo 32, which leaves two days within the longest validity.
 //!
-//! Of 2^50 invented codes one is valid. At 10,000 logins a second, it takes three thousand years to find it.
+//! Of 2^49 invented codes one is valid. At 10,000 logins a second, it takes more than a thousand years to find it.
 
 use hmac::Mac as _;
 use quorate_proto::{
-    ids::{DeviceId, SiteCode},
-    limits::{ENROLLED_WITH_CODE_MAX, TILL_NUMBER_MAX},
+    fleet::{SiteCodes, TillCode, day_of},
+    ids::SiteCode,
+    limits::{CODE_DAYS_MAX, ENROLLED_WITH_CODE_MAX, TILL_NUMBER_MAX},
 };
 use zeroize::Zeroizing;
 
@@ -27,12 +29,35 @@ const LENGTH: usize = 12;
 /// They are printed in groups of this length.
 const GROUP: usize = 4;
 
-/// Numbers that differ by this have the same first character.
-const STRIDE: u16 = ENROLLED_WITH_CODE_MAX as u16;
+/// A text that has the form of a code.
+pub(crate) struct TypedCode {
+    /// The site that it names.
+    pub(crate) site: SiteCode,
+    given: [u8; LENGTH],
+}
 
-const DAY_MS: i64 = 24 * 60 * 60 * 1000;
-/// Days on which a code is valid, that of its issue included.
-const VALID_DAYS: i64 = 7;
+impl TypedCode {
+    /// Ignores case, spaces and hyphens among the last characters.
+    pub(crate) fn parse(code: &str) -> Option<Self> {
+        let is_between = |byte: &u8| matches!(byte, b'-' | b' ');
+        let mut rest = code.trim_end().as_bytes();
+        let mut given = [0; LENGTH];
+        for slot in given.iter_mut().rev() {
+            let (last, before) = loop {
+                let (last, before) = rest.split_last()?;
+                if !is_between(last) {
+                    break (last, before);
+                }
+                rest = before;
+            };
+            *slot = digit(*last)?;
+            rest = before;
+        }
+        let site = std::str::from_utf8(rest).ok()?;
+        let site = SiteCode::parse(site.trim().trim_end_matches(['-', ' '])).ok()?;
+        Some(Self { site, given })
+    }
+}
 
 /// Issues and recognises codes.
 pub(crate) struct EnrollmentCodes {
@@ -51,65 +76,55 @@ impl EnrollmentCodes {
         }
     }
 
-    /// A code for the device with this number, from 1, and when it expires, Unix milliseconds.
-    pub(crate) fn issue(&self, site: &SiteCode, number: u16, now_ms: i64) -> (String, i64) {
-        let last_day = now_ms.div_euclid(DAY_MS) + VALID_DAYS - 1;
-        let letters = letters(&self.keyed[0], site, number, last_day);
+    /// The text of a code.
+    pub(crate) fn text(&self, site: &SiteCode, code: &TillCode) -> String {
+        let letters = letters(&self.keyed[0], site, code);
         let groups = letters.chunks(GROUP).map(String::from_utf8_lossy);
-        let groups: Vec<_> = groups.collect();
-        let code = format!("{site}-{}", groups.join("-"));
-        (code, (last_day + 1) * DAY_MS)
+        format!("{site}-{}", groups.collect::<Vec<_>>().join("-"))
     }
 
-    /// The site and the number of the device, if the code was issued and has not expired.
-    pub(crate) fn read(&self, code: &str, now_ms: i64) -> Option<(SiteCode, u16)> {
-        let is_between = |byte: &u8| matches!(byte, b'-' | b' ');
-        let mut rest = code.trim_end().as_bytes();
-        let mut given = [0; LENGTH];
-        for slot in given.iter_mut().rev() {
-            let (last, before) = loop {
-                let (last, before) = rest.split_last()?;
-                if !is_between(last) {
-                    break (last, before);
-                }
-                rest = before;
-            };
-            *slot = digit(*last)?;
-            rest = before;
-        }
-        let site = std::str::from_utf8(rest).ok()?;
-        let site = SiteCode::parse(site.trim().trim_end_matches(['-', ' '])).ok()?;
-        let lowest = u16::from(value(given[0])?) + 1;
-        let today = now_ms.div_euclid(DAY_MS);
-        let is_named = |day: &i64| character(low_byte(*day)) == given[1];
-        let last_day = (today..today + VALID_DAYS).find(is_named)?;
+    /// The number of the device, if the code was issued, and has neither expired nor been withdrawn. `codes` are those of its site.
+    pub(crate) fn read(&self, typed: &TypedCode, codes: &SiteCodes, now_ms: i64) -> Option<u16> {
+        let TypedCode { site, given } = typed;
+        let today = day_of(now_ms);
+        let days = today..today + i64::from(CODE_DAYS_MAX);
+        let days: Vec<_> = days
+            .filter(|day| character(low_byte(*day)) == given[1])
+            .collect();
         // Compares all characters, so that the time does not tell how many are right.
-        let is_issued = |keyed: &KeyedMac, number: u16| {
-            let pairs = letters(keyed, &site, number, last_day)
-                .into_iter()
-                .zip(given);
+        let is_issued = |keyed: &KeyedMac, code: &TillCode| {
+            let pairs = letters(keyed, site, code).into_iter().zip(given);
             pairs.fold(0, |sum, (one, other)| sum | (one ^ other)) == 0
         };
-        let mut numbers = (lowest..=TILL_NUMBER_MAX).step_by(STRIDE.into());
-        let number = numbers.find(|number| self.keyed.iter().any(|it| is_issued(it, *number)))?;
-        Some((site, number))
+        let lowest = u16::from(value(given[0])?) + 1;
+        let mut numbers = (lowest..=TILL_NUMBER_MAX).step_by(ENROLLED_WITH_CODE_MAX.into());
+        numbers.find(|number| {
+            let series = codes.series_of(*number);
+            let mut candidates = days.iter().map(|day| TillCode::new(*number, series, *day));
+            candidates.any(|code| self.keyed.iter().any(|keyed| is_issued(keyed, &code)))
+        })
     }
 }
 
 /// The characters after the name of the site.
-fn letters(keyed: &KeyedMac, site: &SiteCode, number: u16, last_day: i64) -> [u8; LENGTH] {
+fn letters(keyed: &KeyedMac, site: &SiteCode, code: &TillCode) -> [u8; LENGTH] {
     let mut mac = keyed.clone();
-    match number.to_be_bytes() {
+    match code.number.to_be_bytes() {
         [0, low] => mac.update(&[low]),
         // No device has the number 0.
         [high, low] => mac.update(&[0, high, low]),
     }
-    mac.update(&last_day.to_be_bytes());
+    mac.update(&code.last_day.to_be_bytes());
     mac.update(site.as_bytes());
+    // The first series is that of earlier releases. No site's code contains a zero byte.
+    if code.series > 0 {
+        mac.update(&[0]);
+        mac.update(&code.series.to_be_bytes());
+    }
     let tag = mac.finalize().into_bytes();
     std::array::from_fn(|at| match at {
-        0 => character(low_byte(i64::from(number) - 1)),
-        1 => character(low_byte(last_day)),
+        0 => character(low_byte(i64::from(code.number) - 1)),
+        1 => character(low_byte(code.last_day)),
         _ => character(tag[at]),
     })
 }
@@ -118,19 +133,11 @@ fn low_byte(number: i64) -> u8 {
     number.to_be_bytes()[7]
 }
 
-/// The name of the device with this number.
-pub(crate) fn device(number: u16) -> Option<DeviceId> {
-    DeviceId::parse(&format!("till-{number}")).ok()
-}
-
-/// The next lower number with the same first character; `None` for the first 32.
-pub(crate) fn predecessor(number: u16) -> Option<u16> {
-    number.checked_sub(STRIDE).filter(|lower| *lower > 0)
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use quorate_proto::limits::DAY_MS;
 
     use super::*;
 
@@ -147,7 +154,46 @@ mod tests {
 
     fn issued(site: &str, number: u16) -> (String, i64) {
         let site = SiteCode::parse(site).unwrap();
-        codes().issue(&site, number, NOW_MS)
+        let code = TillCode::new(number, 0, day_of(NOW_MS) + 6);
+        (codes().text(&site, &code), code.expires_ms())
+    }
+
+    impl EnrollmentCodes {
+        /// At a site that has withdrawn nothing.
+        fn accept(&self, code: &str, now_ms: i64) -> Option<(SiteCode, u16)> {
+            let typed = TypedCode::parse(code)?;
+            let number = self.read(&typed, &SiteCodes::default(), now_ms)?;
+            Some((typed.site, number))
+        }
+    }
+
+    #[test]
+    fn a_code_of_the_longest_validity_works_on_each_of_its_days() {
+        let (site, days) = (SiteCode::parse("P-1").unwrap(), i64::from(CODE_DAYS_MAX));
+        let code = codes().text(&site, &TillCode::new(1, 0, day_of(NOW_MS) + days - 1));
+        for day in 0..2 * days {
+            let accepted = codes().accept(&code, NOW_MS + day * DAY_MS);
+            assert_eq!(accepted.is_some(), day < days, "{day}");
+        }
+    }
+
+    #[test]
+    fn a_withdrawal_stops_a_code_that_the_site_does_not_list() {
+        let site = SiteCode::parse("P-1").unwrap();
+        let [first, second] = [1, 2].map(|number| issued("P-1", number).0);
+        let read = |text: &str, of_site: &SiteCodes| {
+            codes().read(&TypedCode::parse(text).unwrap(), of_site, NOW_MS)
+        };
+        let mut of_site = SiteCodes::default();
+        of_site.withdraw(&of_site.withdrawal(site, Some(1), NOW_MS));
+        assert_eq!(read(&first, &of_site), None);
+        assert_eq!(read(&second, &of_site), Some(2));
+        let again = codes().text(&site, &of_site.issue(1, day_of(NOW_MS) + 6));
+        assert_eq!(read(&again, &of_site), Some(1));
+        of_site.withdraw(&of_site.withdrawal(site, None, NOW_MS));
+        for text in [first, second, again] {
+            assert_eq!(read(&text, &of_site), None);
+        }
     }
 
     #[test]
@@ -166,7 +212,7 @@ mod tests {
                 format!(" {site} {} ", letters.to_lowercase()),
                 format!("{site}{}", letters.replace('-', "")),
             ] {
-                let (read, read_number) = codes().read(&typed, NOW_MS).unwrap();
+                let (read, read_number) = codes().accept(&typed, NOW_MS).unwrap();
                 assert_eq!(read.as_str(), site, "{typed}");
                 assert_eq!(read_number, number);
             }
@@ -183,9 +229,9 @@ mod tests {
         let (code, expires_ms) = issued("11000001", 2);
         let days = (expires_ms - NOW_MS) / DAY_MS;
         assert!((5..=7).contains(&days), "{days}");
-        assert!(codes().read(&code, expires_ms - 1).is_some());
+        assert!(codes().accept(&code, expires_ms - 1).is_some());
         for late_ms in [expires_ms, expires_ms + 40 * DAY_MS] {
-            assert!(codes().read(&code, late_ms).is_none());
+            assert!(codes().accept(&code, late_ms).is_none());
         }
     }
 
@@ -199,17 +245,17 @@ mod tests {
             let mut other = code.clone().into_bytes();
             other[at] = if other[at] == b'7' { b'8' } else { b'7' };
             let other = String::from_utf8(other).unwrap();
-            assert!(codes().read(&other, NOW_MS).is_none(), "{other}");
+            assert!(codes().accept(&other, NOW_MS).is_none(), "{other}");
         }
         for nonsense in ["", "-", "11000001", "0000-0000-0000", "가나다"] {
-            assert!(codes().read(nonsense, NOW_MS).is_none(), "{nonsense}");
+            assert!(codes().accept(nonsense, NOW_MS).is_none(), "{nonsense}");
         }
     }
 
     #[test]
     fn a_code_is_accepted_as_long_as_its_key_is() {
         let (code, _) = issued("11000001", 2);
-        assert!(codes_of(&[8, 7]).read(&code, NOW_MS).is_some());
-        assert!(codes_of(&[8]).read(&code, NOW_MS).is_none());
+        assert!(codes_of(&[8, 7]).accept(&code, NOW_MS).is_some());
+        assert!(codes_of(&[8]).accept(&code, NOW_MS).is_none());
     }
 }

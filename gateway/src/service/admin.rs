@@ -15,8 +15,10 @@ mod citizen;
 mod clock;
 mod deferred;
 mod devices;
+mod fleet;
 mod founding;
 mod holder;
+mod key_holders;
 mod log;
 mod operations;
 mod pepper;
@@ -314,12 +316,55 @@ impl Admin for Services {
         let (request, admitted) = self
             .audited(request, &ISSUE_ENROLLMENT_CODE, subject)
             .await?;
-        let deadline = admitted.deadline;
-        let issued = self
-            .shared
-            .issue_enrollment_code(&request, deadline)
-            .await?;
+        let issued = fleet::issue_one(&self.shared, &request, admitted.deadline).await?;
         Ok(Response::new(issued))
+    }
+
+    async fn issue_enrollment_codes(
+        &self,
+        request: Request<admin::IssueEnrollmentCodesRequest>,
+    ) -> Reply<admin::IssueEnrollmentCodesResponse> {
+        let subject = |it: &admin::IssueEnrollmentCodesRequest| {
+            fleet::subject(it.sites.iter().map(|site| &*site.site_code))
+        };
+        let (request, admitted) = self
+            .audited(request, &ISSUE_ENROLLMENT_CODE, subject)
+            .await?;
+        let issued = fleet::issue(&self.shared, &request, admitted.deadline).await?;
+        Ok(Response::new(issued))
+    }
+
+    async fn withdraw_enrollment_codes(
+        &self,
+        request: Request<admin::WithdrawEnrollmentCodesRequest>,
+    ) -> Reply<admin::WithdrawEnrollmentCodesResponse> {
+        let subject = |it: &admin::WithdrawEnrollmentCodesRequest| {
+            let sites = fleet::subject(it.sites.iter().map(|site| &*site.site_code));
+            match &it.sites[..] {
+                [one] if one.number > 0 => format!("till-{} of {sites}: {}", one.number, it.reason),
+                _ => format!("{sites}: {}", it.reason),
+            }
+        };
+        let (request, admitted) = self
+            .audited(request, &WITHDRAW_ENROLLMENT_CODES, subject)
+            .await?;
+        let withdrawn = fleet::withdraw(&self.shared, &request, admitted.deadline).await?;
+        Ok(Response::new(withdrawn))
+    }
+
+    type ReportTillsStream = BoxStream<'static, Result<admin::ReportTillsResponse, Status>>;
+
+    async fn report_tills(
+        &self,
+        request: Request<admin::ReportTillsRequest>,
+    ) -> Reply<Self::ReportTillsStream> {
+        let call = self.admit_report(&request, &REPORT_TILLS).await?;
+        let admitted = call.record(&self.shared, "all sites").await?;
+        let map = self.shared.shard_map(admitted.deadline).await?;
+        parse::require_version(&map, ClusterVersion::SIXTH, "")?;
+        let report = Report::new(self.shared.clone(), admitted, &map);
+        let sites = fleet::report(report, self.shared.env().unix_ms());
+        Ok(Response::new(Box::pin(sites)))
     }
 
     async fn list_devices(

@@ -3,21 +3,23 @@
 use std::time::Duration;
 
 use quorate_proto::{
-    admin::{IssueEnrollmentCodeRequest, IssueEnrollmentCodeResponse},
-    command::{GatewayCommand, PutDevice},
+    command::{GatewayCommand, PutDevice, RevokeDevice},
+    fleet::{self, SiteCodes},
     ids::SiteCode,
-    limits::TILL_NUMBER_MAX,
-    outcome::PutDeviceOutcome,
+    outcome::{PutDeviceOutcome, RevocationOutcome},
     query::{DevicesAnswer, Query},
-    site::{Device, KeyId},
+    site::{Device, KeyId, RevocationOrder},
     status::ErrorReason,
-    time::timestamp,
     v1::{EnrollWithCodeRequest, EnrollWithCodeResponse},
 };
 use tonic::Status;
 
 use super::Shared;
-use crate::{auth, dispatch::Answered, errors, parse};
+use crate::{
+    auth::{self, TypedCode},
+    dispatch::Answered,
+    errors,
+};
 
 const KEY_REVOKED: &str =
     "this key was revoked and can never be enrolled again; generate another one";
@@ -47,14 +49,27 @@ impl Shared {
         {
             return Err(errors::unavailable(self.env()));
         }
-        let query = Query::KeyBlocked { public_key };
-        let target = KeyId::of(&public_key);
-        let blocked: Answered<bool> = self.read(target, query, deadline).await?;
-        if blocked.answer {
+        if self.is_blocked(public_key, deadline).await? {
             return Err(key_conflict(KEY_REVOKED));
         }
-        let command = GatewayCommand::PutDevice(device);
+        let (device_id, command) = (device.device_id, GatewayCommand::PutDevice(device));
         match self.write(site_code, command, None, deadline).await?.answer {
+            // A revocation blocks the key, and then searches the sites. It may have passed this one a moment ago.
+            PutDeviceOutcome::Enrolled
+                if matches!(self.is_blocked(public_key, deadline).await, Ok(true)) =>
+            {
+                let command = GatewayCommand::RevokeDevice(RevokeDevice {
+                    site_code,
+                    device_id,
+                    order: RevocationOrder {
+                        operator: "gateway".to_owned(),
+                        reason: "its key was revoked at another site".to_owned(),
+                    },
+                });
+                let revoked = self.write::<RevocationOutcome>(site_code, command, None, deadline);
+                revoked.await?;
+                Err(key_conflict(KEY_REVOKED))
+            }
             PutDeviceOutcome::Enrolled => Ok(false),
             PutDeviceOutcome::AlreadyEnrolled => Ok(true),
             PutDeviceOutcome::SiteUnknown => Err(errors::site_unknown()),
@@ -72,15 +87,18 @@ impl Shared {
         deadline: Duration,
     ) -> Result<EnrollWithCodeResponse, Status> {
         let public_key = public_key(&request.public_key)?;
+        let wrong = || errors::invalid("code", "the code is wrong, has expired or was withdrawn");
+        let typed = TypedCode::parse(&request.code).ok_or_else(wrong)?;
+        let site_code = typed.site;
+        let found = self.devices(site_code, deadline).await?;
+        let (known, codes) = found.ok_or_else(wrong)?;
         let keys = self.auth.keys();
         let read = keys
             .enrollment_codes
-            .read(&request.code, self.env().unix_ms());
-        let wrong = || errors::invalid("code", "the code is wrong or has expired");
-        let (site_code, number) = read.ok_or_else(wrong)?;
-        let device_id = auth::device(number).ok_or_else(wrong)?;
-        let known = self.devices(site_code, deadline).await?;
-        if !is_used(&known, number) && unused_predecessor(&known, number).is_some() {
+            .read(&typed, &codes, self.env().unix_ms());
+        let number = read.ok_or_else(wrong)?;
+        let device_id = fleet::till(number).ok_or_else(wrong)?;
+        if !fleet::is_used(&known, number) && !fleet::is_free(&known, number) {
             return Err(wrong());
         }
         // A code that was found must not replace a device that was revoked.
@@ -102,108 +120,25 @@ impl Shared {
         })
     }
 
-    /// Issues a code for a device that is not in the site's list.
-    pub(super) async fn issue_enrollment_code(
-        &self,
-        request: &IssueEnrollmentCodeRequest,
-        deadline: Duration,
-    ) -> Result<IssueEnrollmentCodeResponse, Status> {
-        let site_code = parse::site_code(&request.site_code)?;
-        let known = self.devices(site_code, deadline).await?;
-        let number = new_number(&known, request.number)?;
-        let keys = self.auth.keys();
-        let now_ms = self.env().unix_ms();
-        let (code, expires_ms) = keys.enrollment_codes.issue(&site_code, number, now_ms);
-        Ok(IssueEnrollmentCodeResponse {
-            code,
-            device_id: auth::device(number).map_or_else(String::new, |it| it.to_string()),
-            expires_at: Some(timestamp(expires_ms)),
-        })
-    }
-
-    /// The devices of a site, revoked ones included.
-    async fn devices(
+    /// The devices of a site, revoked ones included, and its codes; `None`: there is no such site.
+    pub(super) async fn devices(
         &self,
         site_code: SiteCode,
         deadline: Duration,
-    ) -> Result<Vec<Device>, Status> {
+    ) -> Result<Option<(Vec<Device>, SiteCodes)>, Status> {
         let query = Query::Devices { site_code };
         let found: Answered<DevicesAnswer> = self.read(site_code, query, deadline).await?;
-        found.answer.devices.ok_or_else(errors::site_unknown)
+        let DevicesAnswer { devices, codes } = found.answer;
+        Ok(devices.map(|devices| (devices, codes.unwrap_or_default())))
+    }
+
+    /// Whether any site has revoked this key.
+    async fn is_blocked(&self, public_key: [u8; 32], deadline: Duration) -> Result<bool, Status> {
+        let (target, query) = (KeyId::of(&public_key), Query::KeyBlocked { public_key });
+        Ok(self.read(target, query, deadline).await?.answer)
     }
 }
 
-/// The number for a new till; `wanted` is 0 for the lowest that is free. A full site forgets devices that were revoked long ago,
-/// which frees their numbers.
-fn new_number(known: &[Device], wanted: u32) -> Result<u16, Status> {
-    let number = match wanted {
-        0 => (1..=TILL_NUMBER_MAX).find(|number| !is_used(known, *number)),
-        wanted => u16::try_from(wanted)
-            .ok()
-            .filter(|it| *it <= TILL_NUMBER_MAX),
-    };
-    let Some(number) = number else {
-        let message = format!("tills are numbered from 1 to {TILL_NUMBER_MAX}");
-        return Err(errors::invalid("number", message));
-    };
-    if is_used(known, number) {
-        return Err(key_conflict(
-            "the site had this device before; choose another number",
-        ));
-    }
-    if let Some(lower) = unused_predecessor(known, number) {
-        let message = format!(
-            "till {number} can get a code only after till {lower} has registered; choose a lower number"
-        );
-        return Err(errors::invalid("number", message));
-    }
-    Ok(number)
-}
-
-fn is_used(known: &[Device], number: u16) -> bool {
-    let device_id = auth::device(number);
-    known.iter().any(|it| Some(it.device_id) == device_id)
-}
-
-fn unused_predecessor(known: &[Device], number: u16) -> Option<u16> {
-    auth::predecessor(number).filter(|lower| !is_used(known, *lower))
-}
-
-fn key_conflict(message: &'static str) -> Status {
+pub(super) fn key_conflict(message: &'static str) -> Status {
     errors::wrong_field(ErrorReason::DeviceKeyConflict, "public_key", message)
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used, reason = "tests")]
-
-    use super::*;
-
-    fn number_after(used: impl IntoIterator<Item = u16>, wanted: u32) -> Option<u16> {
-        let till = |number| Device {
-            device_id: auth::device(number).unwrap(),
-            public_key: [0; 32],
-            enrolled_at_ms: 0,
-            revoked: None,
-            slips_until_ms: None,
-        };
-        new_number(&used.into_iter().map(till).collect::<Vec<_>>(), wanted).ok()
-    }
-
-    #[test]
-    fn a_site_never_runs_out_of_numbers() {
-        assert_eq!(number_after([], 0), Some(1));
-        assert_eq!(number_after(1..=32, 0), Some(33));
-        assert_eq!(number_after(1..=1000, 0), Some(1001));
-        assert_eq!(number_after(2..=1001, 0), Some(1), "till 1 was forgotten");
-    }
-
-    #[test]
-    fn a_chosen_number_must_be_free_and_its_predecessor_used() {
-        assert_eq!(number_after([], 32), Some(32));
-        assert_eq!(number_after([8], 40), Some(40));
-        for refused in [8, 41, 72, 1025, u32::MAX] {
-            assert_eq!(number_after([8, 993], refused), None, "{refused}");
-        }
-    }
 }

@@ -260,6 +260,22 @@ async fn a_revoked_device_is_refused_in_every_call() {
 }
 
 #[tokio::test]
+async fn a_key_that_another_site_has_revoked_is_refused_before_its_own_site_knows() {
+    let cluster = TestCluster::start().await;
+    let token = log_in(&cluster, false).await.unwrap();
+    let mut frame = report(false, Vec::new());
+    let mut other: SiteState =
+        quorate_proto::encoding::decode_lenient("site", &frame.sites[0]).unwrap();
+    other.profile.code = SiteCode::parse("other").unwrap();
+    other.revoked_keys = vec![KeyId::of(&public_key())];
+    frame.sites.push(encode(&other).into());
+    cluster.node(1).set_site_snapshot(vec![frame]);
+    refused(&cluster, &token, ErrorReason::DeviceRevoked).await;
+    let status = log_in(&cluster, true).await.unwrap_err();
+    assert_eq!(reason_of(&status), Some(ErrorReason::DeviceRevoked));
+}
+
+#[tokio::test]
 async fn the_revoked_key_of_another_device_does_not_matter() {
     let cluster = TestCluster::start().await;
     let token = log_in(&cluster, false).await.unwrap();
@@ -504,6 +520,7 @@ async fn operators_revoke_replace_and_list_devices() {
         match (received.command(), received.query()) {
             (_, Some(Query::Devices { .. })) => Reply::Answer(Answer::Devices(DevicesAnswer {
                 devices: Some(vec![lost()]),
+                codes: None,
             })),
             (_, Some(Query::Device { .. })) => {
                 device_answer(Some(public_key()), false, vec![lost()])
@@ -580,6 +597,48 @@ async fn operators_revoke_replace_and_list_devices() {
     assert_eq!(listed.devices[0].device_id, DEVICE);
     assert_eq!(listed.devices[0].revocation.as_ref(), Some(&revocation));
     unknown_device(&cluster, &mut client).await;
+}
+
+#[tokio::test]
+async fn a_key_that_is_revoked_while_it_is_enrolled_is_revoked_at_its_new_site() {
+    let cluster = TestCluster::start().await;
+    let is_blocked = std::sync::atomic::AtomicBool::new(false);
+    cluster.script(1, move |received| {
+        match (received.command(), received.query()) {
+            (_, Some(Query::KeyBlocked { .. })) => {
+                let was_blocked = is_blocked.swap(true, std::sync::atomic::Ordering::SeqCst);
+                Reply::Answer(Answer::KeyBlocked(was_blocked))
+            }
+            (Some(CommandBody::RevokeDevice(_)), _) => {
+                Reply::Outcome(Outcome::Revocation(RevocationOutcome::Done {
+                    revocation: revoked(DEVICE, public_key(), None).revoked.unwrap(),
+                    repeated: false,
+                }))
+            }
+            _ => succeed(received),
+        }
+    });
+    let enroll = EnrollDeviceRequest {
+        site_code: SITE.into(),
+        device_id: DEVICE.into(),
+        public_key: public_key().to_vec().into(),
+        replace_reason: String::new(),
+    };
+    let status = cluster
+        .operator()
+        .await
+        .enroll_device(enroll)
+        .await
+        .unwrap_err();
+    assert_eq!(reason_of(&status), Some(ErrorReason::DeviceKeyConflict));
+    let commands = cluster.node(1).commands();
+    assert!(
+        matches!(
+            commands[..],
+            [CommandBody::PutDevice(_), CommandBody::RevokeDevice(_)]
+        ),
+        "{commands:?}"
+    );
 }
 
 #[tokio::test]

@@ -5,8 +5,9 @@ use std::time::Duration;
 use quorate_gateway::{RotatingKeys, pepper_name};
 use quorate_proto::{
     admin::{
-        AcceptStockRequest, GetPeppersRequest, GetStatusRequest, ListSetAsideRequest,
-        RebuildRecordsRequest, ReportIrregularRequest, RetirePepperRequest, ReviewLargeSaleRequest,
+        AcceptStockRequest, GetPeppersRequest, GetStatusRequest, IssueEnrollmentCodesRequest,
+        ListSetAsideRequest, RebuildRecordsRequest, ReportIrregularRequest, ReportTillsRequest,
+        RetirePepperRequest, ReviewLargeSaleRequest, WithdrawEnrollmentCodesRequest,
     },
     backup::StoredRow,
     cluster::{ClusterView, SettingChange, SystemOutcome},
@@ -312,6 +313,18 @@ async fn the_calls_of_the_sixth_version_reach_no_earlier_node() {
             .unwrap_err(),
         operator
             .report_irregular(ReportIrregularRequest::default())
+            .await
+            .unwrap_err(),
+        operator
+            .report_tills(ReportTillsRequest {})
+            .await
+            .unwrap_err(),
+        operator
+            .issue_enrollment_codes(IssueEnrollmentCodesRequest::default())
+            .await
+            .unwrap_err(),
+        operator
+            .withdraw_enrollment_codes(WithdrawEnrollmentCodesRequest::default())
             .await
             .unwrap_err(),
     ] {

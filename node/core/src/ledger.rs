@@ -35,6 +35,7 @@ mod explain;
 mod facts;
 mod fifth;
 mod flags;
+mod fleet;
 mod history;
 mod import;
 mod judge;

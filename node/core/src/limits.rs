@@ -221,3 +221,7 @@ const _: () = assert!(
     "a rule outlives the sales that name it"
 );
 const _: () = assert!(TILL_NUMBER_MAX as usize > SITE_DEVICES_MAX);
+const _: () = assert!(
+    CODE_DAYS_MAX as i64 * DAY_MS < DELETION_MS,
+    "a till's code expires before its site forgets the till"
+);

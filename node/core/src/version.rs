@@ -61,6 +61,7 @@ impl Logged for Batch {
 fn is_of_sixth(command: &CommandBody) -> bool {
     match command {
         CommandBody::AcceptStock(_) | CommandBody::RebuildRecord(_) => true,
+        CommandBody::IssueCodes(_) | CommandBody::WithdrawCodes(_) => true,
         CommandBody::ReviewLargeSale(review) | CommandBody::ReviewListedSlip(review) => {
             review.original.is_some()
         }

@@ -9,6 +9,7 @@ use super::{
 use crate::{
     audit::OperatorAction,
     backup::Restore,
+    fleet::{IssueCodes, WithdrawCodes},
     ids::SiteCode,
     register::{BlockCards, ImportRegisterRows, SetRegisterRow},
     repair::Refill,
@@ -134,6 +135,12 @@ pub enum GatewayCommand {
     /// See [`CommandBody::RebuildRecord`].
     #[n(37)]
     RebuildRecord(#[n(0)] RecordName),
+    /// See [`CommandBody::IssueCodes`].
+    #[n(38)]
+    IssueCodes(#[n(0)] IssueCodes),
+    /// See [`CommandBody::WithdrawCodes`].
+    #[n(39)]
+    WithdrawCodes(#[n(0)] WithdrawCodes),
 }
 
 impl From<GatewayCommand> for CommandBody {
@@ -177,6 +184,8 @@ impl From<GatewayCommand> for CommandBody {
             GatewayCommand::BlockCards(cards) => Self::BlockCards(cards),
             GatewayCommand::AcceptStock(stock) => Self::AcceptStock(stock),
             GatewayCommand::RebuildRecord(record) => Self::RebuildRecord(record),
+            GatewayCommand::IssueCodes(codes) => Self::IssueCodes(codes),
+            GatewayCommand::WithdrawCodes(codes) => Self::WithdrawCodes(codes),
         }
     }
 }

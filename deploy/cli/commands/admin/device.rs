@@ -1,5 +1,9 @@
 //! `quorate admin device`: registers the keys of devices, and revokes them.
 
+mod codes;
+mod table_of_sites;
+mod withdraw;
+
 use std::{
     io,
     path::{Path, PathBuf},
@@ -10,11 +14,10 @@ use jiff::Timestamp;
 use quorate_client::{AdminClient, DeviceKey, TerminalIdentity};
 use quorate_proto::{
     admin::{
-        AcceptDeviceSlipsRequest, EnrollDeviceRequest, IssueEnrollmentCodeRequest,
-        ListDevicesRequest, Revocation, RevokeDeviceRequest,
+        AcceptDeviceSlipsRequest, EnrollDeviceRequest, ListDevicesRequest, OtherSites, Revocation,
+        RevokeDeviceRequest,
     },
     ids::{DeviceId, SiteCode},
-    limits::TILL_NUMBER_MAX,
     time::timestamp,
 };
 use quorate_shell::{
@@ -22,7 +25,7 @@ use quorate_shell::{
     exit::{Exit, Failure},
     keys,
     ui::{
-        output::{Style, table},
+        output::{Painter, Style, counted, table},
         time,
     },
 };
@@ -44,7 +47,7 @@ pub(crate) enum DeviceCommand {
         #[arg(long, value_name = "FILE")]
         key: PathBuf,
 
-        /// Revoke the key that the device has, and register this one instead
+        /// Revoke the key that the device has, at every site, and register this one instead
         #[arg(long)]
         replace: bool,
 
@@ -58,20 +61,14 @@ pub(crate) enum DeviceCommand {
         reason: String,
     },
 
-    /// Issue a code with which a new till of a site registers itself, once, within a week
-    Code {
-        /// The site's code
-        #[arg(long, value_name = "CODE")]
-        site: SiteCode,
+    /// Issue a code with which one more till of a site registers itself, once
+    Code(codes::CodeArgs),
 
-        /// The number of the till, from 1; above 32, the till 32 below it must have registered [default: the first that is free]
-        #[arg(
-            long,
-            value_name = "N",
-            value_parser = clap::value_parser!(u32).range(1..=i64::from(TILL_NUMBER_MAX))
-        )]
-        till: Option<u32>,
-    },
+    /// Issue the codes that many sites lack, as a table or as letters; repeating it gives the same codes
+    Codes(codes::CodesArgs),
+
+    /// Make codes invalid, such as those of a lost letter; tills that have registered go on selling
+    Withdraw(withdraw::WithdrawArgs),
 
     /// List the devices of a site, revoked ones included
     List {
@@ -80,7 +77,7 @@ pub(crate) enum DeviceCommand {
         site: SiteCode,
     },
 
-    /// Lock out a device that was lost or stolen; this cannot be undone
+    /// Lock out a device that was lost or stolen, at every site that has its key; this cannot be undone
     Revoke {
         /// The site's code
         #[arg(long, value_name = "CODE")]
@@ -121,7 +118,9 @@ pub(crate) async fn run(command: DeviceCommand, context: &CliContext) -> Result<
             replace,
             reason,
         } => enroll(site, device, key, replace.then_some(reason), context).await,
-        DeviceCommand::Code { site, till } => code(site, till, context).await,
+        DeviceCommand::Code(args) => codes::one(args, context).await,
+        DeviceCommand::Codes(args) => codes::many(args, context).await,
+        DeviceCommand::Withdraw(args) => withdraw::run(args, context).await,
         DeviceCommand::List { site } => list(site, context).await,
         DeviceCommand::Revoke {
             site,
@@ -168,26 +167,9 @@ async fn enroll(
             false => (Style::Good, "enrolled"),
         };
         format!(
-            "{}\n\nfor the context of that device:\n\n[terminal]\nsite = \"{site}\"\ndevice = \"{device}\"\nkey = {key:?}",
-            painter.paint(style, headline)
-        )
-    })?;
-    Ok(Exit::Ok)
-}
-
-async fn code(site: SiteCode, till: Option<u32>, context: &CliContext) -> Result<Exit, Failure> {
-    let request = IssueEnrollmentCodeRequest {
-        site_code: site.to_string(),
-        number: till.unwrap_or(0),
-    };
-    let method = AdminClient::issue_enrollment_code;
-    let answer = context.admin(request, method).await?;
-    context.output.print_message(&answer, |painter| {
-        let until = time::short(answer.expires_at, &context.time_zone);
-        let code = painter.paint(Style::Strong, &answer.code);
-        format!(
-            "{code}\nfor {}, once, until {until}; name another till with --till",
-            answer.device_id
+            "{}{}\n\nfor the context of that device:\n\n[terminal]\nsite = \"{site}\"\ndevice = \"{device}\"\nkey = {key:?}",
+            painter.paint(style, headline),
+            elsewhere(answer.other_sites.as_ref(), painter)
         )
     })?;
     Ok(Exit::Ok)
@@ -234,7 +216,8 @@ async fn revoke(
             true => format!("{details}\nthe shard of the site does not answer; the system shard keeps the revocation until it is back"),
             false => details,
         };
-        format!("{}\n{details}", painter.paint(Style::Good, &headline))
+        let others = elsewhere(answer.other_sites.as_ref(), painter);
+        format!("{}\n{details}{others}", painter.paint(Style::Good, &headline))
     })?;
     Ok(Exit::Ok)
 }
@@ -260,6 +243,30 @@ async fn accept_slips(
         painter.paint(Style::Good, &text)
     })?;
     Ok(Exit::Ok)
+}
+
+/// Further lines about the other sites that had a revoked key.
+fn elsewhere(others: Option<&OtherSites>, painter: Painter) -> String {
+    let Some(others) = others else {
+        return String::new();
+    };
+    let unsearched = others.unsearched_shards;
+    let mut text = match others.count {
+        0 if unsearched > 0 => String::new(),
+        0 => "\nno other site had the revoked key".to_owned(),
+        count => format!(
+            "\n{} had the same key, which is revoked there too",
+            counted(count, "other site")
+        ),
+    };
+    if unsearched > 0 {
+        let warning = format!(
+            "warning: the sites of {} were not searched for the key; repeat this when all shards answer and the cluster is at version 6",
+            counted(unsearched, "shard")
+        );
+        text += &format!("\n{}", painter.paint(Style::Warning, &warning));
+    }
+    text
 }
 
 /// When, by whom and why; empty if the device is not revoked.

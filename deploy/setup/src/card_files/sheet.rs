@@ -3,14 +3,10 @@
 //! A card has only the program's own names, in its first language, so there is nothing to translate.
 
 use askama::Template;
-use qrcode::{Color, EcLevel, QrCode};
 use quorate_proto::{admin::IssuedCard, program::Program};
 use quorate_shell::exit::Failure;
 
-pub(super) const END: &str = "</body>\n</html>\n";
-
-/// The white border that scanners need, in modules (ISO/IEC 18004).
-const QUIET_ZONE: usize = 4;
+use crate::print_files::qr_code;
 
 #[derive(Template)]
 #[template(
@@ -48,7 +44,7 @@ struct Start<'a> {
     ext = "html",
     source = r##"
 <article>
-<svg viewBox="0 0 {{ size }} {{ size }}" role="img" aria-label="QR" shape-rendering="crispEdges"><path stroke="#000" d="{{ path }}"/></svg>
+{{ qr_code|safe }}
 <div>
 <h2 dir="auto">{{ title }}</h2>
 <p class="id">{{ id }}</p>
@@ -59,9 +55,7 @@ struct Start<'a> {
 "##
 )]
 struct Face<'a> {
-    /// Of the QR code with its border, modules.
-    size: usize,
-    path: String,
+    qr_code: String,
     title: &'a str,
     id: &'a str,
     class: &'a str,
@@ -80,15 +74,11 @@ pub(super) fn start(program: &Program) -> String {
 }
 
 pub(super) fn card(program: &Program, id: &str, card: &IssuedCard) -> Result<String, Failure> {
-    // Level M survives a crease, and keeps the modules of the longest card larger than half a millimetre.
-    let code = QrCode::with_error_correction_level(&card.text, EcLevel::M);
-    let code = code.map_err(|error| Failure::unexpected(format!("no QR code: {error}")))?;
     let names = program.languages().first();
     let class = names.and_then(|it| it.classes.get(&card.class));
     let class = class.unwrap_or(&card.class);
     let face = Face {
-        size: code.width() + 2 * QUIET_ZONE,
-        path: strokes(&code),
+        qr_code: qr_code(&card.text)?,
         title: &title(program),
         id,
         class: if program.classes().is_empty() {
@@ -106,20 +96,4 @@ fn title(program: &Program) -> String {
     let name = program.languages().first().map(|it| it.program.clone());
     let name = name.filter(|name| !name.is_empty());
     name.unwrap_or_else(|| program.id().to_string())
-}
-
-/// One stroke for each run of dark modules. The library's SVG has a square for each module, and is four times as large.
-fn strokes(code: &QrCode) -> String {
-    let mut path = String::new();
-    for (row, y) in code.to_colors().chunks(code.width()).zip(QUIET_ZONE..) {
-        path.push_str(&format!("M{QUIET_ZONE} {y}.5"));
-        for run in row.chunk_by(|one, next| one == next) {
-            let length = run.len();
-            path.push_str(&match run[0] {
-                Color::Dark => format!("h{length}"),
-                Color::Light => format!("m{length} 0"),
-            });
-        }
-    }
-    path
 }

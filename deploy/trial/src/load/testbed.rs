@@ -162,14 +162,19 @@ impl Testbed {
                 device_id: terminal.device().to_string(),
                 reason: "the load has ended".to_owned(),
             };
-            let revoked = operator.change(request, AdminClient::revoke_device, context.time_limit);
-            revoked.map_ok(drop)
+            operator.change(request, AdminClient::revoke_device, context.time_limit)
         };
         let freed = async {
             let method = AdminClient::list_session_limits;
             let limits = context.admin(ListSessionLimitsRequest {}, method).await?;
-            if !limits.limits.is_empty() {
-                let revoked = stream::iter(self.terminals.iter().flatten().map(revoke));
+            let mut terminals = self.terminals.iter().flatten();
+            let Some(first) = terminals.next().filter(|_| !limits.limits.is_empty()) else {
+                return Ok(());
+            };
+            // All have one key, so the first revocation is that of all, if the cluster can search its sites.
+            let others = revoke(first).await?.other_sites;
+            if others.is_none_or(|it| it.unsearched_shards > 0) {
+                let revoked = stream::iter(terminals.map(|it| revoke(it).map_ok(drop)));
                 let revoked = revoked.buffer_unordered(ENROLMENTS);
                 revoked.try_collect::<()>().await?;
             }

@@ -116,6 +116,30 @@ impl Admin for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn issue_enrollment_codes(
+        &self,
+        _: Request<admin::IssueEnrollmentCodesRequest>,
+    ) -> Result<Response<admin::IssueEnrollmentCodesResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn withdraw_enrollment_codes(
+        &self,
+        _: Request<admin::WithdrawEnrollmentCodesRequest>,
+    ) -> Result<Response<admin::WithdrawEnrollmentCodesResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    type ReportTillsStream =
+        Pin<Box<dyn Stream<Item = Result<admin::ReportTillsResponse, Status>> + Send>>;
+
+    async fn report_tills(
+        &self,
+        _: Request<admin::ReportTillsRequest>,
+    ) -> Result<Response<Self::ReportTillsStream>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn list_devices(
         &self,
         _: Request<admin::ListDevicesRequest>,

@@ -7,7 +7,7 @@ use prost_types::Timestamp;
 use quorate_proto::{
     admin::{
         self, AcceptDeviceSlipsRequest, AcceptDeviceSlipsResponse, ListDevicesRequest,
-        ListDevicesResponse, RevokeDeviceRequest, RevokeDeviceResponse,
+        ListDevicesResponse, OtherSites, RevokeDeviceRequest, RevokeDeviceResponse,
     },
     command::{AcceptDeviceSlips, GatewayCommand, RevokeDevice},
     deferred::DeferredWrite,
@@ -15,7 +15,7 @@ use quorate_proto::{
     limits::CORRECTION_TEXT_BYTES_MAX,
     outcome::RevocationOutcome,
     query::{DeviceAnswer, DevicesAnswer, Query},
-    site::{Device, Revocation, RevocationOrder},
+    site::{Device, KeyId, Revocation, RevocationOrder},
     time::{timestamp, unix_ms},
 };
 use tonic::Status;
@@ -23,6 +23,7 @@ use tonic::Status;
 use super::{
     Admitted,
     deferred::{self, Written},
+    key_holders,
 };
 use crate::{dispatch::Answered, errors, limits, parse, service::Shared};
 
@@ -46,10 +47,39 @@ pub(super) async fn list(
         device.revoked = shared
             .lockout
             .deferred_revocation(site_code, device.device_id);
+        if device.revoked.is_none() {
+            device.revoked = revoked_elsewhere(shared, device, deadline).await?;
+        }
     }
     Ok(ListDevicesResponse {
         devices: devices.into_iter().map(device).collect(),
     })
+}
+
+/// The revocation of the device's key at another site, if this gateway refuses the key although its own site has not recorded that.
+async fn revoked_elsewhere(
+    shared: &Shared,
+    device: &Device,
+    deadline: Duration,
+) -> Result<Option<Revocation>, Status> {
+    let Some(site_code) = shared.snapshot.revoked_at(KeyId::of(&device.public_key)) else {
+        return Ok(None);
+    };
+    let query = Query::Devices { site_code };
+    let has_site = |answer: &DevicesAnswer| answer.devices.is_some();
+    let reader = &shared.lockout.site_reader;
+    let found = reader.read(&shared.shards, site_code, &query, has_site, deadline);
+    let found = found.await;
+    let found = found.map_err(|error| errors::call(error, None, shared.env()))?;
+    let others = found.answer.devices.into_iter().flatten();
+    let mut others = others.filter(|it| it.public_key == device.public_key);
+    Ok(others
+        .find_map(|it| it.revoked)
+        .map(|revocation| Revocation {
+            // Each site accepts its own slips.
+            slips_until_ms: None,
+            ..revocation
+        }))
 }
 
 /// Revokes a device, or returns its first revocation. If the site's shard does not answer, the revocation is deferred.
@@ -73,16 +103,17 @@ pub(super) async fn revoke(
         return complete_deferred(shared, command, deadline).await;
     };
     let changed = changed(outcome)?;
-    block_keys(shared, site_code, device_id, deadline).await?;
+    let other_sites = block_keys(shared, site_code, device_id, deadline).await?;
     Ok(RevokeDeviceResponse {
         revocation: changed.revocation,
         already_revoked: changed.repeated,
         deferred: false,
+        other_sites,
     })
 }
 
 /// Does what the site's shard would have done or answered, as far as a replica of it is left: reports a wrong name, revokes the
-/// other devices with the same key, and blocks the key.
+/// other devices with the same key, and makes all sites refuse it.
 async fn complete_deferred(
     shared: &Shared,
     command: RevokeDevice,
@@ -95,7 +126,7 @@ async fn complete_deferred(
         .shards
         .read_any_replica::<DevicesAnswer>(site_code, &query, answer_by);
     let mut earlier = None;
-    if let Ok(found) = found.await {
+    let other_sites = if let Ok(found) = found.await {
         let devices = found.answer.devices.ok_or_else(errors::site_unknown)?;
         let is_named = |device: &&Device| device.device_id == command.device_id;
         let latest = devices.iter().rfind(is_named).ok_or_else(device_unknown)?;
@@ -114,8 +145,22 @@ async fn complete_deferred(
             });
             deferred::write::<RevocationOutcome>(shared, write, deadline).await?;
         }
-        block_key(shared, latest.public_key, deadline).await?;
-    }
+        block_key(
+            shared,
+            site_code,
+            latest.public_key,
+            &command.order,
+            deadline,
+        )
+        .await?
+    } else {
+        // The key is not known, so no shard can look for it.
+        let map = shared.shard_map(deadline).await?;
+        OtherSites {
+            count: 0,
+            unsearched_shards: u32::try_from(map.shards().len()).unwrap_or(u32::MAX),
+        }
+    };
     let already_revoked = earlier.is_some();
     let first = earlier.unwrap_or_else(|| Revocation {
         at_ms: shared.env().unix_ms(),
@@ -126,6 +171,7 @@ async fn complete_deferred(
         revocation: Some(revocation(first)),
         already_revoked,
         deferred: !already_revoked,
+        other_sites: Some(other_sites),
     })
 }
 
@@ -157,32 +203,44 @@ pub(super) async fn accept_slips(
     })
 }
 
-/// Makes all sites refuse the revoked keys of a device. The device is locked out already: if this fails, the caller
-/// repeats the whole call.
+/// Makes all sites refuse the revoked keys of a device, and returns which had the latest. The device is locked out already: if this
+/// fails, the caller repeats the whole call.
 pub(super) async fn block_keys(
     shared: &Shared,
     site_code: SiteCode,
     device_id: DeviceId,
     deadline: Duration,
-) -> Result<(), Status> {
+) -> Result<Option<OtherSites>, Status> {
     let query = Query::Device {
         site_code,
         device_id,
     };
     let found = shared.read(site_code, query, deadline).await;
     let found: Answered<DeviceAnswer> = found.map_err(|status| not_blocked(shared, status))?;
-    for Device { public_key, .. } in found.answer.revoked {
-        block_key(shared, public_key, deadline).await?;
+    let mut latest = None;
+    for device in found.answer.revoked {
+        if let Some(Revocation { order, .. }) = &device.revoked {
+            latest = Some(block_key(shared, site_code, device.public_key, order, deadline).await?);
+        }
     }
-    Ok(())
+    Ok(latest)
 }
 
-async fn block_key(shared: &Shared, key: [u8; 32], deadline: Duration) -> Result<(), Status> {
+/// Keeps a key that `site` has revoked from being enrolled again, and then revokes it at the other sites, even if the first step fails.
+async fn block_key(
+    shared: &Shared,
+    site: SiteCode,
+    key: [u8; 32],
+    order: &RevocationOrder,
+    deadline: Duration,
+) -> Result<OtherSites, Status> {
     // The caller must still be waiting when it is told what was done.
     let deadline = deadline.saturating_sub(limits::LOST_SHARD_WAIT);
-    let written = deferred::write::<()>(shared, DeferredWrite::BlockedKey(key), deadline).await;
-    written
-        .map(drop)
+    let block_by = deferred::step_deadline(shared, Duration::MAX, deadline);
+    let blocked = deferred::write::<()>(shared, DeferredWrite::BlockedKey(key), block_by).await;
+    let others = key_holders::revoke_elsewhere(shared, site, key, order, deadline).await;
+    blocked
+        .and(others)
         .map_err(|status| not_blocked(shared, status))
 }
 

@@ -34,6 +34,9 @@ pub(super) const SUSPEND_SITE: Permission = permission("suspend-site", &[Registr
 pub(super) const ENROLL_DEVICE: Permission = permission("enroll-device", &[Registrar]);
 pub(super) const ISSUE_ENROLLMENT_CODE: Permission =
     permission("issue-enrollment-code", &[Registrar]);
+pub(super) const WITHDRAW_ENROLLMENT_CODES: Permission =
+    permission("withdraw-enrollment-codes", &[Registrar]);
+pub(super) const REPORT_TILLS: Permission = permission("report-tills", &[Auditor, Registrar]);
 pub(super) const LIST_DEVICES: Permission = permission("list-devices", &[Auditor, Registrar]);
 pub(super) const LIST_QUIET_TILLS: Permission =
     permission("list-quiet-tills", &[Auditor, Registrar]);

@@ -114,10 +114,15 @@ pub(super) async fn enroll(
         replace: replaces.then(order).transpose()?,
     };
     let already_enrolled = shared.enroll(device, admitted.deadline).await?;
-    if replaces {
-        devices::block_keys(shared, site_code, device_id, admitted.deadline).await?;
-    }
-    Ok(EnrollDeviceResponse { already_enrolled })
+    let other_sites = if replaces {
+        devices::block_keys(shared, site_code, device_id, admitted.deadline).await?
+    } else {
+        None
+    };
+    Ok(EnrollDeviceResponse {
+        already_enrolled,
+        other_sites,
+    })
 }
 
 /// Suspends a site, closes it for good, or lets it sell again.

@@ -244,7 +244,12 @@ fn answer_to(query: &Query) -> Answer {
             now_ms: 0,
         }),
         Query::KeyBlocked { .. } => Answer::KeyBlocked(false),
-        Query::Devices { .. } => Answer::Devices(DevicesAnswer { devices: None }),
+        Query::KeyHolders { .. } => Answer::KeyHolders(last_page(Vec::new())),
+        Query::Fleet(_) => Answer::Fleet(last_page(Vec::new())),
+        Query::Devices { .. } => Answer::Devices(DevicesAnswer {
+            devices: None,
+            codes: None,
+        }),
         Query::SiteSales { .. } => Answer::SiteSales(last_page(Vec::new())),
         Query::AwaitedSlips(_) => Answer::AwaitedSlips(last_page(Vec::new())),
         Query::OverQuota { .. } | Query::Irregular { .. } => {

@@ -198,7 +198,7 @@ export const words = {
   revokedAt: "Revoked",
   noDevices: "There is no device.",
   revoke: "Revoke",
-  willRevoke: "Every gateway refuses this device within 5 seconds. This cannot be undone.",
+  willRevoke: "Every gateway refuses this device within 5 seconds, and its key at every site. This cannot be undone.",
   newTill: "New till",
   willIssue: "Issues a code that turns one browser into a till, once, within a week.",
   code: (code, device) => `${device}: ${code}`,

@@ -196,7 +196,7 @@ export const words = {
   revokedAt: "폐기",
   noDevices: "등록된 기기가 없습니다.",
   revoke: "폐기",
-  willRevoke: "모든 게이트웨이가 5초 안에 이 기기를 거부합니다. 되돌릴 수 없습니다.",
+  willRevoke: "모든 게이트웨이가 5초 안에 이 기기를 거부하고, 같은 키를 모든 판매처에서 거부합니다. 되돌릴 수 없습니다.",
   newTill: "새 계산대",
   willIssue: "브라우저 하나를 계산대로 등록하는 번호를 만듭니다. 일주일 안에 한 번 쓸 수 있습니다.",
   code: (code, device) => `${device}: ${code}`,

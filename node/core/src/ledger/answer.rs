@@ -20,7 +20,7 @@ use super::{
     decide::{self, Decision},
     errors::{Undecided, answered, check_owner, check_site, is_set_aside, unknown_program},
     facts::ShardFacts,
-    history, outside, pepper,
+    fleet, history, outside, pepper,
     record::RevokedKey,
     register, reports,
     rows::{self, KnownProgram},
@@ -152,10 +152,16 @@ impl<'v> Answerer<'v> {
             Query::Devices { site_code } => {
                 let site = check_site(&self.facts, site_code)?;
                 let site: Option<SiteRecord> = rows::load(state, &keys::site_at(&site))?;
+                let (devices, codes) = site.map(|it| (it.devices, it.codes)).unzip();
                 Answer::Devices(DevicesAnswer {
-                    devices: site.map(|site| site.devices),
+                    devices,
+                    codes: codes.flatten(),
                 })
             }
+            Query::KeyHolders { public_key, page } => {
+                Answer::KeyHolders(fleet::key_holders(state, &self.facts, public_key, page)?)
+            }
+            Query::Fleet(page) => Answer::Fleet(fleet::list(state, &self.facts, page)?),
             Query::Audit { after, entries_max } => {
                 check_owner(&self.facts, audit::POSITION)?;
                 let entries = keys::audit_entries_after(*after);

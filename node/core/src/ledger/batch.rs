@@ -13,7 +13,7 @@ use quorate_proto::{
 use super::{
     audit, clock, deliver, devices, earlier,
     errors::{Undecided, answered},
-    pepper, register, repair, restore,
+    fleet, pepper, register, repair, restore,
     rows::{self, KnownProgram},
     sale, sessions, set_aside, settle, site, slip, split,
     step::Step,
@@ -120,6 +120,8 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
         CommandBody::RevokeDevice(command) => devices::revoke(step, command),
         CommandBody::AcceptDeviceSlips(command) => devices::accept_slips(step, command),
         CommandBody::BlockKey { public_key } => devices::block_key(step, public_key),
+        CommandBody::IssueCodes(command) => fleet::issue(step, command),
+        CommandBody::WithdrawCodes(command) => fleet::withdraw(step, command),
         CommandBody::RecordAction(action) => audit::record(step, action),
         CommandBody::Restore(command) => restore::restore(step, command),
         CommandBody::Reopen(command) => Ok(repair::reopen(step, command)),

@@ -104,7 +104,7 @@ pub(super) fn revoke_key(
 }
 
 /// The row of a site and its record; `None`: there is no such site.
-fn load(
+pub(super) fn load(
     step: &Step<'_, '_>,
     site_code: &SiteCode,
 ) -> Result<Option<(Vec<u8>, SiteRecord)>, Undecided> {

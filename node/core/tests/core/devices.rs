@@ -92,7 +92,7 @@ fn listed(shard: &Shard) -> Vec<Device> {
         site_code: site_code(1),
     };
     match shard.answer(&query) {
-        Answer::Devices(DevicesAnswer { devices }) => devices.unwrap(),
+        Answer::Devices(DevicesAnswer { devices, .. }) => devices.unwrap(),
         other => panic!("not a list of devices: {other:?}"),
     }
 }

@@ -14,6 +14,7 @@ mod erasure;
 mod extended;
 mod fifth;
 mod flags;
+mod fleet;
 mod golden;
 mod id_schemes;
 mod in_flight;

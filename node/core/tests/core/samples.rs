@@ -432,6 +432,7 @@ pub(crate) fn answers() -> Vec<Answer> {
             suspensions: Vec::new(),
         }),
         Answer::Devices(DevicesAnswer {
+            codes: None,
             devices: Some(vec![revoked_device()]),
         }),
         Answer::KeyBlocked(true),
@@ -623,6 +624,7 @@ pub(crate) fn site_record() -> SiteRecord {
         updated_at_ms: NINE_MS,
         closed: true,
         suspensions: Vec::new(),
+        codes: None,
     }
 }
 

@@ -3,7 +3,8 @@
 use quorate_core::{ledger, version::Logged as _};
 use quorate_proto::{
     backup::StoredRow,
-    command::{CommandBody, DeliverStock, ReviewLargeSale},
+    command::{CommandBody, DeliverStock, PutDevice, ReviewLargeSale},
+    fleet::{IssueCodes, SiteCodes, WantedTills},
     ids::ClusterVersion,
     query::{Query, TimeRange},
     set_aside::RecordName,
@@ -29,6 +30,12 @@ impl Story {
             CommandBody::PutProgram(extended::program().with_version(2)),
             suspend(true),
             suspend(false),
+            CommandBody::PutDevice(PutDevice {
+                site_code: site_code(1),
+                device_id: "pump".parse().unwrap(),
+                public_key: [8; 32],
+                replace: None,
+            }),
             register(1, "large", 2),
             block(1, 1),
             rice(1, 5000).or_less().sale(1),
@@ -61,6 +68,17 @@ impl Story {
                 StockOffset::new(3, -4),
             )),
             CommandBody::RebuildRecord(record),
+            CommandBody::WithdrawCodes(SiteCodes::default().withdrawal(
+                site_code(1),
+                Some(2),
+                NINE_MS,
+            )),
+            CommandBody::IssueCodes(IssueCodes::new(
+                site_code(1),
+                WantedTills::Total(3),
+                NINE_MS,
+                30,
+            )),
             CommandBody::ReviewLargeSale(ReviewLargeSale {
                 original: Some(original),
                 ..slip_review(99, 1, true)
@@ -80,6 +98,14 @@ impl Story {
                 page: first_page(9),
             },
             Query::SetAside(first_page(9)),
+            Query::Fleet(first_page(9)),
+            Query::KeyHolders {
+                public_key: [8; 32],
+                page: first_page(9),
+            },
+            Query::Devices {
+                site_code: site_code(1),
+            },
             Query::KeptSlip {
                 record,
                 request_id: request(4),
@@ -102,7 +128,7 @@ impl Story {
 #[test]
 fn what_the_fifth_version_cannot_decode_needs_the_sixth() {
     let versions: Vec<_> = Story::of_sixth().batches().map(|it| it.since()).collect();
-    let (older, newer) = versions.split_at(versions.len() - 4);
+    let (older, newer) = versions.split_at(versions.len() - 6);
     assert!(older.iter().all(|it| *it < ClusterVersion::SIXTH));
-    assert_eq!(newer, [ClusterVersion::SIXTH; 4]);
+    assert_eq!(newer, [ClusterVersion::SIXTH; 6]);
 }

@@ -20,6 +20,7 @@ pub(super) fn record(old: stored::SiteRecord) -> Result<SiteRecord, DecodeError>
         updated_at_ms: old.updated_at_ms,
         closed: false,
         suspensions: Vec::new(),
+        codes: None,
     })
 }
 

@@ -22,6 +22,7 @@ pub(super) fn of(name: &str) -> Vec<Vec<u8>> {
         "terminal-record" => records(),
         "file-paper-list" => paper_lists(),
         "file-sites" => sites(),
+        "file-tills" => vec![text("code,tills,till\n11000001,3,till-2\nP-1,,\n")],
         "file-landmarks" => vec![text("name,latitude,longitude\n노량진역,37.5141,126.9417\n")],
         "file-register" => vec![text(
             "id,class,members,until,then\nCAB-1234,small,3,2026-05-14,large\n012345678901,Large household,,,\n",

@@ -1,0 +1,92 @@
+//! What the commands for enrolment codes share: their table, and the account of lines that were left out.
+
+use std::path::Path;
+
+use quorate_files::{BadLine, Findings, Source, TableError, tills::SiteLine};
+use quorate_shell::{
+    exit::{Exit, Failure},
+    ui::output::{Painter, Style, thousands},
+};
+use serde::Serialize;
+
+/// Lines that were left out and are listed as text.
+const LISTED_MAX: usize = 20;
+
+/// Refusals by the gateway that are kept for JSON. Further ones are counted.
+const KEPT_MAX: usize = 10_000;
+
+type Read = Result<(Vec<SiteLine>, Findings), TableError>;
+
+/// What was not used.
+#[derive(Default, Serialize)]
+pub(super) struct LeftOut {
+    left_out: Vec<BadLine>,
+    left_out_count: usize,
+    pub(super) notes: Vec<String>,
+}
+
+/// Reads a whole table. One without a valid row is an error.
+pub(super) fn read(
+    path: &Path,
+    sheet: Option<&str>,
+    reader: fn(Source<'static>) -> Read,
+) -> Result<(Vec<SiteLine>, LeftOut), Failure> {
+    let shown = path.display();
+    let read = Source::file(path).and_then(|source| reader(source.sheet(sheet)));
+    let (lines, findings) =
+        read.map_err(|error| Failure::usage(format!("cannot read {shown}: {error}")))?;
+    if lines.is_empty() {
+        let first = findings.bad_lines.first();
+        let why = first.map_or_else(String::new, |bad| format!("; {bad}"));
+        return Err(Failure::usage(format!("{shown} holds no valid site{why}")));
+    }
+    let left_out = LeftOut {
+        notes: findings.notes(),
+        left_out_count: findings.bad_count,
+        left_out: findings.bad_lines,
+    };
+    Ok((lines, left_out))
+}
+
+impl LeftOut {
+    /// Notes a line that the cluster has refused.
+    pub(super) fn add(&mut self, line: &SiteLine, why: &str) {
+        self.left_out_count += 1;
+        if self.left_out.len() < KEPT_MAX {
+            let at = self.left_out.partition_point(|it| it.line <= line.line);
+            let bad = BadLine {
+                line: line.line,
+                column: "code",
+                message: format!("{}: {why}", line.site),
+            };
+            self.left_out.insert(at, bad);
+        }
+    }
+
+    pub(super) const fn exit(&self) -> Exit {
+        match self.left_out_count {
+            0 => Exit::Ok,
+            _ => Exit::Usage,
+        }
+    }
+
+    /// `first`, and then the notes and the lines.
+    pub(super) fn render(&self, first: Vec<String>, painter: Painter) -> String {
+        let mut lines = first;
+        lines.extend(self.notes.iter().map(|note| format!("note: {note}")));
+        if self.left_out_count > 0 {
+            let count = thousands(self.left_out_count as u64);
+            lines.push(painter.paint(Style::Bad, &format!("lines that were left out: {count}")));
+        }
+        lines.extend(
+            self.left_out
+                .iter()
+                .take(LISTED_MAX)
+                .map(|bad| format!("  {bad}")),
+        );
+        if self.left_out_count > LISTED_MAX {
+            lines.push("  `-o json` lists more".to_owned());
+        }
+        lines.join("\n")
+    }
+}

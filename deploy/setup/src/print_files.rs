@@ -1,0 +1,121 @@
+//! The files of a print run: a table for a print shop, and a page with QR codes for a browser to print.
+//!
+//! Invariants: one item is in memory at a time; only their owner can read the files; a file gets its name when it is complete.
+
+use std::{
+    io::{self, BufWriter, Write as _},
+    path::Path,
+};
+
+use qrcode::{Color, EcLevel, QrCode};
+use quorate_link::durable::Draft;
+use quorate_shell::{exit::Failure, files, ui::spreadsheet};
+
+/// The white border that scanners need, in modules (ISO/IEC 18004).
+const QUIET_ZONE: usize = 4;
+
+/// Unless they are finished, none is left.
+pub(crate) struct PrintFiles {
+    table: Option<csv::Writer<BufWriter<Draft>>>,
+    sheet: Option<BufWriter<Draft>>,
+}
+
+impl PrintFiles {
+    /// A file may have items that are not printed yet, or be the table that is read.
+    pub(crate) fn refuse_existing(
+        table: Option<&Path>,
+        sheet: Option<&Path>,
+    ) -> Result<(), Failure> {
+        if let Some(path) = table.into_iter().chain(sheet).find(|it| it.exists()) {
+            let what = format!("{} exists", path.display());
+            return Err(Failure::usage(what).next("name a new file; nothing was changed"));
+        }
+        if table.is_some() && table == sheet {
+            return Err(Failure::usage("--csv and --html name the same file"));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn create(table: Option<&Path>, sheet: Option<&Path>) -> Result<Self, Failure> {
+        let table = table.map(create).transpose()?;
+        Ok(Self {
+            table: table.map(csv::Writer::from_writer),
+            sheet: sheet.map(create).transpose()?,
+        })
+    }
+
+    /// Adds a row to the table, if there is one.
+    pub(crate) fn record(&mut self, cells: &[&str]) -> Result<(), Failure> {
+        let Some(table) = &mut self.table else {
+            return Ok(());
+        };
+        let written =
+            table.write_record(cells.iter().map(|it| spreadsheet::field(it).into_owned()));
+        written
+            .map_err(|error| files::cannot_write(table.get_ref().get_ref().target(), &error.into()))
+    }
+
+    /// Adds to the page, if there is one.
+    pub(crate) fn markup(
+        &mut self,
+        text: impl FnOnce() -> Result<String, Failure>,
+    ) -> Result<(), Failure> {
+        let Some(sheet) = &mut self.sheet else {
+            return Ok(());
+        };
+        let written = sheet.write_all(text()?.as_bytes());
+        written.map_err(|error| files::cannot_write(sheet.get_ref().target(), &error))
+    }
+
+    /// Ends the page, and gives the files their names.
+    pub(crate) fn finish(mut self) -> Result<(), Failure> {
+        self.markup(|| Ok("</body>\n</html>\n".to_owned()))?;
+        if let Some(table) = self.table {
+            let path = table.get_ref().get_ref().target().to_owned();
+            let table = table.into_inner();
+            commit(table.map_err(|error| files::cannot_write(&path, error.error()))?)?;
+        }
+        self.sheet.map_or(Ok(()), commit)
+    }
+}
+
+/// A QR code as an `svg` element.
+pub(crate) fn qr_code(text: &str) -> Result<String, Failure> {
+    // Level M survives a crease, and keeps the modules of the longest card larger than half a millimetre.
+    let code = QrCode::with_error_correction_level(text, EcLevel::M);
+    let code = code.map_err(|error| Failure::unexpected(format!("no QR code: {error}")))?;
+    let (size, path) = (code.width() + 2 * QUIET_ZONE, strokes(&code));
+    Ok(format!(
+        r##"<svg viewBox="0 0 {size} {size}" role="img" aria-label="QR" shape-rendering="crispEdges"><path stroke="#000" d="{path}"/></svg>"##
+    ))
+}
+
+/// One stroke for each run of dark modules. The library's SVG has a square for each module, and is four times as large.
+fn strokes(code: &QrCode) -> String {
+    let mut path = String::new();
+    for (row, y) in code.to_colors().chunks(code.width()).zip(QUIET_ZONE..) {
+        path.push_str(&format!("M{QUIET_ZONE} {y}.5"));
+        for run in row.chunk_by(|one, next| one == next) {
+            let length = run.len();
+            path.push_str(&match run[0] {
+                Color::Dark => format!("h{length}"),
+                Color::Light => format!("m{length} 0"),
+            });
+        }
+    }
+    path
+}
+
+fn create(path: &Path) -> Result<BufWriter<Draft>, Failure> {
+    let temporary = path.with_added_extension(format!("{}.part", std::process::id()));
+    let draft = Draft::create(&temporary, path).map(BufWriter::new);
+    draft.map_err(|error| files::cannot_write(path, &error))
+}
+
+fn commit(writer: BufWriter<Draft>) -> Result<(), Failure> {
+    let path = writer.get_ref().target().to_owned();
+    let draft = writer.into_inner().map_err(io::Error::from);
+    draft
+        .and_then(Draft::commit)
+        .map_err(|error| files::cannot_write(&path, &error))
+}

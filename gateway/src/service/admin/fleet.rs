@@ -1,0 +1,326 @@
+//! Issues and withdraws enrolment codes, and reports which sites have tills.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
+use quorate_proto::{
+    admin::{
+        CodeOrder, IssueEnrollmentCodeRequest, IssueEnrollmentCodeResponse,
+        IssueEnrollmentCodesRequest, IssueEnrollmentCodesResponse, OpenCode, ReportTillsResponse,
+        SiteEnrollmentCodes, SiteTills, WithdrawEnrollmentCodesRequest,
+        WithdrawEnrollmentCodesResponse,
+    },
+    command::GatewayCommand,
+    fleet::{self, IssueCodes, IssuedCodes, SiteFleet, TillCode, WantedTills},
+    ids::{ClusterVersion, SiteCode},
+    limits::{
+        CODE_DAYS_DEFAULT, CODE_DAYS_MAX, CODE_SITES_MAX, CORRECTION_TEXT_BYTES_MAX,
+        ENROLLED_WITH_CODE_MAX, TILL_NUMBER_MAX,
+    },
+    query::Query,
+    site::Device,
+    time::timestamp,
+};
+use tonic::Status;
+
+use super::report::Report;
+use crate::{
+    errors, limits, parse,
+    service::{Shared, enrollment::key_conflict},
+};
+
+const NO_NUMBER: &str = "every till that can have a code has an open one; use one of these, or name its till to print it again";
+
+/// Issues a code for a device that is not in the site's list.
+pub(super) async fn issue_one(
+    shared: &Shared,
+    request: &IssueEnrollmentCodeRequest,
+    deadline: Duration,
+) -> Result<IssueEnrollmentCodeResponse, Status> {
+    let site_code = parse::site_code(&request.site_code)?;
+    let found = shared.devices(site_code, deadline).await?;
+    let (known, _) = found.ok_or_else(errors::site_unknown)?;
+    let number = new_number(&known, request.number)?;
+    let wanted = match request.number {
+        0 => WantedTills::Next,
+        _ => WantedTills::Number(number),
+    };
+    let command = IssueCodes::new(site_code, wanted, shared.env().unix_ms(), CODE_DAYS_DEFAULT);
+    if shared.shard_map(deadline).await?.view().cluster_version < ClusterVersion::SIXTH {
+        // Such a cluster stores nothing about codes.
+        let code = TillCode::new(number, 0, command.last_day);
+        return Ok(printed(shared, &site_code, &code));
+    }
+    let issued = note(shared, command, deadline).await?;
+    let issued = issued.ok_or_else(errors::site_unknown)?;
+    let code = issued.codes.first();
+    let (code, _) = code.ok_or_else(|| errors::invalid("number", NO_NUMBER))?;
+    Ok(printed(shared, &site_code, code))
+}
+
+/// Issues the codes of many sites. An invalid request changes nothing.
+pub(super) async fn issue(
+    shared: &Shared,
+    request: &IssueEnrollmentCodesRequest,
+    deadline: Duration,
+) -> Result<IssueEnrollmentCodesResponse, Status> {
+    check_request(shared, request.sites.len(), deadline).await?;
+    let days = within("days", request.days, CODE_DAYS_MAX)?.unwrap_or(CODE_DAYS_DEFAULT);
+    let now_ms = shared.env().unix_ms();
+    let mut calls = Vec::new();
+    for order in &request.sites {
+        let site_code = parse::site_code(&order.site_code)?;
+        let command = IssueCodes::new(site_code, wanted(order)?, now_ms, days);
+        calls.push(issue_at(shared, command, deadline));
+    }
+    let sites = stream::iter(calls).buffered(limits::SITE_WRITES_AT_ONCE);
+    let sites = sites.try_collect().await?;
+    Ok(IssueEnrollmentCodesResponse { sites })
+}
+
+async fn issue_at(
+    shared: &Shared,
+    command: IssueCodes,
+    deadline: Duration,
+) -> Result<SiteEnrollmentCodes, Status> {
+    let mut site = SiteEnrollmentCodes {
+        site_code: command.site_code.to_string(),
+        ..SiteEnrollmentCodes::default()
+    };
+    let Some(issued) = note(shared, command, deadline).await? else {
+        site.error = "there is no such site".to_owned();
+        return Ok(site);
+    };
+    for (code, is_new) in &issued.codes {
+        site.codes.push(printed(shared, &command.site_code, code));
+        site.reprinted += u32::from(!is_new);
+    }
+    let error = match command.wanted {
+        WantedTills::Next if site.codes.is_empty() => NO_NUMBER,
+        WantedTills::Number(_) if site.codes.is_empty() => {
+            "the site had this till before, or not yet the one 32 below it; choose another number"
+        }
+        _ => "",
+    };
+    Ok(SiteEnrollmentCodes {
+        name: issued.name,
+        address: issued.address,
+        closed: issued.closed,
+        error: error.to_owned(),
+        ..site
+    })
+}
+
+/// Withdraws codes. An invalid request changes nothing.
+pub(super) async fn withdraw(
+    shared: &Shared,
+    request: &WithdrawEnrollmentCodesRequest,
+    deadline: Duration,
+) -> Result<WithdrawEnrollmentCodesResponse, Status> {
+    check_request(shared, request.sites.len(), deadline).await?;
+    parse::required_line("reason", &request.reason, CORRECTION_TEXT_BYTES_MAX)?;
+    let mut named = BTreeSet::new();
+    for site in &request.sites {
+        let number = within("number", site.number, TILL_NUMBER_MAX)?;
+        named.insert((parse::site_code(&site.site_code)?, number));
+    }
+    // No code is counted twice.
+    let is_needed = |(site, number): &&(SiteCode, Option<u16>)| {
+        number.is_none() || !named.contains(&(*site, None))
+    };
+    let calls = named.iter().filter(is_needed);
+    let calls: Vec<_> = calls
+        .map(|(site, number)| withdraw_at(shared, *site, *number, deadline))
+        .collect();
+    let mut results = stream::iter(calls).buffered(limits::SITE_WRITES_AT_ONCE);
+    let mut all = WithdrawEnrollmentCodesResponse::default();
+    while let Some(one) = results.try_next().await? {
+        all.withdrawn += one.withdrawn;
+        all.unknown_sites.extend(one.unknown_sites);
+        all.registered.extend(one.registered);
+    }
+    all.unknown_sites.dedup();
+    Ok(all)
+}
+
+async fn withdraw_at(
+    shared: &Shared,
+    site_code: SiteCode,
+    number: Option<u16>,
+    deadline: Duration,
+) -> Result<WithdrawEnrollmentCodesResponse, Status> {
+    let mut result = WithdrawEnrollmentCodesResponse::default();
+    let Some((devices, codes)) = shared.devices(site_code, deadline).await? else {
+        result.unknown_sites.push(site_code.to_string());
+        return Ok(result);
+    };
+    let now_ms = shared.env().unix_ms();
+    let command = GatewayCommand::WithdrawCodes(codes.withdrawal(site_code, number, now_ms));
+    shared
+        .write::<()>(site_code, command, None, deadline)
+        .await?;
+    for code in codes.open(&devices, fleet::day_of(now_ms)) {
+        result.withdrawn += u32::from(number.is_none_or(|number| number == code.number));
+    }
+    let sells =
+        |it: &&Device| it.revoked.is_none() && Some(it.device_id) == number.and_then(fleet::till);
+    let registered = devices.iter().filter(sells);
+    result.registered = registered
+        .map(|it| format!("{site_code} {}", it.device_id))
+        .collect();
+    Ok(result)
+}
+
+/// All sites, page by page.
+pub(super) fn report(
+    report: Arc<Report>,
+    now_ms: i64,
+) -> impl Stream<Item = Result<ReportTillsResponse, Status>> + Send + 'static {
+    let listed = move |site: SiteFleet| {
+        let open = site.unused.iter().filter(|it| it.expires_ms() > now_ms);
+        let open = open.map(|code| OpenCode {
+            device_id: name_of(code),
+            expires_at: Some(timestamp(code.expires_ms())),
+        });
+        SiteTills {
+            site_code: site.profile.code.to_string(),
+            region: site.profile.region.to_string(),
+            suspended: site.suspended,
+            closed: site.closed,
+            tills: site.usable,
+            revoked: site.revoked,
+            open_codes: open.collect(),
+            name: site.profile.name,
+        }
+    };
+    let pages = report.rows::<SiteFleet>(Query::Fleet);
+    pages.map_ok(move |(_, rows)| ReportTillsResponse {
+        sites: rows.into_iter().map(listed).collect(),
+    })
+}
+
+/// The sites of a request, for the audit log.
+pub(super) fn subject<'a>(mut codes: impl ExactSizeIterator<Item = &'a str>) -> String {
+    let (count, first) = (codes.len(), codes.next().unwrap_or_default());
+    match codes.last() {
+        None => format!("site {first}"),
+        Some(last) => format!("{count} lines, from site {first} to site {last}"),
+    }
+}
+
+async fn check_request(shared: &Shared, sites: usize, deadline: Duration) -> Result<(), Status> {
+    let map = shared.shard_map(deadline).await?;
+    parse::require_version(&map, ClusterVersion::SIXTH, "")?;
+    if !(1..=CODE_SITES_MAX).contains(&sites) {
+        let why = format!("a call names 1 to {CODE_SITES_MAX} sites");
+        return Err(errors::invalid("sites", why));
+    }
+    Ok(())
+}
+
+fn wanted(order: &CodeOrder) -> Result<WantedTills, Status> {
+    let tills = within("tills", order.tills, ENROLLED_WITH_CODE_MAX.into())?;
+    match (tills, within("number", order.number, TILL_NUMBER_MAX)?) {
+        (None, None) => Ok(WantedTills::Next),
+        (Some(tills), None) => Ok(WantedTills::Total(tills)),
+        (None, Some(number)) => Ok(WantedTills::Number(number)),
+        (Some(_), Some(_)) => Err(errors::invalid(
+            "number",
+            "give `tills` or `number`, not both",
+        )),
+    }
+}
+
+/// `None` for 0.
+fn within(field: &str, value: u32, max: u16) -> Result<Option<u16>, Status> {
+    let value = u16::try_from(value).ok().filter(|it| *it <= max);
+    let value =
+        value.ok_or_else(|| errors::invalid(field, format!("`{field}` is at most {max}")))?;
+    Ok(Some(value).filter(|it| *it > 0))
+}
+
+async fn note(
+    shared: &Shared,
+    command: IssueCodes,
+    deadline: Duration,
+) -> Result<Option<IssuedCodes>, Status> {
+    let (site_code, command) = (command.site_code, GatewayCommand::IssueCodes(command));
+    Ok(shared
+        .write(site_code, command, None, deadline)
+        .await?
+        .answer)
+}
+
+fn printed(shared: &Shared, site_code: &SiteCode, code: &TillCode) -> IssueEnrollmentCodeResponse {
+    IssueEnrollmentCodeResponse {
+        code: shared.auth.keys().enrollment_codes.text(site_code, code),
+        device_id: name_of(code),
+        expires_at: Some(timestamp(code.expires_ms())),
+    }
+}
+
+fn name_of(code: &TillCode) -> String {
+    fleet::till(code.number).map_or_else(String::new, |it| it.to_string())
+}
+
+/// The number for a new till; `wanted` is 0 for the lowest that is free. A full site forgets devices that were revoked long ago,
+/// which frees their numbers.
+fn new_number(known: &[Device], wanted: u32) -> Result<u16, Status> {
+    let number = match wanted {
+        0 => (1..=TILL_NUMBER_MAX).find(|number| !fleet::is_used(known, *number)),
+        wanted => u16::try_from(wanted)
+            .ok()
+            .filter(|it| *it <= TILL_NUMBER_MAX),
+    };
+    let Some(number) = number else {
+        let message = format!("tills are numbered from 1 to {TILL_NUMBER_MAX}");
+        return Err(errors::invalid("number", message));
+    };
+    if fleet::is_used(known, number) {
+        return Err(key_conflict(
+            "the site had this device before; choose another number",
+        ));
+    }
+    if let Some(lower) = fleet::unused_predecessor(known, number) {
+        let message = format!(
+            "till {number} can get a code only after till {lower} has registered; choose a lower number"
+        );
+        return Err(errors::invalid("number", message));
+    }
+    Ok(number)
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+
+    fn number_after(used: impl IntoIterator<Item = u16>, wanted: u32) -> Option<u16> {
+        let till = |number| Device {
+            device_id: fleet::till(number).unwrap(),
+            public_key: [0; 32],
+            enrolled_at_ms: 0,
+            revoked: None,
+            slips_until_ms: None,
+        };
+        new_number(&used.into_iter().map(till).collect::<Vec<_>>(), wanted).ok()
+    }
+
+    #[test]
+    fn a_site_never_runs_out_of_numbers() {
+        assert_eq!(number_after([], 0), Some(1));
+        assert_eq!(number_after(1..=32, 0), Some(33));
+        assert_eq!(number_after(1..=1000, 0), Some(1001));
+        assert_eq!(number_after(2..=1001, 0), Some(1), "till 1 was forgotten");
+    }
+
+    #[test]
+    fn a_chosen_number_must_be_free_and_its_predecessor_used() {
+        assert_eq!(number_after([], 32), Some(32));
+        assert_eq!(number_after([8], 40), Some(40));
+        for refused in [8, 41, 72, 1025, u32::MAX] {
+            assert_eq!(number_after([8, 993], refused), None, "{refused}");
+        }
+    }
+}

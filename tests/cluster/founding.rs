@@ -79,6 +79,79 @@ async fn a_cluster_is_founded_once_and_managed_from_its_directory() -> Result<()
     site.sell(3)
 }
 
+/// Every command that `init` prints after `open` is run as printed, by a shell.
+#[tokio::test]
+async fn the_hints_lead_to_the_first_sale_of_a_card_program() -> Result<()> {
+    const FUEL: &str = "{id: fuel, time_zone: Asia/Colombo, id_schemes: [{name: PLATE, shapes: ['A{3}9{4}']}], cards: required, \
+        products: [{id: petrol, name: Petrol}], classes: [car], \
+        rules: [{id: weekly, from: '2020-01-01T00:00', largest_sale: 15, allow: [{for: [car], amount: 15, per: week}]}]}";
+    let env = Env::system();
+    let _turn = cluster::take_turn(&env).await?;
+    let mut site = Site::new(free_port_base(&env)?, env)?;
+    site.write_inventory("first")?;
+    let (place, tills) = (site.place.path().to_owned(), site.port_base + 70);
+    let more = format!(
+        "program = 'fuel.yaml'\nregister = 'register.csv'\ntills = {{ url = 'http://localhost:{tills}' }}\n\
+         operators = [{{ names = ['desk-1', 'desk-2'], roles = ['support'] }}]"
+    );
+    let inventory =
+        fs::read_to_string(place.join("inventory.toml"))?.replace("program = 'mask'", &more);
+    fs::write(
+        place.join("inventory.toml"),
+        inventory.replace("ports = {", &format!("ports = {{ tills = {tills},")),
+    )?;
+    fs::write(place.join("fuel.yaml"), FUEL)?;
+    fs::write(place.join("register.csv"), "id,class\nCAB1234,car\n")?;
+    let hints: Vec<String> =
+        serde_json::from_value(site.run(0, "init inventory.toml")?["next"].take())?;
+    site.run(0, "deploy --ssh ./login")?;
+    site.start()?;
+    ensure!(site.run(0, "open")?["next"] == serde_json::json!(hints[2..]));
+
+    let [card, sell, code, letters] = &hints[2..] else {
+        anyhow::bail!("{hints:?}");
+    };
+    let follow = |hint: &str, typed: &str| {
+        let script =
+            format!("quorate() {{ \"$PROGRAM\" \"$@\" --output=json; }}; echo \"$TYPED\" | {hint}");
+        let mut shell = Command::new("sh");
+        shell
+            .current_dir(&place)
+            .envs([("PROGRAM", PROGRAM), ("TYPED", typed)]);
+        let ended = shell.args(["-c", &script]).output()?;
+        ensure!(ended.status.success(), "`{hint}`: {ended:?}");
+        Ok(serde_json::from_slice::<Value>(&ended.stdout)?)
+    };
+    // Without a terminal, `-` stands for the question.
+    let card = follow(&format!("{card} -"), "CAB1234")?;
+    ensure!(card["class"] == "car", "{card}");
+    follow(
+        &format!("{sell} -"),
+        card["text"].as_str().context("a card")?,
+    )?;
+    ensure!(follow(code, "")?["device_id"] == "till-2");
+    ensure!(follow(letters, "")?["reprinted"] == 1);
+    ensure!(
+        fs::read_to_string(place.join("letters.html"))?
+            .contains(&format!("http://localhost:{tills}"))
+    );
+    let mut browser = std::net::TcpStream::connect(("127.0.0.1", tills))?;
+    write!(
+        browser,
+        "GET / HTTP/1.1\r\nHost: localhost:{tills}\r\nConnection: close\r\n\r\n"
+    )?;
+    let page = std::io::read_to_string(browser)?;
+    ensure!(
+        page.starts_with("HTTP/1.1 200") && page.contains("text/html"),
+        "{page}"
+    );
+
+    let desk = "--context quorate-cluster/operators/desk-2/context.toml";
+    site.run(0, &format!("admin report irregular {desk}"))?;
+    site.until(2, &format!("admin report tills {desk}"), "ROLE_REQUIRED")
+        .await
+}
+
 async fn an_operator_is_revoked(site: &Site) -> Result<()> {
     const STATUS: &str = "admin status --timeout 3s --context night/context.toml";
     site.run(0, "pki issue operator night --roles auditor --out night")?;

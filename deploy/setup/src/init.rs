@@ -5,9 +5,11 @@
 mod archiver;
 mod machines;
 mod opening;
+mod operators;
 mod plan;
 #[cfg(test)]
 mod tests;
+mod tills;
 
 use std::path::{Path, PathBuf};
 
@@ -25,12 +27,13 @@ use serde_json::json;
 use self::{machines::Issuer, opening::Opening, plan::Plan};
 use crate::{
     cluster_dir::{
-        self, CLUSTER_FILE, CONTEXT_FILE, ClusterDir, DirArg, MACHINES, OPERATORS, TERMINAL,
+        self, CLUSTER_FILE, CONTEXT_FILE, ClusterDir, DirArg, MACHINES, OPERATORS,
         authority::{self, AUTHORITY_DAYS, CERTIFICATE_DAYS, KEY_FILE, OLD_KEY_FILE, TRUST_FILE},
         secrets::{self, SECRETS, Secrets},
         shell_word,
     },
     config::{self, inventory::InventoryFile},
+    first_day::{self, Step},
 };
 
 /// The arguments of `quorate init`.
@@ -69,7 +72,7 @@ pub fn run(args: &InitArgs, output: Output, env: &Env) -> Result<Exit, Failure> 
             )
         })?;
         let plan = Plan::new(&inventory)?;
-        let opening = Opening::read(&inventory, args.restoring.is_none())?;
+        let opening = Opening::read(&inventory, args.restoring.is_none(), env)?;
         let old = args
             .restoring
             .as_deref()
@@ -136,6 +139,7 @@ fn new_cluster(
         ..context.clone()
     };
     tree.add(CONTEXT_FILE, authority::context_text(&first));
+    tree.add_tree(Path::new(""), opening.operators(&context, &mut issuer)?);
     tree.add_tree(Path::new(""), opening.files(context, &ca, &secrets, env));
     for certificate in issuer.issued {
         tree.add(authority::record_path(&certificate), certificate.pem());
@@ -183,7 +187,7 @@ fn add(plan: &Plan, dir: &ClusterDir, env: &Env) -> Result<(), Failure> {
 
 fn print(args: &InitArgs, plan: &Plan, output: Output) -> Result<(), Failure> {
     let root = &args.dir.dir;
-    let steps = next_steps(args);
+    let steps = next_steps(args)?;
     let machines = plan.machines.iter().map(|machine| {
         let bundle = root.join(MACHINES).join(&machine.name);
         json!({
@@ -241,7 +245,7 @@ fn print(args: &InitArgs, plan: &Plan, output: Output) -> Result<(), Failure> {
 }
 
 /// Commands, and what they do.
-fn next_steps(args: &InitArgs) -> Vec<(String, &'static str)> {
+fn next_steps(args: &InitArgs) -> Result<Vec<Step>, Failure> {
     let root = &args.dir.dir;
     let command = |name| cluster_dir::command(name, root);
     let context = |directory: &str| shell_word(&root.join(directory).join(CONTEXT_FILE));
@@ -250,21 +254,20 @@ fn next_steps(args: &InitArgs) -> Vec<(String, &'static str)> {
         "install each bundle over SSH, and start its services",
     )];
     if args.add {
-        return steps;
+        return Ok(steps);
     }
     steps.push((command("open"), "found the cluster"));
-    steps.push(if args.restoring.is_some() {
+    let first_day = first_day::steps(root)?;
+    if args.restoring.is_some() {
         let restore = format!(
             "quorate restore BACKUPS --key FILE --config {}",
             context("")
         );
-        (restore, "fill it from a backup")
-    } else if root.join(TERMINAL).exists() {
-        let sell = format!("quorate --context {} sell", context(TERMINAL));
-        (sell, "sell at the first site")
-    } else {
+        steps.push((restore, "fill it from a backup"));
+    } else if first_day.is_empty() {
         let status = format!("quorate --context {} admin status", context(""));
-        (status, "work as the first operator")
-    });
-    steps
+        steps.push((status, "work as the first operator"));
+    }
+    steps.extend(first_day);
+    Ok(steps)
 }

@@ -1,4 +1,4 @@
-//! `quorate open`: founds the cluster of a directory, and gives it its program, its sites and its first terminal.
+//! `quorate open`: founds the cluster of a directory, and gives it its program, its sites, its register and its first terminal.
 //!
 //! Invariants: a directory founds one cluster, and notes that before the cluster can sell (`docs/internals/adr/0023`); an
 //! interrupted run can be repeated; after a complete one, nothing is changed again.
@@ -12,7 +12,7 @@ use quorate_shell::{
     exit::{Exit, Failure},
     files, sites_file,
     ui::{
-        output::{Output, Style},
+        output::{Output, Style, counted},
         time::{self, Span},
     },
 };
@@ -22,6 +22,7 @@ use crate::{
     cluster_dir::{
         CONTEXT_FILE, ClusterDir, DirArg, PROGRAM_FILE, SITES_FILES, TERMINAL, shell_word,
     },
+    first_day::{self, FirstDay},
     founding::Founder,
 };
 
@@ -91,17 +92,19 @@ pub async fn run(
     let was_open = noted.is_some_and(|text| text.contains(OPENED));
     let has_program = dir.path(PROGRAM_FILE).exists();
     if !was_open {
-        fill(&dir, terminal.as_ref(), &founder, output).await?;
+        fill(&dir, &operator, terminal.as_ref(), &founder, output).await?;
         files::replace(&marker, [FOUNDED, OPENED].concat().as_bytes())?;
     }
 
     let id = &status.cluster_id;
+    let steps = first_day::steps(&args.dir.dir)?;
     let terminal = terminal.as_ref().map(|it| &it.file.path);
     let result = json!({
         "cluster_id": id,
         "was_open": was_open,
         "operator_context": operator.file.path.display().to_string(),
         "terminal_context": terminal.map(|path| path.display().to_string()),
+        "next": steps.iter().map(|(command, _)| command).collect::<Vec<_>>(),
     });
     output.print(&result, |painter| {
         let headline = if was_open {
@@ -116,17 +119,19 @@ pub async fn run(
             "\n\n  quorate --context {} admin status",
             shell_word(&operator.file.path)
         );
-        if let Some(path) = terminal {
-            text += &format!("\n  quorate --context {} sell", shell_word(path));
+        for (command, purpose) in &steps {
+            let purpose = painter.paint(Style::Faint, &format!("# {purpose}"));
+            text += &format!("\n  {purpose}\n  {command}");
         }
         text
     })?;
     Ok(Exit::Ok)
 }
 
-/// Gives the cluster the program, the sites and the terminal, as far as the directory has them.
+/// Gives the cluster the program, the register, the sites and the terminal, as far as the directory has them.
 async fn fill(
     dir: &ClusterDir,
+    operator: &CliContext,
     terminal: Option<&CliContext>,
     founder: &Founder,
     output: Output,
@@ -136,6 +141,11 @@ async fn fill(
         let program = quorate_policy::load(&path)?;
         let name = format!("applying program {}", program.id());
         step(&name, founder.apply_program(&(&program).into()), output).await?;
+        if let Some(register) = FirstDay::read(&dir.path(""))?.register {
+            let name = format!("importing {}", register.file.display());
+            let rows = step(&name, register.import(&program, operator), output).await?;
+            output.print_progress(&format!("the register has {}", counted(rows, "row")));
+        }
     }
     for path in SITES_FILES.into_iter().filter_map(existing) {
         let sites = sites_file::read_whole(&path)?.sites;

@@ -1,7 +1,6 @@
 //! `quorate admin register`: imports the holders of a program, and sets or shows one row.
 
 pub(super) mod import;
-mod reader;
 
 use clap::{Args, Subcommand};
 use jiff::civil::Date;

@@ -27,8 +27,17 @@ pub(crate) struct InventoryFile {
     /// The name of the first operator, who has all roles.
     #[serde(default = "first")]
     pub(crate) operator: String,
+    /// Further operators. Each gets a directory with a certificate and a context, to hand over.
+    #[serde(default)]
+    pub(crate) operators: Vec<OperatorsEntry>,
     /// A CSV file with the sites.
     pub(crate) sites: Option<PathBuf>,
+    /// A table with the program's register. `open` imports it from where it is: it has national IDs, so it is not copied.
+    pub(crate) register: Option<PathBuf>,
+    /// The ID scheme of that table. Default: the program's first.
+    pub(crate) register_id_scheme: Option<String>,
+    /// Tills in browsers, which every machine with the role `gateway` then serves.
+    pub(crate) tills: Option<TillsEntry>,
     /// Language files for the public page and the till. Every gateway gets a copy.
     #[serde(default)]
     pub(crate) languages: Vec<PathBuf>,
@@ -65,6 +74,27 @@ pub(crate) struct FirstSiteEntry {
     /// The name of its terminal.
     #[serde(default = "till_1")]
     pub(crate) terminal: String,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct OperatorsEntry {
+    /// Their names: at most 64 ASCII letters, digits and '-' each.
+    pub(crate) names: Vec<String>,
+    /// What each of them may do: `auditor`, `cluster`, `registrar`, `rule-maker` or `support`.
+    pub(crate) roles: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct TillsEntry {
+    /// What browsers open: the address of the proxy that adds TLS, such as `https://tills.example.org`. For a trial on one machine,
+    /// `http://localhost:7470` needs no proxy.
+    pub(crate) url: String,
+    /// The addresses or networks from which the proxies connect. Gateways believe their `X-Forwarded-For`. Unless all are of loopback,
+    /// gateways listen on the network, in plain HTTP. Default: a proxy on each gateway's own machine.
+    #[serde(default)]
+    pub(crate) proxies: Vec<String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -126,6 +156,8 @@ pub(crate) struct PortsEntry {
     pub(crate) gateway: Option<u16>,
     /// For the gateway's metrics and probes. Default: [`GATEWAY_METRICS_PORT`].
     pub(crate) gateway_metrics: Option<u16>,
+    /// For the proxy of browser tills, if the inventory has `[tills]`. Default: [`TILLS_PORT`].
+    pub(crate) tills: Option<u16>,
     /// For the public. Default: [`PUBLIC_PORT`].
     pub(crate) public: Option<u16>,
     /// For the public gateway's metrics and probes. Default: [`PUBLIC_METRICS_PORT`].
@@ -138,6 +170,7 @@ pub(crate) const NODE_PORT: u16 = 7501;
 pub(crate) const NODE_METRICS_PORT: u16 = 7591;
 pub(crate) const GATEWAY_PORT: u16 = 7400;
 pub(crate) const GATEWAY_METRICS_PORT: u16 = 7490;
+pub(crate) const TILLS_PORT: u16 = 7470;
 pub(crate) const PUBLIC_PORT: u16 = 7480;
 pub(crate) const PUBLIC_METRICS_PORT: u16 = 7491;
 pub(crate) const ARCHIVER_METRICS_PORT: u16 = 7492;

@@ -12,7 +12,7 @@ use quorate_proto::ids::NodeId;
 use quorate_shell::{exit::Failure, files::Tree};
 use serde_json::{Value, json};
 
-use super::archiver;
+use super::{archiver, tills};
 use crate::{
     cluster_dir::{
         CLUSTER_FILE, authority,
@@ -29,7 +29,7 @@ use crate::{
         inventory::{
             ARCHIVER_METRICS_PORT, Derived, GATEWAY_METRICS_PORT, GATEWAY_PORT, InventoryFile,
             MachineEntry, MachineRole, NODE_METRICS_PORT, NODE_PORT, PUBLIC_METRICS_PORT,
-            PUBLIC_PORT,
+            PUBLIC_PORT, TILLS_PORT,
         },
         languages::Source,
         node::NodeFile,
@@ -160,7 +160,7 @@ impl<'a> Entry<'a> {
             base
         };
         let gateway = self.has(MachineRole::Gateway).then(|| {
-            let base = json!({
+            let mut base = json!({
                 "cluster_id": file.cluster_id,
                 "name": self.name,
                 "role": "terminals",
@@ -175,6 +175,9 @@ impl<'a> Entry<'a> {
                     "voucher_keys": Secret::VoucherKeys.file(),
                 },
             });
+            if let Some(entry) = &file.tills {
+                tills::configure(entry, listen(ports.tills, TILLS_PORT), &mut base);
+            }
             inventory.derive(&with_languages(base), |settings| &settings.gateway)
         });
         let public = self.has(MachineRole::Public).then(|| {

@@ -1,4 +1,5 @@
-//! What `quorate open` puts into a new cluster: the program, the sites, and the first terminal.
+//! What `quorate open` puts into a new cluster: the program, the sites, the register, and the first terminal. Also the further
+//! operators.
 
 use std::{fs, path::Path};
 
@@ -7,7 +8,7 @@ use quorate_client::{
     context::{ContextFile, PurposeName, TerminalEntry},
 };
 use quorate_files::sites::{self, COLUMNS};
-use quorate_link::{Env, certs::CertificateAuthority};
+use quorate_link::{Env, Operator, Role, certs::CertificateAuthority};
 use quorate_policy::shipped;
 use quorate_proto::{ids::DeviceId, program::Program};
 use quorate_shell::{
@@ -16,10 +17,10 @@ use quorate_shell::{
     keys, sites_file,
 };
 
-use super::plan::Plan;
+use super::{machines::Issuer, operators, plan::Plan, tills};
 use crate::{
     cluster_dir::{
-        CONTEXT_FILE, PROGRAM_FILE, SITES_FILES, TERMINAL,
+        CONTEXT_FILE, OPERATORS, PROGRAM_FILE, SITES_FILES, TERMINAL,
         authority::{self, TRUST_COPY},
         secrets::{self, SEALING_PUBLIC_FILE, Secrets},
     },
@@ -27,6 +28,7 @@ use crate::{
         Loaded,
         inventory::{FirstSiteEntry, InventoryFile},
     },
+    first_day::{FIRST_DAY_FILE, FirstDay, Register},
 };
 
 const DEVICE_KEY_FILE: &str = "device.key";
@@ -37,16 +39,22 @@ pub(super) struct Opening {
     /// The program and the sites.
     files: Tree,
     terminal: Option<TerminalEntry>,
+    operators: Vec<Operator>,
 }
 
 impl Opening {
     /// Unless it `fills` the cluster, the program is read only for the contexts.
-    pub(super) fn read(inventory: &Loaded<InventoryFile>, fills: bool) -> Result<Self, Failure> {
+    pub(super) fn read(
+        inventory: &Loaded<InventoryFile>,
+        fills: bool,
+        env: &Env,
+    ) -> Result<Self, Failure> {
         let (program, text) = program(inventory)?;
         let mut opening = Self {
             program,
             files: Tree::default(),
             terminal: None,
+            operators: Vec::new(),
         };
         if !fills {
             return Ok(opening);
@@ -64,7 +72,35 @@ impl Opening {
             opening.files.add(first_site_file, table);
             opening.terminal = Some(terminal);
         }
+        opening.operators =
+            operators::of(&inventory.value).map_err(|fault| inventory.invalid(fault))?;
+        let url = inventory.value.tills.as_ref().map(tills::check).transpose();
+        let first_day = FirstDay {
+            tills_url: url
+                .map_err(|fault| inventory.invalid(fault))?
+                .map(|it| it.to_string()),
+            register: register(inventory, &opening.program, env)?,
+        };
+        if first_day.tills_url.is_some() || first_day.register.is_some() {
+            opening.files.add(FIRST_DAY_FILE, first_day.text()?);
+        }
         Ok(opening)
+    }
+
+    /// The directories of the further operators. A cluster that is restored gets none: some may have been revoked since.
+    pub(super) fn operators(
+        &self,
+        context: &ContextFile,
+        issuer: &mut Issuer<'_>,
+    ) -> Result<Tree, Failure> {
+        let mut all = Tree::default();
+        for operator in &self.operators {
+            let mut files = Tree::default();
+            issuer.issue(&Role::Operator(operator.clone()), &mut files)?;
+            authority::add_operator_context(context, &mut files);
+            all.add_tree(&Path::new(OPERATORS).join(&operator.name), files);
+        }
+        Ok(all)
     }
 
     /// A context without an identity.
@@ -125,6 +161,44 @@ fn program(inventory: &Loaded<InventoryFile>) -> Result<(Program, Vec<u8>), Fail
         return Err(inventory.invalid(what).into());
     }
     Ok((quorate_policy::load(&path)?, keys::read(&path)?))
+}
+
+/// The register, if every row is valid.
+fn register(
+    inventory: &Loaded<InventoryFile>,
+    program: &Program,
+    env: &Env,
+) -> Result<Option<Register>, Failure> {
+    let invalid = |what: String| Err(inventory.invalid(what).into());
+    let (id, named) = (program.id(), inventory.value.register_id_scheme.as_deref());
+    let Some(path) = &inventory.value.register else {
+        return match named {
+            Some(_) => invalid("there is a `register_id_scheme`, but no `register`".to_owned()),
+            None => Ok(None),
+        };
+    };
+    if !program.lists_limits() {
+        return invalid(format!(
+            "`register`: program {id} has none, because none of its rules has a list `allow`"
+        ));
+    }
+    let schemes: Vec<_> = program.id_scheme_names().collect();
+    let Some(scheme) = schemes
+        .iter()
+        .find(|it| named.is_none_or(|named| named == **it))
+    else {
+        return invalid(format!(
+            "`register_id_scheme`: program {id} has {}",
+            schemes.join(", ")
+        ));
+    };
+    let path = inventory.resolve(path);
+    let register = Register {
+        file: std::path::absolute(&path).map_err(|error| files::cannot_read(&path, &error))?,
+        id_scheme: (*scheme).to_owned(),
+    };
+    register.check(program, env)?;
+    Ok(Some(register))
 }
 
 /// The file, if every row is valid.

@@ -19,6 +19,7 @@ use serde_json::json;
 use super::{
     archiver,
     machines::{Entry, Machine},
+    tills,
 };
 use crate::{
     cluster_dir::{CLUSTER_FILE, ClusterDir, MACHINES, bundle::NODE_FILE},
@@ -160,8 +161,10 @@ impl Plan {
                 Some(address::with_port(&machine.host, listen.port()))
             }));
         }
+        let mut warnings = warnings(&machines);
+        warnings.extend(inventory.value.tills.as_ref().and_then(tills::warning));
         Ok(Self {
-            warnings: warnings(&machines),
+            warnings,
             cluster,
             cluster_text,
             machines,
@@ -190,6 +193,17 @@ fn entries(inventory: &Inventory) -> Result<Vec<Entry<'_>>, Failure> {
         return invalid(format!("`gateway_addresses`: {bad:?} is not HOST:PORT"));
     }
     archiver::check(file).map_err(|fault| inventory.invalid(fault))?;
+    if let Some(entry) = &file.tills {
+        tills::check(entry).map_err(|fault| inventory.invalid(fault))?;
+    } else if file
+        .machine
+        .iter()
+        .any(|it| it.ports.is_some_and(|ports| ports.tills.is_some()))
+    {
+        return invalid(
+            "a machine has a port for `tills`, but there is no section [tills]".to_owned(),
+        );
+    }
     let mut entries: Vec<Entry<'_>> = Vec::new();
     for (number, keys) in (1..).zip(&file.machine) {
         let place = format!("machine {number} ({})", keys.address.escape_debug());

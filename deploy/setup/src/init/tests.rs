@@ -97,12 +97,95 @@ fn every_gateway_gets_the_language_files_however_they_were_saved() {
 }
 
 #[test]
+fn tills_leave_loopback_only_for_a_proxy_on_another_machine() {
+    for (proxies, listen) in [
+        ("[]", "127.0.0.1:7470"),
+        ("['::1']", "[::1]:7470"),
+        ("['10.0.0.0/24']", "0.0.0.0:7470"),
+    ] {
+        let section = format!("[tills]\nurl = 'https://example.org'\nproxies = {proxies}");
+        let plan = plan(&[("# [tills]", &section)]);
+        let gateways = plan.machines.iter().filter_map(|it| it.gateway.as_ref());
+        let tills: Vec<_> = gateways
+            .map(|it| it.value.tills.as_ref().unwrap())
+            .collect();
+        assert_eq!(tills.len(), 2);
+        assert_eq!(tills[1].listen.to_string(), listen);
+        assert_eq!(
+            tills[1].behind_tls_proxy,
+            !tills[1].listen.ip().is_loopback()
+        );
+        assert!(plan.warnings.iter().any(|it| it.contains("proxies.md")));
+    }
+}
+
+#[test]
+fn the_keys_of_the_first_day_are_checked_before_anything_is_written() {
+    let fuel = "program = 'lk-fuel-2026'\nregister = 'register.csv'";
+    let (program, operators) = ("program = \"mask\"", "# operator = \"first\"");
+    for (old, new, expected) in [
+        (
+            "# [tills]",
+            "[tills]\nurl = 'http://example.org'",
+            "https://",
+        ),
+        (
+            "# [tills]",
+            "[tills]\nurl = 'https://example.org'\nproxies = ['proxy']",
+            "neither an IP address",
+        ),
+        (
+            "# ports = {",
+            "ports = { tills = 7471,",
+            "no section [tills]",
+        ),
+        (
+            operators,
+            "operators = [{ names = ['a'], roles = ['help'] }]",
+            "not one of the roles",
+        ),
+        (
+            operators,
+            "operators = [{ names = ['a'], roles = [] }]",
+            "one role",
+        ),
+        (
+            operators,
+            "operators = [{ names = ['../a'], roles = ['support'] }]",
+            "is no name",
+        ),
+        (
+            operators,
+            "operators = [{ names = ['First'], roles = ['support'] }]",
+            "is taken",
+        ),
+        ("# register = ", "register = ", "has none"),
+        (program, fuel, "line 3"),
+        (
+            program,
+            &format!("{fuel}\nregister_id_scheme = 'X'"),
+            "has LK-PLATE",
+        ),
+    ] {
+        let place = place(&[(old, new)]);
+        fs::write(
+            place.path().join("register.csv"),
+            "id,class\nCAB1234,car\nCAB1235,boat\n",
+        )
+        .unwrap();
+        let error = init(place.path(), "new", false, None).unwrap_err();
+        assert!(error.contains(expected), "{new}: {error}");
+        assert!(!place.path().join("new").exists());
+    }
+}
+
+#[test]
 fn each_machine_gets_what_it_needs_and_no_other_secret() {
     let place = place(&[
         ("# sites =", "sites ="),
         (
-            "# [settings.gateway.tills]\n# ",
-            "[settings.gateway.tills]\n",
+            "# [settings.gateway]",
+            "[settings.gateway.tills]\nlisten = '127.0.0.1:7470'",
         ),
     ]);
     init(place.path(), "new", false, None).unwrap();
@@ -202,12 +285,12 @@ fn a_bad_inventory_is_explained_and_leaves_nothing() {
             "not HOST:PORT",
         ),
         (
-            "# [settings.gateway.tills]",
+            "# [settings.gateway]",
             "[settings.node]\nzone = \"a\"",
             "cannot change `zone`",
         ),
         (
-            "# [settings.gateway.tills]",
+            "# [settings.gateway]",
             "[settings.node]\nlog_keep_second = 1",
             "did you mean `log_keep_seconds`?",
         ),

@@ -1,12 +1,9 @@
 //! `quorate admin register import`.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use clap::Args;
-use jiff::{Timestamp, civil::Date};
+use jiff::civil::Date;
 use quorate_client::AdminError;
 use quorate_files::{Findings, Source, TableError};
 use quorate_proto::{
@@ -14,6 +11,7 @@ use quorate_proto::{
     ids::ProgramId,
     program::Program,
 };
+use quorate_setup::register_file::{Reading, RegisterFile, day_of};
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -24,8 +22,6 @@ use quorate_shell::{
     },
 };
 use serde::Serialize;
-
-use super::reader::{Reading, RegisterFile};
 
 /// Bad rows that are listed as text, and in JSON.
 const BAD_ROWS_LISTED: usize = 20;
@@ -184,15 +180,6 @@ async fn import(
 
 fn unreadable(path: &Path, error: &TableError) -> Failure {
     Failure::usage(format!("cannot read {}: {error}", path.display()))
-}
-
-/// The day on which a file was last changed, but no later than today. Unlike today, it is the same when the import is repeated.
-fn day_of(path: &Path, program: &Program, now_ms: i64) -> Date {
-    let now = Timestamp::from_millisecond(now_ms).unwrap_or_default();
-    let changed = fs::metadata(path).and_then(|file| file.modified()).ok();
-    let changed = changed.and_then(|time| Timestamp::try_from(time).ok());
-    let at = changed.map_or(now, |changed| changed.min(now));
-    program.zone().to_datetime(at).date()
 }
 
 /// The scheme of the IDs in a file.

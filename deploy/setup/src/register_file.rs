@@ -1,7 +1,8 @@
 //! Reads the file of a register on a thread of its own, at most one batch ahead of the import.
 
-use std::ops::ControlFlow;
+use std::{fs, ops::ControlFlow, path::Path};
 
+use jiff::{Timestamp, civil::Date};
 use quorate_files::{
     Findings, Source, TableError,
     register::{self, RegisterContext},
@@ -12,26 +13,30 @@ use quorate_shell::exit::Failure;
 use tokio::sync::{mpsc, oneshot};
 
 /// What is to be read.
-pub(super) struct RegisterFile {
-    pub(super) source: Source<'static>,
-    pub(super) program: Program,
-    pub(super) scheme: String,
+pub struct RegisterFile {
+    /// The table.
+    pub source: Source<'static>,
+    /// Whose register it is.
+    pub program: Program,
+    /// That of its IDs.
+    pub scheme: String,
     /// Earlier lines are checked, but not passed on.
-    pub(super) from_line: u64,
+    pub from_line: u64,
 }
 
 /// A file that is being read. Dropping `batches` ends that.
-pub(super) struct Reading {
+pub struct Reading {
     /// None is empty.
-    pub(super) batches: mpsc::Receiver<Vec<ImportedRow>>,
+    pub batches: mpsc::Receiver<Vec<ImportedRow>>,
     /// The last line of each batch. It is here before its batch.
-    pub(super) last_lines: std::sync::mpsc::Receiver<u64>,
+    pub last_lines: std::sync::mpsc::Receiver<u64>,
     /// Ready after the last batch.
-    pub(super) findings: oneshot::Receiver<Result<Findings, TableError>>,
+    pub findings: oneshot::Receiver<Result<Findings, TableError>>,
 }
 
 impl RegisterFile {
-    pub(super) fn read(self, env: &Env) -> Result<Reading, Failure> {
+    /// Starts the thread.
+    pub fn read(self, env: &Env) -> Result<Reading, Failure> {
         let (batch_sender, batches) = mpsc::channel(1);
         let (line_sender, last_lines) = std::sync::mpsc::channel();
         let (findings_sender, findings) = oneshot::channel();
@@ -74,4 +79,14 @@ impl RegisterFile {
             findings,
         })
     }
+}
+
+/// The day on which a file was last changed, but no later than today. Unlike today, it is the same when the import is repeated.
+#[must_use]
+pub fn day_of(path: &Path, program: &Program, now_ms: i64) -> Date {
+    let now = Timestamp::from_millisecond(now_ms).unwrap_or_default();
+    let changed = fs::metadata(path).and_then(|file| file.modified()).ok();
+    let changed = changed.and_then(|time| Timestamp::try_from(time).ok());
+    let at = changed.map_or(now, |changed| changed.min(now));
+    program.zone().to_datetime(at).date()
 }

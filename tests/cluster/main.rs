@@ -18,6 +18,7 @@ mod devices;
 mod diagnosis;
 mod disks;
 mod failover;
+mod fleet;
 mod founding;
 mod fuel;
 mod gateways;

@@ -5,9 +5,11 @@
 mod archiver;
 mod machines;
 mod opening;
+mod operators;
 mod plan;
 #[cfg(test)]
 mod tests;
+mod tills;
 
 use std::path::{Path, PathBuf};
 
@@ -23,12 +25,13 @@ use serde_json::json;
 use self::{opening::Opening, plan::Plan};
 use crate::{
     cluster_dir::{
-        self, CLUSTER_FILE, CONTEXT_FILE, ClusterDir, DirArg, MACHINES, TERMINAL,
+        self, CLUSTER_FILE, CONTEXT_FILE, ClusterDir, DirArg, MACHINES,
         authority::{self, AUTHORITY_DAYS, CERTIFICATE_DAYS, Issuer, KEY_FILE, TRUST_FILE},
         secrets::{self, Key, SECRETS, Secrets},
         shell_word,
     },
     config::{self, Loaded, inventory::InventoryFile},
+    first_day::{self, Step},
     successor::{self, Heritage},
 };
 
@@ -100,7 +103,7 @@ fn restoring(
     plan: &mut Plan,
     env: &Env,
 ) -> Result<Tree, Failure> {
-    let opening = Opening::read(inventory, false)?;
+    let opening = Opening::read(inventory, false, env)?;
     let backup_key = archiver::key_in(heritage.old)?;
     let keys = (&heritage.authority, &heritage.secrets, backup_key);
     let mut tree = new_cluster(&inventory.value, plan, opening, keys, env)?;
@@ -109,7 +112,7 @@ fn restoring(
 }
 
 fn founding(inventory: &Loaded<InventoryFile>, plan: &Plan, env: &Env) -> Result<Tree, Failure> {
-    let opening = Opening::read(inventory, true)?;
+    let opening = Opening::read(inventory, true, env)?;
     let validity = authority::valid_for(AUTHORITY_DAYS, env);
     let ca = CertificateAuthority::new_valid(&inventory.value.cluster_id, validity)?;
     let keys = (&ca, &Secrets::generate(env), None);
@@ -149,6 +152,7 @@ fn new_cluster(
 
     let first = Operator::with_all_roles(&inventory.operator);
     authority::add_first_operator(first, &context, &mut issuer, &mut tree)?;
+    tree.add_tree(Path::new(""), opening.operators(&context, &mut issuer)?);
     tree.add_tree(Path::new(""), opening.files(context, ca, secrets, env));
     for certificate in issuer.issued {
         tree.add(authority::record_path(&certificate), certificate.pem());
@@ -179,7 +183,7 @@ fn add(plan: &Plan, dir: &ClusterDir, env: &Env) -> Result<(), Failure> {
 
 fn print(args: &InitArgs, plan: &Plan, output: Output) -> Result<(), Failure> {
     let root = &args.dir.dir;
-    let steps = next_steps(args);
+    let steps = next_steps(args)?;
     let machines = plan.machines.iter().map(|machine| {
         let bundle = root.join(MACHINES).join(&machine.name);
         json!({
@@ -237,7 +241,7 @@ fn print(args: &InitArgs, plan: &Plan, output: Output) -> Result<(), Failure> {
 }
 
 /// Commands, and what they do.
-fn next_steps(args: &InitArgs) -> Vec<(String, &'static str)> {
+fn next_steps(args: &InitArgs) -> Result<Vec<Step>, Failure> {
     let root = &args.dir.dir;
     let command = |name| cluster_dir::command(name, root);
     let context = |directory: &str| shell_word(&root.join(directory).join(CONTEXT_FILE));
@@ -246,21 +250,20 @@ fn next_steps(args: &InitArgs) -> Vec<(String, &'static str)> {
         "install each bundle over SSH, and start its services",
     )];
     if args.add {
-        return steps;
+        return Ok(steps);
     }
     steps.push((command("open"), "found the cluster"));
-    steps.push(if args.restoring.is_some() {
+    let first_day = first_day::steps(root)?;
+    if args.restoring.is_some() {
         let restore = format!(
             "quorate restore BACKUPS --key FILE --config {}",
             context("")
         );
-        (restore, "fill it from a backup")
-    } else if root.join(TERMINAL).exists() {
-        let sell = format!("quorate --context {} sell", context(TERMINAL));
-        (sell, "sell at the first site")
-    } else {
+        steps.push((restore, "fill it from a backup"));
+    } else if first_day.is_empty() {
         let status = format!("quorate --context {} admin status", context(""));
-        (status, "work as the first operator")
-    });
-    steps
+        steps.push((status, "work as the first operator"));
+    }
+    steps.extend(first_day);
+    Ok(steps)
 }

@@ -6,9 +6,11 @@
 
 pub mod card_files;
 pub mod cluster_dir;
+pub mod code_files;
 pub mod config;
 pub mod deploy;
 pub mod doctor;
+mod first_day;
 pub mod founding;
 pub mod init;
 pub mod install;
@@ -17,6 +19,8 @@ pub mod migration;
 pub mod node_error;
 pub mod open;
 pub mod pki;
+mod print_files;
 pub mod recover;
+pub mod register_file;
 pub mod resources;
 mod successor;

@@ -1,4 +1,4 @@
-//! `quorate open`: founds the cluster of a directory, and gives it its program, its sites and its first terminal.
+//! `quorate open`: founds the cluster of a directory, and gives it its program, its sites, its register and its first terminal.
 //!
 //! Invariants: a directory founds one cluster, and notes that before the cluster can sell (`docs/internals/adr/0023`); an
 //! interrupted run can be repeated; after a complete one, nothing is changed again.
@@ -13,7 +13,7 @@ use quorate_shell::{
     exit::{Exit, Failure},
     files, sites_file,
     ui::{
-        output::{Output, Style},
+        output::{Output, Style, counted},
         time::{self, Span},
     },
 };
@@ -24,6 +24,7 @@ use crate::{
         CONTEXT_FILE, ClusterDir, DirArg, PROGRAM_FILE, SITES_FILES, TERMINAL,
         bundle::ARCHIVER_FILE, shell_word,
     },
+    first_day::{self, FirstDay},
     founding::Founder,
 };
 
@@ -73,17 +74,19 @@ pub async fn run(
     if !was_open {
         // The terminal of a cluster that is restored comes with the backup.
         let terminal = terminal.as_ref().filter(|_| has_program);
-        fill(&dir, terminal, &founder, output).await?;
+        fill(&dir, &operator, terminal, &founder, output).await?;
         note_opened(&dir)?;
     }
 
     let id = &status.cluster_id;
+    let steps = first_day::steps(&args.dir.dir)?;
     let terminal = terminal.as_ref().map(|it| &it.file.path);
     let result = json!({
         "cluster_id": id,
         "was_open": was_open,
         "operator_context": operator.file.path.display().to_string(),
         "terminal_context": terminal.map(|path| path.display().to_string()),
+        "next": steps.iter().map(|(command, _)| command).collect::<Vec<_>>(),
     });
     output.print(&result, |painter| {
         let headline = if was_open {
@@ -98,8 +101,9 @@ pub async fn run(
             "\n\n  quorate --context {} admin status",
             shell_word(&operator.file.path)
         );
-        if let Some(path) = terminal {
-            text += &format!("\n  quorate --context {} sell", shell_word(path));
+        for (command, purpose) in &steps {
+            let purpose = painter.paint(Style::Faint, &format!("# {purpose}"));
+            text += &format!("\n  {purpose}\n  {command}");
         }
         text
     })?;
@@ -150,9 +154,10 @@ pub(crate) fn note_opened(dir: &ClusterDir) -> Result<(), Failure> {
     )
 }
 
-/// Gives the cluster the program, the sites and the terminal, as far as the directory has them.
+/// Gives the cluster the program, the register, the sites and the terminal, as far as the directory has them.
 async fn fill(
     dir: &ClusterDir,
+    operator: &CliContext,
     terminal: Option<&CliContext>,
     founder: &Founder,
     output: Output,
@@ -162,6 +167,11 @@ async fn fill(
         let program = quorate_policy::load(&path)?;
         let name = format!("applying program {}", program.id());
         step(&name, founder.apply_program(&(&program).into()), output).await?;
+        if let Some(register) = FirstDay::read(&dir.path(""))?.register {
+            let name = format!("importing {}", register.file.display());
+            let rows = step(&name, register.import(&program, operator), output).await?;
+            output.print_progress(&format!("the register has {}", counted(rows, "row")));
+        }
     }
     for path in SITES_FILES.into_iter().filter_map(existing) {
         let sites = sites_file::read_whole(&path)?.sites;

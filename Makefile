@@ -109,6 +109,10 @@ test-deploy: $(if $(PROGRAM),,build) ## as root: test the packages, the image, t
 test-package test-container test-helm test-install: test-%: $(if $(PROGRAM),,build)
 	@python3 -B tests/deploy/packaging/$*.py $(or $(PROGRAM),$(QUORATE))
 
+.PHONY: test-recovery
+test-recovery: $(if $(PROGRAM),,build) ## as root: rehearse, damage the archive, destroy all machines and recover; ARCHIVE=directory or bucket runs one
+	@python3 -B tests/deploy/packaging/recovery.py $(or $(PROGRAM),$(QUORATE)) $(ARCHIVE)
+
 .PHONY: test-upgrade-page
 test-upgrade-page: $(if $(PROGRAM),,build)
 	@RELEASED=$(RELEASED) python3 -B tests/deploy/packaging/upgrade.py $(or $(PROGRAM),$(QUORATE))

@@ -32,31 +32,6 @@ const EXTENSIONS: [&str; 15] = [
 /// Advice that looks wrong and is right: the file, a part of the finding, and why.
 const EXCEPTIONS: &[(&str, &str, &str)] = &[
     (
-        "deploy/archive/src/place.rs",
-        "--cluster is missing",
-        "wrong for all but `restore`",
-    ),
-    (
-        "deploy/archive/src/place.rs",
-        "--to is missing",
-        "wrong for all but `restore`",
-    ),
-    (
-        "deploy/backup/src/recovery/choice.rs",
-        "--at is missing",
-        "wrong for a repair",
-    ),
-    (
-        "deploy/backup/src/recovery/choice.rs",
-        "--backup is missing",
-        "wrong for a repair",
-    ),
-    (
-        "node/core/src/system/restore.rs",
-        "--backup needs",
-        "names no command",
-    ),
-    (
         "CHANGELOG.md",
         "has --bootstrap",
         "an earlier release's entry",

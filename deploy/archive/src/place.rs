@@ -110,6 +110,16 @@ pub async fn verify(
     verified.map_err(failure)
 }
 
+/// As [`failure`], for a command that chooses what to restore, and has an option for the instant.
+pub fn choice_failure(error: BackupError) -> Failure {
+    if !matches!(error, BackupError::LogEnds { .. }) {
+        return failure(error);
+    }
+    failure(error).next(
+        "name that instant with --to, or look for a later backup with `quorate admin backup list`",
+    )
+}
+
 /// The exit code and the advice for an error of the archive.
 pub fn failure(error: impl Into<BackupError>) -> Failure {
     let error = error.into();
@@ -129,10 +139,6 @@ pub fn failure(error: impl Into<BackupError>) -> Failure {
         | BackupError::Row { .. } => Exit::Difference,
     };
     let next = match &error {
-        BackupError::SeveralClusters { .. } => Some("choose one with --cluster"),
-        BackupError::LogEnds { .. } => Some(
-            "name that instant with --to, or look for a later backup with `quorate admin backup list`",
-        ),
         BackupError::WrongKey { .. } => Some(
             "use this archive's key file, or add that key to yours as a further line; retired keys are in secrets/backup.retired of the cluster's directory",
         ),

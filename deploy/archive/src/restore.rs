@@ -10,7 +10,7 @@ use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use clap::Args;
 use jiff::Timestamp;
-use quorate_backup::{Archive, Backup, Recovery, RecoveryTarget, row_error};
+use quorate_backup::{Archive, Backup, BackupError, Recovery, RecoveryTarget, row_error};
 use quorate_client::{AdminClient, AdminError, Operator, Restore};
 use quorate_core::{
     distrust::Reapplied,
@@ -98,7 +98,7 @@ pub async fn run(
     };
     if args.dry_run {
         let archive = args.archive.open(&env)?;
-        let recovery = archive.recovery(&target).await.map_err(place::failure)?;
+        let recovery = choose(&archive, &target).await?;
         place::verify(&archive, recovery.base(), output).await?;
         report::print_dry_run(&recovery, output)?;
         return Ok(Exit::Ok);
@@ -114,7 +114,7 @@ pub async fn run(
     let status = context.admin(GetStatusRequest {}, method).await;
     let interrupted = status.as_ref().ok().filter(|it| it.being_restored);
     target.resuming = interrupted.and_then(backup_in);
-    let recovery = archive.recovery(&target).await.map_err(place::failure)?;
+    let recovery = choose(&archive, &target).await?;
     let status = status?;
     check_cluster(&status, recovery.base())?;
     report::print_choice(&recovery, output);
@@ -126,6 +126,15 @@ pub async fn run(
     restored.warnings.extend(warnings);
     output.print(&restored.json(), |painter| restored.text(painter))?;
     Ok(restored.exit())
+}
+
+async fn choose(archive: &Archive, target: &RecoveryTarget) -> Result<Recovery, Failure> {
+    archive.recovery(target).await.map_err(|error| match error {
+        BackupError::SeveralClusters { .. } => {
+            place::failure(error).next("choose the one that people have bought in with --cluster")
+        }
+        _ => place::choice_failure(error),
+    })
 }
 
 /// The backup that a cluster was filled from, or is being filled from.

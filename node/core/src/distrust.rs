@@ -1,6 +1,6 @@
 //! Keeps trust withdrawn when a shard goes back in time.
 //!
-//! A [`Distrust`] collects revocations, blocks and suspensions from later rows and commands, and applies them to an earlier state
+//! A [`Distrust`] collects revocations, blocks, suspensions and withdrawals of codes from later rows and commands, and applies them to an earlier state
 //! with the ledger's own commands.
 //!
 //! Invariants: it never gives trust; what the state has already changes nothing, so the rows and commands may overlap with it.
@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_proto::{
     audit::pseudonym,
     command::{Batch, Command, CommandBody, PutDevice, RevokeDevice},
+    fleet::WithdrawCodes,
     ids::{CitizenKey, DeviceId, Epoch, ProgramId, RingPosition, ShardId, SiteCode, SiteKey},
     outcome::Outcome,
     register::BlockCards,
@@ -56,6 +57,7 @@ struct SiteOrders {
     enrolled: BTreeMap<DeviceId, PublicKey>,
     /// The latest, also if it has lifted a suspension.
     suspension: Option<Suspension>,
+    withdrawals: Vec<WithdrawCodes>,
 }
 
 #[derive(Debug)]
@@ -92,7 +94,9 @@ impl Distrust {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         let has_orders = |site: &SiteOrders| {
-            !site.revocations.is_empty() || site.suspension.is_some_and(|it| it.suspended)
+            !site.revocations.is_empty()
+                || !site.withdrawals.is_empty()
+                || site.suspension.is_some_and(|it| it.suspended)
         };
         self.cards.is_empty() && self.keys.is_empty() && !self.sites.values().any(has_orders)
     }
@@ -132,6 +136,10 @@ impl Distrust {
                     site.revoke_current(it.device_id, order, Some(it.public_key), at_ms);
                 }
                 site.enrolled.insert(it.device_id, it.public_key);
+            }
+            CommandBody::WithdrawCodes(it) => {
+                let site = self.sites.entry(it.site_code).or_default();
+                site.withdrawals.push(*it);
             }
             &CommandBody::SuspendSite {
                 site_code,
@@ -177,6 +185,9 @@ impl Distrust {
                     earlier.revoke(*code, revoked)?;
                 }
                 earlier.suspend(*code, orders.suspension)?;
+                for withdrawal in &orders.withdrawals {
+                    earlier.run(CommandBody::WithdrawCodes(*withdrawal))?;
+                }
             }
         }
         for &public_key in &self.keys {
@@ -203,6 +214,11 @@ impl Distrust {
 
     fn note_site(&mut self, site: SiteRecord) {
         let orders = self.sites.entry(site.profile.code).or_default();
+        if let Some(codes) = &site.codes {
+            orders
+                .withdrawals
+                .extend(codes.withdrawals(site.profile.code));
+        }
         for device in site.devices {
             let Some(revocation) = device.revoked else {
                 orders.enrolled.insert(device.device_id, device.public_key);

@@ -51,7 +51,10 @@ async fn a_recovery_is_rehearsed_and_brings_back_the_service_but_no_trust() -> R
     site.run(0, &format!("sell {honest} --qty 9 {TILL}"))?;
     let instant = site.await_archived().await?;
     site.run(0, "admin card block AAA0001 --reason stolen")?;
-    site.run(0, "admin register set AAA0002 --class other --members 2 --reason typo")?;
+    site.run(
+        0,
+        "admin register set AAA0002 --class other --members 2 --reason typo",
+    )?;
     site.await_archived().await?;
     site.until(2, "recover --yes --dir kept", "could buy in two")
         .await?;

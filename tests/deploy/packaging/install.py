@@ -52,12 +52,22 @@ def at_terminal(machine, line, answer):
 
 def prepare(desk, servers):
     """What the page expects: names, the package, and a user with SSH access and sudo."""
-    hosts = "".join(f"{machine.address} {host}\n" for host, machine in servers.items())
-    for machine in [desk, *servers.values()]:
-        machine.run(f"printf '{hosts}' >> /etc/hosts; useradd --create-home --shell /bin/bash {USER}")
-        machine.run(f"echo '{USER} ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/{USER}; cp -r /media/* ~{USER}")
-    key = as_user(desk, "mkdir -m 700 .ssh; ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519; cat .ssh/id_ed25519.pub")
+    add_user(desk, servers)
+    as_user(desk, "mkdir -m 700 .ssh; ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519")
+    prepare_servers(desk, servers)
+
+
+def add_user(machine: Machine, servers: dict[str, Machine]) -> None:
+    hosts = "".join(f"{server.address} {host}\n" for host, server in servers.items())
+    machine.run(f"printf '{hosts}' >> /etc/hosts; useradd --create-home --shell /bin/bash {USER}")
+    machine.run(f"echo '{USER} ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/{USER}; cp -r /media/* ~{USER}")
+
+
+def prepare_servers(desk: Machine, servers: dict[str, Machine]) -> None:
+    """The part of `prepare` that new servers need."""
+    key = as_user(desk, "cat .ssh/id_ed25519.pub")
     for host, machine in servers.items():
+        add_user(machine, servers)
         as_user(machine, "mkdir -m 700 .ssh; cat > .ssh/authorized_keys", input=key)
         host_key = machine.run("cat /etc/ssh/ssh_host_ed25519_key.pub")
         as_user(desk, "cat >> .ssh/known_hosts", input=f"{host} {host_key}\n")

@@ -57,15 +57,15 @@ machine = [
 
 
 class Machine:
-    """A container that has only Debian, and the packages in /media."""
+    """A container that has only Debian, and the packages in /media. `further`: options of `podman run`."""
 
-    def __init__(self, name, debian, packages):
+    def __init__(self, name, debian, packages, *further):
         self.name = name
         # systemd needs SYS_ADMIN for the mounts of a unit.
         options = ["--systemd", "always", "--cap-add", "SYS_ADMIN", "--security-opt", "apparmor=unconfined", "--memory", "2g"]
         # As on a real machine, root may see which binary a process of another user runs.
         options += ["--cap-add", "SYS_PTRACE"]
-        options += ["--name", name, "--network", "machines", "--volume", f"{packages}:/media:ro"]
+        options += ["--name", name, "--network", "machines", "--volume", f"{packages}:/media:ro", *further]
         run("podman", "run", "--detach", *options, "--rootfs", f"{debian}:O", "/lib/systemd/systemd")
         self.address = inspect(name, ".NetworkSettings.Networks.machines.IPAddress")
         self.wait_until("systemctl is-active multi-user.target")

@@ -225,7 +225,7 @@ fn warnings(recovery: &Recovery) -> Vec<String> {
     }
     if let Some(name) = recovery.newer_backup() {
         warnings.push(format!(
-            "backup {name} is newer than the log in some shards, and older in others; --backup takes it instead"
+            "backup {name} is newer than the log in some shards, and older in others; `quorate restore --backup` takes it instead"
         ));
     }
     if let Some(name) = recovery.empty_backup() {

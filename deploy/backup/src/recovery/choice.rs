@@ -68,7 +68,7 @@ pub(super) async fn choose(
         None => last_base(archive, fitting).await?,
     };
     if base.is_none() && target.to_ms.is_some() {
-        let what = "archived log that reaches back to that instant: only `quorate archiver` writes one, and --at takes a backup alone";
+        let what = "archived log that reaches back to that instant: only `quorate archiver` writes one, and `quorate restore --at` takes a backup alone";
         return Err(BackupError::NotFound(what.to_owned()));
     }
     Ok(Choice {
@@ -128,7 +128,7 @@ fn nothing_fits(
         }
         (.., Some(name)) => {
             format!(
-                "backup with data: {name} is of a cluster without a program, and is restored only with --backup"
+                "backup with data: {name} is of a cluster without a program, and is restored only with `quorate restore --backup`"
             )
         }
         _ => "backup".to_owned(),

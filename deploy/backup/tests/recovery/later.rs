@@ -6,6 +6,7 @@ use quorate_core::{codec, keys::StateKind, ledger::CitizenRecord};
 use quorate_proto::{
     audit::{self, OperatorAction},
     command::{CommandBody, PutDevice, RevokeDevice},
+    fleet::SiteCodes,
     ids::{CitizenKey, DeviceId, SiteCode, SiteKey},
     register::BlockCards,
     site::{RevocationOrder, SiteRecord},
@@ -22,6 +23,8 @@ struct Trusted {
     revoked: BTreeSet<[u8; 32]>,
     suspended: BTreeSet<SiteCode>,
     serials: Vec<(Vec<u8>, u32)>,
+    /// Of the enrolment codes of each site.
+    series: Vec<u64>,
 }
 
 fn trusted(rows: &Rows) -> Trusted {
@@ -33,6 +36,7 @@ fn trusted(rows: &Rows) -> Trusted {
                 found
                     .suspended
                     .extend(site.suspended.then_some(site.profile.code));
+                found.series.push(site.codes.unwrap_or_default().series);
                 for device in site.devices {
                     match device.revoked {
                         Some(_) => found.revoked.insert(device.public_key),
@@ -71,7 +75,7 @@ impl Scene {
                 replace,
             })
         };
-        let body = match draw(6) {
+        let body = match draw(7) {
             0 | 1 => put(None),
             2 => put(Some(order())),
             3 => CommandBody::RevokeDevice(RevokeDevice {
@@ -84,6 +88,11 @@ impl Scene {
                 suspended: draw(2) == 0,
                 closed: false,
             },
+            5 => CommandBody::WithdrawCodes(SiteCodes::default().withdrawal(
+                site_code,
+                None,
+                self.now_ms,
+            )),
             _ => return self.block(u8::try_from(draw(3)).unwrap() * 100, step.into()),
         };
         self.commit_at(SiteKey::of(&site_code).position(), body);
@@ -140,6 +149,7 @@ fn every_earlier_instant_keeps_what_was_withdrawn_later_across_splits_and_bases(
                 "{case}"
             );
             assert_eq!(restored.serials, last.serials, "{case}");
+            assert_eq!(restored.series, last.series, "{case}");
             assert!(
                 restored
                     .revoked

@@ -5,6 +5,9 @@ use std::fs;
 use quorate_shell::ui::output::Format;
 use tempfile::TempDir;
 
+use quorate_client::context::ContextFile;
+use quorate_shell::keys;
+
 use super::*;
 use crate::config::{archiver::ArchiverFile, gateway::GatewayFile, node::NodeFile};
 

@@ -92,7 +92,10 @@ impl Source {
             ..RecoveryTarget::default()
         };
         Ok(Self {
-            recovery: archive.recovery(&target).await.map_err(place::failure)?,
+            recovery: archive
+                .recovery(&target)
+                .await
+                .map_err(place::choice_failure)?,
             archive,
             tenants,
             listed_at,

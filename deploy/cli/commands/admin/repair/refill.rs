@@ -42,7 +42,10 @@ impl ArchivedShards {
             to_ms: to.map(Timestamp::as_millisecond),
             ..RecoveryTarget::default()
         };
-        let recovery = archive.recovery(&target).await.map_err(place::failure)?;
+        let recovery = archive
+            .recovery(&target)
+            .await
+            .map_err(place::choice_failure)?;
         Ok(Self { archive, recovery })
     }
 

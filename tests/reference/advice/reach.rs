@@ -397,7 +397,9 @@ impl Graph {
         let (mut reached, mut methods) = (HashSet::<Path>::new(), HashSet::<&str>::new());
         let (mut types, mut messages) = (Vec::<Path>::new(), BTreeSet::new());
         while let Some(path) = waiting.pop() {
-            if !reached.insert(path.clone()) {
+            let is_of_another =
+                self.command_of(&path).is_some() && !self.is_chosen(&path, tree, words);
+            if is_of_another || !reached.insert(path.clone()) {
                 continue;
             }
             if !self.defined.contains(&path) {

@@ -34,7 +34,7 @@ fn only_what_was_shown_is_accepted_and_the_stock_stays() {
         let line = different.lines().find(|line| line.contains(" petrol "));
         let cells: Vec<_> = line.context("no difference")?.split_whitespace().collect();
         ensure!(
-            cells == [SITES[0], "petrol", "960000", "-", "+30000", "0"],
+            cells == [SITES[0], "petrol", "960", "-", "+30", "0"],
             "{different}"
         );
 

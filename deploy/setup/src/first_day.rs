@@ -158,16 +158,16 @@ pub(crate) fn steps(root: &Path) -> Result<Vec<Step>, Failure> {
     let (program, first_day) = (quorate_policy::load(&program)?, FirstDay::read(root)?);
     let command =
         |context: &Path, words: &str| format!("quorate --context {} {words}", shell_word(context));
-    let admin = |words: &str| command(&root.join(CONTEXT_FILE), &format!("admin {words}"));
+    let operator = |words: &str| command(&root.join(CONTEXT_FILE), words);
     if !program.classes().is_empty() && first_day.register.is_none() {
         steps.push((
-            admin("register import FILE"),
+            operator("admin register import FILE"),
             "give holders their classes, from a table with the columns id and class",
         ));
     }
     if program.cards().is_some() {
         steps.push((
-            admin("card issue"),
+            operator("admin card issue"),
             "ask for a holder's ID, and show the text of their card",
         ));
     }
@@ -192,15 +192,16 @@ pub(crate) fn steps(root: &Path) -> Result<Vec<Step>, Failure> {
         };
         if let Some(site) = first_site {
             steps.push((
-                admin(&format!("device code --site {site}")),
+                operator(&format!("admin device code --site {site}")),
                 "issue a code to enter at the address of the tills",
             ));
         }
         if SITES_FILES.iter().any(|name| root.join(name).exists()) {
-            let letters =
-                format!("device codes --all --tills 2 --days 30 --html letters.html --url {url}");
+            let letters = format!(
+                "admin device codes --all --tills 2 --days 30 --html letters.html --url {url}"
+            );
             steps.push((
-                admin(&letters),
+                operator(&letters),
                 "write a letter to each site, with QR codes that open its tills",
             ));
         }

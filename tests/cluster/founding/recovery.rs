@@ -154,8 +154,7 @@ async fn a_deleted_file_is_replaced_by_a_new_base(site: &Site) -> Result<()> {
             .1
             .contains("quorate_archive_gaps_total 1")
     );
-    site.run(0, "restore archive --key kept/secrets/backup.key --dry-run")
-        .map(drop)
+    site.await_archived().await.map(drop)
 }
 
 fn a_rehearsal_leaves_nothing(site: &mut Site) -> Result<()> {

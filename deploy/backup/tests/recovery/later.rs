@@ -132,12 +132,18 @@ fn every_earlier_instant_keeps_what_was_withdrawn_later_across_splits_and_bases(
             scene.ship();
             instants.push((scene.now_ms, trusted(&scene.rows)));
             match draw(12) {
-                0 => scene.split(FIRST),
+                0 => {
+                    scene.split(FIRST);
+                    // As the first entry of its leader gives the new shard a position.
+                    let new = *scene.unread.keys().last().unwrap();
+                    scene.commit(new, CommandBody::Checkpoint { id: 0 });
+                }
                 1 => drop(scene.base()),
                 _ => {}
             }
         }
-        scene.work(1);
+        scene.record("verify");
+        scene.ship();
         let last = trusted(&scene.rows);
         for (at_ms, then) in instants {
             let restored = trusted(&scene.restored(Some(at_ms)));

@@ -63,6 +63,31 @@ pub async fn note(archive: &Archive, mut names: KeyNames) -> Result<(), Failure>
     Ok(())
 }
 
+/// The last keys in the line of a cluster and its successors, with all that any of them has retired. `None`: the archive is of an
+/// earlier release.
+///
+/// # Errors
+/// The store does not answer, or the last names cannot be read.
+pub async fn last_in_line(
+    archive: &Archive,
+    cluster_id: &str,
+) -> Result<Option<KeyNames>, BackupError> {
+    let mut last: Option<KeyNames> = None;
+    for id in archive.tenants().await?.lineage(cluster_id) {
+        match (archive.key_names(&id).await, &mut last) {
+            (names, None) => last = names?,
+            (Ok(Some(earlier)), Some(last)) => {
+                let present = all_of(last);
+                last.retired
+                    .extend(earlier.retired.difference(&present).cloned());
+            }
+            // Its backup key may be retired.
+            _ => {}
+        }
+    }
+    Ok(last)
+}
+
 /// The names of the keys, and the serials of the authorities.
 fn all_of(names: &KeyNames) -> BTreeSet<String> {
     let trust = trust_of(names);
@@ -113,7 +138,7 @@ pub(crate) async fn compare(
     context: &CliContext,
 ) -> Vec<String> {
     let unknown = |why: String| vec![format!("the keys were not compared: {why}")];
-    let archived = match archive.key_names(cluster_id).await {
+    let archived = match last_in_line(archive, cluster_id).await {
         Ok(Some(archived)) => archived,
         // Earlier releases have noted none.
         Ok(None) => return Vec::new(),

@@ -195,6 +195,15 @@ impl Tenants {
         self.owner().is_some_and(|it| it != cluster_id) && own.all(|it| self.is_handed_over(it))
     }
 
+    /// The cluster, and after a hand-over all that the owner has taken over with it. The one that reaches furthest first.
+    #[must_use]
+    pub fn lineage(&self, cluster_id: &str) -> Vec<String> {
+        let is_in_line = |id: &str| self.owner() == Some(id) || self.is_superseded(id);
+        let ids = self.ends().into_iter().map(|(id, _)| id);
+        ids.filter(|id| id == cluster_id || is_in_line(cluster_id) && is_in_line(id))
+            .collect()
+    }
+
     /// Each cluster with the last instant of which the archive has anything, Unix milliseconds. The latest first.
     #[must_use]
     pub fn ends(&self) -> Vec<(String, i64)> {

@@ -156,18 +156,20 @@ pub(crate) fn steps(root: &Path) -> Result<Vec<Step>, Failure> {
         return Ok(steps);
     }
     let (program, first_day) = (quorate_policy::load(&program)?, FirstDay::read(root)?);
-    let command =
-        |context: &Path, words: &str| format!("quorate --context {} {words}", shell_word(context));
-    let operator = |words: &str| command(&root.join(CONTEXT_FILE), words);
+    let as_user = |context: &Path, command: &str| {
+        let options = format!("quorate --context {}", shell_word(context));
+        command.replacen("quorate", &options, 1)
+    };
+    let operator = |command: &str| as_user(&root.join(CONTEXT_FILE), command);
     if !program.classes().is_empty() && first_day.register.is_none() {
         steps.push((
-            operator("admin register import FILE"),
+            operator("quorate admin register import FILE"),
             "give holders their classes, from a table with the columns id and class",
         ));
     }
     if program.cards().is_some() {
         steps.push((
-            operator("admin card issue"),
+            operator("quorate admin card issue"),
             "ask for a holder's ID, and show the text of their card",
         ));
     }
@@ -178,7 +180,7 @@ pub(crate) fn steps(root: &Path) -> Result<Vec<Step>, Failure> {
             Some(_) => "sell at the first site; it asks for that text",
             None => "sell at the first site",
         };
-        steps.push((command(&terminal, "sell"), purpose));
+        steps.push((as_user(&terminal, "quorate sell"), purpose));
         first_site = context_file::load(&terminal)?
             .value
             .terminal
@@ -192,13 +194,13 @@ pub(crate) fn steps(root: &Path) -> Result<Vec<Step>, Failure> {
         };
         if let Some(site) = first_site {
             steps.push((
-                operator(&format!("admin device code --site {site}")),
+                operator(&format!("quorate admin device code --site {site}")),
                 "issue a code to enter at the address of the tills",
             ));
         }
         if SITES_FILES.iter().any(|name| root.join(name).exists()) {
             let letters = format!(
-                "admin device codes --all --tills 2 --days 30 --html letters.html --url {url}"
+                "quorate admin device codes --all --tills 2 --days 30 --html letters.html --url {url}"
             );
             steps.push((
                 operator(&letters),

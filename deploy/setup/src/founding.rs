@@ -9,7 +9,7 @@ use quorate_link::Env;
 use quorate_proto::{
     admin::{
         self, ExpectArchiveRequest, FoundClusterRequest, GetStatusRequest, GetStatusResponse,
-        PutProgramRequest,
+        GetUpgradeRequest, PutProgramRequest,
     },
     v1::GetStockRequest,
 };
@@ -70,18 +70,37 @@ impl Founder {
         .await
     }
 
-    /// Makes it a problem if no archiver ever reports. A cluster of an earlier release cannot note that, and works without it.
+    /// Waits until a new cluster has the latest version of its nodes, which it gets when the last of them has registered.
+    pub(crate) async fn await_version(&self) -> Result<(), Failure> {
+        self.until_done(|| async {
+            let (request, method) = (GetUpgradeRequest {}, AdminClient::get_upgrade);
+            let answer = self.operator.call(request, method, self.time_limit).await?;
+            let upgrade = answer.upgrade.unwrap_or_default();
+            let latest = upgrade.nodes.iter().map(|node| node.last).max();
+            if upgrade.held || Some(upgrade.cluster_version) >= latest {
+                return Ok(());
+            }
+            Err(not_yet(
+                "some node has not joined, or runs an earlier release",
+            ))
+        })
+        .await
+    }
+
+    /// Makes it a problem if no archiver ever reports. A cluster of an earlier version cannot note that, and works without it.
     pub(crate) async fn expect_archive(&self) {
-        let noted = self.until_done(|| async {
-            let (request, method) = (
-                ExpectArchiveRequest { expected: true },
-                AdminClient::expect_archive,
-            );
-            Ok(self
+        let noted = async {
+            // A node that is down must not keep the cluster from opening.
+            let _still_earlier = self
+                .env
+                .timeout(self.time_limit, self.await_version())
+                .await;
+            let request = ExpectArchiveRequest { expected: true };
+            let noted = self
                 .operator
-                .change(request, method, self.time_limit)
-                .await?)
-        });
+                .change(request, AdminClient::expect_archive, self.time_limit);
+            noted.await.map_err(Failure::from)
+        };
         if let Err(failure) = noted.await {
             tracing::warn!(%failure, "the cluster will not notice if its archiver never starts");
         }

@@ -32,7 +32,7 @@ use serde_json::json;
 
 use self::{plan::Plan, source::Source};
 use crate::{
-    cluster_dir::{CONTEXT_FILE, ClusterDir, DirArg, shell_word},
+    cluster_dir::{CONTEXT_FILE, ClusterDir, DirArg, MACHINES, shell_word},
     config,
     deploy::{self, SshArg},
     founding::Founder,
@@ -120,6 +120,15 @@ struct MachineArgs {
 struct Begun {
     from_cluster_id: String,
     to: Option<Timestamp>,
+    /// Of the new cluster, from before its restore on.
+    founding: Option<String>,
+}
+
+impl Begun {
+    fn text(&self) -> String {
+        let keys = toml::to_string(self).expect("it has only texts");
+        format!("# For `quorate recover`.\n\n{keys}")
+    }
 }
 
 /// What every step needs.
@@ -166,9 +175,10 @@ pub async fn run(
         return Ok(Exit::Ok);
     };
     let recovered = recoverer.carry_out(&source, &into).await;
-    recovered.map_err(|failure| match failure.next {
-        Some(_) => failure,
-        None => failure.next("correct the cause, and run the same command again: it goes on"),
+    recovered.map_err(|failure| match (failure.exit, &failure.next) {
+        (Exit::Unavailable, _) => failure.next("start the new cluster's nodes and gateways, and run the same command again: it goes on"),
+        (_, None) => failure.next("correct the cause, and run the same command again: it goes on"),
+        (_, Some(_)) => failure,
     })
 }
 
@@ -191,13 +201,7 @@ impl Recoverer<'_> {
         let (verified, stopped) =
             tokio::join!(source.verify(self.output), source.check_stopped(self, &old));
         stopped.and(verified)?;
-        let begun = Begun {
-            from_cluster_id: source.cluster_id().to_owned(),
-            to: self.args.to,
-        };
-        let begun = toml::to_string(&begun).expect("it has only texts");
-        plan.files
-            .add(BEGUN_FILE, format!("# For `quorate recover`.\n\n{begun}"));
+        plan.files.add(BEGUN_FILE, self.begun(&source, None).text());
         plan.files.create(into)?;
         Ok(Some(source))
     }
@@ -218,6 +222,15 @@ impl Recoverer<'_> {
         let archive = source::open(self.args, &ClusterDir::open(&self.args.dir.dir)?, &self.env)?;
         let status = self.probe(&into.join(CONTEXT_FILE)).await;
         let resuming = status.as_ref().and_then(restore::backup_in);
+        // Two copies of the old directory give the same id and authority.
+        if resuming.is_some() && status.map(|it| it.founding) != begun.founding {
+            let what = format!(
+                "the machines run the cluster of another recovery than that in {}",
+                into.display()
+            );
+            return Err(Failure::usage(what)
+                .next("use that recovery's directory, and delete this one; nothing was changed"));
+        }
         let source = Source::read(self, archive, begun.from_cluster_id, resuming).await?;
         let plan = restore::report::plan(&source.recovery);
         let plan = format!("the recovery in {} goes on\n{plan}", into.display());
@@ -234,7 +247,12 @@ impl Recoverer<'_> {
 
     async fn carry_out(&self, source: &Source, into: &Path) -> Result<Exit, Failure> {
         let (dir, output) = (ClusterDir::open(into)?, self.output);
-        if !self.args.machines.no_deploy {
+        if self.args.machines.no_deploy {
+            output.print_progress(&format!(
+                "waiting for the machines: install the bundles in {} on them, and start their services",
+                dir.path(MACHINES).display()
+            ));
+        } else {
             self.deploy(&dir)?;
         }
         let context = self.context(&dir.path(CONTEXT_FILE))?;
@@ -270,6 +288,14 @@ impl Recoverer<'_> {
         Ok(restored.exit())
     }
 
+    fn begun(&self, source: &Source, founding: Option<String>) -> Begun {
+        Begun {
+            from_cluster_id: source.cluster_id().to_owned(),
+            to: self.args.to,
+            founding,
+        }
+    }
+
     fn deploy(&self, dir: &ClusterDir) -> Result<(), Failure> {
         let results = deploy::install_all(dir, &[], &self.args.machines.ssh, false, self.output)?;
         let failed = results.iter().filter(|it| !it.installed);
@@ -295,6 +321,14 @@ impl Recoverer<'_> {
         let founder = Founder::of_context(context, self.args.wait)?;
         let (status, _) = open::found(dir, &founder, self.output).await?;
         open::note_opened(dir)?;
+        open::step(
+            "waiting for all nodes",
+            founder.await_version(),
+            self.output,
+        )
+        .await?;
+        let begun = self.begun(source, Some(status.founding));
+        files::replace(&dir.path(BEGUN_FILE), begun.text().as_bytes())?;
         let (archive, recovery) = (&source.archive, &source.recovery);
         let restored = restore::send(archive, recovery, status.cluster_id, context);
         open::step("restoring and verifying", restored, self.output).await

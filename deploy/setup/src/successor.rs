@@ -65,10 +65,7 @@ impl<'d> Heritage<'d> {
         let (mut secrets, mut notes) = (Secrets::read(old)?, Vec::new());
         let (mut trust, signing) = (old.trust()?, old.authority(KEY_FILE)?);
         if let Some(archived) = archived {
-            let changed = secrets.retire(&archived.retired, env).into_iter();
-            notes.extend(
-                changed.map(|file| format!("a key that was retired is left out of {file}")),
-            );
+            notes.extend(secrets.catch_up(archived, env));
             notes.extend(update_trust(&mut trust, &signing, archived)?);
         }
         // The new archiver has a certificate of its own.
@@ -86,6 +83,13 @@ impl<'d> Heritage<'d> {
             former_ids,
             notes,
         })
+    }
+
+    /// Accepts the operators of one more cluster.
+    pub(crate) fn succeed(&mut self, cluster_id: &str) {
+        if self.former_ids.iter().all(|id| id != cluster_id) {
+            self.former_ids.push(cluster_id.to_owned());
+        }
     }
 
     /// The same secrets under a new authority, for a cluster that no terminal or operator should trust.
@@ -141,10 +145,9 @@ impl<'d> Heritage<'d> {
                 tree.add(home.join(name), content);
             }
         }
-        let first = settings::table(tree, Path::new(CONTEXT_FILE))?;
-        let gateways = first.and_then(|mut it| it.remove("gateways"));
+        let gateways = gateways_in(tree)?;
         edit(tree, &context, |table| {
-            table.extend(gateways.map(|it| ("gateways".to_owned(), it)));
+            table.insert("gateways".to_owned(), gateways.into());
         })
     }
 
@@ -184,6 +187,13 @@ impl<'d> Heritage<'d> {
         }
         Ok(())
     }
+}
+
+/// The addresses of the gateways in the first context of a new directory.
+pub(crate) fn gateways_in(tree: &Tree) -> Result<Vec<String>, Failure> {
+    let context = settings::table(tree, Path::new(CONTEXT_FILE))?;
+    let gateways = context.and_then(|mut it| it.remove("gateways")?.try_into().ok());
+    Ok(gateways.unwrap_or_default())
 }
 
 /// Drops the authorities that were retired, and takes newer revocation lists. No authority is added: whoever has the key of the

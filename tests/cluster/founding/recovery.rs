@@ -11,6 +11,7 @@ use anyhow::{Context as _, Result, ensure};
 use jiff::Timestamp;
 use quorate_harness::{cluster, http::get};
 use quorate_link::Env;
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
 use super::{PROCESSES, Site};
@@ -33,8 +34,8 @@ async fn a_recovery_is_rehearsed_and_brings_back_the_service_but_no_trust() -> R
     }
     site.copy_directory("before-the-key")?;
     site.run(0, "pki key add card-keys")?;
-    site.run(0, "pki key promote card-keys")?;
     site.copy_directory("kept")?;
+    site.run(0, "pki key promote card-keys")?;
     site.run(0, "pki revoke dismissed")?;
     site.deploy()?;
     site.until(
@@ -122,7 +123,26 @@ async fn a_recovery_is_rehearsed_and_brings_back_the_service_but_no_trust() -> R
             ],
         "{archived}"
     );
-    site.run(0, "pki revoke desk --dir kept-r1").map(drop)
+    let card_keys = |dir: &str| fs::read(site.path(dir).join("secrets/card-keys"));
+    ensure!(
+        card_keys("kept-r1")? == card_keys("quorate-cluster")?,
+        "the promotion is kept"
+    );
+
+    // The first directory also learns what the successor has withdrawn.
+    site.run(0, "pki revoke desk --dir kept-r1")?;
+    site.run(0, "pki key retire card-keys --dir kept-r1")?;
+    site.deploy_from("kept-r1")?;
+    let again = format!("recover --dry-run --to {instant} --into again --dir");
+    site.until(
+        0,
+        &format!("{again} kept"),
+        "retired is left out of card-keys",
+    )
+    .await?;
+    site.until(0, &format!("{again} kept"), r#""operators":["first"]"#)
+        .await?;
+    site.run(0, &format!("{again} kept-r1")).map(drop)
 }
 
 async fn a_deleted_file_is_replaced_by_a_new_base(site: &Site) -> Result<()> {
@@ -237,6 +257,13 @@ impl Site {
         self.until(0, "admin status --check", "restorable_from")
             .await?;
         Ok(tills)
+    }
+
+    /// The archiver does not reload, and reads its `ca.pem` all the time.
+    fn deploy_from(&self, dir: &str) -> Result<()> {
+        self.run(0, &format!("deploy --ssh ./login --dir {dir}"))?;
+        let gateway = &self.processes[PROCESSES.len() - 1];
+        Ok(kill_process(Pid::from_child(gateway), Signal::HUP)?)
     }
 
     fn copy_directory(&self, name: &str) -> Result<()> {

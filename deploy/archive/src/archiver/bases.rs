@@ -3,10 +3,14 @@
 use std::convert::Infallible;
 
 use indicatif::ProgressBar;
-use quorate_backup::LogStart;
+use quorate_backup::{BackupError, LogStart};
 use quorate_shell::exit::Failure;
 
-use super::{Archiver, Cluster, Retry, limits, status::Topic, tenants};
+use super::{
+    Archiver, Cluster, Retry, limits,
+    status::{Topic, finding},
+    tenants,
+};
 use crate::{copy, place};
 
 pub(super) async fn make_all(archiver: &Archiver, cluster: &Cluster) -> Infallible {
@@ -75,7 +79,12 @@ async fn prune(archiver: &Archiver, cluster: &Cluster, keep_ms: i64) {
         }
         Err(error) => {
             status.count_store_error(&error);
-            status.set_note(Topic::Prune, Some(format!("nothing is pruned: {error}")));
+            let remedy = match error {
+                BackupError::Store(_) => "",
+                _ => ": bring that file back, or move it out of the archive",
+            };
+            let note = format!("nothing is pruned, because {}{remedy}", finding(&error));
+            status.set_note(Topic::Prune, Some(note));
             tracing::error!(%error, "cannot delete what has expired");
         }
     }

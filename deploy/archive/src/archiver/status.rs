@@ -12,6 +12,7 @@ use quorate_link::{
 use quorate_proto::{admin::ArchiveReport, ids::FoundingId, time::timestamp};
 
 use super::limits;
+use crate::restore::report;
 
 /// What a proof has to confirm.
 pub(super) struct Claim {
@@ -29,6 +30,7 @@ pub(super) struct Claim {
 pub(super) enum Topic {
     Base,
     Prune,
+    Loss,
     Disk,
     Others,
 }
@@ -184,9 +186,10 @@ impl Status {
     /// Notes why a restore would fail.
     pub(super) fn note_damage(&self, error: &dyn Display) {
         let mut state = self.state.lock();
-        // The rest of the message is advice for a restore.
-        let error = error.to_string();
-        state.damage = error.split(';').next().map(str::to_owned);
+        let (finding, at) = (finding(error), report::instant(self.env.unix_ms()));
+        let loss = format!("at {at}, {finding}: find out what has changed the store");
+        state.notes.insert(Topic::Loss, loss);
+        state.damage = Some(finding);
         state.doubt_proof();
     }
 
@@ -391,6 +394,13 @@ impl Monitored for Status {
     fn readiness(&self) -> Result<(), String> {
         self.state.lock().restorable(self.env.monotonic()).map(drop)
     }
+}
+
+/// An error of the archive without its advice, which is for a restore.
+pub(super) fn finding(error: &dyn Display) -> String {
+    let mut text = error.to_string();
+    text.truncate(text.find(';').unwrap_or(text.len()));
+    text
 }
 
 /// A negative number is no time.

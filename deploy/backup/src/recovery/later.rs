@@ -30,15 +30,17 @@ use crate::{
 };
 
 /// How the names of the actions begin that change nothing which an operator would have to repeat.
-const UNCHANGING: [&str; 8] = [
+const UNCHANGING: [&str; 10] = [
     "complete-backup",
     "copy-shards",
     "erase-people",
+    "expect-archive",
     "follow-log",
     "get-",
     "list-",
     "refused",
     "report-",
+    "restore-backup",
 ];
 
 /// What a restore leaves behind.
@@ -89,7 +91,7 @@ impl Later {
         !self.distrust.is_empty()
     }
 
-    /// Reads the restored cluster, and the one that it was handed over to. `is_cut`: the restore ends at a chosen instant.
+    /// Reads the restored cluster, and those that have followed it. `is_cut`: the restore ends at a chosen instant.
     pub(super) async fn read(
         archive: &Archive,
         tenants: &Tenants,
@@ -102,7 +104,7 @@ impl Later {
         };
         let (base, log) = (&recovery.base, recovery.log.as_ref());
         let id = &*base.manifest.cluster_id;
-        let successor = tenants.owner().filter(|_| tenants.is_superseded(id));
+        let lineage = tenants.lineage(id);
         // Oldest first, so that the commands about a site come in their order.
         for tenant in tenants.all().iter().rev() {
             let has_base = tenant.backups.contains(&base.name);
@@ -116,8 +118,15 @@ impl Later {
                 }
                 None => tenant.until_ms > later.restored_ms,
             };
-            if goes_further && (tenant.cluster_id == id || Some(&*tenant.cluster_id) == successor) {
-                later.read_tenant(archive, tenant, &base.name).await?;
+            if !goes_further || !lineage.contains(&tenant.cluster_id) {
+                continue;
+            }
+            // The owner has all that its predecessors have withdrawn. Any other cluster may have been an exercise.
+            let counts = tenant.cluster_id == id || tenants.owner() == Some(&tenant.cluster_id);
+            let kept = (!counts).then(|| std::mem::take(&mut later.distrust));
+            later.read_tenant(archive, tenant, &base.name).await?;
+            if let Some(kept) = kept {
+                later.distrust = kept;
             }
         }
         Ok(later)

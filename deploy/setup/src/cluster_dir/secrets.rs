@@ -1,12 +1,13 @@
 //! The files of keys that all gateways for terminals share, and that of the backups.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     path::{Path, PathBuf},
 };
 
 use clap::ValueEnum;
 use data_encoding::HEXLOWER;
+use quorate_backup::KeyNames;
 use quorate_link::{Env, SealingSecret};
 use quorate_shell::{exit::Failure, files::Tree, keys};
 use zeroize::Zeroizing;
@@ -110,6 +111,14 @@ impl Secrets {
         read.collect::<Result<_, _>>().map(Self)
     }
 
+    /// Those that `quorate pki key retire` has set aside.
+    pub(crate) fn read_retired(dir: &ClusterDir) -> Result<Self, Failure> {
+        let paths = Secret::of_gateways().map(|it| (*it, it.path(dir).with_extension("retired")));
+        let read = paths.filter(|(_, path)| path.exists());
+        let read = read.map(|(secret, path)| Ok((secret, keys::read_keys(&path)?)));
+        read.collect::<Result<_, _>>().map(Self)
+    }
+
     pub(crate) fn has(&self, secret: Secret) -> bool {
         self.0.iter().any(|(it, _)| *it == secret)
     }
@@ -131,21 +140,30 @@ impl Secrets {
         self.0.iter().map(of_file).collect()
     }
 
-    /// Removes the keys with these names, and returns the files that had any. A file that has no other gets a new key. Peppers stay:
-    /// they admit nobody, and an earlier instant may need them.
-    pub(crate) fn retire(&mut self, names: &BTreeSet<String>, env: &Env) -> Vec<&'static str> {
-        let mut changed = Vec::new();
+    /// Repeats what a cluster has done to these keys later: leaves out those that it has retired, and puts the one first that it has
+    /// promoted. A file without a key gets a new one. Returns the changes, each a sentence.
+    ///
+    /// Peppers stay: they admit nobody, and an earlier instant may need them.
+    pub(crate) fn catch_up(&mut self, later: &KeyNames, env: &Env) -> Vec<String> {
+        let mut changes = Vec::new();
         for (secret, keys) in self.0.iter_mut().filter(|it| it.0 != Secret::Pepper) {
-            let before = keys.len();
-            keys.retain(|key| !names.contains(&secret.name_of(key)));
+            let (file, before) = (secret.file(), keys.len());
+            keys.retain(|key| !later.retired.contains(&secret.name_of(key)));
             if keys.len() < before {
-                changed.push(secret.file());
+                changes.push(format!("a key that was retired is left out of {file}"));
             }
             if keys.is_empty() {
                 keys.push(random_key(env));
             }
+            let order = later.files.get(file).map_or(&[][..], Vec::as_slice);
+            let rank = |key: &Key| order.iter().position(|it| *it == secret.name_of(key));
+            // A first key that the cluster did not know yet is the newer promotion.
+            if rank(&keys[0]) > Some(0) && keys.iter().any(|key| rank(key) == Some(0)) {
+                keys.sort_by_key(|key| rank(key).unwrap_or(usize::MAX));
+                changes.push(format!("the key that was promoted is the first of {file}"));
+            }
         }
-        changed
+        changes
     }
 
     /// As the secrets of releases before 0.3.0.

@@ -1,14 +1,14 @@
 //! Compares the keys of the kept directory with those that the cluster had last.
 
 use quorate_archive::key_names;
-use quorate_backup::KeyNames;
+use quorate_backup::{KeyName, KeyNames};
 use quorate_proto::pepper::Peppers;
-use quorate_shell::exit::Failure;
+use quorate_shell::{exit::Failure, keys};
 
 use super::{Recoverer, source::Source};
 use crate::cluster_dir::{
     ClusterDir,
-    secrets::{Secret, Secrets},
+    secrets::{Key, Secret, Secrets},
 };
 
 /// The result of a comparison that lets the recovery go on.
@@ -37,7 +37,7 @@ pub(super) async fn compare(
     source: &Source,
     old: &ClusterDir,
 ) -> Result<Compared, Failure> {
-    let present = KeyNames {
+    let mut present = KeyNames {
         files: Secrets::read(old)?.names(),
         trust_pem: old.trust()?.pem(),
         ..KeyNames::default()
@@ -47,11 +47,15 @@ pub(super) async fn compare(
         archived: None,
         warnings: vec![format!("the keys were not compared: {why}")],
     };
-    let archived = match source.archive.key_names(source.cluster_id()).await {
+    let archived = match key_names::last_in_line(&source.archive, source.cluster_id()).await {
         Ok(Some(archived)) => archived,
         Ok(None) => return Ok(unknown("the archive is of an earlier release".to_owned())),
         Err(error) => return Ok(unknown(error.to_string())),
     };
+    // A key that the directory has retired is not missing, although the archive may not know that yet.
+    for (file, names) in Secrets::read_retired(old)?.names() {
+        present.files.entry(file).or_default().extend(names);
+    }
     let missing = key_names::missing(&archived, &present);
     if !missing.is_empty() && !recoverer.args.accept_missing_keys {
         let what = format!(
@@ -78,4 +82,25 @@ fn check_peppers(needed: Option<Peppers>, present: &KeyNames) -> Result<(), Fail
         ))
         .next("use another copy of the directory, or add that pepper as a line; a retired one is in secrets/pepper.retired")),
     }
+}
+
+/// The keys of backups for the new directory: its own and those of --key. That of the newest backup writes, because the directory
+/// may be from before its promotion.
+pub(super) async fn of_backups(
+    recoverer: &Recoverer<'_>,
+    source: &Source,
+    old: &ClusterDir,
+) -> Result<Vec<Key>, Failure> {
+    let own = Some(Secret::BackupKey.path(old)).filter(|path| path.exists());
+    let mut all = Vec::new();
+    for path in own.iter().chain(&recoverer.args.key) {
+        for key in keys::read_keys(path)? {
+            if !all.contains(&key) {
+                all.push(key);
+            }
+        }
+    }
+    let newest = source.archive.backup(None).await.map(|it| it.key).ok();
+    all.sort_by_key(|key| Some(KeyName::of(key)) != newest);
+    Ok(all)
 }

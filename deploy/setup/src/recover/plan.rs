@@ -17,6 +17,7 @@ use crate::{
     cluster_dir::{
         CONTEXT_FILE, ClusterDir, MACHINES,
         bundle::{ARCHIVER_FILE, Bundle, GATEWAY_FILE, NODE_FILE, PUBLIC_GATEWAY_FILE},
+        secrets::{self, BACKUP_KEY_FILE, Key, SECRETS},
     },
     config::{self, gateway::GatewayFile, inventory::InventoryFile},
     deploy, init,
@@ -55,8 +56,10 @@ impl Plan {
         let inventory = inventory.transpose()?;
         let wanted = inventory.as_ref().map(|it| &*it.value.cluster_id);
         let cluster_id = unused_id(wanted, source, old);
-        let heritage = Heritage::of(old, &cluster_id, compared.archived.as_ref(), env)?;
-        let (files, settings) = match inventory {
+        let mut heritage = Heritage::of(old, &cluster_id, compared.archived.as_ref(), env)?;
+        heritage.succeed(source.cluster_id());
+        let old_context = context_file::load(&old.path(CONTEXT_FILE))?.value;
+        let (mut files, mut notes) = match inventory {
             Some(mut inventory) => {
                 inventory.value.cluster_id.clone_from(&cluster_id);
                 init::successor_of(&heritage, &inventory, env)?
@@ -64,20 +67,27 @@ impl Plan {
             None => {
                 let bundles = bundles_without(old, &args.without)?;
                 let shards = source.recovery.base().manifest.shards.len();
-                let context = context_file::load(&old.path(CONTEXT_FILE))?.value;
                 let mut files =
-                    successor::with_same_machines(&heritage, bundles, shards, &context, env)?;
+                    successor::with_same_machines(&heritage, bundles, shards, &old_context, env)?;
                 let notes = heritage.hand_down(&mut files)?;
                 (files, notes)
             }
         };
+        give_backup_keys(&keys::of_backups(recoverer, source, old).await?, &mut files);
+        let gateways = successor::gateways_in(&files)?;
+        if gateways != old_context.gateways {
+            notes.push(format!(
+                "terminals and operators have the old addresses of the gateways, and need the new ones: {}",
+                gateways.join(", ")
+            ));
+        }
         Ok(Self {
             into: into.to_owned(),
             cluster_id,
             keys: compared.summary(),
             operators: heritage.operators(env.unix_ms())?,
             machines: machines_in(&files)?,
-            notes: [compared.warnings, heritage.notes, settings].concat(),
+            notes: [compared.warnings, heritage.notes, notes].concat(),
             files,
         })
     }
@@ -132,6 +142,20 @@ fn unused_id(wanted: Option<&str>, source: &Source, old: &ClusterDir) -> String 
         id.drain(..id.len().saturating_sub(CLUSTER_ID_BYTES_MAX));
     }
     id
+}
+
+/// Replaces the original, and the copy of an archiver.
+fn give_backup_keys(keys: &[Key], files: &mut Tree) {
+    let paths = files.iter().map(|(path, _)| path.to_owned());
+    let copies: Vec<_> = paths
+        .filter(|path| path.ends_with(BACKUP_KEY_FILE))
+        .collect();
+    for path in copies
+        .into_iter()
+        .chain([Path::new(SECRETS).join(BACKUP_KEY_FILE)])
+    {
+        files.add(path, secrets::text_of(keys));
+    }
 }
 
 fn bundles_without(old: &ClusterDir, without: &[String]) -> Result<Vec<Bundle>, Failure> {

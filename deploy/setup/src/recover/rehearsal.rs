@@ -100,9 +100,10 @@ async fn rehearse(recoverer: &Recoverer<'_>, stage: &mut Stage) -> Result<Exit, 
     };
     let took = env.monotonic().saturating_sub(began);
     restored.warnings.extend(prepared.warnings.clone());
+    let terminal = try_terminal(recoverer, &dir).await;
     restored
         .warnings
-        .extend(try_terminal(recoverer, &dir).await);
+        .extend(terminal.clone().and_then(Result::err));
     let tills = match prepared.layout.tills {
         Some(address) => Some(serves_page(address).await),
         None => None,
@@ -121,7 +122,13 @@ async fn rehearse(recoverer: &Recoverer<'_>, stage: &mut Stage) -> Result<Exit, 
         }),
     ];
     let faults: Vec<String> = faults.into_iter().flatten().collect();
-    print(recoverer, &prepared, &restored, took, &faults)?;
+    let checked = [
+        (restored.exit() == Exit::Ok).then_some("all replicas"),
+        (terminal == Some(Ok(()))).then_some("a terminal's login"),
+        (tills == Some(true)).then_some("the tills' page"),
+    ];
+    let checked: Vec<_> = checked.into_iter().flatten().collect();
+    print(recoverer, &prepared, &restored, took, &checked, &faults)?;
     Ok(if faults.is_empty() {
         Exit::Ok
     } else {
@@ -176,8 +183,8 @@ async fn prepare(recoverer: &Recoverer<'_>, root: &Path) -> Result<Prepared, Fai
     })
 }
 
-/// Logs in with the key of the directory's terminal. Returns a warning, because it may have been revoked since the first day.
-async fn try_terminal(recoverer: &Recoverer<'_>, dir: &ClusterDir) -> Option<String> {
+/// Logs in with the key of the directory's terminal, if it has one. Fails with a warning: it may have been revoked since the first day.
+async fn try_terminal(recoverer: &Recoverer<'_>, dir: &ClusterDir) -> Option<Result<(), String>> {
     let path = Some(dir.path(TERMINAL).join(CONTEXT_FILE)).filter(|it| it.exists())?;
     let served = async {
         let founder = Founder::of_context(
@@ -188,11 +195,9 @@ async fn try_terminal(recoverer: &Recoverer<'_>, dir: &ClusterDir) -> Option<Str
             .await_service(&recoverer.context(&path)?.terminal()?)
             .await
     };
-    let failure = served.await.err()?;
-    Some(format!(
-        "the directory's terminal is not served: {}",
-        failure.what
-    ))
+    let warning =
+        |failure: Failure| format!("the directory's terminal is not served: {}", failure.what);
+    Some(served.await.map_err(warning))
 }
 
 async fn serves_page(address: SocketAddr) -> bool {
@@ -211,12 +216,14 @@ fn print(
     prepared: &Prepared,
     restored: &Restored<'_>,
     took: Duration,
+    checked: &[&str],
     faults: &[String],
 ) -> Result<(), Failure> {
     let mut result = restored.json();
     result["took_seconds"] = json!(took.as_secs_f64());
     result["loss_seconds"] = json!(prepared.loss.as_secs_f64());
     result["faults"] = json!(faults);
+    result["checked"] = json!(checked);
     recoverer.output.print(&result, |painter| {
         let id = prepared.source.cluster_id();
         let headline = match faults {
@@ -231,6 +238,7 @@ fn print(
         };
         let details = restored.details([
             ("keys", prepared.keys.clone()),
+            ("checked", checked.join(", ")),
             (
                 "would lose",
                 format!("at most the last {}", seconds(prepared.loss)),

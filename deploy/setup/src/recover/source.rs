@@ -1,13 +1,13 @@
 //! What a recovery restores: the archive, the cluster in it, and the backup with its log.
 
-use std::time::Duration;
+use std::{io, time::Duration};
 
 use jiff::Timestamp;
 use quorate_archive::{place, restore::report::instant};
 use quorate_backup::{Archive, Recovery, RecoveryTarget, Tenants};
 use quorate_link::Env;
 use quorate_proto::backup::BackupId;
-use quorate_shell::{exit::Failure, ui::output::Output};
+use quorate_shell::{exit::Failure, files, ui::output::Output};
 
 use super::{RecoverArgs, Recoverer};
 use crate::{
@@ -46,6 +46,13 @@ pub(super) fn open(args: &RecoverArgs, old: &ClusterDir, env: &Env) -> Result<Ar
     if !place::is_bucket(&place) && !place.exists() {
         let what = format!("this machine has no directory {}", place.display());
         return Err(Failure::usage(what).next("mount the archive here, and name it with --from"));
+    }
+    if let Err(error) = place.read_dir()
+        && error.kind() == io::ErrorKind::PermissionDenied
+    {
+        return Err(files::cannot_read(&place, &error).next(
+            "only the archiver's user and root can read it: use sudo, and keep your own login with --ssh 'sudo -u YOU ssh'",
+        ));
     }
     let key = args.key.clone();
     let key = key.unwrap_or_else(|| Secret::BackupKey.path(old));

@@ -185,6 +185,25 @@ test("an operator is told when their certificate ends, and what to do", async ()
   await page.context().close();
 });
 
+test("the archive is called restorable only while its archiver says so", async () => {
+  const page = await open({ storageState, locale: "en-US", timezoneId: "UTC" });
+  await page.locator(".shards").waitFor();
+  const section = page.getByRole("region", { name: "Archive" });
+  assert.equal(await section.count(), 0);
+  const span = { restorable_from: "2031-05-01T12:00:00Z", restorable_until: "2031-05-20T12:00:00Z" };
+  const report = { place: "s3://<b>archive", proven_at: "2031-05-20T11:58:00Z", notes: [] };
+  let archive = { report: { ...report, ...span }, silent: false };
+  await editOverview(page, (answer) => (answer.status.archives = [archive]));
+  await section.getByText(/Restorable from 5\/1\/31.* until 5\/20\/31/).waitFor();
+  assert.match(await section.innerText(), /s3:\/\/<b>archive.*Last proven 5\/20\/31/s);
+  assert.deepEqual(await barriers(page), []);
+  archive = { ...archive, silent: true };
+  await section.getByText("The archiver does not report").waitFor();
+  archive = { report, silent: false };
+  await section.getByText("Not restorable to the present").waitFor();
+  await page.context().close();
+});
+
 test("a refused certificate is not shown as an outage", async () => {
   const page = await open({ storageState, locale: "en-US" });
   await page.locator(".shards").waitFor();

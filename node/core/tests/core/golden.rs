@@ -10,6 +10,7 @@ use std::{fmt::Write as _, fs, path::PathBuf};
 use data_encoding::HEXLOWER;
 use quorate_core::{codec, keys, ledger::CitizenRecord};
 use quorate_proto::{
+    cluster::{SettingChange, SystemCommand},
     ids::{NodeId, RuleId, ShardId},
     ring::RingRange,
     stock::OutboxKind,
@@ -196,7 +197,13 @@ fn values_of_the_fifth_version_are_unchanged() {
 
 #[test]
 fn values_of_the_sixth_version_are_unchanged() {
-    check("values-sixth.hex", &Story::of_sixth().encoded());
+    let mut view = samples::view();
+    view.archive_expected = Some(true);
+    let expect = SystemCommand::ChangeSetting(SettingChange::ExpectArchive { expected: true });
+    let mut vectors = Story::of_sixth().encoded();
+    vectors.push(("view-with-archive", codec::encode(&view)));
+    vectors.push(("system-expect-archive", codec::encode(&expect)));
+    check("values-sixth.hex", &vectors);
 }
 
 #[test]

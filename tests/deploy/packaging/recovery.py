@@ -41,7 +41,7 @@ TILLS_PORT = 7470
 # Exit codes of a sale without an answer.
 UNANSWERED = (4, 5)
 
-NETWORK = "10.89.7.0/24"
+NETWORK, BRIDGE = "10.89.7.0/24", "podman1"
 ADDRESSES = {"a.example.org": "10.89.7.11", "b.example.org": "10.89.7.12", "c.example.org": "10.89.7.13"}
 DESK_ADDRESS = "10.89.7.10"
 GATEWAY, ARCHIVER = "a.example.org", "c.example.org"
@@ -100,13 +100,20 @@ def unix_seconds(instant: str) -> float:
     return datetime.fromisoformat(instant).timestamp()
 
 
+def at_address(address: str) -> list[str]:
+    """Options of `podman run`. After a change of a hardware address, requests would hang until the ARP entries expire."""
+    return ["--ip", address, "--mac-address", f"02:00:00:00:00:{address[-2:]}"]
+
+
 class Service:
     """The machines, and a copy of the first day's contexts outside them."""
 
     def __init__(self, program: Path, debian: Path, media: Path, place: Place, scratch: Path) -> None:
         self.program, self.debian, self.media, self.place = program, debian, media, place
         self.contexts = scratch / "quorate-cluster"
-        self.desk = Machine("desk", debian, media, "--ip", DESK_ADDRESS, *place.mounts)
+        self.desk = Machine("desk", debian, media, *at_address(DESK_ADDRESS), *place.mounts)
+        # Otherwise the bridge takes the hardware address of one of its ports, and changes it when that machine is destroyed.
+        run("ip", "link", "set", BRIDGE, "address", "02:00:00:00:00:01")
         self.servers = self.new_servers()
         prepare(self.desk, self.servers)
         self.install(self.desk, *self.servers.values())
@@ -114,7 +121,7 @@ class Service:
     def new_servers(self) -> dict[str, Machine]:
         def new(host: str) -> Machine:
             mounts = self.place.mounts if host == ARCHIVER else ()
-            return Machine(host.split(".")[0], self.debian, self.media, "--ip", ADDRESSES[host], *mounts)
+            return Machine(host.split(".")[0], self.debian, self.media, *at_address(ADDRESSES[host]), *mounts)
 
         return {host: new(host) for host in ADDRESSES}
 
@@ -151,7 +158,8 @@ class Service:
         return time.time()
 
     def replace_servers(self) -> None:
-        run("podman", "rm", "--force", "--time", 0, *(machine.name for machine in self.servers.values()))
+        for command in ["wait", "rm"]:
+            run("podman", command, *(machine.name for machine in self.servers.values()))
         self.servers = self.new_servers()
         prepare_servers(self.desk, self.servers)
         self.install(*self.servers.values())
@@ -160,6 +168,7 @@ class Service:
         """Runs `quorate recover` on the operator's machine, and returns all that it prints."""
         command = f"quorate recover {options}"
         if self.place.needs_root:
+            # Root has no SSH key.
             command = f"sudo {command}" + (f" --ssh 'sudo -u {USER} ssh'" if "--yes" in options else "")
         return str(as_user(self.desk, f"{command} 2>&1"))
 
@@ -195,6 +204,11 @@ class Service:
         ended = self.attempt(TERMINAL, "--timeout", "5s", "sell", "-", "--qty", litres, typed=card)
         assert ended.returncode in (0, *UNANSWERED), f"{ended.stdout}{ended.stderr}"
         return ended.returncode == 0
+
+    def await_archived(self) -> None:
+        """Returns when the archive has all that has happened so far."""
+        now = time.time()
+        poll("the archive has the present", lambda: self.metrics().get("restorable_until_timestamp_seconds", 0) > now)
 
     def table(self, name: str) -> list[dict[str, str]]:
         return list(csv.DictReader(io.StringIO(as_user(self.desk, f"cat {name}").removeprefix("\ufeff"))))
@@ -245,6 +259,8 @@ def rehearse(service: Service, load: Load) -> None:
         journal = "journalctl --sync; journalctl --unit quorate-rehearsal --output cat"
         return str(desk.run(f"systemctl start quorate-rehearsal || failed=1; {journal}; exit ${{failed:-0}}"))
 
+    poll("the cluster sells", lambda: load.acknowledged)
+    service.await_archived()
     with service.place.unwritten_by(desk):
         for how, start in [("by hand", lambda: service.recover("--rehearse")), ("by its unit", by_unit)]:
             with leaving_nothing(desk):
@@ -252,7 +268,7 @@ def rehearse(service: Service, load: Load) -> None:
                 printed = start()
                 took, sales = since(began), len(load.acknowledged) - sales
             print(printed)
-            assert "REHEARSED: cluster national can be recovered" in printed and sales > 0
+            assert "REHEARSED: cluster national can be recovered" in printed and re.search(r"sales +[1-9]", printed)
             passed(f"a rehearsal {how}: {took}, beside {sales} sales; no file or process is left")
     desk.run("systemctl disable --now quorate-rehearsal.timer")
     assert service.owners() == {"national": "national"}
@@ -330,8 +346,7 @@ def block(service: Service, card: str) -> None:
     """Returns when the archive has the block: one of the last seconds would be lost like a sale."""
     service.ask(TERMINAL, "sell", "-", typed=card)
     service.ask(HELP_DESK, "admin", "card", "block", "-", "--reason", "stolen", typed=STOLEN)
-    blocked_at = time.time()
-    poll("the archive has the block", lambda: service.metrics().get("restorable_until_timestamp_seconds", 0) > blocked_at)
+    service.await_archived()
 
 
 def count_losses(service: Service, load: Load, destroyed_at: float, complete_until: float) -> None:
